@@ -130,19 +130,23 @@ impl AccessTable {
         let _guard = WRITING.lock();
         let head =
             [format!("| {} |", self.columns.join(" | ")), "|---".repeat(self.columns.len()) + "|"];
-        let tried: Vec<String> = head.into_iter().chain(self.rows.into_values()).collect();
+        let actual: Vec<String> = head.into_iter().chain(self.rows.into_values()).collect();
         let file = Path::new(env!("CARGO_MANIFEST_DIR")).join(PAGE);
         let page = std::fs::read_to_string(&file).expect("read the document");
         let start = format!("| {} |", self.columns[0]);
-        let written = page.split("\n\n").find(|part| part.starts_with(&start));
-        let written = written.expect("the document has this table").trim_end();
+        let documented = page.split("\n\n").find(|part| part.starts_with(&start));
+        let documented = documented.expect("the document has this table").trim_end();
         if std::env::var_os("UPDATE_GOLDENFILES").is_some() {
-            return std::fs::write(&file, page.replace(written, &tried.join("\n")))
+            return std::fs::write(&file, page.replace(documented, &actual.join("\n")))
                 .expect("write the document");
         }
-        for (tried, written) in tried.iter().zip(written.lines()) {
-            assert_eq!(tried, written, "{PAGE} is out of date");
+        for (actual, documented) in actual.iter().zip(documented.lines()) {
+            assert_eq!(actual, documented, "{PAGE} is out of date");
         }
-        assert_eq!(tried.len(), written.lines().count(), "{PAGE} has a different number of rows");
+        assert_eq!(
+            actual.len(),
+            documented.lines().count(),
+            "{PAGE} has a different number of rows"
+        );
     }
 }

@@ -27,7 +27,7 @@ impl AccountStorage {
     }
 }
 
-/// Generates one test per storage for each named function, which takes a [`AccountStorage`].
+/// Generates one test per storage for each named function, which takes an [`AccountStorage`].
 macro_rules! for_each_account_storage {
     ($($name:ident)*) => {
         mod embedded {

@@ -213,8 +213,8 @@ async fn no_announcement_is_lost_across_a_redis_outage() {
     fixture.assert_all_received(&(0..3 * BATCH_SIZE).collect::<Vec<_>>()).await;
     for node in &fixture.cluster.nodes {
         assert_eq!(notices(node, "lost").await, 0);
-        let published: Vec<u64> = vec![notices(node, "sent").await, notices(node, "done").await];
-        assert_eq!(published, [BATCH_SIZE as u64, 3 * BATCH_SIZE as u64]);
+        let counts: Vec<u64> = vec![notices(node, "sent").await, notices(node, "done").await];
+        assert_eq!(counts, [BATCH_SIZE as u64, 3 * BATCH_SIZE as u64]);
     }
 }
 

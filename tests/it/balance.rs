@@ -17,7 +17,7 @@ const ASSIGN: &str = "/api/v1/cluster/assign";
 const CONSECUTIVE: usize = 10;
 
 /// Options for nodes with a low connection limit, which are never marked dead during a test.
-fn small(options: Options) -> Options {
+fn with_low_connection_limit(options: Options) -> Options {
     options.env("CONNECTIONS_MAX", "100").env("NODE_GONE_AFTER_MS", "600000")
 }
 
@@ -46,21 +46,23 @@ async fn wait_until_assigned(node: &Server, instance: &str) {
 
 /// Waits until this node consistently assigns instances other than the given one.
 async fn wait_until_never_assigned(node: &Server, instance: &str) {
-    let row = || async {
-        let mut row = Vec::new();
+    let assignments = || async {
+        let mut assignments = Vec::new();
         for _ in 0..CONSECUTIVE {
-            row.push(assigned(node).await);
+            assignments.push(assigned(node).await);
         }
-        row
+        assignments
     };
-    let others = |row: &Vec<String>| row.iter().all(|assigned| assigned != instance);
-    eventually("consecutive assignments of other nodes", row, others).await;
+    let are_all_other_nodes =
+        |assignments: &Vec<String>| assignments.iter().all(|assigned| assigned != instance);
+    eventually("consecutive assignments of other nodes", assignments, are_all_other_nodes).await;
 }
 
 #[tokio::test]
 async fn every_node_assigns_the_least_loaded_node_by_its_public_address() {
     let cluster = TestCluster::start_with(|index, options| {
-        small(options).env("CLUSTER_INSTANCE_HOST", &format!("game{index}.example"))
+        with_low_connection_limit(options)
+            .env("CLUSTER_INSTANCE_HOST", &format!("game{index}.example"))
     })
     .await;
     let (_first, second) =
@@ -87,7 +89,7 @@ async fn every_node_assigns_the_least_loaded_node_by_its_public_address() {
 
 #[tokio::test]
 async fn concurrent_assignments_are_spread_across_nodes() {
-    let cluster = TestCluster::start_with(|_, options| small(options)).await;
+    let cluster = TestCluster::start_with(|_, options| with_low_connection_limit(options)).await;
     for other in ["node-2", "node-3"] {
         wait_until_assigned(&cluster.nodes[0], other).await;
     }
@@ -101,8 +103,10 @@ async fn concurrent_assignments_are_spread_across_nodes() {
 
 #[tokio::test]
 async fn hung_draining_and_dead_nodes_are_not_assigned() {
-    let mut cluster =
-        TestCluster::start_with(|_, options| small(options).env("DRAIN_NOTICE", "3")).await;
+    let mut cluster = TestCluster::start_with(|_, options| {
+        with_low_connection_limit(options).env("DRAIN_NOTICE", "3")
+    })
+    .await;
     let leader = cluster.leader(0).await;
     let [second, third] = [(leader + 1) % 3, (leader + 2) % 3];
     let instance = |index: usize| format!("node-{}", index + 1);
@@ -115,8 +119,8 @@ async fn hung_draining_and_dead_nodes_are_not_assigned() {
     wait_until_assigned(&cluster.nodes[leader], &instance(third)).await;
 
     let draining = cluster.nodes[third].address();
-    let stays = &cluster.nodes[leader].address();
-    let from = |address| async move {
+    let surviving_address = &cluster.nodes[leader].address();
+    let assigned_by = |address| async move {
         Http::to(address, Method::GET, ASSIGN).send().await.json()["data"]["instanceId"].clone()
     };
     let watching = async {
@@ -124,20 +128,22 @@ async fn hung_draining_and_dead_nodes_are_not_assigned() {
         eventually("the node to be unready", ready, |ready| *ready == 503).await;
         for _ in 0..CONSECUTIVE {
             assert_ne!(
-                from(draining).await,
+                assigned_by(draining).await,
                 instance(third),
                 "a draining node stops assigning itself immediately"
             );
         }
-        let row = || async {
-            let mut row = Vec::new();
+        let assignments = || async {
+            let mut assignments = Vec::new();
             for _ in 0..CONSECUTIVE {
-                row.push(from(*stays).await);
+                assignments.push(assigned_by(*surviving_address).await);
             }
-            row
+            assignments
         };
-        let others = |row: &Vec<_>| row.iter().all(|assigned| *assigned != instance(third));
-        eventually("consecutive assignments of other nodes", row, others).await;
+        let are_all_other_nodes =
+            |assignments: &Vec<_>| assignments.iter().all(|assigned| *assigned != instance(third));
+        eventually("consecutive assignments of other nodes", assignments, are_all_other_nodes)
+            .await;
         assert_eq!(ready().await, 503, "the draining node was still running");
     };
     let (status, ()) = tokio::join!(cluster.nodes[third].terminate(), watching);
@@ -148,11 +154,11 @@ async fn hung_draining_and_dead_nodes_are_not_assigned() {
     cluster.nodes[third].kill9();
     wait_until_never_assigned(&cluster.nodes[leader], &instance(third)).await;
     cluster.nodes[second].kill9();
-    let alone = || request_assignment(&cluster.nodes[leader]);
-    let none =
-        eventually("a node that cannot serve", alone, |response| response.status == 503).await;
-    none.assert_error(503, "NO_INSTANCE_AVAILABLE", Some("暂无可用实例"));
-    assert_eq!(none.header("retry-after"), "1");
+    let request = || request_assignment(&cluster.nodes[leader]);
+    let rejection =
+        eventually("a node that cannot serve", request, |response| response.status == 503).await;
+    rejection.assert_error(503, "NO_INSTANCE_AVAILABLE", Some("暂无可用实例"));
+    assert_eq!(rejection.header("retry-after"), "1");
 }
 
 #[tokio::test]
@@ -173,18 +179,20 @@ async fn full_node_is_not_assigned_and_single_node_assigns_itself() {
         sessions.push(sid);
     }
     let refused = || request_assignment(&full);
-    let none = eventually("a full node", refused, |response| response.status == 503).await;
-    none.assert_error(503, "NO_INSTANCE_AVAILABLE", None);
+    let rejection = eventually("a full node", refused, |response| response.status == 503).await;
+    rejection.assert_error(503, "NO_INSTANCE_AVAILABLE", None);
 
-    let alone = Server::with("CLUSTER_ENABLED", "false").start().await;
-    assert_eq!(assigned(&alone).await, "node-1", "also with cluster mode disabled");
+    let standalone = Server::with("CLUSTER_ENABLED", "false").start().await;
+    assert_eq!(assigned(&standalone).await, "node-1", "also with cluster mode disabled");
 }
 
 #[tokio::test]
 async fn assignment_is_unaffected_by_a_hung_or_dead_redis() {
     let mut redis = Redis::start().await;
-    let cluster =
-        TestCluster::start_with(|_, options| small(options).env("REDIS_URL", redis.url())).await;
+    let cluster = TestCluster::start_with(|_, options| {
+        with_low_connection_limit(options).env("REDIS_URL", redis.url())
+    })
+    .await;
     let first = clients(&cluster.nodes[0], 12).await;
     wait_until_assigned(&cluster.nodes[0], "node-3").await;
     redis.pause();
@@ -238,14 +246,17 @@ async fn agent_check_reports_free_capacity_draining_and_down() {
     })
     .await;
     let [first, second, third] = [0, 1, 2].map(|index| ports[index].number);
-    let idle = |reply: &String| weight(reply).is_some_and(|left| (60..=100).contains(&left));
+    let idle = |reply: &String| {
+        weight(reply).is_some_and(|free_percent| (60..=100).contains(&free_percent))
+    };
     for port in [first, second, third] {
         eventually("an idle node", || agent(port), idle).await;
     }
-    let held = clients(&cluster.nodes[0], 20).await;
-    let half = |reply: &String| weight(reply).is_some_and(|left| (1..=50).contains(&left));
+    let open_clients = clients(&cluster.nodes[0], 20).await;
+    let half =
+        |reply: &String| weight(reply).is_some_and(|free_percent| (1..=50).contains(&free_percent));
     eventually("half of a node", || agent(first), half).await;
-    drop(held);
+    drop(open_clients);
     eventually("an idle node", || agent(first), idle).await;
 
     let address = cluster.nodes[0].address();
@@ -257,8 +268,8 @@ async fn agent_check_reports_free_capacity_draining_and_down() {
     let (status, ()) = tokio::join!(cluster.nodes[0].terminate(), watching);
     assert!(status.success());
     cluster.nodes[1].kill9();
-    let alone = || agent(third);
-    eventually("a node without a majority", alone, |reply| reply == "down#unhealthy\n").await;
+    let third_reply = || agent(third);
+    eventually("a node without a majority", third_reply, |reply| reply == "down#unhealthy\n").await;
     cluster.restart_dead().await;
     eventually("an idle node", || agent(first), idle).await;
 }
@@ -280,17 +291,17 @@ async fn leader_death_keeps_other_nodes_up_in_agent_checks() {
     cluster.nodes[leader].kill9();
     let has_other_leader = |address| async move {
         let status = Http::to(address, Method::GET, "/cluster/status").send().await.json();
-        let led = status["raft"]["leader"].as_u64();
-        status["raft"]["ready"] == true && led.is_some_and(|led| led != leader as u64 + 1)
+        let reported = status["raft"]["leader"].as_u64();
+        status["raft"]["ready"] == true && reported.is_some_and(|id| id != leader as u64 + 1)
     };
-    let check = || async {
+    let is_replaced = || async {
         for index in others {
             let reply = agent_reply(index).await;
             assert!(weight(&reply).is_some(), "node-{} says {reply:?}", index + 1);
         }
         has_other_leader(addresses[0]).await && has_other_leader(addresses[1]).await
     };
-    eventually("another leader", check, |led| *led).await;
+    eventually("another leader", is_replaced, |replaced| *replaced).await;
 }
 
 #[tokio::test]

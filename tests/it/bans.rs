@@ -22,8 +22,8 @@ for_each_account_storage! {
 }
 
 /// Returns the error with which a connection attempt is rejected.
-async fn rejection(dial: ClientBuilder) -> String {
-    dial.try_open().await.err().unwrap_or_else(|| "accepted".to_owned())
+async fn rejection(builder: ClientBuilder) -> String {
+    builder.try_open().await.err().unwrap_or_else(|| "accepted".to_owned())
 }
 
 async fn rename(server: &Server, player: &str) -> HttpResponse {
@@ -71,13 +71,13 @@ async fn ban_applies_on_every_node_even_without_a_majority() {
     ann.client.closed_within(DEADLINE).await;
     assert!(!bob.client.is_closed());
     for node in &cluster.nodes {
-        let dialled = async || rejection(ClientBuilder::player(node, &ann.id)).await;
-        eventually("a rejection", dialled, |reply| reply == "BANNED").await;
+        let try_connect = async || rejection(ClientBuilder::player(node, &ann.id)).await;
+        eventually("a rejection", try_connect, |reply| reply == "BANNED").await;
     }
     cluster.nodes[0].kill9();
     cluster.nodes[1].kill9();
-    let dialled = async || rejection(ClientBuilder::player(&cluster.nodes[2], &ann.id)).await;
-    eventually("a rejection without a majority", dialled, |reply| reply == "BANNED").await;
+    let try_connect = async || rejection(ClientBuilder::player(&cluster.nodes[2], &ann.id)).await;
+    eventually("a rejection without a majority", try_connect, |reply| reply == "BANNED").await;
     cluster.nodes[2].kill9();
     for node in &mut cluster.nodes {
         node.start_again();
@@ -92,8 +92,8 @@ async fn ban_applies_on_every_node_even_without_a_majority() {
 async fn network_ban_rejects_only_addresses_in_the_network() {
     let server = Server::with("TRUST_PROXY", "127.0.0.1").start().await;
     let (ann, bob) = (guest(&server).await, guest(&server).await);
-    let from = |player: &str, last| {
-        ClientBuilder::player(&server, player).from(Ipv4Addr::new(127, 0, 7, last))
+    let from = |player: &str, last_octet| {
+        ClientBuilder::player(&server, player).from(Ipv4Addr::new(127, 0, 7, last_octet))
     };
     let (inside, outside) = (from(&ann, 9).open().await, from(&bob, 200).open().await);
     let banned = run_cli(&server, &["ban", "network", "127.0.7.0/25", "--reason", "bots"]).await;
@@ -125,9 +125,9 @@ async fn network_ban_rejects_only_addresses_in_the_network() {
 async fn network_ban_closes_a_socket_despite_a_newer_one_from_elsewhere() {
     let server = Server::start().await;
     let ann = guest(&server).await;
-    let from = async |last| {
-        let dial = ClientBuilder::player(&server, &ann).session("one-for-both");
-        let client = dial.from(Ipv4Addr::new(127, 0, 7, last)).open().await;
+    let from = async |last_octet| {
+        let builder = ClientBuilder::player(&server, &ann).session("one-for-both");
+        let client = builder.from(Ipv4Addr::new(127, 0, 7, last_octet)).open().await;
         client.settle().await;
         client
     };
@@ -159,8 +159,8 @@ async fn admins_can_ban_over_rest_and_temporary_bans_expire() {
     let list = request_bans(get.clone(), "", None).await.json();
     assert_eq!(list["data"]["bans"][0]["playerId"], json!(ann), "{list}");
     assert_eq!(list["data"]["bans"][0]["by"], json!(format!("admin {admin}")));
-    let dialled = async || rejection(ClientBuilder::player(&server, &ann)).await;
-    eventually("the ban to expire", dialled, |reply| reply == "accepted").await;
+    let try_connect = async || rejection(ClientBuilder::player(&server, &ann)).await;
+    eventually("the ban to expire", try_connect, |reply| reply == "accepted").await;
     assert_eq!(request_bans(get, "", None).await.json()["data"]["bans"], json!([]));
 
     for (body, code) in [
@@ -173,9 +173,13 @@ async fn admins_can_ban_over_rest_and_temporary_bans_expire() {
     ] {
         request_bans(post.clone(), "", Some(body)).await.assert_error(400, code, None);
     }
-    for last in 0..=255 {
-        request_bans(post.clone(), "", Some(json!({"network": format!("198.51.100.{last}")})))
-            .await;
+    for last_octet in 0..=255 {
+        request_bans(
+            post.clone(),
+            "",
+            Some(json!({"network": format!("198.51.100.{last_octet}")})),
+        )
+        .await;
     }
     let listed = success_output(&run_cli(&server, &["ban", "list"]).await);
     assert_eq!(listed.matches("198.51.100.").count(), 256, "the list spans more than one page");

@@ -38,7 +38,7 @@ with_and_without_grace! {
     illegal_choices_are_rejected
     surrender_after_the_opponents_choice_resolves_the_turn
     surrender_ends_the_battle_without_the_opponents_choice
-    surrender_before_the_start_loses_unless_kept_waiting
+    surrender_before_the_start_loses_or_aborts_if_opponent_is_not_ready
     ended_battle_is_readable_for_a_while_and_then_removed
     same_clients_can_start_a_new_battle_immediately
     bystanders_and_other_sessions_get_no_battle_events
@@ -288,7 +288,7 @@ async fn surrender_ends_the_battle_without_the_opponents_choice(server: Server) 
     }
 }
 
-async fn surrender_before_the_start_loses_unless_kept_waiting(server: Server) {
+async fn surrender_before_the_start_loses_or_aborts_if_opponent_is_not_ready(server: Server) {
     let lost = TestBattle::paired(&server).await;
     lost.a.submit(&lost.a.surrender()).await;
     let end = lost.b.message("BATTLE_END").await;

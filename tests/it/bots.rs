@@ -46,8 +46,8 @@ async fn bot_plays_under_its_name_when_guests_need_tokens() {
         let id = guest["data"]["playerId"].as_str().expect("an id").to_owned();
         let token = guest["data"]["auth"]["accessToken"].as_str().expect("a token");
         let session = "tab".to_owned();
-        let dial = ClientBuilder::player(&server, &id).session(&session).token(token);
-        let client = dial.open().await;
+        let builder = ClientBuilder::player(&server, &id).session(&session).token(token);
+        let client = builder.open().await;
         let ann = TestPlayer { team: team::player_schema(0, &id), id, session, client };
         ann.join().await;
         let found = ann.client.event("matchSuccess").await;

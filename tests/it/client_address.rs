@@ -41,22 +41,25 @@ async fn ban_network(server: &Server) {
 async fn no_header_lifts_a_network_ban() {
     let server = behind_proxy().start().await;
     ban_network(&server).await;
-    let (appended, real) = ("X-Forwarded-For: 203.0.113.9", "X-Real-IP: 203.0.113.9");
-    for (sent, written, expected) in [
-        ("X-Real-IP: 198.51.100.7", appended, "unclear"),
-        ("x-real-ip: nonsense", appended, "unclear"),
-        ("FORWARDED: for=198.51.100.7", appended, "unclear"),
-        ("Forwarded: \"", appended, "unclear"),
-        ("X-Forwarded-For: 198.51.100.7", real, "unclear"),
-        ("X-Forwarded-For: 127.0.0.1", real, "BANNED"),
-        ("X-Real-IP: 198.51.100.7", real, "BANNED"),
-        ("X-Forwarded-For: 198.51.100.7", appended, "BANNED"),
+    let (forwarded_for, real_ip) = ("X-Forwarded-For: 203.0.113.9", "X-Real-IP: 203.0.113.9");
+    for (from_client, from_proxy, expected) in [
+        ("X-Real-IP: 198.51.100.7", forwarded_for, "unclear"),
+        ("x-real-ip: nonsense", forwarded_for, "unclear"),
+        ("FORWARDED: for=198.51.100.7", forwarded_for, "unclear"),
+        ("Forwarded: \"", forwarded_for, "unclear"),
+        ("X-Forwarded-For: 198.51.100.7", real_ip, "unclear"),
+        ("X-Forwarded-For: 127.0.0.1", real_ip, "BANNED"),
+        ("X-Real-IP: 198.51.100.7", real_ip, "BANNED"),
+        ("X-Forwarded-For: 198.51.100.7", forwarded_for, "BANNED"),
         ("Accept: */*", "X-Forwarded-For: é, 203.0.113.9", "BANNED"),
     ] {
-        let response = send(&server, "", GUEST, &[sent, written]).await;
-        assert!(status(&response) == "403" && response.contains(expected), "{sent}: {response}");
+        let response = send(&server, "", GUEST, &[from_client, from_proxy]).await;
+        assert!(
+            status(&response) == "403" && response.contains(expected),
+            "{from_client}: {response}"
+        );
     }
-    let conflict = ["X-Real-IP: 198.51.100.7", appended];
+    let conflict = ["X-Real-IP: 198.51.100.7", forwarded_for];
     assert_eq!(status(&send(&server, "", HANDSHAKE, &conflict).await), "403");
     server.wait_for_log("client address is unclear").await;
     let agreeing = ["X-Real-IP: 198.51.100.7", "X-Forwarded-For: 198.51.100.7"];
@@ -64,7 +67,7 @@ async fn no_header_lifts_a_network_ban() {
 }
 
 #[tokio::test]
-async fn only_the_chosen_header_counts() {
+async fn only_the_configured_header_is_used() {
     let options = behind_proxy().env("CLIENT_IP_HEADER", "X-Real-IP").env("PROXY_PROTOCOL", "off");
     let server = options.start().await;
     ban_network(&server).await;
@@ -87,8 +90,8 @@ async fn client_in_a_proxy_header_must_use_tls() {
     for (line, expected) in [("GET /api-docs/", "308"), (GUEST, "403"), ("GET /health", "200")] {
         assert_eq!(status(&send(&server, PROXY_HEADER, line, &claims).await), expected, "{line}");
     }
-    for own in ["", "PROXY UNKNOWN\r\n"] {
-        assert_eq!(status(&send(&server, own, GUEST, &[]).await), "200", "{own:?}");
+    for prefix in ["", "PROXY UNKNOWN\r\n"] {
+        assert_eq!(status(&send(&server, prefix, GUEST, &[]).await), "200", "{prefix:?}");
     }
 }
 

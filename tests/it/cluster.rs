@@ -32,8 +32,8 @@ async fn players_on_different_nodes_are_matched_and_finish_a_battle() {
         let b = TestPlayer::new(&cluster.nodes[other], 1).await;
         let battle = TestBattle::pair(a, b).await;
         battle.ready().await;
-        let (end, same) = battle.play(5, -1, false).await;
-        assert_eq!(end.data, same.data);
+        let (end_a, end_b) = battle.play(5, -1, false).await;
+        assert_eq!(end_a.data, end_b.data);
         assert_same_messages(&messages(&battle.a.client), &messages(&battle.b.client));
         battle.a.client.event("roomClosed").await;
         battle.b.client.event("roomClosed").await;
@@ -62,8 +62,8 @@ async fn battle_continues_when_the_leader_dies_with_a_player_on_it() {
 
     let prompt = battle.b.wait_for_prompt(turn.sequence).await;
     battle.a.wait_for_prompt(turn.sequence).await;
-    let (end, same) = battle.play(7, prompt, true).await;
-    assert_eq!(end.data, same.data, "both players saw the same end");
+    let (end_a, end_b) = battle.play(7, prompt, true).await;
+    assert_eq!(end_a.data, end_b.data, "both players saw the same end");
 
     cluster.nodes[leader].restart().await;
     assert_ne!(cluster.leader(leader).await, leader, "it rejoined as a follower");
@@ -79,8 +79,8 @@ async fn follower_death_fails_no_command() {
     let battle = TestBattle::pair(a, b).await;
     battle.ready().await;
     cluster.nodes[dying].kill9();
-    let (end, same) = battle.play(11, -1, false).await;
-    assert_eq!(end.data, same.data);
+    let (end_a, end_b) = battle.play(11, -1, false).await;
+    assert_eq!(end_a.data, end_b.data);
 }
 
 #[tokio::test]
@@ -99,21 +99,21 @@ async fn leader_shutdown_under_load_takes_one_election() {
     let leader = cluster.leader(0).await;
     let others = [(leader + 1) % 3, (leader + 2) % 3];
     let term = cluster.terms().await[others[0]];
-    let callers =
+    let creators =
         others.map(|index| GuestCreators::start(std::slice::from_ref(&cluster.nodes[index]), 4));
-    callers[0].wait_for_more(50).await;
+    creators[0].wait_for_more(50).await;
     let log = cluster.nodes[leader].log();
     assert!(cluster.nodes[leader].terminate().await.success());
     assert!(
         log.find(|line| line.contains("transferred leadership")).is_some(),
         "leadership was transferred before it exited"
     );
-    for callers in &callers {
-        callers.wait_for_more(50).await;
+    for creators in &creators {
+        creators.wait_for_more(50).await;
     }
     let mut acknowledged = Vec::new();
-    for callers in callers {
-        acknowledged.extend(callers.stop().await);
+    for creators in creators {
+        acknowledged.extend(creators.stop().await);
     }
     cluster.nodes[leader].restart().await;
     assert_eq!(cluster.terms().await[others[0]], term + 1, "there was exactly one election");
@@ -135,7 +135,7 @@ async fn battles_rooms_and_queue_survive_killing_all_nodes() {
     room.a.client.ok("ready", &[]).await;
     let mut waiting = TestPlayer::new(&cluster.nodes[2], 2).await;
     waiting.join().await;
-    let (before, before_it_begins) = (battle.b.state().await, room.b.state().await);
+    let (before, unstarted_state) = (battle.b.state().await, room.b.state().await);
 
     cluster.nodes.iter_mut().for_each(crate::harness::Server::kill9);
     cluster.restart_dead().await;
@@ -148,12 +148,15 @@ async fn battles_rooms_and_queue_survive_killing_all_nodes() {
 
     room.a.reconnect(&cluster.nodes[0]).await;
     room.b.reconnect(&cluster.nodes[1]).await;
-    assert_eq!(room.b.state().await, before_it_begins);
+    assert_eq!(room.b.state().await, unstarted_state);
     room.b.client.ok("ready", &[]).await;
-    let begins = room.a.message("BATTLE_START").await;
-    assert_eq!(begins.sequence, 0, "the battle had not started, and the first ready survived");
-    let (prompt, same) = tokio::join!(room.a.wait_for_prompt(0), room.b.wait_for_prompt(0));
-    assert_eq!(prompt, same);
+    let start_message = room.a.message("BATTLE_START").await;
+    assert_eq!(
+        start_message.sequence, 0,
+        "the battle had not started, and the first ready survived"
+    );
+    let (prompt, prompt_b) = tokio::join!(room.a.wait_for_prompt(0), room.b.wait_for_prompt(0));
+    assert_eq!(prompt, prompt_b);
 
     waiting.reconnect(&cluster.nodes[0]).await;
     waiting.join().await;

@@ -33,11 +33,11 @@ async fn assert_refuses_to_start<const N: usize>(node: &mut Server, expected: [&
 async fn killed_node_with_data() -> Server {
     let options = Options::default().env("RAFT_SNAPSHOT_ENTRIES", "100");
     let node = [options.env("RAFT_KEEP_ENTRIES", "100").start().await];
-    let callers = GuestCreators::start(&node, 1);
-    callers.wait_for_more(350).await;
+    let creators = GuestCreators::start(&node, 1);
+    creators.wait_for_more(350).await;
     let snapshot = || async { newest_snapshot(node[0].dir()) };
     eventually("a purge", snapshot, |(position, _)| *position >= 250).await;
-    callers.stop().await;
+    creators.stop().await;
     let [mut node] = node;
     node.kill9();
     node
@@ -157,18 +157,18 @@ async fn node_with_corrupt_wal_fails_to_start_and_cluster_continues() {
 
 #[tokio::test]
 async fn corrupt_records_and_snapshot_are_rebuilt_from_raft_log() {
-    let eager = |_, options: Options| options.env("RAFT_SNAPSHOT_ENTRIES", "100");
-    let mut cluster = TestCluster::start_with(eager).await;
-    let callers = GuestCreators::start(&cluster.nodes, 1);
-    callers.wait_for_more(150).await;
+    let frequent_snapshots = |_, options: Options| options.env("RAFT_SNAPSHOT_ENTRIES", "100");
+    let mut cluster = TestCluster::start_with(frequent_snapshots).await;
+    let creators = GuestCreators::start(&cluster.nodes, 1);
+    creators.wait_for_more(150).await;
     let victim = (cluster.leader(0).await + 1) % 3;
     let dir = cluster.nodes[victim].dir().to_owned();
     let snapshot = || async { newest_snapshot(&dir).0 };
     while snapshot().await == 0 {
-        callers.wait_for_more(30).await;
+        creators.wait_for_more(30).await;
     }
     cluster.nodes[victim].kill9();
-    let acknowledged = callers.stop().await;
+    let acknowledged = creators.stop().await;
     flip_bit(&newest_snapshot(&dir).1);
     truncate_half(&dir.join("records/db"));
     cluster.nodes[victim].restart().await;
@@ -190,9 +190,9 @@ async fn fresh_volume_counts_as_empty_directory() {
 #[tokio::test]
 async fn partial_page_table_after_kill_loses_no_data() {
     let mut node = Server::start().await;
-    let callers = GuestCreators::start(std::slice::from_ref(&node), 1);
-    callers.wait_for_more(20).await;
-    let acknowledged = callers.stop().await;
+    let creators = GuestCreators::start(std::slice::from_ref(&node), 1);
+    creators.wait_for_more(20).await;
+    let acknowledged = creators.stop().await;
     node.kill9();
     // The database only writes a page table on a start that finds existing data.
     node.restart().await;

@@ -11,7 +11,7 @@ use crate::harness::process::Options;
 use crate::harness::{Http, Server, eventually};
 
 /// Number of concurrent clients per node.
-const CALLERS: usize = 6;
+const CLIENTS_PER_NODE: usize = 6;
 
 /// Expected panics. The records database panics when its last handle is dropped on a disk that fails to sync. The node
 /// is exiting at that point, and each test checks how it exits.
@@ -37,33 +37,33 @@ async fn assert_exits(node: &mut Server, cause: &str) {
 
 async fn check_single_node_exits(disk: DiskCondition, cause: &str) {
     let mut node = [faulty(Options::default()).start().await];
-    let callers = GuestCreators::start(&node, CALLERS);
-    callers.wait_for_more(30).await;
+    let creators = GuestCreators::start(&node, CLIENTS_PER_NODE);
+    creators.wait_for_more(30).await;
     node[0].disk().set_condition(disk);
     assert_exits(&mut node[0], cause).await;
-    let acknowledged = callers.stop().await;
+    let acknowledged = creators.stop().await;
     node[0].roll_back_disk();
     node[0].disk().set_condition(DiskCondition::Healthy);
     node[0].restart().await;
     assert_eq!(missing(&node, &acknowledged).await, Vec::<String>::new());
-    GuestCreators::start(&node, CALLERS).wait_for_more(10).await;
+    GuestCreators::start(&node, CLIENTS_PER_NODE).wait_for_more(10).await;
 }
 
 async fn check_cluster_node_exits(disk: DiskCondition, cause: &str, is_leader: bool) {
     let mut cluster = TestCluster::start_with(|_, options| faulty(options)).await;
     let leader = cluster.leader(0).await;
     let victim = if is_leader { leader } else { (leader + 1) % 3 };
-    let callers = GuestCreators::start(&cluster.nodes, CALLERS);
-    callers.wait_for_more(30).await;
+    let creators = GuestCreators::start(&cluster.nodes, CLIENTS_PER_NODE);
+    creators.wait_for_more(30).await;
     cluster.nodes[victim].disk().set_condition(disk);
     assert_exits(&mut cluster.nodes[victim], cause).await;
-    callers.wait_for_more(30).await;
-    let acknowledged = callers.stop().await;
+    creators.wait_for_more(30).await;
+    let acknowledged = creators.stop().await;
     cluster.nodes[victim].roll_back_disk();
     cluster.nodes[victim].disk().set_condition(DiskCondition::Healthy);
     cluster.nodes[victim].restart().await;
     assert_eq!(missing(&cluster.nodes, &acknowledged).await, Vec::<String>::new());
-    GuestCreators::start(&cluster.nodes[victim..=victim], CALLERS).wait_for_more(10).await;
+    GuestCreators::start(&cluster.nodes[victim..=victim], CLIENTS_PER_NODE).wait_for_more(10).await;
 }
 
 #[tokio::test]
@@ -113,12 +113,12 @@ async fn check_slow_disk_causes_no_election(is_leader: bool) {
     let victim = if is_leader { leader } else { (leader + 1) % 3 };
     let known = || leaderships(&cluster);
     let before =
-        eventually("all nodes to agree on the leader", known, |reigns| reigns.len() == 1).await;
+        eventually("all nodes to agree on the leader", known, |reported| reported.len() == 1).await;
     cluster.nodes[victim].disk().set_condition(DiskCondition::Slow(200));
-    let callers = GuestCreators::start(&cluster.nodes, CALLERS);
-    callers.wait_for_more(120).await;
+    let creators = GuestCreators::start(&cluster.nodes, CLIENTS_PER_NODE);
+    creators.wait_for_more(120).await;
     assert_eq!(leaderships(&cluster).await, before);
-    let acknowledged = callers.stop().await;
+    let acknowledged = creators.stop().await;
     cluster.nodes[victim].disk().set_condition(DiskCondition::Healthy);
     assert_eq!(missing(&cluster.nodes, &acknowledged).await, Vec::<String>::new());
     cluster.nodes.iter_mut().for_each(Server::kill9);

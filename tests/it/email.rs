@@ -18,8 +18,8 @@ const VERIFY: &str = "/api/v1/email/verify-code";
 const BIND: &str = "/api/v1/email/bind";
 const RECOVER: &str = "/api/v1/email/recover";
 const UNBIND: &str = "/api/v1/email/unbind";
-const CODE_BAD: &str = "验证码无效或已过期";
-const TAKEN: &str = "该邮箱已被其他玩家绑定";
+const INVALID_CODE_MESSAGE: &str = "验证码无效或已过期";
+const EMAIL_TAKEN_MESSAGE: &str = "该邮箱已被其他玩家绑定";
 
 /// Posts a request, retrying while the response is 503.
 async fn post(server: &Server, path: &str, body: &Value) -> HttpResponse {
@@ -44,7 +44,7 @@ fn assert_rejected(response: &HttpResponse, status: u16, message: &str) {
     assert_eq!((response.status.as_u16(), &body["message"]), (status, &json!(message)), "{body}");
 }
 
-fn to_bind(email: &str, player: &str) -> Value {
+fn bind_code_request(email: &str, player: &str) -> Value {
     json!({"email": email, "playerId": player, "purpose": "bind"})
 }
 
@@ -61,7 +61,7 @@ fn wrong_code(code: &str) -> &'static str {
 /// and the bind response.
 pub(crate) async fn register(server: &Server, relay: &SmtpRelay, email: &str) -> (String, Value) {
     let id = guest(server).await;
-    let sent = post(server, SEND, &to_bind(email, &id)).await;
+    let sent = post(server, SEND, &bind_code_request(email, &id)).await;
     assert_eq!(sent.status, StatusCode::OK, "{sent:?}");
     let code = relay.code_to(email).await;
     let bound = post(server, BIND, &with_code(email, &code, &id)).await;
@@ -89,7 +89,7 @@ async fn code_is_sent_in_a_well_formed_multipart_email(store: AccountStorage) {
         .start()
         .await;
     let id = guest(&server).await;
-    let sent = post(&server, SEND, &to_bind("ann@game.example", &id)).await;
+    let sent = post(&server, SEND, &bind_code_request("ann@game.example", &id)).await;
     assert_eq!(sent.json(), json!({"success": true, "message": "验证码已发送，请查收邮件"}));
     let mail = relay.mail_to("ann@game.example").await;
     let envelope = json!({"from": "noreply@yuuinih.com", "to": ["ann@game.example"]});
@@ -117,7 +117,7 @@ async fn code_is_sent_in_a_well_formed_multipart_email(store: AccountStorage) {
 async fn email_is_logged_without_smtp_relay(store: AccountStorage) {
     let server = store.start().await;
     let id = guest(&server).await;
-    post(&server, SEND, &to_bind("ann@game.example", &id)).await;
+    post(&server, SEND, &bind_code_request("ann@game.example", &id)).await;
     let written = || async { server.has_logged("您正在进行绑定邮箱操作") };
     eventually("the email in the logs", written, |written| *written).await;
     server.wait_for_log("ann@game.example").await;
@@ -147,7 +147,7 @@ async fn relay_failure_returns_500_and_counts_towards_rate_limit(store: AccountS
     for (options, email) in options.into_iter().zip(emails) {
         let server = store.configure(options).start().await;
         let id = guest(&server).await;
-        let body = to_bind(email, &id);
+        let body = bind_code_request(email, &id);
         assert_rejected(&post(&server, SEND, &body).await, 500, "验证码发送失败，请稍后重试");
         let again = post(&server, SEND, &body).await;
         assert_rejected(&again, 429, "发送过于频繁，请稍后再试");
@@ -210,7 +210,7 @@ async fn registered_player_needs_token_on_every_node(store: AccountStorage) {
     assert_eq!(recovered["player"]["id"], json!(id));
     assert_eq!(recovered["player"]["name"], "Ann");
     ClientBuilder::player(one, &id).token(access_token(&recovered)).open().await.settle().await;
-    assert_rejected(&post(one, RECOVER, &body).await, 400, CODE_BAD);
+    assert_rejected(&post(one, RECOVER, &body).await, 400, INVALID_CODE_MESSAGE);
 
     // Unbinding makes the player a guest again.
     let unbound =
@@ -233,14 +233,14 @@ async fn code_limits_are_cluster_wide_and_survive_full_restart(store: AccountSto
     let mut cluster = TestCluster::start_with(limited).await;
     let id = guest(&cluster.nodes[0]).await;
     for (node, email) in ["a@x.example", "b@x.example", "c@x.example"].iter().enumerate() {
-        let sent = post(&cluster.nodes[node], SEND, &to_bind(email, &id)).await;
+        let sent = post(&cluster.nodes[node], SEND, &bind_code_request(email, &id)).await;
         assert_eq!(sent.status, StatusCode::OK, "{sent:?}");
     }
     let too_often = "发送过于频繁，请稍后再试";
     // The first is too soon after a code that another node sent. The second exceeds the limit per IP address.
     for (node, email) in [(1, "a@x.example"), (2, "d@x.example")] {
         assert_rejected(
-            &post(&cluster.nodes[node], SEND, &to_bind(email, &id)).await,
+            &post(&cluster.nodes[node], SEND, &bind_code_request(email, &id)).await,
             429,
             too_often,
         );
@@ -249,13 +249,17 @@ async fn code_limits_are_cluster_wide_and_survive_full_restart(store: AccountSto
     let code = relay.code_to("b@x.example").await;
     for node in [0, 1] {
         let verify = json!({"email": "b@x.example", "code": wrong_code(&code), "playerId": id, "purpose": "bind"});
-        assert_rejected(&post(&cluster.nodes[node], VERIFY, &verify).await, 400, CODE_BAD);
+        assert_rejected(
+            &post(&cluster.nodes[node], VERIFY, &verify).await,
+            400,
+            INVALID_CODE_MESSAGE,
+        );
     }
 
     cluster.nodes.iter_mut().for_each(Server::kill9);
     cluster.restart_dead().await;
     assert_rejected(
-        &post(&cluster.nodes[0], SEND, &to_bind("d@x.example", &id)).await,
+        &post(&cluster.nodes[0], SEND, &bind_code_request("d@x.example", &id)).await,
         429,
         too_often,
     );
@@ -263,9 +267,9 @@ async fn code_limits_are_cluster_wide_and_survive_full_restart(store: AccountSto
     let bind = |code: &str| with_code("b@x.example", code, &id);
     for node in [2, 1, 0] {
         let response = post(&cluster.nodes[node], BIND, &bind(wrong_code(&code))).await;
-        assert_rejected(&response, 400, CODE_BAD);
+        assert_rejected(&response, 400, INVALID_CODE_MESSAGE);
     }
-    assert_rejected(&post(&cluster.nodes[1], BIND, &bind(&code)).await, 400, CODE_BAD);
+    assert_rejected(&post(&cluster.nodes[1], BIND, &bind(&code)).await, 400, INVALID_CODE_MESSAGE);
     let code = relay.code_to("c@x.example").await;
     let bound = post(&cluster.nodes[2], BIND, &with_code("c@x.example", &code, &id)).await;
     assert_eq!(bound.status, StatusCode::OK, "a code also survives the restart: {bound:?}");
@@ -278,15 +282,18 @@ async fn concurrent_binds_with_one_code_have_one_winner(store: AccountStorage) {
     let (ann, bob) = (guest(&cluster.nodes[0]).await, guest(&cluster.nodes[1]).await);
     for round in 0..5 {
         let email = format!("race{round}@x.example");
-        let sent = post(&cluster.nodes[2], SEND, &to_bind(&email, &ann)).await;
+        let sent = post(&cluster.nodes[2], SEND, &bind_code_request(&email, &ann)).await;
         assert_eq!(sent.status, StatusCode::OK, "{sent:?}");
         let code = relay.code_to(&email).await;
-        let by = [
+        let contenders = [
             (&cluster.nodes[0], guest(&cluster.nodes[0]).await),
             (&cluster.nodes[1], guest(&cluster.nodes[1]).await),
         ];
-        let bodies = by.each_ref().map(|(_, id)| with_code(&email, &code, id));
-        let both = tokio::join!(post(by[0].0, BIND, &bodies[0]), post(by[1].0, BIND, &bodies[1]));
+        let bodies = contenders.each_ref().map(|(_, id)| with_code(&email, &code, id));
+        let both = tokio::join!(
+            post(contenders[0].0, BIND, &bodies[0]),
+            post(contenders[1].0, BIND, &bodies[1])
+        );
         let both = [both.0, both.1];
         let won: Vec<usize> =
             (0..2).filter(|index| both[*index].status == StatusCode::OK).collect();
@@ -294,13 +301,17 @@ async fn concurrent_binds_with_one_code_have_one_winner(store: AccountStorage) {
         // The error depends on which check fails first.
         let lost = &both[1 - winner];
         let message = lost.json()["message"].clone();
-        assert!(lost.status == 400 && (message == CODE_BAD || message == TAKEN), "{lost:?}");
+        assert!(
+            lost.status == 400
+                && (message == INVALID_CODE_MESSAGE || message == EMAIL_TAKEN_MESSAGE),
+            "{lost:?}"
+        );
         let path = format!("/api/v1/email/check-binding?email={email}");
         let owner = Http::get(&cluster.nodes[2], &path).send().await.json();
-        assert_eq!(owner["playerId"], json!(by[winner].1));
+        assert_eq!(owner["playerId"], json!(contenders[winner].1));
         // The loser can no longer request a code for this email address.
-        let loser = to_bind(&email, &by[1 - winner].1);
-        assert_rejected(&post(&cluster.nodes[2], SEND, &loser).await, 400, TAKEN);
+        let loser = bind_code_request(&email, &contenders[1 - winner].1);
+        assert_rejected(&post(&cluster.nodes[2], SEND, &loser).await, 400, EMAIL_TAKEN_MESSAGE);
     }
     // These two never used a code, so they are still guests.
     for id in [ann, bob] {

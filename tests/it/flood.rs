@@ -116,9 +116,9 @@ async fn binary_attachments_close_a_websocket() {
 async fn binary_attachments_close_a_polling_session() {
     let server = Server::start().await;
     let before = baseline_kib(&server).await;
-    let heavy = format!("b{}", "AAAA".repeat(100_000));
+    let attachment = format!("b{}", "AAAA".repeat(100_000));
     let announced =
-        ATTACHMENT_PACKETS.iter().flat_map(|packet| [vec![*packet], vec![packet, &heavy]]);
+        ATTACHMENT_PACKETS.iter().flat_map(|packet| [vec![*packet], vec![packet, &attachment]]);
     for packets in announced.chain([vec!["bAAAA"]]) {
         let sent: Vec<&str> =
             packets.iter().map(|packet| &packet[..packet.len().min(80)]).collect();

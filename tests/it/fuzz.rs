@@ -83,11 +83,11 @@ async fn payloads(server: &Server, mut rng: StdRng) {
 
 async fn assert_acked(client: &Client, event: &str, args: &[Value]) {
     let reply = client.request(event, args).await;
-    let stable = |code: &str| {
-        let fits = |c: char| c.is_ascii_uppercase() || c.is_ascii_digit() || c == '_';
-        !code.is_empty() && code.chars().all(fits)
+    let is_stable_code = |code: &str| {
+        let is_code_char = |c: char| c.is_ascii_uppercase() || c.is_ascii_digit() || c == '_';
+        !code.is_empty() && code.chars().all(is_code_char)
     };
-    let rejected = reply["status"] == "ERROR" && reply["code"].as_str().is_some_and(stable);
+    let rejected = reply["status"] == "ERROR" && reply["code"].as_str().is_some_and(is_stable_code);
     assert!(reply["status"] == "SUCCESS" || rejected, "{event} {args:?}: {reply}");
     assert_ne!(reply["code"], "INTERNAL_ERROR", "{event} {args:?}: {reply}");
     assert_ne!(reply["details"], "INTERNAL_ERROR", "{event} {args:?}: {reply}");
@@ -241,14 +241,14 @@ async fn polling(server: &Server, mut rng: StdRng) {
                 .collect();
             post(server, &path, packets.join("\u{1e}")).await;
         }
-        let odd = |rng: &mut StdRng| {
+        let random_query = |rng: &mut StdRng| {
             let words =
                 ["EIO", "sid", "transport", "=", "&", "%", "%00", "4", "3", "x", "websocket"];
             (0..rng.random_range(0..9))
                 .map(|_| *words.choose(rng).expect("some"))
                 .collect::<String>()
         };
-        let path = format!("/socket.io/?{}", odd(&mut rng));
+        let path = format!("/socket.io/?{}", random_query(&mut rng));
         assert_no_server_error(Http::get(server, &path).exchange()).await;
     }
 }

@@ -135,7 +135,7 @@ async fn guest_id_from_another_ip_cannot_take_seat_or_forfeit_battle() {
     a.client.disconnect();
     wait_for_online_count(&b.client, 1).await;
     let impostor =
-        ClientBuilder::player(&server, &id).session("stranger").from(OTHER_HOST).open().await;
+        ClientBuilder::player(&server, &id).session("impostor").from(OTHER_HOST).open().await;
     let anonymous = ClientBuilder::player(&server, &id).from(OTHER_HOST).open().await;
     for intruder in [&impostor, &anonymous] {
         assert_eq!(intruder.rejected("getState", &[]).await.1, "BATTLE_NOT_FOUND");

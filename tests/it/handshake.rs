@@ -10,8 +10,8 @@ use crate::harness::{
     Client, ClientBuilder, RawSocket, Server, connected_guest, eventually, guest,
 };
 
-async fn connect_error(dial: ClientBuilder) -> String {
-    match dial.try_open().await {
+async fn connect_error(builder: ClientBuilder) -> String {
+    match builder.try_open().await {
         Ok(_) => panic!("the handshake was accepted"),
         Err(text) => text,
     }
@@ -143,9 +143,9 @@ async fn unknown_events_and_events_without_callback_get_no_ack() {
 async fn non_callback_trailing_argument_is_ignored() {
     let server = Server::start().await;
     let (_, client) = connected_guest(&server).await;
-    for odd in [json!(5), json!("callback"), json!(null), json!([]), json!({"f": 1})] {
-        client.emit("cancelMatchmaking", std::slice::from_ref(&odd)).await;
-        client.emit("getState", &[odd]).await;
+    for argument in [json!(5), json!("callback"), json!(null), json!([]), json!({"f": 1})] {
+        client.emit("cancelMatchmaking", std::slice::from_ref(&argument)).await;
+        client.emit("getState", &[argument]).await;
     }
     client.settle().await;
 }
@@ -155,9 +155,12 @@ async fn one_player_can_connect_from_several_ip_addresses() {
     let server = Server::start().await;
     let id = guest(&server).await;
     let mut clients: Vec<Client> = Vec::new();
-    for last in 1..=5 {
+    for last_octet in 1..=5 {
         clients.push(
-            ClientBuilder::player(&server, &id).from(Ipv4Addr::new(127, 0, 0, last)).open().await,
+            ClientBuilder::player(&server, &id)
+                .from(Ipv4Addr::new(127, 0, 0, last_octet))
+                .open()
+                .await,
         );
     }
     assert_eq!(

@@ -120,14 +120,15 @@ fn every_documented_limit_has_a_test() {
     let exists = |test: &str| {
         sources.contains(&format!("fn {test}(")) || paths.iter().any(|path| path.ends_with(test))
     };
-    let here: Vec<&str> = ALL.iter().copied().flatten().map(|(title, _)| *title).collect();
+    let tested_here: Vec<&str> = ALL.iter().copied().flatten().map(|(title, _)| *title).collect();
     let elsewhere = elsewhere::TESTED_BY.iter();
     let missing: Vec<_> = elsewhere.clone().filter(|(_, test)| !exists(test)).collect();
     assert!(
         missing.is_empty(),
         "tests/it/limits/elsewhere.rs lists tests that do not exist: {missing:?}"
     );
-    let tested: Vec<&str> = here.into_iter().chain(elsewhere.map(|(title, _)| *title)).collect();
+    let tested: Vec<&str> =
+        tested_here.into_iter().chain(elsewhere.map(|(title, _)| *title)).collect();
     let untested: Vec<_> = rows.iter().filter(|row| !tested.contains(&&*row.title)).collect();
     assert!(untested.is_empty(), "these rows of limits.md have no test: {untested:#?}");
     let unknown: Vec<_> =

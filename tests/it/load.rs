@@ -34,22 +34,22 @@ async fn start_cluster_with_long_election_timeout() -> TestCluster {
 /// Running battles with two players each, spread over the nodes.
 struct Battles {
     players: Vec<JoinHandle<Result<(), Disconnected>>>,
-    ledger: Arc<PlayStats>,
+    stats: Arc<PlayStats>,
 }
 
 impl Battles {
     async fn start(cluster: &TestCluster, count: usize) -> Self {
-        let ledger = Arc::<PlayStats>::default();
+        let stats = Arc::<PlayStats>::default();
         let connecting = (0..2 * count).map(|index| async move {
             let node = &cluster.nodes[index % cluster.nodes.len()];
             LightPlayer::connect(node, &guest(node).await, Ipv4Addr::LOCALHOST).await
         });
         let players = join_all(connecting).await.into_iter().enumerate();
         let players = players.map(|(team, mut player)| {
-            let ledger = ledger.clone();
-            tokio::spawn(async move { player.play_one_battle(team, QUICK, &ledger).await })
+            let stats = stats.clone();
+            tokio::spawn(async move { player.play_one_battle(team, QUICK, &stats).await })
         });
-        Self { players: players.collect(), ledger }
+        Self { players: players.collect(), stats }
     }
 
     /// Returns whether any player is still playing.
@@ -63,16 +63,16 @@ impl Battles {
         for player in join_all(self.players).await {
             player.expect("no player times out").expect("no player is disconnected");
         }
-        let ends = self.ledger.ends.lock().clone();
-        assert_eq!(self.ledger.ended("all_pet_fainted"), players, "ends: {ends:?}");
-        let rejections = self.ledger.rejections.lock().clone();
+        let ends = self.stats.ends.lock().clone();
+        assert_eq!(self.stats.ended("all_pet_fainted"), players, "ends: {ends:?}");
+        let rejections = self.stats.rejections.lock().clone();
         assert!(rejections.is_empty(), "a well-behaved player was rejected: {rejections:?}");
     }
 }
 
 #[tokio::test]
 async fn hundreds_of_idle_sockets_cause_no_election_or_disconnect() {
-    let _turn = cpu_permit().await;
+    let _permit = cpu_permit().await;
     raise_open_files();
     let cluster = start_cluster_with_long_election_timeout().await;
     let terms = cluster.terms().await;

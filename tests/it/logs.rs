@@ -64,7 +64,7 @@ async fn request_id_traces_selection_to_socket_on_other_node() {
 async fn debug_logs_contain_no_tokens_or_teams() {
     let server = with_debug_logs(require_tokens(Options::default())).start().await;
     let ann = GuestTokens::create(&server).await;
-    let client = ann.dial(&server).open().await;
+    let client = ann.builder(&server).open().await;
     client.ok("joinMatchmaking", &[player_schema(0, &ann.id)]).await;
     client.rejected("joinMatchmaking", &[json!({"name": secret_name(9, &ann.id)})]).await;
     let (status, pair) = refresh(&ann.refresh, &server).await;

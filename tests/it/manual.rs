@@ -1,10 +1,10 @@
 //! Tests the manual by running its commands against real servers.
 //!
 //! The language of a fenced block may be followed by the hosts on which it runs, as in `sh game1 game2`; these are not
-//! rendered. Each host is a test server, and [`World::here`] maps the manual's paths and addresses to the test's. The
-//! blocks of a page run in order. The output must match what a `console` block shows, ignoring numbers and which node
-//! is the leader; `…` matches anything. `ini` blocks are settings. All other command lines must at least be accepted by
-//! the program's argument parser.
+//! rendered. Each host is a test server, and [`Deployment::substitutions`] maps the manual's paths and addresses to the
+//! test's. The blocks of a page run in order. The output must match what a `console` block shows, ignoring numbers and
+//! which node is the leader; `…` matches anything. `ini` blocks are settings. All other command lines must at least be
+//! accepted by the program's argument parser.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
@@ -167,13 +167,13 @@ struct Host {
 }
 
 /// The hosts that the manual refers to.
-struct World {
+struct Deployment {
     hosts: BTreeMap<&'static str, Host>,
     /// Temporary directory for the data directories and backups.
     temp_dir: TempDir,
 }
 
-impl World {
+impl Deployment {
     fn new() -> Self {
         let temp_dir = tempfile::tempdir().expect("create a temporary directory");
         let hosts = HOSTS.map(|name| {
@@ -196,19 +196,19 @@ impl World {
 
     /// Forms a three-node cluster as documented, optionally emulating an older feature level.
     async fn formed(level: &str) -> Self {
-        let mut world = Self::new();
-        for host in world.hosts.values_mut() {
+        let mut deployment = Self::new();
+        for host in deployment.hosts.values_mut() {
             host.server.set_env(PRETEND, level);
         }
         let blocks = blocks(CLUSTER);
         let forming = blocks.iter().take_while(|block| block.language != "console");
         for block in forming {
-            world.run(block).await;
+            deployment.run(block).await;
         }
         for name in ["game1", "game2", "game3"] {
-            world.server(name).until_ready().await;
+            deployment.server(name).until_ready().await;
         }
-        world
+        deployment
     }
 
     fn server(&mut self, name: &str) -> &mut Server {
@@ -219,15 +219,15 @@ impl World {
     fn substitutions(&self, name: &str) -> Vec<(String, String)> {
         let path =
             |path: &Path| path.to_str().expect("the temporary path is valid UTF-8").to_owned();
-        let mut here = vec![
+        let mut mapping = vec![
             ("/var/lib/serverv2".to_owned(), path(self.hosts[name].server.dir())),
             ("/var/backups/serverv2".to_owned(), path(&self.temp_dir.path().join("backups"))),
             ("activate-pack spring".to_owned(), "activate-pack starter".to_owned()),
         ];
-        here.extend(self.hosts.iter().map(|(name, host)| {
+        mapping.extend(self.hosts.iter().map(|(name, host)| {
             (format!("{name}:18102"), format!("127.0.0.1:{}", host.port.number))
         }));
-        here
+        mapping
     }
 
     async fn run_all(&mut self, blocks: &[Block]) {
@@ -254,7 +254,7 @@ impl World {
 
     /// Applies an `ini` block to a host. A block for several hosts shows the settings of the first.
     fn apply_settings(&mut self, name: &str, block: &Block) {
-        let here = self.substitutions(name);
+        let mapping = self.substitutions(name);
         let lines = block.text.lines().filter(|line| !line.starts_with('#'));
         for (key, value) in lines.filter_map(|line| line.split_once('=')) {
             let value = match key {
@@ -264,17 +264,16 @@ impl World {
             };
             if value != "…" {
                 let value =
-                    here.iter().fold(value.to_owned(), |it, (from, to)| it.replace(from, to));
+                    mapping.iter().fold(value.to_owned(), |it, (from, to)| it.replace(from, to));
                 self.server(name).set_env(key, &value);
             }
         }
     }
 
     async fn run_step(&mut self, name: &str, step: &Step) {
-        let here = self.substitutions(name);
-        let command = here
-            .iter()
-            .fold(step.command.clone(), |text, (documented, here)| text.replace(documented, here));
+        let mapping = self.substitutions(name);
+        let command =
+            mapping.iter().fold(step.command.clone(), |text, (from, to)| text.replace(from, to));
         let words = words(&command);
         let words: Vec<&str> = words.iter().map(String::as_str).collect();
         let actual = match &words[..] {
@@ -284,7 +283,7 @@ impl World {
                 *self.server(name) = options.start().await;
                 return;
             }
-            ["serverv2", args @ ..] => self.operate(name, args, &here, &step.expected).await,
+            ["serverv2", args @ ..] => self.operate(name, args, &mapping, &step.expected).await,
             ["curl", args @ ..] => self.run_curl(name, args).await,
             ["systemctl", "start", "serverv2"] => {
                 self.server(name).start_again();
@@ -328,7 +327,7 @@ impl World {
         &mut self,
         name: &str,
         args: &[&str],
-        here: &[(String, String)],
+        mapping: &[(String, String)],
         expected: &str,
     ) -> String {
         // Without this flag, `recover` is a dry run and exits with code 2.
@@ -337,9 +336,9 @@ impl World {
         let run = || async {
             let output = run_to_exit(args, &[]).await;
             let [out, err] = [&output.stdout, &output.stderr].map(|it| String::from_utf8_lossy(it));
-            let actual = here
+            let actual = mapping
                 .iter()
-                .fold(out + err, |it, (documented, here)| it.replace(here, documented).into());
+                .fold(out + err, |it, (documented, local)| it.replace(local, documented).into());
             (output.status.code(), actual.into_owned())
         };
         let may_change = args.contains(&"status");
@@ -368,42 +367,42 @@ impl World {
 
 #[tokio::test]
 async fn readme_quick_start_works() {
-    World::new().run_all(&blocks(README)).await;
+    Deployment::new().run_all(&blocks(README)).await;
 }
 
 #[tokio::test]
 async fn deployment_page_matches_actual_output() {
-    World::formed("").await.run_all(&blocks(DEPLOY)).await;
+    Deployment::formed("").await.run_all(&blocks(DEPLOY)).await;
 }
 
 #[tokio::test]
 async fn cluster_page_commands_work() {
-    World::new().run_all(&blocks(CLUSTER)).await;
+    Deployment::new().run_all(&blocks(CLUSTER)).await;
 }
 
 #[tokio::test]
 async fn backup_page_commands_work() {
-    let mut world = World::formed("").await;
+    let mut deployment = Deployment::formed("").await;
     let mut all = blocks(BACKUP);
     let stop = all.iter().position(|block| block.text.contains("systemctl stop"));
     let recovery = all.split_off(stop.expect("the recovery section starts by stopping all nodes"));
-    world.run_all(&all).await;
+    deployment.run_all(&all).await;
     // Lose the quorum.
     for name in ["game2", "game3"] {
-        world.server(name).kill9();
+        deployment.server(name).kill9();
     }
-    world.run_all(&recovery).await;
-    world.server("game1").until_ready().await;
+    deployment.run_all(&recovery).await;
+    deployment.server("game1").until_ready().await;
 }
 
 #[tokio::test]
 async fn upgrade_page_commands_work() {
-    World::formed("1").await.run_all(&blocks(UPGRADE)).await;
+    Deployment::formed("1").await.run_all(&blocks(UPGRADE)).await;
 }
 
 #[tokio::test]
 async fn every_documented_command_parses() {
-    let (mut commands, mut wrong) = (BTreeSet::new(), Vec::new());
+    let (mut commands, mut errors) = (BTreeSet::new(), Vec::new());
     for page in pages("docs").into_iter().chain([README.to_owned()]) {
         for block in blocks(&page) {
             let is_run = !block.hosts.is_empty();
@@ -411,7 +410,7 @@ async fn every_documented_command_parses() {
                 let has_reason = NOT_RUN.iter().any(|(prefix, _)| command.starts_with(prefix));
                 let must_run = [README, CLUSTER, BACKUP, UPGRADE].contains(&&*page);
                 if !is_run && !has_reason && must_run {
-                    wrong.push(format!("{}: {command}: no test runs it", block.location));
+                    errors.push(format!("{}: {command}: no test runs it", block.location));
                 }
                 commands.insert((words(&command), block.location.clone()));
             }
@@ -433,9 +432,9 @@ async fn every_documented_command_parses() {
             let output = run_to_exit(&args, &[]).await;
             if !output.status.success() {
                 let stderr = String::from_utf8_lossy(&output.stderr);
-                wrong.push(format!("{location}: {}: {stderr}", words.join(" ")));
+                errors.push(format!("{location}: {}: {stderr}", words.join(" ")));
             }
         }
     }
-    assert!(wrong.is_empty(), "{}", wrong.join("\n"));
+    assert!(errors.is_empty(), "{}", errors.join("\n"));
 }

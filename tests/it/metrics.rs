@@ -235,11 +235,11 @@ async fn concurrent_scrapes_share_cached_page_during_battle() {
         scrapes.join_all().await.into_iter().flatten().collect::<BTreeSet<_>>()
     };
     let started = std::time::Instant::now();
-    let (pages, (end, same)) = tokio::join!(scraping, battle.play(5, -1, false));
+    let (pages, (end_a, end_b)) = tokio::join!(scraping, battle.play(5, -1, false));
     // At most one page is rendered per 200 ms, however busy the host is.
     let bound = started.elapsed().as_millis() / 200 + 1;
     assert!((pages.len() as u128) <= bound, "{} pages, {bound} at most", pages.len());
-    assert_eq!(end.data, same.data);
+    assert_eq!(end_a.data, end_b.data);
     for page in pages {
         MetricsPage::parse(std::str::from_utf8(&page).expect("the page is UTF-8"));
     }
@@ -275,14 +275,14 @@ async fn three_nodes_report_one_leader_and_same_cluster_metrics() {
 async fn battle_reconnects_and_last_backup_time_are_reported() {
     let server = Server::with("DISCONNECT_GRACE_PERIOD_TTL", "1").start().await;
     let mut battle = TestBattle::started(&server).await;
-    let returned = async |outcome: &'static str| {
+    let reconnects = async |outcome: &'static str| {
         scrape(&server).await.sum("serverv2_battle_returns_total", &[("outcome", outcome)])
     };
     battle.a.reconnect(&server).await;
     let TestBattle { a, b, .. } = battle;
     a.client.disconnect();
     b.client.event("roomClosed").await;
-    eventually("reconnect counted as too late", || returned("too_late"), |count| *count > 0.5)
+    eventually("reconnect counted as too late", || reconnects("too_late"), |count| *count > 0.5)
         .await;
 
     let backup =

@@ -14,7 +14,7 @@ use crate::harness::{Http, eventually, guest};
 #[tokio::test]
 async fn database_client_skips_dead_address() {
     let database = Database::fresh().await;
-    let _gone = UnresponsiveHost::at_port(database.port);
+    let _unresponsive = UnresponsiveHost::at_port(database.port);
     let url = database.url.replace("127.0.0.1", SHARED_NAME);
     let server = with_resolver(Options::default()).env("DATABASE_URL", &url).start().await;
     let id = guest(&server).await;
@@ -24,7 +24,7 @@ async fn database_client_skips_dead_address() {
 #[tokio::test]
 async fn smtp_client_skips_dead_address() {
     let relay = SmtpRelay::start().await;
-    let _gone = UnresponsiveHost::at_port(relay.port());
+    let _unresponsive = UnresponsiveHost::at_port(relay.port());
     let options = with_resolver(relay.configure(Options::default())).env("SMTP_HOST", SHARED_NAME);
     let server = options.start().await;
     let body =
@@ -37,7 +37,7 @@ async fn smtp_client_skips_dead_address() {
 #[tokio::test]
 async fn redis_client_skips_dead_address() {
     let redis = Redis::start().await;
-    let _gone = UnresponsiveHost::at_port(redis.port());
+    let _unresponsive = UnresponsiveHost::at_port(redis.port());
     let url = format!("redis://{SHARED_NAME}:{}", redis.port());
     let server = with_resolver(Options::default()).env("REDIS_URL", &url).start().await;
     let health = || async { Http::get(&server, "/health").send().await.json()["cluster"].clone() };

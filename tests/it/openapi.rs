@@ -82,16 +82,17 @@ impl RouteTester<'_> {
         self.expect_status(400, GET, &check("%FF"), bare()).await;
 
         let rename = "/api/v1/auth/update-player-name";
-        let form = |id: &str, name: &str| with_json(&json!({"playerId": id, "name": name}));
-        let ann = || RequestExtras { token: Some(&self.ann.access), ..form(&self.ann.id, "Ann") };
+        let payload = |id: &str, name: &str| with_json(&json!({"playerId": id, "name": name}));
+        let ann =
+            || RequestExtras { token: Some(&self.ann.access), ..payload(&self.ann.id, "Ann") };
         self.expect_status(200, PUT, rename, ann()).await;
-        let twice = RequestExtras { header: Some(("idempotency-key", "")), ..ann() };
-        self.expect_status(400, PUT, rename, twice).await;
+        let empty_key = RequestExtras { header: Some(("idempotency-key", "")), ..ann() };
+        self.expect_status(400, PUT, rename, empty_key).await;
         self.expect_status(400, PUT, rename, bare()).await;
         let unnamed =
-            RequestExtras { body: form(&self.ann.id, "").body, ..with_token(&self.ann.access) };
+            RequestExtras { body: payload(&self.ann.id, "").body, ..with_token(&self.ann.access) };
         self.expect_status(400, PUT, rename, unnamed).await;
-        self.expect_status(401, PUT, rename, form(&self.ann.id, "Eve")).await;
+        self.expect_status(401, PUT, rename, payload(&self.ann.id, "Eve")).await;
         self.expect_status(401, PUT, rename, RequestExtras { token: Some("x"), ..ann() }).await;
         self.expect_status(
             403,
@@ -100,7 +101,7 @@ impl RouteTester<'_> {
             RequestExtras { token: Some(&self.bob.access), ..ann() },
         )
         .await;
-        self.expect_status(404, PUT, rename, form(UNKNOWN_ID, "Eve")).await;
+        self.expect_status(404, PUT, rename, payload(UNKNOWN_ID, "Eve")).await;
     }
 
     async fn check_sessions(&self) {
@@ -108,8 +109,8 @@ impl RouteTester<'_> {
         for root in ["/api/v1/sessions/sessions", "/api/v1/sessions"] {
             let all = format!("{root}/{}", ann.id);
             let tabs = (
-                ann.dial(self.server).session("one").open().await,
-                ann.dial(self.server).session("two").open().await,
+                ann.builder(self.server).session("one").open().await,
+                ann.builder(self.server).session("two").open().await,
             );
             tabs.0.settle().await;
             tabs.1.settle().await;
@@ -264,16 +265,16 @@ impl RouteTester<'_> {
 
     async fn check_unbinding(&self, token: &str) {
         let unbind = "/api/v1/email/unbind";
-        let form = |holder: &GuestTokens| with_json(&json!({"playerId": holder.id}));
-        let guest = RequestExtras { token: Some(&self.bob.access), ..form(&self.bob) };
+        let payload = |holder: &GuestTokens| with_json(&json!({"playerId": holder.id}));
+        let guest = RequestExtras { token: Some(&self.bob.access), ..payload(&self.bob) };
         self.expect_status(403, POST, unbind, guest).await;
         self.expect_status(400, POST, unbind, bare()).await;
-        self.expect_status(401, POST, unbind, form(&self.ann)).await;
+        self.expect_status(401, POST, unbind, payload(&self.ann)).await;
         self.expect_status(
             200,
             POST,
             unbind,
-            RequestExtras { token: Some(token), ..form(&self.ann) },
+            RequestExtras { token: Some(token), ..payload(&self.ann) },
         )
         .await;
     }
@@ -284,10 +285,10 @@ impl RouteTester<'_> {
         self.expect_status(401, GET, verify, bare()).await;
         self.expect_status(401, GET, verify, with_token("x")).await;
         let refresh = "/api/v1/auth/refresh";
-        let form = |token: &str| with_json(&json!({"refreshToken": token}));
-        self.expect_status(400, POST, refresh, form("")).await;
-        self.expect_status(401, POST, refresh, form("x")).await;
-        let pair = self.expect_status(200, POST, refresh, form(&bob.refresh)).await;
+        let payload = |token: &str| with_json(&json!({"refreshToken": token}));
+        self.expect_status(400, POST, refresh, payload("")).await;
+        self.expect_status(401, POST, refresh, payload("x")).await;
+        let pair = self.expect_status(200, POST, refresh, payload(&bob.refresh)).await;
         let token = pair["data"]["accessToken"].as_str().unwrap();
         let logout = "/api/v1/auth/logout";
         self.expect_status(401, POST, logout, bare()).await;
@@ -385,8 +386,8 @@ async fn responses_without_quorum_match_document() {
 async fn undocumented_response_key_is_detected() {
     let server = Server::start().await;
     let mut document = OpenApiDocument::fetch(&server).await;
-    let made = &mut document.all["components"]["schemas"]["Success_Guest"];
-    let guest = &mut made["properties"]["data"];
+    let schema = &mut document.all["components"]["schemas"]["Success_Guest"];
+    let guest = &mut schema["properties"]["data"];
     guest["properties"].as_object_mut().unwrap().remove("playerName").unwrap();
     guest["required"] = json!([]);
     document.send_and_validate(&server, POST, "/api/v1/auth/create-guest", bare()).await;

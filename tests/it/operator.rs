@@ -8,14 +8,14 @@ use crate::control::{failure_output, run_cli, success_output};
 use crate::harness::cluster::TestCluster;
 use crate::harness::{DEADLINE, Http, HttpResponse, Server, TestBattle, TestPlayer, eventually};
 
-async fn queried(server: &Server, command: &[&str]) -> Value {
+async fn run_json(server: &Server, command: &[&str]) -> Value {
     let output = success_output(&run_cli(server, &[command, &["--json"]].concat()).await);
     serde_json::from_str(&output).unwrap_or_else(|error| panic!("{error}: {output}"))
 }
 
 /// Creates a console token. Returns the console's URL and the `Authorization` header value.
 async fn console_token(server: &Server, extra_args: &[&str]) -> (String, String) {
-    let output = queried(server, &[&["console", "--name", "Ann"], extra_args].concat()).await;
+    let output = run_json(server, &[&["console", "--name", "Ann"], extra_args].concat()).await;
     let url = output["url"].as_str().expect("the output has a URL");
     let (console, token) = url.split_once("#token=").expect("the URL has a token");
     (console.to_owned(), format!("Bearer {token}"))
@@ -38,31 +38,31 @@ async fn commands_list_and_show_rooms_queue_players_and_battles() {
     let waiting = TestPlayer::new(&server, 2).await;
     waiting.join().await;
 
-    let rooms = queried(&server, &["room", "list"]).await;
+    let rooms = run_json(&server, &["room", "list"]).await;
     assert_eq!((&rooms["total"], &rooms["rooms"][0]["roomId"]), (&json!(1), &json!(battle.room)));
-    let room = queried(&server, &["room", "show", &battle.room]).await;
+    let room = run_json(&server, &["room", "show", &battle.room]).await;
     assert_eq!(room["state"], "active");
     assert_eq!(room["messages"][0]["sequenceId"], 0, "messages start at the first one");
     let shown = success_output(&run_cli(&server, &["room", "show", &battle.room]).await);
     assert!(shown.contains("BATTLE_START") || shown.contains("TURN_ACTION"), "{shown}");
 
-    let queue = queried(&server, &["queue", "list"]).await;
+    let queue = run_json(&server, &["queue", "list"]).await;
     assert_eq!(queue["tickets"][0]["playerId"], json!(waiting.id));
     assert_eq!(queue["tickets"][0]["why"], "no other player is waiting");
     success_output(&run_cli(&server, &["queue", "show", &waiting.id]).await);
     let not_queued = failure_output(&run_cli(&server, &["queue", "show", &battle.a.id]).await);
     assert!(not_queued.contains("a battle is in progress"), "{not_queued}");
 
-    let players = queried(&server, &["player", "list"]).await;
+    let players = run_json(&server, &["player", "list"]).await;
     assert_eq!(players["total"], 3);
-    let player = queried(&server, &["player", "show", &battle.a.id]).await;
+    let player = run_json(&server, &["player", "show", &battle.a.id]).await;
     assert_eq!((&player["roomId"], &player["isRegistered"]), (&json!(battle.room), &json!(false)));
     let unknown = failure_output(&run_cli(&server, &["player", "show", "no such one"]).await);
     assert!(unknown.contains("no player has the id or name"), "{unknown}");
 
     battle.a.submit(&battle.a.surrender()).await;
     battle.b.client.event("roomClosed").await;
-    let ended = async || queried(&server, &["battle", "list"]).await;
+    let ended = async || run_json(&server, &["battle", "list"]).await;
     let battles =
         eventually("the report", ended, |it| it["battles"][0]["reason"] == "surrender").await;
     assert_eq!(battles["battles"][0]["winner"], json!(battle.b.id));
@@ -94,7 +94,7 @@ async fn block_command_prevents_match_and_queue_explains_it() {
     let (a, b) = (TestPlayer::new(&server, 0).await, TestPlayer::new(&server, 1).await);
     let blocked = success_output(&run_cli(&server, &["player", "block", &a.id, &b.id]).await);
     assert!(blocked.contains("will no longer be matched"), "{blocked}");
-    assert_eq!(queried(&server, &["player", "show", &a.id]).await["blocked"][0]["playerId"], b.id);
+    assert_eq!(run_json(&server, &["player", "show", &a.id]).await["blocked"][0]["playerId"], b.id);
     let not_queued = success_output(&run_cli(&server, &["queue", "explain", &a.id]).await);
     assert!(not_queued.contains("is not in the queue"), "{not_queued}");
     a.join().await;
@@ -107,7 +107,7 @@ async fn block_command_prevents_match_and_queue_explains_it() {
     ] {
         assert!(reported.contains(part), "{part}: {reported}");
     }
-    let explained = queried(&server, &["queue", "explain", &a.id]).await;
+    let explained = run_json(&server, &["queue", "explain", &a.id]).await;
     assert_eq!(explained["tickets"][0]["reason"], "nobody_allowed");
     let self_block = failure_output(&run_cli(&server, &["player", "block", &a.id, &a.id]).await);
     assert!(self_block.contains("SAME_PLAYER"), "{self_block}");
@@ -165,17 +165,17 @@ async fn console_requires_token_and_operator_role_for_actions() {
 async fn any_console_can_drain_any_node_and_sees_it_leave() {
     let mut cluster = TestCluster::start().await;
     let leader = cluster.leader(0).await;
-    let (queried, drained) = ((leader + 1) % 3, (leader + 2) % 3);
-    let (_, operator) = console_token(&cluster.nodes[queried], &[]).await;
+    let (via, drained) = ((leader + 1) % 3, (leader + 2) % 3);
+    let (_, operator) = console_token(&cluster.nodes[via], &[]).await;
     let node = format!("nodes/{}/drain", drained + 1);
-    assert_eq!(console_post(&cluster.nodes[queried], &operator, &node).await.status, 200);
+    assert_eq!(console_post(&cluster.nodes[via], &operator, &node).await.status, 200);
     assert!(cluster.nodes[drained].wait_for_exit().await.success());
     // A console token is valid on every node.
     let overview = async || console_get(&cluster.nodes[leader], &operator, "overview").await.json();
     let is_gone = |view: &Value| view["nodes"][drained]["state"] == "gone";
     let view = eventually("node in the state gone", overview, is_gone).await;
     assert_eq!(view["nodes"][leader]["role"], "leader");
-    console_post(&cluster.nodes[queried], &operator, "nodes/9/drain").await.assert_error(
+    console_post(&cluster.nodes[via], &operator, "nodes/9/drain").await.assert_error(
         404,
         "NODE_UNKNOWN",
         None,

@@ -61,10 +61,10 @@ impl VerboseServer {
     async fn create_guests_and_read_drops(&self, address: SocketAddr) -> u64 {
         for _ in 0..20 {
             // Trace logging overloads the host, and an overloaded cluster may ask the client to retry.
-            let make = || async {
+            let create_guest = || async {
                 Http::to(address, Method::POST, "/api/v1/auth/create-guest").send().await.status
             };
-            eventually("new guest", make, |status| *status == 200).await;
+            eventually("new guest", create_guest, |status| *status == 200).await;
         }
         let page = Http::to(address, Method::GET, "/metrics").send().await;
         let page = String::from_utf8_lossy(&page.body);
@@ -133,10 +133,10 @@ async fn node_keeps_serving_and_reports_drops_when_log_reader_stalls() {
 
 #[tokio::test]
 async fn dev_cluster_nodes_count_drops_when_parent_output_fails() {
-    let mut gone = VerboseServer::start(&["--nodes", "3"], Stdio::piped());
-    drop(gone.stderr());
-    gone.assert_serves_and_counts_drops().await;
-    gone.stop().await;
+    let mut closed = VerboseServer::start(&["--nodes", "3"], Stdio::piped());
+    drop(closed.stderr());
+    closed.assert_serves_and_counts_drops().await;
+    closed.stop().await;
     let full = VerboseServer::start(&["--nodes", "3"], full());
     full.assert_serves_and_counts_drops().await;
     full.stop().await;

@@ -67,26 +67,26 @@ async fn player_exports_and_erases_own_data(store: AccountStorage) {
     assert_eq!(history(&server, &ann).await, json!([]));
 
     // The opponent keeps the battle, but it no longer identifies the erased player.
-    let left = history(&server, &battle.b.id).await;
-    assert_eq!(left[0]["is_winner"], true, "{left}");
-    let id = left[0]["id"].as_str().expect("the battle has an id");
+    let opponent_history = history(&server, &battle.b.id).await;
+    assert_eq!(opponent_history[0]["is_winner"], true, "{opponent_history}");
+    let id = opponent_history[0]["id"].as_str().expect("the battle has an id");
     let report = Http::get(&server, &format!("/api/v1/battles/{id}")).send().await.json();
     assert_eq!(report["battle_messages"], json!([]));
     let name = export["playerName"].as_str().expect("the export has a name");
     let token = claim(&server, &battle.b.id).await;
     let bobs = data(&server, Method::GET, &battle.b.id, &token).await.json();
-    for text in [left.to_string(), report.to_string(), bobs.to_string()] {
+    for text in [opponent_history.to_string(), report.to_string(), bobs.to_string()] {
         assert!(!text.contains(&ann) && text.contains("已注销玩家"), "{text}");
         // Guests created in the same second have the same name.
         assert!(!text.contains(name) || bobs["playerName"] == export["playerName"], "{text}");
     }
     if let AccountStorage::Postgres(database) = &store {
-        let everywhere = "select string_agg(t.text, ' ') from ( \
+        let all_rows_sql = "select string_agg(t.text, ' ') from ( \
             select row_to_json(p)::text as text from players p union all \
             select row_to_json(b)::text from battle_records b union all \
             select row_to_json(s)::text from player_stats s union all \
             select row_to_json(e)::text from player_elo_ratings e) t";
-        assert!(!database.sql(everywhere).contains(&ann));
+        assert!(!database.sql(all_rows_sql).contains(&ann));
         let placeholder = "deleted_player______A";
         let connect_error = ClientBuilder::player(&server, placeholder).try_open().await.err();
         assert_eq!(

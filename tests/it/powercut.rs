@@ -49,8 +49,8 @@ async fn cluster_keeps_acknowledged_data_across_power_cuts() {
 async fn data_loss_is_detected_when_disks_ignore_fsync() {
     let _permit = cpu_permit().await;
     let pack = LongPack::new();
-    let lying = |_, options| on_volatile_disk(options, &pack).env("POWERCUT_LIES", "1");
-    let mut cluster = TestCluster::start_with(lying).await;
+    let ignoring_fsync = |_, options| on_volatile_disk(options, &pack).env("POWERCUT_LIES", "1");
+    let mut cluster = TestCluster::start_with(ignoring_fsync).await;
     let mut votes = VoteTracker::default();
     let load = Workload::start(&cluster.nodes, 0).await;
     votes.start_polling(&cluster.nodes);

@@ -110,9 +110,13 @@ async fn player_sockets_and_requests_share_one_limit() {
 async fn connections_are_limited_per_ip_address() {
     let server = Server::with("CONNECTIONS_PER_ADDRESS", "5").start().await;
     let id = guest(&server).await;
-    let dial = async |last| {
-        LightPlayer::try_connect(server.address(), &id, std::net::Ipv4Addr::new(127, 0, 0, last))
-            .await
+    let dial = async |last_octet| {
+        LightPlayer::try_connect(
+            server.address(),
+            &id,
+            std::net::Ipv4Addr::new(127, 0, 0, last_octet),
+        )
+        .await
     };
     let mut open = Vec::new();
     for _ in 0..5 {
@@ -121,8 +125,9 @@ async fn connections_are_limited_per_ip_address() {
     assert!(dial(9).await.is_err(), "a sixth connection is refused");
     open.push(dial(8).await.expect("other IP addresses have their own limit"));
     drop(open.remove(0));
-    let dialled = async || dial(9).await.is_ok();
-    eventually("the closed connection's slot to be released", dialled, |is_open| *is_open).await;
+    let can_connect = async || dial(9).await.is_ok();
+    eventually("the closed connection's slot to be released", can_connect, |is_open| *is_open)
+        .await;
 }
 
 #[tokio::test]

@@ -107,7 +107,7 @@ async fn successive_new_sessions_resume_the_battle() {
         let TestBattle { a: TestPlayer { id, team, client, .. }, b, room } = battle;
         client.disconnect();
         wait_for_disconnect_notice(&id, &b, times).await;
-        let session = format!("life-{times}");
+        let session = format!("session-{times}");
         let client =
             ClientBuilder::player(&cluster.nodes[node], &id).session(&session).open().await;
         let state = assert_reconnect_events(&client, &room).await;
@@ -299,6 +299,6 @@ async fn match_success_is_sent_on_reconnect_if_node_died_before_sending() {
     assert_eq!(received.arg()["fullBattleState"]["status"], "Unstarted");
     let battle = TestBattle { a: waiting, b: late, room };
     battle.ready().await;
-    let (end, same) = battle.play(3, -1, false).await;
-    assert_eq!(end.data, same.data);
+    let (end_a, end_b) = battle.play(3, -1, false).await;
+    assert_eq!(end_a.data, end_b.data);
 }

@@ -59,7 +59,7 @@ async fn assert_intact(server: &Server, expected: &Value) {
     for (path, response) in expected["answers"].as_object().expect("expected responses by path") {
         let mut request = Http::get(server, path);
         if path.contains("/check-player/") {
-            // Only its owner is told the whole email address.
+            // Only its owner receives the unmasked email address.
             let token = text(&expected["kept"]["auth"]["accessToken"]);
             request = request.header("authorization", &format!("Bearer {token}"));
         }

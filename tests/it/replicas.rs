@@ -10,7 +10,8 @@ use crate::harness::visibility::assert_same_messages;
 use crate::harness::{Http, Server, TestBattle, TestPlayer, eventually};
 use crate::metrics::scrape;
 
-/// Panics in the middle of the second turn, when A has received more of it than B.
+/// Panics in the middle of the second turn, when A has received more of it than B. The failpoint `told` is reached
+/// whenever a replica delivers a message.
 const PANIC_MID_TURN: &str = "told=40*off->1*panic";
 /// Log text that identifies a failpoint panic.
 const FAILPOINT: &str = "failpoint ";
@@ -44,8 +45,8 @@ async fn battle_on(cluster: &TestCluster) -> TestBattle {
 }
 
 async fn play_to_normal_end(battle: &TestBattle) {
-    let (end, same) = battle.play(5, -1, false).await;
-    assert_eq!(end.data, same.data);
+    let (end_a, end_b) = battle.play(5, -1, false).await;
+    assert_eq!(end_a.data, end_b.data);
     assert_same_messages(&messages(&battle.a.client), &messages(&battle.b.client));
     for player in [&battle.a, &battle.b] {
         player.client.event("roomClosed").await;

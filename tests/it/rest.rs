@@ -66,8 +66,8 @@ async fn guest_can_be_looked_up_and_unknown_ids_return_404(store: AccountStorage
 
     let response = Http::get(&server, &format!("{CHECK}{UNKNOWN_PLAYER}")).send().await;
     response.assert_error(404, "PLAYER_NOT_FOUND", Some("玩家不存在"));
-    for odd in ["x", "%00", "%E6%B8%B8", "..%2F..%2Fetc", &"z".repeat(3000)] {
-        Http::get(&server, &format!("{CHECK}{odd}")).send().await.assert_error(
+    for unusual_id in ["x", "%00", "%E6%B8%B8", "..%2F..%2Fetc", &"z".repeat(3000)] {
+        Http::get(&server, &format!("{CHECK}{unusual_id}")).send().await.assert_error(
             404,
             "PLAYER_NOT_FOUND",
             None,

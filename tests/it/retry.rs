@@ -1,5 +1,5 @@
 //! Retries with a `requestId` or an `Idempotency-Key`. A repeated request gets the original reply and is applied once
-//! (docs/protocol §3.3, *New in our server*).
+//! (docs/protocol §3.3).
 
 use serde_json::json;
 

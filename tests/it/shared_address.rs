@@ -124,7 +124,7 @@ async fn verification_codes_are_limited_per_player() {
 }
 
 #[tokio::test]
-async fn stranger_elsewhere_cannot_use_up_a_players_requests() {
+async fn client_at_another_address_cannot_use_up_a_players_requests() {
     let server = production().env("TRUST_PROXY", "127.0.0.1").start().await;
     let ann = guest(&server).await;
     let from = |address: &str| rename(&server, &ann).header("x-forwarded-for", address);
@@ -142,7 +142,7 @@ async fn explicit_limit_counts_every_request_of_the_address() {
 }
 
 #[tokio::test]
-async fn player_who_guesses_room_codes_is_stopped_alone() {
+async fn guessing_room_codes_blocks_only_the_guessing_player() {
     let server = Server::start().await;
     let (_, host) = connected_guest(&server).await;
     let room = [host.ok("createPrivateRoom", &[json!({"config": {}})]).await];

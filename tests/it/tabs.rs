@@ -138,8 +138,8 @@ enum NodeLoss {
 /// Two players, one queued and one in a battle, have newer tabs on a different node than their older ones. That node is
 /// then lost.
 async fn lose_node_of_newer_tabs(loss: NodeLoss) {
-    let quick = |_, options: Options| options.env(NO_GRACE.0, NO_GRACE.1);
-    let (mut cluster, links) = TestCluster::start_with_links(quick).await;
+    let without_grace = |_, options: Options| options.env(NO_GRACE.0, NO_GRACE.1);
+    let (mut cluster, links) = TestCluster::start_with_links(without_grace).await;
     wait_until_upgraded(&cluster).await;
     let leader = cluster.leader(0).await;
     let [surviving, lost] = [leader, (leader + 1) % 3];

@@ -28,7 +28,8 @@ impl GuestTokens {
         }
     }
 
-    pub(crate) fn dial(&self, server: &Server) -> ClientBuilder {
+    /// Returns a client builder that connects as this guest, with the access token.
+    pub(crate) fn builder(&self, server: &Server) -> ClientBuilder {
         ClientBuilder::player(server, &self.id).token(&self.access)
     }
 }
@@ -58,8 +59,8 @@ pub(crate) async fn refresh(token: &str, server: &Server) -> (u16, Value) {
 }
 
 /// Returns the error message with which a handshake is rejected.
-pub(crate) async fn handshake_rejection(dial: ClientBuilder) -> String {
-    match dial.try_open().await {
+pub(crate) async fn handshake_rejection(builder: ClientBuilder) -> String {
+    match builder.try_open().await {
         Ok(_) => panic!("the handshake was accepted"),
         Err(text) => text,
     }
@@ -88,17 +89,20 @@ for_each_account_storage! {
 async fn handshake_requires_a_valid_token_of_the_same_player(store: AccountStorage) {
     let server = store.configure(require_tokens(Options::default())).start().await;
     let (ann, bob) = (GuestTokens::create(&server).await, GuestTokens::create(&server).await);
-    let dial = || ClientBuilder::player(&server, &ann.id);
-    assert_eq!(handshake_rejection(dial()).await, "TOKEN_REQUIRED_FOR_REGISTERED_USER");
-    assert_eq!(handshake_rejection(dial().token("")).await, "TOKEN_REQUIRED_FOR_REGISTERED_USER");
+    let builder = || ClientBuilder::player(&server, &ann.id);
+    assert_eq!(handshake_rejection(builder()).await, "TOKEN_REQUIRED_FOR_REGISTERED_USER");
+    assert_eq!(
+        handshake_rejection(builder().token("")).await,
+        "TOKEN_REQUIRED_FOR_REGISTERED_USER"
+    );
     let foreign =
         jwt::signed("another secret", &json!({"playerId": ann.id, "exp": jwt::now() + 60}));
     let expired = jwt::signed(jwt::SECRET, &json!({"playerId": ann.id, "exp": jwt::now() - 1}));
     for bad in ["x", &ann.refresh, &foreign, &expired] {
-        assert_eq!(handshake_rejection(dial().token(bad)).await, "INVALID_TOKEN", "{bad}");
+        assert_eq!(handshake_rejection(builder().token(bad)).await, "INVALID_TOKEN", "{bad}");
     }
-    assert_eq!(handshake_rejection(dial().token(&bob.access)).await, "PLAYER_ID_TOKEN_MISMATCH");
-    ann.dial(&server).open().await.settle().await;
+    assert_eq!(handshake_rejection(builder().token(&bob.access)).await, "PLAYER_ID_TOKEN_MISMATCH");
+    ann.builder(&server).open().await.settle().await;
     // The query parameter is a fallback. A token in the auth payload takes precedence.
     let query = format!("playerId={}&token={}&", ann.id, ann.access);
     ClientBuilder::query(&server, &query).open().await.settle().await;
@@ -114,7 +118,7 @@ async fn node_server_tokens_are_valid_until_revoked(store: AccountStorage) {
     let old = jwt::access(&ann.id, "V1StGXR8_Z5jdHi6B-myT");
     assert_eq!(verify(&old, &server).await, 200);
     let client = ClientBuilder::player(&server, &ann.id).token(&old).open().await;
-    let other = ann.dial(&server).open().await;
+    let other = ann.builder(&server).open().await;
     let (status, pair) = refresh(&jwt::refresh(&ann.id, "0aB1cD2eF3gH4iJ5kL6mN"), &server).await;
     assert_eq!(status, 200);
     assert_eq!(verify(pair["accessToken"].as_str().unwrap(), &server).await, 200);
@@ -143,7 +147,7 @@ async fn single_node_keeps_its_secret_and_revocations_across_kill_9(store: Accou
     let known = || verify(&ann.access, &server);
     eventually("a valid token to be accepted", known, |status| *status == 200).await;
     assert_eq!(verify(&bob.access, &server).await, 401);
-    assert_eq!(handshake_rejection(bob.dial(&server)).await, "TOKEN_BLACKLISTED");
+    assert_eq!(handshake_rejection(bob.builder(&server)).await, "TOKEN_BLACKLISTED");
     assert_eq!(refresh(&bob.refresh, &server).await.0, 401);
 }
 
@@ -151,8 +155,8 @@ async fn session_can_be_listed_and_ended_with_its_socket(store: AccountStorage) 
     let server = store.configure(require_tokens(Options::default())).start().await;
     let ann = GuestTokens::create(&server).await;
     let (first, second) = (
-        ann.dial(&server).session("tab-1").open().await,
-        ann.dial(&server).session("tab-2").open().await,
+        ann.builder(&server).session("tab-1").open().await,
+        ann.builder(&server).session("tab-2").open().await,
     );
     first.settle().await;
     second.settle().await;
@@ -183,7 +187,7 @@ async fn session_can_be_listed_and_ended_with_its_socket(store: AccountStorage) 
     let all = request_with_token(&ann.access, &server, Method::DELETE, &path).send().await.json();
     assert_eq!(all["data"], json!({"playerId": ann.id, "removedSessionCount": 1}));
     assert_disconnected_by_server(&second).await;
-    ann.dial(&server).session("tab-1").open().await.settle().await;
+    ann.builder(&server).session("tab-1").open().await.settle().await;
 }
 
 async fn idempotency_key_is_bound_to_its_first_request(store: AccountStorage) {
@@ -197,10 +201,10 @@ async fn idempotency_key_is_bound_to_its_first_request(store: AccountStorage) {
     };
     let name = "/api/v1/auth/update-player-name";
     let renaming = json!({"playerId": ann.id, "name": "Ann"});
-    let (again, out) = (json!({"refreshToken": ann.refresh}), "/api/v1/auth/logout");
+    let (refresh_body, logout_path) = (json!({"refreshToken": ann.refresh}), "/api/v1/auth/logout");
     assert_eq!(send("one", Method::PUT, name, renaming.clone()).await.status, 200);
-    assert_eq!(send("one", Method::POST, "/api/v1/auth/refresh", again).await.status, 422);
-    assert_eq!(send("one", Method::POST, out, json!({})).await.status, 422);
+    assert_eq!(send("one", Method::POST, "/api/v1/auth/refresh", refresh_body).await.status, 422);
+    assert_eq!(send("one", Method::POST, logout_path, json!({})).await.status, 422);
     assert_eq!(verify(&ann.access, &server).await, 200, "the logout had no effect");
 
     let path = format!("/api/v1/sessions/{}", ann.id);

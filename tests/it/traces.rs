@@ -55,8 +55,8 @@ impl MockCollector {
         }
     }
 
-    /// Waits for the trace that starts with this event and has at least the given number of `delivering_nodes` spans,
-    /// and returns its spans.
+    /// Waits for the trace that starts with this event and has at least the given number of delivery spans, which are
+    /// named `told`, and returns its spans.
     async fn trace(&self, event: &str, min_deliveries: usize) -> Vec<Value> {
         let find = async || {
             let spans = self.0.lock().clone();

@@ -150,13 +150,13 @@ impl RoomFixture {
         if event == "joinMatchmaking" {
             client.request("cancelMatchmaking", &[]).await;
         }
-        let nothing = [Value::Null, json!(false), json!([]), json!("disabled")];
-        ack["status"] != "ERROR" && !nothing.contains(&ack["data"])
+        let empty_results = [Value::Null, json!(false), json!([]), json!("disabled")];
+        ack["status"] != "ERROR" && !empty_results.contains(&ack["data"])
     }
 
     /// Ending an animation has no ack, so check its effect on the clock.
     async fn resumes_clocks(&self, event: &str, client: &Client) -> bool {
-        let runs = async || {
+        let is_clock_running = async || {
             // This ack arrives after all earlier battle events.
             self.emit_ok(&self.host, "getPlayerTimerState").await;
             let snapshot =
@@ -164,10 +164,10 @@ impl RoomFixture {
             snapshot.arg()["snapshots"][0]["hasActiveAnimations"] == false
         };
         let end = [json!({"animationId": self.emit_ok(&self.host, "startAnimation").await})];
-        assert!(!runs().await, "an animation pauses the clock");
+        assert!(!is_clock_running().await, "an animation pauses the clock");
         client.emit(event, &end).await;
         client.settle().await;
-        let has_ended = runs().await;
+        let has_ended = is_clock_running().await;
         self.host.client.emit(event, &end).await;
         has_ended
     }

@@ -1,5 +1,5 @@
-//! Who may learn what. Recognisable values are planted, every route, event and command is tried in every role, and each
-//! value must reach exactly the roles that a table names.
+//! Data exposure tests. Recognisable values are planted, every route, event and command is tried in every role, and
+//! each value must reach exactly the roles that a table names.
 //!
 //! The routes and events are those of the access matrix, and the commands come from `--help`, so new ones are covered.
 
@@ -56,7 +56,7 @@ async fn planted_values_reach_only_the_allowed_roles() {
     let mut findings = Findings::new(IN_THE_SCENE);
     let scene = Scene::build(&mut findings).await;
     let commands = commands::discover().await;
-    // Whatever changes the scene comes after everything that only reads it.
+    // Run all reads before the first request that changes the state.
     requests::read(&scene, &scene.callers, &mut findings).await;
     commands::read(&scene, &commands, &mut findings).await;
     scene.send_every_event(&mut findings).await;
@@ -71,7 +71,7 @@ async fn planted_values_reach_only_the_allowed_roles() {
     findings.assert_as_allowed();
 }
 
-/// Sends each event in a room of the stage in which it has an effect, which one scene cannot offer.
+/// Sends each event in a room that is in the stage where the event has an effect. No single room covers all stages.
 #[tokio::test]
 async fn private_room_events_reveal_only_what_is_allowed() {
     let server = options().start().await;

@@ -89,12 +89,12 @@ async fn full_outage_does_not_consume_clocks_animations_or_grace() {
     let since = Instant::now();
     // Startup and requests can take any time on a busy host.
     let allowed_loss = || -0.1..since.elapsed().saturating_sub(OUTAGE).as_secs_f64() + SLACK;
-    let held = timer(&battle.b).await;
+    let before_outage = timer(&battle.b).await;
     // Player A of the first battle is disconnected when the cluster stops.
     let node = &cluster.nodes[0];
-    let elsewhere =
+    let old_client =
         std::mem::replace(&mut battle.a.client, crate::harness::connected_guest(node).await.1);
-    elsewhere.disconnect();
+    old_client.disconnect();
     battle.b.client.event("opponentDisconnected").await;
     let before = timer(&running.a).await;
 
@@ -120,15 +120,15 @@ async fn full_outage_does_not_consume_clocks_animations_or_grace() {
     let state = battle.a.client.event("battleReconnect").await.arg()["fullBattleState"].clone();
     assert_eq!(state["status"], "On", "A's grace period did not expire during the outage");
     let now = timer(&battle.b).await;
-    let lost = turn_left(&held) - turn_left(&now);
+    let lost = turn_left(&before_outage) - turn_left(&now);
     assert!(
         allowed_loss().contains(&lost),
-        "paused by the animation, then running at most since the restart: {held} {now}"
+        "paused by the animation, then running at most since the restart: {before_outage} {now}"
     );
     eventually(
         "the clock to resume",
         || timer(&battle.b),
-        |now| turn_left(now) < turn_left(&held) - 0.3,
+        |now| turn_left(now) < turn_left(&before_outage) - 0.3,
     )
     .await;
     running.b.reconnect(&cluster.nodes[0]).await;

@@ -80,21 +80,21 @@ const BATTLES: usize = 8;
 async fn rolling_restart_costs_at_most_one_reconnect_per_node() {
     let mut cluster = TestCluster::start_with(|_, options| slow_drain(options)).await;
     let style = PlayStyle { think_ms: (20, 120), animate_one_in: 6, time_out_one_in: 0 };
-    let roamers = RoamingPlayers::start(&cluster.nodes, BATTLES, style).await;
-    let ended = || async { roamers.ledger.ended("all_pet_fainted") };
+    let players = RoamingPlayers::start(&cluster.nodes, BATTLES, style).await;
+    let ended = || async { players.ledger.ended("all_pet_fainted") };
     for index in 0..3 {
         let enough = ended().await + BATTLES as u64 / 2;
         eventually("some battles to end", ended, |ended| *ended >= enough).await;
-        let before = roamers.connected();
+        let before = players.connected();
         // Like a load balancer, send no new clients to a node that is not ready.
-        roamers.addresses.set(index, None);
+        players.addresses.set(index, None);
         assert!(cluster.nodes[index].terminate().await.success());
         cluster.nodes[index].restart().await;
         let healthy = || async { cluster.stats(index).await["instances"]["healthy"].as_u64() };
         eventually("three healthy nodes", healthy, |healthy| *healthy == Some(3)).await;
-        roamers.addresses.set(index, Some(cluster.nodes[index].address()));
+        players.addresses.set(index, Some(cluster.nodes[index].address()));
         let reconnects =
-            roamers.connected().iter().zip(before).map(|(now, before)| now - before).max();
+            players.connected().iter().zip(before).map(|(now, before)| now - before).max();
         assert!(
             reconnects <= Some(1),
             "restarting node {} cost a player {reconnects:?} reconnects",
@@ -103,5 +103,5 @@ async fn rolling_restart_costs_at_most_one_reconnect_per_node() {
     }
     let enough = ended().await + BATTLES as u64 / 2;
     eventually("more battles to end after the restarts", ended, |ended| *ended >= enough).await;
-    assert_eq!(roamers.ledger.ended_other_than("all_pet_fainted"), 0, "no battle ended early");
+    assert_eq!(players.ledger.ended_other_than("all_pet_fainted"), 0, "no battle ended early");
 }

@@ -56,7 +56,8 @@ async fn plaintext_response(port: u16) -> String {
 async fn running_cluster_enables_tls_and_then_rejects_plaintext_peers() {
     let dir = tempfile::tempdir().expect("create a directory");
     certificates(dir.path()).await;
-    let own = |index: usize| dir.path().join(format!("node-{}", index + 1)).display().to_string();
+    let certs_of =
+        |index: usize| dir.path().join(format!("node-{}", index + 1)).display().to_string();
     let mut cluster = TestCluster::start().await;
     let a = TestPlayer::new(&cluster.nodes[0], 0).await;
     let b = TestPlayer::new(&cluster.nodes[2], 1).await;
@@ -64,12 +65,12 @@ async fn running_cluster_enables_tls_and_then_rejects_plaintext_peers() {
     battle.ready().await;
     let prompt = battle.attack_once(-1).await;
 
-    rolling_restart(&mut cluster, &mut battle, [&own, &|_| "prefer".to_owned()]).await;
+    rolling_restart(&mut cluster, &mut battle, [&certs_of, &|_| "prefer".to_owned()]).await;
     assert!(!plaintext_response(cluster.peer_port(0)).await.contains("TLS"));
-    rolling_restart(&mut cluster, &mut battle, [&own, &|_| String::new()]).await;
+    rolling_restart(&mut cluster, &mut battle, [&certs_of, &|_| String::new()]).await;
     assert!(plaintext_response(cluster.peer_port(0)).await.contains("requires TLS between nodes"));
-    let (end, same) = battle.play(3, prompt, true).await;
-    assert_eq!(end.data, same.data);
+    let (end_a, end_b) = battle.play(3, prompt, true).await;
+    assert_eq!(end_a.data, end_b.data);
 
     cluster.nodes[1].kill9();
     cluster.nodes[1].set_env(CERTS, "");

@@ -42,6 +42,6 @@ async fn hang(is_leader: bool) {
     let turn = battle.a.message("TURN_END").await;
     battle.a.wait_for_prompt(turn.sequence).await;
     let prompt = battle.b.wait_for_prompt(turn.sequence).await;
-    let (end, same) = battle.play(13, prompt, true).await;
-    assert_eq!(end.data, same.data, "both players saw the same end");
+    let (end_a, end_b) = battle.play(13, prompt, true).await;
+    assert_eq!(end_a.data, end_b.data, "both players saw the same end");
 }

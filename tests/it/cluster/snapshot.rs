@@ -71,15 +71,18 @@ async fn snapshot_during_battles_loses_no_message_or_match() {
     local_battle.ready().await;
 
     links.isolate(lagging);
-    let known = raft_index(&cluster.nodes[leader], "written").await;
+    let last_index = raft_index(&cluster.nodes[leader], "written").await;
     let partner = TestPlayer::new(&cluster.nodes[third], 3).await;
     partner.join().await;
     let room = partner.matched().await;
-    let before = newest(&battle.b);
-    purge_beyond([&cluster.nodes[second], &cluster.nodes[third]], known).await;
+    let before = last_sequence(&battle.b);
+    purge_beyond([&cluster.nodes[second], &cluster.nodes[third]], last_index).await;
     let first = battle.b.message_after(before, "TURN_END").await;
-    let without = battle.b.message_after(first.sequence, "TURN_END").await.sequence;
-    assert!(newest(&battle.a) < without, "the partitioned player has not received the turn");
+    let missed_sequence = battle.b.message_after(first.sequence, "TURN_END").await.sequence;
+    assert!(
+        last_sequence(&battle.a) < missed_sequence,
+        "the partitioned player has not received the turn"
+    );
     assert!(
         waiting.client.events("matchSuccess").is_empty(),
         "nor has the waiting player received the match"
@@ -91,19 +94,22 @@ async fn snapshot_during_battles_loses_no_message_or_match() {
     assert_eq!(waiting.matched().await, room);
     // That node's battles continue with turns that start after the snapshot was installed.
     for player in [&battle.a, &local_battle.a, &local_battle.b] {
-        let now = newest(player).max(without);
+        let now = last_sequence(player).max(missed_sequence);
         let turn = player.message_after(now, "TURN_ACTION").await;
         player.message_after(turn.sequence, "TURN_END").await;
     }
     // Both players receive the same messages to the end, with no sequence number missing.
-    for (battle, leaves) in [(&battle, &battle.a), (&local_battle, &local_battle.b)] {
-        leaves.submit(&leaves.surrender()).await;
-        let (end, same) =
+    for (battle, loser) in [(&battle, &battle.a), (&local_battle, &local_battle.b)] {
+        loser.submit(&loser.surrender()).await;
+        let (end_a, end_b) =
             tokio::join!(battle.a.message("BATTLE_END"), battle.b.message("BATTLE_END"));
-        assert_eq!(end.data, same.data);
+        assert_eq!(end_a.data, end_b.data);
         let histories = [messages(&battle.a.client), messages(&battle.b.client)];
-        let all: Vec<i64> = (0..=end.sequence).collect();
-        assert_eq!(histories.each_ref().map(|received| numbers(received)), [all.clone(), all]);
+        let all: Vec<i64> = (0..=end_a.sequence).collect();
+        assert_eq!(
+            histories.each_ref().map(|received| sequence_numbers(received)),
+            [all.clone(), all]
+        );
         assert_same_messages(&histories[0], &histories[1]);
     }
     assert_eq!(waiting.client.events("matchSuccess").len(), 1);
@@ -111,13 +117,13 @@ async fn snapshot_during_battles_loses_no_message_or_match() {
     assert_eq!(Http::get(&cluster.nodes[lagging], &path).send().await.status, 200);
 }
 
-fn numbers(received: &[Message]) -> Vec<i64> {
+fn sequence_numbers(received: &[Message]) -> Vec<i64> {
     received.iter().map(|message| message.sequence).collect()
 }
 
 /// Returns the sequence number of the last message that a player has received.
-fn newest(player: &TestPlayer) -> i64 {
-    numbers(&messages(&player.client)).last().copied().unwrap_or(-1)
+fn last_sequence(player: &TestPlayer) -> i64 {
+    sequence_numbers(&messages(&player.client)).last().copied().unwrap_or(-1)
 }
 
 /// A cluster in which one node is halfway through receiving a snapshot, and the data that it must not lose.
@@ -138,20 +144,20 @@ impl MidSnapshot {
             TestCluster::start_with_links(|_, options| short_log(options)).await;
         let leader = cluster.leader(0).await;
         let [lagging, third] = [(leader + 1) % 3, (leader + 2) % 3];
-        let callers = GuestCreators::start(&cluster.nodes, 16);
+        let creators = GuestCreators::start(&cluster.nodes, 16);
         for _ in 0..4 {
-            callers.wait_for_more(GUESTS / 4).await;
+            creators.wait_for_more(GUESTS / 4).await;
         }
-        let mut acknowledged = callers.stop().await;
+        let mut acknowledged = creators.stop().await;
         cluster.nodes[lagging].kill9();
-        let known = raft_index(&cluster.nodes[leader], "written").await;
+        let last_index = raft_index(&cluster.nodes[leader], "written").await;
         // The stopped node misses this battle and these guests.
         let battle = TestBattle::started(&cluster.nodes[third]).await;
         battle.attack_once(-1).await;
         let late = GuestCreators::start(slice::from_ref(&cluster.nodes[third]), 1);
         late.wait_for_more(20).await;
         acknowledged.extend(late.stop().await);
-        purge_beyond([&cluster.nodes[leader], &cluster.nodes[third]], known).await;
+        purge_beyond([&cluster.nodes[leader], &cluster.nodes[third]], last_index).await;
         let battle_state = battle.a.state().await;
 
         links.hold_after(MIDDLE_BYTES, lagging);
@@ -179,9 +185,9 @@ impl MidSnapshot {
             all.0 == all.1 && all.1 == all.2
         })
         .await;
-        let some: Vec<String> = self.acknowledged.iter().step_by(8).cloned().collect();
-        let lost = missing(slice::from_ref(&nodes[self.lagging]), &some).await;
-        assert!(lost.is_empty(), "{} of {} guests are lost", lost.len(), some.len());
+        let sample: Vec<String> = self.acknowledged.iter().step_by(8).cloned().collect();
+        let lost = missing(slice::from_ref(&nodes[self.lagging]), &sample).await;
+        assert!(lost.is_empty(), "{} of {} guests are lost", lost.len(), sample.len());
 
         self.battle.a.reconnect(&nodes[self.lagging]).await;
         assert_eq!(
@@ -191,13 +197,13 @@ impl MidSnapshot {
         );
         self.battle.a.attack().await;
         self.battle.b.attack().await;
-        let [here, there] = [&self.battle.a, &self.battle.b];
+        let [player_a, player_b] = [&self.battle.a, &self.battle.b];
         let after = self.battle_state["sequenceId"].as_i64().expect("a number");
-        let (turn, same) = tokio::join!(
-            here.message_after(after, "TURN_END"),
-            there.message_after(after, "TURN_END")
+        let (turn, turn_b) = tokio::join!(
+            player_a.message_after(after, "TURN_END"),
+            player_b.message_after(after, "TURN_END")
         );
-        assert_eq!((turn.sequence, turn.data), (same.sequence, same.data));
+        assert_eq!((turn.sequence, turn.data), (turn_b.sequence, turn_b.data));
     }
 }
 

@@ -24,7 +24,7 @@ async fn logout_on_one_node_applies_on_all_nodes() {
     let ann = GuestTokens::create(&cluster.nodes[0]).await;
     let mut clients = Vec::new();
     for node in &cluster.nodes {
-        let client = ann.dial(node).open().await;
+        let client = ann.builder(node).open().await;
         client.settle().await;
         clients.push(client);
     }
@@ -36,7 +36,7 @@ async fn logout_on_one_node_applies_on_all_nodes() {
     // No waiting: an acknowledged logout is already in effect everywhere.
     for node in &cluster.nodes {
         assert_eq!(verify(&ann.access, node).await, 401);
-        assert_eq!(handshake_rejection(ann.dial(node)).await, "TOKEN_BLACKLISTED");
+        assert_eq!(handshake_rejection(ann.builder(node)).await, "TOKEN_BLACKLISTED");
         assert_eq!(refresh(&ann.refresh, node).await.0, 401);
     }
     for client in &clients {
@@ -51,8 +51,8 @@ async fn logout_on_one_node_applies_on_all_nodes() {
         node.until_ready().await;
     }
     for node in &cluster.nodes {
-        let good = || verify(&bob.access, node);
-        eventually("a valid token to be accepted", good, |status| *status == 200).await;
+        let verify_valid = || verify(&bob.access, node);
+        eventually("a valid token to be accepted", verify_valid, |status| *status == 200).await;
         assert_eq!(verify(&ann.access, node).await, 401);
         assert_eq!(refresh(&ann.refresh, node).await.0, 401);
     }
@@ -85,7 +85,7 @@ async fn concurrent_refresh_on_two_nodes_yields_one_token_pair() {
 async fn session_can_be_ended_through_another_node() {
     let cluster = start_cluster().await;
     let ann = GuestTokens::create(&cluster.nodes[0]).await;
-    let client = ann.dial(&cluster.nodes[1]).session("tab").open().await;
+    let client = ann.builder(&cluster.nodes[1]).session("tab").open().await;
     client.settle().await;
     let path = format!("/api/v1/sessions/sessions/{}", ann.id);
     let ended =
@@ -117,7 +117,7 @@ async fn token_check_waits_for_a_paused_majority_to_resume() {
         others.iter().for_each(|other| other.unpause());
     };
     let (status, client, ()) =
-        tokio::join!(verify(&ann.access, node), ann.dial(node).open(), resume);
+        tokio::join!(verify(&ann.access, node), ann.builder(node).open(), resume);
     assert_eq!(status, 200);
     client.settle().await;
 }
@@ -130,17 +130,17 @@ async fn partitioned_node_cannot_validate_tokens() {
     let isolated = (cluster.leader(0).await + 1) % 3;
     let other = (isolated + 1) % 3;
     let ann = GuestTokens::create(&cluster.nodes[other]).await;
-    let client: Client = ann.dial(&cluster.nodes[isolated]).open().await;
+    let client: Client = ann.builder(&cluster.nodes[isolated]).open().await;
     client.settle().await;
 
     links.isolate(isolated);
     let node = &cluster.nodes[isolated];
     let verify_status = || verify(&ann.access, node);
-    eventually("doubt", verify_status, |status| *status == 503).await;
+    eventually("a 503 from the stale node", verify_status, |status| *status == 503).await;
     let response =
         request_with_token(&ann.access, node, Method::GET, "/api/v1/auth/verify").send().await;
     response.assert_error(503, "CLUSTER_UNAVAILABLE", None);
-    assert_eq!(handshake_rejection(ann.dial(node)).await, "AUTHENTICATION_ERROR");
+    assert_eq!(handshake_rejection(ann.builder(node)).await, "AUTHENTICATION_ERROR");
     // The majority keeps serving, and waits no longer than necessary for the partitioned node.
     assert_eq!(verify(&ann.access, &cluster.nodes[other]).await, 200);
     let logout =
@@ -159,5 +159,5 @@ async fn partitioned_node_cannot_validate_tokens() {
     links.heal();
     let refused = || verify(&ann.access, node);
     eventually("the revocation", refused, |status| *status == 401).await;
-    assert_eq!(handshake_rejection(ann.dial(node)).await, "TOKEN_BLACKLISTED");
+    assert_eq!(handshake_rejection(ann.builder(node)).await, "TOKEN_BLACKLISTED");
 }

@@ -18,11 +18,11 @@ async fn status(node: &Server) -> String {
 
 /// Returns the node's `/ready` response while it is not ready.
 async fn not_ready(node: &Server) -> Value {
-    let mark = "url=http://";
-    let line = || async { node.log().find(|line| line.contains(mark)) };
+    let url_prefix = "url=http://";
+    let line = || async { node.log().find(|line| line.contains(url_prefix)) };
     let line = eventually("the log line with the listen address", line, Option::is_some).await;
     let line = line.expect("the line was found");
-    let address = line.split(mark).nth(1).and_then(|rest| rest.split_whitespace().next());
+    let address = line.split(url_prefix).nth(1).and_then(|rest| rest.split_whitespace().next());
     let address: SocketAddr = address.and_then(|it| it.parse().ok()).expect("an address");
     let response = Http::to(address, hyper::Method::GET, "/ready").send().await;
     assert_eq!(response.status, 503);
@@ -30,13 +30,13 @@ async fn not_ready(node: &Server) -> Value {
 }
 
 /// Waits until the reason appears in `cluster status`, in `/ready` and in the logs.
-async fn logged(node: &Server, reason: &str) {
+async fn wait_for_reason(node: &Server, reason: &str) {
     eventually(reason, || status(node), |status| status.contains(reason)).await;
     let ready =
         eventually(reason, || not_ready(node), |it| it["waitsFor"].to_string().contains(reason))
             .await;
     assert_eq!((&ready["status"], &ready["state"]), (&"not_ready".into(), &"starting".into()));
-    eventually(reason, || async { node.has_logged(reason) }, |logged| *logged).await;
+    eventually(reason, || async { node.has_logged(reason) }, |found| *found).await;
 }
 
 #[tokio::test]
@@ -46,15 +46,15 @@ async fn new_cluster_reports_missing_peers_until_it_forms() {
     let missing = |index: usize| {
         format!("node {} at 127.0.0.1:{}: connection refused", index + 1, plan.peer_port(index))
     };
-    logged(&first, &missing(1)).await;
-    logged(&first, &missing(2)).await;
+    wait_for_reason(&first, &missing(1)).await;
+    wait_for_reason(&first, &missing(2)).await;
     let reason = failure_output(&run_cli(&first, &["ready"]).await);
     assert!(reason.contains("node 1 is starting") && reason.contains(&missing(1)), "{reason}");
     let reason = failure_output(&run_cli(&first, &["cluster", "promote", "2"]).await);
     assert!(reason.contains("(STARTING)"), "{reason}");
 
     let mut second = plan.options(1).launch();
-    logged(&second, &missing(2)).await;
+    wait_for_reason(&second, &missing(2)).await;
     let mut third = plan.options(2).launch();
     for node in [&mut first, &mut second, &mut third] {
         node.until_ready().await;
@@ -73,26 +73,26 @@ async fn new_cluster_reports_each_configuration_mistake() {
 
     let wrong_secret =
         plan.options(1).env("CLUSTER_SECRET", "the secret of somebody else").launch();
-    logged(&first, "wrong cluster secret").await;
-    logged(&wrong_secret, "wrong cluster secret").await;
+    wait_for_reason(&first, "wrong cluster secret").await;
+    wait_for_reason(&wrong_secret, "wrong cluster secret").await;
     drop(wrong_secret);
 
     let other_list = plan.options(1).env("PEERS", &peer_specs[..2].join(",")).launch();
-    logged(&first, "{1, 2} on node 2: all nodes need the same list").await;
+    wait_for_reason(&first, "{1, 2} on node 2: all nodes need the same list").await;
     drop(other_list);
 
     let wrong_id = plan.options(1).env("NODE_ID", "3").launch();
-    logged(&first, "reached node 3 instead of node 2").await;
+    wait_for_reason(&first, "reached node 3 instead of node 2").await;
     drop(wrong_id);
 
     let lone = plan.options(1).env("PEERS", "").start().await;
-    logged(&first, "its data directory is not empty").await;
-    logged(&first, &format!("serverv2 cluster add {}", peer_specs[0])).await;
+    wait_for_reason(&first, "its data directory is not empty").await;
+    wait_for_reason(&first, &format!("serverv2 cluster add {}", peer_specs[0])).await;
     drop(lone);
 
     let silent =
         TcpListener::bind(("127.0.0.1", plan.peer_port(1))).await.expect("the port is free");
-    logged(&first, "it accepts the connection but does not respond").await;
+    wait_for_reason(&first, "it accepts the connection but does not respond").await;
     drop(silent);
 }
 
@@ -105,9 +105,9 @@ async fn wrong_peer_addresses_are_diagnosed() {
     let peers = format!("1=127.0.0.1:{wrong},2={},3=nowhere.invalid:18102", server.address());
     let first = plan.options(0).env("PEERS", &peers).launch();
     let port = plan.peer_port(0);
-    logged(&first, &format!("this node listens on {port} but PEERS lists {wrong}")).await;
-    logged(&first, "serves HTTP").await;
-    logged(&first, "its host name cannot be resolved").await;
+    wait_for_reason(&first, &format!("this node listens on {port} but PEERS lists {wrong}")).await;
+    wait_for_reason(&first, "serves HTTP").await;
+    wait_for_reason(&first, "its host name cannot be resolved").await;
 }
 
 #[tokio::test]
@@ -117,8 +117,8 @@ async fn cluster_without_a_majority_reports_the_missing_nodes() {
         node.kill9();
     }
     cluster.nodes[1].start_again();
-    logged(&cluster.nodes[1], "no leader: 2 of 3 voters are required, 1 reachable").await;
-    logged(
+    wait_for_reason(&cluster.nodes[1], "no leader: 2 of 3 voters are required, 1 reachable").await;
+    wait_for_reason(
         &cluster.nodes[1],
         &format!("node 1 at 127.0.0.1:{}: connection refused", cluster.peer_port(0)),
     )
@@ -132,7 +132,7 @@ async fn node_waiting_to_be_added_reports_the_command() {
     let mut cluster = TestCluster::start().await;
     let newcomer = cluster.joining_node(4);
     let node = newcomer.options.launch();
-    logged(&node, &format!("serverv2 cluster add {}", newcomer.member_spec)).await;
+    wait_for_reason(&node, &format!("serverv2 cluster add {}", newcomer.member_spec)).await;
 }
 
 #[tokio::test]
@@ -157,7 +157,7 @@ async fn last_of_three_nodes_is_unready_until_a_second_returns() {
         for index in others {
             cluster.nodes[index].kill9();
         }
-        logged(&cluster.nodes[last], "2 of 3 voters are required, 1 reachable").await;
+        wait_for_reason(&cluster.nodes[last], "2 of 3 voters are required, 1 reachable").await;
         cluster.nodes[others[0]].restart().await;
         let ready = || async { Http::get(&cluster.nodes[last], "/ready").send().await.status };
         eventually("the node to be ready again", ready, |status| *status == 200).await;

@@ -59,7 +59,7 @@ async fn ahead(node: &Server, other: &Server) -> i64 {
 }
 
 /// Returns a player's remaining total time, in seconds.
-async fn left(player: &TestPlayer, via: &TestPlayer) -> f64 {
+async fn total_time_left(player: &TestPlayer, via: &TestPlayer) -> f64 {
     let timer = via.client.ok("getPlayerTimerState", &[json!({"playerId": player.id})]).await;
     assert_eq!(timer["state"], "running", "{timer}");
     timer["remainingTotalTime"].as_f64().unwrap_or_else(|| panic!("{timer}"))
@@ -78,23 +78,23 @@ async fn leader_clock_jump_does_not_affect_player_time() {
     let mut prompt = -1;
     for jump in [120, -120] {
         set_clock(dir.path(), leader, jump);
-        let off = ahead(&cluster.nodes[leader], &cluster.nodes[second]).await;
-        assert!((off - jump).abs() <= 2, "its clock is {off} s ahead");
+        let offset = ahead(&cluster.nodes[leader], &cluster.nodes[second]).await;
+        assert!((offset - jump).abs() <= 2, "its clock is {offset} s ahead");
         // The leader stamps these entries. By its wall clock, the 100 s turn limit and the 110 s total would both have
         // expired.
         prompt = battle.attack_once(prompt).await;
         for (player, opponent) in [(&battle.a, &battle.b), (&battle.b, &battle.a)] {
-            let left = left(player, opponent).await;
-            assert!(left > 60.0, "{left} s of 110 remain");
+            let seconds = total_time_left(player, opponent).await;
+            assert!(seconds > 60.0, "{seconds} s of 110 remain");
         }
     }
     // The next leader continues from the same log time.
     cluster.nodes[leader].kill9();
     prompt = battle.attack_once(prompt).await;
     for (player, via) in [(&battle.a, &battle.b), (&battle.b, &battle.a)] {
-        let left = left(player, via).await;
-        assert!(left > 60.0, "{left} s of 110 remain");
+        let seconds = total_time_left(player, via).await;
+        assert!(seconds > 60.0, "{seconds} s of 110 remain");
     }
-    let chosen: Vec<Value> = battle.b.available().await;
-    assert!(!chosen.is_empty() && prompt > 0, "the battle continues");
+    let choices: Vec<Value> = battle.b.available().await;
+    assert!(!choices.is_empty() && prompt > 0, "the battle continues");
 }

@@ -90,10 +90,10 @@ async fn crash_during_email_binding_rolls_back_code_and_address() {
     let code = code(&server, &database, "ann@game.example", &id).await;
     let bind = with_code("ann@game.example", &code, &id);
     let binding = tokio::spawn(Http::post(&server, BIND).json(&bind).exchange());
-    let between = "select count(*) from pg_stat_activity \
+    let open_transactions = "select count(*) from pg_stat_activity \
         where datname = current_database() and state = 'idle in transaction'";
-    let reached = || async { database.sql(between) };
-    eventually("the transaction to reach the failpoint", reached, |count| count == "1").await;
+    let count_open = || async { database.sql(open_transactions) };
+    eventually("the transaction to reach the failpoint", count_open, |count| count == "1").await;
     server.kill9();
     assert!(
         binding.await.expect("the request task does not panic").is_err(),

@@ -148,7 +148,7 @@ fn create_manual_certificates(dir: &Path) {
 }
 
 /// Restarts the server with a chain of certificates, its own first, and a maximum TLS version.
-async fn present(postgres: &mut Postgres, dir: &Path, chain: &[&str], version: &str) {
+async fn restart_with_chain(postgres: &mut Postgres, dir: &Path, chain: &[&str], version: &str) {
     postgres.stop();
     let data = postgres.data();
     let read = |name: &&str| {
@@ -203,7 +203,7 @@ async fn certificates_from_the_manual_work_and_no_fallback_is_silent() {
 
     falls_back("prefer", "does not offer TLS").await;
 
-    present(&mut postgres, dir, &["direct"], "TLSv1.3").await;
+    restart_with_chain(&mut postgres, dir, &["direct"], "TLSv1.3").await;
     accepts("prefer").await;
     accepts("require&channel_binding=require").await;
     accepts(&format!("{verified}&sslcert=DIR/client.crt&sslkey=DIR/client.key")).await;
@@ -212,13 +212,13 @@ async fn certificates_from_the_manual_work_and_no_fallback_is_silent() {
     rejects("localhost", "verify-ca&sslrootcert=DIR/other.crt", "invalid peer certificate").await;
     falls_back("prefer&sslrootcert=DIR/other.crt", "invalid peer certificate").await;
 
-    present(&mut postgres, dir, &["chained", "middle"], "TLSv1.2").await;
+    restart_with_chain(&mut postgres, dir, &["chained", "middle"], "TLSv1.2").await;
     accepts(verified).await;
 
-    present(&mut postgres, dir, &["own"], "TLSv1.2").await;
+    restart_with_chain(&mut postgres, dir, &["own"], "TLSv1.2").await;
     accepts("verify-full&sslrootcert=DIR/own.crt").await;
     rejects("localhost", verified, "no trusted CA").await;
 
-    present(&mut postgres, dir, &["illicit", "leaf"], "TLSv1.3").await;
+    restart_with_chain(&mut postgres, dir, &["illicit", "leaf"], "TLSv1.3").await;
     rejects("localhost", verified, "invalid peer certificate").await;
 }

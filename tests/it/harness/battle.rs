@@ -1,5 +1,5 @@
 //! Test players that get matched, get ready and play. At every choice they check the invariants that clients rely on
-//! (checklist rows 15, 16, 18).
+//! (rows 15, 16 and 18 of the checklist in docs/protocol §10).
 
 use std::sync::Arc;
 
@@ -172,8 +172,8 @@ impl TestPlayer {
         }
     }
 
-    /// Makes a random choice at every prompt after message `after`, until the battle ends. `asked` means that a choice
-    /// is already pending. Returns the `BATTLE_END` message.
+    /// Makes a random choice at every prompt after message `after`, until the battle ends. `is_prompted` means that a
+    /// choice is already pending. Returns the `BATTLE_END` message.
     pub(crate) async fn play(&self, seed: u64, after: i64, is_prompted: bool) -> Message {
         let mut rng = StdRng::seed_from_u64(seed);
         let mut seen = after;

@@ -35,9 +35,9 @@ struct LinkFaults {
     /// Number of times that a connection has reached its limit.
     held: usize,
     /// Incremented to break the connections that are stalled at their limit.
-    breaks: usize,
+    break_epoch: usize,
     /// Incremented to blackhole all existing connections.
-    losses: usize,
+    blackhole_epoch: usize,
 }
 
 impl LinkFaults {
@@ -65,14 +65,14 @@ impl Links {
         let faults = watch::Sender::<LinkFaults>::default();
         let (mut addresses, mut proxies) = (Vec::new(), JoinSet::new());
         for from in 0..ports.len() {
-            let mut seen_from_it = Vec::new();
+            let mut addresses_from_node = Vec::new();
             for (to, port) in ports.iter().enumerate() {
                 let listener = TcpListener::bind("127.0.0.1:0").await.expect("a port is free");
                 let address = listener.local_addr().expect("the listener is bound");
-                seen_from_it.push(address.to_string());
+                addresses_from_node.push(address.to_string());
                 proxies.spawn(proxy(listener, *port, (from, to), faults.clone()));
             }
-            addresses.push(seen_from_it);
+            addresses.push(addresses_from_node);
         }
         Self { faults, addresses, _proxies: proxies }
     }
@@ -123,12 +123,12 @@ impl Links {
     /// Silently drops all traffic on the existing connections, as a firewall does when it loses their state. New
     /// connections work normally.
     pub(crate) fn blackhole_connections(&self) {
-        self.faults.send_modify(|faults| faults.losses += 1);
+        self.faults.send_modify(|faults| faults.blackhole_epoch += 1);
     }
 
     /// Breaks the connections that are stalled at their limit. Both ends see them close.
     pub(crate) fn break_held(&self) {
-        self.faults.send_modify(|faults| faults.breaks += 1);
+        self.faults.send_modify(|faults| faults.break_epoch += 1);
     }
 }
 
@@ -150,8 +150,8 @@ async fn forward(
 ) -> io::Result<()> {
     wait_until_unblocked(&faults, link, 0).await?;
     // Connecting takes one round trip.
-    let (there, back) = (faults.borrow().latency(), faults.borrow().latency());
-    sleep(there + back).await;
+    let (outbound, inbound) = (faults.borrow().latency(), faults.borrow().latency());
+    sleep(outbound + inbound).await;
     let callee = TcpStream::connect(("127.0.0.1", port)).await?;
     caller.set_nodelay(true)?;
     callee.set_nodelay(true)?;
@@ -159,21 +159,21 @@ async fn forward(
     let (from_callee, to_callee) = callee.into_split();
     let forwarding = async {
         tokio::select! {
-            there = copy(from_caller, to_callee, link, &faults) => there,
-            back = copy(from_callee, to_caller, (link.1, link.0), &faults) => back,
+            outbound = copy(from_caller, to_callee, link, &faults) => outbound,
+            inbound = copy(from_callee, to_caller, (link.1, link.0), &faults) => inbound,
         }
     };
     tokio::pin!(forwarding);
     let mut seen = faults.subscribe();
-    let losses = seen.borrow().losses;
-    let lost = async {
-        drop(seen.wait_for(|faults| faults.losses > losses).await);
+    let blackhole_epoch = seen.borrow().blackhole_epoch;
+    let blackholed = async {
+        drop(seen.wait_for(|faults| faults.blackhole_epoch > blackhole_epoch).await);
         // Both ends stay open.
         std::future::pending::<()>().await;
     };
     tokio::select! {
-        carried = &mut forwarding => carried,
-        () = lost => Ok(()),
+        result = &mut forwarding => result,
+        () = blackholed => Ok(()),
     }
 }
 
@@ -214,11 +214,11 @@ async fn read(
     faults: &watch::Sender<LinkFaults>,
 ) -> io::Result<()> {
     let mut chunk = vec![0; 64 * 1024];
-    let mut carried = 0;
+    let mut total_bytes = 0;
     loop {
         let read = from.read(&mut chunk).await?;
-        carried += read;
-        wait_until_unblocked(faults, link, carried).await?;
+        total_bytes += read;
+        wait_until_unblocked(faults, link, total_bytes).await?;
         let arrives = Instant::now() + faults.borrow().latency();
         if in_flight.send((arrives, chunk[..read].to_vec())).await.is_err() || read == 0 {
             // Leave it to the writer to finish, so that EOF is delivered after all data.
@@ -227,21 +227,22 @@ async fn read(
     }
 }
 
-/// Waits until no partition or limit blocks a connection that has carried `carried` bytes.
+/// Waits until no partition or limit blocks a connection that has carried `total_bytes` bytes.
 async fn wait_until_unblocked(
     faults: &watch::Sender<LinkFaults>,
     link: Link,
-    carried: usize,
+    total_bytes: usize,
 ) -> io::Result<()> {
     let mut seen = faults.subscribe();
     // Cannot fail: the sender outlives the proxies.
     let _ = seen.wait_for(|faults| !faults.partitioned.contains(&link)).await;
-    let breaks = seen.borrow().breaks;
-    if carried <= seen.borrow().limit(link) {
+    let break_epoch = seen.borrow().break_epoch;
+    if total_bytes <= seen.borrow().limit(link) {
         return Ok(());
     }
     faults.send_modify(|faults| faults.held += 1);
-    let freed = seen.wait_for(|now| carried <= now.limit(link) || now.breaks > breaks).await;
-    let is_broken = freed.is_ok_and(|now| now.breaks > breaks);
+    let freed =
+        seen.wait_for(|now| total_bytes <= now.limit(link) || now.break_epoch > break_epoch).await;
+    let is_broken = freed.is_ok_and(|now| now.break_epoch > break_epoch);
     if is_broken { Err(io::ErrorKind::ConnectionAborted.into()) } else { Ok(()) }
 }

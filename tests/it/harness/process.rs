@@ -309,7 +309,7 @@ impl Server {
     /// Sends SIGTERM and waits for the server to exit. The shutdown must be clean.
     pub(crate) async fn terminate(&mut self) -> ExitStatus {
         signal("TERM", self.pid());
-        let (process, status) = self.ended().await;
+        let (process, status) = self.reap().await;
         let late = process.log.find(|line| line.contains("timed out closing the data directory"));
         assert_eq!(late, None, "the data directory is closed in time");
         status
@@ -317,10 +317,10 @@ impl Server {
 
     /// Waits until the server exits by itself.
     pub(crate) async fn wait_for_exit(&mut self) -> ExitStatus {
-        self.ended().await.1
+        self.reap().await.1
     }
 
-    async fn ended(&mut self) -> (Process, ExitStatus) {
+    async fn reap(&mut self) -> (Process, ExitStatus) {
         let mut process = self.process.take().expect("the server is running");
         let started = Instant::now();
         loop {

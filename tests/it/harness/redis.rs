@@ -222,7 +222,7 @@ impl RedisCluster {
         self.wait_for_all("INFO", |reply| reply.contains("cluster_state:ok")).await;
     }
 
-    /// Waits until every master's reply to `CLUSTER <what>` satisfies the predicate.
+    /// Waits until every master's reply to `CLUSTER <subcommand>` satisfies the predicate.
     async fn wait_for_all(&self, subcommand: &str, predicate: impl Fn(&str) -> bool) {
         for master in &self.masters {
             let reply = || async { master.query::<String>(redis::cmd("CLUSTER").arg(subcommand)) };

@@ -28,6 +28,7 @@ impl NodeAddresses {
 /// Two players per battle, spread over all nodes. They stop when this is dropped.
 pub(crate) struct RoamingPlayers {
     pub(crate) addresses: Arc<NodeAddresses>,
+    /// Statistics of all players.
     pub(crate) ledger: Arc<PlayStats>,
     /// Number of times that each player has connected.
     pub(crate) connections: Vec<Arc<AtomicU64>>,
@@ -75,7 +76,7 @@ async fn roam(
     player_index: usize,
     id: String,
     style: PlayStyle,
-    ledger: Arc<PlayStats>,
+    stats: Arc<PlayStats>,
     connections: Arc<AtomicU64>,
 ) {
     for index in player_index.. {
@@ -85,7 +86,7 @@ async fn roam(
                 LightPlayer::try_connect(address, &id, Ipv4Addr::LOCALHOST).await
         {
             connections.fetch_add(1, Ordering::Relaxed);
-            let Err(_gone) = player.play_forever(player_index, style, &ledger).await;
+            let Err(_disconnected) = player.play_forever(player_index, style, &stats).await;
         }
         tokio::time::sleep(RETRY_DELAY).await;
     }

@@ -38,7 +38,7 @@ pub(crate) struct ClientBuilder {
 }
 
 impl ClientBuilder {
-    /// Connects as this player without a session id, as the seed client does.
+    /// Connects as this player without a session id, as legacy clients do.
     pub(crate) fn player(server: &Server, player: &str) -> Self {
         Self::query(server, &format!("playerId={player}&"))
     }
@@ -112,6 +112,7 @@ pub(crate) struct Client {
     out: mpsc::Sender<Message>,
     tasks: [JoinHandle<()>; 2],
     next_ack: AtomicU64,
+    /// Token bucket that paces outgoing events: the tokens left, and the time of the last refill.
     tokens: Mutex<(f64, Instant)>,
 }
 
@@ -224,10 +225,10 @@ impl Client {
         what: &str,
         mut find: impl FnMut(&[Record]) -> Option<T>,
     ) -> T {
-        let mut grown = self.inbound.record_count.subscribe();
+        let mut record_count = self.inbound.record_count.subscribe();
         let found = async {
             loop {
-                grown.borrow_and_update();
+                record_count.borrow_and_update();
                 let closed = {
                     let records = self.inbound.records.lock();
                     if let Some(found) = find(&records) {
@@ -238,7 +239,7 @@ impl Client {
                 if closed {
                     return Err("the connection ended");
                 }
-                grown.changed().await.expect("the client owns the sender");
+                record_count.changed().await.expect("the client owns the sender");
             }
         };
         match tokio::time::timeout(deadline, found).await {

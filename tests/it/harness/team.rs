@@ -21,7 +21,7 @@ pub(crate) fn player_schema(number: usize, owner: &str) -> Value {
     json!({"name": format!("Tester {}", &owner[..6]), "id": owner, "team": team})
 }
 
-/// Returns the pet's unique name.
+/// Returns the pet's unique name, which the opponent must not see before the pet appears.
 pub(crate) fn secret_name(slot: usize, owner: &str) -> String {
     format!("secret {slot} of {owner}")
 }

@@ -9,7 +9,7 @@ use crate::control::{failure_output, run_cli, success_output};
 use crate::harness::cluster::TestCluster;
 use crate::harness::{TestBattle, TestPlayer};
 
-/// Writes the pack `write_spring_pack`: a copy of the starter pack with higher hit points.
+/// Writes the pack `spring`: a copy of the starter pack with higher hit points.
 fn write_spring_pack(dir: &Path) {
     let starter = Path::new(env!("CARGO_MANIFEST_DIR")).join("crates/battle/src/packs/starter");
     let pack = dir.join("spring");
@@ -75,8 +75,8 @@ async fn new_pack_activates_once_all_nodes_have_it_for_new_battles_only() {
     let new = TestBattle::paired(&cluster.nodes[2]).await;
     new.ready().await;
     assert!(hit_points(&new.a).await > before, "a new battle must use the new pack");
-    let (end, same) = battle.play(5, prompt, true).await;
-    assert_eq!(end.data, same.data);
+    let (end_a, end_b) = battle.play(5, prompt, true).await;
+    assert_eq!(end_a.data, end_b.data);
 
     // A node without the active pack is not admitted.
     assert!(cluster.nodes[0].terminate().await.success());

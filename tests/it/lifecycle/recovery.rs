@@ -22,9 +22,9 @@ async fn recovered_survivor_keeps_all_state_and_rejects_old_members() {
     battle.a.attack().await;
     let mut waiting = TestPlayer::new(&cluster.nodes[2], 2).await;
     waiting.join().await;
-    let callers = GuestCreators::start(&cluster.nodes, 2);
-    callers.wait_for_more(60).await;
-    let acknowledged = callers.stop().await;
+    let creators = GuestCreators::start(&cluster.nodes, 2);
+    creators.wait_for_more(60).await;
+    let acknowledged = creators.stop().await;
     let before = battle.b.state().await;
     wait_until_applied(&cluster.nodes).await;
     kill_all(&mut cluster);
@@ -66,9 +66,9 @@ async fn recovered_survivor_keeps_all_state_and_rejects_old_members() {
 #[tokio::test]
 async fn interrupted_recovery_blocks_startup_until_repeated() {
     let mut node = Server::start().await;
-    let callers = GuestCreators::start(std::slice::from_ref(&node), 1);
-    callers.wait_for_more(20).await;
-    let acknowledged = callers.stop().await;
+    let creators = GuestCreators::start(std::slice::from_ref(&node), 1);
+    creators.wait_for_more(20).await;
+    let acknowledged = creators.stop().await;
     node.kill9();
     for step in ["begun", "voted", "appended", "committed"] {
         let failpoint = format!("recovery=return({step})");
@@ -109,13 +109,13 @@ async fn recovery_rejects_locked_or_empty_dir() {
 
 #[tokio::test]
 async fn recovery_keeps_records_when_log_is_purged() {
-    let eager = |_, options: Options| {
+    let frequent_snapshots = |_, options: Options| {
         options.env("RAFT_SNAPSHOT_ENTRIES", "100").env("RAFT_KEEP_ENTRIES", "100")
     };
-    let mut cluster = TestCluster::start_with(eager).await;
-    let callers = GuestCreators::start(&cluster.nodes, 1);
-    callers.wait_for_more(300).await;
-    let acknowledged = callers.stop().await;
+    let mut cluster = TestCluster::start_with(frequent_snapshots).await;
+    let creators = GuestCreators::start(&cluster.nodes, 1);
+    creators.wait_for_more(300).await;
+    let acknowledged = creators.stop().await;
     wait_until_applied(&cluster.nodes).await;
     kill_all(&mut cluster);
     success_output(&run_on_dir(cluster.nodes[0].dir(), &RECOVER).await);

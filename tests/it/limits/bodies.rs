@@ -91,7 +91,7 @@ async fn headers(server: &Server, max: usize) {
     assert_eq!(status(server, &request_with(max + 1)).await, Some(431));
 }
 
-fn of_length(bytes: usize) -> String {
+fn body_of_length(bytes: usize) -> String {
     let (prefix, end) = (r#"{"playerId":""#, r#""}"#);
     format!("{prefix}{}{end}", "x".repeat(bytes - prefix.len() - end.len()))
 }
@@ -102,7 +102,7 @@ fn assert_read(response: &HttpResponse) {
 }
 
 async fn bodies(server: &Server, max: usize) {
-    assert_read(&Http::put(server, RENAME).text(of_length(max)).send().await);
+    assert_read(&Http::put(server, RENAME).text(body_of_length(max)).send().await);
     // The headers alone are enough for a rejection.
     assert_eq!(status(server, head(max + 1).as_bytes()).await, Some(413));
     assert_read(&compressed(server, max).await);
@@ -112,7 +112,7 @@ async fn bodies(server: &Server, max: usize) {
 /// Sends a gzip body that decompresses to this size and arrives in one piece.
 async fn compressed(server: &Server, bytes: usize) -> HttpResponse {
     let mut encoder = GzEncoder::new(Vec::new(), Compression::best());
-    encoder.write_all(of_length(bytes).as_bytes()).expect("writing to memory cannot fail");
+    encoder.write_all(body_of_length(bytes).as_bytes()).expect("writing to memory cannot fail");
     let compressed = encoder.finish().expect("writing to memory cannot fail");
     Http::put(server, RENAME).header("content-encoding", "gzip").text(compressed).send().await
 }
@@ -140,17 +140,17 @@ async fn concurrent_bodies(server: &Server, max: usize) {
     assert_read(&send().await);
     // Of two concurrent requests, either may be the one that exceeds the budget.
     let waiting = Mutex::new(others);
-    let beside_one_more = || async {
+    let send_with_one_more_pending = || async {
         let one_more = unfinished(server, EACH).await;
         waiting.lock().expect("the lock is not poisoned").push(one_more);
         send().await.status
     };
     let is_rejected = |status: &StatusCode| *status == StatusCode::SERVICE_UNAVAILABLE;
-    eventually("refusal", beside_one_more, is_rejected).await;
-    assert_read(&Http::put(server, RENAME).text(of_length(4 << 10)).send().await);
+    eventually("refusal", send_with_one_more_pending, is_rejected).await;
+    assert_read(&Http::put(server, RENAME).text(body_of_length(4 << 10)).send().await);
     drop(waiting);
     let again = || async { send().await.status };
-    eventually("room", again, |status| *status == StatusCode::NOT_FOUND).await;
+    eventually("free capacity", again, |status| *status == StatusCode::NOT_FOUND).await;
 }
 
 async fn lists(server: &Server, path: &str, max: usize, expected_error: &str) {

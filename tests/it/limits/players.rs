@@ -77,27 +77,27 @@ async fn animations(server: &Server, max: usize) {
 
 async fn sessions(server: &Server, max: usize) {
     let id = guest(server).await;
-    let dial =
+    let connect =
         |number: usize| ClientBuilder::player(server, &id).session(&format!("{number}")).open();
-    let first = join_all((0..max).map(dial)).await;
+    let first = join_all((0..max).map(connect)).await;
     join_all(first.iter().map(Client::settle)).await;
-    dial(max).await.closed_within(DEADLINE).await;
+    connect(max).await.closed_within(DEADLINE).await;
     join_all(first.iter().map(Client::settle)).await;
 }
 
 /// Opens this many sockets with as few players as the session limit allows.
-async fn crowd(server: &Server, count: usize) -> Vec<(String, Client)> {
+async fn open_sockets(server: &Server, count: usize) -> Vec<(String, Client)> {
     let max = super::limit("Sessions of a player");
-    let mut crowd = Vec::new();
-    while crowd.len() < count {
+    let mut clients = Vec::new();
+    while clients.len() < count {
         let id = guest(server).await;
-        let some = (0..max.min(count - crowd.len())).map(|number| {
-            let dial = ClientBuilder::player(server, &id).session(&format!("{number}"));
-            async { (id.clone(), dial.open().await) }
+        let connecting = (0..max.min(count - clients.len())).map(|number| {
+            let builder = ClientBuilder::player(server, &id).session(&format!("{number}"));
+            async { (id.clone(), builder.open().await) }
         });
-        crowd.extend(join_all(some).await);
+        clients.extend(join_all(connecting).await);
     }
-    crowd
+    clients
 }
 
 async fn spectate(client: &Client, room: &str) -> bool {
@@ -107,8 +107,8 @@ async fn spectate(client: &Client, room: &str) -> bool {
 
 async fn spectators(server: &Server, max: usize) {
     let battle = TestBattle::started(server).await;
-    let crowd = crowd(server, max + 1).await;
-    let (last, others) = crowd.split_last().expect("there is at least one socket");
+    let clients = open_sockets(server, max + 1).await;
+    let (last, others) = clients.split_last().expect("there is at least one socket");
     let watching = join_all(others.iter().map(|(_, client)| spectate(client, &battle.room))).await;
     assert!(watching.iter().all(|watches| *watches));
     assert!(!spectate(&last.1, &battle.room).await, "a spectator above the limit must be rejected");
@@ -124,10 +124,11 @@ async fn battle(one: &(String, Client), other: &(String, Client)) -> String {
 }
 
 async fn spectated_battles(server: &Server, max: usize) {
-    let (ones, others) = tokio::join!(crowd(server, max + 1), crowd(server, max + 1));
-    let spectators = crowd(server, max + 1).await;
+    let (players_a, players_b) =
+        tokio::join!(open_sockets(server, max + 1), open_sockets(server, max + 1));
+    let spectators = open_sockets(server, max + 1).await;
     for (index, (_, spectator)) in spectators.iter().enumerate() {
-        let room = battle(&ones[index], &others[index]).await;
+        let room = battle(&players_a[index], &players_b[index]).await;
         assert_eq!(spectate(spectator, &room).await, index < max, "battle {index}");
     }
 }

@@ -185,7 +185,7 @@ async fn polling(server: &Server, max: usize) {
     let rejected = open().await;
     assert_eq!((rejected.status.as_u16(), rejected.header("retry-after")), (503, "1"));
     // The sessions never joined, so they time out soon.
-    eventually("place", open, |response| response.status == 200).await;
+    eventually("a free session slot", open, |response| response.status == 200).await;
 }
 
 async fn queued_events(server: &Server, max: usize) {
@@ -202,6 +202,6 @@ async fn queued_events(server: &Server, max: usize) {
     // Each event is committed to the Raft log before the next is processed.
     let events: Vec<String> = (0..20 * max).map(event).collect();
     polling.post(&events.iter().map(String::as_str).collect::<Vec<_>>()).await;
-    let over = || async { !polling.post(&["3"]).await };
-    eventually("closing of the session", over, |over| *over).await;
+    let is_closed = || async { !polling.post(&["3"]).await };
+    eventually("closing of the session", is_closed, |is_closed| *is_closed).await;
 }

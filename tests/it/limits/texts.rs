@@ -51,9 +51,10 @@ async fn addresses(server: &Server, max: usize) {
 
 async fn session_ids(server: &Server, max: usize) {
     let id = guest(server).await;
-    let dial = |length| ClientBuilder::player(server, &id).session(&"s".repeat(length)).try_open();
-    assert!(dial(max).await.is_ok());
-    assert_eq!(dial(max + 1).await.err().as_deref(), Some("AUTHENTICATION_ERROR"));
+    let connect =
+        |length| ClientBuilder::player(server, &id).session(&"s".repeat(length)).try_open();
+    assert!(connect(max).await.is_ok());
+    assert_eq!(connect(max + 1).await.err().as_deref(), Some("AUTHENTICATION_ERROR"));
 }
 
 async fn create(server: &Server, key: &str) -> u16 {

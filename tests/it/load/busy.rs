@@ -28,12 +28,12 @@ async fn follower_with_full_queue_responds_busy_in_time_and_recovers() {
 }
 
 async fn burst_without_quorum(at_leader: bool) {
-    let small = |_, options: Options| {
+    let low_limits = |_, options: Options| {
         options
             .env("WAITING_PROPOSALS_MAX", &WAITING_MAX.to_string())
             .env("NODE_GONE_AFTER_MS", "600000")
     };
-    let cluster = TestCluster::start_with(small).await;
+    let cluster = TestCluster::start_with(low_limits).await;
     let leader = cluster.leader(0).await;
     let target = if at_leader { leader } else { (leader + 1) % 3 };
     let node = &cluster.nodes[target];
@@ -67,11 +67,11 @@ async fn burst_without_quorum(at_leader: bool) {
 #[tokio::test]
 async fn node_rejects_sockets_while_too_many_session_closes_are_pending() {
     const CONNECTIONS_MAX: usize = 16;
-    let small = |_, options: Options| {
+    let low_limits = |_, options: Options| {
         let options = options.env("CONNECTIONS_MAX", &CONNECTIONS_MAX.to_string());
         options.env("NODE_GONE_AFTER_MS", "600000")
     };
-    let cluster = TestCluster::start_with(small).await;
+    let cluster = TestCluster::start_with(low_limits).await;
     let node = &cluster.nodes[0];
     let player = guest(node).await;
     cluster.nodes[1].pause();

@@ -43,7 +43,7 @@ const FLOODS: &[Flood] = &[
 
 #[tokio::test]
 async fn fifty_battles_are_unaffected_by_floods() {
-    let _turn = cpu_permit().await;
+    let _permit = cpu_permit().await;
     raise_open_files();
     let cluster = start_cluster_with_long_election_timeout().await;
     let terms = cluster.terms().await;
@@ -179,7 +179,7 @@ async fn half_open_handshakes(server: &Server) {
 }
 
 async fn slow_requests(server: &Server) {
-    let drip = |head: &'static str| async move {
+    let send_slowly = |head: &'static str| async move {
         let Ok(mut stream) = TcpStream::connect(server.address()).await else { return };
         for byte in head.as_bytes().iter().cycle().take(20) {
             if stream.write_all(&[*byte]).await.is_err() {
@@ -189,5 +189,5 @@ async fn slow_requests(server: &Server) {
         }
     };
     let head = "GET /health HTTP/1.1\r\nx-slow: ";
-    join_all((0..50).map(|_| drip(head))).await;
+    join_all((0..50).map(|_| send_slowly(head))).await;
 }

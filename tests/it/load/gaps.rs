@@ -20,8 +20,8 @@ const BATTLES: usize = 6;
 
 /// Starts three nodes whose effect feeds drop effects at this rate.
 async fn start_cluster_with_feed_gaps(rate: &str) -> TestCluster {
-    let armed = format!("feed={rate}return");
-    TestCluster::start_with(|_, options: Options| options.env("FAILPOINTS", &armed)).await
+    let failpoint = format!("feed={rate}return");
+    TestCluster::start_with(|_, options: Options| options.env("FAILPOINTS", &failpoint)).await
 }
 
 async fn assert_all_events_are_delivered(nodes: &[Server]) {
@@ -51,9 +51,9 @@ async fn events_arrive_once_and_in_order_when_all_effects_are_dropped() {
 async fn ended_sessions_and_revoked_tokens_disconnect_despite_feed_gaps() {
     let server = require_tokens(Options::default()).env("FAILPOINTS", "feed=return").start().await;
     let (ann, bob) = (GuestTokens::create(&server).await, GuestTokens::create(&server).await);
-    let first = ann.dial(&server).session("tab-1").open().await;
-    let second = ann.dial(&server).session("tab-2").open().await;
-    let other = bob.dial(&server).open().await;
+    let first = ann.builder(&server).session("tab-1").open().await;
+    let second = ann.builder(&server).session("tab-2").open().await;
+    let other = bob.builder(&server).open().await;
     for client in [&first, &second, &other] {
         client.settle().await;
     }

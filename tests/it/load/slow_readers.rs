@@ -29,11 +29,11 @@ fn join(id: &str) -> String {
 }
 
 /// Asserts that the opponent of a disconnected player stays connected and wins by the ordinary rules.
-async fn assert_wins(honest: &TestPlayer) {
-    let end = honest.message("BATTLE_END").await;
-    assert_eq!(end.data, json!({"winner": honest.id, "reason": "surrender"}));
-    honest.client.event("roomClosed").await;
-    honest.client.settle().await;
+async fn assert_wins(opponent: &TestPlayer) {
+    let end = opponent.message("BATTLE_END").await;
+    assert_eq!(end.data, json!({"winner": opponent.id, "reason": "surrender"}));
+    opponent.client.event("roomClosed").await;
+    opponent.client.settle().await;
 }
 
 #[tokio::test]
@@ -51,16 +51,16 @@ async fn non_reading_websocket_is_disconnected_before_outbox_is_full() {
 /// host, but never reads. Only the failure to read can cause the disconnect.
 async fn never_read(requests: usize) -> Server {
     let server = server_with_high_rate_limits().await;
-    let honest = TestPlayer::new(&server, 0).await;
+    let opponent = TestPlayer::new(&server, 0).await;
     let id = guest(&server).await;
     let mut non_reader = RawSocket::connect(&server, &id).await;
-    honest.join().await;
+    opponent.join().await;
     non_reader.send(&join(&id)).await;
-    honest.matched().await;
+    opponent.matched().await;
     non_reader.text_where("the match", |text| text.starts_with(r#"42["matchSuccess""#)).await;
     non_reader.send(r#"42["ready"]"#).await;
-    honest.client.ok("ready", &[]).await;
-    honest.message("TURN_ACTION").await;
+    opponent.client.ok("ready", &[]).await;
+    opponent.message("TURN_ACTION").await;
     let before = server.resident_kib();
 
     let sending = async {
@@ -76,7 +76,7 @@ async fn never_read(requests: usize) -> Server {
     tokio::time::timeout(2 * DEADLINE, sending)
         .await
         .expect("a client that never reads is disconnected");
-    assert_wins(&honest).await;
+    assert_wins(&opponent).await;
     let after = server.resident_kib();
     assert!(after < before + GROWTH_KIB_MAX, "memory grew from {before} to {after} KiB");
     server
@@ -84,22 +84,22 @@ async fn never_read(requests: usize) -> Server {
 
 /// Starts a battle between two players, one of whom uses polling.
 async fn polling_battle(server: &Server) -> (TestPlayer, PollingClient<'_>) {
-    let honest = TestPlayer::new(server, 0).await;
+    let opponent = TestPlayer::new(server, 0).await;
     let id = guest(server).await;
     let polling = PollingClient::connect(server, &format!("playerId={id}&")).await;
-    honest.join().await;
+    opponent.join().await;
     polling.post(&[&join(&id)]).await;
     polling.poll_until(r#"42["matchSuccess""#).await;
     polling.post(&[r#"42["ready"]"#]).await;
-    honest.client.ok("ready", &[]).await;
-    honest.message("TURN_ACTION").await;
-    (honest, polling)
+    opponent.client.ok("ready", &[]).await;
+    opponent.message("TURN_ACTION").await;
+    (opponent, polling)
 }
 
 #[tokio::test]
 async fn polling_player_who_never_polls_is_disconnected_and_loses() {
     let server = server_with_high_rate_limits().await;
-    let (honest, polling) = polling_battle(&server).await;
+    let (opponent, polling) = polling_battle(&server).await;
     let before = server.resident_kib();
     let mut requests = vec![STATE_EVENT; 20];
     requests.push(PONG);
@@ -107,7 +107,7 @@ async fn polling_player_who_never_polls_is_disconnected_and_loses() {
     let post = || async { polling.post(&requests).await };
     eventually("disconnect of the session that never polls", post, |alive| !alive).await;
     assert_eq!(polling.poll().await, None, "the session must be unknown afterwards");
-    assert_wins(&honest).await;
+    assert_wins(&opponent).await;
     let after = server.resident_kib();
     assert!(after < before + GROWTH_KIB_MAX, "memory grew from {before} to {after} KiB");
 }
@@ -115,8 +115,8 @@ async fn polling_player_who_never_polls_is_disconnected_and_loses() {
 #[tokio::test]
 async fn silent_polling_player_is_disconnected_and_loses() {
     let server = server_with_high_rate_limits().await;
-    let (honest, polling) = polling_battle(&server).await;
-    assert_wins(&honest).await;
+    let (opponent, polling) = polling_battle(&server).await;
+    assert_wins(&opponent).await;
     assert_eq!(
         polling.poll().await,
         None,

@@ -61,7 +61,7 @@ pub(super) async fn play_two_battles(mut battle: TestBattle, queue: &Mutex<()>) 
     {
         // Queue one pair at a time. The first room may not be closed yet, but the next match must be delivered after
         // its closing.
-        let _turn = queue.lock().await;
+        let _guard = queue.lock().await;
         tokio::join!(battle.a.join(), battle.b.join());
         battle.room = matched_again(&battle.a, &first).await;
         assert_eq!(battle.room, matched_again(&battle.b, &first).await);

@@ -10,7 +10,7 @@ use crate::harness::{Http, TestBattle, TestPlayer, eventually};
 #[tokio::test]
 async fn growing_to_five_and_shrinking_loses_no_battle_or_write() {
     let mut cluster = TestCluster::start().await;
-    let callers = GuestCreators::start(&cluster.nodes, 1);
+    let creators = GuestCreators::start(&cluster.nodes, 1);
     let a = TestPlayer::new(&cluster.nodes[0], 0).await;
     let b = TestPlayer::new(&cluster.nodes[2], 1).await;
     let mut battle = TestBattle::pair(a, b).await;
@@ -29,7 +29,7 @@ async fn growing_to_five_and_shrinking_loses_no_battle_or_write() {
     assert!(run_cluster_command(&five, &["promote", "5"]).await.contains("nothing to do"));
     assert_eq!(voters(&cluster.nodes[1]).await, [1, 2, 3, 4, 5]);
     prompt = battle.attack_once(prompt).await;
-    callers.wait_for_more(20).await;
+    creators.wait_for_more(20).await;
 
     // A leader that is removed transfers leadership first.
     run_cluster_command(&cluster.nodes[2], &["transfer-leader", "1"]).await;
@@ -37,9 +37,9 @@ async fn growing_to_five_and_shrinking_loses_no_battle_or_write() {
     run_cluster_command(&five, &["remove", "2"]).await;
     assert_eq!(voters(&cluster.nodes[2]).await, [3, 4, 5]);
     assert_eq!(status(&four).await["removed"], serde_json::json!([1, 2]));
-    let (end, same) = battle.play(5, prompt, true).await;
-    assert_eq!(end.data, same.data, "both players must see the same end");
-    let acknowledged = callers.stop().await;
+    let (end_a, end_b) = battle.play(5, prompt, true).await;
+    assert_eq!(end_a.data, end_b.data, "both players must see the same end");
+    let acknowledged = creators.stop().await;
     assert_eq!(missing(&[four, five], &acknowledged).await, Vec::<String>::new());
 }
 
@@ -57,8 +57,9 @@ async fn single_node_grows_to_three_that_find_peers_by_membership() {
             .env("PEER_BIND", &address_of(id))
     };
     let mut first = node(1).start().await;
-    let peers =
-        |of: usize, and: usize| format!("{of}={},{and}={}", address_of(of), address_of(and));
+    let peers = |one_id: usize, other_id: usize| {
+        format!("{one_id}={},{other_id}={}", address_of(one_id), address_of(other_id))
+    };
     let mut second = node(2).env("PEERS", &peers(1, 2)).launch();
     // The third node's settings do not mention the first.
     let mut third = node(3).env("PEERS", &peers(2, 3)).launch();

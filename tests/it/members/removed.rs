@@ -19,36 +19,36 @@ async fn assert_reports_removed(node: &Server) {
 async fn node_removed_while_paused_does_not_disrupt_cluster() {
     let mut cluster = TestCluster::start().await;
     let leader = cluster.leader(0).await;
-    let [gone, other] = [(leader + 1) % 3, (leader + 2) % 3];
-    let (_, client) = connected_guest(&cluster.nodes[gone]).await;
+    let [removed, other] = [(leader + 1) % 3, (leader + 2) % 3];
+    let (_, client) = connected_guest(&cluster.nodes[removed]).await;
     let a = TestPlayer::new(&cluster.nodes[leader], 0).await;
     let battle = TestBattle::pair(a, TestPlayer::new(&cluster.nodes[other], 1).await).await;
     battle.ready().await;
     let prompt = battle.attack_once(-1).await;
     let term = status(&cluster.nodes[leader]).await["term"].clone();
 
-    cluster.nodes[gone].pause();
-    run_cluster_command(&cluster.nodes[other], &["remove", &(gone + 1).to_string()]).await;
-    cluster.nodes[gone].unpause();
-    assert_reports_removed(&cluster.nodes[gone]).await;
+    cluster.nodes[removed].pause();
+    run_cluster_command(&cluster.nodes[other], &["remove", &(removed + 1).to_string()]).await;
+    cluster.nodes[removed].unpause();
+    assert_reports_removed(&cluster.nodes[removed]).await;
     assert_connection_lost(&client).await;
     let poll = "/socket.io/?EIO=4&transport=polling&playerId=x";
     assert_eq!(
-        Http::get(&cluster.nodes[gone], poll).send().await.status,
+        Http::get(&cluster.nodes[removed], poll).send().await.status,
         503,
         "a removed node must accept no clients"
     );
     let prompt = battle.attack_once(prompt).await;
-    assert!(cluster.nodes[gone].terminate().await.success());
+    assert!(cluster.nodes[removed].terminate().await.success());
 
-    cluster.nodes[gone].start_again();
-    let logged = || async { cluster.nodes[gone].has_logged(REMOVED_MESSAGE) };
+    cluster.nodes[removed].start_again();
+    let logged = || async { cluster.nodes[removed].has_logged(REMOVED_MESSAGE) };
     eventually("removal log line after the restart", logged, |logged| *logged).await;
-    assert!(!cluster.nodes[gone].has_logged("READY"));
+    assert!(!cluster.nodes[removed].has_logged("READY"));
     battle.attack_once(prompt).await;
     assert_eq!(status(&cluster.nodes[leader]).await["term"], term, "no election may have occurred");
     assert!(
-        cluster.nodes[gone].terminate().await.success(),
+        cluster.nodes[removed].terminate().await.success(),
         "a removed node must keep running and stop cleanly"
     );
     let healthy = || async { cluster.stats(leader).await["instances"]["healthy"].as_u64() };

@@ -12,7 +12,7 @@ impl RouteTester<'_> {
     /// `token` must be an admin token.
     pub(super) async fn check_bans(&self, token: &str) {
         let bob = &self.bob;
-        let form = |body| RequestExtras { token: Some(token), ..with_json(&body) };
+        let as_admin = |body| RequestExtras { token: Some(token), ..with_json(&body) };
         let ban = json!({"playerId": bob.id, "reason": "x", "seconds": 60});
         self.expect_status(401, POST, BANS, with_json(&ban)).await;
         self.expect_status(
@@ -22,9 +22,9 @@ impl RouteTester<'_> {
             RequestExtras { token: Some(&bob.access), ..with_json(&ban) },
         )
         .await;
-        self.expect_status(400, POST, BANS, form(json!({}))).await;
-        self.expect_status(404, POST, BANS, form(json!({"playerId": UNKNOWN_ID}))).await;
-        self.expect_status(200, POST, BANS, form(ban)).await;
+        self.expect_status(400, POST, BANS, as_admin(json!({}))).await;
+        self.expect_status(404, POST, BANS, as_admin(json!({"playerId": UNKNOWN_ID}))).await;
+        self.expect_status(200, POST, BANS, as_admin(ban)).await;
         let ban_path = format!("{BANS}?playerId={}", bob.id);
         let listed = self.expect_status(200, GET, BANS, with_token(token)).await;
         assert_eq!(listed["data"]["bans"][0]["playerId"], json!(bob.id));

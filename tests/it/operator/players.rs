@@ -1,4 +1,4 @@
-//! Operator commands act on the right player or on nobody, say what they did, and keep players' text on its line.
+//! Operator commands must act only on the intended player, report what they did, and escape text that players supply.
 
 use std::process::Stdio;
 
@@ -16,7 +16,7 @@ use crate::harness::{DEADLINE, Http, Server, TestBattle, TestPlayer, guest};
 /// A name that has the form of an id.
 const LIKE_AN_ID: &str = "xX_DarkLord_Slayer_Xx";
 /// Text that would start new lines, clear the screen and reverse the text direction.
-const FORGED: &str = "A\nforged\r\u{1b}[2J\u{85}\u{202e}\u{2028}.";
+const CONTROL_CHARACTERS: &str = "A\nforged\r\u{1b}[2J\u{85}\u{202e}\u{2028}.";
 
 for_each_account_storage! {
     name_finds_its_only_owner_among_similar_ones
@@ -24,12 +24,12 @@ for_each_account_storage! {
     command_without_effect_fails
 }
 
-async fn done(server: &Server, command: &[&str]) -> String {
+async fn run_ok(server: &Server, command: &[&str]) -> String {
     success_output(&run_cli(server, command).await)
 }
 
 /// Asserts that the command fails with this code, and returns its message.
-async fn refused(server: &Server, command: &[&str], code: &str) -> String {
+async fn run_failing(server: &Server, command: &[&str], code: &str) -> String {
     let message = failure_output(&run_cli(server, command).await);
     assert!(message.contains(code), "{command:?}: {message}");
     message
@@ -41,7 +41,7 @@ async fn rename(server: &Server, id: &str, name: &str) {
     assert_eq!(renamed.status, 200, "{renamed:?}");
 }
 
-async fn named(server: &Server, name: &str) -> String {
+async fn guest_named(server: &Server, name: &str) -> String {
     let id = guest(server).await;
     rename(server, &id, name).await;
     id
@@ -51,32 +51,38 @@ async fn name_finds_its_only_owner_among_similar_ones(storage: AccountStorage) {
     let server = storage.start().await;
     // A search by substring lists all of these before the player that is meant.
     for _ in 0..12 {
-        named(&server, "A Zoe").await;
-        named(&server, "ZOE").await;
+        guest_named(&server, "A Zoe").await;
+        guest_named(&server, "ZOE").await;
     }
     let looks_exact = format!("id:{}", guest(&server).await);
     for name in ["Zoe", "zoe", "-Zoe", "Z/o?e%", &looks_exact, LIKE_AN_ID] {
-        let id = named(&server, name).await;
-        assert_eq!(queried(&server, &["player", "show", name]).await["playerId"], id, "{name}");
-        let banned = done(&server, &["ban", "player", name]).await;
+        let id = guest_named(&server, name).await;
+        assert_eq!(run_json(&server, &["player", "show", name]).await["playerId"], id, "{name}");
+        let banned = run_ok(&server, &["ban", "player", name]).await;
         assert!(banned.contains(&id), "{banned}");
     }
-    refused(&server, &["ban", "player", "zOE"], "PLAYER_UNKNOWN").await;
-    let crowd = refused(&server, &["ban", "player", "ZOE"], "PLAYER_AMBIGUOUS").await;
-    assert!(crowd.matches("ZOE (").count() == 10 && crowd.contains("and more"), "{crowd}");
+    run_failing(&server, &["ban", "player", "zOE"], "PLAYER_UNKNOWN").await;
+    let candidates = run_failing(&server, &["ban", "player", "ZOE"], "PLAYER_AMBIGUOUS").await;
+    assert!(
+        candidates.matches("ZOE (").count() == 10 && candidates.contains("and more"),
+        "{candidates}"
+    );
 
-    let lord = queried(&server, &["player", "show", LIKE_AN_ID]).await["playerId"].clone();
-    assert_eq!(queried(&server, &["player", "erase", LIKE_AN_ID, "--yes"]).await["playerId"], lord);
-    let lord = lord.as_str().expect("a player has an id");
-    refused(&server, &["player", "show", lord], "PLAYER_UNKNOWN").await;
+    let erased_id = run_json(&server, &["player", "show", LIKE_AN_ID]).await["playerId"].clone();
+    assert_eq!(
+        run_json(&server, &["player", "erase", LIKE_AN_ID, "--yes"]).await["playerId"],
+        erased_id
+    );
+    let erased_id = erased_id.as_str().expect("a player has an id");
+    run_failing(&server, &["player", "show", erased_id], "PLAYER_UNKNOWN").await;
     // The ban outlasts the account.
-    done(&server, &["ban", "lift-player", lord]).await;
+    run_ok(&server, &["ban", "lift-player", erased_id]).await;
 }
 
 async fn ambiguous_reference_is_refused_with_the_candidates(storage: AccountStorage) {
     let server = storage.start().await;
-    let (ann, bob) = (named(&server, "Ann").await, guest(&server).await);
-    let impostor = named(&server, &ann).await;
+    let (ann, bob) = (guest_named(&server, "Ann").await, guest(&server).await);
+    let impostor = guest_named(&server, &ann).await;
     let commands: [&[&str]; 9] = [
         &["player", "show", &ann],
         &["player", "kick", &ann],
@@ -89,17 +95,17 @@ async fn ambiguous_reference_is_refused_with_the_candidates(storage: AccountStor
         &["ban", "lift-player", &ann],
     ];
     for command in commands {
-        let message = refused(&server, command, "PLAYER_AMBIGUOUS").await;
+        let message = run_failing(&server, command, "PLAYER_AMBIGUOUS").await;
         assert!(message.contains("Ann (") && message.contains(&impostor), "{message}");
     }
-    done(&server, &["player", "export", &ann, "--id"]).await;
-    done(&server, &["ban", "player", &ann, "--id"]).await;
-    let bans = queried(&server, &["ban", "list"]).await["bans"].clone();
+    run_ok(&server, &["player", "export", &ann, "--id"]).await;
+    run_ok(&server, &["ban", "player", &ann, "--id"]).await;
+    let bans = run_json(&server, &["ban", "list"]).await["bans"].clone();
     assert_eq!((bans.as_array().map(Vec::len), &bans[0]["playerId"]), (Some(1), &json!(ann)));
-    refused(&server, &["player", "show", "Ann", "--id"], "PLAYER_UNKNOWN").await;
+    run_failing(&server, &["player", "show", "Ann", "--id"], "PLAYER_UNKNOWN").await;
 
     rename(&server, &bob, &bob).await;
-    assert_eq!(queried(&server, &["player", "show", &bob]).await["playerId"], bob);
+    assert_eq!(run_json(&server, &["player", "show", &bob]).await["playerId"], bob);
 }
 
 async fn command_without_effect_fails(storage: AccountStorage) {
@@ -117,13 +123,13 @@ async fn command_without_effect_fails(storage: AccountStorage) {
         (&["ban", "lift-network", "192.0.2.0/24"], "NOT_BANNED"),
     ];
     for (command, code) in cases {
-        refused(&server, command, code).await;
+        run_failing(&server, command, code).await;
     }
-    assert_eq!(done(&server, &["ban", "list"]).await.trim(), "no active bans");
+    assert_eq!(run_ok(&server, &["ban", "list"]).await.trim(), "no active bans");
 
-    done(&server, &["ban", "network", "192.0.2.0/24"]).await;
-    done(&server, &["ban", "network", "192.0.2.7"]).await;
-    let lifted = done(&server, &["ban", "lift-network", "192.0.2.7"]).await;
+    run_ok(&server, &["ban", "network", "192.0.2.0/24"]).await;
+    run_ok(&server, &["ban", "network", "192.0.2.7"]).await;
+    let lifted = run_ok(&server, &["ban", "lift-network", "192.0.2.7"]).await;
     assert!(lifted.contains("the ban on 192.0.2.0/24 still covers it"), "{lifted}");
 }
 
@@ -145,10 +151,10 @@ async fn on_a_terminal(server: &Server, command: &str, answer: &str) -> (bool, S
 #[tokio::test]
 async fn shortening_a_ban_is_reported_and_confirmed_on_a_terminal() {
     let server = Server::start().await;
-    named(&server, "Ann").await;
+    guest_named(&server, "Ann").await;
     for (kind, subject) in [("player", "Ann"), ("network", "192.0.2.0/24")] {
-        let is_permanent = async || done(&server, &["ban", "list"]).await.contains("permanent");
-        done(&server, &["ban", kind, subject, "--reason", "cheating"]).await;
+        let is_permanent = async || run_ok(&server, &["ban", "list"]).await.contains("permanent");
+        run_ok(&server, &["ban", kind, subject, "--reason", "cheating"]).await;
         let shorter = format!("ban {kind} {subject} --for 2d");
         let (succeeded, shown) = on_a_terminal(&server, &shorter, "\n").await;
         assert!(!succeeded && shown.contains("cheating") && shown.contains("[y/N]"), "{shown}");
@@ -157,20 +163,20 @@ async fn shortening_a_ban_is_reported_and_confirmed_on_a_terminal() {
         assert!(succeeded && shown.contains("shortens"), "{shown}");
         assert!(!is_permanent().await);
 
-        let scripted = done(&server, &["ban", kind, subject, "--for", "1d"]).await;
+        let scripted = run_ok(&server, &["ban", kind, subject, "--for", "1d"]).await;
         assert!(scripted.contains("shortens and replaces an earlier ban: until"), "{scripted}");
-        let longer = done(&server, &["ban", kind, subject, "--for", "3d"]).await;
+        let longer = run_ok(&server, &["ban", kind, subject, "--for", "3d"]).await;
         assert!(!longer.contains("shortens"), "{longer}");
     }
 }
 
 #[tokio::test]
-async fn text_of_players_stays_on_its_line() {
+async fn control_characters_in_player_text_are_escaped() {
     let server = Server::start().await;
     let (mut ann, bob) = (TestPlayer::new(&server, 0).await, TestPlayer::new(&server, 1).await);
-    rename(&server, &ann.id, FORGED).await;
-    ann.team["name"] = json!(FORGED);
-    ann.team["team"][0]["name"] = json!(FORGED);
+    rename(&server, &ann.id, CONTROL_CHARACTERS).await;
+    ann.team["name"] = json!(CONTROL_CHARACTERS);
+    ann.team["team"][0]["name"] = json!(CONTROL_CHARACTERS);
     let battle = TestBattle::pair(ann, bob).await;
     battle.ready().await;
     let (ann, bob) = (battle.a.id.as_str(), battle.b.id.as_str());
@@ -183,10 +189,10 @@ async fn text_of_players_stays_on_its_line() {
         &["player", "erase", ann],
         &["queue", "explain", ann],
         &["queue", "show", ann],
-        &["ban", "player", ann, "--reason", FORGED],
-        &["ban", "player", ann, "--reason", FORGED, "--for", "1d"],
+        &["ban", "player", ann, "--reason", CONTROL_CHARACTERS],
+        &["ban", "player", ann, "--reason", CONTROL_CHARACTERS, "--for", "1d"],
         &["ban", "list"],
-        &["player", "show", FORGED],
+        &["player", "show", CONTROL_CHARACTERS],
     ];
     for command in commands {
         let output = run_cli(&server, command).await;
@@ -195,5 +201,5 @@ async fn text_of_players_stays_on_its_line() {
         assert!(!shown.contains("\nforged"), "{command:?}: {shown}");
         assert!(!shown.contains(['\r', '\u{1b}', '\u{85}', '\u{202e}', '\u{2028}']), "{shown:?}");
     }
-    assert_eq!(queried(&server, &["player", "show", ann]).await["playerName"], FORGED);
+    assert_eq!(run_json(&server, &["player", "show", ann]).await["playerName"], CONTROL_CHARACTERS);
 }

@@ -57,7 +57,7 @@ fn tables_with(database: &Database, text: &str) -> Vec<String> {
     tables.lines().filter(has_text).map(str::to_owned).collect()
 }
 
-fn text_of(path: &Path) -> &str {
+fn path_str(path: &Path) -> &str {
     path.to_str().expect("the temporary path is valid UTF-8")
 }
 
@@ -82,7 +82,7 @@ async fn wait_until_complete(server: &Server, erased: u64) {
 /// Restores a backup, and starts a node from it.
 async fn restore(backup: &Path, flags: &[&str], options: Options) -> Server {
     let dir = tempfile::tempdir().expect("create a temporary directory");
-    let command = ["restore", "--from", text_of(backup), "--data-dir", text_of(dir.path())];
+    let command = ["restore", "--from", path_str(backup), "--data-dir", path_str(dir.path())];
     success_output(&run_to_exit(&[&command[..], flags].concat(), &[]).await);
     let mut server = options.with_dir(dir);
     server.restart().await;
@@ -116,8 +116,8 @@ async fn plant(nodes: &[Server], relay: &SmtpRelay) -> (TestBattle, TestPlayer) 
     ann.client.ok("joinPrivateRoom", &[json!({"roomCode": room["roomCode"]})]).await;
     bob.client.ok("kickPlayerFromPrivateRoom", &[json!({"targetPlayerId": ann.id})]).await;
 
-    let dial = ClientBuilder::player(&nodes[0], &ann.id).session(&ann.session);
-    ann.client = dial.token(token).open().await;
+    let builder = ClientBuilder::player(&nodes[0], &ann.id).session(&ann.session);
+    ann.client = builder.token(token).open().await;
     let second = TestBattle::pair(ann, TestPlayer::new(&nodes[1], 1).await).await;
     second.ready().await;
     (second, bob)
@@ -135,7 +135,7 @@ async fn erased_player_is_in_no_file_table_or_key(store: AccountStorage) {
     for (index, node) in cluster.nodes.iter().enumerate() {
         // A backup takes a snapshot, which writes the records to disk.
         let file = backups.path().join(index.to_string());
-        cli(node, &["backup", "--to", text_of(&file)]).await;
+        cli(node, &["backup", "--to", path_str(&file)]).await;
         let failed = node.dir().join("failed-battles");
         std::fs::create_dir_all(&failed).expect("create a directory");
         for (file, id, name) in [("ann.json", &battle.a.id, NAME), ("bob.json", &bob.id, "Bob")] {
@@ -224,7 +224,7 @@ async fn restored_cluster_does_not_write_an_erased_player_back() {
     let ann = battle.a.id.as_str();
     let dir = tempfile::tempdir().expect("create a temporary directory");
     let backup = dir.path().join("backup");
-    cli(&server, &["backup", "--to", text_of(&backup)]).await;
+    cli(&server, &["backup", "--to", path_str(&backup)]).await;
     cli(&server, &["player", "erase", ann, "--yes"]).await;
     drop(server);
     // Any later write of the player fails, so their battle's report could never be stored.
@@ -241,22 +241,22 @@ async fn exported_list_erases_players_again_after_a_restore() {
     let (ann, bob) = (guest(&server).await, guest(&server).await);
     let dir = tempfile::tempdir().expect("create a temporary directory");
     let [backup, list] = ["backup", "list"].map(|name| dir.path().join(name));
-    cli(&server, &["backup", "--to", text_of(&backup)]).await;
+    cli(&server, &["backup", "--to", path_str(&backup)]).await;
     cli(&server, &["player", "erase", &ann, "--yes"]).await;
-    cli(&server, &["erasure", "export", "--to", text_of(&list)]).await;
+    cli(&server, &["erasure", "export", "--to", path_str(&list)]).await;
     assert!(!files_with(dir.path(), &ann).contains(&list));
     drop(server);
 
-    let server = restore(&backup, &["--erasures", text_of(&list)], Options::default()).await;
+    let server = restore(&backup, &["--erasures", path_str(&list)], Options::default()).await;
     assert_eq!(rejection(&server, &ann).await.as_deref(), Some("PLAYER_NOT_FOUND"));
     wait_until_complete(&server, 1).await;
     assert_eq!(files_with(server.dir(), &ann), Vec::<PathBuf>::new());
     drop(server);
 
     let server = restore(&backup, &[], Options::default()).await;
-    let error = run_cli(&server, &["erasure", "apply", "--from", text_of(&backup)]).await;
+    let error = run_cli(&server, &["erasure", "apply", "--from", path_str(&backup)]).await;
     assert!(failure_output(&error).contains("erasure export"));
-    let applied = cli(&server, &["erasure", "apply", "--from", text_of(&list)]).await;
+    let applied = cli(&server, &["erasure", "apply", "--from", path_str(&list)]).await;
     assert!(applied.contains("erased 1 of the 1"), "{applied}");
     assert_eq!(rejection(&server, &ann).await.as_deref(), Some("PLAYER_NOT_FOUND"));
     assert_eq!(rejection(&server, &bob).await, None);

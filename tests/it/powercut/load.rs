@@ -131,14 +131,14 @@ impl Workload {
         let mut joining = JoinSet::new();
         let mut crowd = joiners(&nodes[crowded], CROWD).await;
         let pair = joiners(&nodes[crowded], 2).await;
-        let rows = nodes.iter().flat_map(|node| [node; LATE_GROUPS]);
-        let rows = join_all(rows.map(|node| joiners(node, LATE_GROUP_SIZE))).await;
+        let late_groups = nodes.iter().flat_map(|node| [node; LATE_GROUPS]);
+        let late_groups = join_all(late_groups.map(|node| joiners(node, LATE_GROUP_SIZE))).await;
         let before = join_all(nodes.iter().map(sizes)).await;
         let guest_creators = GuestCreators::start(nodes, GUEST_TASKS);
         fill_entry(nodes, crowded, &mut crowd).await;
         joining.spawn(join_together([crowd, pair], stop.clone()));
-        for row in rows {
-            joining.spawn(join_one_by_one(row, late.subscribe(), stop.clone()));
+        for group in late_groups {
+            joining.spawn(join_one_by_one(group, late.subscribe(), stop.clone()));
         }
         Self { guest_creators, joining, late, stop, before }
     }

@@ -41,8 +41,8 @@ pub(super) async fn not_queued(nodes: &[Server], players: &[TestPlayer]) -> Vec<
 async fn find(node: &Server, player: &TestPlayer, clients: &mut Vec<Client>) -> TicketLookup {
     let started = Instant::now();
     loop {
-        let dial = ClientBuilder::player(node, &player.id).session(&player.session);
-        let found = match dial.try_open().await {
+        let builder = ClientBuilder::player(node, &player.id).session(&player.session);
+        let found = match builder.try_open().await {
             Ok(client) => {
                 let found = look_up(&client, player).await;
                 clients.push(client);

@@ -45,9 +45,9 @@ async fn logout_is_published_even_after_redis_outage_or_data_loss() {
         GuestTokens::create(&cluster.nodes[0]).await,
         GuestTokens::create(&cluster.nodes[1]).await,
     );
-    let logout = |holder: &GuestTokens, index: usize| {
+    let logout = |tokens: &GuestTokens, index: usize| {
         request_with_token(
-            &holder.access,
+            &tokens.access,
             &cluster.nodes[index],
             Method::POST,
             "/api/v1/auth/logout",
@@ -86,8 +86,8 @@ async fn external_revocation_disconnects_sockets_on_all_nodes() {
     let mut ann_clients = Vec::new();
     let mut bob_clients = Vec::new();
     for node in &cluster.nodes {
-        ann_clients.push(ann.dial(node).session(&format!("at-{}", node.pid())).open().await);
-        bob_clients.push(bob.dial(node).session(&format!("at-{}", node.pid())).open().await);
+        ann_clients.push(ann.builder(node).session(&format!("at-{}", node.pid())).open().await);
+        bob_clients.push(bob.builder(node).session(&format!("at-{}", node.pid())).open().await);
     }
     for client in ann_clients.iter().chain(&bob_clients) {
         client.settle().await;
@@ -122,7 +122,7 @@ async fn external_revocation_disconnects_sockets_with_redis_cluster() {
     let redis = RedisCluster::start().await;
     let server = require_tokens(Options::default()).env("REDIS_URL", &redis.url()).start().await;
     let (ann, bob) = (GuestTokens::create(&server).await, GuestTokens::create(&server).await);
-    let clients = (ann.dial(&server).open().await, bob.dial(&server).open().await);
+    let clients = (ann.builder(&server).open().await, bob.builder(&server).open().await);
     clients.0.settle().await;
     clients.1.settle().await;
     revoke(&redis, &ann.access);
@@ -145,7 +145,7 @@ async fn external_revocation_applies_on_all_nodes_even_without_redis() {
     for node in &cluster.nodes {
         let check = || verify(&ann.access, node);
         eventually("rejection without Redis", check, |status| *status == 401).await;
-        assert_eq!(handshake_rejection(ann.dial(node)).await, "TOKEN_BLACKLISTED");
+        assert_eq!(handshake_rejection(ann.builder(node)).await, "TOKEN_BLACKLISTED");
         assert_eq!(refresh(&ann.refresh, node).await.0, 401);
     }
 }

@@ -111,8 +111,9 @@ fn is_loading(redis: &Redis) -> bool {
 #[tokio::test]
 async fn loading_redis_counts_as_unreachable() {
     // Loading the keys below takes three seconds, during which Redis still replies.
-    let slowly = ["--key-load-delay", "1000", "--loading-process-events-interval-bytes", "1024"];
-    let mut redis = Redis::start_with(&slowly).await;
+    let slow_loading =
+        ["--key-load-delay", "1000", "--loading-process-events-interval-bytes", "1024"];
+    let mut redis = Redis::start_with(&slow_loading).await;
     let fill = "for i = 1, 3000 do redis.call('SET', 'key' .. i, i) end";
     let () = redis.query(redis::cmd("EVAL").arg(fill).arg(0));
     let () = redis.query(&redis::cmd("SAVE"));

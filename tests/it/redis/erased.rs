@@ -29,7 +29,7 @@ async fn erasure_removes_player_keys_even_if_redis_hangs() {
     let bob = GuestTokens::create(&server).await;
     for hangs in [false, true] {
         let ann = GuestTokens::create(&server).await;
-        let client = ann.dial(&server).open().await;
+        let client = ann.builder(&server).open().await;
         client.ok("joinMatchmaking", &[team::player_schema(0, &ann.id)]).await;
         let anns_keys = async || keys_mentioning(&redis, &ann.id);
         // Two session keys, the connection, the ticket, and the queue.

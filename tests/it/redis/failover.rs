@@ -54,7 +54,7 @@ impl Drop for SwitchableProxy {
 }
 
 /// Makes one server a replica of another, and waits until it has synchronised.
-pub(super) async fn follow(replica: &Redis, primary: &Redis) {
+pub(super) async fn replicate_from(replica: &Redis, primary: &Redis) {
     let port = primary.port().to_string();
     let () = replica.query(redis::cmd("REPLICAOF").arg("127.0.0.1").arg(port));
     let info = || async { replica.query::<String>(redis::cmd("INFO").arg("replication")) };
@@ -63,7 +63,7 @@ pub(super) async fn follow(replica: &Redis, primary: &Redis) {
 }
 
 /// Waits until the mirror is complete, and returns its status hash.
-pub(super) async fn mirrored(redis: &Redis) -> Fields {
+pub(super) async fn wait_for_complete_mirror(redis: &Redis) -> Fields {
     let status =
         || async { redis.query::<Fields>(redis::cmd("HGETALL").arg("arcadia:mirror:applied")) };
     eventually("a complete mirror", status, |status| status.contains_key("index")).await
@@ -78,30 +78,30 @@ fn subscriber_ids(redis: &Redis) -> Vec<u64> {
 }
 
 /// Waits until there is exactly one subscriber, and returns its id.
-pub(super) async fn subscribers(redis: &Redis) -> Vec<u64> {
+pub(super) async fn wait_for_subscriber(redis: &Redis) -> Vec<u64> {
     eventually("a subscription", || async { subscriber_ids(redis) }, |ids| ids.len() == 1).await
 }
 
 #[tokio::test]
 async fn writes_and_subscription_move_to_new_primary() {
     let (one, other) = (Redis::start().await, Redis::start().await);
-    follow(&other, &one).await;
+    replicate_from(&other, &one).await;
     let proxy = SwitchableProxy::to(&one).await;
     let url = format!("redis://127.0.0.1:{}", proxy.port);
     let server = Options::default().env("REDIS_URL", &url).start().await;
-    mirrored(&one).await;
-    subscribers(&one).await;
+    wait_for_complete_mirror(&one).await;
+    wait_for_subscriber(&one).await;
 
     let () = other.query(redis::cmd("REPLICAOF").arg("NO").arg("ONE"));
     proxy.switch_to(&other);
-    follow(&one, &other).await;
-    let before = mirrored(&other).await["at"].clone();
-    let status = || async { mirrored(&other).await["at"].clone() };
+    replicate_from(&one, &other).await;
+    let before = wait_for_complete_mirror(&other).await["at"].clone();
+    let status = || async { wait_for_complete_mirror(&other).await["at"].clone() };
     eventually("the mirror to continue on the new primary", status, |written_at| {
         *written_at > before
     })
     .await;
-    subscribers(&other).await;
+    wait_for_subscriber(&other).await;
     assert_eq!(subscriber_ids(&one), [0; 0], "no subscriber remains on the old primary");
     wait_for_status(&server, "healthy").await;
 }
@@ -109,7 +109,7 @@ async fn writes_and_subscription_move_to_new_primary() {
 #[tokio::test]
 async fn read_only_replica_is_retried_until_it_is_promoted() {
     let (one, other) = (Redis::start().await, Redis::start().await);
-    follow(&other, &one).await;
+    replicate_from(&other, &one).await;
     let server = Options::default().env("REDIS_URL", other.url()).start().await;
     let degraded = wait_for_status(&server, "degraded").await;
     let status = &degraded["details"]["redis"];
@@ -117,7 +117,7 @@ async fn read_only_replica_is_retried_until_it_is_promoted() {
     // The subscription is re-established on every reconnect, together with the command connection.
     let mut seen = BTreeSet::new();
     while seen.len() < 4 {
-        seen.insert(subscribers(&other).await);
+        seen.insert(wait_for_subscriber(&other).await);
     }
     assert_eq!(server.log().count("Redis is rejecting writes"), 1);
     assert_eq!(server.log().count("connected to Redis"), 1);
@@ -132,16 +132,16 @@ async fn read_only_replica_is_retried_until_it_is_promoted() {
 #[tokio::test]
 async fn writable_server_is_chosen_from_host_list() {
     let (one, other) = (Redis::start().await, Redis::start().await);
-    follow(&other, &one).await;
+    replicate_from(&other, &one).await;
     let url = format!("redis://127.0.0.1:{},127.0.0.1:{}", other.port(), one.port());
     let server = Options::default().env("REDIS_URL", &url).start().await;
-    mirrored(&one).await;
+    wait_for_complete_mirror(&one).await;
     assert!(!server.has_logged("Redis is rejecting writes"));
 
     let () = other.query(redis::cmd("REPLICAOF").arg("NO").arg("ONE"));
-    follow(&one, &other).await;
-    let before = mirrored(&other).await["at"].clone();
-    let status = || async { mirrored(&other).await["at"].clone() };
+    replicate_from(&one, &other).await;
+    let before = wait_for_complete_mirror(&other).await["at"].clone();
+    let status = || async { wait_for_complete_mirror(&other).await["at"].clone() };
     eventually("the mirror to continue", status, |written_at| *written_at > before).await;
 }
 
@@ -161,7 +161,7 @@ async fn cluster_of_one() -> (Redis, Port) {
 async fn single_node_cluster_without_own_address_gets_full_mirror() {
     let (redis, _bus) = cluster_of_one().await;
     let server = Options::default().env("REDIS_URL", redis.url()).start().await;
-    mirrored(&redis).await;
+    wait_for_complete_mirror(&redis).await;
     assert_eq!(server.log().count("Redis is unreachable"), 0);
 }
 
@@ -189,7 +189,7 @@ async fn documented_acl_permissions_suffice_including_in_cluster() {
     for (redis, is_cluster) in [(cluster, true), (Redis::start().await, false)] {
         let url = user(&redis, "game", &[&PERMISSIONS[..], &["+info"]].concat());
         let server = Options::default().env("REDIS_URL", &url).start().await;
-        mirrored(&redis).await;
+        wait_for_complete_mirror(&redis).await;
         wait_for_status(&server, "healthy").await;
         assert_eq!(server.log().count("lacks a required permission"), 0);
         drop(server);
@@ -199,7 +199,7 @@ async fn documented_acl_permissions_suffice_including_in_cluster() {
         let () = redis.query(&redis::cmd("FLUSHALL"));
         let url = user(&redis, "plain", &PERMISSIONS);
         let server = Options::default().env("REDIS_URL", &url).start().await;
-        mirrored(&redis).await;
+        wait_for_complete_mirror(&redis).await;
         assert_eq!(server.log().count("Redis is unreachable"), 0);
         assert_eq!(server.log().count("'info'"), usize::from(!is_cluster));
     }

@@ -105,9 +105,9 @@ async fn mirror_recovers_from_flush_restart_pause_and_leader_crash() {
     let mut redis = Redis::start().await;
     let mut cluster = start_cluster(&redis).await;
     let leader = cluster.leader(0).await;
-    let (here, there) = ((leader + 1) % 3, (leader + 2) % 3);
-    let battle = TestBattle::started(&cluster.nodes[here]).await;
-    let waiting = TestPlayer::new(&cluster.nodes[there], 2).await;
+    let (battle_node, queue_node) = ((leader + 1) % 3, (leader + 2) % 3);
+    let battle = TestBattle::started(&cluster.nodes[battle_node]).await;
+    let waiting = TestPlayer::new(&cluster.nodes[queue_node], 2).await;
     waiting.join().await;
     wait_for_mirror(&redis, &[&waiting], &[(&battle, "active")]).await;
 
@@ -159,13 +159,14 @@ async fn stale_leader_neither_overwrites_nor_restores_keys() {
     wait_for_mirror(&redis, &[], &[(&battle, "active")]).await;
 
     cluster.nodes[leader].unpause();
-    let follows = || async {
+    let redis_health = || async {
         let status = Http::get(&cluster.nodes[leader], "/health").send().await.json();
         status["cluster"]["details"]["redis"].clone()
     };
-    let stopped_writing = eventually("the old leader to stop writing the mirror", follows, |it| {
-        it["reachable"] == true && it["mirror"].is_null()
-    });
+    let stopped_writing =
+        eventually("the old leader to stop writing the mirror", redis_health, |it| {
+            it["reachable"] == true && it["mirror"].is_null()
+        });
     stopped_writing.await;
     let seen = wait_for_mirror(&redis, &[], &[(&battle, "active")]).await;
     assert_eq!(seen.queue.len(), 0);
@@ -227,12 +228,12 @@ async fn sweep_removes_orphaned_keys_and_restores_lost_ones() {
     let () = redis.query(redis::cmd("SADD").arg("arcadia:matchmaking:queue").arg(unknown_id));
     let () =
         redis.query(redis::cmd("DEL").arg(format!("arcadia:player:connections:{}", waiting.id)));
-    until_text_is_gone(&redis).await;
+    wait_until_string_key_is_swept(&redis).await;
     let seen = wait_for_mirror(&redis, &[&waiting], &[]).await;
     assert_eq!(seen.connections.keys().collect::<Vec<_>>(), [&waiting.id]);
 }
 
-async fn until_text_is_gone(redis: &Redis) {
+async fn wait_until_string_key_is_swept(redis: &Redis) {
     let kind = || async { redis.query::<String>(redis::cmd("TYPE").arg("arcadia:room:text")) };
     eventually("the string key to be replaced by a fence", kind, |kind| kind == "hash").await;
 }
@@ -252,8 +253,9 @@ async fn other_clusters_mirror_prevents_startup_without_takeover() {
     assert!(text.contains("--mirror-takeover") && text.contains("REDIS_KEY_PREFIX"), "{text}");
     wait_for_mirror(&redis, &[&player], &[]).await;
 
-    let apart = Options::default().env("REDIS_URL", redis.url()).env("REDIS_KEY_PREFIX", "b:");
-    drop(apart.start().await);
+    let other_prefix =
+        Options::default().env("REDIS_URL", redis.url()).env("REDIS_KEY_PREFIX", "b:");
+    drop(other_prefix.start().await);
     drop(first);
     let second: Server =
         Options::default().env("REDIS_URL", redis.url()).arg("--mirror-takeover").start().await;

@@ -39,8 +39,8 @@ async fn only_the_current_leader_reports_mirror_progress() {
         TestCluster::start_with(|_, options| options.env("REDIS_URL", redis.url())).await;
     let leader = cluster.leader(0).await;
     let all: Vec<&Server> = cluster.nodes.iter().collect();
-    let alone = (vec![leader], vec![leader]);
-    eventually("one writer", || writers(&all), |now| *now == alone).await;
+    let only_leader = (vec![leader], vec![leader]);
+    eventually("one writer", || writers(&all), |now| *now == only_leader).await;
     let (_, _client) = connected_guest(&cluster.nodes[(leader + 1) % 3]).await;
     let status = || async {
         let mirror = health(&cluster.nodes[leader]).await["mirror"].clone();
@@ -71,7 +71,7 @@ async fn metrics_count_mirror_writes_projections_and_lag() {
     let server = options.start().await;
     let page = || scrape(&server);
     let first = |page: &MetricsPage| page.sum("serverv2_mirror_projections_total", &[]) >= 1.0;
-    let before = eventually("a projection", page, first).await;
+    let before = eventually("a full rewrite", page, first).await;
     for name in ["serverv2_mirror_lag_entries", "serverv2_mirror_lag_seconds"] {
         assert_eq!(before.kind(name), Some("gauge"), "{name}");
     }
@@ -97,11 +97,11 @@ async fn metrics_count_mirror_writes_projections_and_lag() {
     eventually("the connection to be removed", page, |page| writes(page, "removed") > removed)
         .await;
 
-    let projections = page().await.sum("serverv2_mirror_projections_total", &[]);
+    let rewrites = page().await.sum("serverv2_mirror_projections_total", &[]);
     let () = redis.query(&redis::cmd("FLUSHALL"));
-    let is_reprojected =
-        |page: &MetricsPage| page.sum("serverv2_mirror_projections_total", &[]) > projections;
-    eventually("a full projection", page, is_reprojected).await;
+    let is_rewritten =
+        |page: &MetricsPage| page.sum("serverv2_mirror_projections_total", &[]) > rewrites;
+    eventually("another full rewrite", page, is_rewritten).await;
     let up_to_date = |page: &MetricsPage| {
         page.sum("serverv2_mirror_lag_entries", &[]) == 0.0
             && page.sum("serverv2_mirror_lag_seconds", &[]) == 0.0

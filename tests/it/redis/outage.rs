@@ -103,7 +103,7 @@ async fn full_redis_does_not_affect_players_and_state_is_restored() {
 }
 
 async fn run_outage(fault: Fault) {
-    let _turn = cpu_permit().await;
+    let _permit = cpu_permit().await;
     let mut redis = Redis::start().await;
     // Each node has its own link to Redis.
     let links = Links::to(&[redis.port(); 3]).await;
@@ -120,11 +120,11 @@ async fn run_outage(fault: Fault) {
         connection::wait_for_status(node, "healthy").await;
     }
 
-    let arena = BattleLoad::new();
+    let battle_load = BattleLoad::new();
     let scenario = async {
         let before = log_in_and_out(nodes, 0).await;
         let battle = {
-            let _quiet = arena.lock_queue().await;
+            let _queue_guard = battle_load.lock_queue().await;
             let (a, b) = (player(&nodes[leader], 2), player(&nodes[(leader + 1) % 3], 3));
             let (a, b) = tokio::join!(a, b);
             TestBattle::pair(a, b).await
@@ -132,7 +132,7 @@ async fn run_outage(fault: Fault) {
         battle.ready().await;
         let turn = battle.attack_once(-1).await;
         let waiting = player(&nodes[(leader + 2) % 3], 4).await;
-        arena.more(LoadProgress { ended: 1, ..LoadProgress::default() }).await;
+        battle_load.wait_for_more(LoadProgress { ended: 1, ..LoadProgress::default() }).await;
 
         fault.inject(&mut redis, &links, leader);
         let started = Instant::now();
@@ -142,36 +142,43 @@ async fn run_outage(fault: Fault) {
         for index in 0..3 {
             revoked.push(log_in_and_out(nodes, index).await);
         }
-        let stays = GuestTokens::create(&nodes[leader]).await;
-        arena.more(LoadProgress { matches: 1, turns: 6, ended: 1 }).await;
+        let logged_in_guest = GuestTokens::create(&nodes[leader]).await;
+        battle_load.wait_for_more(LoadProgress { matches: 1, turns: 6, ended: 1 }).await;
         sleep_until(started + fault.duration()).await;
         wait_for_statuses(nodes, |index| fault.degrades(index == leader)).await;
-        let quiet = arena.lock_queue().await;
+        let queue_guard = battle_load.lock_queue().await;
         waiting.join().await;
 
         fault.end(&mut redis, &links).await;
-        let (back, back_ms) = (Instant::now(), wall_ms());
-        let mut paused = arena.pause_all(&quiet).await;
+        let (recovered_at, recovered_ms) = (Instant::now(), wall_ms());
+        let mut paused = battle_load.pause_all(&queue_guard).await;
         paused.push(PausedBattle::of(&battle).await);
         let players = paused.iter().flat_map(|it| it.players.iter().map(|(id, _)| id.clone()));
-        let logged_in = players.chain([stays.id, waiting.id.clone()]).collect();
+        let logged_in = players.chain([logged_in_guest.id, waiting.id.clone()]).collect();
         let expected = ExpectedState {
             nodes,
             waiting: &waiting,
             paused,
             logged_in,
             revoked,
-            since_ms: back_ms,
+            since_ms: recovered_ms,
         };
         let missing = || expected.missing(&redis);
-        within(CONVERGENCE_TIMEOUT, back, "complete state in Redis", missing, Vec::is_empty).await;
+        within(
+            CONVERGENCE_TIMEOUT,
+            recovered_at,
+            "complete state in Redis",
+            missing,
+            Vec::is_empty,
+        )
+        .await;
         wait_for_statuses(nodes, |_| false).await;
 
         waiting.client.ok("cancelMatchmaking", &[]).await;
         battle.play(11, turn, true).await;
-        arena.end();
+        battle_load.end();
     };
-    tokio::join!(arena.run(nodes), scenario);
+    tokio::join!(battle_load.run(nodes), scenario);
 }
 
 /// Waits until each node reports degraded or healthy, as expected, and checks that all are ready.
@@ -186,30 +193,31 @@ async fn wait_for_statuses(nodes: &[Server], degraded: impl Fn(usize) -> bool) {
 /// Logs in, lists sessions, refreshes and logs out, using different nodes, and checks that the logout applies on all of
 /// them immediately. Returns the revoked token and its player id.
 async fn log_in_and_out(nodes: &[Server], index: usize) -> (String, String) {
-    let [here, there, elsewhere] = [0, 1, 2].map(|further| &nodes[(index + further) % 3]);
-    let holder = GuestTokens::create(here).await;
-    let client = connect_with_retry(holder.dial(there).session("desk")).await;
+    let [first, second, third] = [0, 1, 2].map(|step| &nodes[(index + step) % 3]);
+    let tokens = GuestTokens::create(first).await;
+    let client = connect_with_retry(tokens.builder(second).session("desk")).await;
     client.settle().await;
-    let path = format!("/api/v1/sessions/sessions/{}", holder.id);
-    let list = || request_with_token(&holder.access, elsewhere, Method::GET, &path).send();
+    let path = format!("/api/v1/sessions/sessions/{}", tokens.id);
+    let list = || request_with_token(&tokens.access, third, Method::GET, &path).send();
     let listed = retry_while_stale(list).await.json();
     assert_eq!(listed["data"]["sessionCount"], 1, "{listed}");
-    let next = |token: &str, node| {
+    let refresh_request = |token: &str, node| {
         let form = json!({"refreshToken": token});
         Http::post(node, "/api/v1/auth/refresh").json(&form)
     };
-    let pair =
-        retry_while_stale(|| next(&holder.refresh, there).header("idempotency-key", "next").send())
-            .await
-            .json();
+    let pair = retry_while_stale(|| {
+        refresh_request(&tokens.refresh, second).header("idempotency-key", "next").send()
+    })
+    .await
+    .json();
     let token = |name: &str| pair["data"][name].as_str().expect("a token").to_owned();
     let (access, refresh) = (token("accessToken"), token("refreshToken"));
     let verify =
         |node| request_with_token(&access, node, Method::GET, "/api/v1/auth/verify").send();
-    assert_eq!(retry_while_stale(|| verify(elsewhere)).await.status, 200);
+    assert_eq!(retry_while_stale(|| verify(third)).await.status, 200);
 
     let logout = || {
-        let request = request_with_token(&access, here, Method::POST, "/api/v1/auth/logout");
+        let request = request_with_token(&access, first, Method::POST, "/api/v1/auth/logout");
         request.header("idempotency-key", "logout").send()
     };
     assert_eq!(retry_while_stale(logout).await.status, 200);
@@ -219,10 +227,10 @@ async fn log_in_and_out(nodes: &[Server], index: usize) -> (String, String) {
             401,
             "the logout applies on every node"
         );
-        assert_eq!(retry_while_stale(|| next(&refresh, node).send()).await.status, 401);
+        assert_eq!(retry_while_stale(|| refresh_request(&refresh, node).send()).await.status, 401);
     }
     assert_disconnected_by_server(&client).await;
-    (access, holder.id)
+    (access, tokens.id)
 }
 
 /// Retries while the node responds with 503 because its state is stale, which can happen briefly on a busy host.

@@ -3,7 +3,7 @@
 use redis::cmd;
 
 use super::connection::wait_for_status;
-use super::failover::{follow, mirrored, subscribers};
+use super::failover::{replicate_from, wait_for_complete_mirror, wait_for_subscriber};
 use super::snapshot::wait_for_mirror;
 use crate::harness::process::Options;
 use crate::harness::redis::{PASSWORD, Redis};
@@ -20,14 +20,14 @@ fn sentinel_options(sentinels: &Sentinels) -> Options {
 #[tokio::test]
 async fn writes_and_subscription_follow_sentinel_failover() {
     let (mut one, other) = (Redis::start().await, Redis::start().await);
-    follow(&other, &one).await;
+    replicate_from(&other, &one).await;
     let mut sentinels = Sentinels::watch(&one, 3, 1, "", "").await;
     let server = sentinel_options(&sentinels).start().await;
     let battle = TestBattle::started(&server).await;
     let waiting = TestPlayer::new(&server, 2).await;
     waiting.join().await;
     wait_for_mirror(&one, &[&waiting], &[(&battle, "active")]).await;
-    subscribers(&one).await;
+    wait_for_subscriber(&one).await;
 
     // Two of three Sentinels are enough for a failover and for discovery.
     sentinels.kill(0);
@@ -37,7 +37,7 @@ async fn writes_and_subscription_follow_sentinel_failover() {
     let role = || async { other.query::<String>(cmd("INFO").arg("replication")) };
     eventually("another primary", role, |role| role.contains("role:master")).await;
     wait_for_mirror(&other, &[], &[(&battle, "ended")]).await;
-    subscribers(&other).await;
+    wait_for_subscriber(&other).await;
     wait_for_status(&server, "healthy").await;
 }
 
@@ -46,7 +46,7 @@ async fn stale_primary_is_abandoned_when_sentinels_name_another() {
     let (one, other) = (Redis::start().await, Redis::start().await);
     let sentinels = Sentinels::watch(&one, 1, 0, "", "").await;
     let server = sentinel_options(&sentinels).start().await;
-    mirrored(&one).await;
+    wait_for_complete_mirror(&one).await;
     let mut command = cmd("SENTINEL");
     let () = sentinels
         .query(0, command.arg("REMOVE").arg(NAME))
@@ -54,8 +54,8 @@ async fn stale_primary_is_abandoned_when_sentinels_name_another() {
     let mut command = cmd("SENTINEL");
     command.arg("MONITOR").arg(NAME).arg("127.0.0.1").arg(other.port()).arg(1);
     let () = sentinels.query(0, &command).expect("the Sentinel accepts the new primary");
-    mirrored(&other).await;
-    subscribers(&other).await;
+    wait_for_complete_mirror(&other).await;
+    wait_for_subscriber(&other).await;
     wait_for_status(&server, "healthy").await;
 }
 
@@ -69,7 +69,7 @@ async fn sentinels_can_have_their_own_password() {
     let options = || Options::default().env("REDIS_URL", &url);
     let named = || options().env("REDIS_SENTINEL_PASSWORD", SENTINELS_PASSWORD);
     let server = named().env("REDIS_SENTINEL_MASTER", NAME).start().await;
-    mirrored(&redis).await;
+    wait_for_complete_mirror(&redis).await;
     wait_for_status(&server, "healthy").await;
     assert!(!server.has_logged(PASSWORD) && !server.has_logged(SENTINELS_PASSWORD));
 

@@ -131,11 +131,11 @@ async fn logins_and_their_ttls_are_restored_after_flush() {
     for number in 1..=MIRRORED_MAX {
         login(&ann.id, number, &server).await;
     }
-    let whole = |mirrored: &MirroredLogins| {
+    let is_complete = |mirrored: &MirroredLogins| {
         mirrored.logins.len() == MIRRORED_MAX
             && mirrored.newest.get("sessionId").is_some_and(|it| it.starts_with("family-5"))
     };
-    let before = wait_for_logins(&redis, &ann.id, "five logins", whole).await;
+    let before = wait_for_logins(&redis, &ann.id, "five logins", is_complete).await;
     let expires = |mirrored: &MirroredLogins| -> Vec<i64> {
         let ttl = |name: &String| {
             redis.query(redis::cmd("PTTL").arg(format!("arcadia:session:{}:{name}", ann.id)))
@@ -144,7 +144,7 @@ async fn logins_and_their_ttls_are_restored_after_flush() {
     };
     let ttls = expires(&before);
     let () = redis.query(&redis::cmd("FLUSHALL"));
-    let after = wait_for_logins(&redis, &ann.id, "the same logins", whole).await;
+    let after = wait_for_logins(&redis, &ann.id, "the same logins", is_complete).await;
     // These logins were never refreshed, so their creation times can be restored too.
     assert_eq!(after, before);
     for (ttl_ms, before) in expires(&after).into_iter().zip(ttls) {
@@ -170,11 +170,11 @@ async fn login_has_creation_time_and_players_instance() {
         .collect();
     assert!(token.is_empty(), "tokens are only mirrored if the setting is enabled");
 
-    let client = ann.dial(&server).open().await;
-    let here = |mirrored: &MirroredLogins| {
+    let client = ann.builder(&server).open().await;
+    let has_instance = |mirrored: &MirroredLogins| {
         mirrored.newest.get("instanceId").is_some_and(|it| it == "node-1")
     };
-    wait_for_logins(&redis, &ann.id, "the player's instance id", here).await;
+    wait_for_logins(&redis, &ann.id, "the player's instance id", has_instance).await;
     drop(client);
     let gone =
         |mirrored: &MirroredLogins| mirrored.newest.get("instanceId").is_some_and(String::is_empty);

@@ -181,17 +181,17 @@ async fn rejected_report_blocks_no_others_and_is_retried() {
     let mut server = database.configure(Options::default()).start().await;
     let rejected = TestBattle::started(&server).await;
     database.sql(&format!(
-        "alter table battle_records add constraint whim check (winner_id <> '{}')",
+        "alter table battle_records add constraint test_check check (winner_id <> '{}')",
         rejected.b.id
     ));
     surrender(&rejected.a, &rejected.b).await;
     let other = TestBattle::started(&server).await;
     surrender(&other.a, &other.b).await;
     assert_reported(&server, &other).await;
-    let logged = || async { server.has_logged("constraint whim") };
+    let logged = || async { server.has_logged("constraint test_check") };
     eventually("a log line with the reason", logged, |logged| *logged).await;
     assert_eq!(count_pending_reports(&server).await, 1);
-    database.sql("alter table battle_records drop constraint whim");
+    database.sql("alter table battle_records drop constraint test_check");
     // A restarted node retries immediately.
     server.kill9();
     server.restart().await;
@@ -239,11 +239,11 @@ async fn rows_of_an_adopted_database_are_served_unchanged() {
         let text = get(&server, &path).await.to_string();
         assert!(!text.contains("ann@game.example"), "{path}: {text}");
     }
-    for odd in ["%00", "%27", "a%5Cb"] {
-        assert_eq!(get(&server, &format!("/players?search={odd}")).await["data"], json!([]));
-        assert_eq!(get(&server, &format!("/players/{odd}/battles")).await["total"], 0);
-        let response = Http::get(&server, &format!("/api/v1/battles/{odd}")).send().await;
-        assert_eq!(response.status, 404, "{odd}");
+    for unusual_id in ["%00", "%27", "a%5Cb"] {
+        assert_eq!(get(&server, &format!("/players?search={unusual_id}")).await["data"], json!([]));
+        assert_eq!(get(&server, &format!("/players/{unusual_id}/battles")).await["total"], 0);
+        let response = Http::get(&server, &format!("/api/v1/battles/{unusual_id}")).send().await;
+        assert_eq!(response.status, 404, "{unusual_id}");
     }
 }
 
@@ -257,12 +257,15 @@ async fn stale_open_rows_are_abandoned_but_running_battles_are_not() {
     let battle = TestBattle::started(&server).await;
     let older = "select count(*) from battle_records \
         where ended_at is null and started_at < now() - interval '3 s'";
-    let runs = || async { database.sql(older) };
+    let count_old_open_rows = || async { database.sql(older) };
     let left = "select battle_result, end_reason, duration_seconds between 3600 and 3660 \
         from battle_records where ended_at is not null";
     let closed = || async { database.sql(left) };
     eventually("a closed row", closed, |row| row == "abandoned|timeout|t").await;
-    eventually("the running battle to exceed the age limit", runs, |rows| rows == "1").await;
+    eventually("the running battle to exceed the age limit", count_old_open_rows, |rows| {
+        rows == "1"
+    })
+    .await;
     // The next sweep closes another stale row, but not the running battle's row.
     database.sql(&format!(
         "insert into battle_records (player_a_id, player_a_name, player_b_id, player_b_name, battle_result, \

@@ -9,7 +9,7 @@ use crate::harness::process::run_to_exit;
 /// `drain` stops the node, and a backup contains the whole state.
 const SKIPPED: [&str; 3] = ["help", "drain", "backup"];
 /// The last words of the commands that change nothing.
-const READING: [&str; 5] = ["list", "show", "explain", "status", "export"];
+const READ_ONLY_VERBS: [&str; 5] = ["list", "show", "explain", "status", "export"];
 
 /// A command, as its help describes it.
 pub(super) struct Command {
@@ -21,7 +21,7 @@ pub(super) struct Command {
 
 impl Command {
     fn only_reads(&self) -> bool {
-        self.words.last().is_some_and(|verb| READING.contains(&verb.as_str()))
+        self.words.last().is_some_and(|verb| READ_ONLY_VERBS.contains(&verb.as_str()))
     }
 
     /// Runs the command about a player or the running battle, and searches all that it writes.

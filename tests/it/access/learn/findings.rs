@@ -68,10 +68,10 @@ impl Findings {
 
     /// Fails with all differences from the table, in either direction.
     pub(super) fn assert_as_allowed(&self) {
-        let mut wrong = Vec::new();
+        let mut differences = Vec::new();
         for (kind, allowed) in self.allowed {
             if !self.planted.iter().any(|(it, _)| it == kind) {
-                wrong.push(format!("{kind} was never planted"));
+                differences.push(format!("{kind} was never planted"));
             }
             let seen = || self.seen.iter().filter(|((it, _, _), _)| it == kind);
             let mut leaks: BTreeMap<&str, (Vec<&str>, &str)> = BTreeMap::new();
@@ -83,22 +83,22 @@ impl Findings {
             }
             for (source, (roles, excerpt)) in leaks {
                 let roles = roles.join(", ");
-                wrong.push(format!(
+                differences.push(format!(
                     "{kind} leaks through {source}\n    to: {roles}\n    in: {excerpt}"
                 ));
             }
             for role in *allowed {
                 if !seen().any(|((_, it, _), _)| it == role) {
-                    wrong
+                    differences
                         .push(format!("{kind} never reached {role}, although the table allows it"));
                 }
             }
         }
         assert!(
-            wrong.is_empty(),
+            differences.is_empty(),
             "{} differences from the table:\n{}",
-            wrong.len(),
-            wrong.join("\n")
+            differences.len(),
+            differences.join("\n")
         );
     }
 }
@@ -123,11 +123,11 @@ fn decode_tokens(text: &str) -> String {
 
 #[test]
 #[should_panic(
-    expected = "2 differences from the table:\na token leaks through a route\n    to: stranger"
+    expected = "2 differences from the table:\na token leaks through a route\n    to: outsider"
 )]
 fn leak_and_missing_value_are_both_reported() {
     let mut findings = Findings::new(&[("a token", &["owner"])]);
     findings.plant_tokens_of("a token", "ann");
-    findings.read("stranger", "a route", &format!("\"{}\"", jwt::access("ann", "id")));
+    findings.read("outsider", "a route", &format!("\"{}\"", jwt::access("ann", "id")));
     findings.assert_as_allowed();
 }

@@ -24,7 +24,7 @@ const GUEST_ADDRESS: &str = "198.51.100.177";
 const GUEST_SESSION: &str = "planted-session-of-a-guest";
 const PASSWORD: &str = "planted room password";
 /// Events that have no ack.
-const SILENT: [&str; 2] = ["endAnimation", "reportAnimationEnd"];
+const EVENTS_WITHOUT_ACK: [&str; 2] = ["endAnimation", "reportAnimationEnd"];
 
 pub(super) struct Scene {
     pub(super) server: Server,
@@ -130,14 +130,14 @@ impl Scene {
         // Otherwise it would be matched with one of the senders.
         self.guest.client.ok("cancelMatchmaking", &[]).await;
         let mut events = events(&self.server).await;
-        // Ask first, because the others make the sender leave or join something.
+        // Send the queries first, because the other events make the sender leave or join something.
         events.sort_by_key(|event| !event.starts_with("get"));
         for (role, id, client) in self.sockets() {
             for event in &events {
                 // Ann's surrender would end the battle, and its report would publish the hidden pet.
                 let surrenders = role == "registered" && event == "submitPlayerSelection";
                 let payload = self.room.payload(event, id).filter(|_| !surrenders);
-                if SILENT.contains(&event.as_str()) {
+                if EVENTS_WITHOUT_ACK.contains(&event.as_str()) {
                     client.emit(event, payload.as_slice()).await;
                     continue;
                 }
@@ -150,9 +150,9 @@ impl Scene {
         }
     }
 
-    /// Claims the connected guest as a stranger who knows only the id. Returns that stranger if the server allows it.
+    /// Claims the connected guest as a third party who knows only the id. Returns that caller if the server allows it.
     pub(super) async fn claim_the_guest(&self, findings: &mut Findings) -> Option<Caller> {
-        let (name, id) = ("stranger who claimed the guest", &self.guest.id);
+        let (name, id) = ("third party who claimed the guest", &self.guest.id);
         let claim = Http::post(&self.server, "/api/v1/auth/claim-guest");
         let response = claim.json(&json!({"playerId": id})).send().await;
         findings.read(name, "the claim", &String::from_utf8_lossy(&response.body));

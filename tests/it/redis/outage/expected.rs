@@ -62,8 +62,8 @@ impl ExpectedState<'_> {
             check(exists, format!("no room {}", paused.room));
         }
         let players = self.paused.iter().flat_map(|paused| paused.players.clone());
-        let me = (self.waiting.id.clone(), self.waiting.client.socket_id());
-        let sockets: BTreeMap<String, String> = players.chain([me]).collect();
+        let waiting_socket = (self.waiting.id.clone(), self.waiting.client.socket_id());
+        let sockets: BTreeMap<String, String> = players.chain([waiting_socket]).collect();
         let actual = seen.connections.iter();
         let actual: BTreeMap<String, String> =
             actual.map(|(id, fields)| (id.clone(), fields["socketId"].clone())).collect();
@@ -100,10 +100,10 @@ async fn mirror_summary(node: &Server) -> String {
     let page = scrape(node).await;
     let sum = |name: &str| page.sum(&format!("serverv2_{name}"), &[]);
     let [leads, term, writes] = ["raft_is_leader", "raft_term", "mirror_is_writer"].map(sum);
-    let [lag, all, away] =
+    let [lag, rewrites, unreachable] =
         ["mirror_lag_seconds", "mirror_projections_total", "redis_away"].map(sum);
     format!(
-        "leader {leads} term {term} writer {writes} lag {lag} projections {all} unreachable {away}"
+        "leader {leads} term {term} writer {writes} lag {lag} full rewrites {rewrites} unreachable {unreachable}"
     )
 }
 

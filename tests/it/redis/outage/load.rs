@@ -57,7 +57,7 @@ pub(super) struct BattleLoad {
     /// Held while queueing, so that the two players of a slot are matched with each other.
     queue: Mutex<()>,
     running: watch::Sender<bool>,
-    over: AtomicBool,
+    is_stopping: AtomicBool,
     idle_slots: AtomicUsize,
     progress: Locked<LoadProgress>,
     paused: Locked<[Option<PausedBattle>; SLOTS]>,
@@ -68,7 +68,7 @@ impl BattleLoad {
         Self {
             queue: Mutex::default(),
             running: watch::Sender::new(true),
-            over: AtomicBool::new(false),
+            is_stopping: AtomicBool::new(false),
             idle_slots: AtomicUsize::new(0),
             progress: Locked::default(),
             paused: Locked::default(),
@@ -79,7 +79,7 @@ impl BattleLoad {
     pub(super) async fn run(&self, nodes: &[Server]) {
         let slots = (0..SLOTS).map(|slot| async move {
             let mut seed = slot as u64;
-            while !self.over.load(Ordering::Relaxed) {
+            while !self.is_stopping.load(Ordering::Relaxed) {
                 self.battle(nodes, slot, seed).await;
                 seed += SLOTS as u64;
             }
@@ -92,7 +92,7 @@ impl BattleLoad {
     }
 
     /// Waits until the load has made this much more progress.
-    pub(super) async fn more(&self, more: LoadProgress) {
+    pub(super) async fn wait_for_more(&self, more: LoadProgress) {
         let before = self.progress();
         let enough = |now: &LoadProgress| {
             now.matches >= before.matches + more.matches
@@ -108,25 +108,25 @@ impl BattleLoad {
     }
 
     /// Pauses all battles before their next choice, and returns those in progress. The queue must be locked.
-    pub(super) async fn pause_all(&self, _quiet: &MutexGuard<'_, ()>) -> Vec<PausedBattle> {
+    pub(super) async fn pause_all(&self, _queue_guard: &MutexGuard<'_, ()>) -> Vec<PausedBattle> {
         self.running.send_replace(false);
         let idle_slots = || async { self.idle_slots.load(Ordering::Relaxed) };
-        eventually("rest", idle_slots, |idle_slots| *idle_slots == SLOTS).await;
+        eventually("all slots to be idle", idle_slots, |idle_slots| *idle_slots == SLOTS).await;
         self.paused.lock().iter().flatten().cloned().collect()
     }
 
     /// Lets the running battles finish, and starts no new ones.
     pub(super) fn end(&self) {
-        self.over.store(true, Ordering::Relaxed);
+        self.is_stopping.store(true, Ordering::Relaxed);
         self.running.send_replace(true);
     }
 
     async fn battle(&self, nodes: &[Server], slot: usize, seed: u64) {
         let battle = {
             self.idle_slots.fetch_add(1, Ordering::Relaxed);
-            let _turn = self.queue.lock().await;
+            let _guard = self.queue.lock().await;
             self.idle_slots.fetch_sub(1, Ordering::Relaxed);
-            if self.over.load(Ordering::Relaxed) {
+            if self.is_stopping.load(Ordering::Relaxed) {
                 return;
             }
             let index = (seed as usize) % nodes.len();
@@ -193,18 +193,18 @@ async fn next(battle: &TestBattle, viewer: &TestPlayer, seen: i64) -> Message {
 
 /// Logs a new player in on this node and connects their socket.
 pub(super) async fn player(node: &Server, team: usize) -> TestPlayer {
-    let holder = GuestTokens::create(node).await;
-    let session = format!("session-of-{}", &holder.id[..8]);
-    let client = connect_with_retry(holder.dial(node).session(&session)).await;
-    let team = team::player_schema(team, &holder.id);
-    TestPlayer { id: holder.id, session, team, client }
+    let tokens = GuestTokens::create(node).await;
+    let session = format!("session-of-{}", &tokens.id[..8]);
+    let client = connect_with_retry(tokens.builder(node).session(&session)).await;
+    let team = team::player_schema(team, &tokens.id);
+    TestPlayer { id: tokens.id, session, team, client }
 }
 
 /// Connects, retrying while the node's state is too stale to validate the token, which can happen on a busy host.
-pub(super) async fn connect_with_retry(dial: ClientBuilder) -> Client {
+pub(super) async fn connect_with_retry(builder: ClientBuilder) -> Client {
     let started = Instant::now();
     loop {
-        match dial.clone().try_open().await {
+        match builder.clone().try_open().await {
             Ok(client) => return client,
             Err(error) => assert_eq!(error, "AUTHENTICATION_ERROR"),
         }
