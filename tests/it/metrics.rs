@@ -235,11 +235,11 @@ async fn concurrent_scrapes_share_cached_page_during_battle() {
         scrapes.join_all().await.into_iter().flatten().collect::<BTreeSet<_>>()
     };
     let started = std::time::Instant::now();
-    let (pages, (end, same)) = tokio::join!(scraping, battle.play(5, -1, false));
+    let (pages, (end_a, end_b)) = tokio::join!(scraping, battle.play(5, -1, false));
     // At most one page is rendered per 200 ms, however busy the host is.
     let bound = started.elapsed().as_millis() / 200 + 1;
     assert!((pages.len() as u128) <= bound, "{} pages, {bound} at most", pages.len());
-    assert_eq!(end.data, same.data);
+    assert_eq!(end_a.data, end_b.data);
     for page in pages {
         MetricsPage::parse(std::str::from_utf8(&page).expect("the page is UTF-8"));
     }
@@ -259,9 +259,9 @@ async fn three_nodes_report_one_leader_and_same_cluster_metrics() {
     TestBattle::started(&cluster.nodes[0]).await;
     let mut leaders = 0.0;
     let mut coordinators = 0.0;
-    for (at, node) in cluster.nodes.iter().enumerate() {
+    for (index, node) in cluster.nodes.iter().enumerate() {
         let page = scrape_until(node, "serverv2_cluster_rooms", &[("state", "active")], 1.0).await;
-        assert_eq!(page.samples[0].label("instance_id"), Some(&*format!("node-{}", at + 1)));
+        assert_eq!(page.samples[0].label("instance_id"), Some(&*format!("node-{}", index + 1)));
         assert_eq!(page.sum("serverv2_raft_members", &[]), 3.0);
         assert_eq!(page.sum("serverv2_cluster_nodes", &[("state", "healthy")]), 3.0);
         assert_eq!(page.sum("serverv2_raft_has_leader", &[]), 1.0);
@@ -275,14 +275,14 @@ async fn three_nodes_report_one_leader_and_same_cluster_metrics() {
 async fn battle_reconnects_and_last_backup_time_are_reported() {
     let server = Server::with("DISCONNECT_GRACE_PERIOD_TTL", "1").start().await;
     let mut battle = TestBattle::started(&server).await;
-    let returned = async |outcome: &'static str| {
+    let reconnects = async |outcome: &'static str| {
         scrape(&server).await.sum("serverv2_battle_returns_total", &[("outcome", outcome)])
     };
     battle.a.reconnect(&server).await;
     let TestBattle { a, b, .. } = battle;
     a.client.disconnect();
     b.client.event("roomClosed").await;
-    eventually("reconnect counted as too late", || returned("too_late"), |count| *count > 0.5)
+    eventually("reconnect counted as too late", || reconnects("too_late"), |count| *count > 0.5)
         .await;
 
     let backup =
@@ -293,5 +293,5 @@ async fn battle_reconnects_and_last_backup_time_are_reported() {
     success_output(
         &run_cli(&server, &["backup", "--to", to.to_str().expect("the path is valid UTF-8")]).await,
     );
-    eventually("backup timestamp", backup, |at| *at > 1.7e9).await;
+    eventually("backup timestamp", backup, |timestamp| *timestamp > 1.7e9).await;
 }

@@ -10,7 +10,8 @@ use crate::harness::visibility::assert_same_messages;
 use crate::harness::{Http, Server, TestBattle, TestPlayer, eventually};
 use crate::metrics::scrape;
 
-/// Panics in the middle of the second turn, when A has received more of it than B.
+/// Panics in the middle of the second turn, when A has received more of it than B. The failpoint `told` is reached
+/// whenever a replica delivers a message.
 const PANIC_MID_TURN: &str = "told=40*off->1*panic";
 /// Log text that identifies a failpoint panic.
 const FAILPOINT: &str = "failpoint ";
@@ -26,9 +27,9 @@ async fn wait_for_faults(server: &Server, fault: &str, times: f64) {
 }
 
 /// Starts a cluster in which the node at the given index has these failpoints.
-async fn start_cluster_with(at: usize, failpoints: &str) -> TestCluster {
+async fn start_cluster_with(faulty_node: usize, failpoints: &str) -> TestCluster {
     TestCluster::start_with(|node, options: Options| match node {
-        _ if node == at => options.env("FAILPOINTS", failpoints).may_panic(&[FAILPOINT]),
+        _ if node == faulty_node => options.env("FAILPOINTS", failpoints).may_panic(&[FAILPOINT]),
         _ => options,
     })
     .await
@@ -44,8 +45,8 @@ async fn battle_on(cluster: &TestCluster) -> TestBattle {
 }
 
 async fn play_to_normal_end(battle: &TestBattle) {
-    let (end, same) = battle.play(5, -1, false).await;
-    assert_eq!(end.data, same.data);
+    let (end_a, end_b) = battle.play(5, -1, false).await;
+    assert_eq!(end_a.data, end_b.data);
     assert_same_messages(&messages(&battle.a.client), &messages(&battle.b.client));
     for player in [&battle.a, &battle.b] {
         player.client.event("roomClosed").await;
@@ -148,8 +149,8 @@ async fn replica_is_dropped_when_players_leave_and_rebuilt_on_demand() {
     let cluster = TestCluster::start().await;
     let mut battle = battle_on(&cluster).await;
     let prompt = battle.attack_once(-1).await;
-    let replica_count = |at: usize| {
-        let node = &cluster.nodes[at];
+    let replica_count = |index: usize| {
+        let node = &cluster.nodes[index];
         move || async move { scrape(node).await.sum("serverv2_battle_replicas", &[]) }
     };
     eventually("a replica on B's node", replica_count(1), |count| *count > 0.5).await;

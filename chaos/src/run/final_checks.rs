@@ -35,8 +35,8 @@ pub(super) async fn run_full(context: &WorkloadContext) -> Result<(), HarnessErr
     read_back(&context, "final-reads").await?;
     check_mirror(&context).await;
     context.history.phase("all-killed");
-    for at in context.cluster.all() {
-        context.cluster.kill(at).await;
+    for index in context.cluster.all() {
+        context.cluster.kill(index).await;
     }
     if let Err(error) = context.cluster.start_nodes(&context.cluster.all()).await {
         record_observation(&context, "not-ready", 0, "the last restart", &error.to_string());
@@ -70,7 +70,7 @@ pub(super) fn record_observation(
     result: &str,
 ) {
     let (about, item, result) = (about.to_owned(), item.to_owned(), result.to_owned());
-    context.history.write(|t| HistoryLine::Found { t, about, node, item, answer: result });
+    context.history.write(|t| HistoryLine::Observation { t, about, node, item, answer: result });
 }
 
 /// Waits until all nodes are ready, follow the same leader and have applied the same index.

@@ -47,6 +47,7 @@ pub(super) async fn run(mut client: TestClient) {
     }
 }
 
+/// Checks whether the access token is valid, and records the result under the key `counts`.
 async fn verify(client: &TestClient, node: usize, guest: &Guest) {
     let http = HttpRequest::get(client.context.cluster.address(node), "/api/v1/auth/verify");
     let call = Call::Verify { family: guest.player.clone() };
@@ -64,11 +65,11 @@ async fn connect_with_token(client: &TestClient, node: usize, guest: &Guest) {
         address: client.context.cluster.address(node),
         from: client.from,
         player: guest.player.clone(),
-        session: format!("door-{}", client.actor),
+        session: format!("token-{}", client.actor),
         token: Some(guest.access_token.clone()),
         npm_client: None,
     };
-    let call = Call::Enter { family: guest.player.clone() };
+    let call = Call::ConnectWithToken { family: guest.player.clone() };
     let (_, socket) = client
         .connect(node, call, &options, |text| match text {
             "TOKEN_BLACKLISTED" | "INVALID_TOKEN" => OpResult {
@@ -92,11 +93,12 @@ async fn refresh_tokens(client: &mut TestClient, node: usize, guest: &mut Guest)
         return;
     }
     let request = client.new_request_id();
-    let mut at = node;
+    let mut target_node = node;
     for _ in 0..2 {
-        let http = HttpRequest::post(client.context.cluster.address(at), "/api/v1/auth/refresh")
-            .request(Some(&request))
-            .json(&json!({ "refreshToken": token }));
+        let http =
+            HttpRequest::post(client.context.cluster.address(target_node), "/api/v1/auth/refresh")
+                .request(Some(&request))
+                .json(&json!({ "refreshToken": token }));
         let call = Call::Refresh { family: guest.player.clone(), request: request.clone() };
         let pair = parking_lot::Mutex::new(None);
         let read = |response: &HttpResponse| {
@@ -112,9 +114,9 @@ async fn refresh_tokens(client: &mut TestClient, node: usize, guest: &mut Guest)
             *pair.lock() = Some((access, refresh));
             OpResult::ok(out)
         };
-        let result = client.http(at, call, http, read).await;
+        let result = client.http(target_node, call, http, read).await;
         let gives_up = result.class == OutcomeClass::Fail && !result.code.starts_with("unsent");
-        at = client.other_node(at);
+        target_node = client.other_node(target_node);
         if let Some((access, refresh)) = pair.into_inner() {
             guest.access_token = access;
             guest.refresh_token = refresh;

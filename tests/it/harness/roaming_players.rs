@@ -20,14 +20,15 @@ pub(crate) struct NodeAddresses([Mutex<Option<SocketAddr>>; 3]);
 
 impl NodeAddresses {
     /// Sets or clears a node's socket address.
-    pub(crate) fn set(&self, at: usize, address: Option<SocketAddr>) {
-        *self.0[at].lock() = address;
+    pub(crate) fn set(&self, index: usize, address: Option<SocketAddr>) {
+        *self.0[index].lock() = address;
     }
 }
 
 /// Two players per battle, spread over all nodes. They stop when this is dropped.
 pub(crate) struct RoamingPlayers {
     pub(crate) addresses: Arc<NodeAddresses>,
+    /// Statistics of all players.
     pub(crate) ledger: Arc<PlayStats>,
     /// Number of times that each player has connected.
     pub(crate) connections: Vec<Arc<AtomicU64>>,
@@ -38,8 +39,8 @@ impl RoamingPlayers {
     /// Starts the players for this many concurrent battles.
     pub(crate) async fn start(nodes: &[Server], battles: usize, style: PlayStyle) -> Self {
         let addresses = Arc::<NodeAddresses>::default();
-        for (at, node) in nodes.iter().enumerate() {
-            addresses.set(at, Some(node.address()));
+        for (index, node) in nodes.iter().enumerate() {
+            addresses.set(index, Some(node.address()));
         }
         let mut roamers = Self {
             addresses,
@@ -75,17 +76,17 @@ async fn roam(
     player_index: usize,
     id: String,
     style: PlayStyle,
-    ledger: Arc<PlayStats>,
+    stats: Arc<PlayStats>,
     connections: Arc<AtomicU64>,
 ) {
-    for at in player_index.. {
-        let address = *addresses.0[at % addresses.0.len()].lock();
+    for index in player_index.. {
+        let address = *addresses.0[index % addresses.0.len()].lock();
         if let Some(address) = address
             && let Ok(mut player) =
                 LightPlayer::try_connect(address, &id, Ipv4Addr::LOCALHOST).await
         {
             connections.fetch_add(1, Ordering::Relaxed);
-            let Err(_gone) = player.play_forever(player_index, style, &ledger).await;
+            let Err(_disconnected) = player.play_forever(player_index, style, &stats).await;
         }
         tokio::time::sleep(RETRY_DELAY).await;
     }

@@ -20,14 +20,14 @@ const BATTLES: usize = 6;
 
 /// Starts three nodes whose effect feeds drop effects at this rate.
 async fn start_cluster_with_feed_gaps(rate: &str) -> TestCluster {
-    let armed = format!("feed={rate}return");
-    TestCluster::start_with(|_, options: Options| options.env("FAILPOINTS", &armed)).await
+    let failpoint = format!("feed={rate}return");
+    TestCluster::start_with(|_, options: Options| options.env("FAILPOINTS", &failpoint)).await
 }
 
 async fn assert_all_events_are_delivered(nodes: &[Server]) {
     let mut battles = Vec::new();
-    for at in 0..BATTLES {
-        let [one, other] = [at, at + 1].map(|at| &nodes[at % nodes.len()]);
+    for index in 0..BATTLES {
+        let [one, other] = [index, index + 1].map(|index| &nodes[index % nodes.len()]);
         battles.push(
             TestBattle::pair(TestPlayer::new(one, 0).await, TestPlayer::new(other, 1).await).await,
         );
@@ -51,9 +51,9 @@ async fn events_arrive_once_and_in_order_when_all_effects_are_dropped() {
 async fn ended_sessions_and_revoked_tokens_disconnect_despite_feed_gaps() {
     let server = require_tokens(Options::default()).env("FAILPOINTS", "feed=return").start().await;
     let (ann, bob) = (GuestTokens::create(&server).await, GuestTokens::create(&server).await);
-    let first = ann.dial(&server).session("tab-1").open().await;
-    let second = ann.dial(&server).session("tab-2").open().await;
-    let other = bob.dial(&server).open().await;
+    let first = ann.builder(&server).session("tab-1").open().await;
+    let second = ann.builder(&server).session("tab-2").open().await;
+    let other = bob.builder(&server).open().await;
     for client in [&first, &second, &other] {
         client.settle().await;
     }

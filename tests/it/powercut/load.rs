@@ -131,14 +131,14 @@ impl Workload {
         let mut joining = JoinSet::new();
         let mut crowd = joiners(&nodes[crowded], CROWD).await;
         let pair = joiners(&nodes[crowded], 2).await;
-        let rows = nodes.iter().flat_map(|node| [node; LATE_GROUPS]);
-        let rows = join_all(rows.map(|node| joiners(node, LATE_GROUP_SIZE))).await;
+        let late_groups = nodes.iter().flat_map(|node| [node; LATE_GROUPS]);
+        let late_groups = join_all(late_groups.map(|node| joiners(node, LATE_GROUP_SIZE))).await;
         let before = join_all(nodes.iter().map(sizes)).await;
         let guest_creators = GuestCreators::start(nodes, GUEST_TASKS);
         fill_entry(nodes, crowded, &mut crowd).await;
         joining.spawn(join_together([crowd, pair], stop.clone()));
-        for row in rows {
-            joining.spawn(join_one_by_one(row, late.subscribe(), stop.clone()));
+        for group in late_groups {
+            joining.spawn(join_one_by_one(group, late.subscribe(), stop.clone()));
         }
         Self { guest_creators, joining, late, stop, before }
     }
@@ -148,12 +148,14 @@ impl Workload {
         let new = || async {
             let now = join_all(nodes.iter().map(sizes)).await;
             let grown = now.iter().zip(&self.before);
-            grown.map(|(now, before)| [0, 1, 2].map(|at| now[at] - before[at])).collect::<Vec<_>>()
+            grown
+                .map(|(now, before)| [0, 1, 2].map(|index| now[index] - before[index]))
+                .collect::<Vec<_>>()
         };
         let has_all_sizes = |new: &Vec<EntryCounts>| new.iter().flatten().all(|count| *count > 0);
         let written = eventually("entries of all sizes on all nodes", new, has_all_sizes).await;
         self.late.send_replace(true);
-        [0, 1, 2].map(|at| written.iter().map(|sizes| sizes[at]).sum())
+        [0, 1, 2].map(|index| written.iter().map(|sizes| sizes[index]).sum())
     }
 
     /// Stops the workload, restores normal disk speed and returns what was acknowledged.

@@ -139,9 +139,9 @@ impl NetworkBackend for Proxies {
 
 /// Returns an endpoint's source address. Redis has none, because it opens no connections.
 fn source(end: Endpoint) -> Option<Ipv4Addr> {
-    let Endpoint::Node(at) = end else { return None };
+    let Endpoint::Node(index) = end else { return None };
     let [a, b, c, _] = SOURCE_BASE.octets();
-    Some(Ipv4Addr::new(a, b, c, u8::try_from(at).ok()?))
+    Some(Ipv4Addr::new(a, b, c, u8::try_from(index).ok()?))
 }
 
 /// Returns the node that has this source address, if any.
@@ -247,7 +247,8 @@ mod tests {
                 });
             }
         });
-        let links = Proxies::between(&[(A, ours.number), (B, theirs.number)]).expect("ways");
+        let links =
+            Proxies::between(&[(A, ours.number), (B, theirs.number)]).expect("create the proxies");
         let address = links.address(A, B).expect("the link exists");
         let stream = dial(&address).await;
         (links, stream, theirs)
