@@ -280,7 +280,7 @@ async fn record_backend(
             }
             (None, _) => {}
         }
-        match cluster.propose(SetRecords { coordinator: backend }, None).await {
+        match cluster.propose(SetRecords { location: backend }, None).await {
             Ok(_) => {}
             // Another node recorded a different backend first, or players already exist.
             Err(ProposeError::Rejected(Rejection::WrongAccountStore)) => {

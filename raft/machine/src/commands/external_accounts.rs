@@ -24,8 +24,8 @@ use crate::state::{ApplyContext, Machine};
 /// Permanently sets where accounts are stored. Repeating the same choice changes nothing.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SetRecords {
-    /// Where accounts are stored. Despite its name, this field is unrelated to a battle's coordinator.
-    pub coordinator: RecordsLocation,
+    /// Where accounts are stored.
+    pub location: RecordsLocation,
 }
 
 impl CommandHandler for SetRecords {
@@ -34,14 +34,14 @@ impl CommandHandler for SetRecords {
     const LEVEL: u32 = 1;
 
     fn apply(&self, machine: &mut Machine, ctx: &mut ApplyContext<'_>) -> Result<Done, Rejection> {
-        let is_internal = self.coordinator == RecordsLocation::Cluster;
+        let is_internal = self.location == RecordsLocation::Cluster;
         match machine.records_location {
-            Some(decided) if decided == self.coordinator => {}
+            Some(decided) if decided == self.location => {}
             Some(_) => return Err(Rejection::WrongAccountStore),
             None if !is_internal && ctx.records.player_count() > 0 => {
                 return Err(Rejection::WrongAccountStore);
             }
-            None => machine.records_location = Some(self.coordinator),
+            None => machine.records_location = Some(self.location),
         }
         Ok(Done)
     }
@@ -49,7 +49,7 @@ impl CommandHandler for SetRecords {
 
 impl fmt::Display for SetRecords {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "set-records {}", self.coordinator)
+        write!(f, "set-records {}", self.location)
     }
 }
 

@@ -119,10 +119,10 @@ pub(crate) fn entries() -> Vec<(&'static str, Entry)> {
             RecoverPlayer { email: email(), hash: HASH, lifetimes: LIFETIMES }.into(),
         ),
         ("unbind-email", UnbindEmail { player: owner }.into()),
-        ("set-records-cluster", SetRecords { coordinator: RecordsLocation::Cluster }.into()),
+        ("set-records-cluster", SetRecords { location: RecordsLocation::Cluster }.into()),
         (
             "set-records-database",
-            SetRecords { coordinator: RecordsLocation::Database([7; 16]) }.into(),
+            SetRecords { location: RecordsLocation::Database([7; 16]) }.into(),
         ),
         (
             "open-session-outside",

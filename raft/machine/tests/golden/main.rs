@@ -274,7 +274,7 @@ fn populated_state() -> (Machine, MemoryRecords) {
         apply(node, None, NodeUp { packs: vec![pack()], level: 1, grace_ms: 0 }.into());
     }
     apply(1, None, ActivatePack { pack: pack() }.into());
-    apply(1, None, SetRecords { coordinator: RecordsLocation::Cluster }.into());
+    apply(1, None, SetRecords { location: RecordsLocation::Cluster }.into());
     apply(1, None, SetReports { enabled: true }.into());
     let names = ["ann", "bob", "cat", "dan", "eve"];
     for (name, node) in names.into_iter().zip([1, 1, 2, 2, 2]) {

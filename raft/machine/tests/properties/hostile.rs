@@ -64,7 +64,7 @@ pub(crate) fn command(
             let open = open(SessionKey { player: unknown_player, ..session }, socket, 1);
             OpenExternalSession { open, name: "x".into() }.into()
         }
-        24 => SetRecords { coordinator: RecordsLocation::Database([selector; 16]) }.into(),
+        24 => SetRecords { location: RecordsLocation::Database([selector; 16]) }.into(),
         25 => {
             let (node, incarnation) =
                 (NodeId(u64::from(selector % 5)), Incarnation(u64::from(selector)));

@@ -25,7 +25,7 @@ impl World {
                     "cluster" => RecordsLocation::Cluster,
                     letter => RecordsLocation::Database([letter.bytes().next().unwrap_or(0); 16]),
                 };
-                SetRecords { coordinator: location }.into()
+                SetRecords { location }.into()
             }
             "open-outside" => {
                 let open = OpenSession {

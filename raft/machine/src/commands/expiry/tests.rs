@@ -183,7 +183,7 @@ fn player_who_is_in_use_never_expires() {
 #[test]
 fn external_guest_is_locked_out_until_the_database_has_decided() {
     let mut world = World::with_guests(&[]);
-    world.ok(SetRecords { coordinator: RecordsLocation::Database([1; 16]) });
+    world.ok(SetRecords { location: RecordsLocation::Database([1; 16]) });
     for name in ["ann", "bob"] {
         world.ok(ProtectGuest { player: player(name) });
     }

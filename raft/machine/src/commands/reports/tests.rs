@@ -129,7 +129,7 @@ fn setup() -> BattleSetup {
 fn machine_with_database(records: &mut MemoryRecords, waiting: u64) -> Machine {
     let mut machine = Machine::new();
     let location = RecordsLocation::Database([1; 16]);
-    SetRecords { coordinator: location }.apply(&mut machine, &mut ctx(records, 0)).unwrap();
+    SetRecords { location }.apply(&mut machine, &mut ctx(records, 0)).unwrap();
     SetReports { enabled: true }.apply(&mut machine, &mut ctx(records, 0)).unwrap();
     records.set(counter_key(Counter::PendingReports), Some(number(waiting)));
     machine
