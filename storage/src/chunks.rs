@@ -53,6 +53,11 @@ pub(crate) fn split(previous_link: u32, value: &[u8]) -> Option<Vec<Vec<u8>>> {
     Some(pieces)
 }
 
+/// Whether this piece is certainly the last of its value. All other pieces are full.
+pub(crate) fn is_last(piece: &[u8]) -> bool {
+    piece.len() < PIECE_BYTES_MAX
+}
+
 /// Joins pieces, which must be in order.
 pub(crate) fn join<'a>(
     previous_link: u32,

@@ -234,8 +234,14 @@ impl RecordBase {
     }
 
     fn read(&self, key: &[u8]) -> Result<Option<Vec<u8>>, StorageError> {
-        let found = table::values(self.table().prefix(keys::record_prefix(key)))?;
-        if found.is_empty() { Ok(None) } else { join_value(key, &found).map(Some) }
+        let table = self.table();
+        // Most records are a single piece, and a lookup costs much less than a scan.
+        let pieces = match table.get(keys::record_piece(key, 0))? {
+            None => return Ok(None),
+            Some(first) if chunks::is_last(&first) => vec![first],
+            Some(_) => table::values(table.prefix(keys::record_prefix(key)))?,
+        };
+        join_value(key, &pieces).map(Some)
     }
 
     /// Iterates over all records, ordered by key length and then by key. While the base advances, the result is not
@@ -302,12 +308,13 @@ impl RecordBase {
         };
         // Record the target before the changes. The database preserves the order of writes.
         self.put_progress(Progress { target: Some((position, sum)), ..before })?;
+        let was_interrupted = before.target.is_some();
         let (mut batch, mut bytes, mut unsynced) = (Vec::new(), 0, 0);
         for (key, value) in changes {
             batch.push((key, value));
             bytes += key.len() + value.map_or(0, <[u8]>::len);
             if bytes > WRITE_BATCH_BYTES {
-                self.write(&batch)?;
+                self.write(&batch, was_interrupted)?;
                 batch.clear();
                 unsynced += std::mem::take(&mut bytes);
             }
@@ -316,8 +323,8 @@ impl RecordBase {
                 unsynced = 0;
             }
         }
-        self.write(&batch)?;
-        if before.target.is_some() {
+        self.write(&batch, was_interrupted)?;
+        if was_interrupted {
             self.load_ranges(position, sum)?;
         }
         self.put_progress(Progress { position, sum, target: None })?;
@@ -350,22 +357,30 @@ impl RecordBase {
         Ok(())
     }
 
-    fn write(&self, changes: &[RecordChange<'_>]) -> Result<(), StorageError> {
-        let mut streaming = self.streaming.lock();
+    /// Writes changes. After an interrupted write, a record may have more pieces than its first piece implies.
+    fn write(
+        &self,
+        changes: &[RecordChange<'_>],
+        was_interrupted: bool,
+    ) -> Result<(), StorageError> {
+        let (mut streaming, table) = (self.streaming.lock(), self.table());
         for (key, value) in changes {
-            let before = table::keys(self.table().prefix(keys::record_prefix(key)))?;
             if streaming.needs_old_value(key) {
                 streaming.save_old_value(key, self.read(key)?);
             }
             let pieces = value.map_or_else(|| Ok(Vec::new()), |value| split_value(key, value))?;
             let count = pieces.len();
+            let mut may_have_more = was_interrupted || count == 0;
             for (at, piece) in pieces.into_iter().enumerate() {
-                self.table().insert(keys::record_piece(key, at), piece)?;
+                let old = table.replace(keys::record_piece(key, at), piece)?;
+                may_have_more |= old.is_some_and(|old| !chunks::is_last(&old));
             }
             // Remove old pieces after writing the new ones, so that a single-piece record is never missing.
-            let end = keys::record_piece(key, count);
-            for old in before.into_iter().filter(|old| **old >= end[..]) {
-                self.table().remove(old)?;
+            if may_have_more {
+                let rest = keys::record_piece(key, count)..=keys::last_piece(key);
+                table::keys(table.range(rest))?
+                    .into_iter()
+                    .try_for_each(|old| table.remove(old))?;
             }
         }
         Ok(())

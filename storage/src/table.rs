@@ -53,7 +53,16 @@ impl Table {
         key: impl AsRef<[u8]>,
         value: impl Into<IVec>,
     ) -> Result<(), StorageError> {
-        self.kind.writing(|| self.tree.insert(key, value).map(drop))
+        self.replace(key, value).map(drop)
+    }
+
+    /// Inserts a value and returns the previous one.
+    pub(crate) fn replace(
+        &self,
+        key: impl AsRef<[u8]>,
+        value: impl Into<IVec>,
+    ) -> Result<Option<IVec>, StorageError> {
+        self.kind.writing(|| self.tree.insert(key, value))
     }
 
     pub(crate) fn remove(&self, key: impl AsRef<[u8]>) -> Result<(), StorageError> {

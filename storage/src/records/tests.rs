@@ -116,7 +116,7 @@ fn partially_written_changes_can_be_redone() {
     let sum = base.ranges_after(&last).unwrap().sum();
     base.put_progress(Progress { target: Some((2, sum)), ..before }).unwrap();
     let part = next[..120].iter().map(|(key, value)| (&key[..], value.as_deref()));
-    base.write(&part.collect::<Vec<_>>()).unwrap();
+    base.write(&part.collect::<Vec<_>>(), false).unwrap();
     drop((base, store));
     let base = RecordStore::open(&dir, 0).unwrap().active();
     assert_eq!(base.position(), 1);
@@ -239,6 +239,24 @@ fn new_generation_is_active_only_once_complete_and_switched_to() {
 
     let store = RecordStore::open(&data_dir(dir.path()), generation).unwrap();
     assert_matches_model(&store.active(), 9, &expected);
+}
+
+#[test]
+fn shrinking_a_record_leaves_no_pieces_behind() {
+    let dir = tempfile::tempdir().unwrap();
+    let base = RecordStore::open(&data_dir(dir.path()), 0).unwrap().active();
+    let full = chunks::PIECE_BYTES_MAX - 8;
+    for (position, length) in (1..).zip([20_000, full + 1, full, 9_000, full - 1, full, 0, 9_000]) {
+        let value = vec![7; length];
+        base.redo(position, [(&b"k"[..], Some(&value[..]))].into_iter()).unwrap();
+        assert_eq!(base.table().iter().count(), split_value(b"k", &value).unwrap().len());
+        assert_eq!(base.get(b"k").unwrap(), Some(value));
+    }
+    // A crash after the new first piece was written, and before the old pieces were removed.
+    let first = split_value(b"k", b"new").unwrap().remove(0);
+    base.table().insert(keys::record_piece(b"k", 0), first).unwrap();
+    base.write(&[(b"k", Some(b"new"))], true).unwrap();
+    assert_eq!(base.table().iter().count(), 1);
 }
 
 #[test]

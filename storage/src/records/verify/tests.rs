@@ -153,7 +153,7 @@ fn interrupted_advance_is_completed_without_reading_all_records() {
         base.range_files().save_target(2, &ranges).unwrap();
         let before = *base.progress.lock();
         base.put_progress(Progress { target: Some((2, ranges.sum())), ..before }).unwrap();
-        base.write(&changes.into_iter().take(2).collect::<Vec<_>>()).unwrap();
+        base.write(&changes.into_iter().take(2).collect::<Vec<_>>(), false).unwrap();
         lose_record(base);
     });
     let base = RecordStore::open(&dir, 0).unwrap().active();
