@@ -49,7 +49,7 @@ use self::arguments::{Arguments, BadArguments, arguments};
 use self::dispatcher::{Acks, Dispatcher, ProposalFailure};
 use self::guesses::RoomCodeGuesses;
 use self::heartbeat::Heartbeat;
-use self::inbox::InboundEvent;
+use self::inbox::{InboundEvent, RawEvent};
 pub use self::settings::GatewayAuth;
 pub use self::settings::GatewaySettings;
 use self::spectator_replicas::SpectatorReplicas;
@@ -129,8 +129,8 @@ struct EventRequest {
     socket: Arc<LocalSocket>,
     /// The event's payload, if any.
     payload: Option<serde_json::Value>,
-    /// See [`Arguments::whole_team`].
-    whole_team: Option<serde_json::Value>,
+    /// The event as it was received.
+    raw: RawEvent,
     /// The client's request id, used to deduplicate retries.
     key: Option<ScopedKey>,
     /// Deadline for the commit.
@@ -271,12 +271,11 @@ impl Gateway {
         let (arguments, deadline) = (arguments(event, inbound.text()), inbound.deadline());
         let (responder, acked) = Responder::new(socket.clone(), event, inbound.ack);
         match arguments {
-            Ok(Arguments { payload, whole_team, key }) => {
+            Ok(Arguments { payload, key }) => {
                 let scope = KeyScope::Player(socket.session.player);
                 let key = key.map(|key| ScopedKey { scope, key });
-                let socket = socket.clone();
-                let req =
-                    EventRequest { socket, payload, whole_team, key, deadline, responder, acked };
+                let (socket, raw) = (socket.clone(), inbound.raw);
+                let req = EventRequest { socket, payload, raw, key, deadline, responder, acked };
                 self.serve(req).await;
             }
             Err(bad) => responder.reject(bad_arguments(event, bad)),

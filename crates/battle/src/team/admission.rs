@@ -64,10 +64,11 @@ pub struct SubmittedTeam {
 }
 
 impl SubmittedTeam {
-    /// Creates a submission from a wrapped or bare `joinMatchmaking` payload.
-    pub fn queued(player: PlayerId, payload: Option<&Json>, raw_team: Option<Json>) -> Self {
-        let schema = payload.map(|payload| payload.get("playerSchema").unwrap_or(payload));
-        Self { player, schema: schema.cloned(), raw_team }
+    /// Creates a submission from a wrapped or bare `joinMatchmaking` payload. Only scripted rules use `raw_team`.
+    pub fn queued(player: PlayerId, payload: Option<Json>, raw_team: Option<Json>) -> Self {
+        let unwrap =
+            |mut payload: Json| payload.get_mut("playerSchema").map(Json::take).unwrap_or(payload);
+        Self { player, schema: payload.map(unwrap), raw_team }
     }
 
     /// Creates a submission from a team without a `PlayerSchema`, as sent to private rooms.
@@ -156,16 +157,18 @@ pub fn admit(
         let violations = if applies { rule_set.violations(pets, pack) } else { Vec::new() };
         if violations.is_empty() { Ok(()) } else { Err(TeamRejection::RuleSet(violations)) }
     };
-    let (text, team) = match engine.team_format() {
+    let text = match engine.team_format() {
         TeamFormat::Builtin(pack) => {
             let (pets, text) = normalized(submitted.schema.as_ref(), submitted.player, new_id)?;
             if purpose == TeamPurpose::Battle && !pack.contains_team(&pets) {
                 return Err(TeamRejection::UnknownData);
             }
             check_rule_set(&pets, Some(pack))?;
-            let team = json!(pets.team);
-            check_strings(&team)?;
-            (text, team)
+            // JSON can write a NUL only with this escape.
+            if text.contains("\\u0000") {
+                check_strings(&json!(pets.team))?;
+            }
+            text
         }
         TeamFormat::Scripted { has_battle_wire, samples } => {
             let schema = scripted_schema(submitted);
@@ -186,12 +189,13 @@ pub fn admit(
                 }
                 Err(_) => submitted.raw_team.clone().ok_or_else(too_large)?,
             };
-            (storable(&team)?, team)
+            let text = storable(&team)?;
+            if purpose == TeamPurpose::Battle {
+                engine.check_scripted_team(&team, &rule_set).map_err(TeamRejection::Rules)?;
+            }
+            text
         }
     };
-    if purpose == TeamPurpose::Battle {
-        engine.check_scripted_team(&team, &rule_set).map_err(TeamRejection::Rules)?;
-    }
     Ok(AdmittedTeam { team: text.into(), rule_set, is_legacy })
 }
 

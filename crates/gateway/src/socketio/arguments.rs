@@ -5,7 +5,7 @@
 //! (§5.1). Its keys are therefore filtered during parsing, so only the retained values use memory. The decoder rejects
 //! retained values nested deeper than 128 levels.
 //!
-//! Scripted rules may use additional keys, so the team itself is also parsed unfiltered if it is small enough.
+//! Scripted rules may use additional keys, so for them the team is parsed again, unfiltered, if it is small enough.
 
 use std::cell::Cell;
 use std::fmt;
@@ -30,8 +30,6 @@ const REQUEST_ID: &str = "requestId";
 pub(crate) struct Arguments {
     /// The payload, if any.
     pub(crate) payload: Option<Json>,
-    /// The unfiltered team of `joinMatchmaking`. `None` if it is too large or too deeply nested.
-    pub(crate) whole_team: Option<Json>,
     /// The client's request id (docs/protocol §3.3, *New in our server*).
     pub(crate) key: Option<ClientKey>,
 }
@@ -69,13 +67,12 @@ pub(super) fn arguments(event: Event, text: &str) -> Result<Arguments, BadArgume
             Some(id.as_str().and_then(|id| id.parse().ok()).ok_or(BadArguments::BadRequestId)?)
         }
     };
-    let is_join = event == Event::JoinMatchmaking;
-    let whole_team = is_join.then(|| whole_team(&text::replace_lone_surrogates(text))).flatten();
-    Ok(Arguments { payload, whole_team, key })
+    Ok(Arguments { payload, key })
 }
 
-/// Returns the unfiltered value of `team`, or the whole payload if it has no such key.
-fn whole_team(text: &str) -> Option<Json> {
+/// Returns the unfiltered value of `team`, or the whole payload if it has no such key. Returns `None` if that is too large
+/// or too deeply nested. `text` is a `joinMatchmaking` event that [`arguments`] has accepted.
+pub(super) fn whole_team(text: &str) -> Option<Json> {
     #[derive(Default, Deserialize)]
     struct Keys<'a> {
         #[serde(default, borrow, rename = "playerSchema", deserialize_with = "present")]
@@ -92,7 +89,8 @@ fn whole_team(text: &str) -> Option<Json> {
         if is_object { serde_json::from_str(value.get()).ok() } else { Some(Keys::default()) }
     }
     // `filtered` has already bounded the number of arguments.
-    let all: Vec<&RawValue> = serde_json::from_str(text).ok()?;
+    let text = text::replace_lone_surrogates(text);
+    let all: Vec<&RawValue> = serde_json::from_str(&text).ok()?;
     let Some(&payload) = all.get(1) else { return Some(Json::Null) };
     let schema = keys(payload)?.schema.unwrap_or(payload);
     let team = keys(schema)?.team.unwrap_or(schema).get();
@@ -266,8 +264,7 @@ mod tests {
 
     #[test]
     fn whole_team_keeps_keys_for_scripted_rules() {
-        let whole =
-            |payload: &str| parse_args(Event::JoinMatchmaking, &[payload]).unwrap().whole_team;
+        let whole = |payload: &str| whole_team(&format!(r#"["joinMatchmaking",{payload}]"#));
         for payload in [
             r#"{"power": 3}"#,
             r#"{"team": {"power": 3}, "notes": 1}"#,

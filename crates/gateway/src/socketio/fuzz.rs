@@ -19,7 +19,7 @@ use serverv2_machine::limits::{ANIMATION_TEXT_MAX, SELECTION_BYTES_MAX, TEAM_BYT
 use serverv2_machine::{BattleSetup, Clocks, LogTime, NanoId, PlayerId, Seat, SetupSeat, WallTime};
 use serverv2_testkit::fuzz::{any_json, json_mutations, mutate_json, mutate_text, text_mutations};
 
-use super::arguments::{BadArguments, EVENT_BYTES_MAX, VALUE_BYTES, arguments};
+use super::arguments::{BadArguments, EVENT_BYTES_MAX, VALUE_BYTES, arguments, whole_team};
 use super::battle::parse_animation;
 
 const ANN: &str = "V1StGXR8_Z5jdHi6B-myT";
@@ -224,6 +224,7 @@ proptest! {
                 let team = event == Event::JoinMatchmaking;
                 prop_assert!(team || text.len() <= EVENT_BYTES_MAX);
                 prop_assert!(event.has_payload() || found.payload.is_none());
+                let _ = whole_team(&text);
                 if mutations.is_none() && event.has_payload() {
                     let sent: Vec<Value> = serde_json::from_str(&whole).unwrap();
                     let (found, sent) = (found.payload.as_ref(), sent.get(1));
@@ -246,7 +247,7 @@ proptest! {
 
     #[test]
     fn arbitrary_text_does_not_panic_the_parser(event in event(), text in ".{0,200}") {
-        let _ = arguments(event, &text);
+        let _ = (arguments(event, &text), whole_team(&text));
     }
 
     #[test]

@@ -45,7 +45,7 @@ impl RawEvent {
         self.text().len().div_ceil(BYTES_PER_TOKEN).max(1) as f64
     }
 
-    fn text(&self) -> &str {
+    pub(super) fn text(&self) -> &str {
         match &self.0 {
             Value::Str(text, _) => text.as_str(),
             // The parser's limit rejects binary packets before they get here.

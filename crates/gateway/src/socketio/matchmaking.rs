@@ -15,6 +15,7 @@ use tokio::sync::oneshot;
 use tokio::time::{Instant, timeout_at};
 use tracing::debug;
 
+use super::arguments::whole_team;
 use super::dispatcher::ProposalFailure;
 use super::{EventRequest, Gateway, OnOutcome};
 use crate::sockets::socket::{LocalSocket, Responder};
@@ -28,12 +29,12 @@ impl Gateway {
         let Some(active) = self.active_pack().await else {
             return req.responder.reject(unavailable_error(Event::JoinMatchmaking));
         };
-        let whole_team = req.whole_team.take();
-        let (socket, payload) = (&req.socket, req.payload());
+        let payload = req.payload();
         let rule_set_id = payload.get("ruleSetId").and_then(Json::as_str);
         let choice = active.engine.rule_sets().choice(rule_set_id, is_wrapped(payload));
-        let candidate =
-            SubmittedTeam::queued(socket.session.player, req.payload.as_ref(), whole_team);
+        let raw_team = active.pack.is_scripted().then(|| whole_team(req.raw.text())).flatten();
+        let socket = &req.socket;
+        let candidate = SubmittedTeam::queued(socket.session.player, req.payload.take(), raw_team);
         let admitted = match active.admit(candidate, &choice, TeamPurpose::Battle).await {
             Ok(admitted) => admitted,
             Err(error) => return req.responder.error(error.to_string()),

@@ -137,7 +137,7 @@ fn oversized_custom_team_is_rejected_not_truncated() {
     let engine = scripted("");
     let too_large = Err(too_large().to_string());
     assert_eq!(check(&engine, CASUAL, json!({"deck": "x".repeat(TEAM_BYTES_MAX)})), too_large);
-    let unread = SubmittedTeam::queued(ann(), Some(&json!({"team": {}})), None);
+    let unread = SubmittedTeam::queued(ann(), Some(json!({"team": {}})), None);
     assert_eq!(admit_for(&engine, &unread, &RuleSetChoice::Legacy, TeamPurpose::Battle), too_large);
 }
 
