@@ -252,10 +252,16 @@ struct FullStateMessage<'a> {
 }
 
 /// Sends a spectator a `BATTLE_END` with only the result. Without an outcome, the battle was aborted.
-pub(super) fn send_result(socket: &LocalSocket, players: [PlayerId; 2], outcome: Option<Outcome>) {
+/// `rules_reason` is the reason that scripted rules gave, if it is known.
+pub(super) fn send_result(
+    socket: &LocalSocket,
+    players: [PlayerId; 2],
+    outcome: Option<Outcome>,
+    rules_reason: Option<&str>,
+) {
     let winner = outcome.and_then(|outcome| outcome.winner).map(|seat| players[seat.index()]);
     let reason = outcome.map_or("abandoned", |outcome| reason_on_wire(outcome.reason));
-    let data = json!({"winner": winner, "reason": reason});
+    let data = json!({"winner": winner, "reason": rules_reason.unwrap_or(reason)});
     socket.push(Push::BattleEvent, &json!({"type": "BATTLE_END", "data": data}));
 }
 
@@ -329,7 +335,9 @@ impl SpectatorReplica {
             // The battle's last message was sent before this spectator arrived.
             if let Some((outcome, _)) = self.replica.end() {
                 let players = self.replica.setup().players.each_ref().map(|seat| seat.player);
-                socket.while_watching(room, || send_result(&socket, players, Some(outcome)));
+                let reason = self.replica.battle().scripted_end_reason();
+                socket
+                    .while_watching(room, || send_result(&socket, players, Some(outcome), reason));
             }
             self.spectators.push(socket);
             // The caller may not be waiting.
@@ -397,7 +405,7 @@ impl SpectatorReplica {
         if self.view.is_private && self.over && self.replica.end().is_none() {
             let players = self.replica.setup().players.each_ref().map(|seat| seat.player);
             for socket in &sockets {
-                socket.while_watching(room, || send_result(socket, players, None));
+                socket.while_watching(room, || send_result(socket, players, None, None));
             }
         }
         self.on_end.take().into_iter().for_each(|callback| callback());

@@ -118,6 +118,11 @@ impl Spectators {
             else {
                 return;
             };
+            // The battle has ended since the socket was subscribed to it, so the spectator replica sends the end.
+            let spectating = *socket.spectating.lock();
+            if spectating == Spectating::Watching(room) || spectating == Spectating::Stopped(room) {
+                return;
+            }
             let public = || {
                 let room = machine.room(room)?;
                 let players = room.setup.players.each_ref().map(|seat| seat.player);
@@ -126,7 +131,7 @@ impl Spectators {
             if let Some((players, outcome)) =
                 private.map(|it| (it.players, it.outcome)).or_else(public)
             {
-                send_result(socket, players, outcome);
+                send_result(socket, players, outcome, None);
             }
             socket.room_closed(room);
         });
