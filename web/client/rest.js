@@ -17,7 +17,7 @@ export const userLanguage = () => globalThis.navigator?.language ?? new Intl.Dat
  * Sends a request, and resolves to the `data` of its response.
  * @param {string} url
  * @param {string} path The path below `/api/v1/`.
- * @param {LanguageOption & { query?: Record<string, number | undefined>, init?: RequestInit }} options
+ * @param {LanguageOption & { query?: Record<string, number | boolean | undefined>, init?: RequestInit }} options
  * @returns {Promise<any>}
  */
 export async function request(url, path, { language = userLanguage(), query, init }) {
@@ -91,5 +91,5 @@ export async function leaderboard(url, ruleSetId, { language, limit, offset } = 
  * @returns {Promise<LiveBattle[]>}
  */
 export async function liveBattles(url, { language } = {}) {
-  return await request(url, 'live-battles', { language })
+  return await request(url, 'live-battles', { language, query: { scripted: true } })
 }

@@ -2,13 +2,14 @@
 
 use std::sync::Arc;
 
-use axum::extract::State;
+use axum::extract::rejection::QueryRejection;
+use axum::extract::{Query, State};
 use axum::response::Response;
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 use serverv2_base::text::time::iso_timestamp;
 use serverv2_battle::schema::NanoIdText;
 use serverv2_machine::{RoomId, RoomView, SetupSeat};
-use utoipa::ToSchema;
+use utoipa::{IntoParams, ToSchema};
 
 use super::App;
 use super::error::Success;
@@ -16,6 +17,14 @@ use super::responses;
 
 /// Maximum number of battles in the response.
 const BATTLES_MAX: usize = 100;
+
+#[derive(Deserialize, IntoParams)]
+#[into_params(parameter_in = Query)]
+pub(super) struct LiveQuery {
+    /// Whether to list battles with scripted rules too.
+    #[param(nullable = false)]
+    scripted: Option<bool>,
+}
 
 /// A running battle.
 #[derive(Serialize, ToSchema)]
@@ -47,13 +56,19 @@ struct LivePlayer {
 /// `PUBLIC_BATTLES`.
 #[utoipa::path(
     get, path = "/api/v1/live-battles", operation_id = "list_live_battles", tag = "Battle reports",
+    params(LiveQuery),
     responses(
         (status = 200, description = "The battles.", body = Success<Vec<LiveBattle>>),
         responses::NodeStarting,
     ),
     security(()),
 )]
-pub(super) async fn live(State(app): State<Arc<App>>) -> Response {
+pub(super) async fn live(
+    State(app): State<Arc<App>>,
+    query: Result<Query<LiveQuery>, QueryRejection>,
+) -> Response {
+    let has_scripted = query.is_ok_and(|Query(query)| query.scripted == Some(true));
+    let is_public = |room: &RoomView<'_>| is_listed(room, has_scripted);
     let mut battles = Vec::new();
     if app.settings.public_battles {
         let read = app.cluster.read(|machine, _| {
@@ -67,9 +82,9 @@ pub(super) async fn live(State(app): State<Arc<App>>) -> Response {
     Success::response(None, battles)
 }
 
-fn is_public(room: &RoomView<'_>) -> bool {
+fn is_listed(room: &RoomView<'_>, has_scripted: bool) -> bool {
     let is_private = room.mode.is_some_and(|mode| mode.private_room.is_some());
-    room.is_live() && !is_private && !room.setup.pack.is_scripted()
+    room.is_live() && !is_private && (has_scripted || !room.setup.pack.is_scripted())
 }
 
 fn live_battle(room: &RoomView<'_>) -> LiveBattle {
