@@ -1,11 +1,9 @@
 // The npm client in private rooms and as a spectator, with clocks, ratings and forms.
 
 import assert from 'node:assert/strict'
-import { mkdtemp, rm, writeFile } from 'node:fs/promises'
-import { tmpdir } from 'node:os'
-import { join } from 'node:path'
 import { after, afterEach, before, test } from 'node:test'
 import { setTimeout as pause } from 'node:timers/promises'
+import { fileURLToPath } from 'node:url'
 
 import { io } from 'socket.io-client'
 
@@ -16,17 +14,6 @@ import { teamOf } from './fighter.mjs'
 import { startCluster, startServer } from './server.mjs'
 
 const DEADLINE_MS = 60_000
-/** A game without teams. Seat 0 says a word, and then seat 1 wins with any choice. */
-const ECHO = `export default {
-  start: () => ({ word: null, isOver: false }),
-  choices: ({ word }, seat) => (word ? (seat ? ['echo'] : []) : seat ? [] : [{ $form: { type: 'string', minLength: 1, maxLength: 9 } }]),
-  validate: (state, seat, word) => (word === 'no' ? 'Say something else.' : null),
-  choose(state, seat, choice) {
-    if (seat) state.isOver = true
-    else state.word = choice
-  },
-  end: ({ isOver }) => isOver && { winner: 1, reason: 'echoed' },
-}`
 
 let server
 const open = []
@@ -224,18 +211,16 @@ test('a battle from the queue has clocks and spectators, and is rated', async ()
   assert.deepEqual((await leaderboard(server.url, ruleSetId, { limit: 1 })).data.map(row => row.player_id), [ann.playerId])
 })
 
-test('a game with a form and no teams is played in a room', async t => {
-  const folder = await mkdtemp(join(tmpdir(), 'serverv2-js-'))
-  t.after(() => rm(folder, { recursive: true, force: true }))
-  await writeFile(join(folder, 'pack.json'), JSON.stringify({ id: 'echo', version: '1.0.0', rules: 'rules.js' }))
-  await writeFile(join(folder, 'rules.js'), ECHO)
-  const { url, stop } = await startServer({ PACKS_DIR: folder })
+test('a game with a form and no teams is queued for, listed and watched', async t => {
+  const { url, stop } = await startServer({ PACKS_DIR: fileURLToPath(new URL('echo', import.meta.url)) })
   t.after(stop)
-  const all = await inRoom(url)
+  const all = [await Guest.create(url), await Guest.create(url), await Guest.create(url)]
   const [ann, bob, cy] = all
-  await bob.setReady()
-  await ann.startBattle()
-  await until(() => ann.offers.length > 0 && cy.watching)
+  for (const player of [ann, bob]) await player.join()
+  await until(() => ann.offers.length > 0)
+  assert.deepEqual((await (await fetch(`${url}/api/v1/live-battles`)).json()).data, [])
+  assert.deepEqual((await liveBattles(url)).map(({ battleRoomId }) => battleRoomId), [ann.battle.id])
+  await cy.watch(ann.battle.id)
   assert.deepEqual(ann.offers[0].map(isForm), [true])
   await assert.rejects(ann.choose('no'), { code: 'CHOICE_REFUSED', details: 'Say something else.' })
   await assert.rejects(ann.choose(7), { code: 'CHOICE_REFUSED' })

@@ -2,7 +2,7 @@
 
 import assert from 'node:assert/strict'
 import { execFile } from 'node:child_process'
-import { mkdir, mkdtemp, readdir, readFile, rm, symlink, writeFile } from 'node:fs/promises'
+import { cp, mkdtemp, readdir, readFile, rm, symlink, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after, before, test } from 'node:test'
@@ -77,22 +77,37 @@ test('what is vendored for browsers is what npm has', async () => {
   assert.deepEqual(others, [])
 })
 
-test('the example of the published package plays a battle to its end', async () => {
-  const modules = join(folder, 'node_modules')
-  const home = join(modules, 'serverv2-client')
-  await mkdir(home, { recursive: true })
-  const packed = await run('npm', ['pack', '--json', '--pack-destination', folder], { cwd: join(web, 'client') })
-  const [{ filename }] = Object.values(JSON.parse(packed.stdout))
-  await run('tar', ['--extract', '--strip-components=1', '--file', join(folder, filename), '--directory', home])
-  for (const name of await readdir(join(here, 'node_modules'))) {
-    if (!name.startsWith('.')) await symlink(join(here, 'node_modules', name), join(modules, name))
-  }
-  const { stdout } = await run('node', [join(home, 'example.mjs'), server.url], { timeout: 50_000 })
-  assert.match(stdout, /^(Ann|Bob) has won: all_pet_fainted$/m)
+test('the packed client works in an empty project', async t => {
+  const project = join(folder, 'project')
+  const modules = join(project, 'node_modules')
+  const inProject = (program, args) =>
+    run(program, args, { cwd: project, timeout: 120_000 }).catch(({ message, stdout }) => assert.fail(`${message}${stdout}`))
+  const npm = (...args) => inProject('npm', [...args, '--offline', '--cache', join(folder, 'cache')])
+  await cp(join(here, 'echo'), project, { recursive: true })
+  await writeFile(join(project, 'package.json'), '{}')
+  const [{ filename }] = Object.values(JSON.parse((await npm('pack', '--json', join(web, 'client'))).stdout))
+  // Without a registry, the peer dependency and Node's types are linked instead of installed.
+  await npm('install', '--legacy-peer-deps', '--no-audit', `./${filename}`)
+  for (const name of ['socket.io-client', '@types']) await symlink(join(here, 'node_modules', name), join(modules, name))
+
+  await t.test('its example plays the built-in game', async () => {
+    const { stdout } = await inProject('node', [join(modules, 'serverv2-client/example.mjs'), server.url])
+    assert.match(stdout, /^(Ann|Bob) has won: all_pet_fainted$/m)
+  })
+
+  await t.test('it plays a game with a form and no teams in a private room, with a spectator', async t => {
+    const { url, stop } = await startServer({ PACKS_DIR: join(here, 'echo') })
+    t.after(stop)
+    assert.deepEqual(JSON.parse((await inProject('node', ['play.mjs', url])).stdout), {
+      ends: Array(3).fill({ hasBobWon: true, reason: 'echoed', word: 'hello' }),
+      refusals: ['CHOICE_REFUSED: Say something else.'],
+    })
+  })
+
   // A declaration that is missing from the package is an error only without `skipLibCheck`.
-  await writeFile(join(folder, 'use.mts'), "export * from 'serverv2-client'\n")
-  const check = ['--noEmit', '--strict', '--module', 'nodenext', '--types', 'node', 'use.mts']
-  await run(tsc, check, { cwd: folder }).catch(({ stdout }) => assert.fail(stdout))
+  await t.test('its types fit that program', async () => {
+    await inProject(tsc, ['--noEmit', '--strict', '--allowJs', '--checkJs', '--module', 'nodenext', '--types', 'node', 'play.mjs'])
+  })
 })
 
 test('refusals say what was refused and why', async () => {

@@ -14,7 +14,9 @@ import { fileURLToPath } from 'node:url'
  */
 export function typesOf({ channels, components, info, operations }) {
   const { events, acknowledgements } = channels
-  const named = Object.entries(components.schemas).map(
+  // game.d.ts derives the types of scripted games from their rules.
+  const builtIn = Object.entries(components.schemas).filter(([name]) => !name.startsWith('Scripted'))
+  const named = builtIn.map(
     ([name, schema]) => `${comment(schema.description)}export type ${name} = ${type(schema)}\n`.replace('= \n', '=\n'),
   )
   /** @param {string} action */
@@ -79,6 +81,8 @@ const comment = (text, depth = 0) => (text ? `${'  '.repeat(depth)}/** ${text.re
  */
 function type(schema, depth = 0) {
   if (schema.$ref) return schema.$ref.split('/').at(-1)
+  // The other alternatives are for scripted rules.
+  if (schema.anyOf) return type(schema.anyOf[0], depth)
   if ('const' in schema) return JSON.stringify(schema.const)
   if (schema.enum) return schema.enum.map((/** @type {unknown} */ value) => JSON.stringify(value)).join(' | ')
   if (schema.oneOf) {

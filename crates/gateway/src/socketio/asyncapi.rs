@@ -5,6 +5,7 @@
 //! complete battles against the document.
 
 mod private_rooms;
+mod scripted;
 mod texts;
 
 use serde_json::{Map, Value, json};
@@ -38,17 +39,23 @@ fn event_doc(event: Event) -> EventDoc {
     let (payload, data, codes): (_, _, &[&str]) = match event {
         Event::GetServerState => (None, Some(schema_ref::<ServerState>()), &[]),
         Event::JoinMatchmaking => (
-            Some(json!({"oneOf": [schema_ref::<TeamForm>(), schema_ref::<WrappedForm>()]})),
+            Some(scripted::or_value(
+                &json!({"oneOf": [schema_ref::<TeamForm>(), schema_ref::<WrappedForm>()]}),
+            )),
             Some(status(Status::QUEUED)),
             &[],
         ),
         Event::CancelMatchmaking => (None, Some(status(Status::CANCELED)), &[]),
         Event::Ready => (None, Some(status(Status::READY)), &["ROOM_NOT_FOUND"]),
-        Event::SubmitPlayerSelection => {
-            (Some(schema_ref::<SelectionForm>()), Some(status(Status::ACTION_ACCEPTED)), &[])
+        Event::SubmitPlayerSelection => (
+            Some(scripted::or_value(&schema_ref::<SelectionForm>())),
+            Some(status(Status::ACTION_ACCEPTED)),
+            &["CHOICE_REFUSED"],
+        ),
+        Event::GetState => (None, Some(scripted::or_value(&schema_ref::<BattleView>())), &[]),
+        Event::GetAvailableSelection => {
+            (None, Some(list(&scripted::or_offer(&schema_ref::<SelectionForm>()))), &[])
         }
-        Event::GetState => (None, Some(schema_ref::<BattleView>()), &[]),
-        Event::GetAvailableSelection => (None, Some(list(&schema_ref::<SelectionForm>())), &[]),
         Event::IsTimerEnabled => (None, Some(json!({"type": "boolean"})), &[]),
         Event::GetPlayerTimerState => (
             Some(json!({
@@ -106,7 +113,9 @@ fn push_schema(push: Push) -> Option<Value> {
         Push::Ping => None,
         Push::UpdateState => Some(schema_ref::<ServerState>()),
         Push::MatchSuccess => Some(success(Some(&schema_ref::<MatchSuccess<'static>>()))),
-        Push::BattleEvent => Some(json!({"$ref": "#/components/schemas/BattleMessage"})),
+        Push::BattleEvent => {
+            Some(scripted::or_message(&json!({"$ref": "#/components/schemas/BattleMessage"})))
+        }
         Push::RoomClosed => Some(schema_ref::<RoomClosed>()),
         Push::TimerSnapshot => Some(schema_ref::<TimerSnapshot<'static>>()),
         Push::BattleReconnect => Some(schema_ref::<BattleReconnect<'static>>()),
@@ -302,7 +311,9 @@ fn schemas() -> Value {
     schemas.insert("BattleMessage".into(), schema::battle_message());
     let delta = "A state difference in jsondiffpatch format. If there is no previous state, it contains the whole state.";
     schemas.insert("StateDelta".into(), json!({"type": "object", "description": delta}));
-    schemas.into()
+    let mut schemas = Value::Object(schemas);
+    scripted::add_schemas(&mut schemas);
+    schemas
 }
 
 fn collect<T: ToSchema>(

@@ -5,7 +5,7 @@ use serverv2_base::events::Event;
 use serverv2_battle::schema::NanoIdText;
 use serverv2_machine::limits::PRIVATE_ROOM_SPECTATORS_MAX;
 
-use super::{EventDoc, EventText, schema_ref, status};
+use super::{EventDoc, EventText, schema_ref, scripted, status};
 use crate::sockets::private_rooms::{PrivateRoomInfo, SessionInfo};
 use crate::sockets::wire::Status;
 
@@ -59,12 +59,12 @@ pub(super) fn event_doc(event: Event) -> EventDoc {
             ),
             Event::LeavePrivateRoom => (None, done("LEFT"), MEMBER_ERRORS),
             Event::TogglePrivateRoomReady => (
-                Some(object(&[], &[("team", team())])),
+                Some(object(&[], &[("team", team()), ("ready", ready())])),
                 done("READY_TOGGLED"),
                 &["NOT_IN_ROOM", "ROOM_NOT_FOUND", "INVALID_TEAM", "TEAM_VALIDATION_FAILED"],
             ),
             Event::StartPrivateRoomBattle => (
-                Some(object(&["hostTeam"], &[("hostTeam", team())])),
+                Some(object(&[], &[("hostTeam", team())])),
                 Some(object(
                     &["battleMode"],
                     &[
@@ -93,7 +93,7 @@ pub(super) fn event_doc(event: Event) -> EventDoc {
                 &["NOT_IN_ROOM", "INVALID_STATE", "PLAYER_NOT_FOUND"],
             ),
             Event::SwitchToPlayer => (
-                Some(object(&["team"], &[("team", team())])),
+                Some(object(&[], &[("team", team())])),
                 done("SWITCHED"),
                 &[
                     "NOT_IN_ROOM",
@@ -170,7 +170,12 @@ fn target() -> Value {
 }
 
 fn team() -> Value {
-    json!({"type": "array", "items": {"$ref": "#/components/schemas/PetSchema"}})
+    let pets = json!({"type": "array", "items": {"$ref": "#/components/schemas/PetSchema"}});
+    scripted::or_value(&pets)
+}
+
+fn ready() -> Value {
+    json!({"type": "boolean", "description": "For scripted rules without teams. If absent, the state is toggled."})
 }
 
 fn room_or_null() -> Value {
@@ -213,12 +218,14 @@ fn event_text(event: Event) -> EventText {
         ),
         Event::TogglePrivateRoomReady => (
             "Get ready with a team, or cancel by omitting the team.",
-            "The host does not need to be ready. Has no effect during a battle.",
+            "If scripted rules have no teams, `ready` decides instead. The host does not need to be ready. Has no \
+             effect during a battle.",
         ),
         Event::StartPrivateRoomBattle => (
             "Start the private room's battle.",
             "Only the host may start it, once the other player is ready. `hostTeam` is empty if the host is a \
-             spectator. All members are notified by `roomUpdate`; there is no `matchSuccess`.",
+             spectator, and may be omitted if scripted rules have no teams. All members are notified by \
+             `roomUpdate`; there is no `matchSuccess`.",
         ),
         Event::SendPrivateRoomPeerSignal => (
             "Relay a signal from one browser to another.",
@@ -230,7 +237,8 @@ fn event_text(event: Event) -> EventText {
         }
         Event::SwitchToPlayer => (
             "Switch from spectator to player.",
-            "Not allowed during a battle. The team is validated when a battle starts.",
+            "Not allowed during a battle. The team is validated when a battle starts. It is required unless \
+             scripted rules have no teams.",
         ),
         Event::GetPrivateRoomInfo => (
             "Get the state of a private room.",

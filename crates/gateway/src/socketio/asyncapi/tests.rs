@@ -12,8 +12,10 @@ use super::document;
 const ANN: &str = "V1StGXR8_Z5jdHi6B-myT";
 const PET: &str = "pQ7rS8tU9vW0xY1zA2bC3";
 
+/// Returns the validator of an event's payload in the built-in game.
 fn payload_validator(event: &str) -> Validator {
-    let document = document();
+    let mut document = document();
+    document["components"]["schemas"]["ScriptedValue"] = json!(false);
     let payload = &document["channels"]["events"]["messages"][event]["payload"];
     let schema = json!({"components": document["components"], "allOf": [payload]});
     Validator::new(&schema).expect("the schema is valid")

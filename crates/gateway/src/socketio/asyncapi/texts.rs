@@ -10,7 +10,8 @@ pub(super) const OVERVIEW: &str = "Namespace `/` of Socket.IO 4, over WebSocket 
  payload, if it has one; optionally `{\"requestId\": \"1 to 64 of A-Za-z0-9_-\"}`, which makes retries idempotent; \
  and optionally the acknowledgement callback.\n\nAny event can be rejected with the details `RATE_LIMIT_EXCEEDED` \
  (a sustained rate above 20 events per second), or with `BATTLE_OWNER_TEMP_UNAVAILABLE` while a majority of the \
- nodes is unreachable. Retry in that case.";
+ nodes is unreachable. Retry in that case.\n\nScripted rules define their own teams, choices, views and messages. \
+ Where they do, a schema has the built-in game's alternative first, followed by those named `Scripted…`.";
 
 /// Text for the client's reply to a heartbeat.
 pub(super) const PONG: EventText =
@@ -37,7 +38,8 @@ pub(super) fn for_event(event: Event) -> EventText {
              longer. It is not paired until it reconnects.\n\nThe request is \
              rejected if the payload is not a valid team (`Invalid player data: …`), if the team has another \
              player's id (`PLAYER_ID_MISMATCH`), or if it uses unknown species, skills or marks (`Failed to \
-             validate player data`).",
+             validate player data`).\n\nWith scripted rules, send `{\"team\": …}` with an optional `ruleSetId`. The \
+             team is null if the rules have no teams.",
         ),
         Event::CancelMatchmaking => (
             "Leave the queue.",
@@ -53,7 +55,9 @@ pub(super) fn for_event(event: Event) -> EventText {
             "A new choice replaces the previous one until all prompted players have chosen. The outcome is sent \
              as `battleEvent`. A surrender is accepted at any time, also before the start, and ends the battle at \
              once.\n\nA choice is rejected if it is malformed (`INVALID_SELECTION_DATA`) or not currently legal \
-             (`INVALID_SELECTION`).",
+             (`INVALID_SELECTION`).\n\nWith scripted rules, the payload is one of the listed choices, or a value \
+             for one of the offered forms. If the form or the rules refuse the value, the code is `CHOICE_REFUSED` \
+             and `details` is a text for the player. Nothing changes, and the player may choose again.",
         ),
         Event::GetState => (
             "Get the battle state as this player may see it.",
@@ -62,7 +66,8 @@ pub(super) fn for_event(event: Event) -> EventText {
         ),
         Event::GetAvailableSelection => (
             "List the choices that are currently legal.",
-            "The list is empty if this player is not prompted for a choice, and outside a battle.",
+            "The list is empty if this player is not prompted for a choice, and outside a battle. With scripted \
+             rules, an entry whose only key is `$form` is a form.",
         ),
         Event::IsTimerEnabled => {
             ("Get whether the clocks are enabled.", "Returns false outside a battle.")
