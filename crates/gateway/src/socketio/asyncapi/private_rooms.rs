@@ -175,7 +175,7 @@ fn team() -> Value {
 }
 
 fn ready() -> Value {
-    json!({"type": "boolean", "description": "For scripted rules without teams. If absent, the state is toggled."})
+    json!({"type": "boolean", "description": "Whether to get ready, if scripted rules have no teams. Defaults to false."})
 }
 
 fn room_or_null() -> Value {

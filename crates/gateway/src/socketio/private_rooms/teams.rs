@@ -35,7 +35,7 @@ impl Gateway {
     }
 
     /// Returns the stored team with which `togglePrivateRoomReady` makes a player ready, or `None` if it makes them not
-    /// ready. Sending a team means ready. In a game without teams, `ready` decides, and the default is to toggle.
+    /// ready. Sending a team means ready. In a game without teams, so does `"ready": true`.
     pub(super) async fn ready_team(
         &self,
         private_room: &PrivateRoom,
@@ -44,8 +44,7 @@ impl Gateway {
     ) -> Result<Option<Arc<str>>, AckError> {
         let team = &payload["team"];
         if team.is_null() {
-            let is_ready = private_room.member(session).is_some_and(|member| member.is_ready);
-            let wants_ready = payload["ready"].as_bool().unwrap_or(!is_ready);
+            let wants_ready = payload["ready"].as_bool() == Some(true);
             if !wants_ready
                 || !self.active_pack().await.is_some_and(|it| is_teamless(&it, private_room))
             {
