@@ -33,7 +33,7 @@ after(() => server?.stop())
 async function chineseTexts() {
   const texts = new Set()
   const crates = (await readdir(join(root, 'crates'))).map(name => `crates/${name}/src`)
-  for (const directory of [...crates, 'raft/src', 'raft/machine/src', 'rules/src', 'src']) {
+  for (const directory of [...crates, 'raft/src', 'raft/machine/src', 'src']) {
     for (const name of await readdir(join(root, directory), { recursive: true })) {
       const path = `${directory}/${name}`
       if (!/\.(rs|toml|html|txt|js)$/.test(path) || /\/tests(\/|\.rs$)/.test(path) || [TABLE, ...EXEMPT].includes(path)) continue

@@ -961,7 +961,7 @@ export interface ClientEvents {
   }, data: string }
   /** Start the private room's battle. */
   startPrivateRoomBattle: { payload: {
-    hostTeam: Array<PetSchema>
+    hostTeam?: Array<PetSchema>
   }, data: {
     battleHost?: PrivateRoomSession
     battleMode: "server" | "p2p"
@@ -973,7 +973,7 @@ export interface ClientEvents {
   } }
   /** Switch from spectator to player. */
   switchToPlayer: { payload: {
-    team: Array<PetSchema>
+    team?: Array<PetSchema>
   }, data: {
     status: "SWITCHED"
   } }
@@ -983,6 +983,8 @@ export interface ClientEvents {
   } }
   /** Get ready with a team, or cancel by omitting the team. */
   togglePrivateRoomReady: { payload: {
+    /** Whether to get ready, if scripted rules have no teams. Defaults to false. */
+    ready?: boolean
     team?: Array<PetSchema>
   }, data: {
     status: "READY_TOGGLED"

@@ -18,11 +18,11 @@ export declare const userLanguage: () => string;
  * Sends a request, and resolves to the `data` of its response.
  * @param {string} url
  * @param {string} path The path below `/api/v1/`.
- * @param {LanguageOption & { query?: Record<string, number | undefined>, init?: RequestInit }} options
+ * @param {LanguageOption & { query?: Record<string, number | boolean | undefined>, init?: RequestInit }} options
  * @returns {Promise<any>}
  */
 export declare function request(url: string, path: string, { language, query, init }: LanguageOption & {
-    query?: Record<string, number | undefined>;
+    query?: Record<string, number | boolean | undefined>;
     init?: RequestInit;
 }): Promise<any>;
 /**
