@@ -24,7 +24,7 @@ const JOIN_ERRORS: &[&str] = &[
 
 /// Returns the documentation of a private room or spectator event.
 pub(super) fn event_doc(event: Event) -> EventDoc {
-    let done = |word| Some(status(Status::new(word)));
+    let status_ack = |word| Some(status(Status::new(word)));
     let (payload, data, codes): (Option<Value>, Option<Value>, &'static [&'static str]) =
         match event {
             Event::CreatePrivateRoom => (
@@ -42,7 +42,7 @@ pub(super) fn event_doc(event: Event) -> EventDoc {
                         ("clientAssetLock", lock()),
                     ],
                 )),
-                done("JOINED"),
+                status_ack("JOINED"),
                 JOIN_ERRORS,
             ),
             Event::JoinPrivateRoomAsSpectator => (
@@ -54,13 +54,13 @@ pub(super) fn event_doc(event: Event) -> EventDoc {
                         ("clientAssetLock", lock()),
                     ],
                 )),
-                done("JOINED"),
+                status_ack("JOINED"),
                 JOIN_ERRORS,
             ),
-            Event::LeavePrivateRoom => (None, done("LEFT"), MEMBER_ERRORS),
+            Event::LeavePrivateRoom => (None, status_ack("LEFT"), MEMBER_ERRORS),
             Event::TogglePrivateRoomReady => (
                 Some(object(&[], &[("team", team()), ("ready", ready())])),
-                done("READY_TOGGLED"),
+                status_ack("READY_TOGGLED"),
                 &["NOT_IN_ROOM", "ROOM_NOT_FOUND", "INVALID_TEAM", "TEAM_VALIDATION_FAILED"],
             ),
             Event::StartPrivateRoomBattle => (
@@ -84,17 +84,17 @@ pub(super) fn event_doc(event: Event) -> EventDoc {
                         ("signal", json!({"type": "object"})),
                     ],
                 )),
-                done("FORWARDED"),
+                status_ack("FORWARDED"),
                 &["NOT_IN_ROOM", "INVALID_STATE", "PLAYER_NOT_FOUND", "SIGNAL_TARGET_NOT_FOUND"],
             ),
             Event::SwitchToSpectator => (
                 Some(json!({"type": "object"})),
-                done("SWITCHED"),
+                status_ack("SWITCHED"),
                 &["NOT_IN_ROOM", "INVALID_STATE", "PLAYER_NOT_FOUND"],
             ),
             Event::SwitchToPlayer => (
                 Some(object(&[], &[("team", team())])),
-                done("SWITCHED"),
+                status_ack("SWITCHED"),
                 &[
                     "NOT_IN_ROOM",
                     "INVALID_STATE",
@@ -111,30 +111,30 @@ pub(super) fn event_doc(event: Event) -> EventDoc {
             Event::GetCurrentPrivateRoom => (None, Some(room_or_null()), &[]),
             Event::UpdatePrivateRoomRuleSet => (
                 Some(object(&["ruleSetId"], &[("ruleSetId", text())])),
-                done("UPDATED"),
+                status_ack("UPDATED"),
                 &["NOT_IN_ROOM", "NOT_HOST", "INVALID_STATE", "INVALID_RULESET"],
             ),
             Event::UpdatePrivateRoomConfig => (
                 Some(config()),
-                done("UPDATED"),
+                status_ack("UPDATED"),
                 &["NOT_IN_ROOM", "NOT_HOST", "INVALID_STATE", "INVALID_RULESET", "INVALID_CONFIG"],
             ),
             Event::TransferPrivateRoomHost => (
                 Some(target()),
-                done("TRANSFERRED"),
+                status_ack("TRANSFERRED"),
                 &["NOT_IN_ROOM", "NOT_HOST", "PLAYER_NOT_FOUND", "CANNOT_TRANSFER_TO_SELF"],
             ),
             Event::KickPlayerFromPrivateRoom => (
                 Some(target()),
-                done("KICKED"),
+                status_ack("KICKED"),
                 &["NOT_IN_ROOM", "NOT_HOST", "PLAYER_NOT_FOUND", "CANNOT_KICK_SELF"],
             ),
             Event::JoinSpectateBattle => (
                 Some(object(&["battleRoomId"], &[("battleRoomId", schema_ref::<NanoIdText>())])),
-                done("SPECTATING"),
+                status_ack("SPECTATING"),
                 &[],
             ),
-            _ => (Some(json!({"type": "object"})), done("LEFT_SPECTATE"), &[]),
+            _ => (Some(json!({"type": "object"})), status_ack("LEFT_SPECTATE"), &[]),
         };
     EventDoc { about: event_text(event), payload, data, codes }
 }
