@@ -18,6 +18,8 @@ impl AsyncApi {
         assert_eq!(response.status, 200);
         let mut document = response.json();
         forbid_extra_keys(&mut document);
+        // These tests play the built-in game, and any value would match this schema.
+        document["components"]["schemas"]["ScriptedValue"] = json!(false);
         Self(document)
     }
 
