@@ -34,7 +34,7 @@
 //! | 8 | 0.3.0 | [`AdvanceErasure`](crate::AdvanceErasure): erasures are listed, finish by themselves and leave no id behind ([`COMPLETE_ERASURE_LEVEL`]) |
 //! | 8 | 0.3.0 | [`SetGuestExpiry`](crate::SetGuestExpiry), [`RecordVisit`](crate::RecordVisit), [`ExpireGuests`](crate::ExpireGuests): inactive guests can be deleted ([`EXPIRY_LEVEL`]) |
 //! | 8 | 0.3.0 | a scripted battle is coordinated by the less busy of its players' nodes, and all nodes share overdue reports ([`SPREAD_LEVEL`]) |
-//! | 8 | 0.3.0 | a choice in a scripted battle can be the value of a form ([`FORMS_LEVEL`]) |
+//! | 9 | 0.3.0 | a choice in a scripted battle can be the value of a form ([`FORMS_LEVEL`]) |
 //!
 //! A new command declares its level next to its struct (the compiler enforces this), as does an existing command that
 //! gains a new value. Below that level the proposal is rejected, and the proposer must do without the feature. Guard a
@@ -45,7 +45,7 @@
 pub const FIRST_LEVEL: u32 = 1;
 
 /// Highest feature level that this build supports. A node announces it in [`NodeUp`](crate::NodeUp).
-pub const LATEST_LEVEL: u32 = 8;
+pub const LATEST_LEVEL: u32 = 9;
 
 /// From this level on, a session lasts as long as any of its sockets is open.
 pub(crate) const SOCKETS_LEVEL: u32 = 3;
@@ -88,4 +88,4 @@ pub const EXPIRY_LEVEL: u32 = 8;
 pub const SPREAD_LEVEL: u32 = 8;
 
 /// From this level on, scripted rules can offer forms. The replicas of older builds accept only listed choices.
-pub const FORMS_LEVEL: u32 = 8;
+pub const FORMS_LEVEL: u32 = 9;

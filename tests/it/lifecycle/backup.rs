@@ -253,9 +253,9 @@ async fn departed_nodes_are_removed_only_after_manual_upgrade() {
         "an older build could not decode that command"
     );
     let text = success_output(&run_cli(&server, &["cluster", "upgrade"]).await);
-    assert!(text.contains("feature level from 1 to 8"), "{text}");
+    assert!(text.contains("feature level from 1 to 9"), "{text}");
     let forgotten = || async { server.has_logged("forgot a removed node") };
     eventually("removal of the old nodes", forgotten, |logged| *logged).await;
     let text = success_output(&run_cli(&server, &["cluster", "upgrade"]).await);
-    assert!(text.contains("is already 8"), "{text}");
+    assert!(text.contains("is already 9"), "{text}");
 }

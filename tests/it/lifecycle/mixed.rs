@@ -35,7 +35,7 @@ async fn upgrade_one_by_one(old: impl Fn(Options) -> Options) -> TestCluster {
     let mut prompt = battle.attack_once(-1).await;
     let text = failure_output(&run_cli(&cluster.nodes[2], &["cluster", "upgrade"]).await);
     assert!(text.contains("supports feature level"), "{text}");
-    assert!(text.contains(", not 8: upgrade it first"), "{text}");
+    assert!(text.contains(", not 9: upgrade it first"), "{text}");
 
     for at in 0..2 {
         let elsewhere = 1 - at;
@@ -65,7 +65,7 @@ async fn upgrade_one_by_one(old: impl Fn(Options) -> Options) -> TestCluster {
 /// Raises the feature level, then checks that an old node is rejected and the others keep working without it.
 async fn raise_level_and_reject_old_node(cluster: &mut TestCluster) {
     let text = success_output(&run_cli(&cluster.nodes[0], &["cluster", "upgrade"]).await);
-    assert!(text.contains("raised the feature level") && text.contains(" to 8:"), "{text}");
+    assert!(text.contains("raised the feature level") && text.contains(" to 9:"), "{text}");
     // A node that supports less than its own data directory needs would stop without contacting the others.
     let former =
         text.split(' ').find_map(|word| word.parse::<u32>().ok()).expect("the former level");
