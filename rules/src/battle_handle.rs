@@ -67,6 +67,8 @@ pub struct BattleHandle {
     time_limit: Duration,
     cpu: Duration,
     query_cpu: Duration,
+    /// The warnings of the last query about forms that had any.
+    pub(crate) query_warnings: Vec<String>,
     /// Bytes by which its calls have grown the current runner's heap: an estimate of the battle's size.
     heap: usize,
 }
@@ -82,6 +84,7 @@ impl BattleHandle {
             time_limit,
             cpu,
             query_cpu: cpu,
+            query_warnings: Vec::new(),
             heap: 0,
         }
     }
@@ -106,14 +109,26 @@ impl BattleHandle {
         self.time_limit
     }
 
-    /// Sends a request that does not change the battle, and is therefore never replayed.
+    /// Takes the probable mistakes that queries about forms have found.
+    pub fn take_query_warnings(&mut self) -> Vec<String> {
+        std::mem::take(&mut self.query_warnings)
+    }
+
+    /// Sends a request that must not change the battle, and is therefore never replayed. If it fails, or its reply
+    /// shows that the rules `changed` the state, the state is rebuilt without it.
     pub(crate) fn query<A: DeserializeOwned>(
         &mut self,
         query: &impl Serialize,
         context: &RulesContext<'_>,
+        changed: impl FnOnce(&A) -> bool,
     ) -> Result<A, RulesError> {
         let (request, before) = (self.request(query, context)?, self.cpu);
-        let reply = self.call_with_retries(&request);
+        let reply: Result<A, RulesError> = self.call_with_retries(&request);
+        if reply.as_ref().ok().is_none_or(changed) {
+            self.release_slot();
+            // After an error, the next call tries again and reports it.
+            _ = self.warm_up();
+        }
         self.query_cpu += self.cpu.saturating_sub(before);
         self.cpu = before;
         reply

@@ -174,6 +174,10 @@ pub struct StateChecks {
     pub violation: Option<String>,
     /// For each player, the values that must not appear in anything they see.
     pub hidden: [Vec<Json>; 2],
+    /// For each player, the texts, defaults, examples and bounds of their forms.
+    pub forms: [Vec<Json>; 2],
+    /// For each player with hidden values, some values of their forms and the text, if any, from `validate`.
+    pub refusals: [Vec<(Json, Option<String>)>; 2],
 }
 
 /// Information about a bundle, available once it is loaded.

@@ -54,11 +54,25 @@ struct FormReply {
     refused: Option<String>,
     #[serde(default)]
     samples: Vec<Json>,
+    /// Whether `validate` or `suggest` has changed the state.
+    changed: bool,
     log: Vec<String>,
     warnings: Vec<String>,
 }
 
 impl BattleHandle {
+    fn query_forms(
+        &mut self,
+        query: &FormQuery<'_>,
+        context: &RulesContext<'_>,
+    ) -> Result<FormReply, RulesError> {
+        let reply = self.query(query, context, |reply: &FormReply| reply.changed)?;
+        if !reply.warnings.is_empty() {
+            self.query_warnings.clone_from(&reply.warnings);
+        }
+        Ok(reply)
+    }
+
     /// Checks the JSON text of a value. Returns the reason for refusing it, or `None` if it is valid. The battle can
     /// continue after an error. In the author tools, a warning is an error.
     pub fn check_value(
@@ -74,7 +88,7 @@ impl BattleHandle {
             return Ok(Some("The choice is not valid JSON.".to_owned()));
         };
         let query = FormQuery::Validate { seat: forms.seat, forms: &forms.list, choice };
-        let FormReply { refused, log, warnings, .. } = self.query(&query, context)?;
+        let FormReply { refused, log, warnings, .. } = self.query_forms(&query, context)?;
         if context.lazy || warnings.is_empty() {
             return Ok(refused);
         }
@@ -92,7 +106,7 @@ impl BattleHandle {
     ) -> Result<Option<Json>, RulesError> {
         let until = self.query_cpu() + self.time_limit();
         let query = FormQuery::Sample { seat: forms.seat, forms: &forms.list, draw };
-        let FormReply { samples, .. } = self.query(&query, context)?;
+        let FormReply { samples, .. } = self.query_forms(&query, context)?;
         for value in samples {
             if !matches!(self.check_value(forms, &value.to_string(), context), Ok(Some(_))) {
                 return Ok(Some(value));

@@ -5,7 +5,7 @@ use serde_json::Value as Json;
 use super::terminal::{abbreviate, abbreviate_value, count, member_path};
 use super::{CHOICE_BYTES_MAX, STEPS_MAX};
 use crate::bundle::Bundle;
-use crate::call::{RulesError, RulesReply, TimedOutCall, Viewer};
+use crate::call::{RulesError, RulesReply, StateChecks, TimedOutCall, Viewer};
 use crate::form::is_form;
 use crate::record::Player;
 
@@ -250,8 +250,24 @@ pub(super) fn check_reply(
 
 /// Checks whether a hidden value reaches the player in `seat`.
 fn check_player_leak(reply: &RulesReply, seat: usize, team: &Json) -> Option<BattleProblem> {
-    let (leaked, location) = find_leak(reply, Viewer::Seat(seat), &secrets(reply, seat, team))?;
+    let hidden = secrets(reply, seat, team);
+    let (leaked, location) = find_leak(reply, Viewer::Seat(seat), &hidden)
+        .or_else(|| find_form_leak(reply.broken.as_ref()?, seat, &hidden))?;
     Some(BattleProblem::LeakToPlayer { seat, leaked, location })
+}
+
+/// Returns the first of the `hidden` values that is in a player's forms or refusals, and its location.
+fn find_form_leak(checks: &StateChecks, seat: usize, hidden: &[&Json]) -> Option<(Json, String)> {
+    if let Some((_, leaked)) = checks.forms[seat].iter().find_map(|part| find(part, hidden)) {
+        return Some((leaked.clone(), "their form".to_owned()));
+    }
+    checks.refusals[seat].iter().find_map(|(value, refusal)| {
+        // A refusal may quote what the player has entered.
+        let unknown: Vec<&Json> =
+            hidden.iter().copied().filter(|it| find(value, &[*it]).is_none()).collect();
+        let (_, leaked) = find(&Json::from(refusal.as_deref()?), &unknown)?;
+        Some((leaked.clone(), "a text that validate() returns".to_owned()))
+    })
 }
 
 /// Returns the values that `hidden` lists for a seat, without those that cannot be searched for.

@@ -7,7 +7,7 @@
 // a new `ENGINE`.
 (() => {
   'use strict';
-  const { Array, Number, Object, Set, String, TypeError } = globalThis;
+  const { Array, Map, Number, Object, Set, String, TypeError, WeakMap } = globalThis;
   const { parse, stringify } = JSON;
   const { ceil, floor, imul, max, min, round } = Math;
 
@@ -16,12 +16,21 @@
   const DEPTH_MAX = 8;
   /** Items and characters in one generated value. A choice has no room for more. */
   const PARTS_MAX = 1024;
+  /** Items and characters after which a request generates no further value. It bounds the CPU time for large forms. */
+  const REQUEST_PARTS_MAX = 4096;
+  /** Bytes of a value's JSON. */
+  const VALUE_BYTES_MAX = 1024;
+  /** Successive duplicates after which a list of unique items ends. */
+  const REPEATS_MAX = 64;
   /** Random values that are generated for one request. */
   const SAMPLES = 64;
+  /** Values whose refusals a test searches for hidden information, per step and seat. */
+  const PROBES = 8;
   /** Texts that rules often mishandle. Only tests use them. */
   const AWKWARD = ['__proto__', 'constructor', '<b>&"\'\\', ' a ', 'É', 'e\u0301', 'ß', '字', '😀', '0', '\n'];
 
   const ANNOTATIONS = ['type', 'title', 'description', 'default', 'examples'];
+  const DETAILS = ['title', 'description', 'default', 'examples', 'minimum', 'maximum'];
   /** @type {Record<string, string[]>} */
   const KEYWORDS = {
     boolean: [],
@@ -48,6 +57,16 @@
   }
   /** @param {Schema} schema @returns {unknown[] | undefined} */
   const optionsOf = (schema) => (Object.hasOwn(schema, 'const') ? [schema.const] : schema.enum);
+  /** @type {WeakMap<Schema, Set<string>>} */
+  const optionTexts = new WeakMap();
+  /** The canonical texts of a schema's options. Cached, because every item of a list needs them. @param {Schema} schema */
+  function optionTextsOf(schema) {
+    const options = optionsOf(schema);
+    if (options !== undefined && !optionTexts.has(schema)) optionTexts.set(schema, new Set(options.map(canonical)));
+    return optionTexts.get(schema);
+  }
+  /** @param {string} text */
+  const fits = (text) => text.length <= VALUE_BYTES_MAX && text.replace(/[\u0800-\ud7ff\ue000-\uffff]/g, '...').replace(/[\u0080-\uffff]/g, '..').length <= VALUE_BYTES_MAX;
   /** @param {number} count @param {string} noun */
   const counted = (count, noun) => `${count} ${noun}${count === 1 ? '' : 's'}`;
 
@@ -133,11 +152,11 @@
       if (low === high) return must(`${verb} exactly ${say(low)}`);
       return must(size < low ? `${verb} at least ${say(low)}` : `${verb} at most ${say(high)}`);
     };
-    const options = optionsOf(schema)?.map(canonical);
+    const options = optionTextsOf(schema);
     if (options !== undefined) {
-      if (options.includes(canonical(value))) return null;
-      const all = options.join(', ');
-      return options.length === 1 ? must(`be ${all}`, true) : must(all.length > 120 ? 'be one of the options' : `be one of ${all}`);
+      if (options.has(canonical(value))) return null;
+      const all = [...options].slice(0, 60).join(', ');
+      return options.size === 1 ? must(`be ${all}`, true) : must(all.length > 120 ? 'be one of the options' : `be one of ${all}`);
     }
     const [expected, hasType] = TYPES[schema.type];
     if (!hasType(value)) return must(`be ${expected}`, true);
@@ -151,10 +170,9 @@
       return outside(characters.length, schema.minLength, schema.maxLength, (bound) => counted(bound, 'character'));
     }
     if (Array.isArray(value)) {
-      const repeats = schema.uniqueItems && new Set(value.map(canonical)).size < value.length;
-      const items = value.map((item, at) => problemOf(schema.items, item, `${name}: item ${at + 1}`));
-      const size = outside(value.length, schema.minItems, schema.maxItems, (bound) => counted(bound, 'item'));
-      return size ?? items.find(Boolean) ?? (repeats ? must('not contain an item twice') : null);
+      let problem = outside(value.length, schema.minItems, schema.maxItems, (bound) => counted(bound, 'item'));
+      for (let at = 0; problem === null && at < value.length; at += 1) problem = problemOf(schema.items, value[at], `${name}: item ${at + 1}`);
+      return problem ?? (schema.uniqueItems && new Set(value.map(canonical)).size < value.length ? must('not contain an item twice') : null);
     }
     if (!isRecord(value)) return null;
     const problems = Object.keys(value).map((key) => {
@@ -174,14 +192,13 @@
   /** Mostly short, because rules accept few long random texts. @param {Source} source @param {number} low @param {number | undefined} high */
   function sizeOf(source, low, high) {
     const longest = min(high ?? PARTS_MAX, source.below(8) === 7 ? PARTS_MAX : low + 12);
-    const size = max(0, min(between(source, low, longest), source.parts));
-    source.parts -= size;
-    return size;
+    return max(0, min(between(source, low, longest), source.parts));
   }
 
-  /** Generates a value, which may still break `uniqueItems` or a minimum size. @param {Schema} schema @param {Source} source @returns {unknown} */
+  /** Generates a value, which may still be below a minimum size. @param {Schema} schema @param {Source} source @returns {unknown} */
   function generate(schema, source) {
     const pick = (/** @type {any} */ list) => list[source.below(list.length)];
+    source.parts -= 1;
     if (Object.hasOwn(schema, 'default') && source.below(8) === 0) return schema.default;
     if (schema.examples?.length > 0 && source.below(2) === 1) return pick(schema.examples);
     const options = optionsOf(schema);
@@ -191,19 +208,24 @@
       const size = sizeOf(source, schema.minLength ?? 0, schema.maxLength);
       const awkward = source.isAwkward && source.below(4) === 3 ? [...pick(AWKWARD)] : [];
       const length = awkward.length > 1 && awkward.length >= (schema.minLength ?? 0) ? awkward.length : size;
+      source.parts -= length;
       return Array.from({ length }, (_, at) => awkward[at] ?? pick('abcdefghijklmnopqrstuvwxyz')).join('');
     }
     if (schema.type === 'array') {
       const left = schema.uniqueItems ? optionsOf(schema.items)?.slice() : undefined;
       const length = min(sizeOf(source, schema.minItems ?? 0, schema.maxItems), left?.length ?? PARTS_MAX);
-      const taken = new Set();
-      return Array.from({ length }, () => {
-        if (left !== undefined) return left.splice(source.below(left.length), 1)[0];
-        let item = generate(schema.items, source);
-        for (let tries = 0; schema.uniqueItems && tries < 32 && taken.has(canonical(item)); tries += 1) item = generate(schema.items, source);
-        if (schema.uniqueItems) taken.add(canonical(item));
-        return item;
-      });
+      if (left !== undefined) {
+        source.parts -= length;
+        return Array.from({ length }, () => left.splice(source.below(left.length), 1)[0]);
+      }
+      const items = new Map();
+      for (let repeats = 0; items.size < length && source.parts > 0 && repeats < REPEATS_MAX; ) {
+        const item = generate(schema.items, source);
+        const key = schema.uniqueItems ? canonical(item) : items.size;
+        repeats = items.has(key) ? repeats + 1 : 0;
+        items.set(key, item);
+      }
+      return [...items.values()];
     }
     if (schema.type === 'object') {
       const names = Object.keys(schema.properties).filter((name) => schema.required.includes(name) || source.below(2) === 1);
@@ -236,17 +258,36 @@
   /** Distinct values that a schema allows. @param {Schema[]} schemas @param {unknown[]} values */
   function allowedOf(schemas, values) {
     const texts = [...new Set(values.map((value) => stringify(value)))];
-    return texts.map((text) => parse(text)).filter((value) => check(schemas, value) === null);
+    return texts.filter(fits).map((text) => parse(text)).filter((value) => check(schemas, value) === null);
   }
 
   /** @param {Schema[]} schemas @param {number} seed @param {boolean} isAwkward */
-  function randomValues(schemas, seed, isAwkward) {
+  function randomValues(schemas, seed, isAwkward, count = SAMPLES) {
     const below = randomBelow(seed);
-    return Array.from({ length: SAMPLES }, () => generate(schemas[below(schemas.length)], { below, isAwkward, parts: PARTS_MAX }));
+    const values = [];
+    for (let used = 0; values.length < count && used < REQUEST_PARTS_MAX; ) {
+      const source = { below, isAwkward, parts: PARTS_MAX };
+      values.push(generate(schemas[below(schemas.length)], source));
+      used += PARTS_MAX - source.parts;
+    }
+    return values;
+  }
+
+  /** @param {unknown[]} values @param {number} count @param {(bound: number) => number} below */
+  function someOf(values, count, below) {
+    const left = [...values];
+    return Array.from({ length: min(count, left.length) }, () => left.splice(below(left.length), 1)[0] ?? null);
+  }
+
+  /** What a schema tells the player, apart from its options: a guess lists the right one among them. @param {Schema} schema @returns {unknown[]} */
+  function details(schema) {
+    const own = DETAILS.map((key) => schema[key]).filter((value) => value !== undefined);
+    return [...own, ...(schema.items ? [schema.items] : Object.values(schema.properties ?? {})).flatMap(details)];
   }
 
   return {
     check,
+    details,
 
     /** Whether an entry of `choices` is a form. @param {any} entry */
     isForm: (entry) => isRecord(entry) && Object.hasOwn(entry, '$form'),
@@ -273,10 +314,15 @@
      */
     samples(schemas, suggested, seed, isTest) {
       const below = randomBelow(~seed);
-      const left = [...suggested];
-      const drawn = Array.from({ length: min(SAMPLES, left.length) }, () => left.splice(below(left.length), 1)[0] ?? null);
+      const drawn = someOf(suggested, SAMPLES, below);
       const random = randomValues(schemas, seed, isTest);
       return allowedOf(schemas, isTest && below(4) === 0 ? [...random, ...drawn] : [...drawn, ...random]);
+    },
+
+    /** A few values whose refusals a test reads. @param {Schema[]} schemas @param {unknown[]} suggested @param {string} seed In hexadecimal. */
+    probes(schemas, suggested, seed) {
+      const draw = Number.parseInt(seed.slice(0, 8), 16);
+      return allowedOf(schemas, [...someOf(suggested, PROBES / 4, randomBelow(~draw)), ...randomValues(schemas, draw, true, PROBES)]);
     },
   };
 })();

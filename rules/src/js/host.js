@@ -32,7 +32,8 @@
    * @property {Pending[]} observations Promises that `view` and `changes` returned for messages.
    * @property {string | null} mutedIn The function that is running, if it is one that may not send messages.
    * @property {boolean} hasToldEnd
-   * @property {number[]} formSeats The seats that are offered a form.
+   * @property {object[][]} schemas The forms that each seat is offered.
+   * @property {boolean} hasChangedState Whether `validate` or `suggest` has changed the state.
    * @property {string | null} answer
    */
 
@@ -192,10 +193,12 @@
     return andThen(rules[name](state, ...given), (result) => contract.checkMutation(result, state, name));
   }
 
-  /** Checks a form among the result of `choices`. @param {unknown} entry */
-  function readForm(entry) {
+  /** Checks a form among the result of `choices`. @param {unknown} entry @param {number} [seat] Who is offered it next. */
+  function readForm(entry, seat) {
     if (loaded.misspeltValidate) contract.warn(`the rules have \`${loaded.misspeltValidate}\` but no \`validate\`: is it misspelt?`);
-    return forms.read(json(entry, 'a form', 'returned'));
+    const form = forms.read(json(entry, 'a form', 'returned'));
+    call.schemas[seat]?.push(form.$form);
+    return form;
   }
 
   /** Plays the first of these entries of `choices` that has a valid value. @param {number} battle @param {number} seat @param {unknown[]} entries */
@@ -233,22 +236,32 @@
     }
   }
 
+  /** Like `observe`, but notes a change to the state, which the server then undoes. @returns {Steps} */
+  function* inspect(/** @type {string} */ name, /** @type {unknown} */ state, /** @type {unknown[]} */ ...given) {
+    const before = snapshot(state);
+    const result = yield* observe(name, state, ...given);
+    if (snapshot(state) === before) return result;
+    call.hasChangedState = true;
+    contract.warn(`${name}() changes the state, but not every node calls it: change the state in choose()`);
+    return result;
+  }
+
   /** @param {unknown} state @param {number} seat @returns {Steps} */
   function* suggestions(state, seat) {
-    return rules.suggest ? contract.readList(yield* observe('suggest', state, seat), 'suggest') : [];
+    return rules.suggest ? contract.readList(yield* inspect('suggest', state, seat), 'suggest') : [];
+  }
+
+  /** @param {unknown} state @param {number} seat @param {unknown} value @returns {Steps} The text from `validate`, or null. */
+  function* refusalOf(state, seat, value) {
+    return rules.validate ? contract.readRefusal(yield* inspect('validate', state, seat, value), 'validate') : null;
   }
 
   /** Handles `validate` or `sample`, which only read the state. @param {any} request @returns {Steps} A member of the answer. */
-  function* queryForms({ op, battle, seat, forms: offered, choice, draw, lazy, check }) {
+  function* queryForms({ op, battle, seat, forms: offered, choice, draw, check }) {
     const state = stateOf(battle);
     const schemas = offered.map((/** @type {any} */ form) => form.$form);
     if (op === 'sample') return `"samples":${stringify(forms.samples(schemas, yield* suggestions(state, seat), draw, check))}`;
-    let refused = forms.check(schemas, choice);
-    if (refused === null && rules.validate) {
-      const before = lazy ? null : snapshot(state);
-      refused = contract.readRefusal(yield* observe('validate', state, seat, choice), 'validate');
-      if (!lazy && snapshot(state) !== before) contract.warn('validate() changes the state, but not every node calls it: change the state in choose()');
-    }
+    const refused = forms.check(schemas, choice) ?? (yield* refusalOf(state, seat, choice));
     return `"refused":${stringify(refused && [...refused.slice(0, 2 * REFUSAL_CHARS_MAX)].slice(0, REFUSAL_CHARS_MAX).join(''))}`;
   }
 
@@ -281,8 +294,7 @@
     const offers = [];
     for (const seat of [0, 1]) {
       const choices = contract.readList(yield* query('choices', state, seat), 'choices');
-      if (choices.some(forms.isForm)) call.formSeats.push(seat);
-      offers.push(`[${choices.map((choice) => (forms.isForm(choice) ? stringify(readForm(choice)) : json(choice, 'a choice', 'returned'))).join()}]`);
+      offers.push(`[${choices.map((choice) => (forms.isForm(choice) ? stringify(readForm(choice, seat)) : json(choice, 'a choice', 'returned'))).join()}]`);
     }
     return { hasEnded: false, text: `"choices":[${offers.join()}],"end":null` };
   }
@@ -306,13 +318,21 @@
   /** What is wrong with a state by the author's own word, and what each seat must not learn. @returns {Steps} */
   function* broken(/** @type {unknown} */ state) {
     const wrong = rules.invariant ? contract.readInvariant(yield* observe('invariant', state)) : null;
-    // Called here so that its failure belongs to a step, which can be replayed.
-    for (const seat of call.formSeats) yield* suggestions(state, seat);
-    const hidden = [[], []];
-    for (const seat of rules.hidden ? [0, 1] : []) {
-      hidden[seat] = contract.readList(yield* observe('hidden', state, seat), 'hidden');
+    const checks = { wrong, hidden: [[], []], forms: call.schemas.map((schemas) => schemas.flatMap(forms.details)), refusals: [[], []] };
+    for (const [seat, schemas] of call.schemas.entries()) {
+      if (rules.hidden) checks.hidden[seat] = contract.readList(yield* observe('hidden', state, seat), 'hidden');
+      // Called here so that its failure belongs to a step, which can be replayed.
+      const suggested = schemas.length > 0 ? yield* suggestions(state, seat) : null;
+      if (suggested === null || checks.hidden[seat].length === 0) continue;
+      for (const value of forms.probes(schemas, suggested, call.request.seed)) {
+        try {
+          checks.refusals[seat].push([value, yield* refusalOf(state, seat, parse(stringify(value)))]);
+        } catch {
+          // Random play finds this failure too, and reports it with the value.
+        }
+      }
     }
-    return `"broken":${json({ wrong, hidden }, 'the result of hidden()', 'internal')}`;
+    return `"broken":${json(checks, 'the result of hidden()', 'internal')}`;
   }
 
   /** Runs an action and everything that it leaves to promises. @param {any} request @returns {Steps} */
@@ -366,7 +386,7 @@
       const result = rules.checkTeam === undefined || rules.checkTeam === null ? null : yield* query('checkTeam', request.team, ruleSetOf(request));
       members = [`"refused":${stringify(contract.readRefusal(result, 'checkTeam'))}`];
     } else if (request.op === 'validate' || request.op === 'sample') {
-      members = [yield* queryForms(request)];
+      members = [yield* queryForms(request), `"changed":${call.hasChangedState}`];
     } else {
       members = yield* play(request);
     }
@@ -406,7 +426,7 @@
     /** Begins a call. @param {string} text The request. */
     enter(text) {
       const request = parse(text);
-      call = { request, steps: respond(request), messages: [], observations: [], mutedIn: null, hasToldEnd: false, formSeats: [], answer: null };
+      call = { request, steps: respond(request), messages: [], observations: [], mutedIn: null, hasToldEnd: false, schemas: [[], []], hasChangedState: false, answer: null };
       environment.reset(request.seed, request.now);
       contract.takeWarnings();
       advance();

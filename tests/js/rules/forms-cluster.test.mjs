@@ -19,6 +19,8 @@ const RULES = `export default {
   start: () => ({ words: [] }),
   choices: () => [{ $form: { type: 'string', title: 'Word', maxLength: 400 } }, { stop: true }],
   validate({ words }, seat, word) {
+    if (['push', 'throw', 'hang'].includes(word)) words.push('by mistake')
+    if (word === 'push') return 'No.'
     if (word === 'throw') throw new Error('a secret')
     while (word === 'hang');
     return words.includes(word) ? 'Taken.' : null
@@ -100,10 +102,12 @@ test('a refused value changes nothing, and a retry of an accepted one is applied
   assert.equal(await enter(ann, form), 'Word must be text.')
   assert.equal(await enter(ann, 'a'.repeat(401)), 'Word must have at most 400 characters.')
   assert.match(await enter(ann, '😀'.repeat(400)), /1024 bytes/)
+  assert.equal(await enter(ann, 'push'), 'No.')
   for (const value of ['throw', 'hang']) assert.equal(await enter(ann, value), 'The rules cannot check this choice. Try another one.')
   await bob.choose({ stop: true })
   await bob.until('the end', () => bob.end)
-  assert.deepEqual(bob.state.words, ['字😀'])
+  await ann.until('the end', () => ann.end)
+  assert.deepEqual([ann.state.words, bob.state.words], [['字😀'], ['字😀']])
   assert.deepEqual([...bob.story.values()].map(([type]) => type), ['BATTLE_START', 'TURN_ACTION', 'TURN_ACTION', 'BATTLE_END'])
 })
 
@@ -154,6 +158,22 @@ test('rules test passes the example and the game in the manual', async () => {
     const { stdout } = await rules('test', path, '--battles', '8', '--seed', '1')
     assert.match(stdout, /No problems found/)
   }
+})
+
+test('rules test finds hidden values in forms and refusals, unless the player entered them', async () => {
+  const game = (title, refusal) => `export default {
+    start: () => ({}),
+    choices: () => [{ $form: { type: 'string', title: '${title}', examples: ['other'] } }, 'stop'],
+    validate: (state, seat, word) => ${refusal},
+    suggest: () => ['sesame'],
+    choose(state) { state.isOver = true },
+    end: state => state.isOver && { winner: 0 },
+    hidden: () => ['sesame'],
+  }`
+  const run = async (name, ...parts) => rules('test', await pack(name, game(...parts)), '--battles', '2', '--seed', '1')
+  await assert.rejects(run('title', 'Say sesame', 'null'), { stdout: /their form/ })
+  await assert.rejects(run('refusal', 'Word', "'It is sesame.'"), { stdout: /a text that validate\(\) returns/ })
+  await run('quote', 'Word', "word === 'sesame' ? 'Not ' + word : null")
 })
 
 test('rules test shrinks a failing value', async () => {

@@ -76,7 +76,31 @@ test('an unclear result of validate refuses the value without showing the result
   const unclear = await (await offering(form, "validate: () => ({ secret: 'x' })")).check(1)
   assert.deepEqual([unclear.refused, unclear.warnings.length], ['This choice is not allowed.', 1])
   assert.equal((await (await offering(form, "validate: async () => '😀'.repeat(999)")).check(1)).refused, '😀'.repeat(300))
-  assert.match((await (await offering(form, 'validate(state) { state.tries = 1 }')).check(1)).warnings[0], /changes the state/)
+  const changing = await (await offering(form, 'validate(state) { state.tries = 1 }')).check(1)
+  assert.match(changing.warnings[0], /changes the state/)
+  assert.deepEqual([changing.changed, unclear.changed], [true, false])
+})
+
+test('generated values fit in a choice, and large forms get fewer of them', async () => {
+  const die = { type: 'integer', minimum: 1, maximum: 6 }
+  for (const $form of [
+    { type: 'array', items: die, uniqueItems: true },
+    { type: 'array', items: { type: 'array', items: POINT } },
+    { type: 'array', items: { enum: ['字'.repeat(99), '😀é'.repeat(30)] } },
+    { type: 'string', minLength: 900 },
+  ]) {
+    const sizes = (await (await offering([{ $form }])).sample(1)).map(value => Buffer.byteLength(JSON.stringify(value)))
+    assert.ok(sizes.length > 0 && Math.max(...sizes) <= 1024, JSON.stringify($form))
+    assert.ok(sizes.reduce((sum, size) => sum + size) < 32_768)
+  }
+})
+
+test('the checks of a step include what forms and refusals tell a player', async () => {
+  const $form = { type: 'object', title: 'Move', properties: { bid: { type: 'integer', maximum: 9 }, card: { enum: ['ace'] } } }
+  const { battle } = await offering([{ $form }], "hidden: () => ['ace'], validate: () => 'No.', timeout() {}")
+  const { forms, refusals } = (await battle.call('timeout', { seat: 0, check: true })).broken
+  assert.deepEqual(forms, [['Move', 9], []])
+  assert.deepEqual([refusals[0][0][1], refusals[1]], ['No.', []])
 })
 
 test('a timeout plays the first entry that has a valid value, and otherwise loses', async () => {

@@ -133,7 +133,7 @@ async fn check_forms_level(app: &App, rules: &PackRef) -> Result<(), OperatorErr
     }
     let text = format!(
         "these rules use forms ($form), which need feature level {FORMS_LEVEL}, but the cluster is at level {level}. \
-         Upgrade every node and raise the feature level first"
+         Upgrade every node, then run `serverv2 cluster upgrade`"
     );
     Err(OperatorError::new("PACK_UNUSABLE", text))
 }

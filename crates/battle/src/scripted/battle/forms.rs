@@ -83,6 +83,9 @@ impl ScriptedBattle {
         battle_handle.set_time_limit(limit);
         let result = query(&mut battle_handle, &call_context(&seed, self.last.1, &[]));
         battle_handle.set_time_limit(self.limit(0));
+        for warning in battle_handle.take_query_warnings() {
+            log_limited!(warn, ""; battle.id = %self.battle_id, warning, "the rules probably contain a mistake");
+        }
         let cpu = match &result {
             Err(RulesError::TimedOut(_) | RulesError::RunnerLost(_)) => limit,
             _ => battle_handle.query_cpu().saturating_sub(before),
@@ -139,7 +142,9 @@ impl BattleForms for ScriptedBattle {
 
     fn check_value(&self, seat: Seat, selection: &Selection) -> Option<Result<(), String>> {
         let (forms, value) = self.as_value(seat, selection)?;
-        Some(self.check_proposed_value(seat, &forms, value))
+        // Legacy clients have other ways to write a listed choice.
+        let is_listed = self.resolve_choice(seat, selection.clone()).is_ok();
+        (!is_listed).then(|| self.check_proposed_value(seat, &forms, value))
     }
 
     fn random_value(&self, seat: Seat, draw: u32) -> Option<Json> {

@@ -23,7 +23,7 @@ pub(super) fn check(
     let checked = battle.forms()?.check_value(seat, selection)?;
     if level < FORMS_LEVEL {
         // An older node would ignore the value, and its replica would diverge.
-        let reason = "This game needs a newer server: the operator has to finish the upgrade.";
+        let reason = "The operator has to finish the upgrade with `serverv2 cluster upgrade`.";
         return Some(Err(refused(reason)));
     }
     Some(checked.map_err(refused))
