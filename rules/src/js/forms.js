@@ -49,6 +49,8 @@
 
   /** @param {any} value @returns {value is Record<string, any>} */
   const isRecord = (value) => typeof value === 'object' && value !== null && !Array.isArray(value);
+  /** @param {unknown} value */
+  const typeOf = (value) => (value === null ? 'null' : Array.isArray(value) ? 'array' : typeof value);
   /** JSON with sorted keys, so that equal values have equal texts. @param {any} value @returns {string} */
   function canonical(value) {
     if (Array.isArray(value)) return `[${value.map(canonical).join()}]`;
@@ -251,7 +253,9 @@
 
   /** @param {Schema[]} schemas @param {unknown} value @returns {string | null} What is wrong, unless a schema allows the value. */
   function check(schemas, value) {
-    const problems = schemas.map((schema) => problemOf(schema, value, ''));
+    const isAlike = (/** @type {Schema} */ schema) => optionsOf(schema)?.some((option) => typeOf(option) === typeOf(value)) ?? TYPES[schema.type][1](value);
+    const alike = schemas.filter(isAlike);
+    const problems = (alike.length > 0 ? alike : schemas).map((schema) => problemOf(schema, value, ''));
     return problems.includes(null) ? null : (likeliest(problems, false)?.text ?? 'There is no form to fill in.');
   }
 

@@ -56,6 +56,8 @@ test('with several forms, the refusal is that of the form that the player meant'
   const { check } = await offering([form('bid', { type: 'integer', maximum: 9 }), form('ask', { type: 'integer', title: 'Price', maximum: 5 })])
   assert.equal((await check({ value: 10, type: 'ask' })).refused, 'Price must be at most 5.')
   assert.equal((await check({ value: 9, type: 'bid' })).refused, null)
+  const mixed = await offering([{ $form: { enum: [null, 'a'] } }, { $form: { type: 'array', items: { type: 'boolean' } } }])
+  assert.equal((await mixed.check([1])).refused, 'The choice: item 1 must be true or false.')
 })
 
 test('a form that the server cannot enforce fails the battle', async () => {
