@@ -60,7 +60,7 @@ async function person(options = {}) {
 /** Both look for an opponent, one after the other, and find each other. */
 async function match(first, second) {
   await first.click('#find')
-  await first.locator('.search').waitFor()
+  await first.locator('#looking').waitFor()
   await first.locator('#counts', { hasText: /./ }).waitFor({ state: 'attached' })
   await second.click('#find')
   for (const page of [first, second]) await page.locator('#arena').waitFor()
@@ -168,7 +168,7 @@ test('a page that is loaded anew while it looks for an opponent goes on looking'
   await ann.click('#find')
   await ann.locator('#connection[data-state=online]').waitFor({ state: 'attached' })
   await ann.reload()
-  await ann.locator('.search').waitFor()
+  await ann.locator('#looking').waitFor()
   await bob.click('#find')
   for (const page of [ann, bob]) await page.locator(FREE).first().waitFor()
 

@@ -93,7 +93,11 @@ export function drawLobby(game, client, { watch, changed }) {
   show(at('members'), room?.players.map(({ playerName }) => h('li', null, playerName)), room?.spectators.map(({ playerName }) => h('li', { class: 'soft' }, say.watcher(playerName))))
   const rival = room?.players.find(({ playerId }) => playerId !== client?.playerId)
   const isPlayer = room?.players.some(({ playerId }) => playerId === client?.playerId)
-  show(at('room-state'), !isPlayer ? say.waitForBattle : rival ? say.wait(rival.playerName) : say.sendLink)
+  const hasFreeSeat = room?.players.length === 1
+  show(at('room-state'), !isPlayer ? (hasFreeSeat ? say.waitForBattle : say.seatsTaken) : rival ? say.wait(rival.playerName) : say.sendLink)
+  at('sit').hidden = isPlayer || !hasFreeSeat
+  // Below the result. The server does not tell whether the host is ready.
+  show(at('rematch'), room && (!isPlayer ? say.watchNext : !rival ? say.rivalLeft : rival.isReady && say.wantsRematch(rival.playerName)))
 
   const battles = game.battles.filter(({ players }) => players.every(({ id }) => id !== client?.playerId))
   show(

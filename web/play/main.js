@@ -17,6 +17,8 @@ import { switchLanguage, translate, words } from './words.js'
 
 /** How often the lobby asks for the active game and the running battles. */
 const REFRESH_MS = 3_000
+/** How often an invited player checks whether the room's battle is over. */
+const ROOM_POLL_MS = 1_000
 
 /** @type {'online' | 'lost' | 'closed' | 'connecting' | ''} */
 let connection = ''
@@ -28,12 +30,14 @@ let bot
 let notice = () => ''
 /** @type {{ onlinePlayers: number, matchmakingQueue: number } | undefined} */
 let counts
-/** @type {'lobby' | 'looking' | 'room' | 'battle' | undefined} */
+/** @type {'lobby' | 'looking' | 'busy' | 'room' | 'battle' | undefined} */
 let view
 /** The active game. @type {Game | undefined} */
 let game
 /** The code of the room to which this page's link invites. */
 let invitation = new URLSearchParams(location.search).get('room')
+/** Counts the attempts to follow the invitation. Only the last one goes on. */
+let attempts = 0
 /** Whether a request for the room's next battle is under way. */
 let isAdvancing = false
 
@@ -48,7 +52,10 @@ const seat = new Seat('player', client => {
   })
   client.on('battle', () => wantBattle(false))
   client.on('room', room => {
-    if (!room && view === 'room') open('lobby')
+    if (!room && view === 'room') {
+      notice = () => words().roomClosed
+      open('lobby')
+    }
     write()
     advance()
   })
@@ -84,13 +91,23 @@ function reportEnd(how) {
   write()
 }
 
+/** @param {unknown} error */
+const codeOf = error => (error instanceof BattleError ? error.code : '')
+
+/** @param {number} ms */
+const pause = ms => new Promise(resolve => setTimeout(resolve, ms))
+
 /** Returns to the start, and says why. @param {unknown} error */
 function fail(error) {
-  const details = error instanceof BattleError ? error.details : ''
-  const isGone = error instanceof BattleError && error.code === 'ROOM_NOT_FOUND'
-  const message = details || (error instanceof Error ? error.message : String(error))
-  notice = () => (isGone ? words().roomGone : details === 'Failed to validate player data' ? words().otherPack : words().failed(message))
-  if (isGone) forgetInvitation()
+  const code = codeOf(error)
+  const message = (error instanceof BattleError && error.details) || (error instanceof Error ? error.message : String(error))
+  notice = () => {
+    const say = words()
+    if (code === 'ROOM_NOT_FOUND') return say.roomGone
+    if (code === 'JOIN_FAILED') return say.cannotWatch
+    return message === 'Failed to validate player data' ? say.otherPack : say.failed(message)
+  }
+  if (code === 'ROOM_NOT_FOUND') forgetInvitation()
   if (connection === 'connecting') connection = ''
   wantBattle(false)
   open('lobby')
@@ -114,7 +131,7 @@ async function refresh() {
 async function activeGame() {
   while (!game) {
     await refresh()
-    if (!game) await new Promise(resolve => setTimeout(resolve, REFRESH_MS))
+    if (!game) await pause(REFRESH_MS)
   }
   return game
 }
@@ -132,6 +149,7 @@ function open(next) {
   at('battle').hidden = view !== 'battle'
   at('lobby').hidden = view === 'battle'
   at('looking').hidden = view !== 'looking'
+  at('busy').hidden = view !== 'busy'
   at('room').hidden = view !== 'room'
   at('start').hidden = at('others').hidden = at('community').hidden = view !== 'lobby'
   sessionStorage.setItem('play.looking', view !== 'looking' ? '' : withBot ? 'bot' : 'anybody')
@@ -218,29 +236,40 @@ async function advance() {
     await (isHost ? client.startBattle(teamOf(game)) : client.setReady(teamOf(game)))
   } catch (error) {
     // The other player may just have left.
-    if (!(error instanceof BattleError && error.code === 'INVALID_STATE')) fail(error)
+    if (codeOf(error) !== 'INVALID_STATE') fail(error)
   }
   isAdvancing = false
   if (client.room !== room) advance()
 }
 
-/** Follows the invitation; as a spectator if both seats are taken. @param {boolean} spectator */
+/**
+ * Follows the invitation; as a spectator if both seats are taken. A room accepts nobody during a battle, so this waits
+ * for its end.
+ * @param {boolean} spectator
+ */
 function accept(spectator) {
   const code = invitation ?? ''
+  const attempt = (attempts += 1)
+  /** @param {BattleClient<any>} client */
+  const join = client =>
+    client.joinRoom(code, { spectator }).catch(error => {
+      if (spectator || codeOf(error) !== 'ROOM_FULL') throw error
+      return client.joinRoom(code, { spectator: true })
+    })
   return enter(async client => {
     if (client.room?.config.roomCode !== code) await leave(client)
-    try {
-      await client.joinRoom(code, { spectator })
-    } catch (error) {
-      const refusal = error instanceof BattleError ? error.code : ''
-      if (refusal === 'ROOM_FULL') await client.joinRoom(code, { spectator: true })
-      else if (refusal === 'INVALID_STATE') {
-        notice = () => words().roomBusy
-        return write()
-      } else throw error
+    while (attempt === attempts) {
+      try {
+        await join(client)
+        forgetInvitation()
+        return waitInRoom()
+      } catch (error) {
+        if (codeOf(error) !== 'INVALID_STATE') throw error
+      }
+      if (attempt === attempts) open('busy')
+      do await pause(ROOM_POLL_MS)
+      while (attempt === attempts && (await client.findRoom(code))?.status === 'started')
     }
-    forgetInvitation()
-    waitInRoom()
   })
 }
 
@@ -264,6 +293,19 @@ at('invite').onclick = () =>
     await client.createRoom({ ruleSetId: ruleSetOf(game).id })
     waitInRoom()
   })
+at('decline').onclick = () => {
+  attempts += 1
+  forgetInvitation()
+  open('lobby')
+}
+at('sit').onclick = () =>
+  enter(async (client, game) => {
+    // Another spectator may have been faster.
+    await client.switchToPlayer(teamOf(game)).catch(error => {
+      if (!['PLAYER_LIMIT_REACHED', 'INVALID_STATE'].includes(codeOf(error))) throw error
+    })
+    waitInRoom()
+  })
 at('copy').onclick = async () => {
   const link = /** @type {HTMLInputElement} */ (at('link'))
   link.select()
@@ -278,7 +320,7 @@ at('cancel').onclick = async () => {
   open('lobby')
   await Promise.all([seat.client?.cancel(), recallBot()])
 }
-at('again').onclick = () => (seat.client?.room ? waitInRoom() : at('battle').dataset.role === 'spectator' ? goHome() : play(withBot))
+at('again').onclick = () => (seat.client?.room ? waitInRoom() : play(withBot))
 at('home').onclick = at('leave').onclick = at('stop').onclick = goHome
 at('language').onclick = () => {
   switchLanguage()
@@ -303,7 +345,7 @@ function setPace() {
 name.value = localStorage.getItem('play.name') ?? words().guest(Math.floor(Math.random() * 900) + 100)
 setPace()
 setInterval(tick, 250)
-setInterval(() => view !== 'battle' && !document.hidden && connection !== 'lost' && refresh(), REFRESH_MS)
+setInterval(() => !seat.client?.battle && !document.hidden && connection !== 'lost' && refresh(), REFRESH_MS)
 write()
 // After a reload, the player is still in their battle, their room or the queue.
 const lookingFor = sessionStorage.getItem('play.looking')

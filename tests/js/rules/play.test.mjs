@@ -7,6 +7,7 @@ import { appendFile, mkdir, mkdtemp, readFile, rm, writeFile } from 'node:fs/pro
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after, afterEach, before, beforeEach, test } from 'node:test'
+import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
 
 import { startBrowser } from '../browser.mjs'
@@ -15,9 +16,13 @@ import { Node } from '../server.mjs'
 /** @import { Browser, Page } from 'playwright-core' */
 
 const DEADLINE_MS = 90_000
+/** Time for a look to adapt to the window before a screenshot. */
+const SETTLE_MS = 400
 const MARKUP = '<img src=x onerror=alert(1)>'
 const DESKTOP = { width: 1200, height: 900 }
 const PHONE = { width: 360, height: 740 }
+
+const WORDS = fileURLToPath(new URL('../../../examples/words', import.meta.url))
 
 const manual = await readFile(new URL('../../../docs/rules.md', import.meta.url), 'utf8')
 const home = process.cwd()
@@ -45,12 +50,17 @@ afterEach(async () => {
   assert.deepEqual(complaints, [])
 })
 
-/** Runs a command of the manual. `dev` replaces the running server, and gets a free port. @param {string} line */
-async function run(line) {
-  const [program, ...args] = line.split(' ')
+/**
+ * Runs a command of the manual. `dev` replaces the running server, and gets a free port.
+ * @param {string} line
+ * @param {string[]} more Further arguments.
+ */
+async function run(line, ...more) {
+  const [program, ...args] = [...line.split(' '), ...more]
   assert.equal(program, 'serverv2')
   if (args[0] !== 'dev') return void (await promisify(execFile)(String(process.env.SERVERV2_BIN), args))
   await server?.terminate()
+  server?.assertNoPanic()
   server = new Node([...args, '--port', '0'])
   await server.start()
 }
@@ -77,10 +87,20 @@ async function open(url, name, viewport = DESKTOP) {
   return page
 }
 
-/** Checks that the page fits its window. @param {Page} page @param {string} name */
+/** Checks that the page fits a desktop and a phone. @param {Page} page @param {string} name */
 async function picture(page, name) {
-  assert.ok(await page.evaluate(() => document.documentElement.scrollWidth <= innerWidth), name)
-  if (process.env.SCREENSHOTS) await page.screenshot({ path: join(process.env.SCREENSHOTS, `${name}.png`), fullPage: true })
+  const own = page.viewportSize() ?? DESKTOP
+  for (const [device, viewport] of Object.entries({ desktop: DESKTOP, phone: PHONE })) {
+    await page.setViewportSize(viewport)
+    await page.waitForFunction(width => innerWidth === width && document.documentElement.scrollWidth <= width, viewport.width)
+    if (!process.env.SCREENSHOTS) continue
+    // Chromium does not draw a look that is outside the window.
+    await page.waitForTimeout(SETTLE_MS)
+    await page.setViewportSize({ ...viewport, height: await page.evaluate(() => document.documentElement.scrollHeight) })
+    await page.waitForTimeout(SETTLE_MS)
+    await page.screenshot({ path: join(process.env.SCREENSHOTS, `${name}-${device}.png`) })
+  }
+  await page.setViewportSize(own)
 }
 
 /** @param {Page} page @param {string} name */
@@ -129,7 +149,7 @@ test('the manual leads from an empty directory to a battle with a friend that su
   const link = await invite(ann)
   await picture(ann, 'secret-invitation')
   const bob = await open(link, MARKUP, PHONE)
-  await picture(bob, 'secret-invited-phone')
+  await picture(bob, 'secret-invited')
   await press(bob, 'Join the game')
   await say(look(ann), 'Secret word', 'quartz')
   await say(look(bob), 'Your guess', 'two')
@@ -148,7 +168,7 @@ test('the manual leads from an empty directory to a battle with a friend that su
   process.kill(nodes.find(({ node }) => node === leader).pid, 'SIGKILL')
   await say(look(bob), 'Your guess', 'quarts')
   await look(bob).getByText('5 in the right place').waitFor()
-  await picture(bob, 'secret-battle-phone')
+  await picture(bob, 'secret-battle')
   await say(look(bob), 'Your guess', 'quartz')
   await Promise.all([result(ann, 'You have lost'), result(bob, 'You have won!')])
   await picture(ann, 'secret-end')
@@ -170,9 +190,52 @@ test('a game without a look is played from its view and forms, and can be watche
   for (const page of [ann, bob, cy]) await page.locator('#view', { hasText: 'quaint' }).waitFor()
   for (const page of [bob, cy]) assert.doesNotMatch(await page.content(), /quartz/)
   await picture(bob, 'plain-battle')
-  await picture(ann, 'plain-battle-phone')
   await say(bob, 'Your guess', 'quartz')
   await result(cy, `${MARKUP} has won`)
+})
+
+test('an invitation to a room that is busy, full or gone leads somewhere', async () => {
+  await run('serverv2 dev --packs-dir', WORDS)
+  const ann = await open(`${server.url}/play/`, 'Ann')
+  const link = await invite(ann)
+  const bob = await open(link, 'Bob', PHONE)
+  await press(bob, 'Join the game')
+  await say(ann, 'Your bid', '7')
+  await say(bob, 'Your bid', '3')
+  await say(ann, 'Your word', '<b>x')
+  await ann.locator('#refusal', { hasText: 'Use only the letters' }).waitFor()
+  await picture(ann, 'words-refusal')
+  await say(ann, 'Your word', 'rate')
+  await bob.getByLabel('Your bid').waitFor()
+  await picture(bob, 'words-battle')
+
+  const cy = await open(link, 'Cy', PHONE)
+  await press(cy, 'Join the game')
+  await cy.locator('#busy').waitFor()
+  await picture(cy, 'invitation-busy')
+  await giveUp(ann)
+  await cy.getByText('Both seats are taken.').waitFor()
+  await picture(cy, 'invitation-full')
+  await press(bob, 'Play again')
+  await ann.getByText('Bob wants to play again.').waitFor()
+  await press(bob, 'Leave')
+  await ann.getByText('Your opponent has left.').waitFor()
+  await press(cy, 'Take the free seat')
+  await press(ann, 'Play again')
+  await cy.getByLabel('Your bid').waitFor()
+  await giveUp(cy)
+  await press(cy, 'Back to the start')
+  await ann.getByText('Your opponent has left.').waitFor()
+  await ann.close()
+
+  await bob.goto(`${server.url}/play/?room=A2B3C4`)
+  await press(bob, 'Join the game')
+  await bob.getByText('This invitation is no longer valid.').waitFor()
+  await picture(bob, 'invitation-gone')
+  // The page's bot fills in forms.
+  await press(bob, 'Play against a bot')
+  await say(bob, 'Your bid', '20')
+  await bob.locator('#log', { hasText: 'Sold' }).waitFor()
 })
 
 test('the new game has a look that is isolated, reloads, and plays against a bot; a plain dev plays the built-in game', async () => {
@@ -195,13 +258,15 @@ test('the new game has a look that is isolated, reloads, and plays against a bot
   assert.deepEqual(reach, Array(4).fill('rejected'))
 
   const cy = await open(`${server.url}/play/`, 'Cy', PHONE)
+  await cy.locator('#live button').waitFor()
+  await picture(cy, 'lobby-live')
   await cy.locator('#live button').click()
   await look(cy).getByText(/Ship \d of 9/).waitFor()
   assert.equal(await look(cy).locator('.sailor').count(), 0)
-  await ann.setViewportSize(PHONE)
-  await picture(ann, 'harbour-battle-phone')
+  await picture(cy, 'harbour-spectator')
   await giveUp(ann)
   await result(cy, 'Robin the bot has won')
+  await picture(ann, 'harbour-result')
   await cy.close()
 
   const workbench = await open(`${server.url}/rules/`)
@@ -215,6 +280,7 @@ test('the new game has a look that is isolated, reloads, and plays against a bot
   await press(ann, 'Play against a bot')
   await ann.locator('#view', { hasText: 'on purpose' }).waitFor()
   await ann.locator('.offers button').first().waitFor()
+  await picture(ann, 'look-failed')
   await ann.close()
 
   await run('serverv2 dev')
