@@ -9,6 +9,7 @@ const COLOURS = { salt: '#eef4fa', silk: '#f08bb0', tea: '#7ccb8a' };
 const SHIPS = 9;
 
 const capital = (word) => word[0].toUpperCase() + word.slice(1);
+const worthOf = ({ ships }) => ships.reduce((sum, ship) => sum + ship.worth, 0);
 export const teamName = (captain) => `${capital(captain)}: ${CAPTAINS[captain]}`;
 
 const HULL = 'M8 92h124l-18 24H26z';
@@ -43,7 +44,7 @@ export default function draw({ view, seat, names, choices, choose, messages, end
           const has = ships.some((ship) => ship.cargo === cargo && ship.worth === worth);
           return h('i', { class: has && 'has' }, has && worth);
         })))),
-      h('b', { class: 'score', title: 'Worth of the cargo' }, ships.reduce((sum, ship) => sum + ship.worth, 0)));
+      h('b', { class: 'score', title: 'Worth of the cargo' }, worthOf({ ships })));
 
   const backs = ({ crew, hasChosen }) =>
     h('div', { class: 'backs' }, crew.map((_, at) => h('i', { class: hasChosen && at === 0 && 'raised' })), h('small', null, hasChosen ? 'has chosen' : ''));
@@ -59,15 +60,18 @@ export default function draw({ view, seat, names, choices, choose, messages, end
 
   const last = messages.findLast(({ type }) => type === 'taken' || type === 'missed');
   const { ship: gone, by, sailor } = last?.data ?? {};
-  const news = !last ? (choices.length > 0 ? 'Send a sailor to take the ship, or pass.' : '')
+  const news = end ? `Cargo landed: ${names[me]} ${worthOf(ours)}, ${names[1 - me]} ${worthOf(theirs)}.`
+    : !last ? (choices.length > 0 ? 'Send a sailor to take the ship, or pass.' : '')
     : sailor ? `${by === seat ? 'You' : names[by]} took the ${gone.name} with ${sailor.name} (${sailor.strength}).`
     : `The ${gone.name} sailed away. Nobody took it.`;
 
   const { ship, next } = view;
   return h('div', { class: 'harbour' },
     hold(theirs, names[1 - me]),
-    backs(theirs),
+    !end && backs(theirs),
     h('div', { class: 'sea' },
+      // The winner's ships sail past.
+      end && h('div', { key: 'fleet', class: 'fleet' }, view.sides[end.winner ?? me].ships.map(picture)),
       !end && ship && [
         h('small', { class: 'count' }, `Ship ${SHIPS - view.coming} of ${SHIPS}`),
         next && h('div', { key: `next ${next.name}`, class: 'next' }, picture(next), h('small', null, `next: ${next.cargo} ${next.worth}`)),
@@ -75,7 +79,7 @@ export default function draw({ view, seat, names, choices, choose, messages, end
         h('div', { key: 'sign', class: 'sign' }, h('b', null, ship.name), h('span', null, ship.cargo), coins(ship.worth)),
       ]),
     h('p', { class: 'news', role: 'status' }, news),
-    seat === 'spectator' ? backs(ours) : h('div', { class: 'crew' },
+    end ? null : seat === 'spectator' ? backs(ours) : h('div', { class: 'crew' },
       ours.crew.map(({ name, strength }) => card(name, choices.find((choice) => choice.send?.name === name), h('b', null, strength), h('small', null, name))),
       card('pass', choices.find((choice) => choice.stay), h('b', { 'aria-hidden': true }, '–'), h('small', null, 'Pass'))),
     hold(ours, names[me]));
@@ -101,14 +105,16 @@ export const css = `
 .sea::after { content: ''; position: absolute; inset: auto -3rem 0; height: 2.6rem; background: radial-gradient(1.9rem .7rem at 50% 0, transparent 98%, #1d5f84) 0 0 / 3rem 100%; animation: waves 5s linear infinite; }
 .ship { position: absolute; bottom: 1.6rem; left: calc(50% - 5.75rem); width: 11.5rem; animation: arrive .9s ease-out; }
 .ship svg { display: block; transform-origin: 50% 90%; animation: rock 3s ease-in-out infinite alternate; }
+.fleet { position: absolute; inset: auto 1rem 1.6rem; display: flex; justify-content: center; animation: arrive 1.5s ease-out; }
+.fleet svg { flex: 0 1 7rem; min-width: 0; }
 .next { position: absolute; top: 4.5rem; left: 4%; color: #12344d; text-align: center; }
 .next svg { display: block; width: 3.6rem; margin: auto; }
 .count { position: absolute; top: .5rem; left: 1rem; color: #0d283c; font-weight: 600; }
 .sign { position: absolute; z-index: 1; bottom: .4rem; left: 50%; display: flex; align-items: center; gap: .6rem; padding: .15rem .9rem; border-radius: 1rem; background: #f7ecd4; color: #3b2a1c; translate: -50%; white-space: nowrap; }
 .coins { display: flex; gap: 2px; }
 .coins i { width: .9rem; height: .9rem; border: 2px solid #c98f12; border-radius: 50%; background: #ffcf5c; }
-.news { min-height: 1.5em; margin: .5rem 1rem 0; text-align: center; }
-.crew { display: flex; flex-wrap: wrap; justify-content: center; gap: .5rem; padding: .9rem .75rem; }
+.news { min-height: 1.5em; margin: .5rem 1rem; text-align: center; }
+.crew { display: flex; justify-content: center; gap: .5rem; padding: .4rem .75rem .9rem; }
 .sailor { width: 4.4rem; height: 5.4rem; padding: 0; border: 2px solid transparent; background: #f7ecd4; color: #3b2a1c; transition: translate .15s, opacity .2s; }
 .sailor b { display: block; font: 700 2rem/1.2 Georgia, serif; }
 .sailor.pass { border: 2px dashed #a9c3d6; background: none; color: #f3f7fa; }
@@ -127,6 +133,7 @@ export const css = `
   .ship { left: calc(50% - 4.5rem); width: 9rem; }
   .next { top: 3rem; }
   .backs { justify-content: start; padding-left: 1rem; }
+  .crew { flex-wrap: wrap; }
   .sailor { height: 4rem; }
   .sailor b { font-size: 1.5rem; }
 }`;

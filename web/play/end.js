@@ -24,6 +24,7 @@ export function showEnd(how, me, players, otherwise) {
   const reasons = new Map([
     ['surrender', loser?.id === me ? say.youGaveUp : say.gaveUp(loser?.name ?? '')],
     ['total_time_timeout', say.tooSlow],
+    ['disconnect', winner && loser ? say.stayedAway(loser.name) : otherwise],
     ['missed', say.missed],
     ['given_up', say.calledOff],
   ])

@@ -151,7 +151,7 @@ function open(next) {
   at('looking').hidden = view !== 'looking'
   at('busy').hidden = view !== 'busy'
   at('room').hidden = view !== 'room'
-  at('start').hidden = at('others').hidden = at('community').hidden = view !== 'lobby'
+  at('start').hidden = at('others').hidden = view !== 'lobby'
   sessionStorage.setItem('play.looking', view !== 'looking' ? '' : withBot ? 'bot' : 'anybody')
   write()
 }
@@ -167,6 +167,7 @@ function write() {
   at('notice').hidden = !notice()
   at('invited').hidden = at('accept').hidden = at('spectate').hidden = !invitation
   at('find').hidden = at('bot').hidden = at('invite').hidden = Boolean(invitation)
+  at('community').hidden = view !== 'lobby' || Boolean(invitation)
   if (game) drawLobby(game, seat.client, { watch, changed: refreshRatings })
 }
 

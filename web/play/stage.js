@@ -53,7 +53,7 @@ export function stage(client, page) {
       at('log').replaceChildren()
       at('choices').replaceChildren()
       at('refusal').replaceChildren()
-      at('battle').classList.remove('drawn')
+      at('battle').classList.remove('alone')
       at('end').hidden = true
       at('news').hidden = false
       shown.begin(client, seated)

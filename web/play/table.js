@@ -85,6 +85,8 @@ export const on = {
     battle.offered = offered
     battle.asked = [...battle.asked, client.playerId]
     rewrite()
+    const field = /** @type {HTMLElement | null} */ (at('choices').querySelector('.form :is(input, select, textarea)'))
+    if (document.activeElement === document.body) field?.focus({ preventScroll: true })
   },
   /** @param {End} how */
   end(how) {
@@ -168,8 +170,11 @@ export function rewrite() {
   }
   at('look').hidden = view === undefined || !drawn
   at('view').hidden = view === undefined || Boolean(drawn)
-  at('battle').classList.toggle('drawn', Boolean(drawn))
-  show(at('versus'), players.map(({ id, name }, place) => h('span', { class: asked.includes(id) ? 'asked' : '' }, h('b', null, name), place === own && h('small', { class: 'soft' }, say.you))))
+  // Without the log.
+  at('battle').classList.toggle('alone', Boolean(drawn) || messages.length === 0)
+  // Plain views and messages refer to players by seat.
+  const note = (/** @type {number} */ place) => [place === own && say.you, !drawn && say.seat(place)].filter(Boolean).join(' · ')
+  show(at('versus'), players.map(({ id, name }, place) => h('span', { class: asked.includes(id) ? 'asked' : '' }, h('b', null, name), note(place) !== '' && h('small', { class: 'soft' }, note(place)))))
   show(at('view'), look?.error && h('p', { class: 'soft' }, say.lookFailed(look.error)), !drawn && view !== undefined && tree('view', view, before))
   show(at('log'), messages.map(({ type, data }) => h('p', null, h('b', null, named(type)), ' ', data !== null && data !== undefined && JSON.stringify(data) !== '{}' && short(label(data), 300))))
   show(at('refusal'), refusal)

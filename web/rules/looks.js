@@ -44,6 +44,7 @@ export function drawLooks(choose) {
   const told = scene.steps.slice(0, shownStep() + 1).flatMap(step => step.messages)
   for (const seat of SEATS) {
     const messages = told.filter(({ to }) => to === 'all' || to === seat).slice(-MESSAGES_MAX).map(({ type, data }) => ({ type, data }))
+    show(/** @type {Element} */ (place(`look-${seat}`).firstElementChild), `What ${nameOf(seat)} sees`)
     const { view, choices } = moment.seats[seat]
     looks[seat]?.draw({ view, seat, names: SEATS.map(nameOf), ...split(choices), messages, end: moment.end, language: 'en', turn })
   }

@@ -266,6 +266,7 @@ test('the new game has a look that is isolated, reloads, and plays against a bot
   await picture(cy, 'harbour-spectator')
   await giveUp(ann)
   await result(cy, 'Robin the bot has won')
+  await look(cy).getByText('Cargo landed').waitFor()
   await picture(ann, 'harbour-result')
   await cy.close()
 
