@@ -46,6 +46,8 @@ const fresh = () => ({
   limit: 1,
 })
 let battle = fresh()
+/** The messages that the log shows. */
+let logged = battle.messages
 
 /** @param {BattleClient<any>} player @param {Player[]} seated */
 export function begin(player, seated) {
@@ -77,8 +79,8 @@ export const on = {
       battle.asked = [message.data?.player].flat()
       if (!battle.asked.includes(client.playerId)) withdraw()
     } else if (!UNLISTED.includes(message.type)) battle.messages = [...battle.messages.slice(1 - MESSAGES_MAX), { type: message.type, data: message.data }]
-    rewrite()
-    at('log').scrollTop = at('log').scrollHeight
+    // A choice's result arrives before its ack. Drawing it now would show the next turn with the last turn's choices.
+    if (!battle.isSending) rewrite()
   },
   /** @param {Json[]} offered */
   choose(offered) {
@@ -177,6 +179,8 @@ export function rewrite() {
   show(at('versus'), players.map(({ id, name }, place) => h('span', { class: asked.includes(id) ? 'asked' : '' }, h('b', null, name), note(place) !== '' && h('small', { class: 'soft' }, note(place)))))
   show(at('view'), look?.error && h('p', { class: 'soft' }, say.lookFailed(look.error)), !drawn && view !== undefined && tree('view', view, before))
   show(at('log'), messages.map(({ type, data }) => h('p', null, h('b', null, named(type)), ' ', data !== null && data !== undefined && JSON.stringify(data) !== '{}' && short(label(data), 300))))
+  if (logged !== messages) at('log').scrollTop = at('log').scrollHeight
+  logged = messages
   show(at('refusal'), refusal)
   if (end) return showEnd(end, client.playerId, players, named(end.reason.toLowerCase()))
   const isOurs = !drawn || drawn.about?.offersChoices === false
