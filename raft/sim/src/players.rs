@@ -354,7 +354,7 @@ async fn submit(
         Some(Ok(response)) => {
             match &response.outcome {
                 Ok(reply) => {
-                    note!("{} got a reply at {}: {reply}", key.key.as_str(), response.index)
+                    note!("{} got a reply at {}: {reply}", key.key.as_str(), response.index);
                 }
                 Err(rejection) => {
                     note!("{} is rejected at {}: {rejection}", key.key.as_str(), response.index);

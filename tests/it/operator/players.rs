@@ -7,7 +7,7 @@ use tokio::io::AsyncWriteExt as _;
 use tokio::process::Command;
 use tokio::time::timeout;
 
-use super::queried;
+use super::run_json;
 use crate::account_storage::{AccountStorage, for_each_account_storage};
 use crate::control::{failure_output, run_cli, success_output};
 use crate::harness::process::BINARY;

@@ -164,7 +164,7 @@ impl LocalDelivery {
                 }
             }
             NoticeCommand::Drain(node) if node == self.cluster.node() => {
-                self.condition.request_drain()
+                self.condition.request_drain();
             }
             NoticeCommand::Drain(_) => {}
         }
