@@ -48,7 +48,7 @@ use crate::consensus::forward::Forwarder;
 use crate::consensus::network::Network;
 use crate::consensus::reads::ReadFreshness;
 use crate::consensus::sequencer::Sequencer;
-use crate::consensus::snapshots::SnapshotScheduler;
+use crate::consensus::snapshots::{SnapshotScheduler, snapshot_before_shutdown};
 use crate::consensus::timers::{ConsensusTimer, LeaderContacts};
 use crate::consensus::{self, Raft};
 use crate::disk::Disk;
@@ -165,8 +165,11 @@ impl RaftNode {
     }
 
     pub(crate) async fn shutdown(&self) {
-        let raft = self.raft.clone();
-        let stopping = self.handle.spawn(async move { raft.shutdown().await });
+        let (raft, shared_state) = (self.raft.clone(), self.shared_state.clone());
+        let stopping = self.handle.spawn(async move {
+            snapshot_before_shutdown(&raft, &shared_state).await;
+            raft.shutdown().await
+        });
         if !matches!(stopping.await, Ok(Ok(()))) {
             tracing::warn!("Raft did not shut down cleanly");
         }

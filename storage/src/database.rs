@@ -26,7 +26,7 @@ use crate::{files, leftovers};
 
 /// Size of each database's page cache. sled counts a page's size on disk, and a page of small records takes about twice
 /// that in memory. Evicted pages are usually still in the operating system's cache.
-const CACHE_BYTES: u64 = 12 * 1024 * 1024;
+const CACHE_BYTES: u64 = 6 * 1024 * 1024;
 /// Name of sled's data file.
 const FILE: &str = "db";
 /// Name of sled's configuration file, which sled does not sync.

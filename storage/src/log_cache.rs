@@ -9,7 +9,7 @@ use std::ops::Range;
 /// Maximum number of durable entries to cache. Older ones are read from disk.
 pub(crate) const CACHE_ENTRIES_MAX: usize = 16_384;
 /// Maximum memory that the cached entries use. Older ones are read from disk.
-pub(crate) const CACHE_BYTES_MAX: usize = 8 * 1024 * 1024;
+pub(crate) const CACHE_BYTES_MAX: usize = 4 * 1024 * 1024;
 
 /// Distinguishes an entry from another that reuses its index after a truncation.
 pub(crate) type EntryStamp = u64;

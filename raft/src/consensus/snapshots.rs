@@ -1,4 +1,4 @@
-//! Schedules snapshots: after a number of entries, or when enough records have changed.
+//! Schedules snapshots: after a number of entries, when enough records have changed, and before a shutdown.
 //!
 //! Building a snapshot purges the Raft log before it. A leader therefore postpones it while another node receives a
 //! snapshot and the entries after it. If those entries were purged, that node would need another snapshot, and a node
@@ -21,6 +21,9 @@ use crate::types::error::StopReason;
 
 /// Minimum interval between checks for a due snapshot.
 const CHECK_INTERVAL: Duration = Duration::from_millis(50);
+/// Size of the changed records above which a shutdown takes a snapshot, and the longest time that it waits for it.
+const SHUTDOWN_BYTES_MIN: usize = 64 * 1024;
+const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(2);
 /// Maximum time for which a snapshot is postponed while a node is receiving one.
 const SENDING_MAX: Duration = Duration::from_secs(600);
 /// Maximum additional time for that node to catch up with the Raft log.
@@ -68,6 +71,25 @@ impl SnapshotReceivers {
             now < *until && known.saturating_add(max_lag) < last
         });
         !receivers.is_empty()
+    }
+}
+
+/// Takes a snapshot if many records have changed. The next start would otherwise replay those changes, and first verify
+/// every range of records that they touch. A failure or a timeout only makes that start slower.
+pub(crate) async fn snapshot_before_shutdown(raft: &Raft, shared_state: &SharedState) {
+    let (changed_bytes, applied) = {
+        let state = shared_state.read();
+        (state.records.changed_bytes(), state.applied)
+    };
+    let deadline = environment::now() + SHUTDOWN_TIMEOUT;
+    let is_taken = || raft.metrics().borrow_watched().snapshot >= applied;
+    // The trigger is ignored while a snapshot is being built, so it is repeated.
+    while changed_bytes > SHUTDOWN_BYTES_MIN
+        && !is_taken()
+        && environment::now() < deadline
+        && raft.trigger().snapshot().await.is_ok()
+    {
+        sleep(CHECK_INTERVAL).await;
     }
 }
 

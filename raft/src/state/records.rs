@@ -209,6 +209,11 @@ impl OverlayRecords {
         self.active.bytes > LAYER_BYTES_MIN.max(self.machine_bytes)
     }
 
+    /// Returns the size of the writes that have not been merged into the base.
+    pub(crate) fn changed_bytes(&self) -> usize {
+        self.active.bytes + self.frozen.as_ref().map_or(0, |layer| layer.bytes)
+    }
+
     fn base(&self) -> Option<&RecordBase> {
         if self.closed {
             self.read_failure.raise(StorageError::Stopped("the node has stopped".to_owned()));
