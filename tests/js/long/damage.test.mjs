@@ -44,3 +44,19 @@ test('a damaged account is never served, and stops the node', { timeout: 600_000
   assert.equal(node.url, undefined, 'known damage prevents the next start')
   assert.match(node.log.join('\n'), /the data directory is damaged/)
 })
+
+test('a graceful shutdown leaves no changed records to replay', { timeout: 600_000 }, async t => {
+  const dir = await mkdtemp(join(tmpdir(), 'serverv2-js-'))
+  let node = await startOn(dir)
+  t.after(async () => {
+    await node.stop('SIGKILL')
+    await rm(dir, { recursive: true, force: true })
+  })
+  // One at a time, so that each has an entry of its own.
+  const guests = await createGuests(node.url, 600, 1)
+  assert.equal(await node.stop('SIGTERM'), 0)
+  node = await startOn(dir)
+  assert.ok(Number(/raft\.snapshot=(\d+)/.exec(node.log.join('\n'))?.[1]) >= guests.length, node.log.join('\n'))
+  const { data } = await (await fetch(`${node.url}/api/v1/auth/check-player/${guests.at(-1).playerId}`)).json()
+  assert.equal(data.playerName, guests.at(-1).playerName)
+})
