@@ -107,7 +107,10 @@ test('the server knows all creatures of the page, and each name is there in Chin
   const client = new BattleClient(io, { url: server.url, playerId })
   await client.connect()
   const pets = schemaOf(ALL)
-  for (let at = 0; at < pets.length; at += 6) await client.join({ name: 'Ann', team: pets.slice(at, at + 6) })
+  for (let at = 0; at < pets.length; at += 6) {
+    // A rule set, as in a private room, checks more than the plain queue does.
+    await client.join({ name: 'Ann', team: pets.slice(at, at + 6) }, { ruleSetId: 'casual_standard_ruleset' })
+  }
   client.close()
   const ids = pets.flatMap(({ species, skills, ability, emblem }) => [species, ability, emblem, ...skills])
   const bare = ids.map(id => id.replace(/^(pet|skill|mark_ability|mark_emblem)_/, ''))

@@ -1,7 +1,7 @@
 // The creatures that this page brings: those of the starter pack, with the skills that do something, or else some of the
 // active pack's.
 
-/** @import { Element as Kind, PetSchema } from '../web/client/protocol.js' */
+/** @import { Element as Kind, Gender, PetSchema } from '../web/client/protocol.js' */
 
 /** @type {Record<string, [Kind, ability: string, emblem: string, ...skills: string[]]>} */
 const SPECIES = {
@@ -28,14 +28,17 @@ const TEAM = 3
 
 export const ALL = Object.keys(SPECIES).map(name => `pet_${name}`)
 
-/** @typedef {{id: string, element: Kind, skills: string[]}} Species */
+/** @typedef {{id: string, element: Kind, skills: string[], gender: Gender | null}} Species */
 
 /** The species of a pack that lacks the starter's. @type {Map<string, Species> | undefined} */
 let others
+/** A valid gender for each species of the active pack. Rule sets require one. @type {Map<string, Gender | null>} */
+let genders = new Map()
 
 /** Draws teams from the active pack from now on. @param {Species[]} [species] */
 export function useSpecies(species = []) {
   const isStarter = species.length === 0 || ALL.every(id => species.some(one => one.id === id))
+  genders = new Map(species.map(({ id, gender }) => [id, gender]))
   others = isStarter ? undefined : new Map(species.map(one => [one.id, one]))
 }
 
@@ -69,7 +72,7 @@ export const joining = (game, name, team, ruleSet) => [team === undefined ? unde
 export function schemaOf(team) {
   const all = (/** @type {number} */ value) => ({ hp: value, atk: value, def: value, spa: value, spd: value, spe: value })
   return team.map(species => {
-    const pet = /** @type {const} */ ({ name: species.slice(4), species, level: 100, nature: 'Hardy', evs: all(85), ivs: all(31) })
+    const pet = /** @type {const} */ ({ name: species.slice(4), species, gender: genders.get(species) ?? 'Male', level: 100, nature: 'Hardy', evs: all(85), ivs: all(31) })
     const other = others?.get(species)
     if (other) return { ...pet, skills: other.skills }
     const [, ability, emblem, ...skills] = SPECIES[species.slice(4)]

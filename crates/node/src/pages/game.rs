@@ -113,13 +113,14 @@ fn rule_set_row(rule_set: &RuleSet, default: &str) -> Value {
     })
 }
 
-/// Returns species from which the page can draw a team, each with its first skills.
+/// Returns species from which the page can draw a team, each with its first skills and a valid gender.
 fn species(pack: &Pack) -> Vec<Value> {
     let usable = pack.all_species().filter(|species| !species.learnable.is_empty());
     let rows = usable.take(SPECIES_MAX).map(|species| {
         let learnable = species.learnable.iter().take(SKILLS_MAX);
         let skills: Vec<&str> = learnable.map(|it| &*it.skill).collect();
-        json!({"id": &*species.id, "element": species.element, "skills": skills})
+        let gender = species.genders.and_then(|genders| genders.first());
+        json!({"id": &*species.id, "element": species.element, "skills": skills, "gender": gender})
     });
     rows.collect()
 }
