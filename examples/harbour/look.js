@@ -70,8 +70,7 @@ export default function draw({ view, seat, names, choices, choose, messages, end
     hold(theirs, names[1 - me]),
     !end && backs(theirs),
     h('div', { class: 'sea' },
-      // The winner's ships sail past.
-      end && h('div', { key: 'fleet', class: 'fleet' }, view.sides[end.winner ?? me].ships.map(picture)),
+      end && h('div', { key: 'fleet', class: 'fleet' }, [...ours.ships, ...theirs.ships].map(picture)),
       !end && ship && [
         h('small', { class: 'count' }, `Ship ${SHIPS - view.coming} of ${SHIPS}`),
         next && h('div', { key: `next ${next.name}`, class: 'next' }, picture(next), h('small', null, `next: ${next.cargo} ${next.worth}`)),

@@ -109,8 +109,8 @@ function fail(error) {
   }
   if (code === 'ROOM_NOT_FOUND') forgetInvitation()
   if (connection === 'connecting') connection = ''
-  wantBattle(false)
-  open('lobby')
+  // Otherwise the other player would wait in the room for ever.
+  goHome()
 }
 
 function forgetInvitation() {

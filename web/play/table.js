@@ -176,7 +176,7 @@ export function rewrite() {
   at('battle').classList.toggle('alone', Boolean(drawn) || messages.length === 0)
   // Plain views and messages refer to players by seat.
   const note = (/** @type {number} */ place) => [place === own && say.you, !drawn && say.seat(place)].filter(Boolean).join(' · ')
-  show(at('versus'), players.map(({ id, name }, place) => h('span', { class: asked.includes(id) ? 'asked' : '' }, h('b', null, name), note(place) !== '' && h('small', { class: 'soft' }, note(place)))))
+  show(at('versus'), players.map(({ id, name }, place) => h('span', { class: asked.includes(id) ? 'asked' : '' }, h('b', null, name), note(place) !== '' && h('small', { class: drawn ? 'soft' : 'soft seat' }, note(place)))))
   show(at('view'), look?.error && h('p', { class: 'soft' }, say.lookFailed(look.error)), !drawn && view !== undefined && tree('view', view, before))
   show(at('log'), messages.map(({ type, data }) => h('p', null, h('b', null, named(type)), ' ', data !== null && data !== undefined && JSON.stringify(data) !== '{}' && short(label(data), 300))))
   if (logged !== messages) at('log').scrollTop = at('log').scrollHeight

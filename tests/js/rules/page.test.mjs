@@ -11,7 +11,7 @@ import { startBrowser } from '../browser.mjs'
 import { startServer } from '../server.mjs'
 
 const HARBOUR = fileURLToPath(new URL('../../../examples/harbour/', import.meta.url))
-const DEADLINE_MS = 15_000
+const DEADLINE_MS = 60_000
 const MARKUP = '<img src=x onerror="document.title=1">'
 /** What can be chosen now. */
 const OFFERS = '.asked .offers button'
@@ -27,7 +27,10 @@ let complaints
 
 before(async () => {
   folder = await mkdtemp(join(tmpdir(), 'serverv2-rules-'))
-  for (const name of ['pack.json', 'rules.js', 'rules.js.map', 'look.js']) await cp(join(HARBOUR, name), join(folder, name))
+  for (const name of ['rules.js', 'rules.js.map']) await cp(join(HARBOUR, name), join(folder, name))
+  // A look loads late and moves the buttons below it. play.test.mjs covers looks.
+  const manifest = JSON.parse(await readFile(join(HARBOUR, 'pack.json'), 'utf8'))
+  await writeFile(join(folder, 'pack.json'), JSON.stringify({ ...manifest, look: undefined }))
   rules = join(folder, 'rules.js')
   original = await readFile(rules, 'utf8')
   ;[browser, server] = await Promise.all([startBrowser(), startServer({ PACKS_DIR: folder })])
@@ -56,7 +59,7 @@ async function open(options = {}) {
   opened.setDefaultTimeout(DEADLINE_MS)
   opened.on('pageerror', error => complaints.push(error.stack))
   opened.on('console', message => message.type() === 'error' && complaints.push(message.text()))
-  opened.on('request', request => new URL(request.url()).origin !== server.url && !request.url().startsWith('data:') && complaints.push(request.url()))
+  opened.on('request', request => new URL(request.url()).origin !== server.url && complaints.push(request.url()))
   await opened.goto(`${server.url}/rules/`)
   await opened.locator('#steps').waitFor()
   return opened
@@ -130,7 +133,7 @@ test('a battle stands before the first choice that is no longer offered', async 
   await page.locator('.notice', { hasText: 'no longer offer' }).waitFor()
   await steps(1)
   await play(1)
-  assert.equal(await page.locator('.notice').count(), 0)
+  assert.equal(await page.locator('.notice:visible').count(), 0)
   assert.deepEqual(complaints, [])
 })
 

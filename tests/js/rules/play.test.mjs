@@ -298,6 +298,7 @@ test('the new game has a look that is isolated, reloads, and plays against a bot
   await press(bob, 'Join the game')
   await dee.locator('.theirs .owner', { hasText: 'Bob' }).waitFor()
   await bob.locator('.skill[aria-disabled=false]').first().waitFor()
+  await picture(dee, 'built-in-spectator')
   await giveUp(bob)
   await Promise.all([result(host, 'You have won!'), result(dee, 'Ann has won')])
 })
