@@ -56,6 +56,7 @@ struct LogState<R> {
 
 enum Write<R> {
     Vote(Vec<u8>),
+    /// Each entry has a stamp, which tells it apart from another that reuses its index after a truncation.
     Append(Vec<(EntryStamp, R)>),
     TruncateFrom(u64),
     Purge(PurgedPosition),
@@ -364,7 +365,8 @@ impl<R: Record> WriteBackend for LogWriter<R> {
     }
 
     fn close(&mut self) {
-        // Best effort: a crash skips this too, but a current high-water mark detects more data loss.
+        // The high-water mark is the WAL's frame count, kept in a separate file to detect a WAL that has lost its end.
+        // Best effort: a crash skips this sync too, but a current mark detects more data loss.
         if let Err(error) = self.wal.sync_high_water_mark() {
             tracing::warn!(%error, "failed to sync the Raft log's high-water mark");
         }

@@ -14,6 +14,7 @@ const GROWTH_KIB_MAX: u64 = 96 * 1024;
 /// Asserts that the node serves HTTP and WebSocket requests, and that its memory is within the limit.
 async fn assert_healthy(server: &Server, before_kib: u64) {
     let (_, client) = connected_guest(server).await;
+    // One `getServerState` round trip, which must succeed.
     client.settle().await;
     let now = server.resident_kib();
     assert!(now < before_kib + GROWTH_KIB_MAX, "memory grew from {before_kib} to {now} KiB");
@@ -226,6 +227,7 @@ async fn flooding_client_is_disconnected_while_others_keep_playing() {
         "{sent} events and still connected"
     );
     assert!(sent > 60, "a burst of 60 is allowed, but the client was disconnected after {sent}");
+    // Play the first turn. The argument is the last sequence number seen, and messages are numbered from 0.
     battle.attack_once(-1).await;
     assert_healthy(&server, before).await;
 }

@@ -147,7 +147,8 @@ impl Event {
         }
     }
 
-    /// Returns whether the first argument is a payload. Otherwise it may be the request options.
+    /// Returns whether the first argument is a payload. Otherwise it may be `{"requestId": …}`, which makes a retry
+    /// safe (docs/protocol §3.3).
     pub fn has_payload(self) -> bool {
         matches!(
             self,
@@ -307,7 +308,8 @@ const RESERVED: [&str; 12] = [
 /// Maximum length of a custom event name, in bytes.
 pub const CUSTOM_NAME_BYTES_MAX: usize = 64;
 
-/// Returns whether `name` is valid for a custom event: well-formed, and not used by the game or by Socket.IO.
+/// Returns whether `name` is valid for a custom event, one that operators define for announcements (as in
+/// `ANNOUNCE_EVENTS`). It must be well-formed, and not used by the game or by Socket.IO.
 pub fn is_valid_custom_name(name: &str) -> bool {
     let push_names = Push::ALL.iter().map(|push| push.name());
     let client_names = Event::ALL.iter().map(|event| event.name());

@@ -25,7 +25,8 @@ impl Record for TestEntry {
     }
 }
 
-/// Returns a test entry. Most are small, and some span many pieces.
+/// Returns a test entry. Most are small. Every third spans several of the 4 KiB pieces in which format 1 stores an
+/// entry (`chunks.rs`).
 fn test_entry(index: u64) -> TestEntry {
     TestEntry(index, vec![index as u8; [20, 300, 24_000][(index % 3) as usize]])
 }
@@ -41,6 +42,8 @@ fn write(path: &Path) {
     let mut dir = DataDir::open(path, 1).unwrap();
     let mut high_water_mark = HighWaterMark::open(&dir).unwrap();
     let db = Database::open(&dir.log_path(), DatabaseKind::Log).unwrap();
+    // Each entry's checksum is chained to the previous one's. `link` is the latest checksum, and `base` is that of the
+    // purged entry before the first; its value is arbitrary.
     let (mut link, base) = (9, 9);
     for index in ENTRIES {
         let table = db.table(segment_name(keys::segment_of(index))).unwrap();
@@ -50,6 +53,8 @@ fn write(path: &Path) {
         }
         link = chunks::link(link, &bytes);
     }
+    // The log's metadata, in the field order of `Tail`: its sequence number (70, as in the high-water mark below), the
+    // number of times that the directory was opened (4), the index range, the two checksums and the Raft metadata.
     let mut tail = Vec::new();
     for number in [70, 4, ENTRIES.start, ENTRIES.end] {
         tail.extend_from_slice(&u64::to_be_bytes(number));

@@ -40,6 +40,7 @@ impl WalReader {
         let file = self.file(location)?;
         file.read_exact_at(&mut bytes, location.offset.into())
             .map_err(StorageError::io("read", &path))?;
+        // A frame's checksum is seeded with that of the frame before it, `previous_link`.
         match Frame::decode(location.previous_link, &bytes) {
             Some((Frame::Entry(found, entry), ..)) if found == index => Ok(entry.to_vec()),
             _ => Err(StorageError::Corrupt(format!("entry {index} is corrupt"))),

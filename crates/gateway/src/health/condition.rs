@@ -41,10 +41,10 @@ impl Health {
     }
 }
 
-/// The identity of an instance, fixed while it runs.
+/// A node's name and client address, fixed while it runs. The REST API and Redis call a node an *instance*.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Instance {
-    /// The instance's name.
+    /// The node's name, `CLUSTER_INSTANCE_ID`.
     pub id: String,
     /// The host to which clients connect.
     pub host: String,
@@ -193,6 +193,7 @@ impl LocalCondition {
     /// Makes this process drain and exit.
     pub(crate) fn request_drain(&self) {
         tracing::info!("received a drain request");
+        // Cancelling this token is the signal to shut down. The node remains a Raft member.
         self.readiness.leave.cancel();
     }
 

@@ -179,7 +179,8 @@ async fn battles(State(app): State<Arc<App>>, uri: Uri) -> Result<Response, Repo
     let records = iter(page.rows).enumerate().then(move |(index, report)| {
         let app = app.clone();
         async move {
-            // The response has already started, so an error here aborts it.
+            // Load the report's body: its messages and final state. The response has already started, so an error
+            // here aborts it.
             let (report, body) = reports(&app).with_body(report).await?;
             let mut text = if index == 0 { Vec::new() } else { vec![b','] };
             // Serialising strings and numbers into memory cannot fail.
