@@ -135,3 +135,19 @@ fn every_documented_limit_has_a_test() {
         tested.iter().filter(|title| rows.iter().all(|row| row.title != **title)).collect();
     assert!(unknown.is_empty(), "limits.md has no row for these checks: {unknown:#?}");
 }
+
+#[test]
+fn look_size_is_limited() {
+    use serverv2_battle::scripted::pack::{self, LOOK_BYTES_MAX};
+
+    let dir = tempfile::tempdir().unwrap();
+    let write = |name: &str, text: &str| fs::write(dir.path().join(name), text).unwrap();
+    write("pack.json", r#"{"id": "a", "version": "1", "rules": "rules.js", "look": "look.js"}"#);
+    write("rules.js", "export default {}");
+    let largest = "x".repeat(usize::try_from(LOOK_BYTES_MAX).unwrap());
+    write("look.js", &largest);
+    assert!(pack::read(dir.path()).is_ok());
+    write("look.js", &format!("{largest}x"));
+    let error = pack::read(dir.path()).err().unwrap().to_string();
+    assert!(error.contains("look.js"), "{error}");
+}

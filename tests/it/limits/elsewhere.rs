@@ -121,6 +121,7 @@ pub(super) const TESTED_BY: &[(&str, &str)] = &[
     ("ID in a pack", "pack_limits_are_enforced"),
     ("Rule sets of a pack", "files_in_any_encoding_are_read_and_other_files_ignored"),
     ("Scripted rules, uncompressed", "size_limit_includes_source_map"),
+    ("Look of a pack", "look_size_is_limited"),
     ("Scripted rules, compressed", "pack_size_is_limited"),
     ("One part of scripted rules in the Raft log", "pack_size_is_limited"),
     ("Packs stored by a cluster", "pack_over_limit_evicts_oldest_unused_pack"),

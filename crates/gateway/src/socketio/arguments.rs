@@ -264,7 +264,7 @@ mod tests {
 
     #[test]
     fn whole_team_keeps_keys_for_scripted_rules() {
-        let whole = |payload: &str| whole_team(&format!(r#"["joinMatchmaking",{payload}]"#));
+        let whole = |payload: &str| whole_team(&format!(r#"["event",{payload}]"#));
         for payload in [
             r#"{"power": 3}"#,
             r#"{"team": {"power": 3}, "notes": 1}"#,
