@@ -51,7 +51,7 @@ export async function resumeBot() {
   if (!seat.client?.fighting) seat.client?.close()
 }
 
-/** Queues; gives his id. @param {string} name @param {Game} game @param {Game['ruleSets'][number]} ruleSet */
+/** Joins the queue and returns the player's id. @param {string} name @param {Game} game @param {Game['ruleSets'][number]} ruleSet */
 export async function sendBot(name, game, ruleSet) {
   /** @type {BattleClient<any>} */
   const client = await seat.take(name)
