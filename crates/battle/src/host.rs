@@ -1,4 +1,4 @@
-//! Runs this node's battle replicas on worker threads, separate from sockets and Raft.
+//! Runs this node's battle replicas on workers, each with its own thread (`host/runner.rs`).
 //!
 //! Each room belongs to one worker, which takes work from its mailbox (`host/mailbox.rs`). Callers never wait for a
 //! worker, and committed changes are not dropped on the way to it: pending work is merged per room. A slow engine
@@ -19,18 +19,19 @@ mod mailbox;
 mod repair;
 mod repeat_close;
 mod room;
+mod runner;
 #[cfg(test)]
 mod tests;
 mod worker;
 
 use std::sync::Arc;
-use std::sync::atomic::{AtomicUsize, Ordering};
 
 use serverv2_machine::{NodeId, NumberedInput, RoomId, Seat, SessionKey, SocketId};
 use serverv2_raft::Cluster;
 
 use self::mailbox::{Mailbox, WORK_ITEMS_MAX};
 use self::repair::ReplicaErrorCounts;
+use self::runner::{INLINE_STEPS_MAX, Runner};
 use self::worker::Worker;
 use super::engines::Engines;
 use super::recording::Recordings;
@@ -44,16 +45,13 @@ pub use super::replica::BattleSubscriber;
 /// Runs a closure that emits several messages to sockets, and flushes them as one batch.
 pub type EmitBatcher = Arc<dyn Fn(&mut dyn FnMut()) + Send + Sync>;
 
-struct WorkerHandle {
-    mailbox: Arc<Mailbox>,
-    replicas: Arc<AtomicUsize>,
-}
-
 /// Handle to the worker threads that run this node's battle replicas.
 pub struct BattleHost {
     cluster: Cluster,
     runtime: tokio::runtime::Handle,
-    workers: Vec<WorkerHandle>,
+    workers: Vec<Arc<Runner>>,
+    /// How much work a sender may do itself.
+    inline_steps: usize,
     errors: Arc<ReplicaErrorCounts>,
 }
 
@@ -70,35 +68,30 @@ impl BattleHost {
         let workers = (0..cores.saturating_sub(1).max(1))
             .map(|number| {
                 let mailbox = Arc::new(Mailbox::new(WORK_ITEMS_MAX));
-                let replicas = Arc::<AtomicUsize>::default();
-                let (worker_mailbox, count) = (mailbox.clone(), replicas.clone());
-                let (batcher, errors) = (batcher.clone(), errors.clone());
-                let worker = Worker::new(
-                    cluster,
-                    engines,
-                    recordings,
-                    worker_mailbox,
-                    count,
-                    errors,
-                    batcher,
-                );
-                std::thread::Builder::new()
-                    .name(format!("battles-{number}"))
-                    .spawn(move || worker.run())?;
-                Ok(WorkerHandle { mailbox, replicas })
+                let worker = Worker::new(cluster, engines, recordings, mailbox, errors.clone());
+                Runner::start(number, worker, batcher.clone())
             })
             .collect::<std::io::Result<_>>()?;
         Ok(Self {
             cluster: cluster.clone(),
             runtime: tokio::runtime::Handle::current(),
             workers,
+            inline_steps: if simulates_slow_workers() { 0 } else { INLINE_STEPS_MAX },
             errors,
         })
     }
 
-    /// Runs `send`, and wakes each worker only once for all the work that it sends. `send` must not wait for a worker.
+    /// Runs `send`, and then has the workers process all the work that it sent. Light work is done on this thread before
+    /// the call returns (`host/runner.rs`), so the caller must hold no lock. `send` must not wait for a worker.
     pub fn batched(&self, send: impl FnOnce()) {
-        mailbox::batched(self.workers.iter().map(|worker| &*worker.mailbox), send);
+        let written = mailbox::batched(send);
+        let mut steps = self.inline_steps;
+        for worker in self.workers.iter().filter(|it| it.mailbox.take_deferred_wake()) {
+            worker.run_or_wake(&mut steps);
+        }
+        if let Err(panic) = written {
+            std::panic::resume_unwind(panic);
+        }
     }
 
     /// Builds the room's replica unless it exists, then attaches the given sockets.
@@ -195,7 +188,7 @@ impl BattleHost {
 
     /// Returns the number of replicas on this node, including those of battles that have just ended.
     pub fn replicas(&self) -> usize {
-        self.workers.iter().map(|worker| worker.replicas.load(Ordering::Relaxed)).sum()
+        self.workers.iter().map(|worker| worker.replicas()).sum()
     }
 
     /// Returns the replica error counters since startup, by name.
@@ -210,6 +203,14 @@ impl BattleHost {
             .fold(0_usize, |sum, byte| sum.wrapping_mul(31).wrapping_add(byte.into()));
         &self.workers[hash % self.workers.len()].mailbox
     }
+}
+
+/// Returns whether a test delays the workers' threads, in which case all work must go through them.
+fn simulates_slow_workers() -> bool {
+    #[cfg(feature = "failpoints")]
+    return fail::list().iter().any(|(name, _)| name == "battles");
+    #[cfg(not(feature = "failpoints"))]
+    false
 }
 
 impl Drop for BattleHost {

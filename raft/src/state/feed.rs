@@ -114,10 +114,7 @@ impl EffectFeed {
         loop {
             {
                 let mut queue = self.0.queue.lock();
-                if let Some(item) = queue.items.pop_front() {
-                    if let FeedItem::Applied(entry) = &item {
-                        queue.weight -= weight(entry);
-                    }
+                if let Some(item) = queue.pop() {
                     return Some(item);
                 }
                 if queue.closed {
@@ -128,6 +125,16 @@ impl EffectFeed {
             self.0.item_ready.notified().await;
         }
     }
+
+    /// Returns whether no item is waiting.
+    pub fn is_empty(&self) -> bool {
+        self.0.queue.lock().items.is_empty()
+    }
+
+    /// Receives the next item if there is one.
+    pub fn try_recv(&mut self) -> Option<FeedItem> {
+        self.0.queue.lock().pop()
+    }
 }
 
 impl Drop for EffectFeed {
@@ -137,6 +144,14 @@ impl Drop for EffectFeed {
 }
 
 impl FeedQueue {
+    fn pop(&mut self) -> Option<FeedItem> {
+        let item = self.items.pop_front()?;
+        if let FeedItem::Applied(entry) = &item {
+            self.weight -= weight(entry);
+        }
+        Some(item)
+    }
+
     fn reset(&mut self, index: u64) {
         self.items.clear();
         self.weight = 0;

@@ -29,6 +29,8 @@ use crate::replica::REPLAY_CPU_FACTOR;
 
 /// Interval at which a running replay checks for players who have started to wait for it.
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
+/// Nice value of the workers' threads and their replay threads.
+const WORKER_NICENESS: i32 = 5;
 /// Duration of one pause, and the interval at which it is renewed. A pause expires on its own if this node dies.
 const PAUSE_MS: u32 = 30_000;
 const RENEW_PAUSE: Duration = Duration::from_secs(20);
@@ -126,11 +128,23 @@ impl Worker {
     }
 }
 
-/// Starts the replay thread. It inherits the worker's priority and exits with the worker.
+/// Gives sockets and Raft priority over the calling thread.
+pub(super) fn lower_priority() {
+    // On Linux, this affects only the calling thread.
+    if let Err(error) = rustix::process::setpriority_process(None, WORKER_NICENESS) {
+        debug!(%error, "cannot lower the priority of a battle worker");
+    }
+}
+
+/// Starts the replay thread, which exits with the worker.
 fn start_thread() -> Sender<Job> {
     let (jobs, queue) = channel::<Job>();
     let thread = std::thread::Builder::new().name("replays".into());
-    if let Err(error) = thread.spawn(move || queue.into_iter().for_each(|job| job())) {
+    let run = move || {
+        lower_priority();
+        queue.into_iter().for_each(|job| job());
+    };
+    if let Err(error) = thread.spawn(run) {
         debug!(%error, "failed to start the replay thread");
     }
     jobs

@@ -10,7 +10,7 @@ use super::failed;
 use super::mailbox::RoomWork;
 use super::repair::count;
 use super::room::{PROPOSAL_RETRY_INTERVAL, abort};
-use super::worker::{IDLE_SLEEP, Worker};
+use super::worker::Worker;
 
 /// Interval between periodic polls of a room. Log time may drift from the local clock, and the coordinator may change.
 const POLL_PERIOD: Duration = Duration::from_secs(1);
@@ -18,15 +18,14 @@ const POLL_PERIOD: Duration = Duration::from_secs(1);
 const POLL_SLACK: Duration = Duration::from_millis(50);
 
 impl Worker {
-    /// Polls the rooms that have changed or whose timer has expired: proposes due commands and resends states. Returns
-    /// the maximum time to sleep before the next call.
-    pub(super) fn poll_rooms(&mut self, touched: Vec<RoomId>) -> Duration {
+    /// Polls rooms that have changed or whose timer has expired: proposes due commands and resends states.
+    pub(super) fn poll_rooms(&mut self, rooms: Vec<RoomId>) {
         let cluster = self.cluster.clone();
         let (now, me) = (cluster.log_time(), cluster.node());
         let level = LazyCell::new(|| cluster.read(|machine, _| machine.level()).value);
         let is_single_node = !self.cluster.has_peers();
         let (mut due, mut broken, mut rank) = (Vec::new(), Vec::new(), None);
-        for id in touched.into_iter().chain(self.take_due_rooms()) {
+        for id in rooms {
             let Some(room) = self.rooms.get_mut(&id) else { continue };
             if room.needs_replay {
                 self.replay_in_background(id, RoomWork::default());
@@ -98,12 +97,15 @@ impl Worker {
         for command in due {
             self.propose(command);
         }
-        let next = self.poll_schedule.first();
-        next.map_or(IDLE_SLEEP, |(at, _)| at.saturating_duration_since(Instant::now()))
+    }
+
+    /// Returns the time at which the next poll timer expires.
+    pub(super) fn next_poll(&self) -> Option<Instant> {
+        self.poll_schedule.first().map(|(at, _)| *at)
     }
 
     /// Removes and returns the rooms whose poll timer has expired.
-    fn take_due_rooms(&mut self) -> Vec<RoomId> {
+    pub(super) fn take_due_rooms(&mut self) -> Vec<RoomId> {
         let now = Instant::now();
         let mut rooms = Vec::new();
         while let Some((at, id)) = self.poll_schedule.pop_first() {

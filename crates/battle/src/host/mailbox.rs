@@ -13,7 +13,7 @@
 
 use std::cell::Cell;
 use std::collections::HashMap;
-use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
+use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::thread::{self, Thread};
@@ -43,15 +43,12 @@ thread_local! {
     static IS_BATCHING: Cell<bool> = const { Cell::new(false) };
 }
 
-/// Runs `write`, and only then wakes the workers of the mailboxes to which it has written.
-pub(super) fn batched<'a>(mailboxes: impl Iterator<Item = &'a Mailbox>, write: impl FnOnce()) {
+/// Runs `write` without waking any worker. The caller must then check [`Mailbox::take_deferred_wake`].
+pub(super) fn batched(write: impl FnOnce()) -> thread::Result<()> {
     IS_BATCHING.set(true);
     let written = catch_unwind(AssertUnwindSafe(write));
     IS_BATCHING.set(false);
-    mailboxes.filter(|it| it.is_wake_due.swap(false, Ordering::AcqRel)).for_each(Mailbox::wake);
-    if let Err(panic) = written {
-        resume_unwind(panic);
-    }
+    written
 }
 
 /// A closure to run on a replica. It receives `None` if there is no replica.
@@ -287,6 +284,13 @@ struct MailboxState {
     closed: bool,
 }
 
+impl MailboxState {
+    fn take(&mut self) -> Delivery {
+        (self.indices, self.full) = Default::default();
+        std::mem::take(&mut self.delivery)
+    }
+}
+
 /// Pending work of one battle worker.
 ///
 /// The worker runs at a low priority, so it must hold the lock only briefly. Otherwise senders would block until it is
@@ -379,19 +383,32 @@ impl Mailbox {
         self.wake();
     }
 
-    fn wake(&self) {
+    /// Sets the thread that [`Self::wait`] blocks. Must be called before any work is written.
+    pub(super) fn set_worker(&self, thread: Thread) {
+        self.worker.get_or_init(|| thread);
+    }
+
+    /// Returns whether a batch has written to this mailbox since the last call.
+    pub(super) fn take_deferred_wake(&self) -> bool {
+        self.is_wake_due.swap(false, Ordering::AcqRel)
+    }
+
+    /// Notifies the worker's thread of new work.
+    pub(super) fn wake(&self) {
         if IS_BATCHING.get() {
             self.is_wake_due.store(true, Ordering::Release);
-        } else if self.is_parked.swap(false, Ordering::AcqRel)
-            && let Some(worker) = self.worker.get()
-        {
-            worker.unpark();
+        } else if self.is_parked.swap(false, Ordering::AcqRel) {
+            self.interrupt();
         }
+    }
+
+    /// Ends the current or next [`Self::wait`], even if there is no work.
+    pub(super) fn interrupt(&self) {
+        self.worker.get().into_iter().for_each(Thread::unpark);
     }
 
     /// Blocks until there is work, the mailbox is closed, or the timeout expires. Only called by the worker.
     pub(super) fn wait(&self, timeout: Duration) {
-        self.worker.get_or_init(thread::current);
         self.is_parked.store(true, Ordering::Release);
         // A sender that wrote before the flag was set will not unpark this thread, so check first.
         let is_idle = {
@@ -404,18 +421,19 @@ impl Mailbox {
         self.is_parked.store(false, Ordering::Release);
     }
 
+    /// Takes the pending work if it consists only of work items, and `accept` returns `true` for them.
+    pub(super) fn take_items_if(
+        &self,
+        accept: impl FnOnce(&[(RoomId, RoomWork)]) -> bool,
+    ) -> Option<Vec<(RoomId, RoomWork)>> {
+        let mut locked = self.state.lock();
+        let Delivery { replayed, work_items, reconcile } = &locked.delivery;
+        (replayed.is_empty() && !reconcile && accept(work_items)).then(|| locked.take().work_items)
+    }
+
     /// Takes all pending work. Returns `None` once the mailbox is closed and empty.
     pub(super) fn take(&self) -> Option<Delivery> {
         let mut locked = self.state.lock();
-        if locked.delivery.is_empty() && locked.closed {
-            return None;
-        }
-        let (closed, held) = (locked.closed, std::mem::take(&mut locked.held));
-        let taken = std::mem::replace(
-            &mut *locked,
-            MailboxState { closed, held, ..MailboxState::default() },
-        );
-        drop(locked);
-        Some(taken.delivery)
+        (!locked.delivery.is_empty() || !locked.closed).then(|| locked.take())
     }
 }

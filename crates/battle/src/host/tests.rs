@@ -25,6 +25,7 @@ use crate::message::WireMessage;
 use crate::replica::InputResult;
 use crate::view::View;
 
+mod inline;
 mod repeat_close;
 mod seats;
 

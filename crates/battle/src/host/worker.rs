@@ -1,10 +1,9 @@
-//! The battle worker thread. It processes one mailbox delivery at a time, and proposes due commands in between.
+//! A battle worker's rooms, and how it processes a work item. `host/runner.rs` decides on which thread that happens.
 
 use std::collections::{BTreeSet, HashMap};
 use std::sync::Arc;
-use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::mpsc::Sender;
-use std::time::{Duration, Instant};
+use std::time::Instant;
 
 use serverv2_machine::{
     BattleSetup, Command, Digest, NodeId, NumberedInput, RoomId, Seat, WallTime,
@@ -15,17 +14,10 @@ use tracing::{debug, error, info, warn};
 use super::background::{Job, ReplayInProgress};
 use super::mailbox::{CommittedEnd, Mailbox, PendingSeatSocket, RoomWork, SeatSocket};
 use super::repair::{ReplicaErrorCounts, build, count};
+use super::repeat_close;
 use super::room::{HostedRoom, abort};
-use super::{EmitBatcher, repeat_close};
 use crate::engines::Engines;
 use crate::recording::{LIVE_BYTES_MAX, Recorder, Recordings};
-
-/// Nice value of the workers, which gives sockets and Raft priority over battles.
-const WORKER_NICENESS: i32 = 5;
-/// Number of rooms whose messages are flushed together, if that many have work.
-const ROOMS_PER_FLUSH: usize = 8;
-/// Maximum sleep of an idle worker.
-pub(super) const IDLE_SLEEP: Duration = Duration::from_secs(5);
 
 pub(super) struct Worker {
     pub(super) cluster: Cluster,
@@ -33,10 +25,7 @@ pub(super) struct Worker {
     pub(super) recordings: Arc<Recordings>,
     pub(super) runtime: tokio::runtime::Handle,
     pub(super) mailbox: Arc<Mailbox>,
-    /// Number of rooms, published for other threads.
-    replicas: Arc<AtomicUsize>,
     pub(super) errors: Arc<ReplicaErrorCounts>,
-    batcher: EmitBatcher,
     pub(super) rooms: HashMap<RoomId, HostedRoom>,
     /// Rooms that are being replayed, and the job queue of the replay thread.
     pub(super) replaying: HashMap<RoomId, ReplayInProgress>,
@@ -54,9 +43,7 @@ impl Worker {
         engines: &Engines,
         recordings: &Arc<Recordings>,
         mailbox: Arc<Mailbox>,
-        replicas: Arc<AtomicUsize>,
         errors: Arc<ReplicaErrorCounts>,
-        batcher: EmitBatcher,
     ) -> Self {
         Self {
             cluster: cluster.clone(),
@@ -64,9 +51,7 @@ impl Worker {
             recordings: recordings.clone(),
             runtime: tokio::runtime::Handle::current(),
             mailbox,
-            replicas,
             errors,
-            batcher,
             rooms: HashMap::new(),
             replaying: HashMap::new(),
             replays: None,
@@ -75,55 +60,13 @@ impl Worker {
         }
     }
 
-    /// Runs until the mailbox is closed.
-    pub(super) fn run(mut self) {
-        // On Linux, this only lowers the priority of the calling thread.
-        if let Err(error) = rustix::process::setpriority_process(None, WORKER_NICENESS) {
-            debug!(%error, "cannot lower the priority of a battle worker");
-        }
-        let batcher = self.batcher.clone();
-        let mut touched: Vec<RoomId> = Vec::new();
-        loop {
-            self.replicas.store(self.rooms.len() + self.replaying.len(), Ordering::Relaxed);
-            let mut timeout = IDLE_SLEEP;
-            batcher(&mut || timeout = self.poll_rooms(std::mem::take(&mut touched)));
-            self.mailbox.wait(timeout);
-            #[cfg(feature = "failpoints")]
-            fail::fail_point!("battles");
-            let Some(delivery) = self.mailbox.take() else { return };
-            for replayed in delivery.replayed {
-                touched.push(replayed.id);
-                let mut replayed = Some(replayed);
-                batcher(&mut || replayed.take().into_iter().for_each(|it| self.finish_replay(it)));
-            }
-            let reconcile = delivery.reconcile;
-            let mut items = delivery.work_items.into_iter().peekable();
-            while items.peek().is_some() {
-                batcher(&mut || {
-                    for position in 0..ROOMS_PER_FLUSH {
-                        // Scripted rules may take long, so the messages of earlier rooms are flushed before they run.
-                        let next = items
-                            .next_if(|(id, work)| position == 0 || !self.is_scripted(*id, work));
-                        let Some((id, work)) = next else { break };
-                        self.process(id, work, reconcile);
-                        touched.push(id);
-                    }
-                });
-            }
-            if reconcile {
-                batcher(&mut || self.reconcile());
-                touched.extend(self.rooms.keys());
-            }
-        }
-    }
-
-    fn is_scripted(&self, id: RoomId, work: &RoomWork) -> bool {
+    pub(super) fn is_scripted(&self, id: RoomId, work: &RoomWork) -> bool {
         let setup = self.rooms.get(&id).map(|room| room.replica.setup()).or(work.setup.as_ref());
         setup.is_some_and(|setup| setup.pack.is_scripted())
     }
 
     /// Processes a work item, unless its room needs a replay first.
-    fn process(&mut self, id: RoomId, mut work: RoomWork, reconcile: bool) {
+    pub(super) fn process(&mut self, id: RoomId, mut work: RoomWork, reconcile: bool) {
         if let (Some(setup), Some(coordinator)) = (work.setup.take(), work.coordinator)
             && !self.rooms.contains_key(&id)
         {
@@ -313,7 +256,7 @@ impl Worker {
     }
 
     /// Brings every replica up to date with the replicated state, and closes those whose rooms are gone.
-    fn reconcile(&mut self) {
+    pub(super) fn reconcile(&mut self) {
         info!(rooms = self.rooms.len(), "reconciling battles with the replicated state");
         self.replaying.values_mut().for_each(|replaying| replaying.missed_reconcile = true);
         let ids: Vec<RoomId> = self.rooms.keys().copied().collect();

@@ -44,6 +44,9 @@ use crate::sockets::wire::{
 /// Log target for the lines that record each delivered effect. `demo` prints them.
 pub const TRANSCRIPT: &str = "transcript";
 
+/// Maximum number of feed items that are delivered before the battle workers are given their work.
+const ITEMS_PER_BATCH_MAX: usize = 32;
+
 /// This node's sockets in a room, by seat.
 type SeatSockets = [Option<SeatSocket>; 2];
 
@@ -92,29 +95,40 @@ impl Dispatcher {
         // Index of the last reconciliation. It covers all effects up to there, including those that the feed has yet to
         // deliver.
         let mut reconciled_index = 0;
-        while let Some(item) = feed.recv().await {
-            match item {
-                FeedItem::Applied(entry) => {
-                    self.host.batched(|| self.deliver(&entry, entry.index > reconciled_index));
-                }
-                FeedItem::Reset { index } => {
-                    warn!(
-                        raft.index = index,
-                        "effects were skipped: reconciling with the state machine"
-                    );
-                    reconciled_index = self.reconcile();
-                    // Clear the cache after reading the state, because the effects that the state includes will not be
-                    // delivered.
-                    self.records.invalidate_all();
-                    self.reports.skipped(reconciled_index);
-                    if let Some(marks) = &self.marks {
-                        marks.mark_skipped();
+        while let Some(first) = feed.recv().await {
+            // Items that are already waiting share a batch. A backlog thus becomes too much work for this task, and is
+            // spread over the workers' threads.
+            let items = std::iter::once(first).chain(std::iter::from_fn(|| feed.try_recv()));
+            self.host.batched(|| {
+                for item in items.take(ITEMS_PER_BATCH_MAX) {
+                    match item {
+                        FeedItem::Applied(entry) => {
+                            self.deliver(&entry, entry.index > reconciled_index);
+                        }
+                        FeedItem::Reset { index } => reconciled_index = self.skip_to(index),
                     }
-                    self.delivered.send_replace(reconciled_index);
                 }
+            });
+            // The next items may be ready at once, and the sockets must first write what this batch has sent them.
+            if !feed.is_empty() {
+                tokio::task::yield_now().await;
             }
         }
         info!("the effect feed has ended");
+    }
+
+    /// Handles a gap in the feed. Returns the index up to which the reconciliation covers all effects.
+    fn skip_to(&self, index: u64) -> u64 {
+        warn!(raft.index = index, "effects were skipped: reconciling with the state machine");
+        let reconciled_index = self.reconcile();
+        // Clear the cache after reading the state, because the effects that the state includes will not be delivered.
+        self.records.invalidate_all();
+        self.reports.skipped(reconciled_index);
+        if let Some(marks) = &self.marks {
+            marks.mark_skipped();
+        }
+        self.delivered.send_replace(reconciled_index);
+        reconciled_index
     }
 
     /// Delivers an entry's acks, and its effects unless a reconciliation has already covered them.

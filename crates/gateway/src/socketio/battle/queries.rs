@@ -72,7 +72,8 @@ impl Gateway {
         loop {
             let (reply, mut replied) = oneshot::channel();
             let pending_query = ReplicaQuery { query: Some(query), reply: Some(reply) };
-            self.host.with_replica(room, move |replica| pending_query.run(replica));
+            let query_on_worker = move |replica: Option<&mut Replica>| pending_query.run(replica);
+            self.host.batched(|| self.host.with_replica(room, query_on_worker));
             let replied = loop {
                 let replied =
                     timeout_at(until.min(Instant::now() + REPLICA_POLL_INTERVAL), &mut replied)

@@ -1,0 +1,137 @@
+//! Runs a battle worker, either on its own thread or on the thread that has just sent it work.
+//!
+//! A turn of the built-in engine takes less time than waking the worker's thread and then the sockets' thread again. If
+//! the worker is idle, a sender therefore does a small amount of such work itself. Scripted rules, new replicas, timers
+//! and larger amounts of work always go to the worker's thread, so a sender never waits for them.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
+use std::time::{Duration, Instant};
+
+use parking_lot::Mutex;
+use serverv2_machine::RoomId;
+
+use super::EmitBatcher;
+use super::background::lower_priority;
+use super::mailbox::{Delivery, Mailbox, RoomWork};
+use super::worker::Worker;
+
+/// Number of rooms whose messages are flushed together, if that many have work.
+const ROOMS_PER_FLUSH: usize = 8;
+/// Maximum sleep of an idle worker.
+const IDLE_SLEEP: Duration = Duration::from_secs(5);
+/// Maximum number of work items and inputs that a sender processes itself, for all workers together.
+pub(super) const INLINE_STEPS_MAX: usize = 32;
+
+/// A worker, its mailbox and its thread.
+pub(super) struct Runner {
+    pub(super) mailbox: Arc<Mailbox>,
+    /// The worker, and the time until which its thread sleeps. The thread holds the lock while it is awake.
+    state: Mutex<(Worker, Instant)>,
+    /// Number of rooms, published for other threads.
+    replicas: AtomicUsize,
+}
+
+impl Runner {
+    /// Starts the worker's thread, which runs until the mailbox is closed.
+    pub(super) fn start(
+        number: usize,
+        worker: Worker,
+        batcher: EmitBatcher,
+    ) -> std::io::Result<Arc<Self>> {
+        let mailbox = worker.mailbox.clone();
+        let state = Mutex::new((worker, Instant::now()));
+        let runner = Arc::new(Self { mailbox, state, replicas: AtomicUsize::new(0) });
+        let own = runner.clone();
+        let builder = std::thread::Builder::new().name(format!("battles-{number}"));
+        runner.mailbox.set_worker(builder.spawn(move || own.run(&batcher))?.thread().clone());
+        Ok(runner)
+    }
+
+    pub(super) fn replicas(&self) -> usize {
+        self.replicas.load(Ordering::Relaxed)
+    }
+
+    /// Processes the pending work on this thread if it fits in `steps`, which is reduced accordingly. Otherwise wakes
+    /// the worker's thread.
+    pub(super) fn run_or_wake(&self, steps: &mut usize) {
+        let Some(mut state) = self.state.try_lock() else { return self.mailbox.wake() };
+        let (worker, sleeps_until) = &mut *state;
+        let is_light = |items: &[(RoomId, RoomWork)]| {
+            let mut left = *steps;
+            let fits = items.iter().all(|(id, work)| {
+                left.checked_sub(1 + work.inputs.len()).inspect(|rest| left = *rest).is_some()
+                    && work.setup.is_none()
+                    && !worker.is_scripted(*id, work)
+            });
+            if fits {
+                *steps = left;
+            }
+            fits
+        };
+        let Some(items) = self.mailbox.take_items_if(is_light) else {
+            drop(state);
+            return self.mailbox.wake();
+        };
+        let touched = items.iter().map(|(id, _)| *id).collect();
+        items.into_iter().for_each(|(id, work)| worker.process(id, work, false));
+        self.poll(worker, touched);
+        let has_earlier_timer = worker.next_poll().is_some_and(|at| at < *sleeps_until);
+        drop(state);
+        if has_earlier_timer {
+            self.mailbox.interrupt();
+        }
+    }
+
+    fn run(&self, batcher: &EmitBatcher) {
+        lower_priority();
+        let mut wake_at = Instant::now();
+        loop {
+            self.mailbox.wait(wake_at.saturating_duration_since(Instant::now()));
+            let mut state = self.state.lock();
+            let (worker, sleeps_until) = &mut *state;
+            #[cfg(feature = "failpoints")]
+            fail::fail_point!("battles");
+            let Some(delivery) = self.mailbox.take() else { return };
+            let mut rooms = deliver(worker, delivery, batcher);
+            rooms.extend(worker.take_due_rooms());
+            batcher(&mut || self.poll(worker, std::mem::take(&mut rooms)));
+            wake_at = worker.next_poll().unwrap_or_else(|| Instant::now() + IDLE_SLEEP);
+            *sleeps_until = wake_at;
+        }
+    }
+
+    fn poll(&self, worker: &mut Worker, rooms: Vec<RoomId>) {
+        worker.poll_rooms(rooms);
+        self.replicas.store(worker.rooms.len() + worker.replaying.len(), Ordering::Relaxed);
+    }
+}
+
+/// Processes a delivery on the worker's thread, and returns the rooms that it concerned.
+fn deliver(worker: &mut Worker, delivery: Delivery, batcher: &EmitBatcher) -> Vec<RoomId> {
+    let Delivery { replayed, work_items, reconcile } = delivery;
+    let mut touched = Vec::new();
+    for replayed in replayed {
+        touched.push(replayed.id);
+        let mut replayed = Some(replayed);
+        batcher(&mut || replayed.take().into_iter().for_each(|it| worker.finish_replay(it)));
+    }
+    let mut items = work_items.into_iter().peekable();
+    while items.peek().is_some() {
+        batcher(&mut || {
+            for position in 0..ROOMS_PER_FLUSH {
+                // Scripted rules may take long, so the messages of earlier rooms are flushed before they run.
+                let next =
+                    items.next_if(|(id, work)| position == 0 || !worker.is_scripted(*id, work));
+                let Some((id, work)) = next else { break };
+                worker.process(id, work, reconcile);
+                touched.push(id);
+            }
+        });
+    }
+    if reconcile {
+        batcher(&mut || worker.reconcile());
+        touched.extend(worker.rooms.keys());
+    }
+    touched
+}
