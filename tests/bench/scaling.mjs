@@ -5,19 +5,19 @@
 //   SERVERV2_BIN=… node tests/bench/scaling.mjs [builtin] [showdown] [NODES…]
 
 import assert from 'node:assert/strict'
-import { execFile } from 'node:child_process'
 import { readdirSync, readFileSync } from 'node:fs'
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { promisify } from 'node:util'
 
 import { open, teamOf, within } from '../js/fighter.mjs'
+import { addLearner, operate } from '../js/learners.mjs'
 import { bundle } from '../js/rules/bundles.mjs'
-import { createGuest, freePorts, Node, startCluster } from '../js/server.mjs'
+import { createGuest, startCluster } from '../js/server.mjs'
 
 /**
+ * @typedef {import('../js/server.mjs').Node} Node
  * @typedef {{ battles: number, turns: number, turnMs: number, join: (id: string, seat: number) => object }} Game
  * @typedef {{ id: string, url: string, socket: import('socket.io-client').Socket }} Player
  * @typedef {{ total: number[], idle: number[], leader: number, choices: number, seconds: number }} Result
@@ -41,30 +41,7 @@ const TICKS_PER_SECOND = 100
 // Each node adds a listener that kills it on exit.
 process.setMaxListeners(0)
 
-const dataDir = node => node.args[node.args.indexOf('--data-dir') + 1]
-const operate = (node, ...args) => promisify(execFile)(process.env.SERVERV2_BIN, [...args, '--data-dir', dataDir(node)])
 const get = async url => (await fetch(url)).json()
-
-/** Adds a learner to the nodes. @param {Node[]} nodes @param {string} folder */
-async function addLearner(nodes, folder) {
-  const id = nodes.length + 1
-  const address = `127.0.0.1:${(await freePorts(1))[0]}`
-  const { AGENT_BIND: _, ...shared } = nodes[0].env
-  const env = { ...shared, NODE_ID: String(id), PEERS: `${shared.PEERS},${id}=${address}`, PEER_BIND: address }
-  const node = new Node(['run', '--port', '0', '--data-dir', join(folder, `node-${id}`)], undefined, env)
-  nodes.push(node)
-  const add = async (attempts = 20) => {
-    try {
-      await operate(nodes[0], 'cluster', 'add', `${id}=${address}`)
-    } catch (error) {
-      // The new node may not be listening yet.
-      if (attempts === 0) throw error
-      await sleep(POLL_MS)
-      await add(attempts - 1)
-    }
-  }
-  await Promise.all([node.start(), add()])
-}
 
 /** Returns the CPU seconds of each node and its descendants, living or not. @param {Node[]} nodes */
 function cpuSeconds(nodes) {

@@ -4,10 +4,14 @@
 // attempt is within the limits: a slow host needs more attempts, and a regression fails all of them.
 
 import assert from 'node:assert/strict'
+import { mkdtemp, rm } from 'node:fs/promises'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
 import { after, before, test } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
 
 import { Fighter } from './fighter.mjs'
+import { addLearner } from './learners.mjs'
 import { startCluster } from './server.mjs'
 
 /** @typedef {Record<'entries' | 'syncs' | 'messages' | 'append' | 'heartbeat' | 'forward', number>} Counts */
@@ -153,4 +157,27 @@ test('a burst of choices shares entries, syncs and peer messages', async t => {
   const entries = 0.5
   const limits = { entries, syncs: NODES * entries, append: FOLLOWERS * entries, messages: 12 * entries }
   await assertPerChoice(t, BURST_PAIRS, limits, fighters => playTurn(fighters, 'together'))
+})
+
+test('a learner gets few heartbeats, however often the nodes confirm the leader', async t => {
+  const [folder, nodes] = [await mkdtemp(join(tmpdir(), 'serverv2-js-')), [...cluster.nodes]]
+  t.after(async () => {
+    await nodes[NODES]?.kill()
+    await rm(folder, { recursive: true, force: true })
+  })
+  await addLearner(nodes, folder)
+  const responses = async () => {
+    const page = await (await fetch(`${nodes[NODES].url}/metrics`)).text()
+    return Number(/^serverv2_peer_messages_sent_total\{.*kind="response".* (\d+)$/m.exec(page)[1])
+  }
+  // Heartbeats are at least 100 ms apart. The leader's timer and the four nodes' reads would cause 35 per second.
+  const perSecondMax = 18
+  let perSecond
+  for (const started = Date.now(); Date.now() - started < DEADLINE_MS; ) {
+    const [since, before] = [performance.now(), await responses()]
+    await sleep(2_000)
+    perSecond = ((await responses()) - before) / ((performance.now() - since) / 1_000)
+    if (perSecond > 0 && perSecond <= perSecondMax) return t.diagnostic(`${perSecond} responses per second`)
+  }
+  assert.fail(`${perSecond} responses per second`)
 })

@@ -20,7 +20,7 @@ use openraft::raft::{
 use openraft::{OptionalSend, RaftNetworkFactory, RaftNetworkV2};
 use parking_lot::Mutex;
 use serverv2_storage::StorageError;
-use tokio::time::Instant;
+use tokio::time::{Instant, sleep_until};
 
 use super::snapshots::SnapshotReceivers;
 use crate::disk::DiskSnapshot;
@@ -37,6 +37,10 @@ use crate::types::{LogId, Member, TypeConfig, Vote};
 const APPEND_TIMEOUT: Duration = Duration::from_secs(2);
 /// Timeout for a peer to confirm that it has applied a snapshot.
 const HAS_APPLIED_TIMEOUT: Duration = Duration::from_secs(3);
+
+/// Minimum time between heartbeats to a learner. openraft sends every peer a heartbeat for each read index, which every
+/// node requests regularly, so their number would grow with the square of the cluster's size. Only voters confirm reads.
+const LEARNER_HEARTBEAT_INTERVAL: Duration = Duration::from_millis(100);
 
 /// Result of one append request in a stream.
 type AppendResult = Result<StreamAppendResult<TypeConfig>, RPCError<TypeConfig>>;
@@ -60,6 +64,8 @@ pub(crate) struct PeerClient {
     receivers: Arc<SnapshotReceivers>,
     /// Position of a snapshot that was sent but not acknowledged.
     unacked_snapshot: Option<u64>,
+    /// Time of the last heartbeat, if this client sends heartbeats.
+    heartbeat_at: Option<Instant>,
 }
 
 /// Tracks a peer's reachability, so that changes are logged instead of every failure.
@@ -107,7 +113,12 @@ impl RaftNetworkFactory<TypeConfig> for Network {
         let reachability = self.reachability_by_peer.entry(target).or_default().clone();
         let link = self.peers.lazy_link(target);
         let (stores, receivers) = (self.stores.clone(), self.receivers.clone());
-        PeerClient { link, stores, reachability, receivers, unacked_snapshot: None }
+        let (unacked_snapshot, heartbeat_at) = (None, None);
+        PeerClient { link, stores, reachability, receivers, unacked_snapshot, heartbeat_at }
+    }
+
+    async fn new_heartbeat_client(&mut self, target: u64, member: &Member) -> PeerClient {
+        PeerClient { heartbeat_at: Some(Instant::now()), ..self.new_client(target, member).await }
     }
 }
 
@@ -154,6 +165,7 @@ impl RaftNetworkV2<TypeConfig> for PeerClient {
         });
         let on_open = reachability.clone();
         Box::pin(async move {
+            self.pace_heartbeat().await;
             let opened = self.link.pipeline(requests, APPEND_TIMEOUT).await;
             if opened.is_err() {
                 on_open.log_result(peer, &opened);
@@ -271,6 +283,19 @@ impl Drop for SnapshotTransferGuard {
 }
 
 impl PeerClient {
+    /// Delays a heartbeat to a learner. openraft merges the heartbeats that become due meanwhile.
+    async fn pace_heartbeat(&mut self) {
+        let Some(last) = self.heartbeat_at else { return };
+        let is_learner = {
+            let state = self.link.own().shared_state.read();
+            state.members.membership().learner_ids().any(|id| id == self.link.peer())
+        };
+        if is_learner {
+            sleep_until(last + LEARNER_HEARTBEAT_INTERVAL).await;
+        }
+        self.heartbeat_at = Some(Instant::now());
+    }
+
     fn outgoing(
         &self,
         snapshot: &DiskSnapshot,
