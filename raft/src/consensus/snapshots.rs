@@ -11,18 +11,19 @@ use std::time::{Duration, Instant};
 use openraft::async_runtime::WatchReceiver;
 use parking_lot::Mutex;
 use tokio::sync::{Notify, watch};
-use tokio::time::sleep;
+use tokio::time::{sleep, timeout};
 
 use super::Raft;
 use crate::environment;
 use crate::state::SharedState;
+use crate::state::records::SMALL_LAYER_BYTES;
 use crate::types::LogId;
 use crate::types::error::StopReason;
 
-/// Minimum interval between checks for a due snapshot.
+/// Minimum and maximum interval between checks for a due snapshot.
 const CHECK_INTERVAL: Duration = Duration::from_millis(50);
-/// Size of the changed records above which a shutdown takes a snapshot, and the longest time that it waits for it.
-const SHUTDOWN_BYTES_MIN: usize = 64 * 1024;
+const IDLE_CHECK_INTERVAL: Duration = Duration::from_secs(1);
+/// Longest time that a shutdown waits for its snapshot.
 const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(2);
 /// Maximum time for which a snapshot is postponed while a node is receiving one.
 const SENDING_MAX: Duration = Duration::from_secs(600);
@@ -84,7 +85,7 @@ pub(crate) async fn snapshot_before_shutdown(raft: &Raft, shared_state: &SharedS
     let deadline = environment::now() + SHUTDOWN_TIMEOUT;
     let is_taken = || raft.metrics().borrow_watched().snapshot >= applied;
     // The trigger is ignored while a snapshot is being built, so it is repeated.
-    while changed_bytes > SHUTDOWN_BYTES_MIN
+    while changed_bytes > SMALL_LAYER_BYTES
         && !is_taken()
         && environment::now() < deadline
         && raft.trigger().snapshot().await.is_ok()
@@ -112,8 +113,11 @@ impl SnapshotScheduler {
         let mut metrics = self.raft.metrics();
         // Index of the newest snapshot at the time of the last trigger.
         let mut requested_at = None;
+        let mut triggered_at = environment::now();
         loop {
-            let is_worthwhile = self.shared_state.read().records.is_checkpoint_worthwhile();
+            let since_last = environment::now().saturating_duration_since(triggered_at);
+            let is_worthwhile =
+                self.shared_state.read().records.is_checkpoint_worthwhile(since_last);
             let due = {
                 let metrics = metrics.borrow_watched();
                 let newest = metrics.snapshot.map(|at| at.index);
@@ -130,7 +134,7 @@ impl SnapshotScheduler {
                 (is_due && !is_triggered && !is_postponed()).then_some(newest)
             };
             if let Some(newest) = due {
-                requested_at = Some(newest);
+                (requested_at, triggered_at) = (Some(newest), environment::now());
                 if self.raft.trigger().snapshot().await.is_err() {
                     return;
                 }
@@ -138,7 +142,7 @@ impl SnapshotScheduler {
             // Rate-limit the checks: the metrics change with every entry, and snapshots are thousands of entries apart.
             let changed = async {
                 sleep(CHECK_INTERVAL).await;
-                metrics.changed().await
+                timeout(IDLE_CHECK_INTERVAL, metrics.changed()).await.unwrap_or(Ok(()))
             };
             let is_requested = tokio::select! {
                 changed = changed => match changed {

@@ -14,6 +14,7 @@ use std::collections::BTreeMap;
 use std::collections::btree_map;
 use std::iter::Peekable;
 use std::sync::{Arc, OnceLock};
+use std::time::Duration;
 
 use serverv2_machine::{CodecError, KeyValue, Order, RecordIter, Records, Value};
 use serverv2_storage::{RecordBase, RecordChange, StorageError};
@@ -21,8 +22,13 @@ use tokio::sync::Notify;
 
 /// Layer size in bytes above which a checkpoint is requested.
 const LAYER_BYTES_MAX: usize = 32 * 1024 * 1024;
-/// Layer size in bytes below which it is never a reason for a checkpoint.
+/// Layer size in bytes above which a checkpoint is worthwhile at any time.
 const LAYER_BYTES_MIN: usize = 2 * 1024 * 1024;
+/// Time after which a smaller layer is worth a checkpoint too. Each record that a restart replays may need its range of
+/// the base verified first, so this limits the start after a crash to a few seconds of changes.
+const LAYER_AGE_MAX: Duration = Duration::from_secs(5);
+/// Size of a layer that is never worth a checkpoint.
+pub(crate) const SMALL_LAYER_BYTES: usize = 64 * 1024;
 /// Memory overhead of a record in a layer, in addition to its key and value: pointers, counters and the tree node.
 const RECORD_OVERHEAD_BYTES: usize = 100;
 
@@ -205,8 +211,10 @@ impl OverlayRecords {
 
     /// Whether a checkpoint is worth its cost. A restart has to rebuild the active layer from the Raft log, but every
     /// checkpoint also writes the whole state machine.
-    pub(crate) fn is_checkpoint_worthwhile(&self) -> bool {
-        self.active.bytes > LAYER_BYTES_MIN.max(self.machine_bytes)
+    pub(crate) fn is_checkpoint_worthwhile(&self, since_last: Duration) -> bool {
+        let bytes_min =
+            if since_last < LAYER_AGE_MAX { LAYER_BYTES_MIN } else { SMALL_LAYER_BYTES };
+        self.active.bytes > bytes_min.max(self.machine_bytes)
     }
 
     /// Returns the size of the writes that have not been merged into the base.

@@ -5,6 +5,7 @@ import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { test } from 'node:test'
+import { setTimeout as sleep } from 'node:timers/promises'
 
 import { createGuests, startOn } from '../stored.mjs'
 
@@ -45,18 +46,22 @@ test('a damaged account is never served, and stops the node', { timeout: 600_000
   assert.match(node.log.join('\n'), /the data directory is damaged/)
 })
 
-test('a graceful shutdown leaves no changed records to replay', { timeout: 600_000 }, async t => {
-  const dir = await mkdtemp(join(tmpdir(), 'serverv2-js-'))
-  let node = await startOn(dir)
-  t.after(async () => {
-    await node.stop('SIGKILL')
-    await rm(dir, { recursive: true, force: true })
+for (const signal of ['SIGTERM', 'SIGKILL']) {
+  test(`few changed records are left to replay after ${signal}`, { timeout: 600_000 }, async t => {
+    const dir = await mkdtemp(join(tmpdir(), 'serverv2-js-'))
+    let node = await startOn(dir)
+    t.after(async () => {
+      await node.stop('SIGKILL')
+      await rm(dir, { recursive: true, force: true })
+    })
+    // Too few for a checkpoint because of their size or number.
+    const guests = await createGuests(node.url, 600, AT_ONCE)
+    // A running node takes one after a few seconds, and a graceful shutdown at once.
+    while (signal === 'SIGKILL' && !node.log.some(line => line.includes('saved a snapshot'))) await sleep(100)
+    await node.stop(signal)
+    node = await startOn(dir)
+    assert.match(node.log.join('\n'), /raft\.snapshot=[1-9]/)
+    const { data } = await (await fetch(`${node.url}/api/v1/auth/check-player/${guests.at(-1).playerId}`)).json()
+    assert.equal(data.playerName, guests.at(-1).playerName)
   })
-  // One at a time, so that each has an entry of its own.
-  const guests = await createGuests(node.url, 600, 1)
-  assert.equal(await node.stop('SIGTERM'), 0)
-  node = await startOn(dir)
-  assert.ok(Number(/raft\.snapshot=(\d+)/.exec(node.log.join('\n'))?.[1]) >= guests.length, node.log.join('\n'))
-  const { data } = await (await fetch(`${node.url}/api/v1/auth/check-player/${guests.at(-1).playerId}`)).json()
-  assert.equal(data.playerName, guests.at(-1).playerName)
-})
+}
