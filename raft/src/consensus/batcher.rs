@@ -192,7 +192,7 @@ impl Batcher {
             };
             match outcome {
                 WriteOutcome::Committed(index) => {
-                    self.hold_until_applied(batch, index);
+                    hold_until_applied(&self.shared_state, batch, index);
                     return true;
                 }
                 // The batch may still be committed. The request ids make a duplicate harmless.
@@ -203,19 +203,6 @@ impl Batcher {
             }
             self.backoff(&mut pause, previous_leader).await;
         }
-    }
-
-    /// Keeps the requests open until this node has applied their entry, which is what the callers wait for.
-    fn hold_until_applied(&self, batch: Vec<PendingProposal>, index: u64) {
-        // Not the state's own index, which advances before the callers are answered.
-        if self.shared_state.applied_at_least(index).now_or_never().is_some() {
-            return;
-        }
-        let shared_state = self.shared_state.clone();
-        tokio::spawn(async move {
-            shared_state.applied_at_least(index).await;
-            drop(batch);
-        });
     }
 
     /// Waits before the next attempt with exponential backoff, and returns early if the leader changes.
@@ -274,6 +261,19 @@ impl ProposalQueue {
         let count = batchable.count().max(1);
         Some(self.buffered.drain(..count).collect())
     }
+}
+
+/// Keeps the requests open until this node has applied their entry, which is what the callers wait for.
+fn hold_until_applied(shared_state: &SharedState, batch: Vec<PendingProposal>, index: u64) {
+    // Not the state's own index, which advances before the callers are answered.
+    if shared_state.applied_at_least(index).now_or_never().is_some() {
+        return;
+    }
+    let shared_state = shared_state.clone();
+    tokio::spawn(async move {
+        shared_state.applied_at_least(index).await;
+        drop(batch);
+    });
 }
 
 /// Fails proposals after consensus has stopped. Those that were not sent never will be.

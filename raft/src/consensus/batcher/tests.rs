@@ -2,12 +2,14 @@
 
 use std::collections::HashSet;
 
+use openraft::vote::leader_id_adv::LeaderId;
 use serverv2_machine::limits::REPORT_BYTES_MAX;
 use serverv2_machine::{
     Blob, CloseSession, Incarnation, JoinQueue, NodeId, Rendered, SessionKey, StoreReport, Tick,
 };
 
 use super::*;
+use crate::types::LogId;
 
 fn pending(
     requests: &Arc<RequestTracker>,
@@ -157,4 +159,18 @@ async fn only_unsent_proposal_fails_with_busy() {
     kept[0].phase.mark_unsent();
     assert!(wanted_handle.phase.cancel());
     assert!(retain_live(kept).is_empty(), "a cancelled proposal is not sent");
+}
+
+#[tokio::test]
+async fn committed_proposal_stays_open_until_its_caller_is_answered() {
+    let (pending, mut handle) = pending(&requests(), Tick.into(), later());
+    let shared_state = SharedState::default();
+    let applied = Some(LogId { leader_id: LeaderId { term: 1, node_id: 1 }, index: 7 });
+    // The applier has changed the state, and has yet to answer. A dropped proposal would fail as unknown.
+    shared_state.write().applied = applied;
+    hold_until_applied(&shared_state, vec![pending], 7);
+    tokio::task::yield_now().await;
+    assert_eq!(handle.rejected.try_recv(), Err(oneshot::error::TryRecvError::Empty));
+    shared_state.publish_applied(applied);
+    assert!(handle.rejected.await.is_err(), "the proposal is dropped");
 }
