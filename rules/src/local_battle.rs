@@ -10,7 +10,7 @@ use crate::battle_handle::{BattleHandle, RulesContext as Wanted};
 use crate::call::{BattleResult, Offers, RulesCommand, RulesError, RulesReply, Viewer};
 use crate::form::{Forms, is_form};
 use crate::pool::Pool;
-use crate::record::{Player, RECORD_FORMAT, Record, RulesVersion, Step, StepAction, StepTime};
+use crate::record::{Player, RECORD_FORMAT, Record, Step, StepAction, StepTime};
 use crate::rng::input_seed;
 
 /// Every viewer.
@@ -67,7 +67,7 @@ impl LocalBattle {
     ) -> Result<Self, RulesError> {
         let record = Record {
             format: RECORD_FORMAT,
-            rules: RulesVersion::from(&**pool.bundle()),
+            rules: pool.version(),
             seed: seed.iter().map(|byte| format!("{byte:02x}")).collect(),
             players,
             rule_set: pool.rule_sets().first().cloned(),
@@ -108,12 +108,8 @@ impl LocalBattle {
         pool: Arc<Pool>,
         record: &Record,
     ) -> Result<(Self, Option<ReplayStop>), RulesError> {
-        let opening = Record {
-            rules: RulesVersion::from(&**pool.bundle()),
-            steps: Vec::new(),
-            error: None,
-            ..record.clone()
-        };
+        let opening =
+            Record { rules: pool.version(), steps: Vec::new(), error: None, ..record.clone() };
         let mut battle = Self::open(pool, opening, true)?;
         for (index, step) in record.steps.iter().enumerate() {
             if let Err(reason) = battle.apply(step.clone()) {

@@ -1,7 +1,7 @@
 //! The pool of runners for one bundle. Each runs several battles, and a spare is started before it is needed.
 
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
+use std::sync::{Arc, OnceLock};
 use std::thread::{self, JoinHandle};
 use std::time::Duration;
 
@@ -13,6 +13,7 @@ use crate::bundle::Bundle;
 use crate::call::{BundleInfo, RulesError};
 use crate::interpreter::Limits;
 use crate::process::Process;
+use crate::record::RulesVersion;
 use crate::runner::{Launch, RawReply, Runner, RunnerLoss};
 use crate::usage;
 
@@ -47,6 +48,8 @@ struct WorkerSlots {
 pub struct Pool {
     launch: Launch,
     bundle: Arc<Bundle>,
+    /// Computed once, because its digest covers the whole bundle.
+    version: OnceLock<RulesVersion>,
     limits: Limits,
     info: BundleInfo,
     rule_sets: Vec<Json>,
@@ -85,8 +88,18 @@ impl Pool {
             started => started?,
         };
         let slots = Mutex::new(WorkerSlots { active: vec![WorkerSlot::new(runner)], spare: None });
-        let (starting, battles) = (Mutex::new(()), AtomicU64::new(0));
-        Ok(Arc::new(Self { launch, bundle, limits, info, rule_sets, slots, starting, battles }))
+        let (version, starting, battles) = Default::default();
+        Ok(Arc::new(Self {
+            launch,
+            bundle,
+            version,
+            limits,
+            info,
+            rule_sets,
+            slots,
+            starting,
+            battles,
+        }))
     }
 
     /// Returns a new pool for the same rules, with an interpreter that has run no battles.
@@ -103,6 +116,11 @@ impl Pool {
     /// Returns the bundle.
     pub fn bundle(&self) -> &Arc<Bundle> {
         &self.bundle
+    }
+
+    /// Returns the version of the rules, as battle records name it.
+    pub fn version(&self) -> RulesVersion {
+        self.version.get_or_init(|| RulesVersion::from(&*self.bundle)).clone()
     }
 
     /// The rule sets that author tools play. Never empty; the default one is first.

@@ -105,7 +105,7 @@ impl Workbench {
         let Some(battle) = &self.battle else {
             return Scene { number: revision, error, replayed, ..Scene::default() };
         };
-        let RulesVersion { id, version, digest, .. } = RulesVersion::from(&**battle.pool.bundle());
+        let RulesVersion { id, version, digest, .. } = battle.pool.version();
         Scene {
             number: revision,
             pack: Some(LoadedPack { id, version, digest, loaded: self.loaded }),

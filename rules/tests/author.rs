@@ -18,9 +18,7 @@ use serverv2_rules::author::{
     BattleFile, BattleProblem, CheckOptions, CheckSummary, FAILED_BATTLE_FILE, ReplayOptions,
     TestOptions, TestResult, check, print_load_error, replay, test,
 };
-use serverv2_rules::record::{
-    Player, RECORD_FORMAT, Record, RulesVersion, Step, StepAction, StepTime,
-};
+use serverv2_rules::record::{Player, RECORD_FORMAT, Record, Step, StepAction, StepTime};
 use serverv2_rules::{Bundle, Launch, Limits, Pool, RulesError};
 
 /// A game in which the player who takes the last of twelve coins wins. Each player has a secret word.
@@ -104,7 +102,7 @@ fn recorded_battle(pool: &Arc<Pool>) -> BattleFile {
     };
     let record = Record {
         format: RECORD_FORMAT,
-        rules: RulesVersion::from(&**pool.bundle()),
+        rules: pool.version(),
         seed: "5".repeat(32),
         players: [player("1", "Ann", "calm"), player("2", "Bob", "bold")],
         rule_set: None,

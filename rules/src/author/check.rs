@@ -18,7 +18,7 @@ use super::terminal::{
     Palette, WIDTH, abbreviate_value, escaped, padded, pluralise, truncate, wrapped,
 };
 use crate::pool::Pool;
-use crate::record::{RulesVersion, StepAction};
+use crate::record::StepAction;
 
 /// Maximum width of a file name, in columns.
 const NAME_WIDTH_MAX: usize = 40;
@@ -180,9 +180,7 @@ pub fn check(
 
 /// Fills in a missing outcome by replaying the battle, if `before` holds the rules that it was played with.
 fn with_outcome(before: Option<&Arc<Pool>>, recorded: BattleFile) -> BattleFile {
-    let has_same_digest = |pool: &&Arc<Pool>| {
-        RulesVersion::from(&**pool.bundle()).digest == recorded.record.rules.digest
-    };
+    let has_same_digest = |pool: &&Arc<Pool>| pool.version().digest == recorded.record.rules.digest;
     match before.filter(has_same_digest) {
         Some(pool) if recorded.outcome.is_none() => {
             BattleFile::with_outcome(pool, recorded.record.clone()).unwrap_or(recorded)

@@ -13,7 +13,7 @@ use super::strict::strict_check;
 use crate::call::{BundleInfo, Offers};
 use crate::local_battle::{LocalBattle, StepRejection};
 use crate::pool::Pool;
-use crate::record::{Player, RECORD_FORMAT, Record, RulesVersion, Step, StepAction, StepTime};
+use crate::record::{Player, RECORD_FORMAT, Record, Step, StepAction, StepTime};
 
 /// 2026-01-01. Random battles start within the four years after it.
 const EARLIEST_START_MS: u64 = 1_767_225_600_000;
@@ -64,7 +64,7 @@ pub(super) fn opening(
         |id: &str, name: &str, team: Json| Player { id: id.into(), name: name.into(), team };
     Record {
         format: RECORD_FORMAT,
-        rules: RulesVersion::from(&**pool.bundle()),
+        rules: pool.version(),
         seed: format!("{:016x}{:016x}", rng.next_u64(), rng.next_u64()),
         players: [player("ann", "Ann", first.clone()), player("bob", "Bob", second.clone())],
         rule_set: Some(rule_set.clone()),
@@ -218,7 +218,7 @@ pub(super) enum StepError {
 impl CheckedBattle {
     /// Starts the battle of this record, without playing its steps.
     pub(super) fn start(pool: &Arc<Pool>, record: &Record) -> Result<Self, Box<FailedBattle>> {
-        let rules = RulesVersion::from(&**pool.bundle());
+        let rules = pool.version();
         let players = record.players.clone();
         let opening = Record {
             rules,

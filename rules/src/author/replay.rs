@@ -62,7 +62,7 @@ fn print_heading(
     let title = palette.bold(&format!("A battle of {id} {version}"));
     writeln!(printer.out, "{title} with {}\n", pluralise(record.steps.len() as u64, "step"))?;
     printer.players(record)?;
-    let ours = RulesVersion::from(&**pool.bundle());
+    let ours = pool.version();
     if (&ours.digest, &ours.engine) != (digest, engine) {
         let comparison = match judge(pool, recorded) {
             Verdict::Same => "The result is the same.".into(),

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
-use serverv2_rules::record::{RECORD_FORMAT, Record, RulesVersion, Step, StepAction, StepTime};
+use serverv2_rules::record::{RECORD_FORMAT, Record, Step, StepAction, StepTime};
 use serverv2_rules::{Pool, RulesCommand};
 
 /// The calls that have advanced a scripted battle.
@@ -47,7 +47,7 @@ impl CallLog {
     ) -> Option<Record> {
         Some(Record {
             format: RECORD_FORMAT,
-            rules: RulesVersion::from(&**pool.bundle()),
+            rules: pool.version(),
             seed: seed.iter().map(|byte| format!("{byte:02x}")).collect(),
             players: serde_json::from_str(players.get()).ok()?,
             rule_set: None,
