@@ -44,7 +44,8 @@ use table::Table;
 const LOADS: [&str; 2] = ["matches", "choices"];
 const ROUNDS: usize = 3;
 
-#[tokio::main]
+// One thread, so that the load takes as little CPU time from the servers as possible.
+#[tokio::main(flavor = "current_thread")]
 async fn main() {
     harness::raise_open_files();
     let selected: Vec<String> =

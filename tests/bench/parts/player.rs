@@ -7,6 +7,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use futures::{SinkExt, StreamExt};
+use serde::Deserialize;
 use serde_json::Value;
 use tokio::sync::mpsc;
 use tokio::task::JoinHandle;
@@ -32,6 +33,21 @@ pub(crate) enum PlayerEvent {
     RoomClosed,
     /// Any other event.
     Other(String, Value),
+}
+
+/// The fields of a numbered battle message that a player reads. Parsing the rest would take CPU time from the servers.
+#[derive(Deserialize)]
+#[serde(rename_all = "camelCase")]
+struct BattleEvent {
+    sequence_id: i64,
+    #[serde(rename = "type")]
+    kind: String,
+}
+
+impl BattleEvent {
+    fn read(frame: &str) -> Option<Self> {
+        serde_json::from_str(frame.strip_prefix(r#"42["battleEvent","#)?.strip_suffix(']')?).ok()
+    }
 }
 
 /// What a battle message prompts the players to do.
@@ -216,6 +232,17 @@ async fn run_connection(
         };
         let at = Instant::now();
         recorder.record_message(text.len());
+        if let Some(BattleEvent { sequence_id, kind }) = BattleEvent::read(&text) {
+            // A new battle starts at sequence number 0.
+            if sequence_id != 0 && sequence_id != sequence + 1 {
+                recorder.lost();
+            }
+            sequence = sequence_id;
+            if event_tx.send((at, PlayerEvent::Event(kind))).await.is_err() {
+                return;
+            }
+            continue;
+        }
         let received = match codec::decode(&text) {
             Ok(Frame::Ping) => {
                 let _ = stream.send(Message::text(codec::PONG)).await;
@@ -230,17 +257,7 @@ async fn run_connection(
                 }
                 "matchSuccess" => PlayerEvent::Matched,
                 "roomClosed" => PlayerEvent::RoomClosed,
-                "battleEvent" => {
-                    let message = args.pop().unwrap_or_default();
-                    let Some(number) = message["sequenceId"].as_i64() else { continue };
-                    // A new battle starts at sequence number 0.
-                    if number != 0 && number != sequence + 1 {
-                        recorder.lost();
-                    }
-                    sequence = number;
-                    let kind = message["type"].as_str().unwrap_or_default().to_owned();
-                    PlayerEvent::Event(kind)
-                }
+                "battleEvent" => continue,
                 _ => PlayerEvent::Other(name, args.pop().unwrap_or_default()),
             },
             Ok(_) => continue,
