@@ -2,8 +2,8 @@
 //! the ack, if the request came from this node, and then the effects. `QUEUED` therefore arrives before `matchSuccess`.
 //!
 //! The dispatcher never blocks on a socket, a worker or the disk. Each socket has a bounded outbox and is disconnected
-//! when that is full, and work for a worker is queued (`crates/battle/src/host/mailbox.rs`). After a gap in the effect
-//! feed, sockets are reconciled with the state machine (`dispatcher/reconcile.rs`).
+//! when that is full. Work for a worker is queued, or done here if it is light (`crates/battle/src/host/runner.rs`).
+//! After a gap in the effect feed, sockets are reconciled with the state machine (`dispatcher/reconcile.rs`).
 
 mod acks;
 mod private_rooms;
