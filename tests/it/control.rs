@@ -6,7 +6,7 @@ use std::os::unix::process::CommandExt as _;
 use std::process::{Command, Output};
 
 use crate::harness::cluster::TestCluster;
-use crate::harness::process::{BINARY, Options, run_to_exit, signal};
+use crate::harness::process::{Options, binary, run_to_exit, signal};
 use crate::harness::{Http, Server, connected_guest, eventually};
 use crate::tokens::assert_connection_lost;
 
@@ -113,7 +113,7 @@ async fn command_finds_the_only_node_in_default_dir_or_lists_several() {
         server
     };
     let status = || {
-        let mut command = Command::new(BINARY);
+        let mut command = Command::new(binary());
         command.args(["cluster", "status"]).current_dir(&work_dir).env_clear();
         command.output().expect("run the binary")
     };
@@ -137,7 +137,7 @@ async fn another_user_cannot_operate_a_node() {
     // Make the directory accessible, so that only the socket's permissions keep other users out.
     std::fs::set_permissions(server.dir(), Permissions::from_mode(0o755))
         .expect("the test owns the directory");
-    let mut command = Command::new(BINARY);
+    let mut command = Command::new(binary());
     command.args(["drain", "--data-dir"]).arg(server.dir()).env_clear().uid(65_534).gid(65_534);
     let output = command.output().expect("run the binary");
     assert!(failure_output(&output).contains("only be operated by the user that runs it"));

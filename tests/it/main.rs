@@ -51,6 +51,7 @@ mod reconnect;
 mod redis;
 mod relays;
 mod released;
+mod released_names;
 mod replicas;
 mod reports;
 mod rest;

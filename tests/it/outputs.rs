@@ -9,7 +9,7 @@ use std::process::{Child, ChildStderr, Command, Output, Stdio};
 use hyper::Method;
 use serde_json::Value;
 
-use crate::harness::process::{BINARY, address_of, signal};
+use crate::harness::process::{address_of, binary, signal};
 use crate::harness::{Http, Server, eventually};
 
 /// A server process whose output streams the test controls.
@@ -24,7 +24,7 @@ impl VerboseServer {
     /// Starts `serverv2 dev` with trace logging.
     fn start(args: &[&str], stderr: Stdio) -> Self {
         let dir = tempfile::tempdir().expect("create a temporary directory");
-        let mut command = Command::new(BINARY);
+        let mut command = Command::new(binary());
         command.args(["dev", "--port", "0", "--data-dir"]).arg(dir.path()).args(args);
         command.env_clear().env("LOG_LEVEL", "trace,openraft=trace").current_dir(dir.path());
         command.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(stderr);
@@ -144,7 +144,7 @@ async fn dev_cluster_nodes_count_drops_when_parent_output_fails() {
 
 /// Runs a command with the given standard output.
 async fn run(args: &[&str], out: Stdio) -> Output {
-    let mut command = tokio::process::Command::new(BINARY);
+    let mut command = tokio::process::Command::new(binary());
     command.args(args).env_clear().stdin(Stdio::null()).stdout(out).stderr(Stdio::piped());
     let child = command.kill_on_drop(true).spawn().expect("start the binary");
     child.wait_with_output().await.expect("read the command's stderr")

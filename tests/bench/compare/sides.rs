@@ -9,7 +9,7 @@ use std::sync::LazyLock;
 use futures::StreamExt;
 
 use crate::harness::cluster::TestCluster;
-use crate::harness::process::BINARY;
+use crate::harness::process::binary;
 use crate::harness::redis::Redis;
 use crate::harness::{eventually, guest};
 use crate::usage::{self, Usage};
@@ -32,13 +32,6 @@ static TRANSCRIPT: LazyLock<PathBuf> = LazyLock::new(|| {
     assert!(status.expect("Node.js is installed by `make setup`").success(), "recording failed");
     path
 });
-
-/// Returns the build of our server to measure.
-fn binary() -> PathBuf {
-    let chosen = std::env::var_os("SERVERV2_BIN").filter(|path| !path.is_empty());
-    let path = chosen.map_or_else(|| PathBuf::from(BINARY), PathBuf::from);
-    path.canonicalize().expect("SERVERV2_BIN names a server binary")
-}
 
 /// Returns a command that runs a script in `tests/js`.
 fn node(script: &str) -> Command {
@@ -102,8 +95,7 @@ impl NodeProcess {
 impl ComparedServer {
     pub(crate) async fn start(name: &str) -> Self {
         if name == OURS {
-            let binary = binary();
-            return Self::Ours(TestCluster::start_with(|_, options| options.binary(&binary)).await);
+            return Self::Ours(TestCluster::start().await);
         }
         let (mut command, redis) = if name == DURABLE {
             let mut command = node("durable.mjs");

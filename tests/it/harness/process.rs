@@ -11,6 +11,7 @@ use std::net::SocketAddr;
 use std::os::unix::process::CommandExt;
 use std::path::{Path, PathBuf};
 use std::process::{Command, ExitStatus, Output, Stdio};
+use std::sync::LazyLock;
 use std::time::{Duration, Instant};
 
 use serde_json::Value;
@@ -21,11 +22,20 @@ use super::log::Log;
 use super::powercut::PowerCut;
 use super::{DEADLINE, eventually};
 
-pub(crate) const BINARY: &str = env!("CARGO_BIN_EXE_serverv2");
 /// Appears in every panic message: the server's own, and the standard library's before logging is set up.
 const PANIC: &str = "panicked";
 /// Logged after a panic in a battle engine was caught. The panic itself has its own log line, which is checked instead.
 const PANIC_CAUGHT: &str = "the engine panicked";
+
+/// Returns the absolute path of the server under test: `SERVERV2_BIN` if it is set, or else the binary that cargo built.
+pub(crate) fn binary() -> &'static Path {
+    static BINARY: LazyLock<PathBuf> = LazyLock::new(|| {
+        let chosen = std::env::var_os("SERVERV2_BIN").filter(|path| !path.is_empty());
+        let path = chosen.map_or_else(|| env!("CARGO_BIN_EXE_serverv2").into(), PathBuf::from);
+        path.canonicalize().unwrap_or_else(|error| panic!("{}: {error}", path.display()))
+    });
+    &BINARY
+}
 
 /// Options for starting a server.
 #[derive(Clone, Default)]
@@ -350,7 +360,7 @@ impl Server {
 /// Runs the binary until it exits and returns its output, for example to test invalid settings.
 pub(crate) async fn run_to_exit(args: &[&str], env: &[(&str, &str)]) -> Output {
     let dir = tempfile::tempdir().expect("create a temporary directory");
-    let mut command = Command::new(BINARY);
+    let mut command = Command::new(binary());
     command.args(args).current_dir(dir.path()).env_clear().envs(env.iter().copied());
     command.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::piped()).process_group(0);
     let child = command.spawn().expect("start the server binary");

@@ -10,7 +10,7 @@ use tokio::time::timeout;
 use super::run_json;
 use crate::account_storage::{AccountStorage, for_each_account_storage};
 use crate::control::{failure_output, run_cli, success_output};
-use crate::harness::process::BINARY;
+use crate::harness::process::binary;
 use crate::harness::{DEADLINE, Http, Server, TestBattle, TestPlayer, guest};
 
 /// A name that has the form of an id.
@@ -138,7 +138,7 @@ async fn on_a_terminal(server: &Server, command: &str, answer: &str) -> (bool, S
     let mut script = Command::new("script");
     let line = format!(r#""$BINARY" {command}"#);
     script.args(["--quiet", "--return", "--command", &line, "/dev/null"]);
-    script.env("SHELL", "/bin/sh").env("BINARY", BINARY).env("DATA_DIR", server.dir());
+    script.env("SHELL", "/bin/sh").env("BINARY", binary()).env("DATA_DIR", server.dir());
     script.stdin(Stdio::piped()).stdout(Stdio::piped()).kill_on_drop(true);
     let mut child = script.spawn().expect("`script` from util-linux is installed");
     let mut keyboard = child.stdin.take().expect("standard input is a pipe");

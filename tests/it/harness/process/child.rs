@@ -8,7 +8,7 @@ use std::thread;
 
 use serde_json::Value;
 
-use super::{BINARY, Log, Options, PANIC, PANIC_CAUGHT};
+use super::{Log, Options, PANIC, PANIC_CAUGHT, binary};
 
 pub(super) struct Process {
     pub(super) child: Child,
@@ -22,7 +22,7 @@ pub(super) struct Process {
 
 impl Process {
     pub(super) fn launch(options: &Options, dir: &Path, disk: BTreeMap<&str, PathBuf>) -> Self {
-        let binary = options.binary.as_deref().unwrap_or_else(|| Path::new(BINARY));
+        let binary = options.binary.as_deref().unwrap_or_else(|| binary());
         let has_no_limits = options.limits.is_empty();
         let mut command = Command::new(if has_no_limits { binary } else { Path::new("/bin/sh") });
         if !has_no_limits {

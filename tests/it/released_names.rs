@@ -10,8 +10,10 @@ use std::process::Command;
 
 use serde_json::Value;
 
+use crate::harness::process::binary;
+
 /// Each list and its length, so that deleting a line from a list fails too.
-const LISTS: [(&str, usize); 1] = [("6bceb6d", 1140)];
+const LISTS: [(&str, usize); 2] = [("6bceb6d", 1140), ("e186398", 1475)];
 
 fn read(path: &str) -> String {
     let path = Path::new(env!("CARGO_MANIFEST_DIR")).join(path);
@@ -25,7 +27,7 @@ fn has_word(text: &str, word: &str) -> bool {
 /// Returns the output of `COMMAND --help`; `None` if there is no such command.
 fn help(command: &str) -> Option<String> {
     let words = command.split(' ').filter(|word| *word != "(top)");
-    let output = Command::new(env!("CARGO_BIN_EXE_serverv2")).args(words).arg("--help").output();
+    let output = Command::new(binary()).args(words).arg("--help").output();
     let output = output.expect("start the server");
     output.status.success().then(|| String::from_utf8_lossy(&output.stdout).into_owned())
 }
