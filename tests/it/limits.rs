@@ -136,18 +136,20 @@ fn every_documented_limit_has_a_test() {
     assert!(unknown.is_empty(), "limits.md has no row for these checks: {unknown:#?}");
 }
 
-#[test]
-fn look_size_is_limited() {
-    use serverv2_battle::scripted::pack::{self, LOOK_BYTES_MAX};
-
+#[tokio::test]
+async fn look_size_is_limited() {
     let dir = tempfile::tempdir().unwrap();
     let write = |name: &str, text: &str| fs::write(dir.path().join(name), text).unwrap();
     write("pack.json", r#"{"id": "a", "version": "1", "rules": "rules.js", "look": "look.js"}"#);
-    write("rules.js", "export default {}");
-    let largest = "x".repeat(usize::try_from(LOOK_BYTES_MAX).unwrap());
+    let rules = "{ start: () => ({}), choices: () => ['go'], choose() {}, end: () => false }";
+    write("rules.js", &format!("export default {rules}"));
+    let options = Server::with("PACKS_DIR", dir.path().to_str().unwrap());
+    let largest = "x".repeat(limit("Look of a pack"));
     write("look.js", &largest);
-    assert!(pack::read(dir.path()).is_ok());
+    options.clone().start().await;
+
     write("look.js", &format!("{largest}x"));
-    let error = pack::read(dir.path()).err().unwrap().to_string();
-    assert!(error.contains("look.js"), "{error}");
+    let output = options.run_to_exit().await;
+    let error = String::from_utf8_lossy(&output.stderr);
+    assert!(!output.status.success() && error.contains("look.js"), "{error}");
 }
