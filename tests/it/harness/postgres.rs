@@ -55,11 +55,10 @@ impl Postgres {
         Self { dir, port: Port::reserve(), server: None, guard, databases }
     }
 
-    /// Starts a dedicated server with these `postgresql.conf` settings.
-    pub(crate) async fn start_with(settings: &[&str]) -> Self {
-        let mut this = Self::prepare();
-        let dir = &this.dir;
-        let password = dir.join("password");
+    /// Creates the data of an empty server, without starting it.
+    fn initialise() -> Self {
+        let this = Self::prepare();
+        let password = this.dir.join("password");
         std::fs::write(&password, PASSWORD).expect("write the password");
         chown_to_postgres(&password);
         let output = postgres_command("initdb")
@@ -67,13 +66,21 @@ impl Postgres {
             .args(["--username", OWNER, "--pwfile"])
             .arg(&password)
             .arg("--pgdata")
-            .arg(dir.join("data"))
-            .current_dir(dir)
+            .arg(this.data())
+            .current_dir(&this.dir)
             .output()
             .expect("initdb is installed by `make setup`");
         assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
+        this
+    }
+
+    /// Starts a dedicated server with these `postgresql.conf` settings.
+    pub(crate) async fn start_with(settings: &[&str]) -> Self {
+        // Copying a data directory is much cheaper than running `initdb`.
+        static TEMPLATE: OnceLock<Postgres> = OnceLock::new();
+        let mut this = TEMPLATE.get_or_init(Self::initialise).stopped_copy();
         for setting in settings {
-            let path = dir.join("data/postgresql.conf");
+            let path = this.data().join("postgresql.conf");
             let text = std::fs::read_to_string(&path).expect("initdb created postgresql.conf");
             std::fs::write(&path, format!("{text}\n{setting}\n")).expect("write postgresql.conf");
         }
@@ -143,14 +150,19 @@ impl Postgres {
 
     /// Starts another server with a copy of this one's data. This one must be stopped.
     pub(crate) async fn copy(&self) -> Self {
+        let mut copy = self.stopped_copy();
+        copy.start_again().await;
+        copy
+    }
+
+    fn stopped_copy(&self) -> Self {
         assert!(self.server.is_none(), "the server is still running");
-        let mut copy = Self::prepare();
+        let copy = Self::prepare();
         let mut command = Command::new("cp");
         let data = copy.data();
         let copied =
             as_unprivileged_user(&mut command).arg("-a").args([self.data(), data]).status();
         assert!(copied.expect("run cp").success(), "the data can be copied");
-        copy.start_again().await;
         copy
     }
 
