@@ -51,6 +51,11 @@ pub(crate) use socket::{Client, ClientBuilder};
 /// Timeout for anything that should happen promptly. It is generous, so that tests pass on slow hosts.
 pub(crate) const DEADLINE: Duration = Duration::from_secs(60);
 
+/// The first pause between polls. It doubles after each poll.
+const POLL_INTERVAL_MIN: Duration = Duration::from_millis(10);
+/// The longest pause between polls. It keeps a long wait below a socket's rate limit.
+const POLL_INTERVAL_MAX: Duration = Duration::from_millis(60);
+
 /// Raises this process's open file limit to the hard limit, because each client needs a file descriptor.
 pub(crate) fn raise_open_files() {
     let limit = getrlimit(Resource::Nofile);
@@ -97,6 +102,7 @@ where
     F: Future<Output = T>,
     T: std::fmt::Debug,
 {
+    let mut pause = POLL_INTERVAL_MIN;
     loop {
         // Measure before polling, so that the time the poll takes does not count against the limit.
         let waited = since.elapsed();
@@ -105,6 +111,7 @@ where
             return result;
         }
         assert!(waited < limit, "no {what} within {limit:?}; last result {result:?}");
-        tokio::time::sleep(Duration::from_millis(60)).await;
+        tokio::time::sleep(pause).await;
+        pause = POLL_INTERVAL_MAX.min(2 * pause);
     }
 }
