@@ -6,15 +6,17 @@ use serde_json::{Value, json};
 use crate::email::{access_token, register};
 use crate::harness::cluster::TestCluster;
 use crate::harness::process::{Options, run_to_exit};
-use crate::harness::redis::{Redis, RedisCluster};
+use crate::harness::redis::{Redis, RedisCluster, with_long_timeout};
 use crate::harness::relay::SmtpRelay;
 use crate::harness::{
     Client, Http, HttpResponse, Server, TestBattle, TestPlayer, connected_guest, eventually,
 };
+use crate::metrics::wait_for_metric;
 use crate::tokens::{assert_disconnected_by_server, request_with_token};
 
 const EMAIL: &str = "ann@game.example";
 const ANNOUNCEMENT_EVENT: &str = "announcement";
+const NOTICES_METRIC: &str = "serverv2_notices_total";
 /// Number of announcements per phase, all of which must be delivered.
 const BATCH_SIZE: usize = 8;
 
@@ -91,14 +93,13 @@ fn received_numbers(client: &Client) -> Vec<usize> {
     client.events(ANNOUNCEMENT_EVENT).iter().map(|event| number(event.arg())).collect()
 }
 
-/// Reads one of the node's notice counters from its metrics.
-async fn notices(node: &Server, outcome: &str) -> u64 {
-    let page = Http::get(node, "/metrics").send().await;
-    let page = String::from_utf8_lossy(&page.body).into_owned();
-    let is_counter =
-        |line: &&str| line.starts_with("serverv2_notices_total") && line.contains(outcome);
-    let line = page.lines().find(is_counter).unwrap_or_else(|| panic!("{page}"));
-    line.rsplit(' ').next().and_then(|count| count.parse().ok()).expect("a count")
+/// Waits until the node has counted exactly these numbers of notices, by outcome, and asserts that it lost none.
+async fn wait_for_notices(node: &Server, expected: [(&str, u64); 2]) {
+    for (outcome, count) in expected {
+        let page = wait_for_metric(node, NOTICES_METRIC, &[("outcome", outcome)], count).await;
+        let lost = page.matching(NOTICES_METRIC, &[("outcome", "lost")]).map(|it| it.value);
+        assert_eq!(lost.collect::<Vec<_>>(), [0.0]);
+    }
 }
 
 async fn assert_every_target_is_reached(fixture: &AnnounceFixture) {
@@ -130,7 +131,9 @@ async fn announcement_reaches_all_nodes_without_redis() {
 #[tokio::test]
 async fn announcement_reaches_all_nodes_through_redis() {
     let redis = Redis::start().await;
-    let fixture = AnnounceFixture::with_redis(&redis).await;
+    let fixture =
+        AnnounceFixture::start(|options| with_long_timeout(options).env("REDIS_URL", redis.url()))
+            .await;
     let channels = || async {
         let found: Vec<String> = redis.query(redis::cmd("PUBSUB").arg("CHANNELS"));
         let count: (String, usize) = match found.first() {
@@ -149,9 +152,8 @@ async fn announcement_reaches_all_nodes_through_redis() {
     );
     assert_every_target_is_reached(&fixture).await;
     for node in &fixture.cluster.nodes {
-        assert_eq!((notices(node, "done").await, notices(node, "lost").await), (6, 0));
         // A node's own notices come back from Redis. Nothing was sent over peer connections.
-        assert_eq!(notices(node, "repeated").await, 2);
+        wait_for_notices(node, [("done", 6), ("repeated", 2)]).await;
     }
 }
 
@@ -160,17 +162,15 @@ async fn announcement_reaches_all_nodes_through_a_redis_cluster() {
     let redis = RedisCluster::start().await;
     // Each node subscribes at the first address in its URL, which differs per node.
     let fixture = AnnounceFixture::start_each(|index, options| {
-        options.env("REDIS_URL", &redis.url_from(index))
+        with_long_timeout(options).env("REDIS_URL", &redis.url_from(index))
     })
     .await;
     let subscribed = || async { redis.masters.iter().map(subscribers).sum::<usize>() };
     eventually("three subscriptions", subscribed, |count| *count == 3).await;
     assert_every_target_is_reached(&fixture).await;
     for node in &fixture.cluster.nodes {
-        assert_eq!((notices(node, "done").await, notices(node, "lost").await), (6, 0));
         // Each notice arrives twice, through Redis and over a peer connection, whichever masters are involved.
-        let repeated = || notices(node, "repeated");
-        eventually("every notice twice", repeated, |count| *count == 6).await;
+        wait_for_notices(node, [("done", 6), ("repeated", 6)]).await;
     }
 }
 
@@ -212,9 +212,8 @@ async fn no_announcement_is_lost_across_a_redis_outage() {
     }
     fixture.assert_all_received(&(0..3 * BATCH_SIZE).collect::<Vec<_>>()).await;
     for node in &fixture.cluster.nodes {
-        assert_eq!(notices(node, "lost").await, 0);
-        let counts: Vec<u64> = vec![notices(node, "sent").await, notices(node, "done").await];
-        assert_eq!(counts, [BATCH_SIZE as u64, 3 * BATCH_SIZE as u64]);
+        wait_for_notices(node, [("sent", BATCH_SIZE as u64), ("done", 3 * BATCH_SIZE as u64)])
+            .await;
     }
 }
 

@@ -1,8 +1,8 @@
 //! Bots that a node provides as opponents for players who are waiting alone.
 
 use crate::harness::cluster::TestCluster;
-use crate::harness::{ClientBuilder, Http, Server, TestPlayer, eventually, team};
-use crate::metrics::scrape;
+use crate::harness::{ClientBuilder, Http, Server, TestPlayer, team};
+use crate::metrics::wait_for_metric;
 
 #[tokio::test]
 async fn lone_player_is_matched_with_a_bot_that_plays_to_the_end() {
@@ -21,14 +21,14 @@ async fn lone_player_is_matched_with_a_bot_that_plays_to_the_end() {
         ann.client.event("roomClosed").await;
         ann.client.leave().await;
     }
-    let sockets = || async { scrape(&server).await.sum("serverv2_sockets", &[]) };
-    eventually("an empty server", sockets, |sockets| *sockets < 0.5).await;
+    wait_for_metric(&server, "serverv2_sockets", &[], 0).await;
 }
 
 #[tokio::test]
 async fn two_players_are_matched_with_each_other_not_with_bots() {
     let cluster =
-        TestCluster::start_with(|_, options| options.env("BOTS", "1").env("BOTS_AFTER", "1")).await;
+        TestCluster::start_with(|_, options| options.env("BOTS", "1").env("BOTS_AFTER", "30"))
+            .await;
     let ann = TestPlayer::new(&cluster.nodes[0], 0).await;
     let bob = TestPlayer::new(&cluster.nodes[1], 1).await;
     ann.join().await;

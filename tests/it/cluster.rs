@@ -8,7 +8,7 @@ mod high_latency;
 mod identity;
 mod partition;
 mod pause;
-mod snapshot;
+pub(crate) mod snapshot;
 mod tokens;
 mod waiting;
 mod wall_clock;

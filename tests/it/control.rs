@@ -50,7 +50,7 @@ async fn drain_command_returns_once_the_node_has_exited() {
 
 #[tokio::test]
 async fn drain_is_idempotent() {
-    let slow = |_, options: crate::harness::process::Options| options.env("DRAIN_NOTICE", "1");
+    let slow = |_, options: crate::harness::process::Options| options.env("DRAIN_NOTICE", "3");
     let mut cluster = TestCluster::start_with(slow).await;
     let leader = cluster.leader(0).await;
     let node = &cluster.nodes[leader];

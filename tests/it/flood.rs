@@ -7,6 +7,7 @@ use crate::harness::polling::PollingClient;
 use crate::harness::{
     DEADLINE, Http, RawSocket, Server, TestBattle, connected_guest, eventually, guest,
 };
+use crate::metrics::wait_for_metric;
 
 /// Maximum lasting memory growth after a flood, compared with an idle node.
 const GROWTH_KIB_MAX: u64 = 96 * 1024;
@@ -47,8 +48,9 @@ async fn oversized_message_disconnects_the_client() {
     for _ in 0..4 {
         let mut raw = RawSocket::connect(&server, &guest(&server).await).await;
         raw.send(&huge).await;
-        assert!(raw.is_disconnected_within(Duration::from_secs(10)).await, "5 MB in one message");
+        assert!(raw.is_disconnected_within(DEADLINE).await, "5 MB in one message");
     }
+    assert_disconnected_for_bad_input(&server).await;
     assert_healthy(&server, before).await;
 }
 
@@ -140,11 +142,7 @@ async fn player_query(server: &Server) -> String {
 
 /// Asserts that all sessions have ended, and none because of a heartbeat timeout.
 async fn assert_disconnected_for_bad_input(server: &Server) {
-    let online = || async {
-        let status = Http::get(server, "/cluster/status").send().await.json();
-        status["stats"]["players"]["connected"].clone()
-    };
-    eventually("all sessions to close", online, |connected| *connected == 0).await;
+    wait_for_metric(server, "serverv2_cluster_players", &[("state", "connected")], 0).await;
     assert!(!server.has_logged("did not respond to the heartbeat"), "{}", server.log().tail());
 }
 
@@ -214,18 +212,14 @@ async fn flooding_client_is_disconnected_while_others_keep_playing() {
     let started = tokio::time::Instant::now();
     let mut sent = 0;
     // The sleeps limit the rate to 1,000 events per second. The server takes a few seconds to detect the flood.
-    while started.elapsed() < Duration::from_secs(15)
-        && flooder.send(r#"420["getServerState"]"#).await
-    {
+    while started.elapsed() < DEADLINE && flooder.send(r#"420["getServerState"]"#).await {
         sent += 1;
         if sent % 10 == 0 {
             tokio::time::sleep(Duration::from_millis(10)).await;
         }
     }
-    assert!(
-        flooder.is_disconnected_within(Duration::from_secs(5)).await,
-        "{sent} events and still connected"
-    );
+    assert!(flooder.is_disconnected_within(DEADLINE).await, "{sent} events and still connected");
+    wait_for_metric(&server, "serverv2_sockets_cut_total", &[("reason", "flood")], 1).await;
     assert!(sent > 60, "a burst of 60 is allowed, but the client was disconnected after {sent}");
     // Play the first turn. The argument is the last sequence number seen, and messages are numbered from 0.
     battle.attack_once(-1).await;

@@ -7,11 +7,13 @@ mod recovery;
 
 use std::process::Output;
 
+use futures::future::join_all;
+
 use crate::harness::Server;
 use crate::harness::cluster::TestCluster;
 use crate::harness::eventually;
 use crate::harness::process::run_to_exit;
-use crate::metrics::scrape;
+use crate::metrics::raft_index;
 
 /// Runs a command on a data directory until it exits.
 async fn run_on_dir(dir: &std::path::Path, command: &[&str]) -> Output {
@@ -21,13 +23,7 @@ async fn run_on_dir(dir: &std::path::Path, command: &[&str]) -> Output {
 
 /// Waits until all nodes have the same applied index.
 async fn wait_until_applied(nodes: &[Server]) {
-    let applied = || async {
-        let mut all = Vec::new();
-        for node in nodes {
-            all.push(scrape(node).await.sum("serverv2_raft_index", &[("upto", "applied")]) as u64);
-        }
-        all
-    };
+    let applied = || join_all(nodes.iter().map(|node| raft_index(node, "applied")));
     eventually("the same applied index on all nodes", applied, |all| {
         all.windows(2).all(|two| two[0] == two[1])
     })

@@ -13,11 +13,12 @@ fn with_debug_logs(options: Options) -> Options {
     options.env("LOG_FORMAT", "json").env("LOG_LEVEL", "debug")
 }
 
-/// Returns the first log line of a node that matches the predicate.
-fn line(node: &Server, wanted: impl Fn(&Value) -> bool) -> Option<Value> {
+/// Waits for a log line of a node that matches the predicate, and returns the first.
+async fn line(node: &Server, what: &str, wanted: impl Fn(&Value) -> bool) -> Value {
     let parsed = |line: &str| serde_json::from_str::<Value>(line).ok();
-    let found = node.log().find(|line| parsed(line).is_some_and(|line| wanted(&line)));
-    found.as_deref().and_then(parsed)
+    let find = async || node.log().find(|line| parsed(line).is_some_and(|line| wanted(&line)));
+    let found = eventually(what, find, Option::is_some).await;
+    found.as_deref().and_then(parsed).expect("the line was found")
 }
 
 #[tokio::test]
@@ -29,22 +30,19 @@ async fn request_id_traces_selection_to_socket_on_other_node() {
     battle.ready().await;
     // B selects last, so B's selection triggers the turn.
     battle.attack_once(-1).await;
-    let proposed = line(other, |line| {
+    let proposed = line(other, "log line of the event", |line| {
         line["event"] == "submitPlayerSelection"
             && line["player.id"] == *battle.b.id
             && line["request.id"].is_string()
     });
-    let request = proposed.expect("the event is logged")["request.id"].clone();
-    let emitted = || async {
-        line(one, |line| {
-            let span = &line["span"];
-            line["event"] == "battleEvent"
-                && line["player.id"] == *battle.a.id
-                && span["request.id"] == request
-        })
-    };
-    let emitted = eventually("log line on the other node", emitted, Option::is_some).await;
-    let emitted = emitted.expect("the log line exists");
+    let request = proposed.await["request.id"].clone();
+    let emitted = line(one, "log line on the other node", |line| {
+        let span = &line["span"];
+        line["event"] == "battleEvent"
+            && line["player.id"] == *battle.a.id
+            && span["request.id"] == request
+    });
+    let emitted = emitted.await;
     assert_eq!(
         (&emitted["node.id"], &emitted["span"]["room.id"]),
         (&json!(1), &json!(battle.room))
@@ -53,11 +51,10 @@ async fn request_id_traces_selection_to_socket_on_other_node() {
         emitted["span"]["raft.index"].is_u64() && emitted["span"]["raft.term"].is_u64(),
         "{emitted}"
     );
-    let applied = line(other, |line| line["request.id"] == request && line["raft.index"].is_u64());
-    assert_eq!(
-        applied.expect("the proposal is logged")["raft.index"],
-        emitted["span"]["raft.index"]
-    );
+    let applied = line(other, "log line of the proposal", |line| {
+        line["request.id"] == request && line["raft.index"].is_u64()
+    });
+    assert_eq!(applied.await["raft.index"], emitted["span"]["raft.index"]);
 }
 
 #[tokio::test]

@@ -4,6 +4,7 @@
 pub(crate) mod exposition;
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
 
 use hyper::StatusCode;
 use tokio::task::JoinSet;
@@ -30,12 +31,32 @@ const LEGACY_METRICS: [(&str, &str); 12] = [
     ("nodejs_process_open_fds", "gauge"),
 ];
 
-/// Scrapes the metrics page, which may be cached for 200 ms.
+/// Time for which a node caches its metrics page and its statistics.
+const CACHE_LIFETIME: Duration = Duration::from_millis(200);
+
+/// Scrapes the metrics page. It first lets the node's caches expire, so the page is no older than this call.
 pub(crate) async fn scrape(server: &Server) -> MetricsPage {
+    tokio::time::sleep(CACHE_LIFETIME).await;
     let response = Http::get(server, "/metrics").send().await;
     assert_eq!(response.status, StatusCode::OK);
     assert_eq!(response.header("content-type"), "text/plain; charset=utf-8");
     MetricsPage::parse(std::str::from_utf8(&response.body).expect("the page is UTF-8"))
+}
+
+/// Returns one of a node's Raft indexes: `applied`, `purged` and so on.
+pub(crate) async fn raft_index(node: &Server, what: &str) -> u64 {
+    scrape(node).await.sum("serverv2_raft_index", &[("upto", what)]) as u64
+}
+
+/// Waits until a series has exactly this value, and returns the page.
+pub(crate) async fn wait_for_metric(
+    server: &Server,
+    series: &str,
+    labels: &[(&str, &str)],
+    value: u64,
+) -> MetricsPage {
+    let what = format!("{series}{labels:?} of {value}");
+    eventually(&what, || scrape(server), |page| page.sum(series, labels) == value as f64).await
 }
 
 /// Scrapes until a series reaches at least this value.
@@ -150,12 +171,7 @@ async fn disconnected_socket_is_counted_once_under_its_reason() {
     let page =
         scrape_until(&server, "serverv2_sockets_cut_total", &[("reason", "flood")], 1.0).await;
     assert_eq!(page.sum("serverv2_sockets_cut_total", &[]), 1.0);
-    eventually(
-        "drop to zero sockets",
-        || scrape(&server),
-        |page| page.sum("serverv2_sockets", &[]) == 0.0,
-    )
-    .await;
+    wait_for_metric(&server, "serverv2_sockets", &[], 0).await;
 }
 
 #[tokio::test]
@@ -237,7 +253,7 @@ async fn concurrent_scrapes_share_cached_page_during_battle() {
     let started = std::time::Instant::now();
     let (pages, (end_a, end_b)) = tokio::join!(scraping, battle.play(5, -1, false));
     // At most one page is rendered per 200 ms, however busy the host is.
-    let bound = started.elapsed().as_millis() / 200 + 1;
+    let bound = started.elapsed().as_millis() / CACHE_LIFETIME.as_millis() + 1;
     assert!((pages.len() as u128) <= bound, "{} pages, {bound} at most", pages.len());
     assert_eq!(end_a.data, end_b.data);
     for page in pages {

@@ -61,7 +61,7 @@ async fn data_loss_is_detected_when_disks_ignore_fsync() {
     assert!(!acknowledged.guests.is_empty() && !acknowledged.queued.is_empty());
     // The nodes have lost all state and form a new cluster.
     cluster.restart_dead().await;
-    votes.check(&cluster.nodes, &[0, 1, 2]);
+    votes.check(&cluster.nodes, &[0, 1, 2]).await;
     assert_eq!(votes.violations.len(), 3, "every node lost its vote: {:?}", votes.violations);
     assert_eq!(
         missing(&cluster.nodes, &acknowledged.guests).await.len(),
@@ -175,7 +175,7 @@ async fn run_power_cuts(
         }
         let acknowledged = load.stop(nodes).await;
         restart(nodes).await;
-        votes.check(nodes, &victims);
+        votes.check(nodes, &victims).await;
         outcome.lost = not_queued(nodes, &acknowledged.queued).await;
         outcome.lost.extend(missing(nodes, &acknowledged.guests).await);
         outcome.lost.extend(std::mem::take(&mut votes.violations));

@@ -99,7 +99,7 @@ async fn battle_is_aborted_when_its_engine_keeps_failing() {
     battle.b.client.request("submitPlayerSelection", &[last]).await;
     assert_aborted(&battle, &server).await;
     wait_for_faults(&server, "given_up", 1.0).await;
-    assert!(server.has_panicked(), "the harness detects the logged panic");
+    eventually("the logged panic", || async { server.has_panicked() }, |found| *found).await;
 }
 
 #[tokio::test]

@@ -3,11 +3,14 @@
 
 use std::time::Duration;
 
-use serde_json::json;
+use serde_json::{Value, json};
+use tokio::time::Instant;
 
 use crate::harness::battle::{Message, messages};
 use crate::harness::visibility::{assert_no_hidden_data_leaked, assert_same_messages};
-use crate::harness::{Http, Server, TestBattle, TestPlayer, connected_guest};
+use crate::harness::{
+    DEADLINE, Http, Server, TestBattle, TestPlayer, connected_guest, eventually, stats,
+};
 
 #[tokio::test]
 async fn players_and_their_names_survive_kill_9() {
@@ -37,8 +40,8 @@ async fn ticket_survives_kill_9_and_waits_for_its_session() {
 
     let second = TestPlayer::new(&server, 1).await;
     second.join().await;
-    let status = Http::get(&server, "/cluster/status").send().await.json();
-    assert_eq!(status["stats"]["matchmaking"]["queueSize"], 2, "the ticket survived");
+    let has_both = |stats: &Value| stats["matchmaking"]["queueSize"] == 2;
+    eventually("the surviving ticket beside the new one", || stats(&server), has_both).await;
     assert_eq!(
         second.client.ok("getServerState", &[]).await["matchmakingQueue"],
         1,
@@ -117,7 +120,8 @@ async fn running_battle_survives_repeated_kill_9_and_finishes() {
 
 #[tokio::test]
 async fn downtime_does_not_count_against_the_clock() {
-    let mut server = Server::with("TURN_TIME_LIMIT", "10").start().await;
+    const OUTAGE: Duration = Duration::from_secs(3);
+    let mut server = Server::start().await;
     let mut battle = TestBattle::started(&server).await;
     let left = async |player: &TestPlayer| {
         let timer =
@@ -127,19 +131,25 @@ async fn downtime_does_not_count_against_the_clock() {
             timer["remainingTotalTime"].as_f64().unwrap(),
         )
     };
+    let since = Instant::now();
     let before = left(&battle.a).await;
     server.kill9();
     // Stay down for longer than the tolerance below.
-    tokio::time::sleep(Duration::from_secs(3)).await;
+    tokio::time::sleep(OUTAGE).await;
     server.restart().await;
     battle.a.reconnect(&server).await;
     let after = left(&battle.a).await;
     // The Raft log only has the time of its last entry, so the time between that and the crash is refunded.
     assert!(
-        after.0 <= 10.0 && after.1 <= 1500.0,
+        after.0 <= 30.0 && after.1 <= 1500.0,
         "no clock exceeds its limit: {before:?} {after:?}"
     );
-    assert!(before.1 - after.1 < 3.0, "an outage costs no player time: {before:?} {after:?}");
+    // Startup and requests can take any time on a busy host.
+    let allowed_loss = since.elapsed().saturating_sub(OUTAGE).as_secs_f64() + 1.0;
+    assert!(
+        before.1 - after.1 < allowed_loss,
+        "an outage costs no player time: {before:?} {after:?}"
+    );
     battle.b.reconnect(&server).await;
 }
 
@@ -173,7 +183,7 @@ async fn sigterm_disconnects_clients_exits_0_and_restart_resumes() {
     let before = battle.b.state().await;
     let status = server.terminate().await;
     assert_eq!(status.code(), Some(0), "{status:?}");
-    battle.a.client.closed_within(Duration::from_secs(5)).await;
+    battle.a.client.closed_within(DEADLINE).await;
     server.restart().await;
     battle.a.reconnect(&server).await;
     battle.b.reconnect(&server).await;

@@ -218,7 +218,7 @@ async fn platform_style_environment_starts_and_logs_ignored_values() {
         "JWT_SECRET has a trailing carriage return",
         "GRPC_BIND_ADDRESS (Node server): ignored",
     ] {
-        assert!(server.has_logged(expected), "{expected}: {}", server.log().tail());
+        server.wait_for_log(expected).await;
     }
     assert!(!server.has_logged("tell nobody"), "a secret is never logged");
     let battle = crate::harness::TestBattle::paired(&server).await;

@@ -94,8 +94,11 @@ async fn new_nodes_cannot_impersonate_dead_members() {
 async fn cluster_forms_in_any_start_order() {
     for order in [[0, 1, 2], [1, 2, 0], [2, 1, 0]] {
         let cluster = TestCluster::start_in_order(order).await;
-        let formed = cluster.nodes.iter().filter(|node| node.has_logged("formed the cluster"));
-        assert_eq!(formed.count(), 1, "exactly one node forms the cluster");
+        let formed = || async {
+            cluster.nodes.iter().filter(|node| node.has_logged("formed the cluster")).count()
+        };
+        let formed = eventually("a node to form the cluster", formed, |count| *count > 0).await;
+        assert_eq!(formed, 1, "exactly one node forms the cluster");
         let leader = cluster.leader(0).await;
         assert_eq!((cluster.leader(1).await, cluster.leader(2).await), (leader, leader));
     }

@@ -12,7 +12,7 @@ use crate::harness::links::Links;
 use crate::harness::process::Options;
 use crate::harness::visibility::assert_same_messages;
 use crate::harness::{Http, Server, TestBattle, TestPlayer, eventually, guest};
-use crate::metrics::scrape;
+use crate::metrics::raft_index;
 
 /// Entries between snapshots, and entries retained behind one. This is the minimum.
 const ENTRIES: u64 = 100;
@@ -31,18 +31,13 @@ fn short_log(options: Options) -> Options {
         .env("TURN_TIME_LIMIT", "600")
 }
 
-/// Reads one of a node's Raft indexes from its metrics: `applied`, `purged` and so on.
-async fn raft_index(node: &Server, what: &str) -> u64 {
-    scrape(node).await.sum("serverv2_raft_index", &[("upto", what)]) as u64
-}
-
 /// Creates guests until both nodes have purged their logs beyond the given index.
-async fn purge_beyond(nodes: [&Server; 2], after: u64) {
+pub(crate) async fn purge_beyond(nodes: [&Server; 2], after: u64) {
     let purged_indexes = || async {
         for number in 0..40 {
             guest(nodes[number % 2]).await;
         }
-        [raft_index(nodes[0], "purged").await, raft_index(nodes[1], "purged").await]
+        futures::future::join_all(nodes.map(|node| raft_index(node, "purged"))).await
     };
     eventually("purged logs", purged_indexes, |purged| purged.iter().all(|index| *index > after))
         .await;
@@ -173,10 +168,7 @@ impl MidSnapshot {
     /// With all nodes running, asserts that the lagging node installed a complete snapshot and lacks no data.
     async fn assert_nothing_is_missing(mut self) {
         let nodes = &self.cluster.nodes;
-        assert!(
-            nodes[self.lagging].has_logged(INSTALLED_MESSAGE),
-            "a ready node has installed the snapshot"
-        );
+        nodes[self.lagging].wait_for_log(INSTALLED_MESSAGE).await;
         let applied = || async {
             let [one, two, three] = [0, 1, 2].map(|index| raft_index(&nodes[index], "applied"));
             tokio::join!(one, two, three)

@@ -46,10 +46,8 @@ async fn node_reports_a_database_outage_and_recovers() {
     let found = || async { check(&server, &known).await.status };
     eventually("the player", found, |status| *status == StatusCode::OK).await;
     ClientBuilder::player(&server, &unknown).open().await.settle().await;
-    assert!(
-        server.has_logged("the database is not responding")
-            && server.has_logged("the database is responding again")
-    );
+    server.wait_for_log("the database is not responding").await;
+    server.wait_for_log("the database is responding again").await;
 }
 
 #[tokio::test]

@@ -197,7 +197,7 @@ async fn certificates_from_the_manual_work_and_no_fallback_is_silent() {
     let falls_back = async |query: &str, cause: &str| {
         let server = options("localhost", query).start().await;
         server.wait_for_log(FALLBACK).await;
-        assert!(server.has_logged(cause), "{query}: {}", server.log_tail());
+        server.wait_for_log(cause).await;
     };
     let verified = "verify-full&sslrootcert=DIR/root.crt";
 

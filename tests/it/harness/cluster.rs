@@ -162,7 +162,7 @@ impl TestCluster {
 
     /// Returns a node's statistics, which may be slightly stale.
     pub(crate) async fn stats(&self, seen_from: usize) -> Value {
-        Http::get(&self.nodes[seen_from], "/cluster/status").send().await.json()["stats"].clone()
+        super::stats(&self.nodes[seen_from]).await
     }
 
     /// Restarts all killed nodes concurrently. One at a time, they would wait for each other.

@@ -22,7 +22,7 @@ use super::raw::{Stream, try_dial};
 use super::{Server, team};
 
 /// Timeout for an ack. It is far above the protocol's limit, so that it only detects hangs.
-const TIMEOUT: Duration = Duration::from_secs(30);
+const TIMEOUT: Duration = super::DEADLINE;
 const ANIMATION_DURATION: Duration = Duration::from_millis(300);
 
 /// Time without `matchSuccess` after which a player checks whether they missed it.

@@ -77,6 +77,11 @@ pub(crate) async fn connected_guest(server: &Server) -> (String, Client) {
     (id, client)
 }
 
+/// Returns a node's statistics. The node caches them, so wait for the expected value with [`eventually`].
+pub(crate) async fn stats(server: &Server) -> serde_json::Value {
+    Http::get(server, "/cluster/status").send().await.json()["stats"].take()
+}
+
 /// Polls `poll` until its result satisfies `predicate`.
 pub(crate) async fn eventually<T, F>(
     what: &str,

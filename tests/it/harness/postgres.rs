@@ -13,9 +13,9 @@ use std::process::{Child, Command, Stdio};
 use std::sync::OnceLock;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
-use super::eventually;
 use super::ports::Port;
 use super::process::{Options, signal};
+use super::{DEADLINE, eventually};
 
 /// The database owner's password. Tests check that it does not appear in logs or responses.
 pub(crate) const PASSWORD: &str = "nobody-may-read-this";
@@ -248,7 +248,7 @@ fn psql(port: u16, database: &str, sql: &str) -> Result<String, String> {
         .args(["-X", "-q", "-A", "-t", "-v", "ON_ERROR_STOP=1", "-h", "127.0.0.1", "-U", OWNER])
         .args(["-p", &port.to_string(), "-d", database, "-c", sql])
         .env("PGPASSWORD", PASSWORD)
-        .env("PGCONNECT_TIMEOUT", "5")
+        .env("PGCONNECT_TIMEOUT", DEADLINE.as_secs().to_string())
         .output()
         .expect("psql is installed by `make setup`");
     match output.status.success() {

@@ -210,10 +210,11 @@ impl Server {
         line.and_then(|line| line.split_whitespace().nth(3)).unwrap_or_default().to_owned()
     }
 
-    /// Waits for a log line that contains this text. It may arrive after the corresponding response.
-    pub(crate) async fn wait_for_log(&self, text: &str) {
-        let is_logged = async || self.has_logged(text);
-        eventually(&format!("log line with {text:?}"), is_logged, |is_logged| *is_logged).await;
+    /// Waits for a log line that contains this text, and returns it. It may arrive after the corresponding response.
+    pub(crate) async fn wait_for_log(&self, text: &str) -> String {
+        let find = async || self.process().log.find(|line| line.contains(text));
+        let line = eventually(&format!("log line with {text:?}"), find, Option::is_some).await;
+        line.expect("the line was found")
     }
 
     /// Returns whether any log line so far contains this text.

@@ -6,18 +6,20 @@
 use std::os::unix::process::CommandExt;
 use std::process::{Child, Command, Stdio};
 use std::sync::mpsc;
-use std::time::Duration;
 
 use redis::{Client, Cmd, FromRedisValue, Value};
 
-use super::eventually;
 use super::ports::Port;
-use super::process::signal;
+use super::process::{Options, signal};
+use super::{DEADLINE, eventually};
 
 /// The password of servers that require one. Tests check that it does not appear in logs or responses.
 pub(crate) const PASSWORD: &str = "nobody-may-read-that";
-/// Timeout for the tests' own Redis client.
-const TIMEOUT: Duration = Duration::from_secs(5);
+
+/// Gives a node a Redis timeout that does not expire on a busy host, for tests that assert that Redis stays reachable.
+pub(crate) fn with_long_timeout(options: Options) -> Options {
+    options.env("REDIS_TIMEOUT_MS", "10000")
+}
 
 /// A Redis server.
 pub(crate) struct Redis {
@@ -133,7 +135,7 @@ impl Redis {
                 .and_then(|mut connection| command.query::<Value>(&mut connection));
             let _ = sender.send(reply);
         });
-        let reply = receiver.recv_timeout(TIMEOUT).map_err(std::io::Error::other)??;
+        let reply = receiver.recv_timeout(DEADLINE).map_err(std::io::Error::other)??;
         Ok(redis::from_redis_value(reply)?)
     }
 }

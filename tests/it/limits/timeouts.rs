@@ -1,7 +1,6 @@
 //! Tests of timeouts for clients that stall.
 
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::time::Duration;
 
 use futures::future::join_all;
 use futures::{FutureExt, StreamExt};
@@ -65,7 +64,5 @@ async fn upgrades(server: &Server) {
     let both = tokio::time::timeout(DEADLINE, async { tokio::join!(closing, keep_alive) });
     both.await.expect("the server must time out the upgrade");
     assert!(polling.post(&[r#"420["getServerState"]"#]).await, "the session must still be open");
-    tokio::time::timeout(Duration::from_secs(20), polling.poll_until("430["))
-        .await
-        .expect("an ack");
+    tokio::time::timeout(DEADLINE, polling.poll_until("430[")).await.expect("an ack");
 }

@@ -3,11 +3,12 @@
 
 use std::time::Duration;
 
-use serde_json::{Value, json};
+use serde_json::json;
 
 use crate::harness::polling::PollingClient;
 use crate::harness::process::Options;
-use crate::harness::{DEADLINE, Http, RawSocket, Server, TestPlayer, eventually, guest, team};
+use crate::harness::{DEADLINE, RawSocket, Server, TestPlayer, eventually, guest, team};
+use crate::metrics::wait_for_metric;
 
 /// Maximum memory growth caused by slow readers, on top of a running battle.
 const GROWTH_KIB_MAX: u64 = 64 * 1024;
@@ -153,9 +154,5 @@ async fn upgraded_websocket_is_disconnected_for_flooding_or_silence() {
         );
     };
     tokio::join!(flooding, silent);
-    let online = || async {
-        let status: Value = Http::get(&server, "/cluster/status").send().await.json();
-        status["stats"]["players"]["connected"].clone()
-    };
-    eventually("closing of both sessions", online, |connected| *connected == 0).await;
+    wait_for_metric(&server, "serverv2_cluster_players", &[("state", "connected")], 0).await;
 }

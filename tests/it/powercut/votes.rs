@@ -134,7 +134,7 @@ impl VoteTracker {
     }
 
     /// Compares the reported votes with those that the killed nodes recovered. All nodes must be running again.
-    pub(super) fn check(&mut self, nodes: &[Server], died: &[usize]) {
+    pub(super) async fn check(&mut self, nodes: &[Server], died: &[usize]) {
         for (index, poller) in std::mem::take(&mut self.pollers).iter().enumerate() {
             let reported = poller.reported.lock().clone();
             let mut violations = reported.violations;
@@ -147,7 +147,7 @@ impl VoteTracker {
             }
             if died.contains(&index) {
                 self.deaths[index] += 1;
-                let recovered = recovered(&nodes[index]);
+                let recovered = recovered(&nodes[index]).await;
                 if recovered < reported.vote || recovered.term < reported.term {
                     let (vote, term) = (reported.vote, reported.term);
                     violations.push(format!(
@@ -163,9 +163,8 @@ impl VoteTracker {
 }
 
 /// Returns the vote that a node logged as recovered at startup.
-fn recovered(node: &Server) -> Vote {
-    let line = node.log().find(|line| line.contains("opened the data directory"));
-    let line = line.expect("the node logs its recovered state");
+async fn recovered(node: &Server) -> Vote {
+    let line = node.wait_for_log("opened the data directory").await;
     let line: Value = serde_json::from_str(&line).expect("the log line is JSON");
     Vote::read(&line["raft.vote_term"], &line["raft.vote_node"])
 }

@@ -7,16 +7,12 @@ use serde_json::Value;
 use crate::harness::process::{Options, run_to_exit};
 use crate::harness::redis::{PASSWORD, Redis};
 use crate::harness::{Http, Server, TestBattle, eventually};
+use crate::metrics::scrape;
 
 async fn health(server: &Server) -> Value {
     let response = Http::get(server, "/health").send().await;
     assert_eq!(response.status, 200, "{response:?}");
     response.json()["cluster"].clone()
-}
-
-async fn metrics(server: &Server) -> String {
-    let response = Http::get(server, "/metrics").send().await;
-    String::from_utf8(response.body.to_vec()).expect("the page is UTF-8")
 }
 
 /// Waits until the node's `/health` reports this status.
@@ -51,13 +47,12 @@ async fn node_is_degraded_but_serves_while_redis_hangs_or_is_down() {
 
     redis.kill();
     wait_for_status(&server, "degraded").await;
-    let metrics = metrics(&server).await;
-    assert!(metrics.contains("serverv2_redis_away{instance_id=\"node-1\"} 1"), "{metrics}");
+    let instance = ("instance_id", "node-1");
+    assert_eq!(scrape(&server).await.sum("serverv2_redis_away", &[instance]), 1.0);
     redis.start_again().await;
     wait_for_status(&server, "healthy").await;
-    let heartbeat_metric =
-        "redis_operation_duration_seconds_count{instance_id=\"node-1\",operation=\"heartbeat\"}";
-    assert!(self::metrics(&server).await.contains(heartbeat_metric));
+    let heartbeats = [instance, ("operation", "heartbeat")];
+    assert!(scrape(&server).await.sum("redis_operation_duration_seconds_count", &heartbeats) > 0.0);
 }
 
 #[tokio::test]

@@ -10,10 +10,10 @@ use tokio::task::{JoinHandle, JoinSet};
 
 use super::connection::wait_for_status;
 use super::snapshot::Fields;
-use crate::harness::eventually;
 use crate::harness::ports::Port;
 use crate::harness::process::Options;
-use crate::harness::redis::Redis;
+use crate::harness::redis::{Redis, with_long_timeout};
+use crate::harness::{Server, eventually};
 
 /// A TCP proxy whose target can be changed, like a service address after a failover. Existing connections keep their
 /// old target.
@@ -53,6 +53,10 @@ impl Drop for SwitchableProxy {
     }
 }
 
+async fn start_node(url: &str) -> Server {
+    with_long_timeout(Options::default()).env("REDIS_URL", url).start().await
+}
+
 /// Makes one server a replica of another, and waits until it has synchronised.
 pub(super) async fn replicate_from(replica: &Redis, primary: &Redis) {
     let port = primary.port().to_string();
@@ -88,7 +92,7 @@ async fn writes_and_subscription_move_to_new_primary() {
     replicate_from(&other, &one).await;
     let proxy = SwitchableProxy::to(&one).await;
     let url = format!("redis://127.0.0.1:{}", proxy.port);
-    let server = Options::default().env("REDIS_URL", &url).start().await;
+    let server = start_node(&url).await;
     wait_for_complete_mirror(&one).await;
     wait_for_subscriber(&one).await;
 
@@ -102,7 +106,8 @@ async fn writes_and_subscription_move_to_new_primary() {
     })
     .await;
     wait_for_subscriber(&other).await;
-    assert_eq!(subscriber_ids(&one), [0; 0], "no subscriber remains on the old primary");
+    let old = || async { subscriber_ids(&one) };
+    eventually("old primary without subscribers", old, Vec::is_empty).await;
     wait_for_status(&server, "healthy").await;
 }
 
@@ -110,7 +115,7 @@ async fn writes_and_subscription_move_to_new_primary() {
 async fn read_only_replica_is_retried_until_it_is_promoted() {
     let (one, other) = (Redis::start().await, Redis::start().await);
     replicate_from(&other, &one).await;
-    let server = Options::default().env("REDIS_URL", other.url()).start().await;
+    let server = start_node(other.url()).await;
     let degraded = wait_for_status(&server, "degraded").await;
     let status = &degraded["details"]["redis"];
     assert_eq!((&status["reachable"], &status["takesWrites"]), (&true.into(), &false.into()));
@@ -124,7 +129,6 @@ async fn read_only_replica_is_retried_until_it_is_promoted() {
 
     let () = other.query(redis::cmd("REPLICAOF").arg("NO").arg("ONE"));
     wait_for_status(&server, "healthy").await;
-    // Log lines are written asynchronously, by another thread.
     let logged = || async { server.has_logged("Redis is accepting writes again") };
     eventually("the log line about accepting writes again", logged, |logged| *logged).await;
 }
@@ -134,7 +138,7 @@ async fn writable_server_is_chosen_from_host_list() {
     let (one, other) = (Redis::start().await, Redis::start().await);
     replicate_from(&other, &one).await;
     let url = format!("redis://127.0.0.1:{},127.0.0.1:{}", other.port(), one.port());
-    let server = Options::default().env("REDIS_URL", &url).start().await;
+    let server = start_node(&url).await;
     wait_for_complete_mirror(&one).await;
     assert!(!server.has_logged("Redis is rejecting writes"));
 
@@ -160,7 +164,7 @@ async fn cluster_of_one() -> (Redis, Port) {
 #[tokio::test]
 async fn single_node_cluster_without_own_address_gets_full_mirror() {
     let (redis, _bus) = cluster_of_one().await;
-    let server = Options::default().env("REDIS_URL", redis.url()).start().await;
+    let server = start_node(redis.url()).await;
     wait_for_complete_mirror(&redis).await;
     assert_eq!(server.log().count("Redis is unreachable"), 0);
 }
@@ -188,7 +192,7 @@ async fn documented_acl_permissions_suffice_including_in_cluster() {
     let (cluster, _bus) = cluster_of_one().await;
     for (redis, is_cluster) in [(cluster, true), (Redis::start().await, false)] {
         let url = user(&redis, "game", &[&PERMISSIONS[..], &["+info"]].concat());
-        let server = Options::default().env("REDIS_URL", &url).start().await;
+        let server = start_node(&url).await;
         wait_for_complete_mirror(&redis).await;
         wait_for_status(&server, "healthy").await;
         assert_eq!(server.log().count("lacks a required permission"), 0);
@@ -198,9 +202,12 @@ async fn documented_acl_permissions_suffice_including_in_cluster() {
         // logged.
         let () = redis.query(&redis::cmd("FLUSHALL"));
         let url = user(&redis, "plain", &PERMISSIONS);
-        let server = Options::default().env("REDIS_URL", &url).start().await;
+        let server = start_node(&url).await;
         wait_for_complete_mirror(&redis).await;
         assert_eq!(server.log().count("Redis is unreachable"), 0);
+        if !is_cluster {
+            server.wait_for_log("'info'").await;
+        }
         assert_eq!(server.log().count("'info'"), usize::from(!is_cluster));
     }
 }

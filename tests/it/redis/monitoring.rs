@@ -58,10 +58,14 @@ async fn only_the_current_leader_reports_mirror_progress() {
         by_health.len() == 1 && by_health == by_metrics
     };
     let (next, _) = eventually("another writer", || writers(&rest), one).await;
-    let mirror = health(rest[next[0]]).await["mirror"].clone();
-    let reported: u64 = redis.query(redis::cmd("HGET").arg("arcadia:mirror:applied").arg("term"));
-    let status = Http::get(rest[next[0]], "/cluster/status").send().await.json();
-    assert_eq!(status["raft"]["term"].as_u64(), Some(reported), "{status} {mirror}");
+    let terms = || async {
+        let status = Http::get(rest[next[0]], "/cluster/status").send().await.json();
+        let mirrored: u64 =
+            redis.query(redis::cmd("HGET").arg("arcadia:mirror:applied").arg("term"));
+        (status["raft"]["term"].as_u64(), mirrored)
+    };
+    eventually("the writer's term in Redis", terms, |(own, mirrored)| *own == Some(*mirrored))
+        .await;
 }
 
 #[tokio::test]

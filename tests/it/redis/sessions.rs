@@ -221,10 +221,7 @@ async fn tokens_are_mirrored_only_while_the_setting_is_enabled(store: AccountSto
     let redis = Redis::start().await;
     let with_tokens = store.configure(options(&redis)).env("REDIS_SESSION_TOKENS", "true");
     let mut server = with_tokens.start().await;
-    assert!(
-        server.has_logged("REDIS_SESSION_TOKENS is true: anyone"),
-        "enabling the setting logs a warning"
-    );
+    server.wait_for_log("REDIS_SESSION_TOKENS is true: anyone").await;
     let ann = GuestTokens::create(&server).await;
     let mirrored = |access: String| {
         move |mirrored: &MirroredLogins| mirrored.newest.get("accessToken") == Some(&access)

@@ -6,10 +6,11 @@ use serde_json::{Value, json};
 
 use super::{assert_complete_report, counts, get, last_report, reports_of, stats, surrender};
 use crate::account_storage::{AccountStorage, for_each_account_storage};
+use crate::cluster::snapshot::purge_beyond;
 use crate::harness::cluster::TestCluster;
 use crate::harness::process::Options;
-use crate::harness::{Server, TestBattle, TestPlayer, eventually, guest};
-use crate::metrics::scrape;
+use crate::harness::{Server, TestBattle, TestPlayer, eventually};
+use crate::metrics::raft_index;
 
 for_each_account_storage! {
     single_node_killed_at_the_end_renders_the_report_on_restart
@@ -123,19 +124,8 @@ async fn snapshot_includes_the_reports() {
     let battle = TestBattle::started(&cluster.nodes[third]).await;
     surrender(&battle.a, &battle.b).await;
     let report = last_report(&cluster.nodes[leader], &battle.a.id).await;
-    let upto = async |node: &Server, what: &str| {
-        scrape(node).await.sum("serverv2_raft_index", &[("upto", what)]) as u64
-    };
-    let known = upto(&cluster.nodes[leader], "applied").await;
-    let purged_index = || async {
-        for number in 0..40 {
-            guest(&cluster.nodes[[leader, third][number % 2]]).await;
-        }
-        upto(&cluster.nodes[leader], "purged")
-            .await
-            .min(upto(&cluster.nodes[third], "purged").await)
-    };
-    eventually("purged logs", purged_index, |purged| *purged > known).await;
+    let known = raft_index(&cluster.nodes[leader], "applied").await;
+    purge_beyond([&cluster.nodes[leader], &cluster.nodes[third]], known).await;
     cluster.nodes[lagging].restart().await;
     let installed =
         || async { cluster.nodes[lagging].has_logged("installed a snapshot from a peer") };

@@ -9,7 +9,7 @@ use crate::harness::cluster::TestCluster;
 use crate::harness::postgres::{Database, Postgres};
 use crate::harness::process::Options;
 use crate::harness::{Http, Server, TestBattle, TestPlayer, eventually};
-use crate::metrics::scrape;
+use crate::metrics::wait_for_metric;
 
 /// Failpoint that pauses after a report is written to the database, before that is recorded in the Raft log.
 const PAUSE_AFTER_WRITE: (&str, &str) = ("FAILPOINTS", "report-written=1*pause");
@@ -17,21 +17,13 @@ const ANN: &str = "V1StGXR8_Z5jdHi6B-myT";
 const BOB: &str = "0aB1cD2eF3gH4iJ5kL6mN";
 const REPORT_ID: &str = "2f1c9d3e-0000-4000-8000-000000000002";
 
-async fn gauge(server: &Server, name: &str) -> u64 {
-    scrape(server).await.sum(name, &[]) as u64
-}
-
-/// Returns a node's count of ended battles whose reports are not written yet.
-async fn count_pending_reports(server: &Server) -> u64 {
-    gauge(server, "serverv2_cluster_battle_reports_pending").await
+/// Waits until a node counts this many ended battles whose reports are not written yet.
+async fn until_pending(server: &Server, reports: u64) {
+    wait_for_metric(server, "serverv2_cluster_battle_reports_pending", &[], reports).await;
 }
 
 async fn until_written(server: &Server) {
-    let count_pending_reports = || count_pending_reports(server);
-    eventually("no pending reports", count_pending_reports, |count_pending_reports| {
-        *count_pending_reports == 0
-    })
-    .await;
+    until_pending(server, 0).await;
 }
 
 /// Asserts that every report exists once, is closed, and is counted once for each of its players.
@@ -74,18 +66,18 @@ async fn battles_ended_during_an_outage_are_written_afterwards() {
         assert_eq!(body["code"], "DATABASE_UNAVAILABLE", "{path}: {body}");
         assert!(body["error"].is_string() && body["message"].is_string(), "{body}");
     }
-    assert_eq!(count_pending_reports(&server).await, 2, "both reports are pending in the Raft log");
+    until_pending(&server, 2).await;
     let reachable = || async {
         let health = Http::get(&server, "/health").send().await.json();
         health["cluster"]["details"]["database"]["reachable"].clone()
     };
-    assert_eq!(gauge(&server, "serverv2_database_away").await, 1);
+    wait_for_metric(&server, "serverv2_database_away", &[], 1).await;
     assert_eq!(reachable().await, json!(false));
 
     postgres.start_again().await;
     eventually("the database", reachable, |reachable| *reachable == json!(true)).await;
     until_written(&server).await;
-    assert_eq!(gauge(&server, "serverv2_database_away").await, 0);
+    wait_for_metric(&server, "serverv2_database_away", &[], 0).await;
     for battle in [&running, &during_outage] {
         assert_reported(&server, battle).await;
     }
@@ -112,7 +104,7 @@ async fn pending_reports_survive_a_restart() {
     surrender(&battle.a, &battle.b).await;
     server.kill9();
     server.restart().await;
-    assert_eq!(count_pending_reports(&server).await, 1);
+    until_pending(&server, 1).await;
     postgres.start_again().await;
     until_written(&server).await;
     assert_reported(&server, &battle).await;
@@ -139,7 +131,7 @@ async fn crash_after_database_write_does_not_duplicate_the_report() {
     surrender(&battle.a, &battle.b).await;
     until_in_database(&database, "1").await;
     let row = database.sql("select * from battle_records");
-    assert_eq!(count_pending_reports(&server).await, 1);
+    until_pending(&server, 1).await;
     server.kill9();
     server.set_env(PAUSE_AFTER_WRITE.0, "");
     server.restart().await;
@@ -190,7 +182,7 @@ async fn rejected_report_blocks_no_others_and_is_retried() {
     assert_reported(&server, &other).await;
     let logged = || async { server.has_logged("constraint test_check") };
     eventually("a log line with the reason", logged, |logged| *logged).await;
-    assert_eq!(count_pending_reports(&server).await, 1);
+    until_pending(&server, 1).await;
     database.sql("alter table battle_records drop constraint test_check");
     // A restarted node retries immediately.
     server.kill9();
