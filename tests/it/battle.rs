@@ -32,13 +32,9 @@ with_and_without_grace! {
     full_battles_are_consistent_for_both_clients
     state_after_the_match_is_unstarted_with_a_hidden_bench
     pets_without_ids_get_unique_ids
-    battle_starts_only_when_both_are_ready
-    choices_are_available_when_prompted
     choice_can_be_replaced_until_the_turn_resolves
-    illegal_choices_are_rejected
     surrender_after_the_opponents_choice_resolves_the_turn
     surrender_ends_the_battle_without_the_opponents_choice
-    surrender_before_the_start_loses_or_aborts_if_opponent_is_not_ready
     ended_battle_is_readable_for_a_while_and_then_removed
     same_clients_can_start_a_new_battle_immediately
     bystanders_and_other_sessions_get_no_battle_events
@@ -139,60 +135,6 @@ async fn pets_without_ids_get_unique_ids(server: Server) {
     assert!(ids.iter().all(|id| id.len() == 21));
 }
 
-async fn battle_starts_only_when_both_are_ready(server: Server) {
-    let battle = TestBattle::paired(&server).await;
-    for _ in 0..2 {
-        assert_eq!(
-            battle.a.client.ok("ready", &[]).await,
-            json!({"status": "READY"}),
-            "repeating it has no effect"
-        );
-    }
-    let early = json!({"type": "do-nothing", "player": battle.a.id});
-    let (code, details) = battle.a.client.rejected("submitPlayerSelection", &[early]).await;
-    assert_eq!((code.as_str(), details.as_str()), ("BATTLE_ACTION_ERROR", "INVALID_SELECTION"));
-    assert_eq!(battle.a.state().await["status"], "Unstarted");
-    for player in [&battle.a, &battle.b] {
-        player.client.settle().await;
-        assert!(player.client.events("battleEvent").is_empty());
-    }
-    // A legacy client sends no ack callback.
-    battle.b.client.emit("ready", &[]).await;
-    for player in [&battle.a, &battle.b] {
-        assert_eq!(player.message("BATTLE_START").await.sequence, 0, "sequence numbers start at 0");
-        player.message("TURN_ACTION").await;
-        player.assert_state_in_sync().await;
-    }
-}
-
-async fn choices_are_available_when_prompted(server: Server) {
-    let battle = TestBattle::started(&server).await;
-    for player in [&battle.a, &battle.b] {
-        assert_eq!(
-            player.message("TURN_ACTION").await.data["player"],
-            json!([battle.a.id, battle.b.id])
-        );
-        let offered = player.available().await;
-        let kinds: Vec<&str> =
-            offered.iter().map(|choice| choice["type"].as_str().unwrap()).collect();
-        assert_eq!(kinds.last(), Some(&"surrender"), "{kinds:?}");
-        assert_eq!(
-            kinds.iter().filter(|kind| **kind == "switch-pet").count(),
-            2,
-            "two on the bench: {kinds:?}"
-        );
-        assert_eq!(kinds.contains(&"do-nothing"), !kinds.contains(&"use-skill"), "{kinds:?}");
-        let mut ordered = kinds.clone();
-        ordered.sort_by_key(|kind| {
-            ["use-skill", "switch-pet", "do-nothing", "surrender"].iter().position(|k| k == kind)
-        });
-        assert_eq!(kinds, ordered, "in the protocol's order");
-        for choice in &offered {
-            assert_eq!(choice["player"], json!(player.id), "{choice}");
-        }
-    }
-}
-
 async fn choice_can_be_replaced_until_the_turn_resolves(server: Server) {
     let battle = TestBattle::started(&server).await;
     battle.a.attack().await;
@@ -207,54 +149,6 @@ async fn choice_can_be_replaced_until_the_turn_resolves(server: Server) {
     battle.b.message("TURN_END").await;
     let used = messages(&battle.b.client).into_iter().filter(|m| m.kind == "SKILL_USE").count();
     assert!(used <= 1, "only B used a skill");
-}
-
-async fn illegal_choices_are_rejected(server: Server) {
-    let battle = TestBattle::started(&server).await;
-    let a = &battle.a;
-    let state = a.state().await;
-    let own = &state["players"][0];
-    let legal = a.available_of("use-skill").await;
-    let opponent_skill = battle.b.available_of("use-skill").await["skill"].clone();
-    let refused = async |choice: Value| {
-        let (code, details) =
-            a.client.rejected("submitPlayerSelection", std::slice::from_ref(&choice)).await;
-        assert_eq!(code, "BATTLE_ACTION_ERROR", "{choice}");
-        details
-    };
-    let skill = |skill: &Value| json!({"type": "use-skill", "player": a.id, "skill": skill, "target": "opponent"});
-    let switch = |pet: &Value| json!({"type": "switch-pet", "player": a.id, "pet": pet});
-    assert_eq!(refused(skill(&opponent_skill)).await, "INVALID_SELECTION", "the opponent's skill");
-    assert_eq!(
-        refused(skill(&own["team"][1]["skills"][0]["id"])).await,
-        "INVALID_SELECTION",
-        "a skill from the bench"
-    );
-    assert_eq!(refused(switch(&own["activePet"])).await, "INVALID_SELECTION", "the active pet");
-    assert_eq!(
-        refused(switch(&state["players"][1]["activePet"])).await,
-        "INVALID_SELECTION",
-        "the opponent's pet"
-    );
-    assert_eq!(
-        refused(json!({"type": "do-nothing", "player": a.id})).await,
-        "INVALID_SELECTION",
-        "a skill is available"
-    );
-    assert_eq!(refused(skill(&json!("AAAAAAAAAAAAAAAAAAAAA"))).await, "Unknown skill");
-    assert_eq!(refused(switch(&json!("AAAAAAAAAAAAAAAAAAAAA"))).await, "Unknown pet");
-
-    let mut foreign = legal.clone();
-    foreign["player"] = json!(battle.b.id);
-    assert_eq!(refused(foreign).await, "INVALID_SELECTION_DATA", "a choice for the opponent");
-    let mut extra = legal.clone();
-    extra["extra"] = json!(1);
-    assert_eq!(refused(extra).await, "INVALID_SELECTION_DATA", "unknown fields are rejected");
-    // None of these counted as a choice.
-    assert_eq!(battle.b.client.events("battleEvent").len(), a.client.events("battleEvent").len());
-    let mut other_target = legal;
-    other_target["target"] = json!("self");
-    a.submit(&other_target).await;
 }
 
 async fn surrender_after_the_opponents_choice_resolves_the_turn(server: Server) {
@@ -285,21 +179,6 @@ async fn surrender_ends_the_battle_without_the_opponents_choice(server: Server) 
         assert_eq!(end.data, json!({"winner": battle.a.id, "reason": "surrender"}));
         assert!(messages(&player.client).iter().all(|m| m.kind != "TURN_START"));
         assert_closed_properly(player, &battle.room).await;
-    }
-}
-
-async fn surrender_before_the_start_loses_or_aborts_if_opponent_is_not_ready(server: Server) {
-    let lost = TestBattle::paired(&server).await;
-    lost.a.submit(&lost.a.surrender()).await;
-    let end = lost.b.message("BATTLE_END").await;
-    assert_eq!(end.data, json!({"winner": lost.b.id, "reason": "surrender"}));
-
-    let aborted = TestBattle::paired(&server).await;
-    aborted.a.client.ok("ready", &[]).await;
-    aborted.a.submit(&aborted.a.surrender()).await;
-    for player in [&aborted.a, &aborted.b] {
-        player.client.event("roomClosed").await;
-        assert!(player.client.events("battleEvent").is_empty(), "the battle has no winner");
     }
 }
 

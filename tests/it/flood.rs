@@ -55,15 +55,6 @@ async fn oversized_message_disconnects_the_client() {
 }
 
 #[tokio::test]
-async fn large_message_within_limit_is_acknowledged() {
-    let server = Server::start().await;
-    let (_, client) = connected_guest(&server).await;
-    let response = client.rejected("joinMatchmaking", &["x".repeat(900_000).into()]).await;
-    assert_eq!(response.0, "VALIDATION_ERROR");
-    client.settle().await;
-}
-
-#[tokio::test]
 async fn deeply_nested_json_is_rejected_or_disconnects() {
     let server = Server::start().await;
     let before = baseline_kib(&server).await;

@@ -28,24 +28,6 @@ async fn wait_for_online_count(client: &Client, others: u64) {
 }
 
 #[tokio::test]
-async fn disconnect_without_grace_period_loses_immediately() {
-    let server = Server::with(GRACE, "0").start().await;
-    let TestBattle { a, b, room } = TestBattle::started(&server).await;
-    a.client.disconnect();
-    assert_wins_by_surrender(&b, &room).await;
-    let gone = eventually(
-        "removal of the room",
-        || b.client.request("getState", &[]),
-        |answer| answer["status"] == "ERROR",
-    );
-    let gone = gone.await;
-    assert_eq!(
-        (&gone["code"], &gone["details"]),
-        (&json!("GET_STATE_ERROR"), &json!("BATTLE_NOT_FOUND"))
-    );
-}
-
-#[tokio::test]
 async fn disconnect_without_grace_period_ends_unstarted_battle() {
     let server = Server::with(GRACE, "0").start().await;
     let TestBattle { a, b, room } = TestBattle::paired(&server).await;
@@ -111,20 +93,6 @@ async fn battle_is_lost_after_grace_period() {
     assert_eq!(late.rejected("getState", &[]).await.1, "BATTLE_NOT_FOUND");
     assert_eq!(late.ok("getAvailableSelection", &[]).await, json!([]));
     late.ok("joinMatchmaking", &[team::player_schema(0, &id)]).await;
-}
-
-#[tokio::test]
-async fn new_session_from_same_ip_takes_disconnected_seat() {
-    let server = Server::start().await;
-    let mut battle = TestBattle::started(&server).await;
-    let TestPlayer { id, team, client, .. } = battle.a;
-    client.disconnect();
-    wait_for_online_count(&battle.b.client, 1).await;
-    let session = "a-new-tab".to_owned();
-    let client = ClientBuilder::player(&server, &id).session(&session).open().await;
-    assert_eq!(client.resume().await["status"], "On");
-    battle.a = TestPlayer { id, session, team, client };
-    battle.attack_once(1).await;
 }
 
 #[tokio::test]

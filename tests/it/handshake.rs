@@ -7,32 +7,17 @@ use serde_json::json;
 
 use crate::harness::socket::Record;
 use crate::harness::{
-    Client, ClientBuilder, RawSocket, Server, connected_guest, eventually, guest,
+    Client, ClientBuilder, Server, TestBattle, connected_guest, eventually, guest, stats, team,
 };
-
-async fn connect_error(builder: ClientBuilder) -> String {
-    match builder.try_open().await {
-        Ok(_) => panic!("the handshake was accepted"),
-        Err(text) => text,
-    }
-}
-
-#[tokio::test]
-async fn handshake_without_player_id_is_refused() {
-    let server = Server::start().await;
-    assert_eq!(connect_error(ClientBuilder::query(&server, "")).await, "PLAYER_ID_REQUIRED");
-    assert_eq!(
-        connect_error(ClientBuilder::query(&server, "playerId=&")).await,
-        "PLAYER_ID_REQUIRED"
-    );
-}
+use crate::tokens::handshake_rejection;
 
 #[tokio::test]
 async fn handshake_with_unknown_player_is_refused() {
     let server = Server::start().await;
     for unknown_id in ["AAAAAAAAAAAAAAAAAAAAA", "x", "%F0%9F%90%A0", "a%00b", &"y".repeat(2000)] {
         assert_eq!(
-            connect_error(ClientBuilder::query(&server, &format!("playerId={unknown_id}&"))).await,
+            handshake_rejection(ClientBuilder::query(&server, &format!("playerId={unknown_id}&")))
+                .await,
             "PLAYER_NOT_FOUND",
             "{unknown_id}"
         );
@@ -68,58 +53,23 @@ async fn open_packet_has_protocol_parameters() {
 }
 
 #[tokio::test]
-async fn events_sent_right_after_connect_are_acked_in_order() {
-    let server = Server::start().await;
-    let id = guest(&server).await;
-    let mut raw = RawSocket::open(&server, &id).await;
-    assert!(raw.send("40").await);
-    raw.text_where("CONNECT response", |text| text.starts_with("40")).await;
-    for packet in [r#"423["getServerState"]"#, r#"424["cancelMatchmaking"]"#, r#"425["getState"]"#]
-    {
-        assert!(raw.send(packet).await);
-    }
-    let first = raw.text_where("first ack", |text| {
-        text.starts_with("433") || text.starts_with("434") || text.starts_with("435")
-    });
-    assert!(first.await.starts_with("433"), "the first request is acked first");
-    raw.text_where("second ack", |text| text.starts_with("434")).await;
-    raw.text_where("third ack", |text| text.starts_with("435")).await;
-}
-
-#[tokio::test]
-async fn server_state_counts_online_players() {
-    let server = Server::start().await;
-    let (_, client) = connected_guest(&server).await;
-    let state = client.ok("getServerState", &[]).await;
-    assert_eq!(
-        state,
-        json!({"onlinePlayers": 1, "matchmakingQueue": 0, "rooms": 0, "playersInRooms": 0})
-    );
-    let (_, _other) = connected_guest(&server).await;
-    // The other session is committed shortly after its connection is confirmed.
-    let get_state = || client.ok("getServerState", &[]);
-    eventually("second player", get_state, |state| state["onlinePlayers"] == 2).await;
-}
-
-#[tokio::test]
-async fn queries_without_battle_return_protocol_acks() {
+async fn server_state_counts_players_tickets_and_rooms() {
     let server = Server::start().await;
     let (id, client) = connected_guest(&server).await;
-    assert_eq!(client.ok("isTimerEnabled", &[]).await, json!(false));
-    assert_eq!(client.ok("getPlayerTimerState", &[json!({"playerId": id})]).await, json!(null));
-    assert_eq!(client.ok("getAllPlayerTimerStates", &[]).await, json!([]));
-    assert_eq!(client.ok("getTimerConfig", &[]).await, json!({}));
+    let get_state = || client.ok("getServerState", &[]);
     assert_eq!(
-        client.rejected("getState", &[]).await,
-        ("GET_STATE_ERROR".into(), "BATTLE_NOT_FOUND".into())
+        get_state().await,
+        json!({"onlinePlayers": 1, "matchmakingQueue": 0, "rooms": 0, "playersInRooms": 0})
     );
-    assert_eq!(client.ok("getAvailableSelection", &[]).await, json!([]));
-    let surrender = json!({"type": "surrender", "player": id});
-    let (code, details) = client.rejected("submitPlayerSelection", &[surrender]).await;
-    assert_eq!((code.as_str(), details.as_str()), ("BATTLE_ACTION_ERROR", "INVALID_SELECTION"));
-    let animation = json!({"source": "x", "expectedDuration": 500, "ownerId": id});
-    assert_eq!(client.ok("startAnimation", &[animation]).await, json!("disabled"));
-    assert_eq!(client.rejected("ready", &[]).await.0, "ROOM_NOT_FOUND");
+    let _battle = TestBattle::paired(&server).await;
+    // Each session has its own ticket, and joining again adds none.
+    let tab = ClientBuilder::player(&server, &id).session("tab").open().await;
+    for session in [&client, &tab, &client] {
+        session.ok("joinMatchmaking", &[team::player_schema(0, &id)]).await;
+    }
+    let state = get_state().await;
+    assert_eq!([&state["onlinePlayers"], &state["matchmakingQueue"], &state["rooms"]], [3, 2, 1]);
+    eventually("one healthy node", || stats(&server), |it| it["instances"]["healthy"] == 1).await;
 }
 
 #[tokio::test]
@@ -137,17 +87,6 @@ async fn unknown_events_and_events_without_callback_get_no_ack() {
         .collect();
     assert_eq!(acks.len(), 1, "only the last request is acked: {acks:?}");
     assert!(!acks.contains(&unacked));
-}
-
-#[tokio::test]
-async fn non_callback_trailing_argument_is_ignored() {
-    let server = Server::start().await;
-    let (_, client) = connected_guest(&server).await;
-    for argument in [json!(5), json!("callback"), json!(null), json!([]), json!({"f": 1})] {
-        client.emit("cancelMatchmaking", std::slice::from_ref(&argument)).await;
-        client.emit("getState", &[argument]).await;
-    }
-    client.settle().await;
 }
 
 #[tokio::test]

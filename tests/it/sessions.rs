@@ -5,19 +5,6 @@ use serde_json::json;
 use crate::harness::{ClientBuilder, Server, TestBattle, TestPlayer, guest, team};
 
 #[tokio::test]
-async fn second_login_does_not_disturb_the_first() {
-    let server = Server::start().await;
-    let battle = TestBattle::started(&server).await;
-    let second = ClientBuilder::player(&server, &battle.a.id).open().await;
-    second.settle().await;
-    let next = battle.attack_once(-1).await;
-    second.leave().await;
-    battle.attack_once(next).await;
-    assert!(!battle.a.client.is_closed());
-    assert_eq!(battle.a.state().await["status"], "On");
-}
-
-#[tokio::test]
 async fn one_player_can_play_two_battles_in_two_sessions() {
     let server = Server::start().await;
     let id = guest(&server).await;

@@ -9,7 +9,6 @@ use futures::stream::SplitStream;
 use parking_lot::Mutex;
 use serde_json::{Value, json};
 use tokio::sync::{mpsc, watch};
-use tokio::time::Instant;
 use tokio_tungstenite::tungstenite::Message;
 
 use super::codec::{self, Frame};
@@ -42,7 +41,6 @@ pub(crate) struct Event {
     pub(crate) raw: String,
     /// For a `battleEvent`, this client's state after the event.
     pub(crate) state: Option<Arc<Value>>,
-    pub(crate) arrived: Instant,
 }
 
 impl Event {
@@ -135,8 +133,7 @@ impl Inbound {
     }
 
     fn event(&self, name: String, args: Vec<Value>, raw: &str) -> Result<(), String> {
-        let mut event =
-            Event { name, args, raw: raw.to_owned(), state: None, arrived: Instant::now() };
+        let mut event = Event { name, args, raw: raw.to_owned(), state: None };
         match event.name.as_str() {
             // Messages without a sequence id are not part of the battle's sequence.
             "battleEvent" if event.arg()["sequenceId"].is_i64() => {
