@@ -1,57 +1,14 @@
 //! Redis replicas and failovers, a Redis Cluster that does not know its own address, and users with limited ACLs.
 
 use std::collections::BTreeSet;
-use std::sync::Arc;
-use std::sync::atomic::{AtomicU16, Ordering};
-
-use tokio::io::copy_bidirectional;
-use tokio::net::{TcpListener, TcpStream};
-use tokio::task::{JoinHandle, JoinSet};
 
 use super::connection::wait_for_status;
 use super::snapshot::Fields;
+use crate::harness::fault_proxy::FaultProxy;
 use crate::harness::ports::Port;
 use crate::harness::process::Options;
 use crate::harness::redis::{Redis, with_long_timeout};
 use crate::harness::{Server, eventually};
-
-/// A TCP proxy whose target can be changed, like a service address after a failover. Existing connections keep their
-/// old target.
-struct SwitchableProxy {
-    port: u16,
-    target_port: Arc<AtomicU16>,
-    task: JoinHandle<()>,
-}
-
-impl SwitchableProxy {
-    async fn to(redis: &Redis) -> Self {
-        let listener = TcpListener::bind("127.0.0.1:0").await.expect("a port");
-        let port = listener.local_addr().expect("the listener is bound").port();
-        let target_port = Arc::new(AtomicU16::new(redis.port()));
-        let target = target_port.clone();
-        let task = tokio::spawn(async move {
-            let mut connections = JoinSet::new();
-            while let Ok((mut client, _)) = listener.accept().await {
-                let address = ("127.0.0.1", target.load(Ordering::Relaxed));
-                connections.spawn(async move {
-                    let mut upstream = TcpStream::connect(address).await?;
-                    copy_bidirectional(&mut client, &mut upstream).await
-                });
-            }
-        });
-        Self { port, target_port, task }
-    }
-
-    fn switch_to(&self, redis: &Redis) {
-        self.target_port.store(redis.port(), Ordering::Relaxed);
-    }
-}
-
-impl Drop for SwitchableProxy {
-    fn drop(&mut self) {
-        self.task.abort();
-    }
-}
 
 async fn start_node(url: &str) -> Server {
     with_long_timeout(Options::default()).env("REDIS_URL", url).start().await
@@ -90,14 +47,14 @@ pub(super) async fn wait_for_subscriber(redis: &Redis) -> Vec<u64> {
 async fn writes_and_subscription_move_to_new_primary() {
     let (one, other) = (Redis::start().await, Redis::start().await);
     replicate_from(&other, &one).await;
-    let proxy = SwitchableProxy::to(&one).await;
+    let proxy = FaultProxy::to(one.port()).await;
     let url = format!("redis://127.0.0.1:{}", proxy.port);
     let server = start_node(&url).await;
     wait_for_complete_mirror(&one).await;
     wait_for_subscriber(&one).await;
 
     let () = other.query(redis::cmd("REPLICAOF").arg("NO").arg("ONE"));
-    proxy.switch_to(&other);
+    proxy.redirect_to(other.port());
     replicate_from(&one, &other).await;
     let before = wait_for_complete_mirror(&other).await["at"].clone();
     let status = || async { wait_for_complete_mirror(&other).await["at"].clone() };
