@@ -28,10 +28,7 @@ use crate::harness::{ClientBuilder, Http, TestBattle, TestPlayer, eventually, gu
 async fn players_on_different_nodes_are_matched_and_finish_a_battle() {
     let cluster = TestCluster::start().await;
     for (one, other) in [(0, 1), (1, 2), (2, 0)] {
-        let a = TestPlayer::new(&cluster.nodes[one], 0).await;
-        let b = TestPlayer::new(&cluster.nodes[other], 1).await;
-        let battle = TestBattle::pair(a, b).await;
-        battle.ready().await;
+        let battle = TestBattle::started_on(&cluster.nodes[one], &cluster.nodes[other]).await;
         let (end_a, end_b) = battle.play(5, -1, false).await;
         assert_eq!(end_a.data, end_b.data);
         assert_same_messages(&messages(&battle.a.client), &messages(&battle.b.client));
@@ -45,10 +42,7 @@ async fn battle_continues_when_the_leader_dies_with_a_player_on_it() {
     let mut cluster = TestCluster::start().await;
     let leader = cluster.leader(0).await;
     let [second, third] = [(leader + 1) % 3, (leader + 2) % 3];
-    let a = TestPlayer::new(&cluster.nodes[leader], 0).await;
-    let b = TestPlayer::new(&cluster.nodes[second], 1).await;
-    let mut battle = TestBattle::pair(a, b).await;
-    battle.ready().await;
+    let mut battle = TestBattle::started_on(&cluster.nodes[leader], &cluster.nodes[second]).await;
     let last = battle.attack_once(-1).await;
 
     // The leader acknowledges this choice and is killed immediately afterwards.
@@ -74,10 +68,7 @@ async fn follower_death_fails_no_command() {
     let mut cluster = TestCluster::start().await;
     let leader = cluster.leader(0).await;
     let [second, dying] = [(leader + 1) % 3, (leader + 2) % 3];
-    let a = TestPlayer::new(&cluster.nodes[leader], 0).await;
-    let b = TestPlayer::new(&cluster.nodes[second], 1).await;
-    let battle = TestBattle::pair(a, b).await;
-    battle.ready().await;
+    let battle = TestBattle::started_on(&cluster.nodes[leader], &cluster.nodes[second]).await;
     cluster.nodes[dying].kill9();
     let (end_a, end_b) = battle.play(11, -1, false).await;
     assert_eq!(end_a.data, end_b.data);
@@ -123,10 +114,7 @@ async fn leader_shutdown_under_load_takes_one_election() {
 #[tokio::test]
 async fn battles_rooms_and_queue_survive_killing_all_nodes() {
     let mut cluster = TestCluster::start().await;
-    let a = TestPlayer::new(&cluster.nodes[0], 0).await;
-    let b = TestPlayer::new(&cluster.nodes[1], 1).await;
-    let mut battle = TestBattle::pair(a, b).await;
-    battle.ready().await;
+    let mut battle = TestBattle::started_on(&cluster.nodes[0], &cluster.nodes[1]).await;
     battle.attack_once(-1).await;
     battle.a.attack().await;
     let c = TestPlayer::new(&cluster.nodes[2], 4).await;
@@ -197,10 +185,7 @@ async fn two_hundred_concurrent_joins_yield_a_hundred_rooms() {
 #[tokio::test]
 async fn ended_battle_is_readable_through_an_uninvolved_node() {
     let cluster = TestCluster::start().await;
-    let a = TestPlayer::new(&cluster.nodes[0], 0).await;
-    let b = TestPlayer::new(&cluster.nodes[1], 1).await;
-    let mut battle = TestBattle::pair(a, b).await;
-    battle.ready().await;
+    let mut battle = TestBattle::started_on(&cluster.nodes[0], &cluster.nodes[1]).await;
     battle.a.attack().await;
     battle.b.submit(&battle.b.surrender()).await;
     let end = battle.a.message("BATTLE_END").await;

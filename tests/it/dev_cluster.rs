@@ -57,8 +57,7 @@ async fn killed_node_is_restarted_while_the_others_serve() {
     let battle = TestBattle::started(&server).await;
     signal("KILL", pid);
     battle.attack_once(-1).await;
-    let restarted = || async { server.has_logged("node 2 is ready again") };
-    eventually("node 2 to restart", restarted, |restarted| *restarted).await;
+    server.wait_for_log("node 2 is ready again").await;
     assert!(server.terminate().await.success());
 }
 

@@ -118,8 +118,7 @@ async fn email_is_logged_without_smtp_relay(store: AccountStorage) {
     let server = store.start().await;
     let id = guest(&server).await;
     post(&server, SEND, &bind_code_request("ann@game.example", &id)).await;
-    let written = || async { server.has_logged("您正在进行绑定邮箱操作") };
-    eventually("the email in the logs", written, |written| *written).await;
+    server.wait_for_log("您正在进行绑定邮箱操作").await;
     server.wait_for_log("ann@game.example").await;
 }
 

@@ -22,7 +22,7 @@ use self::votes::VoteTracker;
 use crate::harness::cluster::TestCluster;
 use crate::harness::guests::missing;
 use crate::harness::process::Options;
-use crate::harness::{Server, TestBattle, TestPlayer, cpu_permit};
+use crate::harness::{Server, TestBattle, cpu_permit};
 
 const CYCLES: usize = 3;
 
@@ -76,10 +76,7 @@ async fn data_loss_is_detected_when_disks_ignore_fsync() {
 async fn choice_survives_power_cut_of_all_nodes() {
     let mut cluster =
         TestCluster::start_with(|_, options: Options| options.on_power_loss_disk()).await;
-    let a = TestPlayer::new(&cluster.nodes[0], 0).await;
-    let b = TestPlayer::new(&cluster.nodes[1], 1).await;
-    let mut battle = TestBattle::pair(a, b).await;
-    battle.ready().await;
+    let mut battle = TestBattle::started_on(&cluster.nodes[0], &cluster.nodes[1]).await;
     let last = battle.attack_once(-1).await;
     battle.a.attack().await;
     cut_power(&mut cluster.nodes, &[0, 1, 2], async {}).await;

@@ -63,11 +63,7 @@ async fn assert_reconnect_events(client: &Client, room: &str) -> Value {
 }
 
 async fn battle_on(cluster: &TestCluster) -> TestBattle {
-    let a = TestPlayer::new(&cluster.nodes[0], 0).await;
-    let b = TestPlayer::new(&cluster.nodes[1], 1).await;
-    let battle = TestBattle::pair(a, b).await;
-    battle.ready().await;
-    battle
+    TestBattle::started_on(&cluster.nodes[0], &cluster.nodes[1]).await
 }
 
 #[tokio::test]

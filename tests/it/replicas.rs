@@ -7,7 +7,7 @@ use crate::harness::battle::messages;
 use crate::harness::cluster::TestCluster;
 use crate::harness::process::Options;
 use crate::harness::visibility::assert_same_messages;
-use crate::harness::{Http, Server, TestBattle, TestPlayer, eventually};
+use crate::harness::{Http, Server, TestBattle, eventually};
 use crate::metrics::scrape;
 
 /// Panics in the middle of the second turn, when A has received more of it than B. The failpoint `told` is reached
@@ -37,11 +37,7 @@ async fn start_cluster_with(faulty_node: usize, failpoints: &str) -> TestCluster
 
 /// Starts a battle with A on the first node, which is the coordinator, and B on the second.
 async fn battle_on(cluster: &TestCluster) -> TestBattle {
-    let a = TestPlayer::new(&cluster.nodes[0], 0).await;
-    let b = TestPlayer::new(&cluster.nodes[1], 1).await;
-    let battle = TestBattle::pair(a, b).await;
-    battle.ready().await;
-    battle
+    TestBattle::started_on(&cluster.nodes[0], &cluster.nodes[1]).await
 }
 
 async fn play_to_normal_end(battle: &TestBattle) {

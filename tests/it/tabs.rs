@@ -143,10 +143,7 @@ async fn lose_node_of_newer_tabs(loss: NodeLoss) {
     wait_until_upgraded(&cluster).await;
     let leader = cluster.leader(0).await;
     let [surviving, lost] = [leader, (leader + 1) % 3];
-    let a = TestPlayer::new(&cluster.nodes[surviving], 0).await;
-    let b = TestPlayer::new(&cluster.nodes[surviving], 1).await;
-    let battle = TestBattle::pair(a, b).await;
-    battle.ready().await;
+    let battle = TestBattle::started_on(&cluster.nodes[surviving], &cluster.nodes[surviving]).await;
     let prompt = battle.attack_once(-1).await;
     let queued = TestPlayer::new(&cluster.nodes[surviving], 2).await;
     queued.join().await;
@@ -189,10 +186,7 @@ async fn older_tab_takes_over_when_newer_tabs_node_is_partitioned() {
 async fn older_tab_continues_when_a_newer_tab_on_another_node_closes() {
     let cluster = TestCluster::start_with(|_, options| options.env(NO_GRACE.0, NO_GRACE.1)).await;
     wait_until_upgraded(&cluster).await;
-    let a = TestPlayer::new(&cluster.nodes[0], 0).await;
-    let b = TestPlayer::new(&cluster.nodes[1], 1).await;
-    let mut battle = TestBattle::pair(a, b).await;
-    battle.ready().await;
+    let mut battle = TestBattle::started_on(&cluster.nodes[0], &cluster.nodes[1]).await;
     let prompt = battle.attack_once(-1).await;
     duplicate(&battle.a, &cluster.nodes[2]).await.leave().await;
     wait_until_current(&battle.a.client, &battle.a.id).await;

@@ -10,7 +10,7 @@ use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::{TcpListener, TcpStream};
 
 use crate::harness::cluster::TestCluster;
-use crate::harness::{Server, TestBattle, TestPlayer, eventually};
+use crate::harness::{Server, TestBattle, eventually};
 
 /// A mock OTLP collector and the spans that it has received.
 #[derive(Clone, Default)]
@@ -99,10 +99,7 @@ async fn choice_is_one_trace_across_both_players_nodes() {
             .env("OTEL_EXPORTER_OTLP_HEADERS", "api-key=a%20secret")
     })
     .await;
-    let a = TestPlayer::new(&cluster.nodes[0], 0).await;
-    let b = TestPlayer::new(&cluster.nodes[1], 1).await;
-    let battle = TestBattle::pair(a, b).await;
-    battle.ready().await;
+    let battle = TestBattle::started_on(&cluster.nodes[0], &cluster.nodes[1]).await;
     battle.a.wait_for_prompt(-1).await;
     battle.a.attack().await;
     let spans = collector.trace("submitPlayerSelection", 2).await;

@@ -7,7 +7,7 @@ use tokio::time::sleep;
 use super::{timer, turn_left};
 use crate::harness::cluster::TestCluster;
 use crate::harness::process::Options;
-use crate::harness::{Server, TestBattle, TestPlayer, eventually};
+use crate::harness::{Server, TestBattle, eventually};
 
 /// Length of the pause, which exceeds the turn limit and the grace period.
 const PAUSE_DURATION: Duration = Duration::from_secs(8);
@@ -40,10 +40,7 @@ async fn paused_single_node_costs_players_no_time() {
 #[tokio::test]
 async fn paused_cluster_costs_no_time_and_marks_no_node_dead() {
     let cluster = TestCluster::start_with(|_, options| short_limits(options)).await;
-    let a = TestPlayer::new(&cluster.nodes[0], 0).await;
-    let b = TestPlayer::new(&cluster.nodes[1], 1).await;
-    let battle = TestBattle::pair(a, b).await;
-    battle.ready().await;
+    let battle = TestBattle::started_on(&cluster.nodes[0], &cluster.nodes[1]).await;
     assert_pause_costs_no_time(&cluster.nodes, &battle).await;
     let marked_dead =
         cluster.nodes.iter().any(|node| node.has_logged("marked an unresponsive node dead"));
@@ -54,10 +51,7 @@ async fn paused_cluster_costs_no_time_and_marks_no_node_dead() {
 async fn time_without_a_majority_costs_players_no_time() {
     let cluster = TestCluster::start_with(|_, options| short_limits(options)).await;
     let leader = cluster.leader(0).await;
-    let a = TestPlayer::new(&cluster.nodes[leader], 0).await;
-    let b = TestPlayer::new(&cluster.nodes[leader], 1).await;
-    let battle = TestBattle::pair(a, b).await;
-    battle.ready().await;
+    let battle = TestBattle::started_on(&cluster.nodes[leader], &cluster.nodes[leader]).await;
     let before = turn_left(&timer(&battle.a).await);
     let others = || (0..3).filter(|index| *index != leader).map(|index| &cluster.nodes[index]);
     others().for_each(Server::pause);

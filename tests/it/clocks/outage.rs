@@ -21,10 +21,9 @@ fn total_left(timer: &Value) -> f64 {
 /// Starts a battle between players on the two followers. Also returns the leader's index.
 async fn battle_on_followers(cluster: &TestCluster) -> (TestBattle, usize) {
     let leader = cluster.leader(0).await;
-    let a = TestPlayer::new(&cluster.nodes[(leader + 1) % 3], 0).await;
-    let b = TestPlayer::new(&cluster.nodes[(leader + 2) % 3], 1).await;
-    let battle = TestBattle::pair(a, b).await;
-    battle.ready().await;
+    let battle =
+        TestBattle::started_on(&cluster.nodes[(leader + 1) % 3], &cluster.nodes[(leader + 2) % 3])
+            .await;
     (battle, leader)
 }
 

@@ -8,7 +8,7 @@ use crate::harness::cluster::TestCluster;
 use crate::harness::light_player::PlayStyle;
 use crate::harness::process::Options;
 use crate::harness::roaming_players::RoamingPlayers;
-use crate::harness::{Client, Http, TestBattle, TestPlayer, connected_guest, eventually};
+use crate::harness::{Client, Http, TestBattle, connected_guest, eventually};
 use crate::tokens::assert_connection_lost;
 
 const CLIENTS: usize = 24;
@@ -27,10 +27,8 @@ async fn stopping_node_drains_without_ending_any_battle() {
     let mut cluster = TestCluster::start_with(|_, options| slow_drain(options)).await;
     let draining_node = cluster.leader(0).await;
     let [second, third] = [(draining_node + 1) % 3, (draining_node + 2) % 3];
-    let a = TestPlayer::new(&cluster.nodes[draining_node], 0).await;
-    let b = TestPlayer::new(&cluster.nodes[second], 1).await;
-    let mut battle = TestBattle::pair(a, b).await;
-    battle.ready().await;
+    let mut battle =
+        TestBattle::started_on(&cluster.nodes[draining_node], &cluster.nodes[second]).await;
     let prompt = battle.attack_once(-1).await;
     let clients: Vec<Client> =
         join_all((0..CLIENTS).map(|_| connected_guest(&cluster.nodes[draining_node])))

@@ -5,9 +5,9 @@ use std::path::Path;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpStream;
 
+use crate::harness::TestBattle;
 use crate::harness::cluster::TestCluster;
 use crate::harness::process::run_to_exit;
-use crate::harness::{TestBattle, TestPlayer, eventually};
 
 const CERTS: &str = "PEER_CERTS";
 const TLS: &str = "PEER_TLS";
@@ -59,10 +59,7 @@ async fn running_cluster_enables_tls_and_then_rejects_plaintext_peers() {
     let certs_of =
         |index: usize| dir.path().join(format!("node-{}", index + 1)).display().to_string();
     let mut cluster = TestCluster::start().await;
-    let a = TestPlayer::new(&cluster.nodes[0], 0).await;
-    let b = TestPlayer::new(&cluster.nodes[2], 1).await;
-    let mut battle = TestBattle::pair(a, b).await;
-    battle.ready().await;
+    let mut battle = TestBattle::started_on(&cluster.nodes[0], &cluster.nodes[2]).await;
     let prompt = battle.attack_once(-1).await;
 
     rolling_restart(&mut cluster, &mut battle, [&certs_of, &|_| "prefer".to_owned()]).await;
@@ -75,7 +72,5 @@ async fn running_cluster_enables_tls_and_then_rejects_plaintext_peers() {
     cluster.nodes[1].kill9();
     cluster.nodes[1].set_env(CERTS, "");
     cluster.nodes[1].start_again();
-    let logged =
-        || async { cluster.nodes[1].has_logged("this cluster requires TLS between nodes") };
-    eventually("the rejection to be logged", logged, |logged| *logged).await;
+    cluster.nodes[1].wait_for_log("this cluster requires TLS between nodes").await;
 }

@@ -78,10 +78,7 @@ async fn forwarded_join_is_acked_once_despite_leader_crash() {
 #[tokio::test]
 async fn choice_committed_before_leader_crash_applies_once() {
     let mut cluster = start_with_crashing_leader().await;
-    let a = TestPlayer::new(&cluster.nodes[0], 0).await;
-    let b = TestPlayer::new(&cluster.nodes[1], 1).await;
-    let mut battle = TestBattle::pair(a, b).await;
-    battle.ready().await;
+    let mut battle = TestBattle::started_on(&cluster.nodes[0], &cluster.nodes[1]).await;
     let choice = battle.a.available_of("use-skill").await;
     let submit = [choice.clone(), crash_request()];
     battle.a.client.emit_for_ack("submitPlayerSelection", &submit).await;

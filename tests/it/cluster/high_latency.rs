@@ -22,10 +22,7 @@ async fn multi_region_cluster_plays_and_survives_leader_failure() {
     let terms = cluster.terms().await;
     let [second, third] = [(leader + 1) % 3, (leader + 2) % 3];
     // These players use tokens, which a node only accepts while its state is fresh.
-    let a = TestPlayer::new(&cluster.nodes[second], 0).await;
-    let b = TestPlayer::new(&cluster.nodes[third], 1).await;
-    let battle = TestBattle::pair(a, b).await;
-    battle.ready().await;
+    let battle = TestBattle::started_on(&cluster.nodes[second], &cluster.nodes[third]).await;
     let last = battle.attack_once(-1).await;
 
     // A new node joins and catches up.

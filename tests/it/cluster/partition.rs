@@ -33,10 +33,7 @@ async fn assert_partition_behaviour(is_leader: bool) {
     let leader = cluster.leader(0).await;
     let isolated = if is_leader { leader } else { (leader + 1) % 3 };
     let [second, third] = [(isolated + 1) % 3, (isolated + 2) % 3];
-    let a = TestPlayer::new(&cluster.nodes[isolated], 0).await;
-    let b = TestPlayer::new(&cluster.nodes[second], 1).await;
-    let battle = TestBattle::pair(a, b).await;
-    battle.ready().await;
+    let battle = TestBattle::started_on(&cluster.nodes[isolated], &cluster.nodes[second]).await;
     let queued = TestPlayer::new(&cluster.nodes[isolated], 2).await;
     queued.join().await;
     let joining = TestPlayer::new(&cluster.nodes[isolated], 3).await;

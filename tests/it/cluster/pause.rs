@@ -1,7 +1,7 @@
 //! A hung process is marked dead, and rejoins as a new incarnation when it resumes.
 
 use crate::harness::cluster::TestCluster;
-use crate::harness::{ClientBuilder, DEADLINE, TestBattle, TestPlayer, eventually, guest};
+use crate::harness::{ClientBuilder, DEADLINE, TestBattle, eventually, guest};
 
 #[tokio::test]
 async fn hung_follower_rejoins_and_its_players_resume() {
@@ -18,10 +18,8 @@ async fn hang(is_leader: bool) {
     let leader = cluster.leader(0).await;
     let hanging = if is_leader { leader } else { (leader + 1) % 3 };
     let others = [(hanging + 1) % 3, (hanging + 2) % 3];
-    let a = TestPlayer::new(&cluster.nodes[hanging], 0).await;
-    let b = TestPlayer::new(&cluster.nodes[others[0]], 1).await;
-    let mut battle = TestBattle::pair(a, b).await;
-    battle.ready().await;
+    let mut battle =
+        TestBattle::started_on(&cluster.nodes[hanging], &cluster.nodes[others[0]]).await;
     let newcomer = guest(&cluster.nodes[others[0]]).await;
 
     cluster.nodes[hanging].pause();

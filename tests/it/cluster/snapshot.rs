@@ -84,8 +84,7 @@ async fn snapshot_during_battles_loses_no_message_or_match() {
     );
 
     links.heal();
-    let installed = || async { cluster.nodes[lagging].has_logged(INSTALLED_MESSAGE) };
-    eventually("the lagging node to install a snapshot", installed, |installed| *installed).await;
+    cluster.nodes[lagging].wait_for_log(INSTALLED_MESSAGE).await;
     assert_eq!(waiting.matched().await, room);
     // That node's battles continue with turns that start after the snapshot was installed.
     for player in [&battle.a, &local_battle.a, &local_battle.b] {
@@ -159,8 +158,7 @@ impl MidSnapshot {
         cluster.nodes[lagging].start_again();
         links.held(1).await;
         // The node has already logged this, but its output is read with a delay.
-        let receiving = || async { cluster.nodes[lagging].has_logged(RECEIVING_MESSAGE) };
-        eventually("a snapshot transfer to start", receiving, |receiving| *receiving).await;
+        cluster.nodes[lagging].wait_for_log(RECEIVING_MESSAGE).await;
         assert!(!cluster.nodes[lagging].has_logged(INSTALLED_MESSAGE));
         Self { cluster, links, leader, lagging, third, acknowledged, battle, battle_state }
     }

@@ -71,10 +71,7 @@ async fn leader_clock_jump_does_not_affect_player_time() {
     let mut cluster = TestCluster::start_with(with_own_clock(dir.path())).await;
     let leader = cluster.leader(0).await;
     let [second, third] = [(leader + 1) % 3, (leader + 2) % 3];
-    let a = TestPlayer::new(&cluster.nodes[second], 0).await;
-    let b = TestPlayer::new(&cluster.nodes[third], 1).await;
-    let battle = TestBattle::pair(a, b).await;
-    battle.ready().await;
+    let battle = TestBattle::started_on(&cluster.nodes[second], &cluster.nodes[third]).await;
     let mut prompt = -1;
     for jump in [120, -120] {
         set_clock(dir.path(), leader, jump);

@@ -71,8 +71,7 @@ async fn new_cluster_waits_for_its_database() {
     let database = postgres.database();
     postgres.kill();
     let mut server = database.configure(Options::default()).launch();
-    let waits = || async { server.has_logged("waiting for the database") };
-    eventually("the log line about waiting", waits, |waits| *waits).await;
+    server.wait_for_log("waiting for the database").await;
     postgres.start_again().await;
     server.until_ready().await;
     guest(&server).await;

@@ -242,7 +242,13 @@ impl TestBattle {
 
     /// Creates two guests whose battle has started and is waiting for the first choices.
     pub(crate) async fn started(server: &Server) -> Self {
-        let battle = Self::paired(server).await;
+        Self::started_on(server, server).await
+    }
+
+    /// Like [`Self::started`], with each player on the given node.
+    pub(crate) async fn started_on(node_of_a: &Server, node_of_b: &Server) -> Self {
+        let a = TestPlayer::new(node_of_a, 0).await;
+        let battle = Self::pair(a, TestPlayer::new(node_of_b, 1).await).await;
         battle.ready().await;
         battle
     }

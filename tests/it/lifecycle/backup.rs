@@ -47,10 +47,7 @@ async fn restored(file: &Path, node: u64, options: Options) -> Server {
 #[tokio::test]
 async fn backup_of_running_cluster_restores_with_battles_intact() {
     let cluster = TestCluster::start().await;
-    let a = TestPlayer::new(&cluster.nodes[0], 0).await;
-    let b = TestPlayer::new(&cluster.nodes[1], 1).await;
-    let mut battle = TestBattle::pair(a, b).await;
-    battle.ready().await;
+    let mut battle = TestBattle::started_on(&cluster.nodes[0], &cluster.nodes[1]).await;
     battle.attack_once(-1).await;
     battle.a.attack().await;
     let mut waiting = TestPlayer::new(&cluster.nodes[2], 2).await;
@@ -244,18 +241,15 @@ async fn departed_nodes_are_removed_only_after_manual_upgrade() {
         standalone(7).env("NODE_GONE_AFTER_MS", "1500").env("FAILPOINTS", "crowded=return");
     let mut server = restored(&file, 7, options).await;
     server.restart().await;
-    let due = || async { server.has_logged("`serverv2 cluster upgrade` to enable it") };
-    eventually("log line that an upgrade is available", due, |logged| *logged).await;
-    let gone = || async { server.has_logged("marked an unresponsive node dead") };
-    eventually("log line that the old nodes are marked dead", gone, |logged| *logged).await;
+    server.wait_for_log("`serverv2 cluster upgrade` to enable it").await;
+    server.wait_for_log("marked an unresponsive node dead").await;
     assert!(
         !server.has_logged("forgot a removed node"),
         "an older build could not decode that command"
     );
     let text = success_output(&run_cli(&server, &["cluster", "upgrade"]).await);
     assert!(text.contains("feature level from 1 to 9"), "{text}");
-    let forgotten = || async { server.has_logged("forgot a removed node") };
-    eventually("removal of the old nodes", forgotten, |logged| *logged).await;
+    server.wait_for_log("forgot a removed node").await;
     let text = success_output(&run_cli(&server, &["cluster", "upgrade"]).await);
     assert!(text.contains("is already 9"), "{text}");
 }

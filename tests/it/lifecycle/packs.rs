@@ -42,10 +42,7 @@ async fn new_pack_activates_once_all_nodes_have_it_for_new_battles_only() {
     // Prevent nodes from being marked dead because the test host is busy. Nodes that stop announce it themselves.
     let cluster = TestCluster::start_with(|_, options| options.env("NODE_GONE_AFTER_MS", "600000"));
     let mut cluster = cluster.await;
-    let a = TestPlayer::new(&cluster.nodes[0], 0).await;
-    let b = TestPlayer::new(&cluster.nodes[1], 1).await;
-    let mut battle = TestBattle::pair(a, b).await;
-    battle.ready().await;
+    let mut battle = TestBattle::started_on(&cluster.nodes[0], &cluster.nodes[1]).await;
     let mut prompt = battle.attack_once(-1).await;
     let before = hit_points(&battle.a).await;
     let activate = ["cluster", "activate-pack", "spring"];

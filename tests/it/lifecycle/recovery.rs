@@ -5,7 +5,7 @@ use crate::control::success_output;
 use crate::harness::cluster::TestCluster;
 use crate::harness::guests::{GuestCreators, missing};
 use crate::harness::process::Options;
-use crate::harness::{Http, Server, TestBattle, TestPlayer, eventually};
+use crate::harness::{Http, Server, TestBattle, TestPlayer};
 
 const RECOVER: [&str; 3] = ["cluster", "recover", "--lose-the-others"];
 
@@ -14,10 +14,7 @@ async fn recovered_survivor_keeps_all_state_and_rejects_old_members() {
     let mut cluster = TestCluster::start().await;
     let survivor = (cluster.leader(0).await + 1) % 3;
     let other = (survivor + 1) % 3;
-    let a = TestPlayer::new(&cluster.nodes[0], 0).await;
-    let b = TestPlayer::new(&cluster.nodes[1], 1).await;
-    let mut battle = TestBattle::pair(a, b).await;
-    battle.ready().await;
+    let mut battle = TestBattle::started_on(&cluster.nodes[0], &cluster.nodes[1]).await;
     battle.attack_once(-1).await;
     battle.a.attack().await;
     let mut waiting = TestPlayer::new(&cluster.nodes[2], 2).await;
@@ -56,8 +53,7 @@ async fn recovered_survivor_keeps_all_state_and_rejects_old_members() {
     assert_eq!(missing(std::slice::from_ref(alone), &acknowledged).await, Vec::<String>::new());
 
     cluster.nodes[other].start_again();
-    let is_rejected = || async { cluster.nodes[other].has_logged("it belongs to another cluster") };
-    eventually("rejection of the old member", is_rejected, |logged| *logged).await;
+    cluster.nodes[other].wait_for_log("it belongs to another cluster").await;
     battle.attack_once(prompt).await;
     let status = Http::get(&cluster.nodes[survivor], "/cluster/status").send().await.json();
     assert_eq!(status["raft"]["leader"], survivor as u64 + 1);

@@ -11,10 +11,7 @@ use crate::harness::{Http, TestBattle, TestPlayer, eventually};
 async fn growing_to_five_and_shrinking_loses_no_battle_or_write() {
     let mut cluster = TestCluster::start().await;
     let creators = GuestCreators::start(&cluster.nodes, 1);
-    let a = TestPlayer::new(&cluster.nodes[0], 0).await;
-    let b = TestPlayer::new(&cluster.nodes[2], 1).await;
-    let mut battle = TestBattle::pair(a, b).await;
-    battle.ready().await;
+    let mut battle = TestBattle::started_on(&cluster.nodes[0], &cluster.nodes[2]).await;
     let mut prompt = battle.attack_once(-1).await;
 
     let four = join(&mut cluster, 4, 1).await;

@@ -42,8 +42,7 @@ async fn node_removed_while_paused_does_not_disrupt_cluster() {
     assert!(cluster.nodes[removed].terminate().await.success());
 
     cluster.nodes[removed].start_again();
-    let logged = || async { cluster.nodes[removed].has_logged(REMOVED_MESSAGE) };
-    eventually("removal log line after the restart", logged, |logged| *logged).await;
+    cluster.nodes[removed].wait_for_log(REMOVED_MESSAGE).await;
     assert!(!cluster.nodes[removed].has_logged("READY"));
     battle.attack_once(prompt).await;
     assert_eq!(status(&cluster.nodes[leader]).await["term"], term, "no election may have occurred");
@@ -81,8 +80,7 @@ async fn node_with_wiped_disk_is_replaced_under_new_id() {
     cluster.nodes[lost].kill9();
     cluster.nodes[lost].start_with_empty_dir();
     let message = "Start the new directory under a new node id";
-    let logged = || async { cluster.nodes[lost].has_logged(message) };
-    eventually("log line with the remedy", logged, |logged| *logged).await;
+    cluster.nodes[lost].wait_for_log(message).await;
     let peer = format!("{}=127.0.0.1:{}", lost + 1, cluster.peer_port(lost));
     let message =
         failure_output(&run_cli(&cluster.nodes[leader], &["cluster", "add", &peer]).await);

@@ -86,8 +86,7 @@ async fn read_only_replica_is_retried_until_it_is_promoted() {
 
     let () = other.query(redis::cmd("REPLICAOF").arg("NO").arg("ONE"));
     wait_for_status(&server, "healthy").await;
-    let logged = || async { server.has_logged("Redis is accepting writes again") };
-    eventually("the log line about accepting writes again", logged, |logged| *logged).await;
+    server.wait_for_log("Redis is accepting writes again").await;
 }
 
 #[tokio::test]

@@ -9,7 +9,7 @@ use crate::account_storage::{AccountStorage, for_each_account_storage};
 use crate::cluster::snapshot::purge_beyond;
 use crate::harness::cluster::TestCluster;
 use crate::harness::process::Options;
-use crate::harness::{Server, TestBattle, TestPlayer, eventually};
+use crate::harness::{Server, TestBattle};
 use crate::metrics::raft_index;
 
 for_each_account_storage! {
@@ -63,10 +63,7 @@ async fn another_node_renders_the_report_if_the_coordinator_is_killed(store: Acc
     });
     let mut cluster = start.await;
     // The coordinator is the node of A's socket.
-    let a = TestPlayer::new(&cluster.nodes[0], 0).await;
-    let b = TestPlayer::new(&cluster.nodes[1], 1).await;
-    let battle = TestBattle::pair(a, b).await;
-    battle.ready().await;
+    let battle = TestBattle::started_on(&cluster.nodes[0], &cluster.nodes[1]).await;
     surrender(&battle.a, &battle.b).await;
     cluster.nodes[0].kill9();
     assert_reported_once(&cluster.nodes, &battle.a.id, &battle.b.id).await;
@@ -81,10 +78,8 @@ async fn killing_the_leader_at_the_end_loses_no_report(store: AccountStorage) {
     .await;
     let leader = cluster.leader(0).await;
     // The leader is also the coordinator.
-    let a = TestPlayer::new(&cluster.nodes[leader], 0).await;
-    let b = TestPlayer::new(&cluster.nodes[(leader + 1) % 3], 1).await;
-    let battle = TestBattle::pair(a, b).await;
-    battle.ready().await;
+    let battle =
+        TestBattle::started_on(&cluster.nodes[leader], &cluster.nodes[(leader + 1) % 3]).await;
     battle.b.attack().await;
     battle.a.submit(&battle.a.surrender()).await;
     cluster.nodes[leader].kill9();
@@ -99,10 +94,7 @@ async fn log_replay_after_killing_all_nodes_counts_the_battle_once(store: Accoun
         store.configure(options).env(BLOCK_RENDERING.0, BLOCK_RENDERING.1)
     })
     .await;
-    let a = TestPlayer::new(&cluster.nodes[0], 0).await;
-    let b = TestPlayer::new(&cluster.nodes[1], 1).await;
-    let battle = TestBattle::pair(a, b).await;
-    battle.ready().await;
+    let battle = TestBattle::started_on(&cluster.nodes[0], &cluster.nodes[1]).await;
     surrender(&battle.a, &battle.b).await;
     for node in &mut cluster.nodes {
         node.kill9();
@@ -127,9 +119,7 @@ async fn snapshot_includes_the_reports() {
     let known = raft_index(&cluster.nodes[leader], "applied").await;
     purge_beyond([&cluster.nodes[leader], &cluster.nodes[third]], known).await;
     cluster.nodes[lagging].restart().await;
-    let installed =
-        || async { cluster.nodes[lagging].has_logged("installed a snapshot from a peer") };
-    eventually("a snapshot", installed, |installed| *installed).await;
+    cluster.nodes[lagging].wait_for_log("installed a snapshot from a peer").await;
     let same: Value = last_report(&cluster.nodes[lagging], &battle.a.id).await;
     assert_eq!(same, report);
     assert_reported_once(&cluster.nodes, &battle.a.id, &battle.b.id).await;

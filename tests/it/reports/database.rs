@@ -149,10 +149,7 @@ async fn another_node_finishes_a_report_after_the_coordinator_dies() {
         if index == 0 { options.env(PAUSE_AFTER_WRITE.0, PAUSE_AFTER_WRITE.1) } else { options }
     });
     let mut cluster = start.await;
-    let a = TestPlayer::new(&cluster.nodes[0], 0).await;
-    let b = TestPlayer::new(&cluster.nodes[1], 1).await;
-    let battle = TestBattle::pair(a, b).await;
-    battle.ready().await;
+    let battle = TestBattle::started_on(&cluster.nodes[0], &cluster.nodes[1]).await;
     surrender(&battle.a, &battle.b).await;
     until_in_database(&database, "1").await;
     cluster.nodes[0].kill9();
@@ -180,8 +177,7 @@ async fn rejected_report_blocks_no_others_and_is_retried() {
     let other = TestBattle::started(&server).await;
     surrender(&other.a, &other.b).await;
     assert_reported(&server, &other).await;
-    let logged = || async { server.has_logged("constraint test_check") };
-    eventually("a log line with the reason", logged, |logged| *logged).await;
+    server.wait_for_log("constraint test_check").await;
     until_pending(&server, 1).await;
     database.sql("alter table battle_records drop constraint test_check");
     // A restarted node retries immediately.
