@@ -176,7 +176,7 @@ async fn disturb(
         counts.panics += u64::from(has_panicked);
         counts.unexpected_exits += u64::from(has_ended);
         if has_ended {
-            println!("node {} exited on its own\n{}", at + 1, node.log_tail());
+            println!("node {} exited on its own\n{}", at + 1, node.log().tail());
         }
         if has_ended || victims.contains(&at) {
             *load.nodes[at].lock() = None;

@@ -31,8 +31,6 @@ pub(crate) enum PlayerEvent {
     /// A numbered battle message, with its type.
     Event(String),
     RoomClosed,
-    /// Any other event.
-    Other(String, Value),
 }
 
 /// The fields of a numbered battle message that a player reads. Parsing the rest would take CPU time from the servers.
@@ -249,7 +247,7 @@ async fn run_connection(
                 continue;
             }
             Ok(Frame::Ack(id, mut args)) => PlayerEvent::Ack(id, args.pop().unwrap_or_default()),
-            Ok(Frame::Event(name, mut args)) => match name.as_str() {
+            Ok(Frame::Event(name, _)) => match name.as_str() {
                 "ping" => {
                     let pong = codec::event("pong", &[], None);
                     let _ = stream.send(Message::text(pong)).await;
@@ -257,8 +255,7 @@ async fn run_connection(
                 }
                 "matchSuccess" => PlayerEvent::Matched,
                 "roomClosed" => PlayerEvent::RoomClosed,
-                "battleEvent" => continue,
-                _ => PlayerEvent::Other(name, args.pop().unwrap_or_default()),
+                _ => continue,
             },
             Ok(_) => continue,
             Err(_) => return,

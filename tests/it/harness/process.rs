@@ -227,12 +227,6 @@ impl Server {
         self.has_logged(PANIC)
     }
 
-    /// Returns the last log lines.
-    #[allow(dead_code, reason = "only used by the soak test")]
-    pub(crate) fn log_tail(&self) -> String {
-        self.process().log.tail()
-    }
-
     /// Returns whether the process has exited by itself.
     #[allow(dead_code, reason = "only used by the soak test")]
     pub(crate) fn has_exited(&mut self) -> bool {
