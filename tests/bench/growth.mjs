@@ -8,10 +8,11 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 
-import { createGuests, repeat, startOn } from '../js/stored.mjs'
+import { createGuests, devNode, repeat } from '../js/server.mjs'
 
 const [GUESTS, REPORTS] = [process.argv[2] ?? 200_000, process.argv[3] ?? 1_000].map(Number)
 const RUNS = 3
+const ENV = { RATE_LIMIT_AUTH: '0' }
 /** Memory is measured after this time, so that it includes the verification of the records in the background. */
 const SETTLE_MS = 15_000
 
@@ -21,16 +22,14 @@ const SETTLE_MS = 15_000
  * @param {number} count
  */
 async function playBattles(url, count) {
-  const { pair } = await import('../js/fighter.mjs')
+  const { fought, match, twoPlayers } = await import('../js/player.mjs')
   // Pairs join one at a time, so that the two players of a pair are matched.
   let paired = Promise.resolve()
   await repeat(count, 32, async () => {
-    paired = paired.then(() => pair(url, ['websocket']))
-    const { a, b } = await paired
-    await Promise.all([a.ok('ready'), b.ok('ready')])
-    await Promise.all([a.play(), b.play()])
-    a.close()
-    b.close()
+    paired = paired.then(() => twoPlayers([url])).then(match)
+    const pair = await paired
+    await fought(pair)
+    for (const player of pair) player.close()
   })
 }
 
@@ -45,9 +44,8 @@ async function measure(dir, settleMs) {
   await cp(dir, copy, { recursive: true, filter: path => !path.endsWith('.sock') })
   execFileSync('sync', ['--file-system', copy])
   const before = performance.now()
-  const node = await startOn(copy)
+  const node = await devNode(ENV, copy).start()
   const ms = performance.now() - before
-  if (!node.url) throw new Error(node.log.join('\n'))
   await sleep(settleMs)
   const kib = Number((await readFile(`/proc/${node.pid}/status`, 'utf8')).match(/RssAnon:\s*(\d+)/)[1])
   await node.stop('SIGKILL')
@@ -63,7 +61,7 @@ try {
     for (const divisor of [100, 1]) {
       const dir = join(root, `${signal}-${divisor}`)
       const [guests, reports] = [GUESTS, REPORTS].map(count => Math.ceil(count / divisor))
-      const node = await startOn(dir)
+      const node = await devNode(ENV, dir).start()
       await createGuests(node.url, guests, 64)
       if (reports > 0) await playBattles(node.url, reports)
       await node.stop(signal)

@@ -6,15 +6,15 @@
 
 import assert from 'node:assert/strict'
 import { readdirSync, readFileSync } from 'node:fs'
-import { mkdtemp, rm } from 'node:fs/promises'
-import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 
-import { open, teamOf, within } from '../js/fighter.mjs'
-import { addLearner, operate } from '../js/learners.mjs'
+import { open } from '../js/player.mjs'
+import { temporary } from '../js/programs.mjs'
 import { bundle } from '../js/rules/bundles.mjs'
-import { createGuest, startCluster } from '../js/server.mjs'
+import { addLearner, createGuest, startCluster } from '../js/server.mjs'
+import { teamOf } from '../js/teams.mjs'
+import { DEADLINE_MS, within } from '../js/wait.mjs'
 
 /**
  * @typedef {import('../js/server.mjs').Node} Node
@@ -34,12 +34,8 @@ const VOTERS = 3
 const WANTED = 3
 const IDLE_MS = 3_000
 const POLL_MS = 500
-const DEADLINE_MS = 120_000
 /** Kernel clock ticks per second in CPU accounting. */
 const TICKS_PER_SECOND = 100
-
-// Each node adds a listener that kills it on exit.
-process.setMaxListeners(0)
 
 const get = async url => (await fetch(url)).json()
 
@@ -78,8 +74,7 @@ function connect(nodes, battles) {
   const player = async number => {
     const { url } = nodes[number % nodes.length]
     const id = (await createGuest(url)).playerId
-    const socket = open(url, { playerId: id, sessionId: `js-${id}` }, ['websocket'])
-    socket.on('ping', () => socket.emit('pong'))
+    const socket = open(url, { playerId: id, sessionId: `js-${id}` })
     await within('connection', next({ socket }, 'connect'))
     return { id, url, socket }
   }
@@ -139,15 +134,14 @@ async function playAll(pairs, game) {
 /** @param {string} name @param {number} size @returns {Promise<Result>} */
 async function run(name, size) {
   const game = GAMES[name]
-  const folder = await mkdtemp(join(tmpdir(), 'serverv2-scaling-'))
-  const packs = join(folder, 'packs')
+  const packs = temporary()
   if (name !== 'builtin') await bundle(name, join(packs, name))
   const cluster = await startCluster(name === 'builtin' ? {} : { PACKS_DIR: packs })
-  const nodes = [...cluster.nodes]
+  const nodes = cluster.nodes
   const pairs = []
   try {
-    if (name !== 'builtin') await operate(nodes[0], 'cluster', 'activate-pack', name)
-    while (nodes.length < size) await addLearner(nodes, folder)
+    if (name !== 'builtin') await nodes[0].cli('cluster', 'activate-pack', name)
+    while (nodes.length < size) await addLearner(nodes)
     // Every node loads the rules before the measurement.
     pairs.push(...(await connect(nodes, size)))
     await playAll(pairs, { ...game, turns: 1, turnMs: 0 })
@@ -161,9 +155,7 @@ async function run(name, size) {
     return { total: cpu, idle: idle.cpu.map(used => (used * seconds) / idle.seconds), leader, choices, seconds }
   } finally {
     for (const { socket } of pairs.flat()) socket.close()
-    await Promise.all(nodes.slice(VOTERS).map(node => node.kill()))
     await cluster.stop()
-    await rm(folder, { recursive: true, force: true })
   }
 }
 

@@ -1,10 +1,12 @@
 // The same services as processes, where no engine can run: with the environment that the compose tool read from the
 // file, the commands of the Dockerfile, each in a network namespace of its own on one bridge.
 
-import { execFileSync, spawn, spawnSync } from 'node:child_process'
+import { execFileSync, spawnSync } from 'node:child_process'
 import { chownSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
+
+import { launch } from '../js/programs.mjs'
 
 const NETWORK = process.env.CLUSTER_NETWORK
 const UID = 10001
@@ -73,18 +75,15 @@ class Place {
   }
 
   start() {
-    this.child = spawn('ip', this.inside(this.command), { env: this.environment, cwd: this.folder, stdio: ['ignore', 'ignore', 'pipe'] })
-    this.log = ''
-    this.child.stderr.on('data', text => (this.log = (this.log + text).slice(-20_000)))
-    this.asked = false
-    this.ended = new Promise(resolve => this.child.once('exit', code => resolve(code)))
-    this.ended.then(code => this.asked || console.error(`${this.name} ended by itself with ${code}:\n${this.log}`))
+    const program = launch(['ip', ...this.inside(this.command)], { env: this.environment, cwd: this.folder })
+    Object.assign(this, { program, ended: program.ended, asked: false })
+    this.ended.then(code => this.asked || console.error(`${this.name} ended by itself with ${code}:\n${program.tail}`))
   }
 
   /** `ip netns exec` and `setpriv` become the program, so the child is it. */
   signal(name) {
     this.asked ||= name !== 'SIGSTOP' && name !== 'SIGCONT'
-    this.child?.kill(name)
+    this.program?.signal(name)
   }
 
   clear() {
@@ -145,7 +144,7 @@ export class Processes {
 
   /** What there is to be seen when something is wrong. */
   async logs() {
-    return [...this.#places.values()].map(({ name, log }) => `${name}:\n${log.slice(-4_000)}`).join('\n')
+    return [...this.#places.values()].map(({ name, program }) => `${name}:\n${program?.tail}`).join('\n')
   }
 
   async exec(service, command) {
@@ -194,7 +193,7 @@ export class Processes {
   }
 
   async user(service) {
-    const status = readFileSync(`/proc/${this.#place(service).child.pid}/status`, 'utf8')
+    const status = readFileSync(`/proc/${this.#place(service).program.pid}/status`, 'utf8')
     const field = name => new RegExp(`^${name}:\\s*(\\w+)`, 'm').exec(status)?.[1]
     // Only an engine can mount the root of a container read-only.
     return { uid: Number(field('Uid')), readOnly: services[service].read_only, capabilities: parseInt(field('CapEff'), 16) }

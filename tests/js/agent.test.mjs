@@ -5,8 +5,9 @@ import assert from 'node:assert/strict'
 import { after, before, test } from 'node:test'
 
 import { startBalancer } from './balancer.mjs'
-import { open, within } from './fighter.mjs'
-import { createGuest, startCluster } from './server.mjs'
+import { closeAll, Guest } from './player.mjs'
+import { createGuests, PATIENT, startCluster } from './server.mjs'
+import { until, within } from './wait.mjs'
 
 /** Connections that a node takes. */
 const ROOM = 60
@@ -14,13 +15,16 @@ const ROOM = 60
 const IDLE = 75
 
 let cluster, balancer
-const sockets = []
+const guests = []
+/** Created in advance, because that takes time and raises the load of a node. */
+let accounts
 before(async () => {
-  cluster = await startCluster({ CONNECTIONS_MAX: String(ROOM), DRAIN_NOTICE: '4', DRAIN_PERIOD: '1' })
+  cluster = await startCluster({ ...PATIENT, CONNECTIONS_MAX: String(ROOM), DRAIN_NOTICE: '10', DRAIN_PERIOD: '0' })
+  accounts = await createGuests(cluster.nodes[2].url, 2 * ROOM, 8)
   balancer = await startBalancer(cluster.nodes, { asksReady: false })
 })
 after(async () => {
-  sockets.forEach(socket => socket.close())
+  closeAll()
   await balancer?.stop()
   await cluster?.stop()
 })
@@ -28,33 +32,15 @@ after(async () => {
 /** How the balancer sees the nodes, once that is as wanted. */
 async function seen(what, wanted) {
   let last
-  const looking = (async () => {
-    for (;;) {
-      last = await balancer.servers()
-      if (wanted(last['node-1'], last['node-2'], last['node-3'])) return last
-      await new Promise(resolve => setTimeout(resolve, 50))
-    }
-  })()
-  return await within(what, looking).catch(error => {
-    throw new Error(`${error.message}; it is ${JSON.stringify(last)}`)
-  })
+  await until(() => `${what}; it is ${JSON.stringify(last)}`, async () => wanted(...Object.values((last = await balancer.servers()))))
+  return last
 }
 
-/** So many clients that stay, one after the other; their guests are made at another address than they go to. */
+/** So many clients that stay, one after the other. */
 async function clients(count, url) {
   const opened = []
-  for (let at = 0; at < count; at += 1) {
-    const { playerId } = await createGuest(cluster.nodes[2].url)
-    const connected = new Promise(resolve => {
-      const socket = open(url, { playerId }, ['websocket'], socket => {
-        socket.on('connect', resolve)
-        socket.on('ping', () => socket.emit('pong'))
-      })
-      opened.push(socket)
-    })
-    await within(`connection ${at} to ${url}`, connected)
-  }
-  sockets.push(...opened)
+  for (const { playerId } of accounts.splice(0, count)) opened.push(await Guest.create(url, { query: { playerId } }))
+  guests.push(...opened)
   return opened
 }
 
@@ -70,19 +56,19 @@ test('weights follow connections, and so do new clients', async () => {
   assert.equal(one.current + two.current + three.current, 12)
   assert.ok(one.current > 0 && one.current < two.current && one.current < three.current, JSON.stringify([one, two, three]))
 
-  direct.forEach(socket => socket.close())
+  direct.forEach(guest => guest.close())
   await seen('a node of full weight again', one => one.weight > IDLE)
 })
 
 test('a node that drains gets nobody new and keeps whom it has, until it is back', async () => {
-  const [{ total, current }, kept] = [(await balancer.servers())['node-1'], sockets.filter(socket => socket.connected).length]
+  const [{ total, current }, kept] = [(await balancer.servers())['node-1'], guests.filter(({ socket }) => socket.connected).length]
   assert.ok(current > 0, 'somebody is there')
   const ended = cluster.nodes[0].terminate()
   await seen('a node that drains', one => one.status.startsWith('DRAIN'))
   await clients(9, balancer.url)
   const draining = (await balancer.servers())['node-1']
   assert.deepEqual([draining.total, draining.current], [total, current])
-  assert.equal(sockets.filter(socket => socket.connected).length, kept + 9, 'nobody was cut for it')
+  assert.equal(guests.filter(({ socket }) => socket.connected).length, kept + 9, 'nobody was cut for it')
   assert.equal(await within('the end of the node', ended), 0)
 
   await cluster.nodes[0].start()

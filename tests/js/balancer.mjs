@@ -1,14 +1,12 @@
 // A real balancer in front of the nodes: HAProxy with the configuration that docs/haproxy.cfg recommends.
 
-import { spawn } from 'node:child_process'
-import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises'
+import { readFile, writeFile } from 'node:fs/promises'
 import { connect } from 'node:net'
-import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 
-import { freePorts } from './server.mjs'
+import { freePorts, launch, temporary } from './programs.mjs'
+import { until } from './wait.mjs'
 
-const START_DEADLINE_MS = 60_000
 const CHECK_PERIOD = '100ms'
 
 /**
@@ -17,37 +15,26 @@ const CHECK_PERIOD = '100ms'
  */
 export async function startBalancer(nodes, { asksReady = true, asWritten = false } = {}) {
   const [port] = await freePorts(1)
-  const folder = await mkdtemp(join(tmpdir(), 'serverv2-js-'))
+  const folder = temporary()
   const path = join(folder, 'haproxy.cfg')
   const socket = join(folder, 'socket')
   await writeFile(path, await configuration(nodes, port, socket, asksReady, asWritten ? '500ms' : CHECK_PERIOD))
-  // Debian keeps it out of the path of ordinary users.
-  const env = { PATH: `${process.env.PATH}:/usr/sbin` }
-  const child = spawn('haproxy', ['-db', '-f', path], { env, stdio: ['ignore', 'pipe', 'pipe'] })
-  process.once('exit', () => child.kill('SIGKILL'))
-  let log = ''
-  for (const stream of [child.stdout, child.stderr]) stream.on('data', text => (log += text))
-  const ended = new Promise(resolve => {
-    child.once('error', error => resolve(String(error)))
-    child.once('exit', code => resolve(`it ended with ${code}`))
-  })
-  const stop = async () => {
-    child.kill('SIGKILL')
-    await ended
-    await rm(folder, { recursive: true, force: true })
-  }
   const url = `http://127.0.0.1:${port}`
-  let gone
-  ended.then(how => (gone = how))
-  for (const deadline = Date.now() + START_DEADLINE_MS; ; ) {
-    const ready = await fetch(`${url}/ready`).then(answer => answer.ok, () => false)
-    if (ready) return { url, stop, servers: () => servers(socket) }
-    if (gone || Date.now() > deadline) {
-      await stop()
-      throw new Error(`the balancer did not start: ${gone ?? 'nobody is ready'}\n${log}`)
-    }
-    await new Promise(resolve => setTimeout(resolve, 50))
-  }
+  const haproxy = await startProxy(['haproxy', '-db', '-f', path], url)
+  return { url, stop: () => haproxy.stop(), servers: () => servers(socket) }
+}
+
+/**
+ * Launches a proxy, and waits until a node is ready behind it.
+ * @param {string[]} command
+ * @param {string} url
+ */
+export async function startProxy(command, url) {
+  const proxy = launch(command)
+  const isReady = () => fetch(`${url}/ready`).then(answer => answer.ok, () => false)
+  await until(() => `a ready node behind ${command[0]}:\n${proxy.tail}`, () => proxy.hasEnded || isReady())
+  if (proxy.hasEnded) throw new Error(`${command[0]} did not start:\n${proxy.tail}`)
+  return proxy
 }
 
 /** Each node as it sees it, by name: the row of its statistics. */

@@ -2,87 +2,38 @@
 
 import assert from 'node:assert/strict'
 import { after, afterEach, before, test } from 'node:test'
-import { setTimeout as pause } from 'node:timers/promises'
 
-import { io } from 'socket.io-client'
+import { Client, closeClients } from './npm-client.mjs'
+import { closeAll, Player } from './player.mjs'
+import { PATIENT, startServer } from './server.mjs'
+import { until, within } from './wait.mjs'
 
-import { BattleClient, createGuest } from '../../web/client/client.js'
-import { teamOf, within } from './fighter.mjs'
-import { startServer } from './server.mjs'
-
-const DEADLINE_MS = 30_000
 const ABORTED = { winner: null, reason: 'given_up' }
 
 let server
-const open = []
-before(async () => (server = await startServer()))
-afterEach(() => open.splice(0).forEach(it => it.close()))
+before(async () => (server = await startServer(PATIENT)))
+afterEach(() => (closeClients(), closeAll()))
 after(() => server?.stop())
-
-/** A client whose network the test can take away, and which records its `end` events. */
-class Guest extends BattleClient {
-  ends = []
-
-  static async create() {
-    const { playerId, token } = await createGuest(server.url)
-    const network = { isUp: true }
-    const connect = (url, options) => (network.socket = io(url, { ...options, autoConnect: network.isUp }))
-    const guest = Object.assign(new Guest(connect, { url: server.url, playerId, token }), { network })
-    guest.on('end', end => guest.ends.push(end))
-    open.push(guest)
-    await guest.connect()
-    return guest
-  }
-
-  /** Resolves to the first argument of the next event with this name. */
-  next(name) {
-    return within(name, new Promise(resolve => this.on(name, resolve)), DEADLINE_MS)
-  }
-
-  queue() {
-    return this.join(teamOf(0, this.playerId))
-  }
-
-  goOffline() {
-    this.network.isUp = false
-    this.network.socket.io.engine.close()
-  }
-
-  goOnline() {
-    this.network.isUp = true
-    // This is the socket that waits for the network, unless the client is still pausing before that attempt.
-    if (!this.network.socket.io.engine) this.network.socket.connect()
-  }
-}
 
 /** Queues a player who never sends `ready`, and returns a function that surrenders for them. */
 async function idleOpponent() {
-  const { playerId, token } = await createGuest(server.url)
-  const socket = io(server.url, { query: { playerId }, auth: { token }, transports: ['websocket'], forceNew: true })
-  socket.on('ping', () => socket.emit('pong'))
-  open.push(socket)
-  await socket.emitWithAck('joinMatchmaking', teamOf(1, playerId))
-  return () => socket.emitWithAck('submitPlayerSelection', { type: 'surrender', player: playerId })
+  const idle = await Player.create(server.url, { team: 1 })
+  await idle.join()
+  return () => idle.choose({ type: 'surrender', player: idle.id })
 }
 
 /** Waits until so many connected players are queued. */
-async function queueHas(witness, count) {
-  const deadline = Date.now() + DEADLINE_MS
-  while ((await witness.ask('getServerState')).matchmakingQueue !== count) {
-    assert.ok(Date.now() < deadline, `no queue of ${count}`)
-    await pause(50)
-  }
-}
+const queueHas = (witness, count) => until(`a queue of ${count}`, async () => (await witness.ask('getServerState')).matchmakingQueue === count)
 
 /** Returns two guests who have been asked for their first choice. */
 async function fighting() {
-  const guests = [await Guest.create(), await Guest.create()]
+  const guests = [await Client.create(server.url), await Client.create(server.url)]
   await Promise.all(guests.flatMap(guest => [guest.next('choose'), guest.queue()]))
   return guests
 }
 
 test('a client that loses its connection in the queue gets one battle', async () => {
-  const [ann, bob] = [await Guest.create(), await Guest.create()]
+  const [ann, bob] = [await Client.create(server.url), await Client.create(server.url)]
   await ann.queue()
   ann.goOffline()
   await queueHas(bob, 0)
@@ -94,20 +45,20 @@ test('a client that loses its connection in the queue gets one battle', async ()
 })
 
 test('cancel takes effect after a reconnect, unless the player has joined again', async () => {
-  const [ann, bob] = [await Guest.create(), await Guest.create()]
+  const [ann, bob] = [await Client.create(server.url), await Client.create(server.url)]
   for (const joinsAgain of [false, true]) {
     await ann.queue()
     ann.goOffline()
     await queueHas(bob, 0)
     const done = Promise.all([ann.cancel(), joinsAgain && ann.queue()])
     ann.goOnline()
-    await within('acks', done, DEADLINE_MS)
+    await within('acks', done)
     assert.equal((await ann.ask('getServerState')).matchmakingQueue, Number(joinsAgain))
   }
 })
 
 test('close leaves the queue, online and offline', async () => {
-  const ann = await Guest.create()
+  const ann = await Client.create(server.url)
   for (const isOffline of [false, true]) {
     await ann.queue()
     if (isOffline) ann.goOffline()
@@ -119,7 +70,7 @@ test('close leaves the queue, online and offline', async () => {
 })
 
 test('a surrender right after the match does not wait for an opponent who is not ready', async () => {
-  const ann = await Guest.create()
+  const ann = await Client.create(server.url)
   await idleOpponent()
   ann.on('matchSuccess', () => ann.surrender())
   const [end] = await Promise.all([ann.next('end'), ann.queue()])
@@ -127,7 +78,7 @@ test('a surrender right after the match does not wait for an opponent who is not
 })
 
 test('a battle that ends before the client has fetched its state still has an end', async () => {
-  const ann = await Guest.create()
+  const ann = await Client.create(server.url)
   const surrender = await idleOpponent()
   const matched = ann.next('matchSuccess')
   ann.on('matchSuccess', () => ann.goOffline())

@@ -2,79 +2,24 @@
 
 import assert from 'node:assert/strict'
 import { after, afterEach, before, test } from 'node:test'
-import { setTimeout as pause } from 'node:timers/promises'
 import { fileURLToPath } from 'node:url'
 
-import { io } from 'socket.io-client'
-
-import {
-  BattleClient, createGuest, isForm, leaderboard, liveBattles, ratingHistory, ratings, ruleSet, ruleSets,
-} from '../../web/client/client.js'
-import { teamOf } from './fighter.mjs'
-import { startCluster, startServer } from './server.mjs'
-
-const DEADLINE_MS = 60_000
+import { isForm, leaderboard, liveBattles, ratingHistory, ratings, ruleSet, ruleSets } from '../../web/client/client.js'
+import { Client, closeClients } from './npm-client.mjs'
+import { PATIENT, startCluster, startServer } from './server.mjs'
+import { until } from './wait.mjs'
 
 let server
-const open = []
-before(async () => (server = await startServer()))
-afterEach(() => open.splice(0).forEach(client => client.close()))
+before(async () => (server = await startServer(PATIENT)))
+afterEach(closeClients)
 after(() => server?.stop())
 
-/** Waits until a condition holds. @param {() => unknown} holds */
-async function until(holds) {
-  const deadline = Date.now() + DEADLINE_MS
-  while (!holds()) {
-    assert.ok(Date.now() < deadline, `timed out: ${holds}`)
-    await pause(20)
-  }
-}
-
-/** A client that records its events, and whose network the test can take away. */
-class Guest extends BattleClient {
-  battles = []
-  offers = []
-  ends = []
-  exits = []
-
-  static async create(url = server.url, identity = undefined) {
-    const network = { isUp: true }
-    const connect = (origin, options) => (network.socket = io(origin, { ...options, autoConnect: network.isUp }))
-    const guest = Object.assign(new Guest(connect, { url, ...(identity ?? (await createGuest([url].flat()[0]))) }), { network, url })
-    guest.on('battle', battle => guest.battles.push(battle))
-    guest.on('choose', choices => guest.offers.push(choices))
-    guest.on('end', end => guest.ends.push(end))
-    guest.on('room', (room, why) => room || guest.exits.push(why))
-    open.push(guest)
-    await guest.connect()
-    return guest
-  }
-
-  get team() {
-    return teamOf(0, this.playerId)
-  }
-
-  /** Returns a new client for the same session, as after a page reload. */
-  reload() {
-    this.close()
-    return Guest.create(this.url, { playerId: this.playerId, sessionId: this.sessionId, token: this.token })
-  }
-
-  goOffline() {
-    this.network.isUp = false
-    this.network.socket.io.engine.close()
-  }
-
-  async goOnline() {
-    this.network.isUp = true
-    if (!this.network.socket.io.engine) this.network.socket.connect()
-    await this.connect()
-  }
-}
+/** Waits until a condition holds. Its source is its name. @param {() => unknown} condition */
+const holds = condition => until(String(condition), condition)
 
 /** Returns a host, a second player and a spectator in one room. */
-async function inRoom(url) {
-  const [ann, bob, cy] = [await Guest.create(url), await Guest.create(url), await Guest.create(url)]
+async function inRoom(url = server.url) {
+  const [ann, bob, cy] = [await Client.create(url), await Client.create(url), await Client.create(url)]
   const { roomCode } = (await ann.createRoom()).config
   await bob.joinRoom(roomCode)
   await cy.joinRoom(roomCode, { spectator: true })
@@ -83,12 +28,12 @@ async function inRoom(url) {
 
 /** Starts the room's battle, and waits for its first decision. */
 async function start(host, other) {
-  await until(() => host.room.status === 'waiting')
+  await holds(() => host.room.status === 'waiting')
   host.offers = []
   other.offers = []
   await other.setReady(other.team)
   await host.startBattle(host.team)
-  await until(() => host.offers.length > 0 && other.offers.length > 0)
+  await holds(() => host.offers.length > 0 && other.offers.length > 0)
 }
 
 /** Plays the open turn without damage, and waits until the spectator has seen the next one begin. */
@@ -96,7 +41,7 @@ async function playTurn(players, spectator) {
   const turn = players[0].state.currentTurn
   const counts = players.map(({ offers }) => offers.length)
   for (const player of players) await player.choose(player.offers.at(-1).find(({ type }) => type === 'switch-pet'))
-  await until(() => players.every(({ offers }, seat) => offers.length > counts[seat]) && spectator.state.currentTurn > turn)
+  await holds(() => players.every(({ offers }, seat) => offers.length > counts[seat]) && spectator.state.currentTurn > turn)
 }
 
 test('a room has a battle and a rematch, which its spectator watches', async () => {
@@ -104,12 +49,12 @@ test('a room has a battle and a rematch, which its spectator watches', async () 
   const [ann, bob, cy] = all
   for (const [round, [loser, winner]] of [[ann, bob], [bob, ann]].entries()) {
     await start(ann, bob)
-    await until(() => cy.watching)
+    await holds(() => cy.watching)
     const id = ann.room.battleRoomId
     assert.deepEqual(all.map(({ battles }) => battles.slice(round)), ['player', 'player', 'spectator'].map(role => [{ id, role }]))
     await playTurn([ann, bob], cy)
     await loser.surrender()
-    await until(() => all.every(({ ends }) => ends.length > round))
+    await holds(() => all.every(({ ends }) => ends.length > round))
     for (const { ends } of all) assert.deepEqual(ends.slice(round), [{ winner: winner.playerId, reason: 'surrender' }])
   }
   assert.deepEqual(cy.offers, [])
@@ -122,7 +67,7 @@ test('the members of a room resume after a reload', async () => {
   const all = []
   for (const member of members) all.push(await member.reload())
   const [ann, bob, cy] = all
-  await until(() => ann.offers.length > 0 && bob.offers.length > 0)
+  await holds(() => ann.offers.length > 0 && bob.offers.length > 0)
   assert.deepEqual(all.map(it => [it.room.battleRoomId, it.fighting, it.watching]), [[id, true, false], [id, true, false], [id, false, true]])
   await playTurn([ann, bob], cy)
   for (const { battle, battles } of all) assert.deepEqual([battle.id, battles.length], [id, 1])
@@ -131,28 +76,29 @@ test('the members of a room resume after a reload', async () => {
 test('members who were offline at the end of a battle learn its result', async () => {
   const [ann, bob, cy] = await inRoom()
   await start(ann, bob)
-  await until(() => cy.watching)
+  await holds(() => cy.watching)
   bob.goOffline()
   cy.goOffline()
   await ann.surrender()
-  await until(() => ann.room.status === 'waiting')
+  await holds(() => ann.room.status === 'waiting')
   for (const guest of [bob, cy]) {
-    await guest.goOnline()
-    await until(() => guest.ends.length > 0)
+    guest.goOnline()
+    await guest.connect()
+    await holds(() => guest.ends.length > 0)
     assert.deepEqual([guest.ends, guest.room.status], [[{ winner: bob.playerId, reason: 'surrender' }], 'waiting'])
   }
 })
 
 test('a room and its battle survive the death of their node', async t => {
-  const { nodes, stop } = await startCluster()
+  const { nodes, stop } = await startCluster(PATIENT)
   t.after(stop)
   const all = await inRoom(nodes.map(({ url }) => url))
   const [ann, bob, cy] = all
   await start(ann, bob)
-  await until(() => cy.watching)
+  await holds(() => cy.watching)
   await nodes[0].kill()
   await ann.surrender()
-  await until(() => all.every(({ ends, room }) => ends.length > 0 && room.status === 'waiting'))
+  await holds(() => all.every(({ ends, room }) => ends.length > 0 && room.status === 'waiting'))
   for (const { ends } of all) assert.deepEqual(ends, [{ winner: bob.playerId, reason: 'surrender' }])
   await start(ann, bob)
 })
@@ -172,7 +118,7 @@ test('a host manages the room', async () => {
   await ann.transferHost(cy.playerId)
   await ann.leaveRoom()
   await ann.leaveRoom()
-  await until(() => !bob.room)
+  await holds(() => !bob.room)
   assert.deepEqual([ann.exits, bob.exits], [['left'], ['kicked']])
   assert.equal((await ann.findRoom(roomCode)).config.ruleSetId, 'competitive_ruleset')
   assert.equal(await ann.findRoom('A2B3C4'), undefined)
@@ -181,14 +127,14 @@ test('a host manages the room', async () => {
 })
 
 test('a battle from the queue has clocks and spectators, and is rated', async () => {
-  const [ann, bob, cy] = [await Guest.create(), await Guest.create(), await Guest.create()]
+  const [ann, bob, cy] = [await Client.create(server.url), await Client.create(server.url), await Client.create(server.url)]
   const [{ id: ruleSetId }] = await ruleSets(server.url)
   assert.notEqual((await ruleSet(server.url, ruleSetId)).rules.length, 0)
   await assert.rejects(ruleSet(server.url, 'none'), { code: 'HTTP 404', details: 'Rule set not found' })
   for (const player of [ann, bob]) await player.join(player.team, { ruleSetId })
-  await until(() => [ann, bob].every(({ offers, clock }) => offers.length > 0 && clock?.running))
+  await holds(() => [ann, bob].every(({ offers, clock }) => offers.length > 0 && clock?.running))
   const { turn } = ann.clock
-  await until(() => ann.clock.turn < turn)
+  await holds(() => ann.clock.turn < turn)
   assert.deepEqual((await bob.clocks()).map(({ playerId }) => playerId), [ann.playerId, bob.playerId])
 
   const { id } = ann.battle
@@ -198,12 +144,13 @@ test('a battle from the queue has clocks and spectators, and is rated', async ()
   assert.equal(cy.watching, false)
   await cy.watch(id)
   cy.goOffline()
-  await cy.goOnline()
+  cy.goOnline()
+  await cy.connect()
   await playTurn([ann, bob], cy)
-  const closed = new Promise(resolve => ann.on('roomClosed', resolve))
+  const closed = ann.next('roomClosed')
   await bob.surrender()
   await closed
-  await until(() => cy.ends.length > 0)
+  await holds(() => cy.ends.length > 0)
   assert.deepEqual([cy.ends, cy.battles.length, ann.clock], [[{ winner: ann.playerId, reason: 'surrender' }], 2, undefined])
 
   assert.equal((await ratings(server.url, ann.playerId))[0].elo_rating, 1216)
@@ -212,12 +159,12 @@ test('a battle from the queue has clocks and spectators, and is rated', async ()
 })
 
 test('a game with a form and no teams is queued for, listed and watched', async t => {
-  const { url, stop } = await startServer({ PACKS_DIR: fileURLToPath(new URL('echo', import.meta.url)) })
+  const { url, stop } = await startServer({ ...PATIENT, PACKS_DIR: fileURLToPath(new URL('echo', import.meta.url)) })
   t.after(stop)
-  const all = [await Guest.create(url), await Guest.create(url), await Guest.create(url)]
+  const all = [await Client.create(url), await Client.create(url), await Client.create(url)]
   const [ann, bob, cy] = all
   for (const player of [ann, bob]) await player.join()
-  await until(() => ann.offers.length > 0)
+  await holds(() => ann.offers.length > 0)
   assert.deepEqual((await (await fetch(`${url}/api/v1/live-battles`)).json()).data, [])
   assert.deepEqual((await liveBattles(url)).map(({ battleRoomId }) => battleRoomId), [ann.battle.id])
   await cy.watch(ann.battle.id)
@@ -225,8 +172,8 @@ test('a game with a form and no teams is queued for, listed and watched', async 
   await assert.rejects(ann.choose('no'), { code: 'CHOICE_REFUSED', details: 'Say something else.' })
   await assert.rejects(ann.choose(7), { code: 'CHOICE_REFUSED' })
   assert.equal(await ann.choose('hello'), true)
-  await until(() => bob.offers.length > 0)
+  await holds(() => bob.offers.length > 0)
   await bob.choose('echo')
-  await until(() => all.every(({ ends }) => ends.length > 0))
+  await holds(() => all.every(({ ends }) => ends.length > 0))
   for (const { ends, state } of all) assert.deepEqual([ends, state.word], [[{ winner: bob.playerId, reason: 'echoed' }], 'hello'])
 })

@@ -1,38 +1,32 @@
 // The npm package serverv2-client, as its users get it: web/client.
 
 import assert from 'node:assert/strict'
-import { execFile } from 'node:child_process'
-import { cp, mkdtemp, readdir, readFile, rm, symlink, writeFile } from 'node:fs/promises'
-import { tmpdir } from 'node:os'
+import { cp, readdir, readFile, symlink, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
-import { after, before, test } from 'node:test'
+import { after, afterEach, before, test } from 'node:test'
 import { fileURLToPath } from 'node:url'
-import { promisify } from 'node:util'
 
 import { patch } from 'jsondiffpatch'
 import { io } from 'socket.io-client'
 
-import { BattleClient, BattleError, createGuest } from '../../web/client/client.js'
+import { BattleClient, BattleError } from '../../web/client/client.js'
 import { resourcesOf, typesOf } from '../../web/client/types.mjs'
-import { teamOf, within } from './fighter.mjs'
-import { startCluster, startServer } from './server.mjs'
+import { Client, closeClients } from './npm-client.mjs'
+import { run, temporary } from './programs.mjs'
+import { PATIENT, startCluster, startServer } from './server.mjs'
+import { teamOf } from './teams.mjs'
+import { DEADLINE_MS, within } from './wait.mjs'
 
-const run = promisify(execFile)
 const here = fileURLToPath(new URL('.', import.meta.url))
 const web = join(here, '../../web')
 const tsc = join(here, 'node_modules/.bin/tsc')
 const RENEW = 'UPDATE_GOLDENFILES=1 SERVERV2_BIN=… node --test client.test.mjs'
 
+const folder = temporary()
 let server
-let folder
-before(async () => {
-  folder = await mkdtemp(join(tmpdir(), 'serverv2-js-'))
-  server = await startServer()
-})
-after(async () => {
-  await server?.stop()
-  await rm(folder, { recursive: true, force: true })
-})
+before(async () => (server = await startServer(PATIENT)))
+afterEach(closeClients)
+after(() => server?.stop())
 
 /** Fails unless a file of the package is this text; or makes it so. */
 async function checkFile(name, text) {
@@ -81,7 +75,7 @@ test('the packed client works in an empty project', async t => {
   const project = join(folder, 'project')
   const modules = join(project, 'node_modules')
   const inProject = (program, args) =>
-    run(program, args, { cwd: project, timeout: 120_000 }).catch(({ message, stdout }) => assert.fail(`${message}${stdout}`))
+    run(program, args, { cwd: project, timeout: 5 * DEADLINE_MS }).catch(({ message, stdout }) => assert.fail(`${message}${stdout}`))
   const npm = (...args) => inProject('npm', [...args, '--offline', '--cache', join(folder, 'cache')])
   await cp(join(here, 'echo'), project, { recursive: true })
   await writeFile(join(project, 'package.json'), '{}')
@@ -96,7 +90,7 @@ test('the packed client works in an empty project', async t => {
   })
 
   await t.test('it plays a game with a form and no teams in a private room, with a spectator', async t => {
-    const { url, stop } = await startServer({ PACKS_DIR: join(here, 'echo') })
+    const { url, stop } = await startServer({ ...PATIENT, PACKS_DIR: join(here, 'echo') })
     t.after(stop)
     assert.deepEqual(JSON.parse((await inProject('node', ['play.mjs', url])).stdout), {
       ends: Array(3).fill({ hasBobWon: true, reason: 'echoed', word: 'hello' }),
@@ -113,36 +107,19 @@ test('the packed client works in an empty project', async t => {
 test('refusals say what was refused and why', async () => {
   const stranger = new BattleClient(io, { url: server.url, playerId: 'V1StGXR8_Z5jdHi6B-myT' })
   await assert.rejects(stranger.connect(), { name: 'BattleError', code: 'PLAYER_NOT_FOUND' })
-  const client = await guest(server.url)
-  try {
-    const unknown = client.join({ name: 'Ann', team: [{ ...teamOf(0, client.playerId).team[0], species: 'pet_nobody' }] })
-    await assert.rejects(unknown, { code: 'VALIDATION_ERROR', details: 'Failed to validate player data' })
-    const early = client.ask('submitPlayerSelection', { type: 'surrender', player: client.playerId })
-    await assert.rejects(early, error => error instanceof BattleError && /INVALID_SELECTION/.test(error.message))
-  } finally {
-    client.close()
-  }
+  const client = await Client.create(server.url)
+  const unknown = client.join({ name: 'Ann', team: [{ ...teamOf(0, client.playerId).team[0], species: 'pet_nobody' }] })
+  await assert.rejects(unknown, { code: 'VALIDATION_ERROR', details: 'Failed to validate player data' })
+  const early = client.ask('submitPlayerSelection', { type: 'surrender', player: client.playerId })
+  await assert.rejects(early, error => error instanceof BattleError && /INVALID_SELECTION/.test(error.message))
 })
-
-/** A guest who is connected; `sockets` gets each of his sockets before it connects. */
-async function guest(url, options = {}, sockets = () => {}) {
-  const { playerId, token } = await createGuest([url].flat()[0])
-  const watched = (...args) => {
-    const socket = io(...args)
-    sockets(socket)
-    return socket
-  }
-  const client = new BattleClient(watched, { url, playerId, token, ...options })
-  await client.connect()
-  return client
-}
 
 /** Queues both, who choose by `choose`; gives how the battle ended for each. */
 async function fight(clients, choose = (client, choices) => client.choose(choices[0])) {
   const ends = clients.map(client => new Promise(resolve => client.on('end', resolve)))
   for (const client of clients) client.on('choose', choices => choose(client, choices))
   for (const [number, client] of clients.entries()) await client.join(teamOf(number, client.playerId))
-  return await within('end of the battle', Promise.all(ends), 50_000)
+  return await within('end of the battle', Promise.all(ends))
 }
 
 test('join resolves before matchSuccess, even if the match arrives together with the ack', async () => {
@@ -155,15 +132,10 @@ test('join resolves before matchSuccess, even if the match arrives together with
       onevent(packet)
     }
   }
-  const [ann, bob] = [await guest(server.url), await guest(server.url, {}, together)]
-  try {
-    await ann.join(teamOf(0, ann.playerId))
-    await bob.join(teamOf(1, bob.playerId))
-    await within('match', new Promise(resolve => bob.on('matchSuccess', resolve)))
-  } finally {
-    ann.close()
-    bob.close()
-  }
+  const [ann, bob] = [await Client.create(server.url), await Client.create(server.url, { tap: together })]
+  await ann.join(teamOf(0, ann.playerId))
+  await bob.join(teamOf(1, bob.playerId))
+  await bob.next('matchSuccess')
 })
 
 test('the state follows the deltas as jsondiffpatch would, also after a message was lost', async () => {
@@ -176,25 +148,21 @@ test('the state follows the deltas as jsondiffpatch would, also after a message 
       else hear(packet)
     }
   }
-  const clients = [await guest(server.url), await guest(server.url, {}, careless)]
-  try {
-    let known = {}
-    let compared = 0
-    clients[0].on('state', (state, message) => {
-      if (message) {
-        const { sequenceId: _, ...expected } = patch(structuredClone(known), structuredClone(message.stateDelta ?? {}))
-        assert.deepEqual(state, { ...expected, sequenceId: message.sequenceId })
-        compared += 1
-      }
-      known = state
-    })
-    const [end, same] = await fight(clients)
-    assert.deepEqual(end, same)
-    assert.ok(dropped > 0 && compared > dropped)
-    for (const client of clients) assert.deepEqual(client.state, await client.ask('getState'))
-  } finally {
-    clients.forEach(client => client.close())
-  }
+  const clients = [await Client.create(server.url), await Client.create(server.url, { tap: careless })]
+  let known = {}
+  let compared = 0
+  clients[0].on('state', (state, message) => {
+    if (message) {
+      const { sequenceId: _, ...expected } = patch(structuredClone(known), structuredClone(message.stateDelta ?? {}))
+      assert.deepEqual(state, { ...expected, sequenceId: message.sequenceId })
+      compared += 1
+    }
+    known = state
+  })
+  const [end, same] = await fight(clients)
+  assert.deepEqual(end, same)
+  assert.ok(dropped > 0 && compared > dropped)
+  for (const client of clients) assert.deepEqual(client.state, await client.ask('getState'))
 })
 
 test('a choice whose answer was lost with the connection counts once', async () => {
@@ -210,41 +178,33 @@ test('a choice whose answer was lost with the connection counts once', async () 
       else again()
     })
   }
-  const clients = [await guest(server.url, {}, breaking), await guest(server.url)]
-  try {
-    const offered = []
-    await fight(clients, async (client, choices) => {
-      if (client === clients[0]) offered.push(client.state.currentTurn)
-      if (client === clients[0] && offered.length === 4) return client.surrender()
-      // The turn lasts until both have chosen.
-      if (client === clients[1]) await sentAgain
-      await client.choose(choices[0])
-    })
-    assert.equal(new Set(offered).size, offered.length, `asked once in each turn: ${offered}`)
-    const ids = new Set(sent)
-    assert.deepEqual([ids.size, sent.length], [offered.length, offered.length + 1], 'only the first one was sent again')
-    assert.equal(sent[0], sent[1])
-  } finally {
-    clients.forEach(client => client.close())
-  }
+  const clients = [await Client.create(server.url, { tap: breaking }), await Client.create(server.url)]
+  const offered = []
+  await fight(clients, async (client, choices) => {
+    if (client === clients[0]) offered.push(client.state.currentTurn)
+    if (client === clients[0] && offered.length === 4) return client.surrender()
+    // The turn lasts until both have chosen.
+    if (client === clients[1]) await sentAgain
+    await client.choose(choices[0])
+  })
+  assert.equal(new Set(offered).size, offered.length, `asked once in each turn: ${offered}`)
+  const ids = new Set(sent)
+  assert.deepEqual([ids.size, sent.length], [offered.length, offered.length + 1], 'only the first one was sent again')
+  assert.equal(sent[0], sent[1])
 })
 
-test('players go on in their battle when their node is killed', async () => {
-  const cluster = await startCluster()
-  try {
-    const [home] = cluster.nodes
-    const urls = cluster.nodes.map(({ url }) => url)
-    const clients = [await guest(urls), await guest(urls)]
-    let killed
-    const ends = await fight(clients, async (client, choices) => {
-      if (client.state.currentTurn === 2) killed ??= home.kill()
-      await client.choose(choices[0])
-    })
-    assert.ok(killed)
-    assert.deepEqual(ends[0], ends[1])
-    assert.equal(ends[0].reason, 'all_pet_fainted')
-    clients.forEach(client => client.close())
-  } finally {
-    await cluster.stop()
-  }
+test('players go on in their battle when their node is killed', async t => {
+  const cluster = await startCluster(PATIENT)
+  t.after(cluster.stop)
+  const [home] = cluster.nodes
+  const urls = cluster.nodes.map(({ url }) => url)
+  const clients = [await Client.create(urls), await Client.create(urls)]
+  let killed
+  const ends = await fight(clients, async (client, choices) => {
+    if (client.state.currentTurn === 2) killed ??= home.kill()
+    await client.choose(choices[0])
+  })
+  assert.ok(killed)
+  assert.deepEqual(ends[0], ends[1])
+  assert.equal(ends[0].reason, 'all_pet_fainted')
 })

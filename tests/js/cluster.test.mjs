@@ -2,16 +2,16 @@
 
 import { after, before, test } from 'node:test'
 
+import { closeAll, fought, match, twoPlayers } from './player.mjs'
 import { startCluster } from './server.mjs'
-import { fought, Wanderer } from './wanderer.mjs'
 
 const KILLS = 8
 const PAIRS = 2
 const MOMENT_MS = [300, 1_200]
 
 let cluster
-before(async () => (cluster = await startCluster()))
-after(async () => cluster?.stop())
+before(async () => (cluster = await startCluster({ TURN_TIME_LIMIT: '600' })))
+after(() => (closeAll(), cluster?.stop()))
 
 /** Numbers in [0, 1) from a seed that is printed: a failure names its plan. */
 function random(seed) {
@@ -37,25 +37,18 @@ test('battles between players on different nodes go on while nodes are killed at
     }
   })()
   let battles = 0
-  let retries = 0
+  let moves = 0
   const playing = async () => {
     while (kills < KILLS) {
       const pairs = []
-      try {
-        for (let pair = 0; pair < PAIRS; pair += 1) {
-          const players = []
-          pairs.push(players)
-          for (const number of [0, 1]) {
-            players.push(await Wanderer.create(cluster.nodes, (pair + number) % 3, number))
-          }
-          await Promise.all(players.map(player => player.match()))
-        }
-        await Promise.all(pairs.map(fought))
-      } finally {
-        pairs.flat().forEach(player => player.close())
+      for (let pair = 0; pair < PAIRS; pair += 1) {
+        const urls = [0, 1].map(seat => [0, 1, 2].map(step => cluster.nodes[(pair + seat + step) % 3].url))
+        pairs.push(await match(await twoPlayers(urls, { resends: true })))
       }
+      await Promise.all(pairs.map(fought))
+      closeAll()
       battles += PAIRS
-      retries += pairs.flat().reduce((sum, player) => sum + player.retries, 0)
+      moves += pairs.flat().reduce((sum, player) => sum + player.connections - 1, 0)
     }
   }
   try {
@@ -64,5 +57,5 @@ test('battles between players on different nodes go on while nodes are killed at
     over = true
     await killing
   }
-  t.diagnostic(`${battles} battles, ${kills} nodes killed, ${retries} times a player went elsewhere`)
+  t.diagnostic(`${battles} battles, ${kills} nodes killed, ${moves} times a player went elsewhere`)
 })

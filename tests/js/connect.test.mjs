@@ -3,8 +3,9 @@
 import assert from 'node:assert/strict'
 import { after, before, test } from 'node:test'
 
-import { open, within } from './fighter.mjs'
+import { Guest, open } from './player.mjs'
 import { createGuest, startServer } from './server.mjs'
+import { within } from './wait.mjs'
 
 let server
 before(async () => (server = await startServer()))
@@ -18,13 +19,9 @@ for (const transports of [['websocket'], ['polling']]) {
     [{ playerId: 'AAAAAAAAAAAAAAAAAAAAA' }, 'PLAYER_NOT_FOUND'],
   ]) {
     test(`${text} is the message of connect_error by ${way}`, async () => {
-      const refused = new Promise((resolve, reject) => {
-        open(server.url, query, transports, socket => {
-          socket.once('connect_error', error => (socket.close(), resolve(error)))
-          socket.once('connect', () => (socket.close(), reject(new Error('accepted'))))
-        })
-      })
-      const error = await within('connect_error', refused)
+      const socket = open(server.url, query, { transports })
+      const refused = new Promise((resolve, reject) => socket.once('connect_error', resolve).once('connect', () => reject(new Error('accepted'))))
+      const error = await within('connect_error', refused).finally(() => socket.close())
       assert.equal(error.message, text)
       assert.equal(error.data, undefined)
     })
@@ -33,12 +30,10 @@ for (const transports of [['websocket'], ['polling']]) {
   test(`a question in the same tick as connect is answered by ${way}`, async () => {
     for (let round = 0; round < 10; round += 1) {
       const { playerId } = await createGuest(server.url)
-      let socket
+      const socket = open(server.url, { playerId }, { transports })
       const answered = new Promise((resolve, reject) => {
-        socket = open(server.url, { playerId }, transports, socket => {
-          socket.once('connect', () => socket.emit('getServerState', resolve))
-          socket.once('connect_error', reject)
-        })
+        socket.once('connect', () => socket.emit('getServerState', resolve))
+        socket.once('connect_error', reject)
       })
       const answer = await within('answer', answered)
       socket.close()
@@ -50,14 +45,12 @@ for (const transports of [['websocket'], ['polling']]) {
   test(`what is emitted before the connection arrives in order by ${way}`, async () => {
     const { playerId } = await createGuest(server.url)
     const order = []
-    let socket
+    const socket = open(server.url, { playerId }, { transports })
     const answered = new Promise((resolve, reject) => {
-      socket = open(server.url, { playerId }, transports, socket => {
-        socket.once('connect_error', reject)
-        socket.emit('cancelMatchmaking', () => order.push('first'))
-        socket.emit('getServerState', () => order.push('second'))
-        socket.emit('getAvailableSelection', () => (order.push('third'), resolve()))
-      })
+      socket.once('connect_error', reject)
+      socket.emit('cancelMatchmaking', () => order.push('first'))
+      socket.emit('getServerState', () => order.push('second'))
+      socket.emit('getAvailableSelection', () => (order.push('third'), resolve()))
     })
     await within('answers', answered)
     socket.close()
@@ -65,21 +58,9 @@ for (const transports of [['websocket'], ['polling']]) {
   })
 }
 
-test('an application ping is answered and the connection stays', async () => {
-  const { playerId } = await createGuest(server.url)
-  let pings = 0
-  let socket
-  const lived = new Promise((resolve, reject) => {
-    socket = open(server.url, { playerId }, ['websocket'], socket => {
-      socket.on('ping', () => {
-        socket.emit('pong')
-        pings += 1
-        if (pings === 3) resolve()
-      })
-      socket.once('disconnect', reason => reject(new Error(reason)))
-    })
-  })
-  await within('three pings', lived, 25_000)
-  socket.removeAllListeners('disconnect')
-  socket.close()
+test('an application ping is answered and the connection stays', async t => {
+  const guest = await Guest.create(server.url)
+  t.after(() => guest.close())
+  await guest.until('third ping', () => guest.heard('ping').length === 3)
+  assert.deepEqual(guest.heard('disconnect'), [])
 })

@@ -4,72 +4,50 @@
 // attempt is within the limits: a slow host needs more attempts, and a regression fails all of them.
 
 import assert from 'node:assert/strict'
-import { mkdtemp, rm } from 'node:fs/promises'
-import { tmpdir } from 'node:os'
-import { join } from 'node:path'
 import { after, before, test } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
 
-import { Fighter } from './fighter.mjs'
-import { addLearner } from './learners.mjs'
-import { startCluster } from './server.mjs'
+import { begin, closeAll, twoPlayers } from './player.mjs'
+import { addLearner, PAGE_AGE_MS, PATIENT, startCluster, UNLIMITED } from './server.mjs'
+import { DEADLINE_MS, until } from './wait.mjs'
 
+/** @import { Player } from './player.mjs' */
 /** @typedef {Record<'entries' | 'syncs' | 'messages' | 'append' | 'heartbeat' | 'forward', number>} Counts */
 
 const NODES = 3
 const FOLLOWERS = NODES - 1
-const DEADLINE_MS = 120_000
-/** A node serves the same metrics page for 200 ms. */
-const PAGE_AGE_MS = 220
 /** @type {Counts} Upper bounds on what timers cause. A slow host does less per second, never more. */
 const IDLE_PER_SECOND = { entries: 3, syncs: 15, messages: 200, append: 6, heartbeat: 80, forward: 3 }
 const LONE_TURNS = 15
 const BURST_PAIRS = 18
 
 let cluster
-/** @type {Fighter[]} */
-const everybody = []
 
-before(async () => {
-  const limits = ['SOCKET_EVENTS_PER_SECOND', 'SOCKET_EVENTS_BURST', 'PLAYER_EVENTS_PER_SECOND']
-  cluster = await startCluster(Object.fromEntries(limits.map(name => [name, '10000'])))
-})
-after(async () => {
-  for (const fighter of everybody) fighter.close()
-  await cluster?.stop()
-})
+before(async () => (cluster = await startCluster({ ...PATIENT, ...UNLIMITED, PLAYER_EVENTS_PER_SECOND: '10000' })))
+after(() => (closeAll(), cluster?.stop()))
 
-const isPrompt = (name, message) => name === 'battleEvent' && message.type === 'TURN_ACTION'
-/** Emits at once; `Fighter.ask` would spread the events over time. */
-const emit = (fighter, ...event) => fighter.socket.timeout(DEADLINE_MS).emitWithAck(...event)
-
-/** Starts a battle between players on neighbouring nodes. @param {number} number @returns {Promise<Fighter[]>} */
+/** Starts a battle between players on neighbouring nodes. @param {number} number @returns {Promise<Player[]>} */
 async function startBattle(number) {
-  const pair = []
-  for (const seat of [0, 1]) {
-    pair.push(await Fighter.create(cluster.nodes[(number + seat) % NODES].url, seat, ['websocket']))
-    everybody.push(pair[seat])
-    await pair[seat].join()
-  }
-  await Promise.all(pair.map(fighter => fighter.matched().then(() => fighter.ok('ready'))))
-  await Promise.all(pair.map(fighter => fighter.seen('first turn', isPrompt)))
+  const urls = [0, 1].map(seat => cluster.nodes[(number + seat) % NODES].url)
+  const pair = await begin(await twoPlayers(urls, { paced: false }))
+  await Promise.all(pair.map(player => player.prompted()))
   return pair
 }
 
 /**
  * Plays one turn in each battle. Everybody switches pets, so that no battle ends.
- * @param {Fighter[]} fighters @param {'together' | 'one by one'} how @returns {Promise<number>} the number of choices
+ * @param {Player[]} fighters @param {'together' | 'one by one'} how @returns {Promise<number>} the number of choices
  */
 async function playTurn(fighters, how) {
-  const offers = await Promise.all(fighters.map(fighter => emit(fighter, 'getAvailableSelection')))
+  const offers = await Promise.all(fighters.map(fighter => fighter.ask('getAvailableSelection')))
   const from = fighters.map(fighter => fighter.events.length)
   const acks = []
   for (const [at, fighter] of fighters.entries()) {
-    acks.push(emit(fighter, 'submitPlayerSelection', offers[at].data?.find(({ type }) => type === 'switch-pet')))
+    acks.push(fighter.ask('submitPlayerSelection', offers[at].data?.find(({ type }) => type === 'switch-pet')))
     if (how === 'one by one') await acks[at]
   }
   if ((await Promise.all(acks)).some(({ status }) => status !== 'SUCCESS')) throw new Interrupted()
-  await Promise.all(fighters.map((fighter, at) => fighter.seen('next turn', isPrompt, from[at])))
+  await Promise.all(fighters.map((fighter, at) => fighter.hears('TURN_ACTION', from[at])))
   return fighters.length
 }
 
@@ -80,7 +58,7 @@ class Interrupted extends Error {}
 async function totals() {
   for (const started = Date.now(); Date.now() - started < DEADLINE_MS; ) {
     await sleep(PAGE_AGE_MS)
-    const pages = await Promise.all(cluster.nodes.map(async ({ url }) => (await fetch(`${url}/metrics`)).text()))
+    const pages = await Promise.all(cluster.nodes.map(node => node.metrics()))
     const lines = pages.flatMap(page => page.split('\n'))
     const values = (name, label = '') =>
       lines.filter(line => line.startsWith(`serverv2_${name}{`) && line.includes(label)).map(line => Number(line.split(' ').at(-1)))
@@ -103,7 +81,7 @@ async function totals() {
 /**
  * Repeats a load until its counts per choice are within the limits.
  * @param {import('node:test').TestContext} t @param {number} battles @param {Partial<Counts>} limits
- * @param {(fighters: Fighter[]) => Promise<number>} load returns its number of choices
+ * @param {(fighters: Player[]) => Promise<number>} load returns its number of choices
  */
 async function assertPerChoice(t, battles, limits, load) {
   let fighters
@@ -160,16 +138,8 @@ test('a burst of choices shares entries, syncs and peer messages', async t => {
 })
 
 test('a learner gets few heartbeats, however often the nodes confirm the leader', async t => {
-  const [folder, nodes] = [await mkdtemp(join(tmpdir(), 'serverv2-js-')), [...cluster.nodes]]
-  t.after(async () => {
-    await nodes[NODES]?.kill()
-    await rm(folder, { recursive: true, force: true })
-  })
-  await addLearner(nodes, folder)
-  const responses = async () => {
-    const page = await (await fetch(`${nodes[NODES].url}/metrics`)).text()
-    return Number(/^serverv2_peer_messages_sent_total\{.*kind="response".* (\d+)$/m.exec(page)[1])
-  }
+  const learner = await addLearner(cluster.nodes)
+  const responses = () => until('a response', async () => Number(/^serverv2_peer_messages_sent_total\{.*kind="response".* (\d+)$/m.exec(await learner.metrics())?.[1]))
   // Heartbeats are at least 100 ms apart. The leader's timer and the four nodes' reads would cause 35 per second.
   const perSecondMax = 18
   let perSecond

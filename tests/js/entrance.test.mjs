@@ -1,29 +1,23 @@
 // The port for players as it can be entered: by TLS, and through a proxy that tells of its clients before HTTP begins.
 
 import assert from 'node:assert/strict'
-import { execFile, spawn } from 'node:child_process'
-import { cp, mkdtemp, rm, writeFile } from 'node:fs/promises'
+import { cp, writeFile } from 'node:fs/promises'
 import http from 'node:http'
 import https from 'node:https'
-import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { after, before, test } from 'node:test'
-import { promisify } from 'node:util'
+import { afterEach, test } from 'node:test'
 
-import { io } from 'socket.io-client'
+import { startBalancer, startProxy } from './balancer.mjs'
+import { closeAll, Guest } from './player.mjs'
+import { freePorts, temporary } from './programs.mjs'
+import { createGuest, PATIENT, serverv2, startCluster, startServer } from './server.mjs'
+import { within } from './wait.mjs'
 
-import { startBalancer } from './balancer.mjs'
-import { within } from './fighter.mjs'
-import { createGuest, freePorts, startCluster, startServer } from './server.mjs'
-
-const run = promisify(execFile)
-const binary = process.env.SERVERV2_BIN
 // Its own authority is none that browsers know.
 const tls = { rejectUnauthorized: false }
 
-let folder
-before(async () => (folder = await mkdtemp(join(tmpdir(), 'serverv2-js-'))))
-after(() => rm(folder, { recursive: true, force: true }))
+const folder = temporary()
+afterEach(closeAll)
 
 /** Asks once over a new connection; gives the status, the headers and who has answered. */
 function ask(url, options = {}) {
@@ -38,38 +32,34 @@ function ask(url, options = {}) {
   return within('answer', answered)
 }
 
-test('players connect by TLS, and a new certificate needs no restart', async () => {
+test('players connect by TLS, and a new certificate needs no restart', async t => {
   const certs = join(folder, 'certs')
-  await run(binary, ['certs', 'init', '--dir', certs])
-  await run(binary, ['certs', 'node', '1', '2', '--dir', certs])
+  await serverv2('certs', 'init', '--dir', certs)
+  await serverv2('certs', 'node', '1', '2', '--dir', certs)
   const own = join(folder, 'own')
   await cp(join(certs, 'node-1'), own, { recursive: true })
   const server = await startServer({ TLS_CERTS: own })
-  try {
-    const url = server.url.replace('http:', 'https:')
-    // From this machine plain words do, as for health checks and bots.
-    const { playerId } = await createGuest(server.url)
-    for (const transports of [['websocket'], ['polling', 'websocket']]) {
-      const socket = io(url, { query: { playerId }, transports, forceNew: true, ...tls })
-      await within('connection', new Promise((resolve, reject) => socket.once('connect', resolve).once('connect_error', reject)))
-      const state = await within('answer', socket.emitWithAck('getServerState'))
-      assert.equal(state.status, 'SUCCESS')
-      if (transports.length === 1) {
-        assert.equal((await ask(`${url}/health`)).certificate, 'node 1')
-        await cp(join(certs, 'node-2'), own, { recursive: true })
-        assert.equal((await ask(`${url}/health`)).certificate, 'node 2')
-        assert.ok(socket.connected, 'who is connected stays')
-      }
-      socket.disconnect()
+  t.after(server.stop)
+  const url = server.url.replace('http:', 'https:')
+  // From this machine plain words do, as for health checks and bots.
+  const { playerId } = await createGuest(server.url)
+  for (const transports of [['websocket'], ['polling', 'websocket']]) {
+    const guest = await Guest.create(url, { query: { playerId }, transports, reconnection: false, ...tls })
+    await guest.ok('getServerState')
+    if (transports.length === 1) {
+      assert.equal((await ask(`${url}/health`)).certificate, 'node 1')
+      await cp(join(certs, 'node-2'), own, { recursive: true })
+      assert.equal((await ask(`${url}/health`)).certificate, 'node 2')
+      assert.ok(guest.socket.connected, 'who is connected stays')
     }
-  } finally {
-    await server.stop()
+    guest.close()
   }
 })
 
-test('HAProxy says by the PROXY protocol who the client is', async () => {
+test('HAProxy says by the PROXY protocol who the client is', async t => {
   for (const version of ['send-proxy', 'send-proxy-v2']) {
     const server = await startServer({ TRUST_PROXY: '127.0.0.1', PROXY_PROTOCOL: version === 'send-proxy' ? 'detect' : 'require', RATE_LIMIT_ASSIGN: '2' })
+    t.after(server.stop)
     const [port] = await freePorts(1)
     const path = join(folder, 'haproxy.cfg')
     const lines = [
@@ -78,30 +68,19 @@ test('HAProxy says by the PROXY protocol who the client is', async () => {
       `listen game\n    bind 127.0.0.1:${port}\n    server one ${new URL(server.url).host} ${version}\n`,
     ]
     await writeFile(path, lines.join('\n'))
-    const env = { PATH: `${process.env.PATH}:/usr/sbin` }
-    const proxy = spawn('haproxy', ['-db', '-f', path], { env, stdio: 'inherit' })
-    const ended = new Promise(resolve => proxy.once('exit', resolve))
-    try {
-      const url = `http://127.0.0.1:${port}`
-      while (!(await fetch(`${url}/health`).catch(() => null))) await new Promise(resolve => setTimeout(resolve, 50))
-      const assigned = localAddress => ask(`${url}/api/v1/cluster/assign`, { localAddress }).then(({ status }) => status)
-      // Each client has a limit of its own, whichever way he comes.
-      assert.deepEqual([await assigned('127.0.0.8'), await assigned('127.0.0.8'), await assigned('127.0.0.8')], [200, 200, 429])
-      assert.equal(await assigned('127.0.0.9'), 200)
-      const { playerId } = await createGuest(url)
-      const socket = io(url, { query: { playerId }, transports: ['websocket'], forceNew: true })
-      await within('connection', new Promise((resolve, reject) => socket.once('connect', resolve).once('connect_error', reject)))
-      socket.disconnect()
-    } finally {
-      proxy.kill('SIGKILL')
-      await ended
-      await server.stop()
-    }
+    const url = `http://127.0.0.1:${port}`
+    const proxy = await startProxy(['haproxy', '-db', '-f', path], url)
+    t.after(() => proxy.stop())
+    const assigned = localAddress => ask(`${url}/api/v1/cluster/assign`, { localAddress }).then(({ status }) => status)
+    // Each client has a limit of its own, whichever way he comes.
+    assert.deepEqual([await assigned('127.0.0.8'), await assigned('127.0.0.8'), await assigned('127.0.0.8')], [200, 200, 429])
+    assert.equal(await assigned('127.0.0.9'), 200)
+    await Guest.create(url, { reconnection: false })
   }
 })
 
 test('the recommended HAProxy configuration discards the addresses that a client sends', async () => {
-  const cluster = await startCluster({ TRUST_PROXY: '127.0.0.1', RATE_LIMIT_ASSIGN: '1' })
+  const cluster = await startCluster({ ...PATIENT, TRUST_PROXY: '127.0.0.1', RATE_LIMIT_ASSIGN: '1' })
   let balancer
   try {
     balancer = await startBalancer(cluster.nodes)

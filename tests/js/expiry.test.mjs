@@ -4,12 +4,11 @@ import assert from 'node:assert/strict'
 import { after, before, test } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
 
-import { io } from 'socket.io-client'
-
+import { open } from './player.mjs'
 import { createGuest, startServer } from './server.mjs'
+import { until } from './wait.mjs'
 
 const PERIOD_MS = 2_000
-const DEADLINE_MS = 60_000
 const POLL_MS = 100
 
 /** @type {{ url: string, stop: () => Promise<void> }} */
@@ -32,13 +31,7 @@ async function call(path, { method = 'GET', json, token } = {}) {
  * Waits until a guest is gone. Their public profile is no visit.
  * @param {string} id
  */
-async function untilExpired(id) {
-  const deadline = performance.now() + DEADLINE_MS
-  while ((await call(`/players/${id}`)).status !== 404) {
-    assert.ok(performance.now() < deadline, 'the guest expires')
-    await sleep(POLL_MS)
-  }
-}
+const untilExpired = id => until('the guest to expire', async () => (await call(`/players/${id}`)).status === 404)
 
 /** Waits until a guest who is created now has expired, and so has every older guest who is inactive. */
 async function outliveNewGuest() {
@@ -85,7 +78,7 @@ test('each kind of request keeps a guest for a whole period', async () => {
 test('a connected guest stays, and expires after disconnecting', async t => {
   for (let attempt = 0; attempt < 10; attempt += 1) {
     const { playerId } = await createGuest(server.url)
-    const socket = io(server.url, { query: { playerId }, transports: ['websocket'], reconnection: false, forceNew: true })
+    const socket = open(server.url, { playerId }, { reconnection: false })
     t.after(() => socket.close())
     const isConnected = await new Promise(resolve => {
       socket.once('connect', () => resolve(true))
@@ -93,7 +86,6 @@ test('a connected guest stays, and expires after disconnecting', async t => {
     })
     // On a stalled host, the guest may expire before they connect.
     if (!isConnected) continue
-    socket.on('ping', () => socket.emit('pong'))
     await outliveNewGuest()
     await outliveNewGuest()
     if (!socket.connected) continue

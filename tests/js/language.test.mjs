@@ -9,8 +9,8 @@ import { fileURLToPath } from 'node:url'
 import { io } from 'socket.io-client'
 
 import { BattleClient, createGuest, rename, ruleSets } from '../../web/client/client.js'
-import { teamOf } from './fighter.mjs'
 import { startServer } from './server.mjs'
+import { teamOf } from './teams.mjs'
 
 const root = fileURLToPath(new URL('../..', import.meta.url))
 const TABLE = 'crates/base/src/language/english.txt'

@@ -2,92 +2,50 @@
 // terminal, and the logs of an orderly shutdown. Needs `openssl`, `script` and `cc`.
 
 import assert from 'node:assert/strict'
-import { execFileSync, spawn } from 'node:child_process'
+import { execFileSync } from 'node:child_process'
 import { once } from 'node:events'
-import { chmodSync, existsSync, mkdtempSync, readdirSync, readFileSync, realpathSync } from 'node:fs'
-import { renameSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
-import { tmpdir } from 'node:os'
-import { join } from 'node:path'
-import { after, test } from 'node:test'
-import { setTimeout as sleep } from 'node:timers/promises'
+import { chmodSync, existsSync, mkdtempSync, readdirSync, readFileSync } from 'node:fs'
+import { renameSync, symlinkSync, writeFileSync } from 'node:fs'
+import { dirname, join } from 'node:path'
+import { afterEach, test } from 'node:test'
 import { connect } from 'node:tls'
 
-import { io } from 'socket.io-client'
-
-import { createGuest, freePorts } from './server.mjs'
+import { closeAll, Guest, open } from './player.mjs'
+import { launch, temporary } from './programs.mjs'
+import { clusterNodes, createGuest, devNode, Node, PATIENT, writeFiles } from './server.mjs'
+import { until } from './wait.mjs'
 
 const BINARY = process.env.SERVERV2_BIN ?? ''
 const OPTIONS = { skip: !BINARY && 'needs SERVERV2_BIN' }
 const SOURCES = new URL('../..', import.meta.url).pathname
-const DEADLINE_MS = 120_000
 const NOBODY = 65534
-const root = realpathSync(mkdtempSync(join(tmpdir(), 'serverv2-messages-')))
-/** @type {Set<Run>} */
-const running = new Set()
+const root = temporary()
+/** @type {Program[]} */
+const servers = []
+afterEach(() => Promise.all(servers.splice(0).map(server => server.stop())))
 
-after(async () => {
-  await Promise.all([...running].map(run => run.stop('SIGKILL')))
-  rmSync(root, { recursive: true, force: true })
-})
-
-/** A process and its output. */
-class Run {
-  text = ''
-  hasEnded = false
-
-  /** @param {string[]} args @param {import('node:child_process').SpawnOptions} options */
-  constructor(args, { env, ...options } = {}, program = BINARY) {
-    this.child = spawn(program, args, { cwd: root, env: { PATH: process.env.PATH, ...env }, ...options })
-    for (const stream of [this.child.stdout, this.child.stderr]) stream.on('data', data => (this.text += data))
-    running.add(this)
-    this.ended = once(this.child, 'close').then(([code]) => {
-      this.hasEnded = true
-      running.delete(this)
-      return { code, text: this.text }
-    })
-  }
-
-  /** Returns the server's READY line, or `undefined` if it has exited. */
-  async ready() {
-    const line = () => this.text.match(/READY (\{.*\})\n/)?.[1]
-    await until(() => line() || this.hasEnded, this)
-    return line() && JSON.parse(line())
-  }
-
-  /** @param {NodeJS.Signals} signal */
-  stop(signal = 'SIGTERM') {
-    this.child.kill(signal)
-    return this.ended
-  }
-}
-
-/** @param {() => unknown} condition @param {{ text: string }} [about] */
-async function until(condition, about) {
-  for (const deadline = Date.now() + DEADLINE_MS; !(await condition()); await sleep(50)) {
-    assert.ok(Date.now() < deadline, `timed out: ${condition}\n${about?.text}`)
-  }
-}
+/** Launches a server, which is killed after the test. @param {Node} node */
+const serve = node => (servers.push(node), node.launch())
 
 /** Creates a directory. @param {Record<string, string | Buffer>} files */
-function directory(files = {}) {
-  const dir = mkdtempSync(join(root, 'dir-'))
-  for (const [name, contents] of Object.entries(files)) writeFileSync(join(dir, name), contents)
-  return dir
-}
+const directory = (files = {}) => writeFiles(files, mkdtempSync(join(root, 'dir-')))
+
+/** @param {Program} program */
+const outcome = async program => ({ code: await program.ended, text: program.log })
 
 /** @param {string} dir @param {string} words */
-const command = (dir, words) => new Run([...words.split(' '), '--data-dir', dir]).ended
+const command = (dir, words) => outcome(launch([BINARY, ...words.split(' '), '--data-dir', dir]))
 
 /** Runs a command on a pseudo-terminal. @param {string} dir @param {string} words @param {string} answer */
 function onTerminal(dir, words, answer) {
-  const args = ['--quiet', '--return', '--command', `"$BINARY" ${words}`, '/dev/null']
-  const run = new Run(args, { env: { SHELL: '/bin/sh', BINARY, DATA_DIR: dir } }, 'script')
-  run.child.stdin.write(`${answer}\n`)
-  return run.ended
+  const script = ['script', '--quiet', '--return', '--command', `"$BINARY" ${words}`, '/dev/null']
+  const terminal = launch(script, { env: { SHELL: '/bin/sh', BINARY, DATA_DIR: dir } })
+  terminal.child.stdin.write(`${answer}\n`)
+  return outcome(terminal)
 }
 
-/** @param {Record<string, string>} env */
-const dev = (env, dir = directory(), options = {}) => new Run(['dev', '--port', '0', '--data-dir', dir], { env, ...options })
+/** @param {Parameters<typeof devNode>} args */
+const dev = (...args) => serve(devNode(...args))
 
 /** @param {string} words */
 const openssl = words => execFileSync('openssl', words.split(' '), { cwd: root, stdio: 'pipe' })
@@ -117,10 +75,10 @@ const chain = game.crt + middle.crt
 /** @param {string | Buffer} certificates @param {string | Buffer} [key] */
 const tlsCerts = (certificates, key) => directory({ 'fullchain.pem': certificates, ...(key && { 'privkey.pem': key }) })
 
-/** @param {Run} server @param {RegExp} expected */
+/** @param {Node} server @param {RegExp} expected */
 async function assertRefused(server, expected) {
   assert.equal(await server.ready(), undefined, `started despite ${expected}`)
-  assert.match(server.text, expected)
+  assert.match(server.log, expected)
 }
 
 test('certificates are accepted as people have them, and served in full', OPTIONS, async () => {
@@ -137,11 +95,12 @@ test('certificates are accepted as people have them, and served in full', OPTION
   })) {
     const server = dev({ TLS_CERTS: dir })
     const ready = await server.ready()
-    assert.ok(ready, `${name}: ${server.text}`)
+    assert.ok(ready, `${name}: ${server.log}`)
     const socket = connect({ host: '127.0.0.1', port: ready.port, ca: ca.crt, checkServerIdentity: () => undefined })
     await once(socket, 'secureConnect')
     socket.destroy()
-    assert.doesNotMatch((await server.stop('SIGKILL')).text, /expires soon/, name)
+    await server.kill()
+    assert.doesNotMatch(server.log, /expires soon/, name)
   }
 })
 
@@ -197,86 +156,65 @@ test('a missing permission is reported with the file or directory that lacks it'
 
 test('a CA file that the Redis client would read in part is reported', OPTIONS, async () => {
   const server = dev({ SSL_CERT_FILE: join(directory({ 'cas.pem': `\ufeff${ca.crt}${middle.crt}` }), 'cas.pem') })
-  assert.ok(await server.ready(), server.text)
-  await until(() => /SSL_CERT_FILE .*cas.pem: only 1 of its 2/.test(server.text), server)
-  await server.stop('SIGKILL')
+  assert.ok(await server.ready(), server.log)
+  await server.logged(/SSL_CERT_FILE .*cas.pem: only 1 of its 2/)
 })
 
-/** Starts the first `count` of three nodes in the subdirectories of one directory. @param {Record<string, string>} env */
+/** Launches the first `count` of three nodes, in the subdirectories of one directory. @param {Record<string, string>} env */
 async function cluster(env = {}, count = 3) {
-  const [ports, parent] = [await freePorts(3), directory()]
-  const dir = (/** @type {number} */ id) => join(parent, `node-${id}`)
-  const start = (/** @type {number} */ id, other = {}) =>
-    new Run(['run', '--port', '0', '--data-dir', dir(id)], {
-      env: {
-        NODE_ID: String(id),
-        PEERS: ports.map((port, at) => `${at + 1}=127.0.0.1:${port}`).join(','),
-        PEER_BIND: `127.0.0.1:${ports[id - 1]}`,
-        BIND_HOST: '127.0.0.1',
-        JWT_SECRET: 'a secret for tokens',
-        CLUSTER_SECRET: 'a secret of three nodes',
-        LOG_FORMAT: 'pretty',
-        DRAIN_NOTICE: '0',
-        // A slow host must not get a node marked dead.
-        NODE_GONE_AFTER_MS: '600000',
-        ...env,
-        ...other,
-      },
-    })
-  return { parent, dir, start, nodes: [1, 2, 3].slice(0, count).map(id => start(id)) }
+  // A slow host must not get a node marked dead.
+  const nodes = await clusterNodes({ ...PATIENT, NODE_GONE_AFTER_MS: '600000', LOG_FORMAT: 'pretty', DRAIN_NOTICE: '0', ...env })
+  return { nodes: nodes.slice(0, count).map(serve), dir: (/** @type {number} */ id) => nodes[id - 1].dir }
 }
 
-/** @param {Run[]} nodes */
+/** @param {Node[]} nodes */
 async function allReady(nodes) {
-  const lines = await Promise.all(nodes.map(node => node.ready()))
-  assert.ok(lines.every(Boolean), nodes.map(node => node.text).join('\n'))
-  return lines
+  for (const node of nodes) assert.ok(await node.ready(), node.tail)
 }
 
 test('a wrong cluster secret comes first, and an orderly shutdown logs no error', OPTIONS, async () => {
-  const { nodes, dir, start } = await cluster()
+  const { nodes, dir } = await cluster()
   await allReady(nodes)
-  await nodes[2].stop()
-  const wrong = start(3, { CLUSTER_SECRET: 'the secret of another cluster' })
+  assert.equal(await nodes[2].terminate(), 0, nodes[2].tail)
+  nodes[2].env.CLUSTER_SECRET = 'the secret of another cluster'
+  nodes[2].launch()
   const status = { text: '' }
-  await until(async () => {
+  await until(() => `two refusals in:\n${status.text}`, async () => {
     Object.assign(status, await command(dir(3), 'cluster status'))
     return status.text.match(/wrong cluster secret/g)?.length === 2
-  }, status)
+  })
   assert.match(status.text, /^node 3 is waiting: .*wrong cluster secret/)
   assert.doesNotMatch(status.text, /no leader/)
-  for (const { code, text } of await Promise.all([wrong, ...nodes].map(node => node.stop()))) {
+  for (const { code, text } of await Promise.all(nodes.map(node => (node.signal('SIGTERM'), outcome(node))))) {
     assert.equal(code, 0, text)
     assert.doesNotMatch(text, / ERROR |=(Some\(|None\b|[[{]|\w+ \{)/)
   }
 })
 
 test('a terminal is asked before a removal, and a live node hands over its players first', OPTIONS, async t => {
-  const { nodes, dir, parent } = await cluster({ DRAIN_PERIOD: '20' })
-  const urls = (await allReady(nodes)).map(line => line.http)
+  const { nodes, dir } = await cluster({ DRAIN_PERIOD: '20' })
+  const parent = dirname(dir(1))
+  await allReady(nodes)
   // Any member answers, except for commands about one node.
-  await until(async () => (await command(parent, 'cluster status')).code === 0, nodes[0])
+  await until('a status', async () => (await command(parent, 'cluster status')).code === 0)
   assert.match((await command(parent, 'drain')).text, /--data-dir .*node-1/)
   const declined = await onTerminal(dir(1), 'cluster remove 3', '')
   assert.equal(declined.code, 1, declined.text)
   assert.match(declined.text, /Node 3 at .*\[y\/N\].*cancelled/s)
   assert.match((await command(dir(1), 'cluster status --json')).text, /"node":3/)
 
-  const guest = await createGuest(urls[2])
-  const open = (/** @type {string} */ url) => {
-    const socket = io(url, { auth: { token: guest.auth?.accessToken }, query: { playerId: guest.playerId, sessionId: 'moving' }, transports: ['websocket'] })
-    t.after(() => socket.close())
-    return socket
-  }
-  const socket = open(urls[2])
-  await until(() => socket.connected)
+  t.after(closeAll)
+  const { socket, query } = await Guest.create(nodes[2].url, { reconnection: false })
   // The player moves, as behind a load balancer.
-  socket.io.reconnection(false)
-  socket.once('disconnect', () => open(urls[0]))
+  socket.once('disconnect', () => {
+    const moved = open(nodes[0].url, query)
+    t.after(() => moved.close())
+  })
   // A change whose outcome is unknown may be repeated.
-  await until(async () => (await onTerminal(dir(1), 'cluster remove 3', 'y')).code === 0, nodes[0])
-  await until(() => !socket.connected && nodes[2].text.includes('was removed from the cluster'), nodes[2])
-  assert.match(nodes[2].text, /handing over the players.*was removed from the cluster/s)
+  await until('the removal', async () => (await onTerminal(dir(1), 'cluster remove 3', 'y')).code === 0)
+  await until('the handover', () => !socket.connected)
+  await nodes[2].logged(/was removed from the cluster/)
+  assert.match(nodes[2].log, /handing over the players.*was removed from the cluster/s)
 
   const stopping = await onTerminal(dir(1), 'drain', 'n')
   assert.equal(stopping.code, 1, stopping.text)
@@ -294,7 +232,6 @@ test('a terminal is asked before an erasure', OPTIONS, async () => {
   assert.match((await onTerminal(dir, erase, 'n')).text, /erased permanently.*\[y\/N\].*cancelled/s)
   const erased = await onTerminal(dir, erase, 'y')
   assert.equal(erased.code, 0, erased.text)
-  await server.stop('SIGKILL')
 })
 
 test('a backup on a full disk fails with that reason, and the node keeps running', OPTIONS, async () => {
@@ -316,7 +253,6 @@ test('a backup on a full disk fails with that reason, and the node keeps running
   setDisk('ok')
   const again = await command(dir, backup)
   assert.equal(again.code, 0, again.text)
-  await server.stop('SIGKILL')
 })
 
 test('no log field is written in debug form', () => {

@@ -2,47 +2,35 @@
 // @socket.io/redis-adapter hear what is announced here, through a real Redis.
 
 import assert from 'node:assert/strict'
-import { spawn } from 'node:child_process'
 import { createServer } from 'node:http'
-import { mkdtemp, rm } from 'node:fs/promises'
-import { tmpdir } from 'node:os'
-import { join } from 'node:path'
 import { after, before, test } from 'node:test'
 
 import { createAdapter } from '@socket.io/redis-adapter'
 import { Emitter } from '@socket.io/redis-emitter'
 import { createClient } from 'redis'
 import { Server } from 'socket.io'
-import { io } from 'socket.io-client'
 
-import { announce, startAdmin } from './admin.mjs'
-import { pair } from './fighter.mjs'
-import { createGuest, freePorts, startCluster } from './server.mjs'
+import { closeAll, Guest, match, twoPlayers } from './player.mjs'
+import { createGuest, PATIENT, startCluster } from './server.mjs'
+import { startRedis, startRelay } from './services.mjs'
+import { until } from './wait.mjs'
 
-const DEADLINE_MS = 60_000
+const ADMIN = 'ann@game.example'
 
-let folder, redis, url, clients, cluster, admin, emitter
-const open = []
+let redis, relay, cluster, adminToken, emitter
+const clients = []
+const opened = []
 
 before(async () => {
-  const [port] = await freePorts(1)
-  folder = await mkdtemp(join(tmpdir(), 'serverv2-redis-'))
-  url = `redis://127.0.0.1:${port}`
-  redis = spawn('redis-server', ['--port', String(port), '--bind', '127.0.0.1', '--save', '', '--dir', folder], {
-    stdio: 'ignore',
-  })
-  process.once('exit', () => redis.kill('SIGKILL'))
-  clients = []
+  ;[redis, relay] = await Promise.all([startRedis(), startRelay()])
   emitter = new Emitter(await redisClient())
-  admin = await startAdmin()
   cluster = await startCluster({
-    REDIS_URL: url,
+    ...settings(),
     NODE_INTEROP: 'true',
     NODE_INTEROP_EVENTS: 'announcement,gift',
     ANNOUNCE_EVENTS: 'announcement,local',
-    ...admin.env,
   })
-  admin.token = await admin.register(cluster.nodes[0].url)
+  adminToken = await registerAdmin(cluster.nodes[0].url)
   await until('three listeners', async () => {
     const count = await clients[0].sendCommand(['PUBSUB', 'NUMPAT'])
     return count === 1 && (await subscribers()) === 3
@@ -50,16 +38,34 @@ before(async () => {
 })
 
 after(async () => {
-  open.forEach(it => it.close())
+  opened.forEach(it => it.close())
+  closeAll()
   await cluster?.stop()
-  await admin?.stop()
   for (const client of clients) client.destroy()
-  redis?.kill('SIGKILL')
-  if (folder) await rm(folder, { recursive: true, force: true })
+  await Promise.all([redis?.server.stop(), relay?.server.stop()])
 })
 
+/** A notice is lost if Redis does not take it in time, so the timeout suits a busy host. */
+const settings = () => ({ ...PATIENT, ...redis.env, ...relay.env, REDIS_TIMEOUT_MS: '10000', ADMIN_EMAILS: ADMIN, RATE_LIMIT_EMAIL: '0' })
+
+/** @param {string} url @param {object} body */
+function post(url, body, headers = {}) {
+  return fetch(url, { method: 'POST', headers: { 'content-type': 'application/json', ...headers }, body: JSON.stringify(body) })
+}
+
+/** Binds the admin's address to a new guest, and returns their token. @param {string} url */
+async function registerAdmin(url) {
+  const [asked, sent] = [{ email: ADMIN, playerId: (await createGuest(url)).playerId }, relay.mails().length]
+  assert.ok((await post(`${url}/api/v1/email/send-verification-code`, { ...asked, purpose: 'bind' })).ok)
+  const [code] = (await until('the mail', () => relay.mails()[sent])).parts['text/plain'].match(/\b\d{6}\b/)
+  return (await (await post(`${url}/api/v1/email/bind`, { ...asked, code })).json()).auth.accessToken
+}
+
+/** Announces as an admin; gives the status. */
+const announce = async (url, token, body) => (await post(`${url}/api/v1/cluster/announce`, body, { authorization: `Bearer ${token}` })).status
+
 async function redisClient() {
-  const client = createClient({ url })
+  const client = createClient({ url: redis.env.REDIS_URL })
   client.on('error', () => {})
   await client.connect()
   clients.push(client)
@@ -72,42 +78,19 @@ async function subscribers() {
   return channel ? (await clients[0].sendCommand(['PUBSUB', 'NUMSUB', channel]))[1] : 0
 }
 
-async function until(what, condition) {
-  const deadline = Date.now() + DEADLINE_MS
-  while (!(await condition())) {
-    if (Date.now() > deadline) throw new Error(`no ${what} in time`)
-    await new Promise(resolve => setTimeout(resolve, 20))
-  }
-}
-
 /** A client that keeps what it hears beside the game. */
-async function listener(serverUrl, query = {}) {
-  const socket = io(serverUrl, { query, transports: ['websocket'], reconnection: false, forceNew: true })
-  // Who does not answer is cut after a while.
-  socket.on('ping', () => socket.emit('pong'))
+async function listener(url, query) {
+  const guest = await Guest.create(url, { query, reconnection: false })
   const heard = []
-  socket.onAny((event, ...args) => {
-    if (['announcement', 'gift', 'local', 'forbidden'].includes(event)) heard.push([event, ...args])
-  })
-  await new Promise((resolve, reject) => {
-    socket.once('connect', resolve)
-    socket.once('connect_error', reject)
-  })
-  open.push(socket)
-  return { socket, heard, close: () => socket.close() }
+  guest.socket.onAny((...event) => ['announcement', 'gift', 'local', 'forbidden'].includes(event[0]) && heard.push(event))
+  return { guest, id: guest.id, heard }
 }
 
-/** A socket of ours whose session is open: from then on it is told what is announced. */
-async function admitted(serverUrl, playerId) {
-  const it = await listener(serverUrl, { playerId })
-  await it.socket.emitWithAck('getServerState')
+/** A guest on one of our nodes whose session is open: from then on it is told what is announced. */
+async function player({ url }) {
+  const it = await listener(url)
+  await it.guest.ok('getServerState')
   return it
-}
-
-/** A guest with a socket on one of our nodes. */
-async function player(at) {
-  const { playerId } = await createGuest(cluster.nodes[at].url)
-  return { id: playerId, ...(await admitted(cluster.nodes[at].url, playerId)) }
 }
 
 /** A Socket.IO server of Node's with the Redis adapter, and a client of it. */
@@ -116,12 +99,12 @@ async function nodeServer(rooms) {
   const server = new Server(http, { adapter: createAdapter(await redisClient(), await redisClient()) })
   server.on('connection', socket => socket.join(rooms))
   await new Promise(resolve => http.listen(0, '127.0.0.1', resolve))
-  open.push(server)
-  return { server, client: await listener(`http://127.0.0.1:${http.address().port}`) }
+  opened.push(server)
+  return { server, client: await listener(`http://127.0.0.1:${http.address().port}`, {}) }
 }
 
 test('an emitter reaches all, one player and one room, with bytes, and nothing that is not allowed', async () => {
-  const players = await Promise.all([0, 1, 2].map(player))
+  const players = await Promise.all(cluster.nodes.map(player))
   emitter.emit('forbidden', 'x')
   emitter.emit('matchSuccess', {})
   emitter.emit('gift', 'all', { number: 1 }, Buffer.from([1, 2]))
@@ -139,15 +122,13 @@ test('an emitter reaches all, one player and one room, with bytes, and nothing t
   assert.deepEqual(players[2].heard[1], ['gift', 'others'])
   assert.equal(players[0].heard.length, 1)
 
-  const { a, b, room } = await pair(cluster.nodes[0].url)
-  const told = [a, b].map(({ socket }) => new Promise(resolve => socket.once('gift', resolve)))
-  emitter.to(room).emit('gift', 'room')
-  assert.deepEqual(await Promise.all(told), ['room', 'room'])
-  for (const fighter of [a, b]) fighter.close()
+  const pair = await match(await twoPlayers([cluster.nodes[0].url]))
+  emitter.to(pair[0].room).emit('gift', 'room')
+  assert.deepEqual(await Promise.all(pair.map(it => it.hears('gift'))), ['room', 'room'])
 })
 
 test('two Node servers and three nodes hear each other, each once', async () => {
-  const players = await Promise.all([0, 1, 2].map(player))
+  const players = await Promise.all(cluster.nodes.map(player))
   const room = `player:${players[0].id}`
   const servers = [await nodeServer([room]), await nodeServer([])]
   const everybody = [...players, ...servers.map(({ client }) => client)]
@@ -155,15 +136,15 @@ test('two Node servers and three nodes hear each other, each once', async () => 
     for (const { heard } of listeners) await until(name, () => heard.some(([, text]) => text === name))
   }
 
-  assert.equal(await announce(cluster.nodes[1].url, admin.token, { to: 'all', event: 'announcement', data: 'ours' }), 200)
+  assert.equal(await announce(cluster.nodes[1].url, adminToken, { to: 'all', event: 'announcement', data: 'ours' }), 200)
   await barrier('ours', everybody)
   servers[1].server.emit('announcement', 'theirs')
   await barrier('theirs', everybody)
   servers[0].server.emit('forbidden', 'x')
-  assert.equal(await announce(cluster.nodes[2].url, admin.token, { to: 'all', event: 'local', data: 'not for Node' }), 200)
+  assert.equal(await announce(cluster.nodes[2].url, adminToken, { to: 'all', event: 'local', data: 'not for Node' }), 200)
   await barrier('not for Node', players)
   const to = { player: players[0].id }
-  assert.equal(await announce(cluster.nodes[2].url, admin.token, { to, event: 'announcement', data: 'one' }), 200)
+  assert.equal(await announce(cluster.nodes[2].url, adminToken, { to, event: 'announcement', data: 'one' }), 200)
   await barrier('one', [players[0], servers[0].client])
   servers[0].server.emit('announcement', 'end')
   await barrier('end', everybody)
@@ -179,12 +160,11 @@ test('two Node servers and three nodes hear each other, each once', async () => 
 })
 
 test('without the setting nothing passes', async () => {
-  const deaf = await startCluster({ REDIS_URL: url, REDIS_KEY_PREFIX: 'deaf:', CLUSTER_NAME: 'deaf', ...admin.env })
+  const deaf = await startCluster({ ...settings(), REDIS_KEY_PREFIX: 'deaf:', CLUSTER_NAME: 'deaf' })
   try {
-    const { playerId } = await createGuest(deaf.nodes[0].url)
-    const { heard } = await admitted(deaf.nodes[0].url, playerId)
+    const { heard } = await player(deaf.nodes[0])
     const { client } = await nodeServer([])
-    const token = await admin.register(deaf.nodes[0].url)
+    const token = await registerAdmin(deaf.nodes[0].url)
     emitter.emit('announcement', 'by the emitter')
     await until('the news at Node', () => client.heard.length === 1)
     assert.equal(await announce(deaf.nodes[1].url, token, { to: 'all', event: 'announcement', data: 'ours' }), 200)
@@ -199,7 +179,7 @@ test('without the setting nothing passes', async () => {
 })
 
 test('what JSON has no word for arrives as at a Node server', async () => {
-  const [ours, { client: theirs }] = [await player(0), await nodeServer([])]
+  const [ours, { client: theirs }] = [await player(cluster.nodes[0]), await nodeServer([])]
   const date = new Date('2026-05-22T08:00:00.123Z')
   const born = new Date(-1)
   const sent = {

@@ -4,8 +4,9 @@ import assert from 'node:assert/strict'
 import { readFile } from 'node:fs/promises'
 import { after, before, test } from 'node:test'
 
-import { Fighter, within } from './fighter.mjs'
+import { closeAll, twoPlayers } from './player.mjs'
 import { startServer } from './server.mjs'
+import { within } from './wait.mjs'
 
 const ROUNDS = 5
 /** The gateway's and the battle host's part of the path from `joinMatchmaking` to `matchSuccess`, but the outbox. */
@@ -24,30 +25,25 @@ const MATCH_PATH = [
 /** @type {Awaited<ReturnType<typeof startServer>>} */
 let server
 before(async () => (server = await startServer()))
-after(async () => server?.stop())
+after(() => (closeAll(), server?.stop()))
 
 // The outbox holds events during a pause, but not acks. The ack of the next log entry would therefore overtake a
 // delayed match, and can never overtake one that is sent at once.
 for (const transport of ['websocket', 'polling']) {
   test(`the match of a bare join is sent before the ack of the next request, by ${transport}`, async () => {
     for (let round = 0; round < ROUNDS; round += 1) {
-      const waiting = await Fighter.create(server.url, 0, [transport])
-      const joining = await Fighter.create(server.url, 1, [transport])
-      try {
-        await waiting.ok('joinMatchmaking', waiting.team)
-        /** @type {string[]} */
-        const order = []
-        joining.socket.on('matchSuccess', () => order.push('matchSuccess'))
-        joining.socket.emit('joinMatchmaking', joining.team, () => order.push('QUEUED'))
-        const cancelled = new Promise(resolve => {
-          joining.socket.emit('cancelMatchmaking', () => resolve(order.push('CANCELED')))
-        })
-        await within('ack', cancelled)
-        assert.deepEqual(order, ['QUEUED', 'matchSuccess', 'CANCELED'])
-      } finally {
-        waiting.close()
-        joining.close()
-      }
+      const [waiting, joining] = await twoPlayers([server.url], { transports: [transport] })
+      await waiting.join()
+      /** @type {string[]} */
+      const order = []
+      joining.socket.on('matchSuccess', () => order.push('matchSuccess'))
+      joining.socket.emit('joinMatchmaking', joining.team, () => order.push('QUEUED'))
+      const cancelled = new Promise(resolve => {
+        joining.socket.emit('cancelMatchmaking', () => resolve(order.push('CANCELED')))
+      })
+      await within('ack', cancelled)
+      assert.deepEqual(order, ['QUEUED', 'matchSuccess', 'CANCELED'])
+      closeAll()
     }
   })
 }

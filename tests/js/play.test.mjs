@@ -9,11 +9,10 @@ import { BattleClient } from '../../web/client/client.js'
 import { CHINESE } from '../../web/play/names.js'
 import { ALL, schemaOf } from '../../web/play/pack.js'
 import { startBrowser } from './browser.mjs'
-import { teamOf, within } from './fighter.mjs'
-import { createGuest, startCluster, startServer } from './server.mjs'
+import { Player } from './player.mjs'
+import { createGuest, PATIENT, startCluster, startServer } from './server.mjs'
+import { DEADLINE_MS, within } from './wait.mjs'
 
-/** Of one step. A battle has none: its length is a matter of chance, and of the machine. */
-const STEP_DEADLINE_MS = 50_000
 /** A click waits for several frames, which a busy machine draws slowly. */
 const CLICK_MS = 5_000
 /** Far more than a battle has. */
@@ -23,7 +22,7 @@ const FREE = '#choices button[aria-disabled=false]'
 
 let browser
 let server
-before(async () => ([browser, server] = await Promise.all([startBrowser(), startServer()])))
+before(async () => ([browser, server] = await Promise.all([startBrowser(), startServer(PATIENT)])))
 after(async () => {
   await browser?.close()
   await server?.stop()
@@ -38,7 +37,7 @@ async function person(options = {}) {
   const hosts = new Set()
   const open = async (url, name) => {
     const page = await context.newPage()
-    page.setDefaultTimeout(STEP_DEADLINE_MS)
+    page.setDefaultTimeout(DEADLINE_MS)
     page.on('pageerror', error => complaints.push(error.stack))
     page.on('console', message => message.type() === 'error' && complaints.push(message.text()))
     page.on('request', request => hosts.add(new URL(request.url()).host))
@@ -189,11 +188,9 @@ test('a page that is loaded anew while it looks for an opponent goes on looking'
 test('a player whose opponent is never ready can leave without losing', async () => {
   const { open, check, close } = await person()
   const page = await open(server.url, 'Ann')
-  const { playerId } = await createGuest(server.url)
-  const idle = io(server.url, { query: { playerId }, transports: ['websocket'], forceNew: true })
+  const idle = await Player.create(server.url, { team: 0 })
   try {
-    idle.on('ping', () => idle.emit('pong'))
-    await idle.emitWithAck('joinMatchmaking', teamOf(0, playerId))
+    await idle.join()
     await page.click('#find')
     await giveUp(page)
     assert.deepEqual([await result(page), await page.textContent('#reason')], ['No winner', 'The battle was called off.'])
@@ -241,11 +238,10 @@ test('on a phone all is in reach, by keys as well, in Chinese, too', async () =>
 })
 
 test('both pages play on without being loaded anew when the leader is killed', async () => {
-  const cluster = await startCluster({ CLUSTER_INSTANCE_HOST: '127.0.0.1', PLAY_PAGE: 'true' })
+  const cluster = await startCluster({ ...PATIENT, CLUSTER_INSTANCE_HOST: '127.0.0.1', PLAY_PAGE: 'true' })
   const people = [await person(), await person()]
   try {
-    const { raft } = await (await fetch(`${cluster.nodes[0].url}/cluster/status`)).json()
-    const leader = cluster.nodes[raft.leader - 1]
+    const leader = cluster.nodes[(await cluster.nodes[0].leader()) - 1]
     const pages = await Promise.all(people.map(({ open }, at) => open(leader.url, ['Ann', 'Bob'][at])))
     // Each page asks in good time where else it could go.
     const another = pages.map(page => page.waitForResponse(async answer => {

@@ -2,17 +2,17 @@
 
 import { test } from 'node:test'
 
-import { eventually } from './alerts/processes.mjs'
-import { startCluster } from './server.mjs'
+import { PATIENT, startCluster } from './server.mjs'
+import { eventually } from './wait.mjs'
 
 /**
- * @param {{ url: string }} node
+ * @param {import('./server.mjs').Node} node
  * @param {RegExp} pattern
  */
-const exports = async (node, pattern) => pattern.test(await (await fetch(`${node.url}/metrics`)).text())
+const exports = async (node, pattern) => pattern.test(await node.metrics())
 
 test('a leader reports a dead voter, and no leader once it has lost the majority', async t => {
-  const { nodes, stop } = await startCluster()
+  const { nodes, stop } = await startCluster({ ...PATIENT, NODE_GONE_AFTER_MS: '1500' })
   t.after(stop)
   const leader = await eventually('a leader', async () => {
     for (const node of nodes) if (await exports(node, /^serverv2_raft_is_leader\S* 1$/m)) return node

@@ -1,36 +1,19 @@
 // No broken connection can leave a key in Redis without its expiry. `make valkey-test` runs this against Valkey.
 
 import assert from 'node:assert/strict'
-import { mkdtemp, rm, writeFile } from 'node:fs/promises'
-import { tmpdir } from 'node:os'
-import { join } from 'node:path'
 import { test } from 'node:test'
 
 import Redis from 'ioredis'
 
-import { eventually, launch } from './programs.mjs'
-import { createGuest, freePorts, startServer } from './server.mjs'
+import { createGuest, devNode, startServer } from './server.mjs'
+import { startRedis } from './services.mjs'
+import { eventually } from './wait.mjs'
 
 const options = { skip: Boolean(process.env.SERVERV2_URL) && 'needs a server of its own' }
 
-/**
- * Starts a server with this configuration, and gives its port.
- * @param {import('node:test').TestContext} t
- * @param {string} configuration
- * @param {string[]} flags
- */
-async function startRedis(t, configuration, ...flags) {
-  const [port] = await freePorts(1)
-  const cwd = await mkdtemp(join(tmpdir(), 'serverv2-js-'))
-  await writeFile(join(cwd, 'redis.conf'), `port ${port}\nbind 127.0.0.1\n${configuration}\n`)
-  const redis = launch('redis-server', [join(cwd, 'redis.conf'), ...flags], { cwd })
-  t.after(() => redis.stop().then(() => rm(cwd, { recursive: true, force: true })))
-  await eventually('Redis', () => /Ready to accept|Sentinel ID/i.test(redis.log()))
-  return port
-}
-
 test('keys that expire are written only by scripts, and a key of another type is no obstacle', options, async t => {
-  const port = await startRedis(t, 'save ""')
+  const { server: store, port, env } = await startRedis()
+  t.after(() => store.stop())
   const redis = new Redis(port, '127.0.0.1', { retryStrategy: null }).on('error', () => {})
   await redis.ping()
   const monitor = (await redis.monitor()).on('error', () => {})
@@ -40,7 +23,7 @@ test('keys that expire are written only by scripts, and a key of another type is
   monitor.on('monitor', (_time, [command, key], source) => {
     if (/^(hset|hsetnx|p?expire)$/i.test(command)) writes.push(`${source} ${command} ${key}`)
   })
-  const server = await startServer({ REDIS_URL: `redis://127.0.0.1:${port}`, GUEST_AUTH: 'token' })
+  const server = await startServer({ ...env, GUEST_AUTH: 'token' })
   t.after(server.stop)
 
   /** Logs a new guest out, and gives the key of the revocation. */
@@ -66,10 +49,8 @@ test('keys that expire are written only by scripts, and a key of another type is
 })
 
 test('a Sentinel is not mistaken for a server that holds data', options, async t => {
-  const port = await startRedis(t, '', '--sentinel')
-  const cwd = await mkdtemp(join(tmpdir(), 'serverv2-js-'))
-  const env = { REDIS_URL: `valkey://127.0.0.1:${port}` }
-  const server = launch(process.env.SERVERV2_BIN, ['dev', '--port', '0', '--data-dir', cwd], { env })
-  t.after(() => server.stop().then(() => rm(cwd, { recursive: true, force: true })))
-  await eventually('the advice', () => server.log().includes('set REDIS_SENTINEL_MASTER'))
+  const { server: sentinel, port } = await startRedis('', '--sentinel')
+  const node = devNode({ REDIS_URL: `valkey://127.0.0.1:${port}` }).launch()
+  t.after(() => Promise.all([node.stop(), sentinel.stop()]))
+  await node.logged(/set REDIS_SENTINEL_MASTER/)
 })

@@ -5,9 +5,9 @@ import assert from 'node:assert/strict'
 import { after, before, test } from 'node:test'
 
 import { startBalancer } from './balancer.mjs'
-import { open, within } from './fighter.mjs'
-import { createGuest, startCluster } from './server.mjs'
-import { fought, Wanderer } from './wanderer.mjs'
+import { closeAll, fought, Guest, match, twoPlayers } from './player.mjs'
+import { createGuest, PATIENT, startCluster } from './server.mjs'
+import { until, within } from './wait.mjs'
 
 const PAIRS = 4
 const IDLE = 30
@@ -20,49 +20,20 @@ const KINDS = [
 ]
 
 let cluster, balancer
-/** Closed whatever happens: who is still connected keeps the process from its end. */
-const everybody = []
 before(async () => {
   // Nobody is helped on by a clock, and nodes are known to be gone because they said so.
-  const patient = { NODE_GONE_AFTER_MS: '600000', TURN_TIME_LIMIT: '300' }
+  const patient = { ...PATIENT, NODE_GONE_AFTER_MS: '600000' }
   cluster = await startCluster({ DRAIN_NOTICE: '1', DRAIN_PERIOD: '1', ...patient })
   balancer = await startBalancer(cluster.nodes)
 })
 after(async () => {
-  everybody.forEach(who => who.close())
+  closeAll()
   await balancer?.stop()
   await cluster?.stop()
 })
 
-/** Connects, stays, and counts how often it had to come back. */
-class Idler {
-  connects = 0
-
-  static async create(url, kind) {
-    const idler = new Idler()
-    const { playerId } = await createGuest(url)
-    await within(
-      `connection by ${kind.transports}`,
-      new Promise(resolve => {
-        idler.socket = open(url, { playerId }, kind.transports, socket => {
-          Object.assign(socket.io.opts, kind)
-          everybody.push(socket)
-          socket.on('connect', () => ((idler.connects += 1), resolve()))
-          socket.on('ping', () => socket.emit('pong'))
-        })
-      }),
-    )
-    return idler
-  }
-}
-
 /** How often each has connected. */
-const connections = (idlers, players) => [...idlers.map(idler => idler.connects), ...players.map(player => player.connections)]
-
-/** Waits until the condition holds. */
-async function until(condition) {
-  while (!(await condition())) await new Promise(resolve => setTimeout(resolve, 50).unref())
-}
+const connections = (idlers, players) => [...idlers, ...players].map(guest => guest.connections)
 
 /** How many nodes this one knows to be alive. */
 async function healthy(url) {
@@ -105,15 +76,14 @@ class Writer {
 test('a rolling restart behind a balancer loses nothing and costs one reconnect for each node', async t => {
   const { url } = balancer
   const idlers = []
-  for (let at = 0; at < IDLE; at += 1) idlers.push(await Idler.create(url, KINDS[at % KINDS.length]))
-  const players = []
-  for (let at = 0; at < 2 * PAIRS; at += 1) players.push(await Wanderer.create([balancer], 0, at % 2, { staying: true }))
-  everybody.push(...players)
-  const pairs = Array.from({ length: PAIRS }, (_, pair) => players.slice(2 * pair, 2 * pair + 2))
+  for (let at = 0; at < IDLE; at += 1) idlers.push(await Guest.create(url, KINDS[at % KINDS.length]))
+  const pairs = []
+  while (pairs.length < PAIRS) pairs.push(await twoPlayers([url], { resends: true }))
+  const players = pairs.flat()
   // One pair after the other, or they would be mixed.
   let queueing = Promise.resolve()
-  const match = pair => (queueing = queueing.then(() => Promise.all(pair.map(player => player.match()))))
-  await Promise.all(pairs.map(match))
+  const queue = pair => (queueing = queueing.then(() => match(pair)))
+  await Promise.all(pairs.map(queue))
 
   let over = false
   let battles = 0
@@ -122,8 +92,7 @@ test('a rolling restart behind a balancer loses nothing and costs one reconnect 
       await fought(pair)
       battles += 1
       if (over) return
-      pair.forEach(player => player.again())
-      await match(pair)
+      await queue(pair)
     }
   })
   const writer = new Writer()
@@ -136,9 +105,9 @@ test('a rolling restart behind a balancer loses nothing and costs one reconnect 
       const before = connections(idlers, players)
       assert.equal(await within(`end of node ${at + 1}`, node.terminate()), 0, 'exit code')
       // Whoever was cut is back before the next one goes.
-      await within('return of all idlers', until(() => idlers.every(idler => idler.socket.connected)))
+      await until('return of all idlers', () => idlers.every(idler => idler.socket.connected))
       await node.start()
-      await within('a balancer that knows all nodes', until(async () => (await healthy(node.url)) === 3))
+      await until('a balancer that knows all nodes', async () => (await healthy(node.url)) === 3)
       most[`node ${at + 1}`] = Math.max(...connections(idlers, players).map((count, who) => count - before[who]))
     }
   })()

@@ -5,15 +5,13 @@
 // so the pages' texts can change.
 
 import assert from 'node:assert/strict'
-import { execFile } from 'node:child_process'
 import { writeFile } from 'node:fs/promises'
-import { promisify } from 'node:util'
 
 import { startBrowser } from './browser.mjs'
 import { startCluster } from './server.mjs'
 
 /** @import { Browser, Page } from 'playwright-core' */
-/** @typedef {{ url: string, args: string[], kill: () => Promise<void> }} ClusterNode */
+/** @typedef {import('./server.mjs').Node} ClusterNode */
 /** @typedef {{ title: string, detail: string, png: Buffer }} Pane */
 
 const OUTPUT = new URL('../../docs/failover.png', import.meta.url)
@@ -86,11 +84,9 @@ async function playTurn(page) {
  * @returns {Promise<Page>}
  */
 async function openConsole(browser, node) {
-  const dir = node.args[node.args.indexOf('--data-dir') + 1]
-  const args = ['console', '--json', '--read-only', '--data-dir', dir]
-  const { stdout } = await promisify(execFile)(process.env.SERVERV2_BIN ?? '', args, { timeout: TIMEOUT_MS })
+  const { url } = await node.operate('console', '--read-only')
   const page = await newPage(browser, CONSOLE_WIDTH)
-  await page.goto(JSON.parse(stdout).url)
+  await page.goto(url)
   return page
 }
 

@@ -2,187 +2,208 @@
 //
 // SERVERV2_URL names a running one instead; else SERVERV2_BIN must name the binary.
 
-import { spawn } from 'node:child_process'
-import { mkdtemp, rm } from 'node:fs/promises'
-import { createServer } from 'node:net'
-import { tmpdir } from 'node:os'
-import { join } from 'node:path'
-import { createInterface } from 'node:readline'
+import { mkdirSync, writeFileSync } from 'node:fs'
+import { dirname, join } from 'node:path'
+import { setTimeout as pause } from 'node:timers/promises'
 
-const START_DEADLINE_MS = 60_000
-/** Hands out ports that must be known before anybody listens on them. */
-const PORTS = new URL('../setup/ports.sh', import.meta.url).pathname
+import { freePorts, Program, remove, run, temporary } from './programs.mjs'
+import { eventually } from './wait.mjs'
+
+/** @typedef {Record<string, string>} Env */
+
+/** Settings under which a busy host causes no election, no dead node and no choice by the clock. */
+export const PATIENT = {
+  RAFT_ELECTION_MIN_MS: '1500',
+  RAFT_ELECTION_MAX_MS: '2000',
+  NODE_GONE_AFTER_MS: '10000',
+  TURN_TIME_LIMIT: '600',
+}
+/** Settings for players who are not paced. */
+export const UNLIMITED = { SOCKET_EVENTS_PER_SECOND: '10000', SOCKET_EVENTS_BURST: '10000' }
+
+/** A node serves the same metrics page for 200 ms. */
+export const PAGE_AGE_MS = 220
+
+function binary() {
+  if (!process.env.SERVERV2_BIN) throw new Error('set SERVERV2_BIN to the server binary, or SERVERV2_URL to a running server')
+  return process.env.SERVERV2_BIN
+}
+
+/** Runs a command of the server binary. Rejects if it fails. @param {...string} args */
+export const serverv2 = (...args) => run(binary(), args)
+
+/** A server process. */
+export class Node extends Program {
+  /** Known once it is ready. @type {string | undefined} */
+  url
+
+  /**
+   * @param {string[]} args
+   * @param {Env} [env]
+   * @param {import('node:child_process').SpawnOptions} [options]
+   */
+  constructor(args, env, options) {
+    super([binary(), ...args], { env, ...options })
+    this.dir = args.includes('--data-dir') ? args[args.indexOf('--data-dir') + 1] : undefined
+  }
+
+  /** Returns its READY line, or nothing if it has ended without one. */
+  async ready() {
+    const line = await this.line('READY ')
+    const ready = line && JSON.parse(line)
+    if (ready) this.url = ready.http
+    return ready
+  }
+
+  /** Launches it, and waits until it is ready. */
+  async start() {
+    if (!(await this.launch().ready())) throw new Error(`the server did not start:\n${this.tail}`)
+    return this
+  }
+
+  /** Asks it to stop, and waits until it has; gives its exit code. */
+  terminate() {
+    return this.stop('SIGTERM')
+  }
+
+  /** Ends it as a power cut would. */
+  kill() {
+    return this.stop('SIGKILL')
+  }
+
+  /** Runs an operator's command through this node, and returns its output. @param {...(string | number)} args */
+  async cli(...args) {
+    return (await serverv2(...args.map(String), '--data-dir', this.dir)).stdout
+  }
+
+  /** Like `cli`, with JSON output. @param {...(string | number)} args */
+  async operate(...args) {
+    return JSON.parse(await this.cli(...args, '--json'))
+  }
+
+  /** Returns its metrics page, which may be 200 ms old. */
+  async metrics() {
+    return await (await fetch(`${this.url}/metrics`)).text()
+  }
+
+  /** Returns a metrics page that counts everything that happened before this call. */
+  async freshMetrics() {
+    await pause(PAGE_AGE_MS)
+    return await this.metrics()
+  }
+
+  /** Returns the id of the leader, once this node knows one. @returns {Promise<number>} */
+  leader() {
+    return eventually('a leader', async () => (await (await fetch(`${this.url}/cluster/status`)).json()).raft.leader)
+  }
+
+  /** A panic is a defect, also where a client notices nothing. */
+  assertNoPanic() {
+    const [told] = this.lines('panicked')
+    if (told) throw new Error(`the server panicked: ${told}`)
+  }
+}
+
+/**
+ * Returns a single node that has not been launched.
+ * @param {Env} [env]
+ * @param {string} [dir]
+ * @param {import('node:child_process').SpawnOptions} [options]
+ */
+export const devNode = (env, dir = temporary(), options = {}) => new Node(['dev', '--port', '0', '--data-dir', dir], env, options)
+
+/**
+ * Returns the settings of a member of a cluster.
+ * @param {number} id
+ * @param {string} address Its peer address.
+ * @param {string[]} peers Each as `id=address`.
+ * @returns {Env}
+ */
+export const memberSettings = (id, address, peers) => ({
+  NODE_ID: String(id),
+  PEERS: peers.join(),
+  PEER_BIND: address,
+  BIND_HOST: '127.0.0.1',
+  JWT_SECRET: 'a secret for tokens',
+  CLUSTER_SECRET: 'a secret of all the nodes',
+  // All clients of a test have one address.
+  RATE_LIMIT_AUTH: '0',
+})
+
+/**
+ * Returns three nodes of one cluster that have not been launched. `agent` is a node's port for HAProxy's agent checks.
+ * @param {Env} [env]
+ */
+export async function clusterNodes(env = {}) {
+  const [folder, ports] = [temporary(), await freePorts(9)]
+  const address = id => `127.0.0.1:${ports[id - 1]}`
+  const peers = [1, 2, 3].map(id => `${id}=${address(id)}`)
+  return [1, 2, 3].map(id => {
+    // Its clients come back to the address they know, so the port stays the same.
+    const args = ['run', '--port', String(ports[id + 2]), '--data-dir', join(folder, `node-${id}`)]
+    const agent = ports[id + 5]
+    return Object.assign(new Node(args, { ...memberSettings(id, address(id), peers), AGENT_BIND: `127.0.0.1:${agent}`, ...env }), { agent })
+  })
+}
+
+/** Starts nodes, and returns a function that ends them and those added since. @param {Node[]} nodes */
+async function startAll(nodes) {
+  const stop = async () => {
+    await Promise.all(nodes.map(node => node.kill()))
+    for (const node of nodes) remove(node.dir)
+    for (const node of nodes) node.assertNoPanic()
+  }
+  await Promise.all(nodes.map(node => node.start())).catch(error => stop().then(() => Promise.reject(error)))
+  return stop
+}
 
 /** Starts a server; gives its URL and a function that ends it. */
 export async function startServer(env = {}) {
-  if (process.env.SERVERV2_URL) {
-    return { url: process.env.SERVERV2_URL, stop: async () => {} }
-  }
-  const folder = await mkdtemp(join(tmpdir(), 'serverv2-js-'))
-  const node = new Node(['dev', '--port', '0', '--data-dir', folder], undefined, env)
-  const stop = async () => {
-    await node.kill()
-    await rm(folder, { recursive: true, force: true })
-    node.assertNoPanic()
-  }
-  try {
-    await node.start()
-  } catch (error) {
-    await stop()
-    throw error
-  }
+  if (process.env.SERVERV2_URL) return { url: process.env.SERVERV2_URL, stop: async () => {} }
+  const node = devNode(env)
+  const stop = await startAll([node])
   return { url: node.url, node, stop }
 }
 
 /** Starts three nodes of one cluster; gives them and a function that ends them. */
 export async function startCluster(env = {}) {
-  const folder = await mkdtemp(join(tmpdir(), 'serverv2-js-'))
-  const ports = await freePorts(9)
-  const peers = [1, 2, 3].map(id => `${id}=127.0.0.1:${ports[id - 1]}`).join(',')
-  const nodes = [1, 2, 3].map(id => {
-    // Its clients come back to the address they know, so the port stays the same.
-    const args = ['run', '--port', String(ports[id + 2]), '--data-dir', join(folder, `node-${id}`)]
-    const agent = ports[id + 5]
-    return new Node(args, agent, {
-      NODE_ID: String(id),
-      PEERS: peers,
-      PEER_BIND: `127.0.0.1:${ports[id - 1]}`,
-      BIND_HOST: '127.0.0.1',
-      AGENT_BIND: `127.0.0.1:${agent}`,
-      JWT_SECRET: 'a secret for tokens',
-      // All clients of a test have one address.
-      RATE_LIMIT_AUTH: '0',
-      CLUSTER_SECRET: 'a secret of three nodes',
-      ...env,
-    })
-  })
-  const stop = async () => {
-    await Promise.all(nodes.map(node => node.kill()))
-    await rm(folder, { recursive: true, force: true })
-    nodes.forEach(node => node.assertNoPanic())
-  }
-  try {
-    await Promise.all(nodes.map(node => node.start()))
-  } catch (error) {
-    await stop()
-    throw error
-  }
-  return { nodes, stop }
+  const nodes = await clusterNodes(env)
+  return { nodes, stop: await startAll(nodes) }
 }
 
-/** A server process that can be killed and started again. */
-export class Node {
-  url
-  #child
-  #ended
-  #log = []
-
-  /** `agent` is the port on which it answers HAProxy's agent checks. */
-  constructor(args, agent, env) {
-    this.args = args
-    this.agent = agent
-    this.env = env
-    process.once('exit', () => this.#child?.kill('SIGKILL'))
-  }
-
-  /** Starts it and waits until it is ready. */
-  async start() {
-    const binary = process.env.SERVERV2_BIN
-    if (!binary) throw new Error('set SERVERV2_BIN to the server binary, or SERVERV2_URL to a running server')
-    const child = spawn(binary, this.args, {
-      env: { PATH: process.env.PATH, ...this.env },
-      stdio: ['ignore', 'pipe', 'pipe'],
-    })
-    this.#child = child
-    this.#ended = new Promise(resolve => child.once('exit', resolve))
-    createInterface({ input: child.stderr }).on('line', line => this.#log.push(line))
-    const listening = new Promise(resolve => {
-      createInterface({ input: child.stdout }).on('line', line => {
-        this.#log.push(line)
-        if (line.startsWith('READY ')) resolve(JSON.parse(line.slice('READY '.length)).http)
-      })
-    })
-    let timer
-    const deadline = new Promise(resolve => (timer = setTimeout(resolve, START_DEADLINE_MS)))
-    const url = await Promise.race([listening, this.#ended, deadline])
-    clearTimeout(timer)
-    if (typeof url !== 'string') {
-      await this.kill()
-      throw new Error(`the server did not start:\n${this.#log.slice(-60).join('\n')}`)
-    }
-    this.url = url
-  }
-
-  /** The id of its process. */
-  get pid() {
-    return this.#child.pid
-  }
-
-  /** Asks it to stop, and waits until it has; gives its exit code. */
-  async terminate() {
-    this.#child.kill('SIGTERM')
-    return await this.#ended
-  }
-
-  /** Ends it as a power cut would. */
-  async kill() {
-    this.#child?.kill('SIGKILL')
-    await this.#ended
-  }
-
-  /**
-   * Returns the lines of its output that contain this text.
-   * @param {string} text
-   */
-  lines(text) {
-    return this.#log.filter(line => line.includes(text))
-  }
-
-  /** A panic is a defect, also where a client notices nothing. */
-  assertNoPanic() {
-    const told = this.#log.find(line => line.includes('panicked'))
-    if (told) throw new Error(`the server panicked: ${told}`)
-  }
+/** Adds a learner to the nodes of `startCluster`, and returns it. @param {Node[]} nodes */
+export async function addLearner(nodes) {
+  const id = nodes.length + 1
+  const address = `127.0.0.1:${(await freePorts(1))[0]}`
+  const { AGENT_BIND: _, ...shared } = nodes[0].env
+  const env = { ...shared, ...memberSettings(id, address, [shared.PEERS, `${id}=${address}`]) }
+  const node = new Node(['run', '--port', '0', '--data-dir', temporary()], env)
+  nodes.push(node)
+  // The new node may not be listening yet.
+  await Promise.all([node.start(), eventually(`node ${id} to be added`, () => nodes[0].cli('cluster', 'add', `${id}=${address}`))])
+  return node
 }
 
-/** Ports that nobody listens on, and that no other run takes while this process lives. */
-export async function freePorts(count) {
-  const found = []
-  while (found.length < count) {
-    const port = await lockedPort()
-    const probe = createServer()
-    const free = new Promise(resolve => {
-      probe.once('error', () => resolve(false))
-      probe.listen(port, '127.0.0.1', () => probe.close(() => resolve(true)))
-    })
-    if (await free) found.push(port)
+/**
+ * Writes files, and returns their directory.
+ * @param {Record<string, string | Buffer>} files By relative path.
+ */
+export function writeFiles(files, dir = temporary()) {
+  for (const [name, contents] of Object.entries(files)) {
+    mkdirSync(dirname(join(dir, name)), { recursive: true })
+    writeFileSync(join(dir, name), contents)
   }
-  return found
+  return dir
 }
 
-/** Holds the locks, since Node can lock no file; it ends with this process. */
-let locks
-let asking = Promise.resolve()
-
-function lockedPort() {
-  // One after the other: each waits for a line of its own.
-  asking = asking.then(async () => {
-    if (!locks) {
-      const child = spawn('bash', [PORTS], { stdio: ['pipe', 'pipe', 'inherit'] })
-      locks = { child, lines: createInterface({ input: child.stdout })[Symbol.asyncIterator]() }
-    }
-    // Only while it is asked is it a reason to stay.
-    const { child, lines } = locks
-    const parts = [child, child.stdin, child.stdout]
-    parts.forEach(part => part.ref())
-    child.stdin.write('\n')
-    const { value, done } = await lines.next()
-    parts.forEach(part => part.unref())
-    if (done) throw new Error('no port was handed out')
-    return Number(value)
-  })
-  return asking
-}
+/**
+ * Writes a pack with scripted rules, and returns its directory.
+ * @param {string} id
+ * @param {string} rules
+ * @param {string} [parent]
+ */
+export const writePack = (id, rules, parent = temporary()) =>
+  writeFiles({ 'pack.json': JSON.stringify({ id, version: '1.0.0', rules: 'rules.js' }), 'rules.js': rules }, join(parent, id))
 
 /** Makes a guest through REST. */
 export async function createGuest(url) {
@@ -191,4 +212,34 @@ export async function createGuest(url) {
   const body = text.startsWith('{') ? JSON.parse(text) : { status: answer.status, text }
   if (!body.success) throw new Error(`no guest: ${JSON.stringify(body)}`)
   return body.data
+}
+
+/**
+ * Calls `work` this many times, with at most `atOnce` calls in progress.
+ * @param {number} count
+ * @param {number} atOnce
+ * @param {() => Promise<unknown>} work
+ */
+export async function repeat(count, atOnce, work) {
+  let left = count
+  const worker = async () => {
+    while (left-- > 0) await work()
+  }
+  await Promise.all(Array.from({ length: atOnce }, worker))
+}
+
+/**
+ * Creates guests, and returns them in the order of their acknowledgements.
+ * @param {string} url
+ * @param {number} count
+ * @param {number} atOnce
+ * @returns {Promise<{playerId: string, playerName: string}[]>}
+ */
+export async function createGuests(url, count, atOnce) {
+  const guests = []
+  await repeat(count, atOnce, async () => {
+    const { playerId, playerName } = await createGuest(url)
+    guests.push({ playerId, playerName })
+  })
+  return guests
 }

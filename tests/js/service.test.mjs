@@ -3,14 +3,12 @@
 import assert from 'node:assert/strict'
 import { randomUUID } from 'node:crypto'
 import { readdirSync, readFileSync } from 'node:fs'
-import { mkdtemp, rm, writeFile } from 'node:fs/promises'
-import { tmpdir } from 'node:os'
-import { join } from 'node:path'
 import { after, before, test } from 'node:test'
 
-import { eventually, launch } from './programs.mjs'
-import { Player } from './rules/player.mjs'
-import { startCluster } from './server.mjs'
+import { begin, closeAll, twoPlayers } from './player.mjs'
+import { launch } from './programs.mjs'
+import { PATIENT, startCluster, writePack } from './server.mjs'
+import { eventually } from './wait.mjs'
 
 /** Prints the messages to an abstract datagram socket, which Node cannot open. */
 const MANAGER = `
@@ -29,23 +27,19 @@ const RULES = `export default {
 }`
 const options = { skip: process.platform !== 'linux' && 'needs Linux' }
 
-let cluster, directory, manager
+let cluster, manager
 
 before(async () => {
   if (options.skip) return
   const name = `serverv2-${randomUUID()}`
-  manager = launch('python3', ['-c', MANAGER, name])
-  await eventually('the service manager', () => manager.log().includes('listening'))
-  directory = await mkdtemp(join(tmpdir(), 'serverv2-service-'))
-  await writeFile(join(directory, 'pack.json'), '{"id": "solo", "version": "1", "rules": "rules.js"}')
-  await writeFile(join(directory, 'rules.js'), RULES)
-  const quick = { DRAIN_NOTICE: '0', DRAIN_PERIOD: '0', TURN_TIME_LIMIT: '600' }
-  cluster = await startCluster({ NOTIFY_SOCKET: `@${name}`, PACKS_DIR: directory, ...quick })
+  manager = launch(['python3', '-c', MANAGER, name])
+  await manager.logged(/listening/)
+  const quick = { DRAIN_NOTICE: '0', DRAIN_PERIOD: '0' }
+  cluster = await startCluster({ ...PATIENT, ...quick, NOTIFY_SOCKET: `@${name}`, PACKS_DIR: writePack('solo', RULES) })
 })
 after(async () => {
   await cluster?.stop()
   await manager?.stop()
-  if (directory) await rm(directory, { recursive: true, force: true })
 })
 
 /**
@@ -69,10 +63,8 @@ test('the unit signals only the node', () => {
 
 test('rules keep running after a stop signal, and are outside the process group of their node', options, async t => {
   const [node] = cluster.nodes
-  const pair = [await Player.create(node.url, {}), await Player.create(node.url, {})]
-  t.after(() => pair.forEach(player => player.close()))
-  for (const player of pair) await player.join()
-  await Promise.all(pair.map(player => player.ready()))
+  t.after(closeAll)
+  const pair = await begin(await twoPlayers([node.url], { teams: [{}, {}], resends: true }))
   await pair[0].play(1)
 
   // One that has only one thread is still starting.
@@ -84,18 +76,18 @@ test('rules keep running after a stop signal, and are outside the process group 
   }
   await pair[0].play(2)
   assert.equal(pair[0].chosen.length, 3)
-  assert.match(await (await fetch(`${node.url}/metrics`)).text(), /^serverv2_rules_restarts_total\S* 0$/m)
+  assert.match(await node.freshMetrics(), /^serverv2_rules_restarts_total\S* 0$/m)
 })
 
 test('the status line follows readiness, through an abstract socket', options, async () => {
   const [first, second, third] = cluster.nodes
-  const status = pattern => eventually(`the status ${pattern}`, () => pattern.test(manager.log().match(/^STATUS=node 1 .*/gm).at(-1)))
+  const status = pattern => eventually(`the status ${pattern}`, () => pattern.test(manager.log.match(/^STATUS=node 1 .*/gm).at(-1)))
   await status(/is accepting players/)
-  assert.match(manager.log(), /^READY=1$/m)
+  assert.match(manager.log, /^READY=1$/m)
   await Promise.all([second.kill(), third.kill()])
   await status(/is not ready: ./)
   await second.start()
   await status(/is accepting players/)
   await first.terminate()
-  await eventually('the notice of the stop', () => manager.log().includes('STOPPING=1'))
+  await eventually('the notice of the stop', () => manager.log.includes('STOPPING=1'))
 })

@@ -2,23 +2,22 @@
 
 import assert from 'node:assert/strict'
 import { execFileSync } from 'node:child_process'
-import { mkdtempSync, readFileSync, rmSync } from 'node:fs'
+import { readFileSync } from 'node:fs'
 import http from 'node:http'
 import https from 'node:https'
 import { createRequire } from 'node:module'
-import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { test } from 'node:test'
-import { setTimeout as sleep } from 'node:timers/promises'
 import { gunzipSync } from 'node:zlib'
 
-import { Fighter } from './fighter.mjs'
-import { startCluster, startServer } from './server.mjs'
+import { Player } from './player.mjs'
+import { temporary } from './programs.mjs'
+import { PATIENT, startCluster, startServer } from './server.mjs'
+import { until } from './wait.mjs'
 
 const otlp = createRequire(import.meta.url)('@opentelemetry/otlp-transformer/build/src/generated/root.js')
 const { ExportTraceServiceRequest, ExportTraceServiceResponse } = otlp.opentelemetry.proto.collector.trace.v1
 
-const DEADLINE_MS = 60_000
 const ERROR = 2
 /** These tests need servers with their own settings. */
 const options = { skip: Boolean(process.env.SERVERV2_URL) }
@@ -27,21 +26,6 @@ const PROMPT = { OTEL_BSP_SCHEDULE_DELAY: '20', OTEL_EXPORTER_OTLP_TIMEOUT: '0',
 
 /** @typedef {import('node:test').TestContext} TestContext */
 /** @typedef {{ status?: number, headers?: Record<string, string>, body?: string | Uint8Array }} Answer */
-
-/**
- * Waits until `find` returns something.
- * @template T
- * @param {string} what
- * @param {() => T} find
- * @returns {Promise<T>}
- */
-async function until(what, find) {
-  for (const deadline = Date.now() + DEADLINE_MS; Date.now() < deadline; await sleep(20)) {
-    const found = find()
-    if (found) return found
-  }
-  throw new Error(`no ${what} within ${DEADLINE_MS} ms`)
-}
 
 /**
  * Starts a collector.
@@ -91,8 +75,8 @@ function attributes(owner) {
 async function start(t, env) {
   const { node, stop } = await startServer(env)
   t.after(stop)
-  const player = await Fighter.create(node.url, 0, ['websocket'])
-  t.after(() => player.socket.close())
+  const player = await Player.create(node.url, { team: 0 })
+  t.after(() => player.close())
   /** @param {string} text */
   const logged = text => until(`log line with ${text}`, () => node.lines(text)[0])
   return { node, player, logged }
@@ -189,10 +173,10 @@ test('an export ends at its timeout', options, async t => {
 
 test('failed events have an error status', options, async t => {
   const collector = await startCollector(t)
-  const { nodes, stop } = await startCluster({ ...collector.env, ...PROMPT })
+  const { nodes, stop } = await startCluster({ ...PATIENT, ...collector.env, ...PROMPT })
   t.after(stop)
-  const player = await Fighter.create(nodes[0].url, 0, ['websocket'])
-  t.after(() => player.socket.close())
+  const player = await Player.create(nodes[0].url, { team: 0 })
+  t.after(() => player.close())
   const rejected = await player.ask('getState')
   const query = await collector.span('getState')
   assert.deepEqual([query.status.code, attributes(query)['error.type']], [ERROR, rejected.code])
@@ -203,8 +187,7 @@ test('failed events have an error status', options, async t => {
 })
 
 test('a private authority and a client certificate are used', options, async t => {
-  const dir = mkdtempSync(join(tmpdir(), 'serverv2-js-'))
-  t.after(() => rmSync(dir, { recursive: true }))
+  const dir = temporary()
   const request = 'req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -days 2'
   const leaf = '-CA ca.crt -CAkey ca.key -addext basicConstraints=CA:FALSE -addext subjectAltName=IP:127.0.0.1'
   for (const [name, more] of [['ca', ''], ['collector', leaf], ['node', leaf]]) {

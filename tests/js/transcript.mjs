@@ -5,8 +5,10 @@
 
 import { writeFile } from 'node:fs/promises'
 
-import { Fighter } from './fighter.mjs'
+import { closeAll, match, twoPlayers } from './player.mjs'
 import { startServer } from './server.mjs'
+
+/** @import { Player } from './player.mjs' */
 
 /**
  * The result of one input (`ready` or a choice), for each seat: the events received, and the choices then on offer.
@@ -20,16 +22,11 @@ const STARTER_HP = 900
 const UNRELATED = ['ping', 'updateState', 'matchSuccess']
 const PREFERRED = ['use-skill', 'switch-pet', 'do-nothing']
 
-/** @param {string} url @returns {Promise<Fighter[]>} */
-async function match(url) {
-  const pair = []
-  for (const seat of [0, 1]) {
-    pair.push(await Fighter.create(url, seat, ['websocket']))
-    pair[seat].team.team[0].maxHp = STARTER_HP
-    await pair[seat].join()
-  }
-  await Promise.all(pair.map(fighter => fighter.matched()))
-  return pair
+/** @param {string} url @returns {Promise<Player[]>} */
+async function matchedPair(url) {
+  const pair = await twoPlayers([url])
+  for (const player of pair) player.team.team[0].maxHp = STARTER_HP
+  return await match(pair)
 }
 
 /** @param {Step['offers'][number]} offers */
@@ -38,7 +35,7 @@ function pick(offers) {
   return best?.[Math.floor(Math.random() * best.length)]
 }
 
-/** @param {Fighter[]} pair @returns {Promise<Step[]>} */
+/** @param {Player[]} pair @returns {Promise<Step[]>} */
 async function record(pair) {
   const steps = []
   const received = pair.map(({ socket }) => {
@@ -46,12 +43,12 @@ async function record(pair) {
     socket.onAny((name, data) => UNRELATED.includes(name) || events.push([name, structuredClone(data)]))
     return events
   })
-  const hasEnded = () => pair[0].events.some(([, data]) => data?.type === 'BATTLE_END')
+  const hasEnded = () => pair[0].end
   const input = async (seat, ...event) => {
     await pair[seat].ok(...event)
     // These acks follow the events of the input.
     const acks = await Promise.all(pair.map(fighter => fighter.ask('getAvailableSelection')))
-    if (hasEnded()) await Promise.all(pair.map(fighter => fighter.seen('roomClosed', name => name === 'roomClosed')))
+    if (hasEnded()) await Promise.all(pair.map(fighter => fighter.hears('roomClosed')))
     steps.push({ events: received.map(events => events.splice(0)), offers: acks.map(ack => ack.data ?? []) })
   }
   for (const seat of [0, 1]) await input(seat, 'ready')
@@ -66,9 +63,9 @@ async function record(pair) {
 const server = await startServer()
 const pairs = []
 try {
-  while (pairs.length < BATTLES) pairs.push(await match(server.url))
+  while (pairs.length < BATTLES) pairs.push(await matchedPair(server.url))
   await writeFile(process.argv[2], JSON.stringify(await Promise.all(pairs.map(record))))
 } finally {
-  for (const fighter of pairs.flat()) fighter.close()
+  closeAll()
   await server.stop()
 }

@@ -2,21 +2,19 @@
 // whoever is woken by an alert finds it explained. No server is needed.
 
 import assert from 'node:assert/strict'
-import { execFile } from 'node:child_process'
-import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises'
-import { tmpdir } from 'node:os'
+import { readFile, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { test } from 'node:test'
 import { fileURLToPath } from 'node:url'
-import { promisify } from 'node:util'
 
 import { load } from 'js-yaml'
 
 import { SCENARIOS } from './alerts/scenarios.mjs'
+import { run, temporary } from './programs.mjs'
 
 const root = new URL('../../', import.meta.url)
 const read = path => readFile(new URL(path, root), 'utf8')
-const promtool = (...args) => promisify(execFile)('promtool', args, { cwd: fileURLToPath(root) })
+const promtool = (...args) => run('promtool', args, { cwd: fileURLToPath(root) })
 
 const rules = load(await read('docs/watch/alerts.yml')).groups.flatMap(group => group.rules)
 const board = JSON.parse(await read('docs/watch/dashboards/serverv2.json'))
@@ -55,16 +53,11 @@ test('Prometheus takes its configuration and the rules', () => promtool('check',
 test('alerts fire when they should', () => promtool('test', 'rules', ...TRIALS))
 
 test('Prometheus understands what the board asks', async () => {
-  const folder = await mkdtemp(join(tmpdir(), 'serverv2-watch-'))
-  try {
-    const file = join(folder, 'board.yml')
-    // Grafana puts the width of a rate in.
-    const questions = asked.map(({ expr }, at) => ({ record: `question:${at}`, expr: expr.replaceAll('$__rate_interval', '1m') }))
-    await writeFile(file, JSON.stringify({ groups: [{ name: 'board', rules: questions }] }))
-    await promtool('check', 'rules', file)
-  } finally {
-    await rm(folder, { recursive: true })
-  }
+  const file = join(temporary(), 'board.yml')
+  // Grafana puts the width of a rate in.
+  const questions = asked.map(({ expr }, at) => ({ record: `question:${at}`, expr: expr.replaceAll('$__rate_interval', '1m') }))
+  await writeFile(file, JSON.stringify({ groups: [{ name: 'board', rules: questions }] }))
+  await promtool('check', 'rules', file)
 })
 
 test('alerts and board ask only for what the server says', async () => {

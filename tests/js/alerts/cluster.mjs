@@ -7,9 +7,10 @@ import { join } from 'node:path'
 import { setTimeout as pause } from 'node:timers/promises'
 import { fileURLToPath } from 'node:url'
 
-import { Fighter } from '../fighter.mjs'
-import { freePorts } from '../server.mjs'
-import { eventually, Process, run, Sandbox } from './processes.mjs'
+import { Player } from '../player.mjs'
+import { freePorts, remove, run, temporary } from '../programs.mjs'
+import { memberSettings, Node } from '../server.mjs'
+import { eventually } from '../wait.mjs'
 import { Prometheus } from './prometheus.mjs'
 
 /** @typedef {Record<string, string>} Env */
@@ -45,22 +46,17 @@ class Link {
   }
 }
 
-class Node extends Process {
+class Member extends Node {
   /**
    * @param {number} id
    * @param {string} dir
    * @param {number[]} ports for clients and for peers
    */
   constructor(id, dir, [port, peerPort]) {
-    super([process.env.SERVERV2_BIN, 'run', '--port', String(port), '--data-dir', dir])
-    Object.assign(this, { id, dir, port, target: `127.0.0.1:${port}`, url: `http://127.0.0.1:${port}` })
+    super(['run', '--port', String(port), '--data-dir', dir])
+    Object.assign(this, { id, port, target: `127.0.0.1:${port}`, url: `http://127.0.0.1:${port}` })
     this.peerAddress = `127.0.0.1:${peerPort}`
     this.peer = `${id}=${this.peerAddress}`
-  }
-
-  /** Runs an operator command through this node, and returns its output. */
-  async cli(...args) {
-    return (await run(process.env.SERVERV2_BIN, [...args.map(String), '--data-dir', this.dir])).stdout
   }
 
   async isReady() {
@@ -69,7 +65,7 @@ class Node extends Process {
 
   /** Starts a stopped node. */
   async resume() {
-    this.start()
+    this.launch()
     await this.isReady()
   }
 
@@ -84,10 +80,34 @@ class Node extends Process {
 }
 
 /** The cluster of one scenario, with its Prometheus. */
-export class Cluster extends Sandbox {
-  /** @type {Node[]} */
+export class Cluster {
+  dir = temporary()
+  /** Run when the scenario ends. @type {(() => unknown)[]} */
+  cleanups = []
+  /** @type {import('../programs.mjs').Program[]} */
+  #programs = []
+  /** @type {Member[]} */
   nodes = []
   #backups = 0
+
+  async close() {
+    for (const cleanup of this.cleanups) await cleanup()
+    await Promise.all(this.#programs.map(it => it.stop()))
+    remove(this.dir)
+  }
+
+  /** Stops this program when the scenario ends. @param {import('../programs.mjs').Program} program */
+  own(program) {
+    this.#programs.push(program)
+    return program
+  }
+
+  /** @param {typeof import('../services.mjs').startRedis | typeof import('../services.mjs').startPostgres} start */
+  async service(start) {
+    const service = await start()
+    this.own(service.server)
+    return service
+  }
 
   /**
    * Forms a cluster, takes a backup unless told not to, and starts Prometheus.
@@ -116,27 +136,19 @@ export class Cluster extends Sandbox {
   async #node(id) {
     const dir = join(this.dir, `node-${id}`)
     await mkdir(dir, { recursive: true })
-    return new Node(id, dir, await freePorts(2))
+    return new Member(id, dir, await freePorts(2))
   }
 
   #launch(node, peers) {
-    node.options.env = {
-      PATH: process.env.PATH,
-      NODE_ID: String(node.id),
-      PEERS: peers.map(it => it.peer).join(','),
-      PEER_BIND: node.peerAddress,
-      BIND_HOST: '127.0.0.1',
-      JWT_SECRET: 'a secret for tokens',
-      CLUSTER_SECRET: 'a secret of all the nodes',
-      // All clients have one address.
-      RATE_LIMIT_AUTH: '0',
+    node.env = {
+      ...memberSettings(node.id, node.peerAddress, peers.map(it => it.peer)),
       // The scenarios share a few cores, which must not cause elections.
       RAFT_ELECTION_MIN_MS: '1000',
       RAFT_ELECTION_MAX_MS: '1500',
       ...(this.library && { LD_PRELOAD: this.library, DISK_DIR: node.dir, DISK_CONTROL: `${node.dir}.disk` }),
       ...this.env,
     }
-    this.start(node)
+    this.own(node).launch()
   }
 
   /**
@@ -152,7 +164,7 @@ export class Cluster extends Sandbox {
     return node
   }
 
-  /** @param {Node} node */
+  /** @param {Member} node */
   async add(node) {
     await this.nodes[0].cli('cluster', 'add', node.peer)
     await node.isReady()
@@ -162,7 +174,7 @@ export class Cluster extends Sandbox {
     await node.cli('backup', '--to', join(this.dir, `backup-${(this.#backups += 1)}`))
   }
 
-  /** @param {Node} node */
+  /** @param {Member} node */
   async makeLeader(node) {
     await eventually(`node ${node.id} to lead`, () => node.cli('cluster', 'transfer-leader', node.id))
   }
@@ -184,39 +196,35 @@ export class Cluster extends Sandbox {
 
   /**
    * Connects a new guest.
-   * @param {Node} node
+   * @param {Member} node
    */
   async player(node) {
-    const player = await Fighter.create(node.url, 0, ['websocket'])
+    const player = await Player.create(node.url, { team: 0 })
     this.cleanups.push(() => player.close())
     return player
   }
 
   /**
    * Starts a battle between two connected players.
-   * @param {Fighter[]} pair
+   * @param {Player[]} pair
    */
   async battle(pair, team = player => player.team) {
-    for (const player of pair) {
-      Object.assign(player, { events: [], state: {}, sequence: -1 })
-      await player.ok('joinMatchmaking', team(player))
-    }
-    for (const player of pair) await player.matched()
-    for (const player of pair) await player.ok('ready')
-    await pair[0].seen('the first turn', (name, message) => name === 'battleEvent' && message.type === 'TURN_ACTION')
+    for (const player of pair) await player.join(team(player))
+    for (const player of pair) await player.ready()
+    await pair[0].prompted()
   }
 
   /**
    * Plays a battle that one player surrenders.
-   * @param {Fighter[]} pair
+   * @param {Player[]} pair
    */
   async shortBattle(pair) {
     await this.battle(pair)
     const surrender = (await pair[0].ok('getAvailableSelection')).find(choice => choice.type === 'surrender')
     assert.ok(surrender)
     await pair[0].ok('submitPlayerSelection', surrender)
-    await pair[1].choose().catch(() => {})
-    for (const player of pair) await player.seen('the end', (name, message) => name === 'battleEvent' && message.type === 'BATTLE_END')
+    await pair[1].play(1).catch(() => {})
+    for (const player of pair) await player.until('end', () => player.end)
   }
 
   /** Connects two new guests. */

@@ -2,22 +2,20 @@
 
 import assert from 'node:assert/strict'
 import { randomBytes } from 'node:crypto'
-import { mkdir, readdir, rename, writeFile } from 'node:fs/promises'
+import { mkdir, readdir, rename } from 'node:fs/promises'
 import { connect } from 'node:net'
 import { join } from 'node:path'
 
-import { open } from '../fighter.mjs'
-import { createGuest } from '../server.mjs'
-import { eventually, run } from './processes.mjs'
+import { open } from '../player.mjs'
+import { run } from '../programs.mjs'
+import { createGuest, writePack } from '../server.mjs'
+import { startPostgres, startRedis } from '../services.mjs'
+import { eventually } from '../wait.mjs'
 
 /** Writes a pack with scripted rules, and returns the setting that loads it. */
-async function pack(cluster, choose, padding = '') {
-  const dir = join(cluster.dir, 'pack')
-  await mkdir(dir)
-  await writeFile(join(dir, 'pack.json'), '{"id": "solo", "version": "1", "rules": "rules.js"}')
+function pack(choose, padding = '') {
   const rules = `export default { start: () => ({}), choices: () => ['go'], choose() { ${choose} }, end: () => false, view: () => ({}) }`
-  await writeFile(join(dir, 'rules.js'), `${rules}\n// ${padding}\n`)
-  return { PACKS_DIR: dir }
+  return { PACKS_DIR: writePack('solo', `${rules}\n// ${padding}\n`) }
 }
 
 /** Opens connections that stay idle after one request, and returns a function that closes them. */
@@ -144,7 +142,7 @@ export const FAULTS = [
     name: 'database-dies',
     fires: ['DatabaseIsAway', 'PlayersAreNotLetIn', 'ReportsPileUp'],
     async run(cluster) {
-      const { server, env } = await cluster.postgres()
+      const { server, env } = await cluster.service(startPostgres)
       const { nodes: [node], prometheus } = await cluster.form({ env, thresholds: { ReportsPileUp: ['> 1000', '> 2'] } })
       const pair = await cluster.pair()
       await server.stop()
@@ -153,30 +151,30 @@ export const FAULTS = [
       for (let count = 0; count < 3; count += 1) await cluster.shortBattle(pair)
       const stop = cluster.repeat(async () => {
         // A player whom the node has not cached.
-        const socket = open(node.url, { playerId: randomBytes(16).toString('base64url').slice(0, pair[0].id.length) }, ['websocket'])
+        const socket = open(node.url, { playerId: randomBytes(16).toString('base64url').slice(0, pair[0].id.length) })
         cluster.cleanups.push(() => socket.close())
       })
       await prometheus.fires('PlayersAreNotLetIn', 'ReportsPileUp')
       stop()
-      server.start()
+      server.launch()
     },
   },
   {
     name: 'redis-dies',
     fires: ['RedisIsAway'],
     async run(cluster) {
-      const { server, env } = await cluster.redis()
+      const { server, env } = await cluster.service(startRedis)
       const { prometheus } = await cluster.form({ env })
       await server.stop()
       await prometheus.fires('RedisIsAway')
-      server.start()
+      server.launch()
     },
   },
   {
     name: 'redis-is-full',
     fires: ['MirrorIsBehind', 'RedisIsAway'],
     async run(cluster) {
-      const { call, env } = await cluster.redis()
+      const { call, env } = await cluster.service(startRedis)
       const { prometheus } = await cluster.form({ env })
       await call('config', 'set', 'maxmemory', '1')
       await cluster.battle(await cluster.pair())
@@ -189,7 +187,7 @@ export const FAULTS = [
     fires: ['PlayersAreNotPaired'],
     async run(cluster) {
       // They load, but are too large for the Raft log after compression.
-      const env = await pack(cluster, '', randomBytes(9 << 20).toString('base64'))
+      const env = pack('', randomBytes(9 << 20).toString('base64'))
       const { nodes: [node], prometheus } = await cluster.form({ env })
       await prometheus.fires('PlayersAreNotPaired')
       await node.cli('cluster', 'activate-pack', 'starter')
@@ -199,7 +197,7 @@ export const FAULTS = [
     name: 'rules-throw',
     fires: ['BattleRulesFail'],
     async run(cluster) {
-      const { prometheus } = await cluster.form({ env: await pack(cluster, "throw new Error('a bug')") })
+      const { prometheus } = await cluster.form({ env: pack("throw new Error('a bug')") })
       const pair = await cluster.pair()
       await cluster.battle(pair, () => ({ team: {} }))
       for (const player of pair) await player.ask('submitPlayerSelection', 'go')
@@ -221,8 +219,8 @@ export const FAULTS = [
     fires: ['FilesRunOut'],
     async run(cluster) {
       const { nodes: [node], prometheus } = await cluster.form()
-      await run('prlimit', ['--pid', String(node.child.pid), '--nofile=300'])
-      const close = occupy(cluster, node, 320 - (await readdir(`/proc/${node.child.pid}/fd`)).length)
+      await run('prlimit', ['--pid', String(node.pid), '--nofile=300'])
+      const close = occupy(cluster, node, 320 - (await readdir(`/proc/${node.pid}/fd`)).length)
       await prometheus.fires('FilesRunOut')
       close()
     },

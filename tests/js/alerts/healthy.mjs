@@ -3,8 +3,9 @@
 import assert from 'node:assert/strict'
 import { setTimeout as pause } from 'node:timers/promises'
 
-import { open } from '../fighter.mjs'
+import { open } from '../player.mjs'
 import { createGuest } from '../server.mjs'
+import { startPostgres, startRedis } from '../services.mjs'
 import { readWatchFile } from './prometheus.mjs'
 
 /** A procedure takes as long as in production, so the rules are shortened less: a node may be down for 20 s. */
@@ -30,7 +31,7 @@ async function checkDashboard(prometheus) {
 function shape(name, { services = [], env = {}, ...size }) {
   const run = async cluster => {
     const settings = { ...env }
-    for (const service of services) Object.assign(settings, (await cluster[service]()).env)
+    for (const service of services) Object.assign(settings, (await cluster.service(service)).env)
     const { nodes, prometheus } = await cluster.form({ ...size, env: settings })
     await prometheus.isQuiet()
     const pair = await cluster.pair(nodes[0], nodes.at(-1))
@@ -43,16 +44,16 @@ function shape(name, { services = [], env = {}, ...size }) {
 /** @type {import('./scenarios.mjs').Scenario[]} */
 export const HEALTHY = [
   shape('one-node', {}),
-  shape('one-node-with-database', { services: ['postgres'], env: { ENABLE_BATTLE_REPORTS: 'false' } }),
+  shape('one-node-with-database', { services: [startPostgres], env: { ENABLE_BATTLE_REPORTS: 'false' } }),
   shape('one-voter-with-learners', { learners: 2 }),
-  shape('three-nodes-with-services', { voters: 3, services: ['redis', 'postgres'] }),
-  shape('five-voters-with-learner', { voters: 5, learners: 1, services: ['redis'] }),
+  shape('three-nodes-with-services', { voters: 3, services: [startRedis, startPostgres] }),
+  shape('five-voters-with-learner', { voters: 5, learners: 1, services: [startRedis] }),
   {
     name: 'rolling-restarts',
     fires: [],
     // Rotating a secret takes three rounds. In the worst case each node is the leader when its turn comes.
     async run(cluster) {
-      const { env } = await cluster.redis()
+      const { env } = await cluster.service(startRedis)
       const { nodes, prometheus } = await cluster.form({ voters: 3, env, speed: PROCEDURE_SPEED })
       await cluster.battle(await cluster.pair(nodes[0], nodes[1]))
       for (const node of nodes) cluster.repeat(() => createGuest(node.url))
@@ -116,7 +117,7 @@ export const HEALTHY = [
       }
       const { id: playerId, team } = pair[0]
       const connect = sessionId => {
-        const socket = open(node.url, { playerId, sessionId }, ['websocket'], it => it.on('ping', () => it.emit('pong')))
+        const socket = open(node.url, { playerId, sessionId })
         cluster.cleanups.push(() => socket.close())
         return socket
       }

@@ -6,8 +6,8 @@ import { join } from 'node:path'
 
 import { dump, load } from 'js-yaml'
 
-import { freePorts } from '../server.mjs'
-import { eventually, Process } from './processes.mjs'
+import { freePorts, launch } from '../programs.mjs'
+import { eventually } from '../wait.mjs'
 
 const SECONDS = { s: 1, m: 60, h: 3_600, d: 86_400 }
 /** No scenario waits longer than this for a `for` or a window. */
@@ -34,13 +34,13 @@ function shorten(rule, speed, threshold) {
 
 export class Prometheus {
   /**
-   * @param {import('./processes.mjs').Sandbox} sandbox
+   * @param {import('./cluster.mjs').Cluster} cluster
    * @param {string[]} targets
    * @param {{ speed?: number, thresholds?: Record<string, [string, string]>, scheme?: string }} options
    */
-  static async start(sandbox, targets, { speed = 10, thresholds = {}, scheme = 'http' }) {
+  static async start(cluster, targets, { speed = 10, thresholds = {}, scheme = 'http' }) {
     const it = new Prometheus()
-    it.dir = sandbox.dir
+    it.dir = cluster.dir
     it.address = `127.0.0.1:${(await freePorts(1))[0]}`
     const alerts = load(await readWatchFile('alerts.yml'))
     for (const group of alerts.groups) group.rules = group.rules.map(rule => shorten(rule, speed, thresholds[rule.alert]))
@@ -55,7 +55,7 @@ export class Prometheus {
     // Without rules at first: a shortened `for` could pass before the first scrape.
     await writeFile(join(it.dir, 'alerts.yml'), 'groups: []')
     await writeFile(join(it.dir, 'prometheus.yml'), dump(config))
-    const server = sandbox.start(new Process(['prometheus', '--config.file=prometheus.yml', '--storage.tsdb.path=tsdb', `--web.listen-address=${it.address}`], { cwd: it.dir }))
+    const server = cluster.own(launch(['prometheus', '--config.file=prometheus.yml', '--storage.tsdb.path=tsdb', `--web.listen-address=${it.address}`], { cwd: it.dir }))
     await it.scrape(targets)
     await writeFile(join(it.dir, 'alerts.yml'), dump(alerts))
     server.signal('SIGHUP')

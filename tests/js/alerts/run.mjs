@@ -23,7 +23,6 @@ function refuse(message) {
 async function passes({ name, fires, mayFire = [], run }) {
   const [cluster, start] = [new Cluster(), Date.now()]
   const report = result => console.log(`${result} ${name} (${Math.round((Date.now() - start) / 1_000)} s)`)
-  await cluster.open()
   try {
     await run(cluster)
     await cluster.prometheus.isQuiet()
@@ -34,7 +33,7 @@ async function passes({ name, fires, mayFire = [], run }) {
   } catch (error) {
     report('FAILED')
     console.log(error.stack)
-    for (const { id, output } of cluster.nodes) console.log(`--- end of the output of node ${id}\n${output}`)
+    for (const { id, tail } of cluster.nodes) console.log(`--- end of the output of node ${id}\n${tail}`)
     return false
   } finally {
     await cluster.close()

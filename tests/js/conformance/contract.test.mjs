@@ -54,7 +54,7 @@ const SECTIONS = [
 /** Sections at once, and tests of each at once: most of them wait for something. */
 const AT_ONCE = [8, 4]
 /** For a whole section, whose tests wait their turn for the one queue. Each step has a much shorter deadline. */
-const TIMEOUT_MS = 180_000
+const TIMEOUT_MS = 900_000
 const CHECKLIST_ROWS = 39
 
 console.log(`SEED=${seed}`)

@@ -24,10 +24,9 @@ async function suite(env) {
 }
 
 async function against(nodes, pack) {
-  const binary = process.env.SERVERV2_BIN
-  if (!binary) throw new Error('set SERVERV2_BIN to the server binary, or BASE_URL to a running server')
+  if (!process.env.SERVERV2_BIN) throw new Error('set SERVERV2_BIN to the server binary, or BASE_URL to a running server')
   const folder = await mkdtemp(join(tmpdir(), 'serverv2-conformance-'))
-  const servers = await start({ binary, folder, nodes, pack })
+  const servers = await start({ folder, nodes, pack })
   const what = `${nodes} node${nodes > 1 ? 's' : ''}, pack ${pack}`
   console.log(`=== conformance against ${what}: ${servers.env.BASE_URL}`)
   let passed = false

@@ -1,21 +1,18 @@
 // A real Kubernetes control plane on loopback: etcd, the API server, the controller manager and the scheduler.
 
-import { execFile } from 'node:child_process'
 import { generateKeyPairSync, randomUUID } from 'node:crypto'
-import { mkdir, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises'
+import { mkdir, readFile, writeFile } from 'node:fs/promises'
 import https from 'node:https'
-import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { promisify } from 'node:util'
 
-import { eventually, launch } from '../programs.mjs'
-import { freePorts } from '../server.mjs'
+import { freePorts, launch, run, temporary } from '../programs.mjs'
+import { eventually } from '../wait.mjs'
 
 export const NAMESPACE = '/api/v1/namespaces/default'
 const CONTROLLERS = 'statefulset,serviceaccount,persistentvolume-binder,pvc-protection,garbagecollector,disruption'
 
 export async function startControlPlane() {
-  const cwd = await mkdtemp(join(tmpdir(), 'serverv2-kubernetes-'))
+  const cwd = temporary()
   const [etcd, peers, port] = await freePorts(3)
   const [etcdUrl, peerUrl, server] = [`http://127.0.0.1:${etcd}`, `http://127.0.0.1:${peers}`, `https://127.0.0.1:${port}`]
   const [token, authority, config] = [randomUUID(), join(cwd, 'certs/apiserver.crt'), join(cwd, 'kubeconfig')]
@@ -35,13 +32,10 @@ export async function startControlPlane() {
 
   const programs = []
   const start = (program, flags) => {
-    programs.push(launch(program, Object.entries(flags).map(([name, value]) => `--${name}=${value}`), { cwd }))
+    programs.push(launch([program, ...Object.entries(flags).map(([name, value]) => `--${name}=${value}`)], { cwd }))
     return programs.at(-1)
   }
-  const stop = async () => {
-    await Promise.all(programs.map(it => it.stop()))
-    await rm(cwd, { recursive: true, force: true })
-  }
+  const stop = () => Promise.all(programs.map(it => it.stop()))
 
   /**
    * Calls the API, and gives the object that it returns. PATCH merges.
@@ -65,7 +59,7 @@ export async function startControlPlane() {
    * Runs a command line in which `kubectl` reaches this control plane.
    * @param {string} line
    */
-  const shell = line => promisify(execFile)('bash', ['-ec', line], { cwd, env: { PATH: process.env.PATH, HOME: cwd, KUBECONFIG: config } })
+  const shell = line => run('bash', ['-ec', line], { cwd, env: { PATH: process.env.PATH, HOME: cwd, KUBECONFIG: config } })
 
   try {
     start('etcd', {
@@ -93,7 +87,7 @@ export async function startControlPlane() {
       'disable-admission-plugins': 'TaintNodesByCondition',
     })
     await eventually('the API server', () => api('GET', '/readyz')).catch(error => {
-      throw new Error(`${error.message}\n${apiServer.log().slice(-2000)}`)
+      throw new Error(`${error.message}\n${apiServer.tail}`)
     })
     const client = { kubeconfig: config, 'leader-elect': false, 'secure-port': 0 }
     start('kube-controller-manager', { ...client, controllers: CONTROLLERS })

@@ -6,8 +6,7 @@ import { join } from 'node:path'
 import { setTimeout as pause } from 'node:timers/promises'
 import { promisify } from 'node:util'
 
-import { launch } from '../programs.mjs'
-import { freePorts } from '../server.mjs'
+import { freePorts, launch } from '../programs.mjs'
 import { NAMESPACE } from './control-plane.mjs'
 
 const PODS_MAX = 7
@@ -109,7 +108,7 @@ export class Kubelet {
     }
     const own = { DATA_DIR: this.volume(name), BIND_HOST: '127.0.0.1', PORT: new URL(this.url(name)).port }
     Object.assign(env, own, { PEER_BIND: this.#local(`${name}.serverv2-nodes:18102`) })
-    const container = { spec, env, process: launch(process.env.SERVERV2_BIN, ['run'], { env }) }
+    const container = { spec, env, process: launch([process.env.SERVERV2_BIN, 'run'], { env }) }
     container.process.ended.then(() => (container.hasExited = true))
     this.containers.set(name, container)
     return container

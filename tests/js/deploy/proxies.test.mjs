@@ -1,17 +1,17 @@
 // A rolling restart refuses no request behind any proxy configuration of docs/deploy.md. Only addresses are changed.
 
 import assert from 'node:assert/strict'
-import { mkdtemp, rm, writeFile } from 'node:fs/promises'
+import { writeFile } from 'node:fs/promises'
 import http from 'node:http'
-import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { test } from 'node:test'
 import { setTimeout as pause } from 'node:timers/promises'
 
-import { startBalancer } from '../balancer.mjs'
-import { eventually, launch } from '../programs.mjs'
-import { Player } from '../rules/player.mjs'
-import { freePorts, startCluster } from '../server.mjs'
+import { startBalancer, startProxy } from '../balancer.mjs'
+import { closeAll, Guest } from '../player.mjs'
+import { freePorts, temporary } from '../programs.mjs'
+import { startCluster } from '../server.mjs'
+import { eventually } from '../wait.mjs'
 import { blocks, replace, section } from './manual.mjs'
 
 /** Each has an address of its own, so that nginx's hash gives every node some. */
@@ -31,7 +31,7 @@ const UPGRADE = {
  */
 async function startNginx(nodes, configuration, prefix = '') {
   const [port] = await freePorts(1)
-  const folder = await mkdtemp(join(tmpdir(), 'serverv2-js-'))
+  const folder = temporary()
   const own = nodes.reduce(
     (text, node, at) => replace(text, `game${at + 1}:8102`, new URL(node.url).host),
     replace(configuration, 'listen 80', `listen 127.0.0.1:${port}`),
@@ -39,10 +39,9 @@ async function startNginx(nodes, configuration, prefix = '') {
   const paths = ['client_body', 'proxy', 'fastcgi', 'uwsgi', 'scgi'].map(it => `${it}_temp_path ${folder}/${it};`)
   const main = `daemon off; master_process off; pid ${folder}/pid; error_log stderr; events {}`
   await writeFile(join(folder, 'nginx.conf'), `${main} http { access_log off; ${paths.join(' ')}\n${own} }`)
-  const nginx = launch('nginx', ['-e', 'stderr', '-c', join(folder, 'nginx.conf')])
   const url = `http://127.0.0.1:${port}${prefix}`
-  await eventually('nginx', async () => (await fetch(`${url}/ready`).catch(() => assert.fail(nginx.log()))).ok)
-  return { url, stop: () => nginx.stop().then(() => rm(folder, { recursive: true, force: true })) }
+  const nginx = await startProxy(['nginx', '-e', 'stderr', '-c', join(folder, 'nginx.conf')], url)
+  return { url, stop: () => nginx.stop() }
 }
 
 const PROXIES = {
@@ -155,8 +154,8 @@ test('a polling client stays with the node that nginx chose in place of a stoppi
   t.after(proxy.stop)
   // A node drains only for as long as it has players, and disconnects one at a time.
   const [node] = cluster.nodes
-  const players = await Promise.all(Array.from({ length: 200 }, () => Player.create(node.url)))
-  t.after(() => players.forEach(player => player.close()))
+  t.after(closeAll)
+  await Promise.all(Array.from({ length: 200 }, () => Guest.create(node.url)))
   node.terminate()
   await eventually('the drain', async () => (await fetch(`${node.url}/socket.io/?EIO=4&transport=polling`)).status === 503)
   for (let at = 0; at < CLIENTS; at += 1) {

@@ -1,6 +1,7 @@
 // One Socket.IO connection. Acks and pushes reach their handlers in the order in which they arrived.
 
-import { open, within } from '../fighter.mjs'
+import { open } from '../player.mjs'
+import { within } from '../wait.mjs'
 import { Finding } from './finding.mjs'
 
 /** The server holds back a query for up to 30 s while a battle moves to another node. */
@@ -22,16 +23,14 @@ export class Link {
   constructor(url, query, transport, { push, lost }) {
     /** Resolves to nothing, or to the reason why the connection was rejected. */
     this.rejection = new Promise(resolve => {
-      this.#socket = open(url, query, [transport], socket => {
-        socket.io.reconnection(false)
-        socket.once('connect', () => resolve(undefined))
-        socket.once('connect_error', error => resolve(error.message))
-        socket.onAny((name, arg) => (name === 'ping' ? socket.emit('pong') : push(name, arg)))
-        socket.once('disconnect', reason => {
+      this.#socket = open(url, query, { transports: [transport], reconnection: false })
+        .once('connect', () => resolve(undefined))
+        .once('connect_error', error => resolve(error.message))
+        .onAny((name, arg) => name === 'ping' || push(name, arg))
+        .once('disconnect', reason => {
           this.#abandon()
           lost(reason)
         })
-      })
     })
   }
 

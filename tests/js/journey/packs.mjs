@@ -5,7 +5,7 @@ import { cp, mkdir, readFile, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 
-import { teamOf } from '../fighter.mjs'
+import { teamOf } from '../teams.mjs'
 import { READY_MS } from './timing.mjs'
 
 const SOURCES = { builtin: '../../../crates/battle/src/packs/starter', scripted: '../../../examples/pets' }

@@ -1,19 +1,21 @@
 // The cluster of a journey as its operator sees it: three nodes, and their control sockets.
 
-import { mkdtemp, rm } from 'node:fs/promises'
 import { request } from 'node:http'
-import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 
-import { startCluster } from '../server.mjs'
+import { temporary } from '../programs.mjs'
+import { PATIENT, startCluster } from '../server.mjs'
+import { DEADLINE_MS } from '../wait.mjs'
 import { writePacks } from './packs.mjs'
 import { GRACE_MS, outlasting } from './timing.mjs'
 
-const DEADLINE_MS = 60_000
 const SETTINGS = {
   DISCONNECT_GRACE_PERIOD_TTL: String(GRACE_MS / 1_000),
   DRAIN_NOTICE: '0',
   DRAIN_PERIOD: '0',
+  // A busy host must cause no election.
+  RAFT_ELECTION_MIN_MS: PATIENT.RAFT_ELECTION_MIN_MS,
+  RAFT_ELECTION_MAX_MS: PATIENT.RAFT_ELECTION_MAX_MS,
   // The checks query the server much more often than a player does.
   SOCKET_EVENTS_PER_SECOND: '1000',
   SOCKET_EVENTS_BURST: '1000',
@@ -24,32 +26,26 @@ export class Site {
   /** Number of the node that is stopped. At most one is, so that the cluster keeps its quorum. */
   down = undefined
   #cluster
-  #packs
 
   static async start() {
     const site = new Site()
-    site.#packs = await mkdtemp(join(tmpdir(), 'serverv2-journey-'))
+    const packs = temporary()
     const start = async hasReadyDeadline => {
-      await writePacks(site.#packs, hasReadyDeadline)
-      return await startCluster({ ...SETTINGS, PACKS_DIR: site.#packs })
+      await writePacks(packs, hasReadyDeadline)
+      return await startCluster({ ...SETTINGS, PACKS_DIR: packs })
     }
-    try {
-      // Journeys also run on builds from before the ready deadline.
-      site.#cluster = await start(true).catch(error => {
-        if (!error.message.includes('`ready`')) throw error
-        console.warn('This server rejects the rule set key `ready`: continuing without a short ready deadline.')
-        return start(false)
-      })
-    } catch (error) {
-      await rm(site.#packs, { recursive: true, force: true })
-      throw error
-    }
+    // Journeys also run on builds from before the ready deadline.
+    site.#cluster = await start(true).catch(error => {
+      if (!error.message.includes('`ready`')) throw error
+      console.warn('This server rejects the rule set key `ready`: continuing without a short ready deadline.')
+      return start(false)
+    })
     return site
   }
 
   /** Stops the nodes. Throws if one of them has panicked. */
   async stop() {
-    await this.#cluster.stop().finally(() => rm(this.#packs, { recursive: true, force: true }))
+    await this.#cluster.stop()
   }
 
   assertNoPanic() {
@@ -135,7 +131,7 @@ export class Site {
 
 /** @returns {Promise<{status: number, body: any}>} */
 function control(node, path, body) {
-  const socketPath = join(node.args[node.args.indexOf('--data-dir') + 1], 'control.sock')
+  const socketPath = join(node.dir, 'control.sock')
   const headers = { 'content-type': 'application/json' }
   const options = { socketPath, path, headers, method: body ? 'POST' : 'GET', agent: false }
   return new Promise((resolve, reject) => {

@@ -1,25 +1,20 @@
 // The npm client in games of a studio's own.
 
 import assert from 'node:assert/strict'
-import { execFile } from 'node:child_process'
-import { mkdir, mkdtemp, rm, writeFile } from 'node:fs/promises'
-import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after, afterEach, before, test } from 'node:test'
 import { fileURLToPath } from 'node:url'
-import { promisify } from 'node:util'
 
-import { io } from 'socket.io-client'
-
-import { BattleClient, createGuest } from '../../../web/client/client.js'
-import { within } from '../fighter.mjs'
-import { startServer } from '../server.mjs'
+import { Client, closeClients } from '../npm-client.mjs'
+import { run } from '../programs.mjs'
+import { PATIENT, startServer, writePack } from '../server.mjs'
+import { within } from '../wait.mjs'
 import { sail } from './captain.mjs'
 
 const here = fileURLToPath(new URL('.', import.meta.url))
 const HARBOUR = join(here, '../../../examples/harbour')
-const DEADLINE_MS = 30_000
-const TURN_S = 2
+/** The players who answer at once must be in time on a busy host too. */
+const TURN_S = 5
 
 /**
  * Both show a number, again and again: 1 is always what may be chosen first, and what is seen is no object. A `surrender`
@@ -39,55 +34,36 @@ const FINGERS = `export default {
   view: ({ points }) => points,
 }`
 
-let folder, fingers
-const clients = []
-
-before(async () => {
-  folder = await mkdtemp(join(tmpdir(), 'serverv2-rules-'))
-  await mkdir(join(folder, 'fingers'))
-  await writeFile(join(folder, 'fingers/pack.json'), JSON.stringify({ id: 'fingers', version: '1.0.0', rules: 'rules.js' }))
-  await writeFile(join(folder, 'fingers/rules.js'), FINGERS)
-  fingers = await startServer({ PACKS_DIR: join(folder, 'fingers'), TURN_TIME_LIMIT: String(TURN_S) })
-})
-afterEach(() => clients.splice(0).forEach(client => client.close()))
-after(async () => {
-  await fingers?.stop()
-  await rm(folder, { recursive: true, force: true })
-})
-
-/** A guest who is connected. */
-async function enter(url, connect = io) {
-  const { playerId, token } = await createGuest(url)
-  const client = new BattleClient(connect, { url, playerId, token })
-  clients.push(client)
-  await client.connect()
-  return client
-}
+const PACKS_DIR = writePack('fingers', FINGERS)
+let fingers
+before(async () => (fingers = await startServer({ ...PATIENT, PACKS_DIR })))
+afterEach(closeClients)
+after(() => fingers?.stop())
 
 /** Plays a battle of fingers: the two do this whenever they are asked. Gives them, and how it ended for each. */
-async function play(acts, connect) {
-  const players = [await enter(fingers.url, connect), await enter(fingers.url)]
+async function play(acts, { url = fingers.url, tap } = {}) {
+  const players = [await Client.create(url, { tap }), await Client.create(url)]
   const ends = players.map(player => new Promise(resolve => player.on('end', resolve)))
   for (const [seat, player] of players.entries()) {
     player.asked = 0
     player.on('choose', choices => acts[seat](player, choices, (player.asked += 1)))
     await player.join()
   }
-  return { players, ends: await within('end of the battle', Promise.all(ends), DEADLINE_MS) }
+  return { players, ends: await within('end of the battle', Promise.all(ends)) }
 }
 
 const first = async (client, [choice]) => assert.equal(await client.choose(choice), true)
 
 test('the types of a client are those of its game', async () => {
   const tsc = join(here, '../node_modules/.bin/tsc')
-  await promisify(execFile)(tsc, ['-p', join(here, 'tsconfig.client.json')]).catch(({ stdout }) => assert.fail(stdout))
+  await run(tsc, ['-p', join(here, 'tsconfig.client.json')]).catch(({ stdout }) => assert.fail(stdout))
 })
 
 test('two clients play a whole battle of the harbour, and each is asked once for each ship', async () => {
-  const { url, stop } = await startServer({ PACKS_DIR: HARBOUR })
+  const { url, stop } = await startServer({ ...PATIENT, PACKS_DIR: HARBOUR })
   try {
-    const sailing = Promise.all([sail(await enter(url), 'lookout', 0), sail(await enter(url), 'smuggler', 50)])
-    const captains = await within('end of the battle', sailing, DEADLINE_MS)
+    const sailing = Promise.all([sail(await Client.create(url), 'lookout', 0), sail(await Client.create(url), 'smuggler', 50)])
+    const captains = await within('end of the battle', sailing)
     const [{ end, taken, arrived }, other] = captains
     assert.deepEqual([other.end, other.taken, other.arrived], [end, taken, arrived])
     assert.notEqual(taken.length, 0)
@@ -101,9 +77,11 @@ test('two clients play a whole battle of the harbour, and each is asked once for
   }
 })
 
-test('who lets his time pass is asked anew, though he may choose the same', async () => {
+test('who lets his time pass is asked anew, though he may choose the same', async t => {
+  const { url, stop } = await startServer({ PACKS_DIR, TURN_TIME_LIMIT: String(TURN_S) })
+  t.after(stop)
   const slow = async (client, choices, count) => count === 2 || (await first(client, choices))
-  const { players, ends } = await play([first, slow])
+  const { players, ends } = await play([first, slow], { url })
   const [ann, bob] = players
   assert.deepEqual(ends[0], { winner: ann.playerId, reason: 'three points' })
   assert.deepEqual(ends[1], ends[0])
@@ -112,15 +90,13 @@ test('who lets his time pass is asked anew, though he may choose the same', asyn
 
 test('a choice whose answer was lost counts once, and a list is brought up to date, too', async () => {
   let broken = 0
-  const breaking = (...args) => {
-    const socket = io(...args)
+  const breaking = socket => {
     socket.onAnyOutgoing(name => {
       // It is on its way; nobody will hear the answer.
       if (name === 'submitPlayerSelection' && broken++ === 0) setImmediate(() => socket.io.engine.close())
     })
-    return socket
   }
-  const { players, ends } = await play([(client, [choice]) => client.choose(choice), first], breaking)
+  const { players, ends } = await play([(client, [choice]) => client.choose(choice), first], { tap: breaking })
   assert.equal(broken > 1, true)
   assert.deepEqual(ends[1], ends[0])
   for (const { state } of players) assert.deepEqual(state, [3, 0])
@@ -128,15 +104,15 @@ test('a choice whose answer was lost counts once, and a list is brought up to da
 })
 
 test('a spectator follows a view that is a list', async () => {
-  const watcher = await enter(fingers.url)
+  const watcher = await Client.create(fingers.url)
   const ended = new Promise(resolve => watcher.on('end', resolve))
-  const players = [await enter(fingers.url), await enter(fingers.url)]
+  const players = [await Client.create(fingers.url), await Client.create(fingers.url)]
   const watching = new Promise(resolve => players[0].on('battle', ({ id }) => resolve(watcher.watch(id))))
   for (const player of players) {
     player.on('choose', ([choice]) => watching.then(() => player.choose(choice)))
     await player.join()
   }
-  assert.deepEqual(await within('end of the battle', ended, DEADLINE_MS), { winner: players[0].playerId, reason: 'three points' })
+  assert.deepEqual(await within('end of the battle', ended), { winner: players[0].playerId, reason: 'three points' })
   assert.deepEqual(watcher.state, [3, 0])
 })
 

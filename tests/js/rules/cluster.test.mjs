@@ -1,91 +1,58 @@
 // Whole battles by a studio's own rules on three nodes: killed nodes, new rules and broken ones cost no other battle.
 
 import assert from 'node:assert/strict'
-import { execFile } from 'node:child_process'
-import { mkdir, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises'
-import { tmpdir } from 'node:os'
+import { readFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { after, afterEach, before, test } from 'node:test'
 import { fileURLToPath } from 'node:url'
-import { promisify } from 'node:util'
 
 import { Battle, Runtime, seedOf } from '../../../rules/node.mjs'
 import { startBalancer } from '../balancer.mjs'
-import { open, within } from '../fighter.mjs'
-import { startCluster } from '../server.mjs'
+import { begin, closeAll, open, twoPlayers } from '../player.mjs'
+import { temporary } from '../programs.mjs'
+import { PATIENT, startCluster, UNLIMITED, writePack } from '../server.mjs'
+import { until, within } from '../wait.mjs'
 import { bundle } from './bundles.mjs'
-import { Player } from './player.mjs'
 
 // As the server has it.
 process.env.TZ = 'UTC'
 
 const HARBOUR = fileURLToPath(new URL('../../../examples/harbour/', import.meta.url))
-const DEADLINE_MS = 30_000
-const LOOK_MS = 50
 
-let cluster, balancer, folder
+const folder = temporary()
 /** The rules of the example. */
-let harbour
-/** Closed whatever happens: who is still connected keeps the process from its end. */
-const everybody = []
+const harbour = await readFile(join(HARBOUR, 'rules.js'), 'utf8')
+let cluster, balancer
 
 before(async () => {
-  folder = await mkdtemp(join(tmpdir(), 'serverv2-rules-'))
-  harbour = await readFile(join(HARBOUR, 'rules.js'), 'utf8')
-  await pack('harbour', harbour)
-  // Players choose as fast as they can.
-  const unlimited = { SOCKET_EVENTS_PER_SECOND: '10000', SOCKET_EVENTS_BURST: '10000' }
-  cluster = await startCluster({ PACKS_DIR: folder, ...unlimited })
+  writePack('harbour', harbour, folder)
+  cluster = await startCluster({ ...PATIENT, ...UNLIMITED, PACKS_DIR: folder })
   balancer = await startBalancer(cluster.nodes)
 })
-afterEach(() => everybody.splice(0).forEach(player => player.close()))
+afterEach(closeAll)
 after(async () => {
   await balancer?.stop()
   await cluster?.stop()
-  await rm(folder, { recursive: true, force: true })
 })
-
-/** Writes a pack beside the others. */
-async function pack(id, rules) {
-  await mkdir(join(folder, id), { recursive: true })
-  await writeFile(join(folder, id, 'pack.json'), JSON.stringify({ id, version: '1.0.0', rules: 'rules.js' }))
-  await writeFile(join(folder, id, 'rules.js'), rules)
-}
-
-/** What an operator is told at this node. */
-async function operate(node, ...args) {
-  const data = node.args[node.args.indexOf('--data-dir') + 1]
-  const { stdout } = await promisify(execFile)(process.env.SERVERV2_BIN, [...args, '--json', '--data-dir', data])
-  return JSON.parse(stdout)
-}
 
 const all = (pair, act) => Promise.all(pair.map(act))
 
 /** Two players whose battle begins; the first one queued first. */
-async function paired(teams, urls = [balancer.url, balancer.url]) {
-  const pair = []
-  for (const seat of [0, 1]) {
-    pair.push(await Player.create(urls[seat], teams[seat]))
-    everybody.push(pair[seat])
-    await pair[seat].join()
-  }
-  await all(pair, player => player.ready())
-  return pair
-}
+const paired = async (teams, { url } = balancer) => begin(await twoPlayers([url], { teams, resends: true, paced: false }))
 
 /** Where the battle of these players is kept, and where they are connected: numbers of nodes. */
 async function placed(pair) {
-  const { rooms } = await operate(cluster.nodes[0], 'room', 'list')
+  const { rooms } = await cluster.nodes[0].operate('room', 'list')
   const { home, players } = rooms.find(({ roomId }) => roomId === pair[0].room)
   return { home, at: pair.map(({ id }) => players.find(({ playerId }) => playerId === id).node) }
 }
 
 /** Plays new battles with this pack. */
-const activate = id => operate(cluster.nodes[0], 'cluster', 'activate-pack', id)
+const activate = id => cluster.nodes[0].operate('cluster', 'activate-pack', id)
 
 /** What this player sees in another tab, at this node. */
 async function seenAt(node, player) {
-  const tab = open(node.url, player.query, ['websocket'])
+  const tab = open(node.url, player.query)
   try {
     return (await within('answer', tab.emitWithAck('getState'))).data
   } finally {
@@ -96,15 +63,11 @@ async function seenAt(node, player) {
 /** The report of a player's last battle, as soon as nothing is missing that will come. */
 async function report(url, { id, room }) {
   const get = async path => (await fetch(`${url}/api/v1/${path}`)).json()
-  const looking = async () => {
-    for (;;) {
-      const { data } = await get(`players/${id}/battles`)
-      const found = data.length > 0 ? await get(`battles/${data[0].id}`) : undefined
-      if (found?.metadata.battleId === room && found.ended_at && found.metadata.battleMessages !== 'pending') return found
-      await new Promise(resolve => setTimeout(resolve, LOOK_MS))
-    }
-  }
-  return await within('complete report', looking(), DEADLINE_MS)
+  return await until('a complete report', async () => {
+    const { data } = await get(`players/${id}/battles`)
+    const found = data.length > 0 ? await get(`battles/${data[0].id}`) : undefined
+    return found?.metadata.battleId === room && found.ended_at && found.metadata.battleMessages !== 'pending' && found
+  })
 }
 
 /** Plays a recorded battle again in Node; gives all that the server had to tell, to whom, and the state at the end. */
@@ -129,11 +92,11 @@ async function replayed(source, { seed, players, start, steps }) {
 const plannedFaults = new Set()
 
 /** Counters that say that this node has played a battle otherwise than another. */
-async function replicaFaults({ url }) {
-  const lines = (await (await fetch(`${url}/metrics`)).text()).split('\n')
+async function replicaFaults(node) {
+  const lines = (await node.freshMetrics()).split('\n')
   const counters = lines.filter(line => line.startsWith('serverv2_battle_replica_faults'))
   assert.notEqual(counters.length, 0)
-  return counters.filter(line => !line.endsWith(' 0') && !plannedFaults.has(`${url} ${line}`))
+  return counters.filter(line => !line.endsWith(' 0') && !plannedFaults.has(`${node.url} ${line}`))
 }
 
 /** The battle is over, and whoever tells of it tells the same: players, nodes, and these rules in Node. */
@@ -158,7 +121,7 @@ async function proven(pair, source) {
 /** Lets this node lead, and kills it while somebody does something. */
 async function killLeader(number, meanwhile = () => {}) {
   const node = cluster.nodes[number - 1]
-  await operate(node, 'cluster', 'transfer-leader', String(number))
+  await node.operate('cluster', 'transfer-leader', String(number))
   await Promise.all([meanwhile(), node.kill()])
   return node
 }
@@ -188,7 +151,7 @@ for (const [part, chosen] of [
 
 test('rules that throw end their own battle and no other', async () => {
   // Three turns each, unless somebody says "oops".
-  await pack('turns', `export default {
+  writePack('turns', `export default {
     start: () => ({ turn: 0 }),
     choices: ({ turn }, seat) => (turn % 2 === seat ? ['go', 'oops'] : []),
     choose(state, seat, choice) {
@@ -196,7 +159,7 @@ test('rules that throw end their own battle and no other', async () => {
       state.turn += 1
     },
     end: ({ turn }) => (turn === 6 ? { winner: 1, reason: 'done' } : null),
-  }`)
+  }`, folder)
   await activate('turns')
   const failing = await paired([null, null])
   const others = [await paired([null, null]), await paired([null, null])]
@@ -222,7 +185,7 @@ test('new rules are for new battles, and a running one ends by the old ones', as
   const before = await paired(['boatswain', 'lookout'])
   await before[0].play(1)
   const larger = harbour.replace('captain === "boatswain" ? 7 : 6', '8')
-  await pack('spring', larger)
+  writePack('spring', larger, folder)
   await activate('spring')
   const after = await paired(['boatswain', 'lookout'])
   await all([...before, ...after], player => player.play(1))
@@ -241,7 +204,7 @@ test('a node without the pack takes the rules from the cluster', async () => {
   delete node.env.PACKS_DIR
   await node.start()
   await activate('harbour')
-  const pair = await paired(['smuggler', 'boatswain'], [node.url, node.url])
+  const pair = await paired(['smuggler', 'boatswain'], node)
   assert.deepEqual(await placed(pair), { home: 3, at: [3, 3] })
   await all(pair, player => player.play())
   await proven(pair, harbour)

@@ -1,17 +1,14 @@
 // Forms and games without teams, on real nodes and in the author tools.
 
 import assert from 'node:assert/strict'
-import { execFile } from 'node:child_process'
-import { mkdir, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises'
-import { tmpdir } from 'node:os'
+import { readFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { after, afterEach, before, test } from 'node:test'
-import { setTimeout as pause } from 'node:timers/promises'
 import { fileURLToPath } from 'node:url'
-import { promisify } from 'node:util'
 
-import { startCluster, startServer } from '../server.mjs'
-import { Player } from './player.mjs'
+import { closeAll, Player } from '../player.mjs'
+import { PATIENT, serverv2, startCluster, startServer, UNLIMITED, writePack } from '../server.mjs'
+import { until } from '../wait.mjs'
 
 const WORDS = fileURLToPath(new URL('../../../examples/words', import.meta.url))
 /** Both players name words at once, and no word may be named twice. */
@@ -32,69 +29,41 @@ const RULES = `export default {
   end: state => state.isOver && { winner: 0, reason: 'stopped' },
 }`
 
-let cluster, directory
-const everybody = []
-
-/** @param {string} name @param {string} rules @returns {Promise<string>} The pack's directory. */
-async function pack(name, rules) {
-  const path = join(directory, name)
-  await mkdir(path)
-  await writeFile(join(path, 'pack.json'), JSON.stringify({ id: name, version: '1', rules: 'rules.js' }))
-  await writeFile(join(path, 'rules.js'), rules)
-  return path
-}
-
-before(async () => {
-  directory = await mkdtemp(join(tmpdir(), 'serverv2-forms-'))
-  const limits = { SOCKET_EVENTS_PER_SECOND: '10000', SOCKET_EVENTS_BURST: '10000', TURN_TIME_LIMIT: '600' }
-  cluster = await startCluster({ PACKS_DIR: await pack('names', RULES), ...limits })
-})
-afterEach(() => {
-  for (const player of everybody.splice(0)) player.close()
-})
-after(async () => {
-  await cluster?.stop()
-  await rm(directory, { recursive: true, force: true })
-})
+let cluster
+before(async () => (cluster = await startCluster({ ...PATIENT, ...UNLIMITED, PACKS_DIR: writePack('names', RULES) })))
+afterEach(closeAll)
+after(() => cluster?.stop())
 
 /** @param {{ url: string }} node */
-async function connect(node) {
-  const player = await Player.create(node.url)
-  everybody.push(player)
-  return player
-}
+const connect = node => Player.create(node.url, { resends: true })
 
-/** @param {Player[]} pair */
-const started = pair => Promise.all(pair.map(player => player.until('the start', () => player.state.words)))
-
-/** Starts a battle between two nodes, without teams. */
-async function battle() {
-  const pair = [await connect(cluster.nodes[0]), await connect(cluster.nodes[1])]
-  for (const [at, player] of pair.entries()) await player.ask('joinMatchmaking', null, { requestId: `join-${at}` })
+/** Starts a battle without teams, with a player at each of these nodes. @param {{ url: string }[]} nodes */
+async function battle(nodes = cluster.nodes.slice(0, 2)) {
+  const pair = await Promise.all(nodes.map(connect))
+  for (const player of pair) await player.join(null)
   await Promise.all(pair.map(player => player.ready()))
-  await started(pair)
+  await Promise.all(pair.map(player => player.until('the start', () => player.state.words)))
   return pair
 }
 
 let requests = 0
 /** @param {Player} player @param {unknown} value @returns {Promise<string | null>} The refusal, if any. */
 async function enter(player, value, requestId = `value-${(requests += 1)}`) {
-  for (const end = Date.now() + 60_000; Date.now() < end; await pause(100)) {
-    const { status, code, details } = await player.socket.emitWithAck('submitPlayerSelection', value, { requestId })
-    if (status === 'SUCCESS') return null
-    if (details === 'BATTLE_OWNER_TEMP_UNAVAILABLE' || details.startsWith('Too many')) continue
-    assert.equal(code, 'CHOICE_REFUSED', details)
-    return details
-  }
-  assert.fail('the value was not checked')
+  const { status, code, details } = await until('a verdict', async () => {
+    const answer = await player.ask('submitPlayerSelection', value, { requestId })
+    return !answer.details?.startsWith('Too many') && answer
+  })
+  if (status === 'SUCCESS') return null
+  assert.equal(code, 'CHOICE_REFUSED', details)
+  return details
 }
 
 /** @param {string[]} args */
-const rules = (...args) => promisify(execFile)(process.env.SERVERV2_BIN, ['rules', ...args])
+const rules = (...args) => serverv2('rules', ...args)
 
 test('a refused value changes nothing, and a retry of an accepted one is applied once', async () => {
   const [ann, bob] = await battle()
-  const [form] = await ann.ask('getAvailableSelection')
+  const [form] = await ann.ok('getAvailableSelection')
   assert.deepEqual(form, { $form: { type: 'string', title: 'Word', maxLength: 400 } })
   assert.equal(await enter(ann, '字😀', 'first'), null)
   assert.equal(await enter(ann, '字😀', 'first'), null)
@@ -128,23 +97,20 @@ test('of two equal values sent at once, one is refused with the text of the rule
 test('a private room needs no teams', async () => {
   const pair = [await connect(cluster.nodes[2]), await connect(cluster.nodes[2])]
   const [ann, bob] = pair
-  const { roomCode } = await ann.ask('createPrivateRoom', { config: {} }, { requestId: 'create' })
-  await bob.ask('joinPrivateRoom', { roomCode }, { requestId: 'join' })
-  await bob.ask('togglePrivateRoomReady', {}, { requestId: 'toggle' })
-  await bob.ask('togglePrivateRoomReady', { ready: true }, { requestId: 'stay' })
-  await ann.ask('startPrivateRoomBattle', {}, { requestId: 'start' })
-  await Promise.all(pair.map(player => player.ask('ready')))
+  const { roomCode } = await ann.ok('createPrivateRoom', { config: {} }, { requestId: 'create' })
+  await bob.ok('joinPrivateRoom', { roomCode }, { requestId: 'join' })
+  await bob.ok('togglePrivateRoomReady', {}, { requestId: 'toggle' })
+  await bob.ok('togglePrivateRoomReady', { ready: true }, { requestId: 'stay' })
+  await ann.ok('startPrivateRoomBattle', {}, { requestId: 'start' })
+  await Promise.all(pair.map(player => player.ok('ready')))
   assert.equal(await enter(bob, 'word'), null)
 })
 
 test('a value is refused until every node supports forms', async () => {
   // Only the test build has this variable.
-  const server = await startServer({ PACKS_DIR: await pack('early', RULES), SERVERV2_PRETEND_LEVEL: '8', TURN_TIME_LIMIT: '600' })
+  const server = await startServer({ PACKS_DIR: writePack('early', RULES), SERVERV2_PRETEND_LEVEL: '8', TURN_TIME_LIMIT: '600' })
   try {
-    const pair = [await connect(server), await connect(server)]
-    for (const player of pair) await player.ask('joinMatchmaking', null, { requestId: 'join' })
-    await Promise.all(pair.map(player => player.ready()))
-    await started(pair)
+    const pair = await battle([server, server])
     assert.match(await enter(pair[0], 'word'), /serverv2 cluster upgrade/)
   } finally {
     await server.stop()
@@ -154,10 +120,10 @@ test('a value is refused until every node supports forms', async () => {
 test('a bot fills in forms', async () => {
   const solo = RULES.replace('choices: () =>', 'choices: (state, seat) => seat === 1 &&').replace(', { stop: true }', '')
   const picky = solo.replace("words.includes(word) ? 'Taken.' : null", "word === 'sesame'").replace('end:', "suggest: () => ['sesame'], end:")
-  const server = await startServer({ PACKS_DIR: await pack('picky', picky), BOTS: '1', BOTS_AFTER: '1', TURN_TIME_LIMIT: '600' })
+  const server = await startServer({ PACKS_DIR: writePack('picky', picky), BOTS: '1', BOTS_AFTER: '1', TURN_TIME_LIMIT: '600' })
   try {
     const ann = await connect(server)
-    await ann.ask('joinMatchmaking', null, { requestId: 'join' })
+    await ann.join(null)
     await ann.ready()
     await ann.until('a word', () => ann.state.words?.[0] === 'sesame')
   } finally {
@@ -168,7 +134,7 @@ test('a bot fills in forms', async () => {
 test('rules test passes the example and the game in the manual', async () => {
   const manual = await readFile(new URL('../../../docs/rules.md', import.meta.url), 'utf8')
   const [, source] = /```js\n(.*?)```/s.exec(manual.split('## Write a game from scratch')[1])
-  for (const path of [WORDS, await pack('secret', source)]) {
+  for (const path of [WORDS, writePack('secret', source)]) {
     const { stdout } = await rules('test', path, '--battles', '8', '--seed', '1')
     assert.match(stdout, /No problems found/)
   }
@@ -184,14 +150,14 @@ test('rules test finds hidden values in forms and refusals, unless the player en
     end: state => state.isOver && { winner: 0 },
     hidden: () => ['sesame'],
   }`
-  const run = async (name, ...parts) => rules('test', await pack(name, game(...parts)), '--battles', '2', '--seed', '1')
+  const run = async (name, ...parts) => rules('test', writePack(name, game(...parts)), '--battles', '2', '--seed', '1')
   await assert.rejects(run('title', 'Say sesame', 'null'), { stdout: /their form/ })
   await assert.rejects(run('refusal', 'Word', "'It is sesame.'"), { stdout: /a text that validate\(\) returns/ })
   await run('quote', 'Word', "word === 'sesame' ? 'Not ' + word : null")
 })
 
 test('rules test shrinks a failing value', async () => {
-  const path = await pack('bids', `export default {
+  const path = writePack('bids', `export default {
     start: () => ({}),
     choices: () => [{ $form: { type: 'integer', minimum: 0, maximum: 100000 } }],
     choose(state, seat, bid) { if (bid >= 700) throw new Error('too much') },

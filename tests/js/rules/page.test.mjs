@@ -1,24 +1,23 @@
 // The page /rules/ in a real browser, as an author has it open beside his editor.
 
 import assert from 'node:assert/strict'
-import { cp, mkdtemp, readFile, rename, rm, writeFile } from 'node:fs/promises'
-import { tmpdir } from 'node:os'
+import { cp, readFile, rename, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { after, before, beforeEach, test } from 'node:test'
 import { fileURLToPath } from 'node:url'
 
 import { startBrowser } from '../browser.mjs'
+import { temporary } from '../programs.mjs'
 import { startServer } from '../server.mjs'
+import { DEADLINE_MS } from '../wait.mjs'
 
 const HARBOUR = fileURLToPath(new URL('../../../examples/harbour/', import.meta.url))
-const DEADLINE_MS = 60_000
 const MARKUP = '<img src=x onerror="document.title=1">'
 /** What can be chosen now. */
 const OFFERS = '.asked .offers button'
 
 let browser
 let server
-let folder
 let rules
 /** The rules as the example has them. */
 let original
@@ -26,7 +25,7 @@ let page
 let complaints
 
 before(async () => {
-  folder = await mkdtemp(join(tmpdir(), 'serverv2-rules-'))
+  const folder = temporary()
   for (const name of ['rules.js', 'rules.js.map']) await cp(join(HARBOUR, name), join(folder, name))
   // A look loads late and moves the buttons below it. play.test.mjs covers looks.
   const manifest = JSON.parse(await readFile(join(HARBOUR, 'pack.json'), 'utf8'))
@@ -38,7 +37,6 @@ before(async () => {
 after(async () => {
   await browser?.close()
   await server?.stop()
-  await rm(folder, { recursive: true, force: true })
 })
 
 beforeEach(async () => {

@@ -2,20 +2,18 @@
 // SCREENSHOTS names a directory for pictures of the pages.
 
 import assert from 'node:assert/strict'
-import { execFile } from 'node:child_process'
-import { appendFile, mkdir, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises'
-import { tmpdir } from 'node:os'
+import { appendFile, mkdir, readFile, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { after, afterEach, before, beforeEach, test } from 'node:test'
 import { fileURLToPath } from 'node:url'
-import { promisify } from 'node:util'
 
 import { startBrowser } from '../browser.mjs'
-import { Node } from '../server.mjs'
+import { temporary } from '../programs.mjs'
+import { Node, PATIENT, serverv2 } from '../server.mjs'
+import { DEADLINE_MS } from '../wait.mjs'
 
 /** @import { Browser, Page } from 'playwright-core' */
 
-const DEADLINE_MS = 90_000
 /** Time for a look to adapt to the window before a screenshot. */
 const SETTLE_MS = 400
 const MARKUP = '<img src=x onerror=alert(1)>'
@@ -30,22 +28,19 @@ const home = process.cwd()
 let browser
 /** @type {Node | undefined} */
 let server
-let directory = ''
 /** @type {string[]} */
 let complaints = []
 
 before(async () => (browser = await startBrowser()))
 after(() => browser?.close())
 beforeEach(async () => {
-  directory = await mkdtemp(join(tmpdir(), 'serverv2-play-'))
-  process.chdir(directory)
+  process.chdir(temporary())
   complaints = []
 })
 afterEach(async () => {
   await Promise.all(browser.contexts().map(context => context.close()))
   await server?.terminate()
   process.chdir(home)
-  await rm(directory, { recursive: true, force: true, maxRetries: 10 })
   server?.assertNoPanic()
   assert.deepEqual(complaints, [])
 })
@@ -58,10 +53,10 @@ afterEach(async () => {
 async function run(line, ...more) {
   const [program, ...args] = [...line.split(' '), ...more]
   assert.equal(program, 'serverv2')
-  if (args[0] !== 'dev') return void (await promisify(execFile)(String(process.env.SERVERV2_BIN), args))
+  if (args[0] !== 'dev') return void (await serverv2(...args))
   await server?.terminate()
   server?.assertNoPanic()
-  server = new Node([...args, '--port', '0'])
+  server = new Node([...args, '--port', '0'], PATIENT)
   await server.start()
 }
 
@@ -162,9 +157,7 @@ test('the manual leads from an empty directory to a battle with a friend that su
   await look(bob).getByText('3 in the right place').waitFor()
   assert.doesNotMatch(await look(bob).locator('body').innerText(), /z/i, 'the secret is hidden')
 
-  const status = async () => (await (await fetch(`${server.url}/cluster/status`)).json()).raft.leader
-  let leader = await status()
-  while (!leader) leader = await status()
+  const leader = await server.leader()
   process.kill(nodes.find(({ node }) => node === leader).pid, 'SIGKILL')
   await say(look(bob), 'Your guess', 'quarts')
   await look(bob).getByText('5 in the right place').waitFor()

@@ -1,21 +1,14 @@
 // Every way into a battle checks teams alike, with both engines, and a new pack checks those who wait. On three nodes.
 
 import assert from 'node:assert/strict'
-import { execFile } from 'node:child_process'
-import { mkdir, mkdtemp, rm, writeFile } from 'node:fs/promises'
-import { tmpdir } from 'node:os'
-import { dirname, join } from 'node:path'
+import { join } from 'node:path'
 import { after, afterEach, before, describe, test } from 'node:test'
-import { promisify } from 'node:util'
 
-import { io } from 'socket.io-client'
-
-import { BattleClient } from '../../../web/client/client.js'
-import { open, within } from '../fighter.mjs'
-import { createGuest, startCluster, startServer } from '../server.mjs'
-
-const LOOK_MS = 50
-const RETRYABLE = ['Failed to add to matchmaking queue', 'CLUSTER_UNAVAILABLE']
+import { Client, closeClients } from '../npm-client.mjs'
+import { closeAll, Guest } from '../player.mjs'
+import { temporary } from '../programs.mjs'
+import { createGuest, PATIENT, startCluster, startServer, writeFiles } from '../server.mjs'
+import { until } from '../wait.mjs'
 
 const stats = value => Object.fromEntries(['hp', 'atk', 'def', 'spa', 'spd', 'spe'].map(key => [key, value]))
 const pet = changes => ({ name: 'Rex', species: 'pet_ember', level: 50, evs: stats(0), ivs: stats(31), nature: 'Hardy', skills: ['skill_spark'], ...changes })
@@ -57,102 +50,55 @@ const scripted = (id, species) => ({
 })
 
 const ENGINES = { builtin, scripted }
-let folder, cluster
-const everybody = []
+const folder = temporary()
+let cluster
 
 before(async () => {
-  folder = await mkdtemp(join(tmpdir(), 'serverv2-teams-'))
   for (const [engine, files] of Object.entries(ENGINES)) {
-    await write(`${engine}-autumn`, { ...files(`${engine}-autumn`, ['pet_ember', 'pet_frost']), ...ruleSets(120, ['open', 'harvest']) })
-    await write(`${engine}-winter`, { ...files(`${engine}-winter`, ['pet_frost']), ...ruleSets(90, ['open']) })
+    const write = (id, species, sets) => writeFiles({ ...files(id, species), ...sets }, join(folder, id))
+    write(`${engine}-autumn`, ['pet_ember', 'pet_frost'], ruleSets(120, ['open', 'harvest']))
+    write(`${engine}-winter`, ['pet_frost'], ruleSets(90, ['open']))
   }
-  cluster = await startCluster({ PACKS_DIR: folder })
+  // The setting would override the clocks of the rule sets.
+  cluster = await startCluster({ ...PATIENT, TURN_TIME_LIMIT: undefined, PACKS_DIR: folder })
 })
 afterEach(async () => {
-  for (const it of everybody.splice(0)) it.close()
-  await until('empty queue', async () => (await tickets()).length === 0)
+  closeAll()
+  closeClients()
+  await until('an empty queue', async () => (await cluster.nodes[0].operate('queue', 'list')).tickets.length === 0)
 })
-after(async () => {
-  await cluster?.stop()
-  await rm(folder, { recursive: true, force: true })
-})
-
-async function write(pack, files) {
-  for (const [name, text] of Object.entries(files)) {
-    await mkdir(dirname(join(folder, pack, name)), { recursive: true })
-    await writeFile(join(folder, pack, name), text)
-  }
-}
-
-async function operate(node, ...args) {
-  const data = node.args[node.args.indexOf('--data-dir') + 1]
-  const { stdout } = await promisify(execFile)(process.env.SERVERV2_BIN, [...args, '--json', '--data-dir', data])
-  return JSON.parse(stdout)
-}
-
-const tickets = async () => (await operate(cluster.nodes[0], 'queue', 'list')).tickets
+after(() => cluster?.stop())
 
 /** Returns when every node checks teams for this pack: a guest made through a node is behind it in the log. */
 async function activate(pack) {
-  await operate(cluster.nodes[0], 'cluster', 'activate-pack', pack)
+  await cluster.nodes[0].operate('cluster', 'activate-pack', pack)
   await Promise.all(cluster.nodes.map(({ url }) => createGuest(url)))
 }
 
-/** Gives the first truthy value of the condition. */
-async function until(what, condition) {
-  let isOver = false
-  const looking = async () => {
-    while (!isOver) {
-      const value = await condition()
-      if (value) return value
-      await new Promise(resolve => setTimeout(resolve, LOOK_MS))
-    }
+/** A guest who builds payloads of both shapes. */
+class Entrant extends Guest {
+  /** Gives the details of a refusal. */
+  async refused(name, ...args) {
+    const answer = await this.ask(name, ...args)
+    assert.equal(answer.status, 'ERROR', name)
+    return answer.details
   }
-  return await within(what, looking()).finally(() => (isOver = true))
+
+  has = name => this.heard(name).length > 0
+  bare = (team, more) => ({ id: this.id, name: 'Ann', team, ...more })
+  wrapped = (team, more) => ({ playerSchema: this.bare(team), ...more })
+  started = () => this.until('start', () => this.events.some(([, event]) => event?.data?.status === 'started'))
 }
 
-/** A connected guest at this node. */
-async function guest({ url }) {
-  const id = (await createGuest(url)).playerId
-  const heard = []
-  const socket = open(url, { playerId: id, sessionId: `tab-${id}` }, ['websocket'], socket => {
-    socket.onAny((name, data) => heard.push({ name: data?.type ?? name, data }))
-    socket.on('ping', () => socket.emit('pong'))
-  })
-  everybody.push(socket)
-  const ask = async (name, ...args) => {
-    const answer = await within(`answer to ${name}`, socket.emitWithAck(name, ...args))
-    return RETRYABLE.includes(answer.details) ? await ask(name, ...args) : answer
-  }
-  return {
-    id,
-    heard,
-    /** Gives the data of a success. */
-    async does(name, ...args) {
-      const answer = await ask(name, ...args)
-      assert.equal(answer.status, 'SUCCESS', `${name}: ${JSON.stringify(answer)}`)
-      return answer.data
-    },
-    /** Gives the details of a refusal. */
-    async refused(name, ...args) {
-      const answer = await ask(name, ...args)
-      assert.equal(answer.status, 'ERROR', name)
-      return answer.details
-    },
-    has: name => heard.some(it => it.name === name),
-    hears: async name => (await until(name, () => heard.findLast(it => it.name === name))).data,
-    bare: (team, more) => ({ id, name: 'Ann', team, ...more }),
-    wrapped: (team, more) => ({ playerSchema: { id, name: 'Ann', team }, ...more }),
-  }
-}
-
+/** A request without an id must not be sent again just because its ack is late. */
+const guest = ({ url }) => Entrant.create(url, { resends: true, retries: 0 })
 const guests = (...nodes) => Promise.all(nodes.map(at => guest(cluster.nodes[at])))
 
 /** Begins the battle that they have, and gives its time for a turn. */
 async function begin(pair) {
-  await Promise.all(pair.map(it => it.does('ready')))
+  await Promise.all(pair.map(it => it.ok('ready')))
   await Promise.all(pair.map(it => it.hears('TURN_ACTION')))
-  return (await pair[0].does('getTimerConfig')).turnTimeLimit
+  return (await pair[0].ok('getTimerConfig')).turnTimeLimit
 }
 
 async function matched(pair) {
@@ -162,15 +108,8 @@ async function matched(pair) {
 }
 
 async function room(host, friend, config = {}) {
-  const { roomCode } = await host.does('createPrivateRoom', { config })
-  await friend.does('joinPrivateRoom', { roomCode })
-}
-
-async function npmClient({ url }) {
-  const client = new BattleClient(io, { url, playerId: (await createGuest(url)).playerId, assign: false })
-  everybody.push(client)
-  await client.connect()
-  return client
+  const { roomCode } = await host.ok('createPrivateRoom', { config })
+  await friend.ok('joinPrivateRoom', { roomCode })
 }
 
 for (const engine of Object.keys(ENGINES)) {
@@ -187,10 +126,10 @@ for (const engine of Object.keys(ENGINES)) {
         assert.match(await refusal(['one']), /^Invalid player data: Expected object/)
         assert.equal(await refusal([pet({ species: 'pet_other' })]), 'Failed to validate player data')
 
-        await ann.does('joinMatchmaking', ann[shape]([pet()]))
-        await cat.does('joinMatchmaking', cat[shape]([pet({ level: 100 })], { ruleSetId: 'open' }))
-        await bob.does('joinMatchmaking', bob[otherShape]([pet()]))
-        await dan.does('joinMatchmaking', dan[otherShape]([pet()], { ruleSetId: 'open' }))
+        await ann.ok('joinMatchmaking', ann[shape]([pet()]))
+        await cat.ok('joinMatchmaking', cat[shape]([pet({ level: 100 })], { ruleSetId: 'open' }))
+        await bob.ok('joinMatchmaking', bob[otherShape]([pet()]))
+        await dan.ok('joinMatchmaking', dan[otherShape]([pet()], { ruleSetId: 'open' }))
         assert.deepEqual([await matched([ann, bob]), await matched([cat, dan])], [120, 77])
       }
     })
@@ -206,22 +145,22 @@ for (const engine of Object.keys(ENGINES)) {
       }
       for (let battle = 0; battle < 2; battle += 1) {
         await refusesAll(bob, 'togglePrivateRoomReady', 'team')
-        await bob.does('togglePrivateRoomReady', { team: [pet()] })
+        await bob.ok('togglePrivateRoomReady', { team: [pet()] })
         await ann.hears('playerReady')
         await refusesAll(ann, 'startPrivateRoomBattle', 'hostTeam')
-        for (const it of [ann, bob]) it.heard.length = 0
-        await ann.does('startPrivateRoomBattle', { hostTeam: [pet()] })
-        await until('start', () => bob.heard.some(({ data }) => data?.data?.status === 'started'))
+        for (const it of [ann, bob]) it.events.length = 0
+        await ann.ok('startPrivateRoomBattle', { hostTeam: [pet()] })
+        await bob.started()
         assert.equal(await begin([ann, bob]), 120)
-        await bob.does('submitPlayerSelection', (await bob.does('getAvailableSelection'))[0])
-        await ann.does('submitPlayerSelection', { type: 'surrender', player: ann.id })
+        await bob.ok('submitPlayerSelection', (await bob.ok('getAvailableSelection'))[0])
+        await ann.ok('submitPlayerSelection', { type: 'surrender', player: ann.id })
         await Promise.all([ann, bob].map(it => it.hears('battleFinished')))
       }
-      await ann.does('updatePrivateRoomRuleSet', { ruleSetId: 'open' })
+      await ann.ok('updatePrivateRoomRuleSet', { ruleSetId: 'open' })
       await bob.hears('ruleSetChanged')
-      await bob.does('togglePrivateRoomReady', { team: [pet({ level: 100 })] })
+      await bob.ok('togglePrivateRoomReady', { team: [pet({ level: 100 })] })
       await ann.hears('playerReady')
-      await ann.does('updatePrivateRoomRuleSet', { ruleSetId: 'cup' })
+      await ann.ok('updatePrivateRoomRuleSet', { ruleSetId: 'cup' })
       assert.match(await ann.refused('startPrivateRoomBattle', { hostTeam: [pet()] }), /has level 100/)
     })
 
@@ -229,17 +168,17 @@ for (const engine of Object.keys(ENGINES)) {
       test(`a new ${next} pack drops the tickets that no longer fit and keeps the others`, async () => {
         await activate(`${engine}-autumn`)
         const [unknownPet, goneSet, fits, newcomer] = await guests(1, 2, 1, 0)
-        await unknownPet.does('joinMatchmaking', unknownPet.wrapped([pet()], { ruleSetId: 'open' }))
-        await goneSet.does('joinMatchmaking', goneSet.wrapped(FROST, { ruleSetId: 'harvest' }))
-        await fits.does('joinMatchmaking', fits.bare(FROST))
+        await unknownPet.ok('joinMatchmaking', unknownPet.wrapped([pet()], { ruleSetId: 'open' }))
+        await goneSet.ok('joinMatchmaking', goneSet.wrapped(FROST, { ruleSetId: 'harvest' }))
+        await fits.ok('joinMatchmaking', fits.bare(FROST))
         await activate(`${next}-winter`)
-        await newcomer.does('joinMatchmaking', newcomer.wrapped(FROST))
+        await newcomer.ok('joinMatchmaking', newcomer.wrapped(FROST))
 
         assert.deepEqual(await unknownPet.hears('matchmakingError'), { status: 'ERROR', code: 'VALIDATION_ERROR', details: 'Failed to validate player data' })
         assert.equal((await goneSet.hears('matchmakingError')).details, 'The rule set harvest no longer exists')
         await Promise.all([unknownPet, goneSet].map(it => it.hears('roomClosed')))
         assert.equal(await matched([fits, newcomer]), 90, 'the clocks of the new pack')
-        assert.equal((await fits.does('getState')).players[0].id, fits.id, 'the older ticket has kept its place')
+        assert.equal((await fits.ok('getState')).players[0].id, fits.id, 'the older ticket has kept its place')
         assert.ok(![fits, newcomer].some(it => it.has('matchmakingError') || it.has('roomClosed')))
       })
 
@@ -248,7 +187,7 @@ for (const engine of Object.keys(ENGINES)) {
         const [ann, unknownPet, cat, goneSet, eve, fits] = await guests(0, 1, 1, 2, 2, 0)
         for (const [host, friend, ruleSetId, team] of [[ann, unknownPet, 'cup', [pet()]], [cat, goneSet, 'harvest', FROST], [eve, fits, 'cup', FROST]]) {
           await room(host, friend, { ruleSetId })
-          await friend.does('togglePrivateRoomReady', { team })
+          await friend.ok('togglePrivateRoomReady', { team })
         }
         await activate(`${next}-winter`)
 
@@ -258,8 +197,8 @@ for (const engine of Object.keys(ENGINES)) {
         assert.match(await goneSet.refused('togglePrivateRoomReady', { team: FROST }), /harvest no longer exists/)
         await ann.refused('startPrivateRoomBattle', { hostTeam: FROST })
 
-        await eve.does('startPrivateRoomBattle', { hostTeam: FROST })
-        await until('start', () => fits.heard.some(({ data }) => data?.data?.status === 'started'))
+        await eve.ok('startPrivateRoomBattle', { hostTeam: FROST })
+        await fits.started()
         assert.equal(await begin([eve, fits]), 90)
         assert.ok(![ann, eve, fits].some(it => it.has('matchmakingError')))
       })
@@ -267,21 +206,21 @@ for (const engine of Object.keys(ENGINES)) {
 
     test('the npm client names a rule set, and hears when its team no longer fits', async () => {
       await activate(`${engine}-autumn`)
-      const client = await npmClient(cluster.nodes[1])
+      const client = await Client.create(cluster.nodes[1].url, { assign: false })
       const strong = { name: 'Ann', team: [pet({ level: 100 })] }
       await assert.rejects(client.join(strong), /has level 100/)
       await client.join(strong, { ruleSetId: 'open' })
-      const told = new Promise(resolve => client.on('matchmakingError', resolve))
+      const told = client.next('matchmakingError')
       await activate(`${engine}-winter`)
-      assert.equal((await within('refusal', told)).details, 'Failed to validate player data')
+      assert.equal((await told).details, 'Failed to validate player data')
     })
 
     test('a bot joins the queue of each player who waits', async t => {
       const server = await startServer({ PACKS_DIR: join(folder, `${engine}-autumn`), BOTS: '2', BOTS_AFTER: '0' })
       t.after(server.stop)
       const [ann, bob] = [await guest(server), await guest(server)]
-      await ann.does('joinMatchmaking', ann.wrapped([pet({ level: 100 })], { ruleSetId: 'open' }))
-      await bob.does('joinMatchmaking', bob.bare([pet()]))
+      await ann.ok('joinMatchmaking', ann.wrapped([pet({ level: 100 })], { ruleSetId: 'open' }))
+      await bob.ok('joinMatchmaking', bob.bare([pet()]))
       for (const [player, turn] of [[ann, 77], [bob, 120]]) {
         assert.match((await player.hears('matchSuccess')).data.opponent.name, /\(bot\)$/)
         assert.equal(await begin([player]), turn)
@@ -293,9 +232,9 @@ for (const engine of Object.keys(ENGINES)) {
 test('scripted rules get the pets with ids, and with the keys that the server does not know', async () => {
   await activate('scripted-autumn')
   const pair = await guests(0, 1)
-  for (const it of pair) await it.does('joinMatchmaking', it.wrapped([pet({ item: { uses: 2 } })]))
+  for (const it of pair) await it.ok('joinMatchmaking', it.wrapped([pet({ item: { uses: 2 } })]))
   await matched(pair)
-  const [{ id, ...sent }] = (await pair[0].does('getState')).players[0].team
+  const [{ id, ...sent }] = (await pair[0].ok('getState')).players[0].team
   assert.deepEqual(sent, pet({ item: { uses: 2 } }))
   assert.match(id, /^[\w-]{21}$/)
 })

@@ -6,7 +6,7 @@ import { test } from 'node:test'
 import { withDuel } from '../support/battle.mjs'
 import { API, answers, bodyOf, send } from '../support/http.mjs'
 import { NOBODY } from '../support/players.mjs'
-import { pause, within } from '../support/socket.mjs'
+import { until } from '../support/socket.mjs'
 
 const CASUAL = 'casual_standard_ruleset'
 const ENTRY = ['draws', 'elo_rating', 'games_played', 'highest_elo', 'losses', 'player_id', 'player_name', 'win_rate', 'wins']
@@ -20,13 +20,7 @@ const elo = async path => {
 }
 
 /** The ratings of a player whose battle has just ended: it is over for him a moment before the log says so. */
-async function rated(player) {
-  for (;;) {
-    const ratings = await elo(`player/${player}`)
-    if (ratings.length > 0) return ratings
-    await pause(20)
-  }
-}
+const rated = player => until('a rating', () => elo(`player/${player}`).then(ratings => ratings.length > 0 && ratings))
 
 export function tests() {
   test(
@@ -38,7 +32,7 @@ export function tests() {
         [a, 1184, 0, 1],
         [b, 1216, 1, 0],
       ]) {
-        const [{ rank, created_at, updated_at, ...row }] = await within('a rating', rated(player.id))
+        const [{ rank, created_at, updated_at, ...row }] = await rated(player.id)
         assert.ok(rank >= 1)
         for (const time of [created_at, updated_at]) assert.match(time, TIME)
         const numbers = { elo_rating: rating, games_played: 1, wins, losses, draws: 0, highest_elo: Math.max(rating, 1200) }

@@ -5,7 +5,7 @@ import { test } from 'node:test'
 
 import { nodes, quickNodes, without } from '../support/environment.mjs'
 import { API, answers, bodyOf, send } from '../support/http.mjs'
-import { pause, within } from '../support/socket.mjs'
+import { until } from '../support/socket.mjs'
 
 const ISO = /^\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d\.\d{3}Z$/
 const STATS = {
@@ -131,14 +131,8 @@ export function tests() {
   for (const name of NAMES) {
     test(`8.6 GET /metrics has ${name}, labelled with instance_id`, async () => {
       const shown = async () => (await send('GET', '/metrics')).text.split('\n').filter(line => line.startsWith(name))
-      const found = (async () => {
-        for (;;) {
-          const lines = await shown()
-          if (lines.length > 0) return lines
-          await pause(300)
-        }
-      })()
-      for (const line of await within(name, found)) assert.match(line, /instance_id="[^"]+"/)
+      const found = await until(name, () => shown().then(lines => lines.length > 0 && lines))
+      for (const line of found) assert.match(line, /instance_id="[^"]+"/)
     })
   }
 }

@@ -7,7 +7,7 @@ import { duel } from '../support/battle.mjs'
 import { quickNodes, reports, without } from '../support/environment.mjs'
 import { API, answers, bodyOf, send } from '../support/http.mjs'
 import { NOBODY, guest, nanoid } from '../support/players.mjs'
-import { pause, within } from '../support/socket.mjs'
+import { until } from '../support/socket.mjs'
 import { LONG_LIFE, plain } from '../support/teams.mjs'
 
 const { reports: skip } = without
@@ -55,14 +55,7 @@ const get = async (path, options) => {
 
 /** Asks until the answer is as wanted: a report is written when its battle is over. */
 async function eventually(what, path, wanted, options) {
-  const asking = async () => {
-    for (;;) {
-      const found = await get(path, options)
-      if (wanted(found)) return found.body
-      await pause(100)
-    }
-  }
-  return await within(what, asking())
+  return (await until(what, () => get(path, options).then(found => wanted(found) && found))).body
 }
 
 /** A battle that B wins because A gives up. */

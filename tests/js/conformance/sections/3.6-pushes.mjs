@@ -4,6 +4,8 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 
 import { duel, withPair } from '../support/battle.mjs'
+import { nodes } from '../support/environment.mjs'
+import { timed } from '../support/lag.mjs'
 import { NANOID, guest } from '../support/players.mjs'
 import { Connection, pause } from '../support/socket.mjs'
 
@@ -11,12 +13,11 @@ export function tests() {
   test('3.6 updateState: every 10 s, bare, and once per period however many nodes there are (quirk, fixed)', async () => {
     const { playerId } = await guest()
     const connection = await Connection.open({ query: { playerId } })
-    const { arg } = await connection.push('updateState')
-    assert.deepEqual(Object.keys(arg).sort(), ['matchmakingQueue', 'onlinePlayers', 'playersInRooms', 'rooms'])
-    const place = connection.events.findIndex(({ name }) => name === 'updateState')
-    const second = await connection.push('updateState', () => true, place + 1)
-    const apart = second.at - connection.events[place].at
-    assert.ok(Math.abs(apart - 10_000) < 2_500, `${apart} ms apart`)
+    const { lag } = await timed(nodes, () => connection.seen('second updateState', () => connection.count('updateState') >= 2))
+    const [first, second] = connection.events.filter(({ name }) => name === 'updateState')
+    assert.deepEqual(Object.keys(first.arg).sort(), ['matchmakingQueue', 'onlinePlayers', 'playersInRooms', 'rooms'])
+    const apart = second.at - first.at
+    assert.ok(Math.abs(apart - 10_000) < 2_500 + lag, `${apart} ms apart`)
     connection.close()
   })
 

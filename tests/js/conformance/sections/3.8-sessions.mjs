@@ -5,6 +5,7 @@ import { test } from 'node:test'
 
 import { Player, alone, duel, emptyQueue, pair } from '../support/battle.mjs'
 import { anyNode, quickGrace, quickNodes, without } from '../support/environment.mjs'
+import { timed } from '../support/lag.mjs'
 import { NOBODY } from '../support/players.mjs'
 import { pause } from '../support/socket.mjs'
 
@@ -96,17 +97,18 @@ export function tests() {
       async () => {
         const { a, b, room, close } = await start({ among: quickNodes })
         // Clocks of 2 s would end it too: nobody is to be late.
-        const left = performance.now()
-        a.close()
-        const end = await b.connection.push('battleEvent', ({ type }) => type === 'BATTLE_END')
+        const { value: end, took, lag } = await timed(quickNodes, () => {
+          a.close()
+          return b.connection.push('battleEvent', ({ type }) => type === 'BATTLE_END')
+        })
         const closed = await b.connection.push('roomClosed')
-        const after = end.at - left - quickGrace * 1000
+        const after = took - quickGrace * 1000
         assert.deepEqual(end.arg.data, { winner: b.id, reason: 'surrender' })
         assert.ok(Number.isInteger(end.arg.sequenceId))
         assert.ok(end.arg.stateDelta, 'the end changes the state')
         assert.deepEqual(closed.arg, { roomId: room })
         assert.ok(b.connection.events.indexOf(end) < b.connection.events.indexOf(closed))
-        assert.ok(after > -200 && after < ABOUT_A_SECOND_MS, `${after} ms after the grace`)
+        assert.ok(after > -200 && after < ABOUT_A_SECOND_MS + lag, `${after} ms after the grace`)
         if (start === pair) assert.ok(Array.isArray(end.arg.stateDelta.players), 'the whole state is its delta')
         await b.fails('getState', [], 'GET_STATE_ERROR', 'BATTLE_NOT_FOUND')
         await pause(500)
@@ -125,7 +127,7 @@ export function tests() {
     const { a, b, close } = await duel()
     await a.submit((await a.available())[0])
     a.close()
-    await pause(300)
+    await b.connection.push('opponentDisconnected')
     assert.equal(
       b.connection.count('battleEvent', ({ type }) => type === 'BATTLE_END'),
       0,
@@ -145,7 +147,7 @@ export function tests() {
   test('3.10 a new session of the player, who was away, takes the place of the old one', async () => {
     const { a, b, close } = await duel()
     a.close()
-    await pause(300)
+    await b.connection.push('opponentDisconnected')
     await a.connect({ session: 'another-tab' })
     const { sequenceId, ...state } = await a.ok('getState')
     assert.equal(state.status, 'On')
@@ -158,7 +160,7 @@ export function tests() {
   test('10.1 a seed client that comes back and queues again leaves its old battle first', async () => {
     const { a, b, room, close } = await duel()
     a.close()
-    await pause(300)
+    await b.connection.push('opponentDisconnected')
     // It names no session.
     await a.connect({ session: null })
     await alone(a.among, async () => {

@@ -5,6 +5,7 @@ import { test } from 'node:test'
 
 import { asks, duel, withDuel, withPair } from '../support/battle.mjs'
 import { quickNodes, without } from '../support/environment.mjs'
+import { timed } from '../support/lag.mjs'
 import { NOBODY } from '../support/players.mjs'
 import { pause } from '../support/socket.mjs'
 import { LONG_LIFE, plain } from '../support/teams.mjs'
@@ -17,8 +18,9 @@ const EARLY_MS = 500
 
 const states = player => player.ok('getAllPlayerTimerStates')
 const limits = async player => await player.ok('getTimerConfig')
-/** Time since the match, ms. No clock has run for longer, because the player sends `ready` after it. */
-const sinceMatch = async player => performance.now() - (await player.connection.push('matchSuccess')).at
+/** Time from the match to the first message of a type, ms. No clock has run for longer, because the player sends `ready` after it. */
+const sinceMatch = async (player, type) =>
+  (await player.connection.push('battleEvent', message => message.type === type)).at - (await player.connection.push('matchSuccess')).at
 const steady = { among: quickNodes, a: { team: plain('quick', LONG_LIFE) }, b: { team: plain('slow', LONG_LIFE) } }
 
 export function tests() {
@@ -106,12 +108,11 @@ export function tests() {
     const { a, b, asked, close } = await duel(steady)
     const { turnTimeLimit } = await limits(a)
     const first = await Promise.all([a.available(), b.available()])
-    const began = performance.now()
-    await Promise.all([a.type('TURN_END', asked), b.type('TURN_END', asked)])
-    const took = performance.now() - began
-    assert.ok((await sinceMatch(a)) > turnTimeLimit * 1000 - EARLY_MS, `too early: ${took} ms`)
-    assert.ok(took < turnTimeLimit * 1000 + LATE_MS, `${took} ms`)
-    const used = a.story.filter(({ message }) => message.type === 'SKILL_USE').map(({ message }) => message.data.skill)
+    const { value: [end], took, lag } = await timed(quickNodes, () => Promise.all([a, b].map(it => it.type('TURN_END', asked))))
+    assert.ok((await sinceMatch(a, 'TURN_END')) > turnTimeLimit * 1000 - EARLY_MS, `too early: ${took} ms`)
+    assert.ok(took < turnTimeLimit * 1000 + LATE_MS + lag, `${took} ms`)
+    const turn = a.story.map(({ message }) => message).filter(({ sequenceId }) => sequenceId < end.sequenceId)
+    const used = turn.filter(({ type }) => type === 'SKILL_USE').map(({ data }) => data.skill)
     assert.deepEqual(used, [first[0][0].skill, first[1][0].skill])
     close()
   })
@@ -120,13 +121,13 @@ export function tests() {
     const { a, asked, close } = await duel(steady)
     const { turnTimeLimit } = await limits(a)
     const expectedDuration = 2_000
-    const began = performance.now()
-    await a.ok('startAnimation', { source: NOBODY, expectedDuration, ownerId: a.id })
-    await a.type('TURN_END', asked)
-    const took = performance.now() - began
+    const { took, lag } = await timed(quickNodes, async () => {
+      await a.ok('startAnimation', { source: NOBODY, expectedDuration, ownerId: a.id })
+      await a.type('TURN_END', asked)
+    })
     const held = expectedDuration + 1_000
-    assert.ok((await sinceMatch(a)) > held + turnTimeLimit * 1000 - EARLY_MS, `too early: ${took} ms`)
-    assert.ok(took < held + turnTimeLimit * 1000 + LATE_MS, `${took} ms`)
+    assert.ok((await sinceMatch(a, 'TURN_END')) > held + turnTimeLimit * 1000 - EARLY_MS, `too early: ${took} ms`)
+    assert.ok(took < held + turnTimeLimit * 1000 + LATE_MS + lag, `${took} ms`)
     close()
   })
 
@@ -141,13 +142,11 @@ export function tests() {
         await b.choose()
       }
     })()
-    const began = performance.now()
-    const end = await a.type('BATTLE_END')
-    const took = performance.now() - began
+    const { value: end, took, lag } = await timed(quickNodes, () => a.type('BATTLE_END'))
     assert.deepEqual(end.data, { winner: b.id, reason: 'total_time_timeout' })
     assert.deepEqual((await playing).data, end.data)
-    assert.ok((await sinceMatch(a)) > totalTimeLimit * 1000 - EARLY_MS, `too early: ${took} ms`)
-    assert.ok(took < (totalTimeLimit + turnTimeLimit) * 1000 + LATE_MS, `${took} ms`)
+    assert.ok((await sinceMatch(a, 'BATTLE_END')) > totalTimeLimit * 1000 - EARLY_MS, `too early: ${took} ms`)
+    assert.ok(took < (totalTimeLimit + turnTimeLimit) * 1000 + LATE_MS + lag, `${took} ms`)
     assert.deepEqual((await a.connection.push('roomClosed')).arg, { roomId: room })
     close()
   })

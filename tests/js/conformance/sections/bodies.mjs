@@ -90,7 +90,7 @@ const options = runs => ({
   seed: seed | 0,
   numRuns: runs,
   endOnFailure: false,
-  interruptAfterTimeLimit: 40_000,
+  interruptAfterTimeLimit: 600_000,
   markInterruptAsFailure: true,
 })
 

@@ -8,7 +8,7 @@ import { duel, withDuel, withPlayers } from '../support/battle.mjs'
 import { quickNodes, without } from '../support/environment.mjs'
 import { Page } from '../support/page.mjs'
 import { NOBODY } from '../support/players.mjs'
-import { pause, within } from '../support/socket.mjs'
+import { until } from '../support/socket.mjs'
 import { plain } from '../support/teams.mjs'
 
 const pages = { a: { kind: Page }, b: { kind: Page } }
@@ -29,16 +29,12 @@ async function lags(page, choice) {
 }
 
 /** Waits until a battle can't be asked for any more. */
-async function removed(page) {
-  const asking = async () => {
-    for (;;) {
-      const answer = await page.ask('getState')
-      if (answer.status === 'ERROR') return [answer.code, answer.details]
-      assert.equal(answer.data.status, 'Ended')
-      await pause(200)
-    }
-  }
-  return await within('removed battle', asking())
+function removed(page) {
+  return until('the removal of the battle', async () => {
+    const answer = await page.ask('getState')
+    if (answer.status === 'ERROR') return [answer.code, answer.details]
+    assert.equal(answer.data.status, 'Ended')
+  })
 }
 
 export function tests() {

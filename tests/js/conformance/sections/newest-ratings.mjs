@@ -5,10 +5,11 @@ import { test } from 'node:test'
 
 import { duel } from '../support/battle.mjs'
 import { API, answers, bodyOf, send } from '../support/http.mjs'
+import { timed } from '../support/lag.mjs'
 import { CASUAL, COMPETITIVE, Page } from '../support/page.mjs'
 import { NOBODY } from '../support/players.mjs'
 import { gathered } from '../support/rooms.mjs'
-import { pause, within } from '../support/socket.mjs'
+import { until } from '../support/socket.mjs'
 import { complete, plain } from '../support/teams.mjs'
 
 const TIME = /^\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d(\.\d+)?(\+00:00|Z)$/
@@ -28,28 +29,24 @@ async function dataOf(path, options) {
 
 /** Waits until a node knows of so many rated battles of a player. */
 async function rated(player, games, options) {
-  const asking = async () => {
-    for (;;) {
-      const rows = await dataOf(`/elo/player/${player.id}`, options)
-      if (rows.reduce((sum, row) => sum + row.games_played, 0) === games) return rows
-      await pause(20)
-    }
-  }
-  return await within('new rating', asking(), SOON_MS)
+  const isCounted = rows => rows.reduce((sum, row) => sum + row.games_played, 0) === games && rows
+  const asking = () => until('the new rating', () => dataOf(`/elo/player/${player.id}`, options).then(isCounted))
+  const { value, took, lag } = await timed(player.among, asking)
+  assert.ok(took < SOON_MS + lag, `rated after ${took} ms`)
+  return value
 }
 
 /** The whole leaderboard, once these are on it. */
-async function ranked(players) {
-  for (;;) {
+function ranked(players) {
+  return until('the players on the leaderboard', async () => {
     const rows = []
     let page
     do {
       page = await dataOf(`/elo/leaderboard/${COMPETITIVE}?limit=100&offset=${rows.length}`)
       rows.push(...page.data)
     } while (page.has_more)
-    if (players.every(({ id }) => rows.some(({ player_id }) => player_id === id))) return rows
-    await pause(50)
-  }
+    return players.every(({ id }) => rows.some(({ player_id }) => player_id === id)) && rows
+  })
 }
 
 /** A battle that A wins at the first blow. */
@@ -133,7 +130,7 @@ export function tests() {
   test('1.11 the leaderboard of competitive players, through any node (row 39)', async () => {
     const { a, b, close } = await won({ rules: COMPETITIVE, teams: [complete(0), complete(2)], surrenders: true })
     await Promise.all([rated(a, 1), rated(b, 1)])
-    const data = await within('both on the board', ranked([a, b]))
+    const data = await ranked([a, b])
     for (const [{ id, name }, result] of [
       [a, { elo_rating: 1216, wins: 1, losses: 0, win_rate: 100, highest_elo: 1216 }],
       [b, { elo_rating: 1184, wins: 0, losses: 1, win_rate: 0, highest_elo: 1200 }],

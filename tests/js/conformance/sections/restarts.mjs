@@ -12,7 +12,6 @@ import { Roommate } from '../support/rooms.mjs'
 import { Connection, until } from '../support/socket.mjs'
 import { complete, steady } from '../support/teams.mjs'
 
-const RESTART_MS = 30_000
 const readiness = node =>
   send('GET', '/ready', { node }).then(
     ({ status }) => status === 200,
@@ -21,8 +20,8 @@ const readiness = node =>
 
 async function restart(at) {
   process.kill(processes[at], 'SIGTERM')
-  await until('end of a node', async () => !(await readiness(nodes[at])), RESTART_MS)
-  await until('node that is ready again', () => readiness(nodes[at]), RESTART_MS)
+  await until('end of a node', async () => !(await readiness(nodes[at])))
+  await until('node that is ready again', () => readiness(nodes[at]))
 }
 
 /**
@@ -61,7 +60,7 @@ export function tests() {
         const away = nodes[(at + 1) % nodes.length]
         const bystandersReturn = await bystanders(nodes[at], fight.room)
         const restarting = restart(at)
-        await until('lost node', async () => !(await readiness(nodes[at])), RESTART_MS)
+        await until('lost node', async () => !(await readiness(nodes[at])))
         // Who logs in by token, queues and plays while the node is away.
         const connection = await Connection.open({ node: away, query: { playerId: id }, auth: { token } })
         await connection.ok('getServerState')

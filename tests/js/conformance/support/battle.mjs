@@ -5,8 +5,9 @@ import assert from 'node:assert/strict'
 
 import { patch } from 'jsondiffpatch'
 
-import { teamOf } from '../../fighter.mjs'
+import { teamOf } from '../../teams.mjs'
 import { anyNode, nodes, pick } from './environment.mjs'
+import { timed } from './lag.mjs'
 import { guest, nanoid } from './players.mjs'
 import { Connection, DEADLINE_MS, until } from './socket.mjs'
 
@@ -28,7 +29,9 @@ export async function alone(among, work) {
 
 /** Waits until nobody queues. */
 export async function emptyQueue(watching) {
-  await until('empty queue', async () => (await watching.ok('getServerState')).matchmakingQueue === 0, QUEUE_MS)
+  const isEmpty = async () => (await watching.ok('getServerState')).matchmakingQueue === 0
+  const { took, lag } = await timed(watching.among ?? nodes, () => until('an empty queue', isEmpty))
+  assert.ok(took < QUEUE_MS + lag, `the queue was empty after ${took} ms`)
 }
 
 export const isEnd = ({ type }) => type === 'BATTLE_END'

@@ -4,9 +4,9 @@ import assert from 'node:assert/strict'
 import { request as open } from 'node:http'
 import { request as openSecurely } from 'node:https'
 
+import { DEADLINE_MS } from '../../wait.mjs'
 import { anyNode, nodes, ownAddress } from './environment.mjs'
 
-const DEADLINE_MS = 20_000
 export const API = '/api/v1'
 
 /**

@@ -5,11 +5,11 @@ import { createHmac, randomBytes } from 'node:crypto'
 
 import { jwtSecret, mailbox } from './environment.mjs'
 import { API, bodyOf, send, succeeds } from './http.mjs'
+import { until } from './socket.mjs'
 
 export const NANOID = /^[A-Za-z0-9_-]{21}$/
 /** An id that nobody has. */
 export const NOBODY = 'AAAAAAAAAAAAAAAAAAAAA'
-const MAIL_DEADLINE_MS = 10_000
 
 export const nanoid = () => randomBytes(16).toString('base64url').slice(0, 21)
 
@@ -21,16 +21,11 @@ export async function guest(options) {
 export const newAddress = () => `p${randomBytes(8).toString('hex')}@conformance.example`
 
 /** All mails to an address, once there are so many. */
-export async function mailsTo(address, count = 1) {
-  const deadline = Date.now() + MAIL_DEADLINE_MS
-  for (;;) {
-    const answer = await send('GET', `/${encodeURIComponent(address)}`, { node: mailbox })
-    const mails = bodyOf(answer)
-    if (mails.length >= count) return mails
-    if (Date.now() > deadline)
-      throw new Error(`${mails.length} of ${count} mails to ${address} within ${MAIL_DEADLINE_MS} ms`)
-    await new Promise(resolve => setTimeout(resolve, 30))
-  }
+export function mailsTo(address, count = 1) {
+  return until(`${count} mails to ${address}`, async () => {
+    const mails = bodyOf(await send('GET', `/${encodeURIComponent(address)}`, { node: mailbox }))
+    return mails.length >= count && mails
+  })
 }
 
 /** Asks for a code and reads it in the mail. */

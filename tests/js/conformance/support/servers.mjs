@@ -1,17 +1,15 @@
 // The servers that the suite is run against where nobody names one: real processes, a mail relay, and the
 // environment that tells the tests of them.
 
-import { spawn } from 'node:child_process'
 import { createWriteStream } from 'node:fs'
 import { cp, mkdir, readFile, writeFile } from 'node:fs/promises'
 import { createServer } from 'node:http'
-import { createInterface } from 'node:readline'
 import { fileURLToPath } from 'node:url'
 
-const START_DEADLINE_MS = 30_000
-const STOP_DEADLINE_MS = 10_000
-const RELAY = fileURLToPath(new URL('../../../py/relay.py', import.meta.url))
-const PYTHON = fileURLToPath(new URL('../../../py/.venv/bin/python', import.meta.url))
+import { Node, PATIENT } from '../../server.mjs'
+import { startRelay } from '../../services.mjs'
+import { within } from '../../wait.mjs'
+
 const PETS = fileURLToPath(new URL('../../../../examples/pets', import.meta.url))
 const STARTER = fileURLToPath(new URL('../../../../crates/battle/src/packs/starter', import.meta.url))
 
@@ -19,30 +17,32 @@ const SECRETS = { JWT_SECRET: 'a secret for tokens of conformance', CLUSTER_SECR
 const ADMIN_EMAIL = 'boss@conformance.example'
 /** Clocks that a test can wait for. */
 const QUICK = { TURN_TIME_LIMIT: '2', TOTAL_TIME_LIMIT: '5' }
+/** A busy host must cause no election and no dead node. The clocks keep their defaults, which the suite checks. */
+const STEADY = { ...PATIENT, TURN_TIME_LIMIT: undefined }
+/** Time for a graceful shutdown. */
+const STOP_MS = 10_000
 const SHORT_READY = 'short_ready'
 
 /** Starts the servers of one run, and gives what ends them and what to tell the tests. */
-export async function start({ binary, folder, nodes, pack }) {
+export async function start({ folder, nodes, pack }) {
   const children = []
   const stop = () => Promise.all(children.map(child => child.stop()))
   try {
-    const relay = await startRelay(children)
+    const relay = await startMailbox(children)
     const env = {
       ...SECRETS,
       RATE_LIMIT_AUTH: '50',
       RATE_LIMIT_EMAIL: '20',
       ADMIN_EMAILS: ADMIN_EMAIL,
-      EMAIL_PROVIDER: 'smtp',
-      SMTP_HOST: '127.0.0.1',
-      SMTP_PORT: String(relay.port),
+      ...relay.env,
     }
     const grace = nodes > 1 ? '1' : '0'
     const alone = nodes === 1
     const quickEnv = { ...SECRETS, ...QUICK, DISCONNECT_GRACE_PERIOD_TTL: grace, CLUSTER_ENABLED: String(!alone) }
     const quickPack = await withShortReady(pack === 'pets' ? PETS : STARTER, `${folder}/quick-pack`)
     const [main, quick] = await Promise.all([
-      startServer(children, { binary, folder, nodes, packsDir: pack === 'pets' && PETS, name: 'main', env }),
-      startServer(children, { binary, folder, nodes, packsDir: quickPack, name: 'quick', env: quickEnv }),
+      startDev(children, { folder, nodes, packsDir: pack === 'pets' && PETS, name: 'main', env }),
+      startDev(children, { folder, nodes, packsDir: quickPack, name: 'quick', env: quickEnv }),
     ])
     const told = {
       BASE_URL: main.nodes.map(({ http }) => http).join(),
@@ -78,84 +78,29 @@ async function withShortReady(source, copy) {
 }
 
 /** `serverv2 dev`, with all nodes in processes of their own. */
-async function startServer(children, { binary, folder, nodes, packsDir, name, env }) {
+async function startDev(children, { folder, nodes, packsDir, name, env }) {
   const args = ['dev', '--port', '0', '--data-dir', `${folder}/${name}`]
   if (nodes > 1) args.push('--nodes', String(nodes))
   if (packsDir) args.push('--packs-dir', packsDir)
-  const child = new Child(name, binary, args, env, `${folder}/${name}.log`)
-  children.push(child)
-  const ready = JSON.parse(await child.line('READY '))
+  const server = new Node(args, { ...STEADY, ...env }).launch()
+  const log = createWriteStream(`${folder}/${name}.log`)
+  for (const stream of [server.child.stdout, server.child.stderr]) stream.pipe(log, { end: false })
+  children.push({ stop: () => within(`end of ${name}`, server.terminate(), STOP_MS).catch(() => server.kill()) })
+  const ready = await server.ready()
+  if (!ready) throw new Error(`${name} did not start:\n${server.tail}`)
   return { nodes: ready.nodes ?? [{ http: ready.http, pid: ready.pid }] }
 }
 
 /** A relay that keeps all mails, and a page that shows those to an address. */
-async function startRelay(children) {
-  const child = new Child('relay', PYTHON, [RELAY], {})
-  children.push(child)
-  const port = Number(await child.line('PORT '))
-  const mails = []
-  child.onLine = line => mails.push(JSON.parse(line))
+async function startMailbox(children) {
+  const { server, mails, env } = await startRelay()
+  children.push(server)
   const page = createServer((request, response) => {
     const address = decodeURIComponent(request.url.slice(1))
     response.setHeader('content-type', 'application/json; charset=utf-8')
-    response.end(JSON.stringify(mails.filter(({ envelope }) => envelope.to.includes(address))))
+    response.end(JSON.stringify(mails().filter(({ envelope }) => envelope.to.includes(address))))
   })
   await new Promise((resolve, reject) => page.once('error', reject).listen(0, '127.0.0.1', resolve))
   children.push({ stop: () => new Promise(resolve => (page.close(resolve), page.closeAllConnections())) })
-  return { port, url: `http://127.0.0.1:${page.address().port}` }
-}
-
-/** A process that ends with this one. */
-class Child {
-  #waiting
-
-  constructor(name, program, args, env, log) {
-    this.name = name
-    // Its standard input stays open: some end when it closes.
-    this.process = spawn(program, args, { env: { PATH: process.env.PATH, ...env }, stdio: ['pipe', 'pipe', 'pipe'] })
-    this.process.stdin.on('error', () => {})
-    this.ended = new Promise(resolve => {
-      this.process.once('exit', (code, signal) => resolve(`${name} ended with ${signal ?? code}`))
-      this.process.once('error', error => resolve(`${name} did not start: ${error.message}`))
-    })
-    this.kill = () => this.process.kill('SIGKILL')
-    process.once('exit', this.kill)
-    const kept = log && createWriteStream(log)
-    const hear = line => {
-      kept?.write(`${line}\n`)
-      this.#waiting?.(line)
-      this.onLine?.(line)
-    }
-    createInterface({ input: this.process.stdout }).on('line', hear)
-    createInterface({ input: this.process.stderr }).on('line', line => kept?.write(`${line}\n`))
-  }
-
-  /** The rest of the first line that begins so. */
-  async line(beginning) {
-    const found = new Promise(resolve => {
-      this.#waiting = line => line.startsWith(beginning) && resolve({ rest: line.slice(beginning.length) })
-    })
-    const late = timer(START_DEADLINE_MS, `${this.name} did not say ${beginning}in time`)
-    const what = await Promise.race([found, this.ended, late.over]).finally(late.clear)
-    if (what.rest === undefined) throw new Error(what)
-    this.#waiting = undefined
-    return what.rest
-  }
-
-  /** Lets it end gracefully, and sees to it that it does. */
-  async stop() {
-    process.removeListener('exit', this.kill)
-    this.process.kill('SIGTERM')
-    this.process.stdin.end()
-    const late = timer(STOP_DEADLINE_MS, undefined)
-    await Promise.race([this.ended, late.over]).finally(late.clear)
-    this.kill()
-    await this.ended
-  }
-}
-
-function timer(ms, value) {
-  let id
-  const over = new Promise(resolve => (id = setTimeout(resolve, ms, value)))
-  return { over, clear: () => clearTimeout(id) }
+  return { env, url: `http://127.0.0.1:${page.address().port}` }
 }

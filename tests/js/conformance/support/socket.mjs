@@ -5,10 +5,11 @@ import assert from 'node:assert/strict'
 
 import { io } from 'socket.io-client'
 
+import { DEADLINE_MS, until, within } from '../../wait.mjs'
 import { anyNode, nodes } from './environment.mjs'
 
-export const DEADLINE_MS = 20_000
-const POLL_MS = 50
+export { DEADLINE_MS, until, within }
+
 const PUSHES = [
   'updateState',
   'matchSuccess',
@@ -30,24 +31,6 @@ const PUSHES = [
 const PACE = { perMs: 18 / 1000, burst: 45 }
 
 export const pause = ms => new Promise(resolve => setTimeout(resolve, ms))
-
-/** Gives the promise's value, or fails with its name. */
-export async function within(what, promise, ms = DEADLINE_MS) {
-  let timer
-  const late = new Promise(
-    (_, reject) => (timer = setTimeout(() => reject(new Error(`no ${what} within ${ms} ms`)), ms)),
-  )
-  return await Promise.race([promise, late]).finally(() => clearTimeout(timer))
-}
-
-/** Polls until the condition holds, or fails with its name. */
-export async function until(what, condition, ms = DEADLINE_MS) {
-  const deadline = performance.now() + ms
-  while (!(await condition())) {
-    if (performance.now() > deadline) throw new Error(`no ${what} within ${ms} ms`)
-    await pause(POLL_MS)
-  }
-}
 
 /** All that are open: a test that fails must not keep the process. */
 const open = new Set()

@@ -1,7 +1,7 @@
 // Teams: those that newer clients allow, and small ones whose battles can be foretold, with one skill without effects, no
 // marks, and life as wanted.
 
-import { teamOf } from '../../fighter.mjs'
+import { teamOf } from '../../teams.mjs'
 import { nanoid } from './players.mjs'
 
 const STATS = ['hp', 'atk', 'def', 'spa', 'spd', 'spe']
