@@ -50,6 +50,9 @@ class Fighter:
         self._tokens = float(BURST)
         self._refilled = time.monotonic()
         self.socket = socketio.Client(reconnection=False)
+        # The library handles each packet in a thread of its own, so the recorded order would depend on the scheduler.
+        trigger = self.socket.eio._trigger_event
+        self.socket.eio._trigger_event = lambda *args, **_: trigger(*args, run_async=False)
         for name in ("matchSuccess", "roomClosed", "updateState", "battleEvent"):
             self.socket.on(name, self._recorder(name))
         self.socket.on("ping", lambda *_: self.socket.emit("pong"))
@@ -133,10 +136,8 @@ class Fighter:
                 raise AssertionError(accepted)
 
     def story(self):
-        """Numbers, types and data of all battle messages so far, by number: the library handles each packet in
-        a thread of its own, so they may be noted in another order than they came."""
+        """Numbers, types and data of all battle messages so far."""
         messages = [m for name, m in self.events if name == "battleEvent" and "sequenceId" in m]
-        messages.sort(key=lambda message: message["sequenceId"])
         return [(m["sequenceId"], m["type"], m["data"]) for m in messages]
 
     def close(self):

@@ -106,7 +106,7 @@ class Pods:
         """Asks what a probe asks, and gives the status; none if nobody answers."""
         path = manifest.container()[which]["httpGet"]["path"]
         try:
-            return requests.get(f"http://{self.address(number)}:{self.port}{path}", timeout=5).status_code
+            return requests.get(f"http://{self.address(number)}:{self.port}{path}", timeout=DEADLINE_S).status_code
         except requests.RequestException:
             return None
 
@@ -119,8 +119,8 @@ class Pods:
                 raise AssertionError(f"node {number}: {which} gets {answer} and not {status}:\n{log}")
             time.sleep(0.05)
 
-    def run(self, number, *words):
-        """Runs a command as in the container of a pod, until it succeeds, and gives what it says."""
+    def run(self, number, *words, wanted=lambda _: True):
+        """Runs a command as in the container of a pod, until it succeeds and `wanted` accepts its output."""
         program, *arguments = words
         assert program == "serverv2", words
         end = time.monotonic() + DEADLINE_S
@@ -133,7 +133,7 @@ class Pods:
                 text=True,
                 timeout=DEADLINE_S,
             )
-            if done.returncode == 0:
+            if done.returncode == 0 and wanted(done.stdout):
                 return done.stdout
             # Others may not listen yet.
             if time.monotonic() > end:

@@ -31,7 +31,8 @@ class Server:
         self._folder = tempfile.mkdtemp(prefix="serverv2-py-")
         self._process = subprocess.Popen(
             [binary, "dev", "--port", "0", "--data-dir", self._folder],
-            env={"PATH": os.environ["PATH"]},
+            # No clock chooses for a player on a busy host.
+            env={"PATH": os.environ["PATH"], "TURN_TIME_LIMIT": "600"},
             stdin=subprocess.DEVNULL,
             stdout=subprocess.PIPE,
             stderr=subprocess.STDOUT,

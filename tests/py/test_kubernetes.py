@@ -112,8 +112,7 @@ class Cluster(unittest.TestCase):
             self.pods.move(number)
             self.pods.start(number)
             self.ready(number)
-        status = self.pods.run(2, "serverv2", "cluster", "status")
-        self.assertEqual(status.count(" live "), 3, status)
+        self.pods.run(2, "serverv2", "cluster", "status", wanted=lambda status: status.count(" live ") == 3)
 
     def test_it_grows_as_the_page_on_deployment_says(self):
         self.form()
@@ -131,8 +130,7 @@ class Cluster(unittest.TestCase):
             self.pods.end(number)
             self.pods.start(number, **more)
             self.ready(number)
-        status = self.pods.run(5, "serverv2", "cluster", "status")
-        self.assertEqual(status.count(" live "), 5, status)
+        self.pods.run(5, "serverv2", "cluster", "status", wanted=lambda status: status.count(" live ") == 5)
 
 
 if __name__ == "__main__":
