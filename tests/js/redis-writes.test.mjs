@@ -23,7 +23,7 @@ test('keys that expire are written only by scripts, and a key of another type is
   monitor.on('monitor', (_time, [command, key], source) => {
     if (/^(hset|hsetnx|p?expire)$/i.test(command)) writes.push(`${source} ${command} ${key}`)
   })
-  const server = await startServer({ ...env, GUEST_AUTH: 'token' })
+  const server = await startServer({ ...env, GUEST_AUTH: 'token', REDIS_TIMEOUT_MS: '10000' })
   t.after(server.stop)
 
   /** Logs a new guest out, and gives the key of the revocation. */
