@@ -93,7 +93,7 @@ impl TestCluster {
         let numbers: Vec<u16> = ports.iter().map(|port| port.number).collect();
         let links = Links::to(&numbers).await;
         links.set_latency(latency_ms);
-        let address = |from, to| links.address(from, to);
+        let address = |from, to| links.address(from, to).to_owned();
         let starting =
             (0..3).map(|index| tokio::spawn(change(index, node(index, &ports, address)).start()));
         let nodes = join_started(starting.collect()).await;

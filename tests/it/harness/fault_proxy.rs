@@ -63,6 +63,7 @@ impl ProxyState {
 pub(crate) struct FaultProxy {
     /// The port that the proxy listens on.
     pub(crate) port: u16,
+    pub(super) address: String,
     pub(super) state: watch::Sender<ProxyState>,
     _listening: JoinSet<()>,
 }
@@ -87,7 +88,7 @@ impl FaultProxy {
                 });
             }
         });
-        Self { port, state, _listening: listening }
+        Self { port, address: format!("127.0.0.1:{port}"), state, _listening: listening }
     }
 
     /// Forwards new connections to the given port.

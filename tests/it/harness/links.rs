@@ -1,9 +1,11 @@
 //! Network links between nodes that tests can partition or slow, as one [`FaultProxy`] from each node to each other.
+//!
+//! The tests of the `raft` crate include these two files, so they use nothing else from the harness.
 
 use std::collections::BTreeMap;
 use std::ops::Range;
+use std::time::Duration;
 
-use super::eventually;
 use super::fault_proxy::{Direction, FaultProxy, ProxyState};
 
 /// The links between a set of nodes, by the indexes of the node that connects and the node that listens.
@@ -22,8 +24,8 @@ impl Links {
     }
 
     /// Returns the address at which node `from` reaches node `to`.
-    pub(crate) fn address(&self, from: usize, to: usize) -> String {
-        format!("127.0.0.1:{}", self.0[&(from, to)].port)
+    pub(crate) fn address(&self, from: usize, to: usize) -> &str {
+        &self.0[&(from, to)].address
     }
 
     /// Sets the range of the one-way latency between nodes, in milliseconds.
@@ -55,8 +57,13 @@ impl Links {
 
     /// Waits until connections have reached their limit `times` times in total.
     pub(crate) async fn held(&self, times: usize) {
-        let held = || async { self.0.values().map(|it| it.state.borrow().held).sum::<usize>() };
-        eventually("connections at their limit", held, |held| *held >= times).await;
+        let reached = async {
+            while self.0.values().map(|it| it.state.borrow().held).sum::<usize>() < times {
+                tokio::time::sleep(Duration::from_millis(20)).await;
+            }
+        };
+        let deadline = Duration::from_secs(60);
+        tokio::time::timeout(deadline, reached).await.expect("connections reach their limit");
     }
 
     /// Silently drops all traffic on the existing connections. New connections work normally.
