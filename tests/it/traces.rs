@@ -122,7 +122,9 @@ async fn choice_is_one_trace_across_both_players_nodes() {
 
 #[tokio::test]
 async fn unreachable_collector_does_not_affect_players() {
-    let server = Server::with("OTEL_EXPORTER_OTLP_ENDPOINT", "http://127.0.0.1:1").start().await;
+    let options = Server::with("OTEL_EXPORTER_OTLP_ENDPOINT", "http://127.0.0.1:1");
+    let options = options.env("OTEL_BSP_SCHEDULE_DELAY", "100");
+    let server = options.env("OTEL_EXPORTER_OTLP_TIMEOUT", "500").start().await;
     let battle = TestBattle::started(&server).await;
     battle.a.submit(&battle.a.surrender()).await;
     battle.b.client.event("roomClosed").await;
