@@ -58,7 +58,8 @@ fn as_in_javascript(value: Value) -> Value {
 async fn assert_intact(server: &Server, expected: &Value) {
     for (path, response) in expected["answers"].as_object().expect("expected responses by path") {
         let mut request = Http::get(server, path);
-        if path.contains("/check-player/") {
+        let email = response["body"]["data"]["email"].as_str();
+        if path.contains("/check-player/") && email.is_some_and(|email| !email.contains("***")) {
             // Only its owner receives the unmasked email address.
             let token = text(&expected["kept"]["auth"]["accessToken"]);
             request = request.header("authorization", &format!("Bearer {token}"));
