@@ -45,8 +45,8 @@ async fn multi_region_cluster_plays_and_survives_leader_failure() {
     eventually("the old leader to be ready", ready, |status| *status == 200).await;
     // Silently drop all connections between the nodes.
     links.blackhole_connections();
-    battle.a.attack().await;
-    battle.b.attack().await;
+    attack(&battle.a).await;
+    attack(&battle.b).await;
     battle.a.message_after(turn.sequence, "TURN_END").await;
 }
 
