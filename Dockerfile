@@ -15,11 +15,14 @@ COPY Cargo.toml Cargo.lock ./
 COPY raft/Cargo.toml raft/
 COPY raft/machine/Cargo.toml raft/machine/
 COPY raft/sim/Cargo.toml raft/sim/
+COPY raft/sim/raft/Cargo.toml raft/sim/raft/
 COPY raft/uncounted raft/uncounted/
 COPY storage/Cargo.toml storage/
 COPY rules/Cargo.toml rules/
 COPY rules/maths/Cargo.toml rules/maths/
 COPY chaos/Cargo.toml chaos/
+COPY chaos/no-criterion chaos/no-criterion/
+COPY tests/source/Cargo.toml tests/source/
 COPY crates/base/Cargo.toml crates/base/
 COPY crates/battle/Cargo.toml crates/battle/
 COPY crates/config/Cargo.toml crates/config/

@@ -6,12 +6,22 @@ SHELL := /bin/bash
 .SHELLFLAGS := -euo pipefail -c
 .DEFAULT_GOAL := help
 
-TARGET_DIR := $(if $(CARGO_TARGET_DIR),$(CARGO_TARGET_DIR),target)
-SERVER := $(abspath $(TARGET_DIR))/debug/serverv2
-# Most tests in tests/it wait for a server rather than use the CPU, so more run at once than there are cores.
-TEST_THREADS ?= 6
-# Full names of the tests to run; all if empty.
-TESTS ?=
+TARGET_DIR := $(abspath $(or $(CARGO_TARGET_DIR),target))
+SERVER := $(TARGET_DIR)/debug/serverv2
+# With --workspace and the fail points, which tests enable, the demo and all tests share one build.
+BUILD := cargo build --locked --workspace --features serverv2-battle/failpoints,serverv2-stores/failpoints
+# A server to test instead of the one that is built here.
+SERVERV2_BIN ?=
+TESTED = $(or $(SERVERV2_BIN),$(SERVER))
+WITH_SERVER = SERVERV2_BIN="$(TESTED)"
+CHAOS_BIN := $(TARGET_DIR)/debug/chaos
+
+# The beginnings of the names of the suites that `make test` and `make test-all` run; all if empty.
+SUITES ?=
+RUNNER = $(WITH_SERVER) node tests/js/runner/main.mjs
+
+# The release from which `make mixed` upgrades.
+PREVIOUS ?= e186398
 
 # Scenarios or alerts for `make alerts`; all if empty.
 SCENARIOS ?=
@@ -30,39 +40,54 @@ SCALING ?=
 # Hostile sockets, battles and seconds.
 ABUSE ?= 2000 200 60
 
-# For `make chaos`: mode, seed (random if empty), duration, and server binary (built if empty). `make sim` also takes SEED
-# and FOR.
+# For `make chaos`: mode, seed (random if empty) and duration. `make sim` also takes SEED and FOR.
 MODE ?= proxy
 SEED ?=
 FOR ?= 90s
-SERVERV2_BIN ?=
 # Set to `fine` to accept an inconclusive chaos run, which happens when the host is too busy to inject the planned faults.
 UNKNOWN ?=
 # Scripted games for a second, short chaos run; none if empty. MODE=compose plays only the built-in game.
 GAMES ?= harbour,showdown
-CHAOS = "$(abspath $(TARGET_DIR))/debug/chaos" run --mode $(MODE) --server "$(if $(SERVERV2_BIN),$(SERVERV2_BIN),$(SERVER))"
+CHAOS = "$(CHAOS_BIN)" run --mode $(MODE) --server "$(TESTED)"
 UNLESS_UNKNOWN = || { status=$$?; [[ $$status == 2 && "$(UNKNOWN)" == fine ]]; }
-# Arguments that select planted bugs (all if empty), and the directory for the patched sources.
+# Arguments that select planted bugs; all if empty.
 BUGS ?=
-PLANTED_TREE := $(abspath $(TARGET_DIR))/planted
 
-.PHONY: help alerts test-damage demo test quick check fix load abuse fuzz bench scaling setup test-rust test-clients conformance mixed compose-test proxy-test kubernetes-test valkey-test journey chaos netns-test bugs sim package package-test screenshot
+.PHONY: $(shell sed -n 's/^\([a-z-]*\):.*/\1/p' $(MAKEFILE_LIST))
 
 help: ## List the targets.
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "make %-16s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
 
-demo: ## Build, then show a battle on three nodes that survives kill -9 of their leader.
-	@# --workspace gives the dependencies the same features in every target, so that they are built only once.
-	cargo build --locked --workspace --bin serverv2
-	"$(SERVER)" demo
+server: ## Build target/debug/serverv2.
+	$(if $(SERVERV2_BIN),,$(BUILD) --bin serverv2)
 
-test: setup test-rust test-clients conformance ## Install what the tests need, then run all of them.
+demo: server ## Build, then show a battle on three nodes that survives kill -9 of their leader.
+	"$(TESTED)" demo
 
-quick: ## Run the unit and script tests of the crates that changed. BASE=main compares with that commit.
+quick: check-source ## Also run the unit and script tests of the crates that changed. BASE=main compares with that commit.
 	@bash tests/setup/quick.sh $(BASE)
 
-check: ## Check formatting, lints, types and licences. Changes no file.
+test: setup server ## Install what the tests need, then test every feature. SUITES="js/ rust/raft" selects some suites.
+	@$(RUNNER) test "$(TARGET_DIR)/test-logs/test" $(SUITES)
+
+test-all: setup server ## Run every check, including the slow suites. Needs root on Debian.
+	@$(RUNNER) all "$(TARGET_DIR)/test-logs/all" $(SUITES)
+
+test-share: setup server ## Run the share of the slow suites that SEED=N chooses.
+	@$(RUNNER) share "$(TARGET_DIR)/test-logs/share" $(SUITES)
+
+test-rust: ## Run all Rust tests, including the slow ones.
+	@$(MAKE) --no-print-directory test-all SUITES=rust/
+
+test-clients: ## Run all tests with socket.io-client, python-socketio and a browser, including the slow ones.
+	@$(MAKE) --no-print-directory test-all SUITES="js/ python"
+
+check-source: ## Check formatting, conventions and docs, without building the server.
 	cargo fmt --all --check
+	@cargo fetch --locked --quiet
+	cargo test --locked --quiet -p serverv2-source-checks
+
+check: check-source ## Also check lints, types and licences. Changes no file.
 	@# Not --all-targets: that would check the unit tests of `raft` again in the simulation's copy of the library.
 	cargo clippy --locked --workspace --lib --bins --tests --benches -- -D warnings
 	@bash tests/setup/deny.sh
@@ -89,112 +114,97 @@ bench: ## Compare the server and the rules interpreter with Node; writes target/
 scaling: ## Put the same load on 3, 6 and 12 nodes, and print the busiest node's CPU time. SCALING="showdown 3 12" selects some.
 	@bash tests/setup/node.sh
 	$(if $(SERVERV2_BIN),,cargo build --locked --release --bin serverv2)
-	SERVERV2_BIN="$(or $(SERVERV2_BIN),$(abspath $(TARGET_DIR))/release/serverv2)" node tests/bench/scaling.mjs $(SCALING)
+	SERVERV2_BIN="$(or $(SERVERV2_BIN),$(TARGET_DIR)/release/serverv2)" node tests/bench/scaling.mjs $(SCALING)
 
 setup: ## Install the programs and packages that the tests need; quick if they are installed.
 	@bash tests/setup/debian.sh
 	@bash tests/setup/node.sh
 	@bash tests/setup/python.sh
 
-test-rust: ## Unit tests, property tests, and tests/it against real processes.
-	cargo test --locked --workspace --no-fail-fast -- --test-threads=$(TEST_THREADS) $(if $(TESTS),--exact $(TESTS))
+soak: ## Kill nodes with tiny Raft logs repeatedly for a minute; fails if a command is lost or applied twice.
+	cargo test --locked --workspace --bench soak
 
-test-clients: ## Tests with socket.io-client, python-socketio and a browser.
-	cargo test --locked --workspace --no-run
-	SERVERV2_BIN="$(SERVER)" bash tests/setup/run-clients.sh
+outage: ## Kill, flush, fill and freeze Redis during battles; fails if a request is lost or rejected.
+	cargo test --locked --workspace --bench outage
 
-mixed: ## Play a battle during a rolling upgrade from the commit PREVIOUS to this version.
-	SERVERV2_PREVIOUS="$$(bash tests/setup/previous.sh "$(PREVIOUS)" "$(abspath $(TARGET_DIR))/previous")" \
+mixed: ## Play a battle during a rolling upgrade from the previous release, or from the commit PREVIOUS.
+	previous=$$(bash tests/setup/previous.sh "$(PREVIOUS)" "$(TARGET_DIR)"); SERVERV2_PREVIOUS="$$previous" \
 		cargo test --locked --workspace --test it -- --ignored real_older_build
 
-compose-test: ## Kill and partition the containers of docker-compose.yml during battles. Needs root on Debian.
+compose-test: server ## Kill and partition the containers of docker-compose.yml during battles. Needs root on Debian.
 	@bash tests/setup/debian.sh
 	@bash tests/setup/node.sh
-	cargo test --locked --workspace --no-run
-	SERVERV2_BIN="$(SERVER)" bash tests/compose/run.sh
-	cargo build --locked --workspace --bin serverv2 --bin chaos
-	SERVERV2_BIN="$(SERVER)" CHAOS_BIN="$(abspath $(TARGET_DIR))/debug/chaos" bash tests/compose/signals.sh
+	$(WITH_SERVER) bash tests/compose/run.sh
+	$(BUILD) --bin chaos
+	$(WITH_SERVER) CHAOS_BIN="$(CHAOS_BIN)" bash tests/compose/signals.sh
 
-proxy-test: ## Restart three nodes in turn behind each documented configuration of nginx and HAProxy.
+proxy-test: server ## Restart three nodes in turn behind each documented configuration of nginx and HAProxy.
 	@bash tests/setup/debian.sh nginx:nginx-light
 	@bash tests/setup/node.sh
-	cargo build --locked --workspace --bin serverv2
-	SERVERV2_BIN="$(SERVER)" node --test --test-reporter=spec tests/js/deploy/proxies.test.mjs
+	$(WITH_SERVER) node --test --test-reporter=spec tests/js/deploy/proxies.test.mjs
 
-kubernetes-test: ## Schedule docs/kubernetes.yaml on a real control plane, and follow the documented procedures.
+kubernetes-test: server ## Schedule docs/kubernetes.yaml on a real control plane, and follow the documented procedures.
 	@bash tests/setup/node.sh
-	cargo build --locked --workspace --bin serverv2
-	SERVERV2_BIN="$(SERVER)" bash tests/setup/conda.sh "$(abspath $(TARGET_DIR))/kubernetes" \
+	$(WITH_SERVER) bash tests/setup/conda.sh "$(TARGET_DIR)/kubernetes" \
 		etcd kubectl:kubernetes-client kube-apiserver:kubernetes-server -- \
 		node --test --test-reporter=spec tests/js/deploy/kubernetes.test.mjs
 
-valkey-test: ## Run the Redis tests against Valkey.
+valkey-test: server ## Run the Redis tests against Valkey.
 	@bash tests/setup/node.sh
-	cargo test --locked --workspace --no-run
-	SERVERV2_BIN="$(SERVER)" bash tests/setup/conda.sh "$(abspath $(TARGET_DIR))/valkey" valkey-server -- \
+	$(WITH_SERVER) bash tests/setup/conda.sh "$(TARGET_DIR)/valkey" valkey-server -- \
 		bash tests/setup/as-redis.sh bash -c 'node --test tests/js/redis-writes.test.mjs && \
-			cargo test --locked --workspace --test it -- --test-threads=$(TEST_THREADS) redis::'
+			cargo test --locked --workspace --test it -- --test-threads=4 redis::'
 
-conformance: ## Check the wire protocol of BASE_URL=http://…[,…], or of one and three nodes built here.
-ifndef BASE_URL
-	cargo test --locked --workspace --no-run
-endif
-	SERVERV2_BIN="$(SERVER)" BASE_URL="$(BASE_URL)" bash tests/setup/run-conformance.sh $(CONFORMANCE)
+conformance: $(if $(BASE_URL),,server) ## Check the wire protocol of BASE_URL=http://…[,…], or of one and three nodes built here.
+	$(WITH_SERVER) BASE_URL="$(BASE_URL)" bash tests/setup/run-conformance.sh $(CONFORMANCE)
 
-alerts: ## Produce the cause of each alert under a real Prometheus. SCENARIOS="NodeIsGone one-node" selects some.
-	cargo build --locked --workspace --bin serverv2
+alerts: server ## Produce the cause of each alert under a real Prometheus. SCENARIOS="NodeIsGone one-node" selects some.
 	@bash tests/setup/debian.sh
 	@bash tests/setup/node.sh
-	SERVERV2_BIN="$(if $(SERVERV2_BIN),$(SERVERV2_BIN),$(SERVER))" node tests/js/alerts/run.mjs $(SCENARIOS)
+	$(WITH_SERVER) node tests/js/alerts/run.mjs $(SCENARIOS)
 
-journey: ## Random players and an operator on three nodes for FOR=90s, from SEED=N on; shrinks a failure. SCRIPT=… replays one.
-	cargo build --locked --workspace --bin serverv2
+journey: server ## Random players and an operator on three nodes for FOR=90s, from SEED=N on; shrinks a failure. SCRIPT=… replays one.
 	@bash tests/setup/node.sh
-	SERVERV2_BIN="$(if $(SERVERV2_BIN),$(SERVERV2_BIN),$(SERVER))" node tests/js/journey/run.mjs \
+	$(WITH_SERVER) node tests/js/journey/run.mjs \
 		$(if $(SCRIPT),--replay "$(SCRIPT)",--for $(FOR) $(if $(SEED),--seed $(SEED)))
 
-test-damage: ## Damage a large data directory, and check that the node serves nothing from the damaged part.
-	cargo build --locked --workspace --bin serverv2
-	SERVERV2_BIN="$(if $(SERVERV2_BIN),$(SERVERV2_BIN),$(SERVER))" node --test tests/js/long/damage.test.mjs
+test-damage: server ## Damage a large data directory, and check that the node serves nothing from the damaged part.
+	$(WITH_SERVER) node --test tests/js/long/damage.test.mjs
 
-chaos: ## Inject faults into three nodes for FOR=90s, check invariants, write target/chaos/…/report.html. MODE=netns needs root.
-	cargo build --locked --workspace --bin serverv2 --bin chaos
-	$(CHAOS) $(if $(SEED),--seed $(SEED)) --for $(FOR) --out "$(abspath $(TARGET_DIR))/chaos" $(UNLESS_UNKNOWN)
+chaos: server ## Inject faults into three nodes for FOR=90s, check invariants, write target/chaos/…/report.html. MODE=netns needs root.
+	$(BUILD) --bin chaos
+	$(CHAOS) $(if $(SEED),--seed $(SEED)) --for $(FOR) --out "$(TARGET_DIR)/chaos" $(UNLESS_UNKNOWN)
 ifneq ($(and $(GAMES),$(filter-out compose,$(MODE))),)
 	@# This seed kills a node during each of the two games within 12 s.
 	$(CHAOS) --games $(GAMES) --seed 377 --for 12s --faults kill-leader,kill-any,kill-all \
-		--out "$(abspath $(TARGET_DIR))/chaos/games" $(UNLESS_UNKNOWN)
+		--out "$(TARGET_DIR)/chaos/games" $(UNLESS_UNKNOWN)
 endif
 
-netns-test: ## Test the packet faults and the cleanup of chaos's netns mode. Needs root on Linux.
+netns-test: server ## Test the packet faults and the cleanup of chaos's netns mode. Needs root on Linux.
 	@bash tests/setup/debian.sh
 	@bash tests/setup/node.sh
-	cargo build --locked --workspace --bin serverv2 --bin chaos
-	SERVERV2_BIN="$(SERVER)" CHAOS_BIN="$(abspath $(TARGET_DIR))/debug/chaos" \
+	$(BUILD) --bin chaos
+	$(WITH_SERVER) CHAOS_BIN="$(CHAOS_BIN)" \
 		CHAOS_TESTS="$$(cargo test --locked --workspace --bin chaos --no-run --message-format=json 2>/dev/null | \
 			sed -n 's/.*"executable":"\([^"]*chaos-[^"]*\)".*/\1/p')" bash tests/netns/run.sh
 
 bugs: ## Check that chaos detects each planted bug. BUGS="--only a,b" or "--rotate 5" selects some.
-	cargo build --locked --workspace --bin serverv2 --bin chaos
-	@# Built from a copy of the sources and stored separately, so that it cannot be mistaken for the server.
-	bash chaos/bugs/plant.sh "$(PLANTED_TREE)/tree"
-	cargo build --locked --workspace --bin serverv2 --manifest-path "$(PLANTED_TREE)/tree/Cargo.toml" --target-dir "$(abspath $(TARGET_DIR))"
-	cp "$(SERVER)" "$(PLANTED_TREE)/serverv2"
-	"$(abspath $(TARGET_DIR))/debug/chaos" bugs $(if $(SEED),--seed $(SEED)) $(BUGS) --out "$(abspath $(TARGET_DIR))/chaos/bugs" \
-		--server "$(if $(SERVERV2_BIN),$(SERVERV2_BIN),$(PLANTED_TREE)/serverv2)"
+	$(BUILD) --bin chaos
+	bash chaos/bugs/plant.sh "$(TARGET_DIR)/planted"
+	$(BUILD) --bin serverv2-planted --manifest-path "$(TARGET_DIR)/planted/Cargo.toml" --target-dir "$(TARGET_DIR)"
+	"$(CHAOS_BIN)" bugs $(if $(SEED),--seed $(SEED)) $(BUGS) --out "$(TARGET_DIR)/chaos/bugs" --server "$(SERVER)-planted"
 
 sim: ## Run one simulated cluster per seed: SEEDS=A..B (default 1 to 100), SEED=N, or FOR=1h.
-	cargo build --locked --workspace --profile test --bin sim
-	"$(abspath $(TARGET_DIR))/debug/sim" --seeds $(SEEDS) $(if $(SEED),--seed $(SEED)) \
+	$(BUILD) --bin sim
+	"$(TARGET_DIR)/debug/sim" --seeds $(SEEDS) $(if $(SEED),--seed $(SEED)) \
 		$(if $(filter command% environment%,$(origin FOR)),--for $(FOR)) $(if $(SHOW),--show) $(if $(PLANTED),--planted $(PLANTED))
 
 package: ## Build a tarball, a .deb and an image in target/dist. ARCH=aarch64 cross-compiles; PACKAGE_BINARY=… packs an existing binary.
-	bash packaging/build.sh "$(abspath $(TARGET_DIR))/dist"
+	bash packaging/build.sh "$(TARGET_DIR)/dist"
 
 package-test: package ## Check the packages, then install, use, upgrade and remove the .deb in a clean Debian. Needs root on Debian.
-	bash packaging/test/files.sh "$(abspath $(TARGET_DIR))/dist" "$(abspath $(TARGET_DIR))/package-test"
-	bash packaging/test/debian.sh "$(abspath $(TARGET_DIR))/dist" "$(abspath $(TARGET_DIR))/package-test"
+	bash packaging/test/files.sh "$(TARGET_DIR)/dist" "$(TARGET_DIR)/package-test"
+	bash packaging/test/debian.sh "$(TARGET_DIR)/dist" "$(TARGET_DIR)/package-test"
 
-screenshot: setup ## Retake docs/failover.png, the picture in the README.
-	cargo build --locked --workspace --bin serverv2
-	SERVERV2_BIN="$(SERVER)" node tests/js/screenshot.mjs
+screenshot: setup server ## Retake docs/failover.png, the picture in the README.
+	$(WITH_SERVER) node tests/js/screenshot.mjs

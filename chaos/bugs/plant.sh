@@ -9,11 +9,9 @@ to=$(mkdir -p "$1" && cd "$1" && pwd)
 cd "$(dirname "$0")/../.."
 rm -rf "${to:?}"/*
 tar --exclude=node_modules --exclude=.venv --exclude=target -c Cargo.toml Cargo.lock rust-toolchain.toml \
-    src crates raft storage rules examples chaos tests web | tar -x -C "$to"
+    src crates raft storage rules examples chaos tests web docs/protocol/asyncapi.json | tar -x -C "$to"
+bash tests/setup/variant.sh "$to" planted
 cd "$to"
-# Change the version, so that cargo does not confuse the copy's build artefacts with those of the sources.
-perl -0pi -e 's/(\[workspace\.package\]\nversion = "[^"]*)/$1-planted/' Cargo.toml
-perl -0pi -e 's/(name = "serverv2[^"]*"\nversion = "[^"]*)/$1-planted/g' Cargo.lock
 # The copy may be inside a repository. Stop git from resolving the patches' paths against that repository's root.
 GIT_CEILING_DIRECTORIES=$(dirname "$to")
 export GIT_CEILING_DIRECTORIES

@@ -63,8 +63,8 @@ pub(crate) const ALL: &[Scenario] = &[
         workload: TOKEN_WORKLOAD,
     },
     Scenario {
-        name: "a-slow-disk-and-a-checkpoint",
-        description: "I14: a node whose syncs took 200 ms was unresponsive for seconds during a checkpoint, and lost its \
+        name: "a-slow-disk-and-a-snapshot",
+        description: "I14: a node whose syncs took 200 ms was unresponsive for seconds during a snapshot, and lost its \
          leadership and its players",
         seed: 3,
         length: Duration::from_secs(40),

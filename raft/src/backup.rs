@@ -9,7 +9,7 @@
 //! trailer   0 u32, crc32 of all chunks u32, number of records u64
 //! ```
 //!
-//! All numbers are big-endian. A running node takes a checkpoint, as it does periodically anyway, and streams the data
+//! All numbers are big-endian. A running node takes a snapshot, as it does periodically anyway, and streams the data
 //! that it would send to a peer. Entries continue to be applied meanwhile, and only a few chunks are in memory. Only
 //! one such reader runs at a time, so a backup waits while a peer is receiving a snapshot.
 //!
@@ -40,12 +40,12 @@ pub const FORMAT: u32 = 1;
 const METADATA_BYTES_MAX: u32 = 64 * 1024;
 /// Maximum size of a chunk.
 const CHUNK_BYTES_MAX: u32 = 8 * 1024 * 1024;
-/// Timeout for taking a checkpoint and for another reader to finish.
+/// Timeout for taking a snapshot and for another reader to finish.
 const START_TIMEOUT: Duration = Duration::from_secs(60);
 /// Delay between attempts to start a backup.
 const START_RETRY_DELAY: Duration = Duration::from_millis(50);
-/// Delay before a checkpoint is requested again.
-const CHECKPOINT_RETRY_DELAY: Duration = Duration::from_secs(2);
+/// Delay before a snapshot is requested again.
+const SNAPSHOT_RETRY_DELAY: Duration = Duration::from_secs(2);
 
 /// Metadata of a backup.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -123,7 +123,7 @@ impl Backup {
                 if let Some((meta, outgoing)) = open_snapshot(&stores)? {
                     return Ok(Self::new(node, &meta, outgoing));
                 }
-            } else if requested_at.is_none_or(|at| at.elapsed() > CHECKPOINT_RETRY_DELAY) {
+            } else if requested_at.is_none_or(|at| at.elapsed() > SNAPSHOT_RETRY_DELAY) {
                 requested_at = Some(Instant::now());
                 node.raft.trigger().snapshot().await.map_err(|_| BackupError::Stopped)?;
             }

@@ -1,12 +1,12 @@
 //! A node's durable storage: a data directory or, in simulation, an in-memory disk that can lose unsynced writes.
 //! openraft's log storage and state machine are built on it.
 
-pub(crate) mod checkpoint;
 #[cfg(test)]
 pub(crate) mod conformance;
 pub(crate) mod log;
 #[cfg(feature = "simulation")]
 pub(crate) mod simulated;
+pub(crate) mod snapshot_format;
 pub(crate) mod state_machine;
 pub(crate) mod stores;
 pub(crate) mod transfer;

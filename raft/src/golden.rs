@@ -21,7 +21,7 @@ use serverv2_machine::{
 };
 use serverv2_storage::Record as _;
 
-use crate::disk::checkpoint::CheckpointHeader;
+use crate::disk::snapshot_format::SnapshotHeader;
 use crate::transport::handshake;
 use crate::transport::message::{PeerRequest, PeerResponse};
 use crate::types::codec::{self, LogRecord};
@@ -72,8 +72,8 @@ fn entries() -> Vec<LogEntry> {
     (70_000..).zip(payloads).map(|(index, payload)| LogEntry::new(id(index), payload)).collect()
 }
 
-fn header() -> CheckpointHeader {
-    CheckpointHeader { generation: 2, from: 69_000, machine_bytes: 1_000_000, changes: 3 }
+fn header() -> SnapshotHeader {
+    SnapshotHeader { generation: 2, from: 69_000, machine_bytes: 1_000_000, changes: 3 }
 }
 
 fn requests() -> Vec<(&'static str, PeerRequest)> {
@@ -192,7 +192,7 @@ fn stored_and_sent_encodings_are_stable_and_round_trip() {
                 codec::encode_snapshot_meta(&meta)
             }
             // Skip the magic and the length.
-            "checkpoint" => codec::decode::<CheckpointHeader>(&bytes[12..]).unwrap().encode(),
+            "checkpoint" => codec::decode::<SnapshotHeader>(&bytes[12..]).unwrap().encode(),
             "card" => handshake::reencode_hello(&bytes),
             "request" => PeerRequest::decode(&bytes).unwrap().encode().unwrap(),
             "response" => PeerResponse::decode(&bytes).unwrap().encode(),

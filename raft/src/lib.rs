@@ -4,10 +4,11 @@
 //!
 //! 1. [`Cluster::submit`] adds it to a bounded queue (`consensus/batcher.rs`). If the queue is full, the result is
 //!    *busy*.
-//! 2. While one entry is in flight, the next batch accumulates. All waiting commands then become one Raft log entry,
-//!    stamped with log time, wall time and a seed. They share one append, one `fsync` and one round of replication.
+//! 2. The waiting commands go to the leader as one batch. Its sequencer (`consensus/sequencer.rs`) merges the batches
+//!    of all nodes into one Raft log entry, stamped with log time, wall time and a seed. They share one append, one
+//!    `fsync` and one round of replication.
 //! 3. openraft appends, replicates and commits the entry (`disk/log.rs`, built on the `storage` crate).
-//! 4. The applier thread applies it to the state machine (`state/applier.rs`), publishes the effects in log order
+//! 4. The applier applies it to the state machine (`state/applier.rs`), publishes the effects in log order
 //!    (`state/feed.rs`), and then replies to the waiting requests (`state/requests.rs`).
 //!
 //! A request therefore only gets its reply once it is committed and applied on *this* node. A local read stamped with
@@ -18,7 +19,8 @@
 //! nothing about client sockets, HTTP or Redis.
 //!
 //! Threads: openraft and all asynchronous code here run on a dedicated runtime, so that a busy gateway cannot delay a
-//! heartbeat. The log writer (in `storage`) and the applier each have their own thread.
+//! heartbeat. The log writer (in `storage`) and the applier each have their own thread. An entry with only a few
+//! battle inputs is applied inline, on openraft's task, because it reads no records and takes little time.
 //!
 //! The modules are layered. Each only uses those above it in this list.
 //!

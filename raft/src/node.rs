@@ -269,7 +269,7 @@ async fn build(
     let feed = FeedSender::default();
     let gate = feed.gate();
     let marked_dead = Arc::<Notify>::default();
-    let checkpoint = Arc::<Notify>::default();
+    let snapshot_wanted = Arc::<Notify>::default();
     let counters = Arc::new(disk.counters());
     let applier = Applier {
         shared_state: shared_state.clone(),
@@ -277,7 +277,7 @@ async fn build(
         requests: Arc::clone(&requests),
         clock: Arc::clone(&clock),
         marked_dead: Arc::clone(&marked_dead),
-        checkpoint: Arc::clone(&checkpoint),
+        snapshot_wanted: Arc::clone(&snapshot_wanted),
         counters: Arc::clone(&counters),
     };
     let applier = disk.start_applier(applier).map_err(StartError::Threads)?;
@@ -330,7 +330,7 @@ async fn build(
         entries: config.snapshot_entries,
         keep: config.keep_entries,
         receivers,
-        requested: checkpoint,
+        requested: snapshot_wanted,
     };
     tokio::spawn(schedule.run(stop.clone()));
     let changer =

@@ -30,8 +30,8 @@ pub struct DataDirStatus {
     pub last: u64,
     /// Last index known to be committed. Later entries may or may not be committed.
     pub committed: u64,
-    /// Index of the newest checkpoint. Startup applies the entries after it.
-    pub checkpoint: u64,
+    /// Index of the newest snapshot. Startup applies the entries after it.
+    pub snapshot: u64,
 }
 
 /// Error of an offline operation, which may be partly complete.

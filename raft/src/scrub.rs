@@ -1,7 +1,7 @@
 //! Scrubbing: removes from a running node's files all data that its state no longer contains.
 //!
-//! 1. A checkpoint brings the records up to date. The checkpoint file still contains the keys of the removed records.
-//! 2. The Raft log continues in a new file, and a second checkpoint covers all entries in the older files.
+//! 1. A snapshot brings the records up to date. The snapshot file still contains the keys of the removed records.
+//! 2. The Raft log continues in a new file, and a second snapshot covers all entries in the older files.
 //! 3. Those entries are purged and their files removed.
 //! 4. The records are rewritten, and abandoned snapshot transfers are removed.
 //!
@@ -17,7 +17,7 @@ use serverv2_storage::{SnapshotFile, StorageError, WriteCallback};
 use tokio::sync::oneshot;
 use tokio::time::{Instant, sleep, timeout};
 
-use crate::disk::checkpoint::CheckpointReader;
+use crate::disk::snapshot_format::OpenSnapshot;
 use crate::disk::state_machine::position;
 use crate::disk::stores::Stores;
 use crate::node::RaftNode;
@@ -25,7 +25,7 @@ use crate::types::codec;
 use crate::types::error::ProposeError;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
-/// Timeout for the checkpoints and the purge.
+/// Timeout for the snapshots and the purge.
 const PURGE_TIMEOUT: Duration = Duration::from_secs(600);
 /// Time for which a leader postpones the purge, so that a follower that is slightly behind needs no snapshot.
 const FOLLOWER_WAIT: Duration = Duration::from_secs(5);
@@ -62,12 +62,12 @@ impl RaftNode {
     }
 
     async fn scrub_log(&self) -> Result<(), ScrubError> {
-        self.checkpoint_at(self.applied_index()).await?;
-        // The second checkpoint needs a later index than the first.
+        self.snapshot_at(self.applied_index()).await?;
+        // The second snapshot needs a later index than the first.
         self.propose(Tick, None).await?;
         self.write_log(|stores, done| stores.log.seal(done)).await?;
         let last = self.open_stores()?.log.range().end.saturating_sub(1);
-        self.checkpoint_at(last).await?;
+        self.snapshot_at(last).await?;
         let deadline = Instant::now() + FOLLOWER_WAIT;
         while self.open_stores()?.log.purged().is_none_or(|purged| purged.index < last) {
             let (is_covered, is_replicated) = self.purge_conditions(last);
@@ -89,7 +89,7 @@ impl RaftNode {
     }
 
     /// Waits until the records on disk include this index.
-    async fn checkpoint_at(&self, index: u64) -> Result<(), ScrubError> {
+    async fn snapshot_at(&self, index: u64) -> Result<(), ScrubError> {
         while self.open_stores()?.records.active().position() < index {
             if self.applied_index() >= index {
                 // Ignored while a snapshot is being built.
@@ -127,5 +127,5 @@ impl RaftNode {
 fn is_received_before(file: &SnapshotFile, current: u64) -> bool {
     let Ok(meta) = codec::decode_snapshot_meta(file.meta()) else { return false };
     let at = position(&meta);
-    at < current && CheckpointReader::open(file).is_ok_and(|opened| opened.header.from == at)
+    at < current && OpenSnapshot::open(file).is_ok_and(|opened| opened.header.from == at)
 }

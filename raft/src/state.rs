@@ -79,7 +79,7 @@ impl SharedState {
         self.0.level.load(Ordering::Acquire)
     }
 
-    /// Locks the state for writing, for a checkpoint between two entries. Only the applier may apply entries.
+    /// Locks the state for writing, for a snapshot between two entries. Only the applier may apply entries.
     pub(crate) fn write(&self) -> RwLockWriteGuard<'_, ReplicatedState> {
         self.0.state.write()
     }

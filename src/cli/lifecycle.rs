@@ -327,13 +327,13 @@ fn recover(flags: &ArgMatches) -> ExitCode {
 }
 
 fn print_status(flags: &ArgMatches, when: &str, status: &DataDirStatus) {
-    let DataDirStatus { node, cluster, members, term, last, committed, checkpoint } = status;
+    let DataDirStatus { node, cluster, members, term, last, committed, snapshot } = status;
     let members: Vec<String> = members.iter().map(|member| member.0.to_string()).collect();
     print_success(
         flags,
         &format!(
             "{when}: node {} of cluster {:032x}, members {}; last index {last}, term {term}, committed \
-         {committed}, checkpoint {checkpoint}",
+         {committed}, checkpoint {snapshot}",
             node.0,
             u128::from_be_bytes(*cluster),
             members.join(" "),

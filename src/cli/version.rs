@@ -4,7 +4,7 @@ use std::sync::LazyLock;
 
 use serverv2_machine::LATEST_LEVEL;
 use serverv2_raft::formats;
-use serverv2_stores::records::postgres::SCHEMA_VERSION;
+use serverv2_stores::accounts::postgres::SCHEMA_VERSION;
 
 /// The version and the commit.
 pub(super) const SHORT: &str =

@@ -1,6 +1,6 @@
 //! Tests that a slow disk delays only durability: in-memory reads and writes never wait for a flush.
 //!
-//! A child process, on whose disk each sync takes an extra second, repeatedly checkpoints its records and appends to
+//! A child process, on whose disk each sync takes an extra second, repeatedly snapshots its records and appends to
 //! its Raft log while it reads. So at most times, one store is being written while the other is being flushed.
 
 #![expect(clippy::unwrap_used, reason = "tests may panic on failure")]
@@ -45,7 +45,7 @@ fn only_durability_waits_for_slow_disk() {
     assert!(child.status().unwrap().success());
 }
 
-/// A checkpoint that changes all records.
+/// A snapshot that changes all records.
 fn redo(base: &RecordBase, position: u64) {
     let changes: Vec<_> =
         (0..RECORDS).map(|number| (key(number), filled(300, position as u8))).collect();

@@ -17,18 +17,18 @@ use serverv2_storage::{DataDir, LogStore, PurgedPosition, RecordStore, SnapshotS
 use self::common::{TestEntry, filled, from_env, waiter};
 
 const MIB: u64 = 1024 * 1024;
-/// Number of entries between checkpoints.
-const CHECKPOINT_ENTRIES: u64 = 1_024;
+/// Number of entries between snapshots.
+const SNAPSHOT_ENTRIES: u64 = 1_024;
 /// Number of entries per append. Each append waits for the disk.
 const BATCH: u64 = 128;
-/// Number of log entries retained before a checkpoint.
+/// Number of log entries retained before a snapshot.
 const RETAINED_ENTRIES: u64 = 1_500;
-/// Number of records. Each checkpoint changes most of them.
+/// Number of records. Each snapshot changes most of them.
 const RECORDS: u64 = 6_000;
 /// Size of a snapshot, in bytes, excluding the records that it changes.
 const STATE_MACHINE_BYTES: usize = 512 * 1024;
-/// Number of checkpoints between restarts.
-const CHECKPOINTS_PER_RESTART: u64 = 12;
+/// Number of snapshots between restarts.
+const SNAPSHOTS_PER_RESTART: u64 = 12;
 
 /// Returns an entry's size. Most entries are small, and a few are large.
 fn size(index: u64) -> usize {
@@ -69,7 +69,7 @@ impl Stores {
     }
 
     /// Saves a snapshot with its changes, and advances the records to its position.
-    fn checkpoint(&self, number: u64, position: u64, written: &mut Written) {
+    fn snapshot(&self, number: u64, position: u64, written: &mut Written) {
         let changes = changes(number);
         let mut body = filled(STATE_MACHINE_BYTES, number as u8);
         changes.iter().for_each(|(key, value)| body.extend([&key[..], value].concat()));
@@ -95,10 +95,10 @@ impl Stores {
     }
 }
 
-/// Returns a checkpoint's changes, spread across the key space.
-fn changes(checkpoint: u64) -> Vec<([u8; 8], Vec<u8>)> {
-    let keys = (0..RECORDS).filter(|key| key % 10 != checkpoint % 10);
-    let value = |key: u64| filled(300 + (key % 100) as usize, (key ^ checkpoint) as u8);
+/// Returns a snapshot's changes, spread across the key space.
+fn changes(snapshot: u64) -> Vec<([u8; 8], Vec<u8>)> {
+    let keys = (0..RECORDS).filter(|key| key % 10 != snapshot % 10);
+    let value = |key: u64| filled(300 + (key % 100) as usize, (key ^ snapshot) as u8);
     keys.map(|key| (key.to_be_bytes(), value(key))).collect()
 }
 
@@ -133,13 +133,13 @@ fn disk_usage_stays_bounded_over_long_run() {
     let mut stores = Stores::open(dir.path());
     let (mut written, mut index, mut peak) = (Written::default(), 1, 0);
     let longer = from_env("SPACE_MIB").unwrap_or_default() * MIB;
-    for checkpoint in 1.. {
-        for _ in 0..CHECKPOINT_ENTRIES / BATCH {
+    for snapshot in 1.. {
+        for _ in 0..SNAPSHOT_ENTRIES / BATCH {
             written.log += stores.append(index, BATCH);
             index += BATCH;
         }
         let position = index - 1;
-        stores.checkpoint(checkpoint, position, &mut written);
+        stores.snapshot(snapshot, position, &mut written);
         // Usage peaks here, just before the purge.
         let (kept_log, kept_state) = (stores.kept_log(), stores.kept_state());
         let bound = 3 * (kept_log + kept_state) + 64 * MIB;
@@ -163,7 +163,7 @@ fn disk_usage_stays_bounded_over_long_run() {
         }
         let purged = position.saturating_sub(RETAINED_ENTRIES);
         stores.log.purge(PurgedPosition { index: purged, meta: Vec::new() }).unwrap();
-        if checkpoint % CHECKPOINTS_PER_RESTART == 0 {
+        if snapshot % SNAPSHOTS_PER_RESTART == 0 {
             drop(stores);
             stores = Stores::open(dir.path());
         }

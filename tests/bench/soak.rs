@@ -6,7 +6,7 @@
 //! missing. After each disturbance, the test checks that every node has all acknowledged commands and none that were
 //! never sent.
 //!
-//! Run it with `cargo bench --bench soak`. Append `-- 1800` to run for half an hour instead of a minute.
+//! `make soak` runs it for a minute, and `cargo bench --bench soak -- 1800` for half an hour with a release server.
 
 // The integration tests' server harness, of which this benchmark uses only a part.
 #[path = "../it/harness/mod.rs"]

@@ -11,6 +11,7 @@ mod announce;
 mod balance;
 mod bans;
 mod battle;
+mod binary;
 mod bots;
 mod client_address;
 mod clocks;

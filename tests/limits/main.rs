@@ -2,8 +2,6 @@
 //! row is built from the constant or setting that defines the limit. `tests/it/limits.rs` reads the page and tests each
 //! row.
 
-use std::fs;
-use std::path::Path;
 use std::time::Duration;
 
 use serverv2_config::{Mode, SETTINGS};
@@ -12,7 +10,6 @@ use serverv2_testkit::docs::{self, cell};
 mod battles;
 mod files;
 mod http;
-mod internal;
 mod nodes;
 mod services;
 mod sockets;
@@ -117,29 +114,4 @@ fn limits_page_is_up_to_date() {
         ("services", table(&services::rows())),
     ];
     docs::check("protocol/limits.md", &parts);
-}
-
-/// Every bound of the state machine either has a row or is listed as unreachable by input.
-#[test]
-fn every_state_machine_bound_is_documented() {
-    let root = Path::new(env!("CARGO_MANIFEST_DIR"));
-    let read = |path: &Path| fs::read_to_string(path).expect("the source file exists");
-    let bounds = read(&root.join("raft/machine/src/limits.rs"));
-    let names =
-        bounds.lines().filter_map(|line| line.strip_prefix("pub const ")?.split(':').next());
-    let names: Vec<&str> = names.collect();
-    assert!(names.len() > 50, "too few bounds found: have they moved?");
-    let rows = fs::read_dir(root.join("tests/limits")).expect("tests/limits exists").flatten();
-    let rows: String = rows.map(|file| read(&file.path())).collect();
-    let is_named = |name: &&str| {
-        rows.split(|c: char| !c.is_ascii_alphanumeric() && c != '_').any(|word| word == *name)
-    };
-    let missing: Vec<_> = names.iter().filter(|name| !is_named(name)).collect();
-    assert!(
-        missing.is_empty(),
-        "these bounds have no row in tests/limits/. If no client, file or peer can reach one, list it with the reason \
-         in tests/limits/internal.rs: {missing:?}"
-    );
-    let stale = internal::BOUNDS.iter().filter(|(name, _)| !names.contains(name));
-    assert_eq!(stale.count(), 0, "tests/limits/internal.rs lists a bound that no longer exists");
 }

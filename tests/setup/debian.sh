@@ -52,6 +52,9 @@ if ((${#missing[@]} > 0)); then
     fi
     printf 'setup: installing %s\n' "${missing[*]}"
     export DEBIAN_FRONTEND=noninteractive
+    # Suites that run at the same time take turns, because apt does not wait for its own locks.
+    exec 9</var/lib/apt
+    flock 9
     apt-get update -qq
     if [[ " ${missing[*]} " == *' postgresql '* ]]; then
         # The tests start servers of their own: the package must make and start none.

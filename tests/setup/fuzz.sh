@@ -45,7 +45,7 @@ tmp=$(mktemp -d)
 trap 'rm -rf "$tmp"' EXIT
 # Optimise, but keep the overflow checks.
 optimised=()
-for crate in base battle config gateway node raft storage stores testkit; do
+for crate in base battle config gateway machine node raft storage stores testkit; do
     optimised+=(--config "profile.dev.package.serverv2-$crate.opt-level=1")
 done
 declare -A chosen=() binaries=()
@@ -56,7 +56,7 @@ for row in "${rows[@]}"; do
     chosen[$name]=1 binaries[$binary]=1
     [[ $binary == properties ]] || targets[2]=--lib
 done
-cargo test --locked --workspace --exclude serverv2-sim "${targets[@]}" --no-run --color never "${optimised[@]}" 2>&1 |
+cargo test --locked --workspace --exclude serverv2-raft-simulated "${targets[@]}" --no-run --color never "${optimised[@]}" 2>&1 |
     tee "$tmp/built" >&2
 # Run copies, so that a concurrent build cannot replace a binary during the run.
 for binary in "${!binaries[@]}"; do

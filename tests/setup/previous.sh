@@ -1,17 +1,21 @@
 #!/usr/bin/env bash
-# Builds the server of another commit, for a cluster of two versions, and prints where its binary is.
-# Usage: previous.sh COMMIT FOLDER. The binary stays in FOLDER, by commit, so that it is built once.
+# Builds the server of another commit, for a cluster of two versions, and prints the path of its binary.
+#
+#   previous.sh COMMIT TARGET_DIR
 set -euo pipefail
 
-commit=$(git rev-parse --verify "$1^{commit}")
-folder=$2
-binary="$folder/$commit/serverv2"
-if [[ ! -x $binary ]]; then
-    mkdir -p "$folder/$commit"
-    sources=$(mktemp -d)
-    trap 'rm -rf "$sources"' EXIT
-    git archive "$commit" | tar -x -C "$sources"
-    (cd "$sources" && CARGO_TARGET_DIR="$folder/target" cargo build --locked --bin serverv2) >&2
-    cp "$folder/target/debug/serverv2" "$binary"
+if ! commit=$(git rev-parse --quiet --verify --short=7 "$1^{commit}"); then
+    printf 'This clone has no commit %s. If it is shallow, run `git fetch --unshallow`.\n' "$1" >&2
+    exit 1
 fi
-printf '%s\n' "$binary"
+name=g$commit
+# The sources are kept, because a debug server reads its pages from them.
+tree=$2/previous/$commit
+if [[ ! -x $2/debug/serverv2-$name ]]; then
+    rm -rf "$tree"
+    mkdir -p "$tree"
+    git archive "$commit" | tar -x -C "$tree"
+    bash "$(dirname "$0")/variant.sh" "$tree" "$name"
+    cargo build --locked --workspace --bin "serverv2-$name" --manifest-path "$tree/Cargo.toml" --target-dir "$2" >&2
+fi
+printf '%s\n' "$2/debug/serverv2-$name"

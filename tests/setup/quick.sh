@@ -18,6 +18,7 @@ while read -r file; do
     crates/testkit/*) libs[battle]=1 ;;
     crates/*) file=${file#crates/} && libs[${file%%/*}]=1 ;;
     raft/machine/*) libs[machine]=1 targets[--test=scripts]=1 ;;
+    raft/sim/*) ;;
     raft/*) libs[raft]=1 ;;
     rules/*) libs[rules]=1 ;;
     storage/*) libs[storage]=1 ;;
@@ -30,14 +31,14 @@ if ((${#libs[@]} + ${#targets[@]} == 0)); then
     echo 'No crate changed. Run "make test" for tests, pages and docs.'
     exit 0
 fi
-# The two programs have no library. Selecting them builds nothing more, but gives the dependencies the features that they
-# have in "make demo" and "make test", so that those builds are reused.
-packages=(-p serverv2 -p serverv2-chaos)
+# These have no unit tests in a library. Selecting them gives the dependencies the features that they have in "make demo"
+# and "make test", so that those builds are reused.
+packages=(-p serverv2 -p serverv2-chaos -p serverv2-sim -p serverv2-testkit)
 for name in "${!libs[@]}"; do
     packages+=(-p "serverv2-$name")
     targets[--lib]=1
 done
-# The long randomised tests are left to "make test".
-set -x
-exec cargo test --locked --quiet "${packages[@]}" "${!targets[@]}" -- --test-threads="${TEST_THREADS:-6}" \
-    --skip fuzz:: --skip tests::random::
+# The long randomised tests are left to "make test", and the slow ones to "make test-all".
+mapfile -t slow < <(awk '!/^#/ && NF == 2 { print "--skip=" $2 }' tests/slow.txt)
+exec cargo test --locked --quiet "${packages[@]}" "${!targets[@]}" -- --test-threads=6 \
+    --skip fuzz:: --skip tests::random:: "${slow[@]}"

@@ -57,7 +57,6 @@ impl BuiltinEngine {
     }
 
     /// Whether every species, skill, ability and emblem that a normalized team names exists in the pack.
-    #[cfg(any(test, feature = "testing"))]
     pub fn knows_team(&self, team: &str) -> bool {
         serde_json::from_str(team).is_ok_and(|team| self.pack.contains_team(&team))
     }
@@ -313,7 +312,6 @@ impl Battle for BuiltinBattle {
     }
 }
 
-#[cfg(any(test, feature = "testing"))]
 pub mod testing;
 #[cfg(test)]
 mod tests;

@@ -61,7 +61,6 @@ pub struct Lifetime {
     pub reported_s: u64,
 }
 
-#[cfg(any(test, feature = "testing"))]
 impl AuthSettings {
     /// Returns default settings that trust the given proxies.
     pub fn trusting(list: &str) -> Self {

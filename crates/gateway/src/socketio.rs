@@ -6,7 +6,8 @@
 
 pub mod admission;
 pub mod arguments;
-pub mod asyncapi;
+#[cfg(test)]
+mod asyncapi;
 mod battle;
 mod connect;
 pub mod dispatcher;
@@ -57,8 +58,8 @@ use self::spectators::Spectators;
 use serverv2_base::events::Event;
 use serverv2_battle::engines::Engines;
 use serverv2_battle::host::{BattleHost, EmitBatcher};
+use serverv2_stores::accounts::Accounts;
 use serverv2_stores::credentials::{CodeKey, TokenKeys};
-use serverv2_stores::records::Records;
 use serverv2_stores::redis::blacklist::Blacklist;
 use serverv2_stores::redis::mirror::DirtySet;
 use serverv2_stores::reports::LocalReports;
@@ -94,7 +95,7 @@ pub struct Gateway {
     pub(crate) acks: Arc<Acks>,
     pub(crate) engines: Engines,
     tokens: Arc<TokenKeys>,
-    records: Arc<dyn Records>,
+    accounts: Arc<dyn Accounts>,
     reports: Arc<LocalReports>,
     /// Tokens revoked by other services, if Redis is configured.
     blacklist: Option<Arc<Blacklist>>,
@@ -162,7 +163,7 @@ impl Gateway {
         mirror_changes: Option<Arc<DirtySet>>,
         settings: GatewaySettings,
     ) -> std::io::Result<Arc<Self>> {
-        let GatewayAuth { tokens, records, blacklist, codes } = auth;
+        let GatewayAuth { tokens, accounts, blacklist, codes } = auth;
         let runtime = tokio::runtime::Handle::current();
         let batcher: EmitBatcher = Arc::new(move |emit| outbox::batched(&runtime, emit));
         let host = Arc::new(BattleHost::start(cluster, &engines, &reports.recordings, &batcher)?);
@@ -177,7 +178,7 @@ impl Gateway {
             host: host.clone(),
             acks: acks.clone(),
             counters: counters.clone(),
-            records: records.clone(),
+            accounts: accounts.clone(),
             reports: reports.clone(),
             marks: mirror_changes,
             spectators: spectators.clone(),
@@ -208,7 +209,7 @@ impl Gateway {
             acks,
             engines,
             tokens,
-            records,
+            accounts,
             reports,
             blacklist,
             settings,

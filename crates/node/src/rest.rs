@@ -53,7 +53,7 @@ mod tokens;
 
 use normalise::PathNormaliser;
 
-pub use app::App;
+pub use app::{App, Components};
 pub use body::BodyBudget;
 pub use matchmaking::{ExplainContext, Explained, Waiting, explain_player};
 pub(crate) use personal::erasure;

@@ -36,7 +36,7 @@ use serverv2_machine::{
 };
 use serverv2_raft::{Cluster, log_limited};
 
-use crate::records::Database;
+use crate::accounts::Database;
 
 pub(crate) use names::LocalNames;
 pub use queries::{

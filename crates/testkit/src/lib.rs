@@ -6,4 +6,6 @@ pub mod docs;
 pub mod fuzz;
 mod node;
 
+pub use goldenscript;
+pub use jsonschema::Validator;
 pub use node::SingleNode;

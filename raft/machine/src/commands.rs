@@ -93,7 +93,7 @@ table::commands! {
         BindEmail => Issued,
         RecoverPlayer => Issued,
         UnbindEmail => Done,
-        SetRecords => Done,
+        SetAccountsLocation => Done,
         OpenExternalSession => Opened,
         IssueTokens => Issued,
         RefreshExternalTokens => Issued,

@@ -132,7 +132,7 @@ pub use reports::{
     ReportMessages, ReportResult, ReportRow, ReportStatistics, ReportsView,
 };
 pub use snapshot::{Snapshot, SnapshotV1, SnapshotV2, SnapshotV3, SnapshotV4, SnapshotV5};
-pub use state::accounts::RecordsLocation;
+pub use state::accounts::AccountsLocation;
 pub use state::codes::{CodeLimits, Purpose};
 pub use state::dedup::{DedupFloor, KeyScope, ScopedKey};
 pub use state::departures::Departure;

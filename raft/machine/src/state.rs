@@ -42,7 +42,7 @@ pub(crate) mod spectators;
 pub(crate) mod tokens;
 
 use absences::Absences;
-use accounts::RecordsLocation;
+use accounts::AccountsLocation;
 use codes::Codes;
 use dedup::{ClientKeys, DedupWindows, ScopedKey};
 use departures::Departures;
@@ -78,7 +78,7 @@ pub struct Machine {
     /// Email verification codes.
     pub(crate) codes: Codes,
     /// Storage location of accounts, once decided; see `state/accounts.rs`.
-    pub(crate) records_location: Option<RecordsLocation>,
+    pub(crate) accounts_location: Option<AccountsLocation>,
     pub(crate) reports: Reports,
     /// Last opponents and private rooms. Both exist from feature level 5 on and are serialized separately in snapshots.
     #[serde(skip)]
@@ -155,7 +155,7 @@ impl Machine {
             rooms: Rooms::default(),
             tokens: Tokens::default(),
             codes: Codes::default(),
-            records_location: None,
+            accounts_location: None,
             reports: Reports::default(),
             last_opponents: LastOpponents::default(),
             private_rooms: PrivateRooms::default(),

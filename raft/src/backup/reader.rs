@@ -5,7 +5,7 @@ use std::io::{self, Read};
 use serverv2_machine::{LATEST_LEVEL, Snapshot};
 
 use super::{BackupMetadata, CHUNK_BYTES_MAX, FORMAT, MAGIC, METADATA_BYTES_MAX};
-use crate::disk::checkpoint::{self, MACHINE_BYTES_MAX};
+use crate::disk::snapshot_format::{self, MACHINE_BYTES_MAX};
 use crate::disk::transfer::SnapshotPart;
 use crate::types::codec;
 
@@ -88,8 +88,8 @@ impl<R: Read> BackupReader<R> {
                         continue;
                     }
                     let mut bytes = &bytes[..];
-                    while let Some((key, _)) =
-                        checkpoint::read_record(&mut bytes).map_err(|error| error.to_string())?
+                    while let Some((key, _)) = snapshot_format::read_record(&mut bytes)
+                        .map_err(|error| error.to_string())?
                     {
                         if !(1..=serverv2_storage::RECORD_KEY_MAX).contains(&key.len()) {
                             return Err(corrupt("invalid record key"));

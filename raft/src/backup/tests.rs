@@ -31,7 +31,7 @@ fn file(edit_metadata: impl FnOnce(&mut BackupMetadata), chunk_bytes: usize) -> 
     machine.chunks(chunk_bytes).for_each(&mut add);
     for number in 0..3u8 {
         let mut record = Vec::new();
-        crate::disk::checkpoint::push_record(&mut record, &[b'p', number], &[number; 9]);
+        crate::disk::snapshot_format::push_record(&mut record, &[b'p', number], &[number; 9]);
         add(&record);
     }
     bytes.extend_from_slice(&encode_trailer(hash.finalize(), 3));

@@ -116,8 +116,7 @@ impl SnapshotScheduler {
         let mut triggered_at = environment::now();
         loop {
             let since_last = environment::now().saturating_duration_since(triggered_at);
-            let is_worthwhile =
-                self.shared_state.read().records.is_checkpoint_worthwhile(since_last);
+            let is_worthwhile = self.shared_state.read().records.is_snapshot_worthwhile(since_last);
             let due = {
                 let metrics = metrics.borrow_watched();
                 let newest = metrics.snapshot.map(|at| at.index);

@@ -53,7 +53,7 @@ pub(crate) fn open(dir: &TempDir) -> (Arc<Stores>, SharedState, StateMachine) {
         requests: Arc::new(RequestTracker::new(NodeId(1), Incarnation(1))),
         clock: Arc::<LogClock>::default(),
         marked_dead: Arc::default(),
-        checkpoint: Arc::default(),
+        snapshot_wanted: Arc::default(),
         counters: Arc::default(),
     };
     let disk = Disk::Dir(Arc::clone(&stores));

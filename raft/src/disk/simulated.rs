@@ -21,7 +21,7 @@ use tokio::time::sleep;
 
 pub use self::log::{PlantedDefect, plant};
 use super::DiskSnapshot;
-use super::checkpoint::{self, CheckpointHeader};
+use super::snapshot_format::{self, SnapshotHeader};
 use super::state_machine::{BuiltSnapshot, StateCopy};
 use super::transfer::{OutgoingSnapshot, SnapshotPart};
 use crate::state::ReplicatedState;
@@ -265,7 +265,7 @@ impl Disk {
     pub(crate) async fn receive(
         self,
         meta: Vec<u8>,
-        header: CheckpointHeader,
+        header: SnapshotHeader,
         mut parts: mpsc::Receiver<SnapshotPart>,
     ) -> Result<DiskSnapshot, String> {
         let meta = codec::decode_snapshot_meta(&meta)?;
@@ -280,7 +280,7 @@ impl Disk {
                         continue;
                     }
                     let mut rest = &bytes[..];
-                    let next = |rest: &mut &[u8]| checkpoint::read_record(rest);
+                    let next = |rest: &mut &[u8]| snapshot_format::read_record(rest);
                     while let Some(record) = next(&mut rest).map_err(|error| error.to_string())? {
                         records.push(record);
                     }
@@ -308,7 +308,7 @@ impl Image {
     /// Starts streaming the snapshot for a peer.
     pub(crate) fn outgoing(&self) -> OutgoingSnapshot {
         let ImageData { meta, machine, records } = &*self.0;
-        let header = CheckpointHeader {
+        let header = SnapshotHeader {
             generation: 0,
             from: meta.last_log_id.map_or(0, |last| last.index),
             machine_bytes: machine.len() as u64,
@@ -335,7 +335,7 @@ impl Image {
 fn push_all(records: &[(Vec<u8>, Vec<u8>)]) -> Vec<u8> {
     let mut bytes = Vec::new();
     for (key, value) in records {
-        checkpoint::push_record(&mut bytes, key, value);
+        snapshot_format::push_record(&mut bytes, key, value);
     }
     bytes
 }

@@ -4,8 +4,8 @@
 //! the records as of that snapshot ([`crate::state::records`]). A restart installs the snapshot and replays the log
 //! from there.
 //!
-//! Building a snapshot takes a checkpoint. Under the lock, the state machine is cloned (rooms are shared, not copied)
-//! and the *layer*, which holds the records' changes since the last checkpoint, is frozen. A blocking pool thread then
+//! To build a snapshot, the state machine is cloned under the lock (rooms are shared, not copied),
+//! and the *layer*, which holds the records' changes since the last snapshot, is frozen. A blocking pool thread then
 //! writes both to one file and merges the layer into the *base*, the table of records on disk, while the applier
 //! continues. openraft purges the log only afterwards, so the log always contains everything that the base lacks.
 
@@ -19,7 +19,7 @@ use openraft::{OptionalSend, RaftSnapshotBuilder};
 use serverv2_machine::Snapshot;
 use serverv2_storage::{RecordBase, SnapshotFile, StorageError};
 
-use super::checkpoint::{self, CheckpointHeader, CheckpointReader};
+use super::snapshot_format::{self, OpenSnapshot, SnapshotHeader};
 use super::stores::Stores;
 use super::{Disk, DiskSnapshot};
 use crate::state::applier::{ApplierHandle, ApplierWork, EntryToApply};
@@ -173,7 +173,7 @@ impl RaftSnapshotBuilder<TypeConfig> for SnapshotBuilder {
     }
 }
 
-/// Writes a checkpoint, then advances the base records to it.
+/// Writes a snapshot, then advances the base records to it.
 async fn save(
     stores: &Arc<Stores>,
     base: RecordBase,
@@ -187,7 +187,7 @@ async fn save(
         let position = position(&meta);
         let changes = layer.writes();
         let encoded = machine.encode();
-        let body = checkpoint::encode(base.generation(), base.position(), &encoded, &changes);
+        let body = snapshot_format::encode(base.generation(), base.position(), &encoded, &changes);
         shared_state.write().records.machine_bytes = encoded.len();
         drop((machine, encoded));
         let bytes = body.len();
@@ -204,7 +204,7 @@ async fn save(
     .await
 }
 
-/// Loads a checkpoint and its records, and makes it this node's current snapshot. Also returns whether it already was.
+/// Loads a snapshot and its records, and makes it this node's current snapshot. Also returns whether it already was.
 async fn load_snapshot(
     stores: &Arc<Stores>,
     meta: SnapshotMeta,
@@ -213,8 +213,8 @@ async fn load_snapshot(
 ) -> Result<(ReplicatedState, bool), io::Error> {
     let task_stores = Arc::clone(stores);
     blocking(stores, move || {
-        let (header, machine, changes) = CheckpointReader::open(&file)
-            .and_then(CheckpointReader::read)
+        let (header, machine, changes) = OpenSnapshot::open(&file)
+            .and_then(OpenSnapshot::read)
             .map_err(|error| corrupt(&error))?;
         let (machine, _) = machine.restore();
         if machine.level() > max_supported_level() {
@@ -239,7 +239,7 @@ fn adopt(
     stores: &Stores,
     meta: &SnapshotMeta,
     file: &SnapshotFile,
-    header: &CheckpointHeader,
+    header: &SnapshotHeader,
     changes: &[RecordWrite],
 ) -> Result<RecordBase, io::Error> {
     if stores.snapshots.is_prepared(file) {
@@ -262,8 +262,8 @@ fn adopt(
     let generation = generation_writer.generation();
     generation_writer.finish(position(meta))?;
     let mut machine = Vec::new();
-    CheckpointReader::open(file)?.machine().read_to_end(&mut machine)?;
-    let body = checkpoint::encode(generation, position(meta), &machine, &[]);
+    OpenSnapshot::open(file)?.machine().read_to_end(&mut machine)?;
+    let body = snapshot_format::encode(generation, position(meta), &machine, &[]);
     let encoded_meta = codec::encode_snapshot_meta(meta);
     stores.snapshots.save(position(meta), &encoded_meta, &body[..])?;
     Ok(stores.records.switch_to(generation)?)

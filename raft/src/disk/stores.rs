@@ -6,7 +6,7 @@ use std::sync::{Arc, OnceLock};
 use serverv2_storage::{DataDir, DataDirId, LogStore, RecordStore, SnapshotStore, StorageError};
 use tokio::sync::oneshot;
 
-use super::checkpoint;
+use super::snapshot_format;
 use crate::types::codec::{self, LogRecord};
 use crate::types::status::SavedVote;
 
@@ -88,7 +88,7 @@ impl Stores {
     }
 }
 
-/// Opens the newest checkpoint and its records. Corrupt state is rebuilt if the Raft log is complete.
+/// Opens the newest snapshot and its records. Corrupt state is rebuilt if the Raft log is complete.
 fn open_state(
     dir: &DataDir,
     log: &LogStore<LogRecord>,
@@ -122,7 +122,7 @@ fn check_state(
     Ok((snapshots, records))
 }
 
-/// Opens the records of the newest checkpoint, at its position.
+/// Opens the records of the newest snapshot, at its position.
 fn open_records(dir: &DataDir, snapshots: &SnapshotStore) -> Result<RecordStore, StorageError> {
     let Some(file) = snapshots.current() else {
         let records = RecordStore::open(dir, 0)?;
@@ -133,8 +133,8 @@ fn open_records(dir: &DataDir, snapshots: &SnapshotStore) -> Result<RecordStore,
             ))),
         };
     };
-    let opened = checkpoint::CheckpointReader::check(&file)?;
+    let opened = snapshot_format::OpenSnapshot::check(&file)?;
     let records = RecordStore::open(dir, opened.header.generation)?;
-    checkpoint::catch_up(&records.active(), &file, snapshots.position())?;
+    snapshot_format::catch_up(&records.active(), &file, snapshots.position())?;
     Ok(records)
 }

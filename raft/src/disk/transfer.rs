@@ -17,7 +17,7 @@ use std::sync::Arc;
 use serverv2_storage::{RecordStream, SnapshotFile, StorageError};
 use tokio::sync::mpsc;
 
-use super::checkpoint::{self, CheckpointHeader, CheckpointReader, MACHINE_BYTES_MAX};
+use super::snapshot_format::{self, MACHINE_BYTES_MAX, OpenSnapshot, SnapshotHeader};
 use super::stores::Stores;
 use super::{Disk, DiskSnapshot};
 
@@ -29,7 +29,7 @@ const CHUNKS_BUFFERED_MAX: usize = 4;
 /// A snapshot that is being read for sending.
 pub(crate) struct OutgoingSnapshot {
     /// The header, which is sent first.
-    pub(crate) header: CheckpointHeader,
+    pub(crate) header: SnapshotHeader,
     /// The snapshot's parts. The last is a [`SnapshotPart::End`].
     pub(crate) parts: mpsc::Receiver<Result<SnapshotPart, StorageError>>,
 }
@@ -50,7 +50,7 @@ impl OutgoingSnapshot {
         position: u64,
     ) -> Result<Self, StorageError> {
         let unavailable = |reason: &str| StorageError::Stopped(reason.to_owned());
-        let opened = CheckpointReader::open(file).map_err(|error| corrupt(&error))?;
+        let opened = OpenSnapshot::open(file).map_err(|error| corrupt(&error))?;
         let base = stores.records.active();
         if base.generation() != opened.header.generation {
             return Err(unavailable("the snapshot's records no longer exist"));
@@ -72,7 +72,7 @@ impl OutgoingSnapshot {
 }
 
 fn send(
-    mut opened: CheckpointReader,
+    mut opened: OpenSnapshot,
     mut records: RecordStream,
     to: &mpsc::Sender<Result<SnapshotPart, StorageError>>,
 ) -> Result<(), StorageError> {
@@ -104,7 +104,7 @@ fn send(
         count += next.len() as u64;
         let mut bytes = Vec::with_capacity(CHUNK_BYTES + CHUNK_BYTES / 4);
         for (key, value) in next {
-            checkpoint::push_record(&mut bytes, &key, &value);
+            snapshot_format::push_record(&mut bytes, &key, &value);
         }
         send_chunk(bytes)?;
     }
@@ -120,12 +120,7 @@ pub(crate) struct IncomingSnapshot {
 
 impl IncomingSnapshot {
     /// Starts the task that writes the incoming parts.
-    pub(crate) fn start(
-        disk: Disk,
-        meta: Vec<u8>,
-        position: u64,
-        header: CheckpointHeader,
-    ) -> Self {
+    pub(crate) fn start(disk: Disk, meta: Vec<u8>, position: u64, header: SnapshotHeader) -> Self {
         let (parts, from) = mpsc::channel(CHUNKS_BUFFERED_MAX);
         let writer = match disk {
             Disk::Dir(stores) => tokio::task::spawn_blocking(move || {
@@ -154,7 +149,7 @@ pub(crate) fn receive(
     stores: &Stores,
     meta: &[u8],
     position: u64,
-    header: &CheckpointHeader,
+    header: &SnapshotHeader,
     parts: mpsc::Receiver<SnapshotPart>,
 ) -> Result<SnapshotFile, String> {
     let started = stores.records.begin_generation().map_err(|error| error.to_string())?;
@@ -165,7 +160,7 @@ pub(crate) fn receive(
     if machine_bytes > MACHINE_BYTES_MAX {
         return Err("the announced state machine snapshot is too large".to_owned());
     }
-    let local_header = CheckpointHeader {
+    let local_header = SnapshotHeader {
         generation: generation_writer.generation(),
         from: position,
         changes: 0,
@@ -183,7 +178,7 @@ pub(crate) fn receive(
                 parts.hash.update(&bytes);
                 let mut bytes = &bytes[..];
                 while let Some((key, value)) =
-                    checkpoint::read_record(&mut bytes).map_err(|error| error.to_string())?
+                    snapshot_format::read_record(&mut bytes).map_err(|error| error.to_string())?
                 {
                     generation_writer.put(&key, &value).map_err(|error| error.to_string())?;
                     count += 1;

@@ -1,4 +1,4 @@
-//! Property tests of the on-disk encodings: log records, votes, log ids, snapshot metadata and checkpoints.
+//! Property tests of the on-disk encodings: log records, votes, log ids, snapshot metadata and snapshots.
 //!
 //! The `storage` crate verifies checksums and never returns modified data. These tests cover bytes that pass the
 //! checksum but are still invalid.
@@ -10,7 +10,7 @@ use serverv2_machine::{Machine, MemoryRecords, Snapshot};
 use serverv2_storage::{DataDir, Record as _, SnapshotStore};
 
 use super::{damaged, damages, log_entry, log_id, membership, vote};
-use crate::disk::checkpoint::{self, CheckpointHeader, CheckpointReader};
+use crate::disk::snapshot_format::{self, OpenSnapshot, SnapshotHeader};
 use crate::state::records::RecordWrite;
 use crate::types::codec::{self, LogRecord};
 use crate::types::{SnapshotMeta, StoredMembership};
@@ -87,10 +87,10 @@ proptest! {
         damages in damages(),
     ) {
         let mut bytes = Vec::new();
-        records.iter().for_each(|(key, value)| checkpoint::push_record(&mut bytes, key, value));
+        records.iter().for_each(|(key, value)| snapshot_format::push_record(&mut bytes, key, value));
         let read = |mut bytes: &[u8]| {
             let mut found = Vec::new();
-            while let Some(record) = checkpoint::read_record(&mut bytes).ok().flatten() {
+            while let Some(record) = snapshot_format::read_record(&mut bytes).ok().flatten() {
                 found.push(record);
             }
             found
@@ -99,22 +99,22 @@ proptest! {
         let bytes = damaged(bytes, &damages);
         let found = read(&bytes);
         let mut again = Vec::new();
-        found.iter().for_each(|(key, value)| checkpoint::push_record(&mut again, key, value));
+        found.iter().for_each(|(key, value)| snapshot_format::push_record(&mut again, key, value));
         prop_assert!(bytes.starts_with(&again), "the decoded records must be a prefix of the input");
     }
 }
 
 #[test]
-fn checkpoint_with_truncated_state_machine_is_rejected() {
+fn snapshot_with_truncated_state_machine_is_rejected() {
     let dir = tempfile::tempdir().unwrap();
     let store = SnapshotStore::open(&DataDir::open(dir.path(), 1).unwrap()).unwrap();
     let machine = Snapshot::without_records(&Machine::new()).encode();
     for (position, missing) in [(1, 0), (2, 1), (3, 1_000_000)] {
         let machine_bytes = machine.len() as u64 + missing;
-        let header = CheckpointHeader { generation: 1, from: 0, machine_bytes, changes: 0 };
+        let header = SnapshotHeader { generation: 1, from: 0, machine_bytes, changes: 0 };
         let body = [header.encode(), machine.clone()].concat();
         let file = store.save(position, b"", &body[..]).unwrap();
-        let read = CheckpointReader::open(&file).and_then(CheckpointReader::read);
+        let read = OpenSnapshot::open(&file).and_then(OpenSnapshot::read);
         assert_eq!(read.is_ok(), missing == 0, "{missing} bytes are missing");
     }
 }
@@ -124,7 +124,7 @@ proptest! {
     #![proptest_config(ProptestConfig { cases: 48, ..ProptestConfig::default() })]
 
     #[test]
-    fn corrupt_checkpoint_is_rejected_or_consistent(
+    fn corrupt_snapshot_is_rejected_or_consistent(
         changes in vec((vec(any::<u8>(), 0..30), prop::option::of(vec(any::<u8>(), 0..100))), 0..6),
         damages in damages(),
     ) {
@@ -133,15 +133,15 @@ proptest! {
         let machine = Snapshot::take(&Machine::new(), &MemoryRecords::default()).encode();
         let changes: Vec<RecordWrite> =
             changes.into_iter().map(|(key, value)| (key, value.map(Into::into))).collect();
-        let body = checkpoint::encode(1, 0, &machine, &changes);
+        let body = snapshot_format::encode(1, 0, &machine, &changes);
         let file = store.save(1, b"", &body[..]).unwrap();
-        let (header, _, read) = CheckpointReader::open(&file).and_then(CheckpointReader::read).unwrap();
+        let (header, _, read) = OpenSnapshot::open(&file).and_then(OpenSnapshot::read).unwrap();
         prop_assert_eq!((header.machine_bytes as usize, &read), (machine.len(), &changes));
 
         // Write the corrupt body with a valid checksum, as a bug in the writer would.
         let body = damaged(body, &damages);
         let file = store.save(2, b"", &body[..]).unwrap();
-        if let Ok((header, machine, changes)) = CheckpointReader::open(&file).and_then(CheckpointReader::read) {
+        if let Ok((header, machine, changes)) = OpenSnapshot::open(&file).and_then(OpenSnapshot::read) {
             prop_assert_eq!(header.changes, changes.len() as u64);
             prop_assert!(header.machine_bytes <= body.len() as u64);
             machine.restore();

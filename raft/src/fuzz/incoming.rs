@@ -5,7 +5,7 @@ use std::sync::Arc;
 use serverv2_machine::{Machine, NanoId, Player, PlayerId, Snapshot, WallTime};
 
 use crate::disk::Disk;
-use crate::disk::checkpoint::{self, CheckpointHeader, CheckpointReader};
+use crate::disk::snapshot_format::{self, OpenSnapshot, SnapshotHeader};
 use crate::disk::stores::Stores;
 use crate::disk::transfer::{IncomingSnapshot, SnapshotPart};
 use crate::types::SnapshotMeta;
@@ -28,7 +28,7 @@ impl SnapshotContents {
             email_bound: None,
         };
         let mut records = Vec::new();
-        checkpoint::push_record(&mut records, b"key", &player.encode());
+        snapshot_format::push_record(&mut records, b"key", &player.encode());
         Self { machine: Snapshot::without_records(&Machine::new()).encode(), records }
     }
 
@@ -39,7 +39,7 @@ impl SnapshotContents {
         machine_bytes: u64,
         chunks: &[&[u8]],
     ) -> Result<(), String> {
-        let header = CheckpointHeader { generation: 1, from: 0, machine_bytes, changes: 0 };
+        let header = SnapshotHeader { generation: 1, from: 0, machine_bytes, changes: 0 };
         let meta = codec::encode_snapshot_meta(&SnapshotMeta::default());
         let incoming = IncomingSnapshot::start(Disk::Dir(Arc::clone(stores)), meta, 5, header);
         let mut hash = crc32fast::Hasher::new();
@@ -52,8 +52,8 @@ impl SnapshotContents {
         let records = u64::from(chunks.iter().any(|chunk| chunk.ends_with(&self.records)));
         incoming.add(SnapshotPart::End { crc: hash.finalize(), records }).await;
         let file = incoming.finish().await?.into_file().unwrap();
-        let (header, machine, _) = CheckpointReader::open(&file)
-            .and_then(CheckpointReader::read)
+        let (header, machine, _) = OpenSnapshot::open(&file)
+            .and_then(OpenSnapshot::read)
             .expect("an accepted snapshot can be installed");
         assert_eq!(header.machine_bytes, self.machine.len() as u64);
         assert_eq!(machine.encode(), self.machine);

@@ -11,7 +11,7 @@ use proptest::prelude::*;
 use proptest::test_runner::TestCaseError;
 
 use super::{batch, damaged, damages, log_entry, log_id, number, vote};
-use crate::disk::checkpoint::CheckpointHeader;
+use crate::disk::snapshot_format::SnapshotHeader;
 use crate::transport::frame::{self, FRAME_BYTES_MAX, FrameKind, HANDSHAKE_BYTES_MAX};
 use crate::transport::message::{PeerRequest, PeerResponse};
 use crate::types::members::{
@@ -96,9 +96,9 @@ fn view() -> impl Strategy<Value = MembersView> {
     })
 }
 
-fn header() -> impl Strategy<Value = CheckpointHeader> {
+fn header() -> impl Strategy<Value = SnapshotHeader> {
     (number(), number(), number(), number()).prop_map(
-        |(generation, from, machine_bytes, changes)| CheckpointHeader {
+        |(generation, from, machine_bytes, changes)| SnapshotHeader {
             generation,
             from,
             machine_bytes,

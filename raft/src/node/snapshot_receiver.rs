@@ -20,7 +20,7 @@ use tokio::time::timeout;
 use crate::consensus::Raft;
 use crate::consensus::detached::run_detached;
 use crate::disk::Disk;
-use crate::disk::checkpoint::CheckpointHeader;
+use crate::disk::snapshot_format::SnapshotHeader;
 use crate::disk::state_machine::{BuiltSnapshot, position};
 use crate::disk::transfer::{IncomingSnapshot, SnapshotPart};
 use crate::environment::Stream;
@@ -93,7 +93,7 @@ impl SnapshotReceiver {
         &self,
         stream: &mut ReadHalf<BufStream<Stream>>,
         (raft, disk): (&Raft, &Disk),
-        (vote, meta, header): (Vote, Vec<u8>, CheckpointHeader),
+        (vote, meta, header): (Vote, Vec<u8>, SnapshotHeader),
     ) -> io::Result<PeerResponse> {
         let snapshot_meta =
             codec::decode_snapshot_meta(&meta).map_err(|error| frame::invalid(&error))?;

@@ -121,7 +121,7 @@ impl RecoveryState {
         let member = members.get_node(&node).cloned().unwrap_or_default();
         let committed = log.committed().map(|bytes| codec::decode_log_id(&bytes));
         let committed = committed.transpose().map_err(corrupt)?;
-        let checkpoint = stores.snapshots.position();
+        let snapshot = stores.snapshots.position();
         let vote =
             log.vote().map(|bytes| codec::decode_vote(&bytes)).transpose().map_err(corrupt)?;
         let status = DataDirStatus {
@@ -130,8 +130,8 @@ impl RecoveryState {
             members: members.nodes().map(|(id, _)| NodeId(*id)).collect(),
             term: last.map_or(0, |last| last.leader_id.term),
             last: last.map_or(0, |last| last.index),
-            committed: committed.map_or(0, |committed| committed.index).max(checkpoint),
-            checkpoint,
+            committed: committed.map_or(0, |committed| committed.index).max(snapshot),
+            snapshot,
         };
         Ok(Self { status, member, last, vote })
     }

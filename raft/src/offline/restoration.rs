@@ -16,7 +16,7 @@ use tokio::sync::mpsc;
 
 use super::{OfflineError, write_durably};
 use crate::backup::{BackupMetadata, BackupReader};
-use crate::disk::checkpoint::CheckpointHeader;
+use crate::disk::snapshot_format::SnapshotHeader;
 use crate::disk::stores::Stores;
 use crate::disk::transfer::{SnapshotPart, receive};
 use crate::node::INCARNATION_BITS;
@@ -85,7 +85,8 @@ pub fn restore(
     let ingested =
         ingest(&stores, file, &metadata, &codec::encode_snapshot_meta(&meta), on_progress);
     let ingested = ingested.map_err(|reason| OfflineError::Backup(file.into(), reason))?;
-    let generation = crate::disk::checkpoint::CheckpointReader::check(&ingested)?.header.generation;
+    let generation =
+        crate::disk::snapshot_format::OpenSnapshot::check(&ingested)?.header.generation;
     stores.snapshots.publish(&ingested, last.index)?;
     stores.records.switch_to(generation)?;
     stores.records.drop_inactive()?;
@@ -129,8 +130,7 @@ fn ingest(
     let mut reader = open(file, 1, on_progress).map_err(|error| error.to_string())?;
     let (sender, parts) = mpsc::channel(QUEUED_CHUNKS_MAX);
     let machine_bytes = metadata.machine_bytes;
-    let header =
-        CheckpointHeader { generation: 0, from: metadata.index, machine_bytes, changes: 0 };
+    let header = SnapshotHeader { generation: 0, from: metadata.index, machine_bytes, changes: 0 };
     std::thread::scope(|scope| {
         let reading = scope.spawn(move || -> Result<(), String> {
             while let Some(part) = reader.next()? {

@@ -89,8 +89,8 @@ pub(crate) struct Applier {
     pub(crate) clock: Arc<LogClock>,
     /// Notified when this process is marked dead.
     pub(crate) marked_dead: Arc<Notify>,
-    /// Notified when the in-memory records need a checkpoint.
-    pub(crate) checkpoint: Arc<Notify>,
+    /// Notified when the in-memory records need a snapshot.
+    pub(crate) snapshot_wanted: Arc<Notify>,
     pub(crate) counters: Arc<Counters>,
 }
 
@@ -182,12 +182,12 @@ impl Applier {
         super::observer::applied(self.requests.node(), Some(&batch.0), &applied, state);
         self.feed.publish(AppliedEntry { index, term, applied: Arc::clone(&applied) });
         let at = state.machine.last_at();
-        let wants_checkpoint = state.records.wants_checkpoint();
+        let wants_snapshot = state.records.wants_snapshot();
         self.shared_state.publish_level(state.machine.level());
         drop(guard);
 
-        if wants_checkpoint {
-            self.checkpoint.notify_one();
+        if wants_snapshot {
+            self.snapshot_wanted.notify_one();
         }
         self.clock.record_applied(at, environment::now());
         for applied in &*applied {
@@ -278,7 +278,7 @@ mod tests {
             requests: Arc::new(RequestTracker::new(OWN.0, OWN.1)),
             clock: Arc::default(),
             marked_dead: Arc::default(),
-            checkpoint: Arc::default(),
+            snapshot_wanted: Arc::default(),
             counters: Arc::default(),
         };
         let is_notified = || applier.marked_dead.notified().now_or_never().is_some();

@@ -1,10 +1,10 @@
 //! The state machine's view of the records: an on-disk base with in-memory layers of newer writes on top.
 //!
-//! The base holds the state at the newest checkpoint. Writes of later entries go to an in-memory *layer*. A checkpoint
+//! The base holds the state at the newest snapshot. Writes of later entries go to an in-memory *layer*. A snapshot
 //! freezes that layer and starts a new one, and the frozen layer is dropped once it has been merged into the base. A
 //! read therefore sees the state at exactly the applied index, whatever the disk is doing.
 //!
-//! Memory use never affects the outcome of a command: a full layer requests a checkpoint and keeps growing until it
+//! Memory use never affects the outcome of a command: a full layer requests a snapshot and keeps growing until it
 //! happens.
 //!
 //! A disk read error must stop the node, but the state machine is infallible. A failed read therefore unwinds through
@@ -20,14 +20,14 @@ use serverv2_machine::{CodecError, KeyValue, Order, RecordIter, Records, Value};
 use serverv2_storage::{RecordBase, RecordChange, StorageError};
 use tokio::sync::Notify;
 
-/// Layer size in bytes above which a checkpoint is requested.
+/// Layer size in bytes above which a snapshot is requested.
 const LAYER_BYTES_MAX: usize = 32 * 1024 * 1024;
-/// Layer size in bytes above which a checkpoint is worthwhile at any time.
+/// Layer size in bytes above which a snapshot is worthwhile at any time.
 const LAYER_BYTES_MIN: usize = 2 * 1024 * 1024;
-/// Time after which a smaller layer is worth a checkpoint too. Each record that a restart replays may need its range of
+/// Time after which a smaller layer is worth a snapshot too. Each record that a restart replays may need its range of
 /// the base verified first, so this limits the start after a crash to a few seconds of changes.
 const LAYER_AGE_MAX: Duration = Duration::from_secs(5);
-/// Size of a layer that is never worth a checkpoint.
+/// Size of a layer that is never worth a snapshot.
 pub(crate) const SMALL_LAYER_BYTES: usize = 64 * 1024;
 /// Memory overhead of a record in a layer, in addition to its key and value: pointers, counters and the tree node.
 const RECORD_OVERHEAD_BYTES: usize = 100;
@@ -35,7 +35,7 @@ const RECORD_OVERHEAD_BYTES: usize = 100;
 /// A written key and its value, or `None` for a deletion.
 pub(crate) type RecordWrite = (Vec<u8>, Option<Value>);
 
-/// Writes since a checkpoint.
+/// Writes since a snapshot.
 #[derive(Debug, Default)]
 pub(crate) struct Layer {
     records: BTreeMap<Vec<u8>, Option<Value>>,
@@ -66,7 +66,7 @@ impl Layer {
         }
     }
 
-    /// Returns the layer's writes in the form that a checkpoint stores.
+    /// Returns the layer's writes in the form that a snapshot stores.
     pub(crate) fn writes(&self) -> Vec<RecordWrite> {
         self.records.iter().map(|(key, value)| (key.clone(), value.clone())).collect()
     }
@@ -158,8 +158,8 @@ pub(crate) struct OverlayRecords {
     closed: bool,
     frozen: Option<Arc<Layer>>,
     active: Layer,
-    checkpoint_requested: bool,
-    /// Size of the state machine in this process's last checkpoint.
+    snapshot_requested: bool,
+    /// Size of the state machine in this process's last snapshot.
     pub(crate) machine_bytes: usize,
     read_failure: Arc<ReadFailure>,
 }
@@ -180,11 +180,11 @@ impl OverlayRecords {
         (self.base, self.closed) = (None, true);
     }
 
-    /// Starts a checkpoint: freezes and returns the writes since the last one.
+    /// Starts a snapshot: freezes and returns the writes since the last one.
     pub(crate) fn freeze(&mut self) -> Arc<Layer> {
         let mut layer = std::mem::take(&mut self.active);
-        self.checkpoint_requested = false;
-        // Carry over the writes of an earlier checkpoint that did not complete.
+        self.snapshot_requested = false;
+        // Carry over the writes of an earlier snapshot that did not complete.
         if let Some(before) = self.frozen.take() {
             for (key, value) in &before.records {
                 if !layer.records.contains_key(key) {
@@ -202,16 +202,16 @@ impl OverlayRecords {
         self.frozen.take_if(|frozen| Arc::ptr_eq(frozen, layer));
     }
 
-    /// Whether the active layer is large enough to need a checkpoint. Returns true only once per layer.
-    pub(crate) fn wants_checkpoint(&mut self) -> bool {
-        let wants = self.active.bytes > LAYER_BYTES_MAX && !self.checkpoint_requested;
-        self.checkpoint_requested |= wants;
+    /// Whether the active layer is large enough to need a snapshot. Returns true only once per layer.
+    pub(crate) fn wants_snapshot(&mut self) -> bool {
+        let wants = self.active.bytes > LAYER_BYTES_MAX && !self.snapshot_requested;
+        self.snapshot_requested |= wants;
         wants
     }
 
-    /// Whether a checkpoint is worth its cost. A restart has to rebuild the active layer from the Raft log, but every
-    /// checkpoint also writes the whole state machine.
-    pub(crate) fn is_checkpoint_worthwhile(&self, since_last: Duration) -> bool {
+    /// Whether a snapshot is worth its cost. A restart has to rebuild the active layer from the Raft log, but every
+    /// snapshot also writes the whole state machine.
+    pub(crate) fn is_snapshot_worthwhile(&self, since_last: Duration) -> bool {
         let bytes_min =
             if since_last < LAYER_AGE_MAX { LAYER_BYTES_MIN } else { SMALL_LAYER_BYTES };
         self.active.bytes > bytes_min.max(self.machine_bytes)
@@ -291,7 +291,7 @@ mod tests {
     }
 
     #[test]
-    fn reads_see_every_write_before_during_and_after_a_checkpoint() {
+    fn reads_see_every_write_before_during_and_after_a_snapshot() {
         let dir = tempfile::tempdir().unwrap();
         let store = RecordStore::open(&DataDir::open(dir.path(), 1).unwrap(), 0).unwrap();
         let base = store.active();
@@ -330,7 +330,7 @@ mod tests {
                 }
             };
             compare(&records);
-            // The first checkpoint does not complete.
+            // The first snapshot does not complete.
             if round > 0 {
                 let written = layer.writes();
                 base.redo(u64::from(round), changes(&written)).unwrap();
@@ -342,13 +342,13 @@ mod tests {
     }
 
     #[test]
-    fn full_layer_requests_a_checkpoint_once() {
+    fn full_layer_requests_a_snapshot_once() {
         let mut records = OverlayRecords::default();
         records.active.bytes = LAYER_BYTES_MAX + 1;
-        assert!(records.wants_checkpoint());
-        assert!(!records.wants_checkpoint());
+        assert!(records.wants_snapshot());
+        assert!(!records.wants_snapshot());
         records.freeze();
         records.active.bytes = LAYER_BYTES_MAX + 1;
-        assert!(records.wants_checkpoint(), "the next layer is also full");
+        assert!(records.wants_snapshot(), "the next layer is also full");
     }
 }

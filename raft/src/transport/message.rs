@@ -12,7 +12,7 @@ use serverv2_machine::{Entry, decode_entry, encode_entry};
 use serverv2_storage::Record;
 
 use super::frame::FRAME_BYTES_MAX;
-use crate::disk::checkpoint::CheckpointHeader;
+use crate::disk::snapshot_format::SnapshotHeader;
 use crate::types::codec::{self, LogRecord, StoredLogId, StoredVote};
 use crate::types::members::{ChangeResponse, MembersView, MembershipChange};
 use crate::types::versions::{self, SupportedVersions};
@@ -34,7 +34,7 @@ pub(crate) enum PeerRequest {
     Snapshot {
         vote: Vote,
         meta: Vec<u8>,
-        header: CheckpointHeader,
+        header: SnapshotHeader,
     },
     /// Checks whether the peer has applied this index. The peer may wait briefly for it.
     AwaitApplied(u64),
@@ -97,7 +97,7 @@ enum RequestHeader {
     Snapshot {
         vote: StoredVote,
         meta: Vec<u8>,
-        header: CheckpointHeader,
+        header: SnapshotHeader,
     },
     AwaitApplied(u64),
     Transfer {

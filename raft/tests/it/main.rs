@@ -3,6 +3,9 @@
 #![expect(clippy::unwrap_used, reason = "a panic is the right way for a test to fail")]
 
 mod common;
+#[path = "../../../tests/it/harness/fault_proxy.rs"]
+#[expect(dead_code, reason = "shared with the server's tests")]
+mod fault_proxy;
 mod freshness;
 mod high_latency;
 mod interrupted_snapshot;

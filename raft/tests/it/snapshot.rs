@@ -100,7 +100,7 @@ async fn corrupt_or_missing_snapshot_fails_startup_once_log_is_purged() {
 }
 
 #[tokio::test]
-async fn records_older_than_the_checkpoint_range_fail_startup() {
+async fn records_older_than_the_snapshot_range_fail_startup() {
     let dir = tempfile::tempdir().unwrap();
     let (cluster, _feed) = start(&frequent_snapshot_config(dir.path())).await;
     propose_until_purged(&cluster).await;

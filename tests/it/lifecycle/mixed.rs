@@ -2,9 +2,10 @@
 //!
 //! The older build is normally this build in emulation mode (`SERVERV2_PRETEND_LEVEL`). Like the first builds, it sends
 //! no version information, and it cannot decode commands above its feature level. `SERVERV2_PREVIOUS` names a real
-//! older build: `make mixed PREVIOUS=<commit>` builds one and runs the last test with it.
+//! older build: `make mixed` builds the previous release and runs the last test with it.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
+use std::process::Command;
 
 use crate::control::{failure_output, run_cli, success_output};
 use crate::harness::cluster::TestCluster;
@@ -18,8 +19,9 @@ fn without_dead_node_timeout(options: Options) -> Options {
     options.env("NODE_GONE_AFTER_MS", "600000")
 }
 
-/// Starts two old nodes and a new one, then upgrades the old ones one at a time during a battle.
-async fn upgrade_one_by_one(old: impl Fn(Options) -> Options) -> TestCluster {
+/// Starts two old nodes and a new one, then upgrades the old ones one at a time during a battle. If the old
+/// build lacks a feature level, also checks that the level can be raised only afterwards.
+async fn upgrade_one_by_one(old: impl Fn(Options) -> Options, lacks_level: bool) {
     let mixed = |at, options| {
         if at < 2 {
             old(without_dead_node_timeout(options))
@@ -33,9 +35,11 @@ async fn upgrade_one_by_one(old: impl Fn(Options) -> Options) -> TestCluster {
     let mut battle = TestBattle::pair(a, b).await;
     battle.ready().await;
     let mut prompt = battle.attack_once(-1).await;
-    let text = failure_output(&run_cli(&cluster.nodes[2], &["cluster", "upgrade"]).await);
-    assert!(text.contains("supports feature level"), "{text}");
-    assert!(text.contains(", not 9: upgrade it first"), "{text}");
+    if lacks_level {
+        let text = failure_output(&run_cli(&cluster.nodes[2], &["cluster", "upgrade"]).await);
+        assert!(text.contains("supports feature level"), "{text}");
+        assert!(text.contains(", not 9: upgrade it first"), "{text}");
+    }
 
     for at in 0..2 {
         let elsewhere = 1 - at;
@@ -53,13 +57,25 @@ async fn upgrade_one_by_one(old: impl Fn(Options) -> Options) -> TestCluster {
         prompt = battle.b.wait_for_prompt(turn).await;
         battle.a.wait_for_prompt(turn).await;
     }
-    let leader = cluster.leader(2).await;
-    let due =
-        || async { cluster.nodes[leader].has_logged("`serverv2 cluster upgrade` to enable it") };
-    eventually("log line that an upgrade is available", due, |logged| *logged).await;
+    if lacks_level {
+        let leader = cluster.leader(2).await;
+        let due = || async {
+            cluster.nodes[leader].has_logged("`serverv2 cluster upgrade` to enable it")
+        };
+        eventually("log line that an upgrade is available", due, |logged| *logged).await;
+    }
     let (end, same) = battle.play(3, prompt, true).await;
     assert_eq!(end.data, same.data);
-    cluster
+    if lacks_level {
+        raise_level_and_reject_old_node(&mut cluster).await;
+    }
+}
+
+/// Returns the line of `--version` that lists a build's feature levels. The first releases have none.
+fn feature_levels(binary: &Path) -> Option<String> {
+    let output = Command::new(binary).arg("--version").output().expect("start the server");
+    let text = String::from_utf8_lossy(&output.stdout);
+    text.lines().find(|line| line.contains("feature level")).map(str::to_owned)
 }
 
 /// Raises the feature level, then checks that an old node is rejected and the others keep working without it.
@@ -89,15 +105,15 @@ async fn raise_level_and_reject_old_node(cluster: &mut TestCluster) {
 
 #[tokio::test]
 async fn rolling_upgrade_keeps_battle_running_then_rejects_old_nodes() {
-    let mut cluster = upgrade_one_by_one(|options| options.env(PRETEND, "1")).await;
-    raise_level_and_reject_old_node(&mut cluster).await;
+    upgrade_one_by_one(|options| options.env(PRETEND, "1"), true).await;
 }
 
 #[tokio::test]
-#[ignore = "requires another build of the server: `make mixed PREVIOUS=<commit>`"]
+#[ignore = "requires another build of the server: make mixed"]
 async fn rolling_upgrade_from_real_older_build_keeps_battle_running() {
     let binary = std::env::var_os("SERVERV2_PREVIOUS").expect("SERVERV2_PREVIOUS names a binary");
     let binary = PathBuf::from(binary);
-    let mut cluster = upgrade_one_by_one(|options| options.binary(&binary)).await;
-    raise_level_and_reject_old_node(&mut cluster).await;
+    let levels = feature_levels(Path::new(env!("CARGO_BIN_EXE_serverv2")));
+    assert!(levels.is_some(), "`--version` lists the feature levels");
+    upgrade_one_by_one(|options| options.binary(&binary), feature_levels(&binary) != levels).await;
 }

@@ -15,7 +15,7 @@ use serverv2_machine::{
     Ban, BanTarget, BansView, LiftBan, Network, PlayerId, PutBan, Rejection, WallTime,
 };
 use serverv2_raft::{Cluster, ProposeError};
-use serverv2_stores::records::Records;
+use serverv2_stores::accounts::Accounts;
 use utoipa::ToSchema;
 
 /// Minimum prefix length of a banned network, for IPv4 and IPv6. A wider network would cover a huge region and is
@@ -201,7 +201,7 @@ impl BanRow {
 /// Lists up to `limit` active bans, starting after `after`.
 pub async fn list(
     cluster: &Cluster,
-    records: &dyn Records,
+    accounts: &dyn Accounts,
     after: Option<BanTarget>,
     limit: usize,
 ) -> Bans {
@@ -215,7 +215,7 @@ pub async fn list(
         BanTarget::Network(_) => None,
     };
     // The list is still useful if the names cannot be loaded.
-    let names = records.names(found.iter().filter_map(player).collect()).await.unwrap_or_default();
+    let names = accounts.names(found.iter().filter_map(player).collect()).await.unwrap_or_default();
     let row = |it: &(BanTarget, Ban)| {
         let name = player(it).and_then(|player| names.get(&player)).map(ToString::to_string);
         BanRow::new(it.0, &it.1, name)

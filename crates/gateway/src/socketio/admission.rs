@@ -98,7 +98,7 @@ impl Gateway {
         let non_empty = |text: Option<String>| text.filter(|text| !text.is_empty());
         let player = non_empty(handshake.player_id).ok_or(HandshakeError::PlayerIdRequired)?;
         let player: PlayerId = player.parse().map_err(|_| HandshakeError::PlayerNotFound)?;
-        let account = self.records.player_for_auth(player).await;
+        let account = self.accounts.player_for_auth(player).await;
         let account = account.map_err(|_| HandshakeError::AuthenticationError)?;
         let account = account.ok_or(HandshakeError::PlayerNotFound)?;
         let token =

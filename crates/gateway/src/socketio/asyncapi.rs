@@ -1,5 +1,7 @@
 //! Generates the `AsyncAPI` document, which describes the Socket.IO events in both directions.
 //!
+//! Only tests compile this module. Its output is checked in as `docs/protocol/asyncapi.json`, which the server embeds.
+//!
 //! Event names come from [`serverv2_base::events`], and exhaustive matches require every event to be documented. The
 //! schemas of server messages are derived from the serialised types. `tests/it/docs.rs` validates all messages of
 //! complete battles against the document.
@@ -129,7 +131,7 @@ fn push_schema(push: Push) -> Option<Value> {
 }
 
 /// Builds the document.
-pub fn document() -> Value {
+fn document() -> Value {
     let mut parts = DocumentParts::default();
     for event in Event::ALL {
         parts.event(event);

@@ -234,7 +234,7 @@ impl Gateway {
             client_chose_id: socket.client_chose_id,
             authenticated: socket.token.is_some(),
         };
-        let command = self.records.open_session_command(open, account);
+        let command = self.accounts.open_session_command(open, account);
         let tries = tokio::time::timeout(OPEN_TIMEOUT, async {
             loop {
                 match self.commit_and_deliver(command.clone()).await {

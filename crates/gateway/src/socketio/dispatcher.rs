@@ -23,7 +23,7 @@ use serverv2_machine::{
     RoomId, Seat, SessionKey, SocketId, TokenId,
 };
 use serverv2_raft::{Cluster, EffectFeed, FeedItem};
-use serverv2_stores::records::Records;
+use serverv2_stores::accounts::Accounts;
 use serverv2_stores::redis::mirror::DirtySet;
 use serverv2_stores::reports::LocalReports;
 use tokio::sync::watch;
@@ -78,11 +78,11 @@ pub(crate) struct Dispatcher {
     pub(crate) host: Arc<BattleHost>,
     pub(crate) acks: Arc<Acks>,
     pub(crate) counters: Arc<SocketCounters>,
-    pub(crate) records: Arc<dyn Records>,
+    pub(crate) accounts: Arc<dyn Accounts>,
     pub(crate) reports: Arc<LocalReports>,
     /// Records changes for the Redis mirror.
     pub(crate) marks: Option<Arc<DirtySet>>,
-    /// Former members of private rooms.
+    /// Decides who may watch which battle.
     pub(super) spectators: Arc<Spectators>,
     /// Log index up to which everything has been delivered.
     pub(crate) delivered: watch::Sender<u64>,
@@ -122,7 +122,7 @@ impl Dispatcher {
         warn!(raft.index = index, "effects were skipped: reconciling with the state machine");
         let reconciled_index = self.reconcile();
         // Clear the cache after reading the state, because the effects that the state includes will not be delivered.
-        self.records.invalidate_all();
+        self.accounts.invalidate_all();
         self.reports.skipped(reconciled_index);
         if let Some(marks) = &self.marks {
             marks.mark_skipped();
@@ -233,11 +233,11 @@ impl Dispatcher {
                 self.host.coordinator_moved(*room, *coordinator);
             }
             Effect::PlayerVerified { player } => {
-                self.records.invalidate(*player);
+                self.accounts.invalidate(*player);
                 self.disconnect_unauthenticated(*player);
             }
             Effect::PlayerErased { player } => {
-                self.records.invalidate(*player);
+                self.accounts.invalidate(*player);
                 self.reports.erased(*player);
             }
             Effect::TicketAdded { .. } | Effect::TicketRemoved { .. } => {}

@@ -6,8 +6,8 @@ use std::time::Duration;
 use serverv2_base::events::Event;
 use serverv2_config::TrustedProxies;
 use serverv2_machine::Clocks;
+use serverv2_stores::accounts::Accounts;
 use serverv2_stores::credentials::{CodeKey, TokenKeys};
-use serverv2_stores::records::Records;
 use serverv2_stores::redis::blacklist::Blacklist;
 
 use super::EventRate;
@@ -60,7 +60,7 @@ pub struct GatewayAuth {
     /// Keys for verifying tokens.
     pub tokens: Arc<TokenKeys>,
     /// Account storage.
-    pub records: Arc<dyn Records>,
+    pub accounts: Arc<dyn Accounts>,
     /// Revocations by other services, if Redis is configured.
     pub blacklist: Option<Arc<Blacklist>>,
     /// Key for hashing the passwords of private rooms.

@@ -85,6 +85,7 @@ impl Status {
     }
 
     /// Returns the status as a string.
+    #[cfg(test)]
     pub(crate) fn text(self) -> &'static str {
         self.status
     }

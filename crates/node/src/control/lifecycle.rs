@@ -22,10 +22,10 @@ use crate::rest::App;
 /// Streams a backup file. The client detects a truncated body when it verifies the file.
 pub(super) async fn backup(State(app): State<Arc<App>>) -> Result<Response, OperatorError> {
     let dir = app.settings.data_dir.clone();
-    let checked = tokio::task::spawn_blocking(move || space::check_checkpoint(&dir)).await;
+    let checked = tokio::task::spawn_blocking(move || space::check_snapshot(&dir)).await;
     if let Err(error) = checked.map_err(std::io::Error::other).and_then(|checked| checked) {
         let text = format!(
-            "the node cannot write the checkpoint for a backup to {}: {error}. Free up disk space, or back up \
+            "the node cannot write the snapshot for a backup to {}: {error}. Free up disk space, or back up \
              through another node",
             app.settings.data_dir.display()
         );

@@ -8,7 +8,7 @@ use std::path::Path;
 /// Space that is left for the Raft log to grow, in bytes.
 const RESERVED_BYTES: u64 = 8 << 20;
 
-/// Estimates the space that the node's next checkpoint needs: as much as the last one, and the changes in the Raft log.
+/// Estimates the space that the node's next snapshot needs: as much as the last one, and the changes in the Raft log.
 fn needed(data_dir: &Path) -> u64 {
     let dirs =
         ["snapshots", "wal"].into_iter().filter_map(|it| fs::read_dir(data_dir.join(it)).ok());
@@ -29,8 +29,8 @@ fn check_free(file: &File, needed: u64) -> io::Result<()> {
     Err(io::Error::new(io::ErrorKind::StorageFull, text))
 }
 
-/// Checks that the node can write the checkpoint with which a backup starts. Blocks on disk I/O.
-pub(super) fn check_checkpoint(data_dir: &Path) -> io::Result<()> {
+/// Checks that the node can write the snapshot with which a backup starts. Blocks on disk I/O.
+pub(super) fn check_snapshot(data_dir: &Path) -> io::Result<()> {
     // Only a write detects an exhausted quota or a lack of inodes. The next start deletes a leftover file.
     let path = data_dir.join("snapshots").join("probe");
     let mut probe = File::create(&path)?;

@@ -71,7 +71,7 @@ pub(super) async fn list(app: &App, after: &BanSubject) -> Result<Bans, Operator
         }
         named => Some(named.resolve(app, |_| false).await?.0),
     };
-    Ok(bans::list(&app.cluster, &*app.records, after, ROWS_MAX).await)
+    Ok(bans::list(&app.cluster, &*app.accounts, after, ROWS_MAX).await)
 }
 
 pub(super) async fn put(

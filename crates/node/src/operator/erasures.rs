@@ -7,7 +7,7 @@ use axum::routing::{get, post};
 use axum::{Extension, Json, Router};
 use serde::{Deserialize, Serialize};
 use serverv2_machine::{ErasedId, ErasureStep, ErasuresView, NodeId, Rejection};
-use serverv2_stores::records::RecordsError;
+use serverv2_stores::accounts::StoreError;
 
 use super::{
     ActionResult, JsonResult, Operator, OperatorError, OperatorState, invalid, parse_body,
@@ -51,7 +51,7 @@ impl From<ErasePlayerError> for OperatorError {
             ErasePlayerError::UpgradeIncomplete => {
                 Self::new(Rejection::UnsupportedByNode.code(), text)
             }
-            ErasePlayerError::Records(cause) | ErasePlayerError::Unfinished(cause) => {
+            ErasePlayerError::Store(cause) | ErasePlayerError::Unfinished(cause) => {
                 let mut converted = Self::from(cause);
                 converted.message = text;
                 converted
@@ -110,7 +110,7 @@ async fn apply(
     let app = state.app.clone();
     // Spawned, so that it continues if the command times out.
     let applying = tokio::spawn(async move { Box::pin(erasure::list::apply(&app, hashes)).await });
-    let stopped = |_| ErasePlayerError::Records(RecordsError::NoCluster);
+    let stopped = |_| ErasePlayerError::Store(StoreError::NoCluster);
     let players = applying.await.map_err(stopped)??;
     state.record_action(&by, format!("applied a list of erasures; players found: {players}"));
     Ok(Json(players))

@@ -5,7 +5,7 @@ use axum::http::StatusCode;
 use axum::response::{IntoResponse, Response};
 use serde::{Deserialize, Serialize};
 use serverv2_raft::{ChangeError, ProposeError};
-use serverv2_stores::records::RecordsError;
+use serverv2_stores::accounts::StoreError;
 
 /// Error returned when a command failed or its outcome is unknown.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -63,16 +63,14 @@ impl From<ChangeError> for OperatorError {
     }
 }
 
-impl From<RecordsError> for OperatorError {
-    fn from(error: RecordsError) -> Self {
+impl From<StoreError> for OperatorError {
+    fn from(error: StoreError) -> Self {
         let text = format!("cannot look up players: {error}");
         match error {
-            RecordsError::Rejected(_) | RecordsError::TooLarge | RecordsError::Failed => {
+            StoreError::Rejected(_) | StoreError::TooLarge | StoreError::Failed => {
                 Self::new("RECORDS_REFUSED", text)
             }
-            RecordsError::NoCluster | RecordsError::NoDatabase => {
-                Self::retryable("RECORDS_AWAY", text)
-            }
+            StoreError::NoCluster | StoreError::NoDatabase => Self::retryable("RECORDS_AWAY", text),
         }
     }
 }

@@ -141,7 +141,7 @@ pub(super) async fn list(app: &App, params: &ListQuery) -> Result<PlayerList, Op
             (machine.counts().online_players, online)
         })
         .value;
-    let names = app.records.names(online.clone()).await.unwrap_or_default();
+    let names = app.accounts.names(online.clone()).await.unwrap_or_default();
     let row = |player: PlayerId| PlayerSummary {
         player_id: player.as_str().to_owned(),
         player_name: names.get(&player).map(|name| name.to_string()).unwrap_or_default(),
@@ -193,7 +193,7 @@ pub(super) async fn details(app: &App, id_or_name: &str) -> Result<PlayerDetails
     let stats = app.reports.store.stats(id.as_str()).await?;
     let battles = app.reports.store.page_of(id.as_str(), 0, BATTLES_SHOWN).await?;
     let ratings = app.reports.ratings.of_player(id).await?;
-    let names = app.records.names(blocked.clone()).await?;
+    let names = app.accounts.names(blocked.clone()).await?;
     Ok(PlayerDetails {
         player_id: id.as_str().to_owned(),
         player_name: player.name.to_string(),

@@ -50,7 +50,7 @@ pub(super) async fn list(app: &App) -> QueueList {
     // Read each ticket separately, because finding the reason can be slow and a read blocks the applying of entries.
     let mut rows: Vec<_> = oldest.iter().filter_map(|session| row(app, session)).collect();
     let players: Vec<PlayerId> = rows.iter().map(|(player, _)| *player).collect();
-    let names = app.records.names(players).await.unwrap_or_default();
+    let names = app.accounts.names(players).await.unwrap_or_default();
     for (player, ticket) in &mut rows {
         ticket.player_name = names.get(player).map(|name| name.to_string()).unwrap_or_default();
     }

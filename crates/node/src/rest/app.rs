@@ -1,5 +1,7 @@
 //! The shared state of the routes. Handlers receive only an `Arc<App>`, which `server/start.rs` assembles.
 
+use std::borrow::Borrow;
+use std::ops::Deref;
 use std::sync::Arc;
 
 use serverv2_battle::engines::Engines;
@@ -9,8 +11,8 @@ use serverv2_gateway::health::{LocalCondition, LocalReadiness, LocalStats};
 use serverv2_gateway::net::LocalConnections;
 use serverv2_gateway::socketio::Gateway;
 use serverv2_raft::Cluster;
+use serverv2_stores::accounts::Accounts;
 use serverv2_stores::credentials::{CodeKey, TokenKeys};
-use serverv2_stores::records::Records;
 use serverv2_stores::redis::Redis;
 use serverv2_stores::redis::blacklist::Blacklist;
 use serverv2_stores::redis::mirror::Mirror;
@@ -22,8 +24,20 @@ use crate::balance::registry::Registration;
 use crate::mail::Mailer;
 use crate::metrics::{LocalMetrics, MetricSources};
 
+/// The [`Components`] behind a trait object. Otherwise the compiler proves that every one of their fields is `Send` and
+/// `Sync` again for each handler, which takes a quarter of this crate's build time.
+pub struct App(Box<dyn Borrow<Components> + Send + Sync>);
+
+impl Deref for App {
+    type Target = Components;
+
+    fn deref(&self) -> &Components {
+        (*self.0).borrow()
+    }
+}
+
 /// The components of a running server that the routes use.
-pub struct App {
+pub struct Components {
     /// The operator's settings.
     pub settings: Settings,
     /// The Raft log and this node's replica of the state machine.
@@ -43,7 +57,7 @@ pub struct App {
     /// Memory budget for request bodies that are being read.
     pub bodies: BodyBudget,
     /// Storage for accounts, email addresses and verification codes.
-    pub records: Arc<dyn Records>,
+    pub accounts: Arc<dyn Accounts>,
     /// Key for hashing verification codes.
     pub codes: Arc<CodeKey>,
     /// Sends emails.
@@ -71,6 +85,10 @@ pub struct App {
 }
 
 impl App {
+    pub(crate) fn new(components: Components) -> Self {
+        Self(Box::new(components))
+    }
+
     /// Returns the sources of the Prometheus metrics.
     pub(crate) fn metric_sources(&self) -> MetricSources<'_> {
         MetricSources {

@@ -119,12 +119,12 @@ pub(super) async fn create_guest(
     // A repeated idempotency key returns the account that the first request created.
     let (player, auth) = if protects || app.settings.auth.guests_need_tokens {
         let lifetimes = app.settings.auth.lifetimes();
-        let created = app.records.create_guest_with_tokens(guest, lifetimes, key).await;
+        let created = app.accounts.create_guest_with_tokens(guest, lifetimes, key).await;
         let issued = created.map_err(|error| ApiError::from_proposal(error, CREATE_FAILED))?;
         let auth = AuthResult::sign(&app, &issued);
         (issued.player, Some(auth))
     } else {
-        let created = app.records.create_guest(guest, key).await;
+        let created = app.accounts.create_guest(guest, key).await;
         (created.map_err(|error| ApiError::from_proposal(error, CREATE_FAILED))?, None)
     };
     // Nobody knows the ID yet, so the guest cannot have been used without a token.
@@ -337,7 +337,7 @@ pub(super) async fn update_player_name(
     let key = idempotency::key(&headers, KeyScope::Player(player.id))?;
     let keyed = key.is_some();
     let renamed = app
-        .records
+        .accounts
         .rename(RenamePlayer { player: player.id, name: name.clone() }, key)
         .await
         .map_err(|error| ApiError::from_proposal(error, UPDATE_FAILED))?;

@@ -106,7 +106,7 @@ async fn list(
 ) -> Result<Response, ApiError> {
     sessions::require_admin(&app, &headers).await?;
     let after = from_query(after)?.parse()?;
-    let found = bans::list(&app.cluster, &*app.records, after, ROWS_MAX).await;
+    let found = bans::list(&app.cluster, &*app.accounts, after, ROWS_MAX).await;
     Ok(Success::response(Some("获取封禁列表成功"), found))
 }
 

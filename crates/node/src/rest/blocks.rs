@@ -76,7 +76,7 @@ async fn list(
     let found =
         app.cluster.read_linearizable(|_, records| BlocksView::new(records).list(player.id)).await;
     let ids = found.map_err(|_| ApiError::unavailable())?.value;
-    let names = app.records.names(ids.clone()).await.unwrap_or_default();
+    let names = app.accounts.names(ids.clone()).await.unwrap_or_default();
     let blocked = ids.into_iter().map(|id| BlockedPlayer {
         player_id: id.to_string(),
         player_name: names.get(&id).cloned(),

@@ -18,8 +18,8 @@ use serde::{Deserialize, Serialize};
 use serverv2_gateway::net::client;
 use serverv2_machine::{CodeLimits, Issued, Purpose, Rejection};
 use serverv2_raft::log_limited;
+use serverv2_stores::accounts::{EmailBinding, NewCode, StoreError, SubmittedCode};
 use serverv2_stores::credentials::generate_code;
-use serverv2_stores::records::{EmailBinding, NewCode, RecordsError, SubmittedCode};
 use utoipa::{IntoParams, ToSchema};
 
 use super::App;
@@ -117,21 +117,21 @@ pub(super) async fn send_code(
         code: code.clone(),
         limits: CodeLimits { per_address: mail.codes_per_address, per_source: mail.codes_per_ip },
     };
-    let player = app.records.create_code(create).await.map_err(|error| match error {
-        RecordsError::Rejected(Rejection::EmailTaken) => {
+    let player = app.accounts.create_code(create).await.map_err(|error| match error {
+        StoreError::Rejected(Rejection::EmailTaken) => {
             EmailRouteError::plain(StatusCode::BAD_REQUEST, EMAIL_TAKEN)
         }
-        RecordsError::Rejected(Rejection::EmailUnbound) => {
+        StoreError::Rejected(Rejection::EmailUnbound) => {
             EmailRouteError::plain(StatusCode::NOT_FOUND, EMAIL_UNBOUND)
         }
-        RecordsError::Rejected(Rejection::CodeTooSoon | Rejection::CodesLimited) => {
+        StoreError::Rejected(Rejection::CodeTooSoon | Rejection::CodesLimited) => {
             EmailRouteError::rate_limited()
         }
-        RecordsError::Rejected(Rejection::CodesFull) => {
+        StoreError::Rejected(Rejection::CodesFull) => {
             log_limited!(warn, ""; "cannot store any more verification codes");
             EmailRouteError::plain(StatusCode::INTERNAL_SERVER_ERROR, NOT_SENT)
         }
-        RecordsError::Rejected(Rejection::PlayerUnknown) => ApiError::player_unknown().into(),
+        StoreError::Rejected(Rejection::PlayerUnknown) => ApiError::player_unknown().into(),
         other => EmailRouteError::proposal(other),
     })?;
     let name = player.as_ref().map(|player| &*player.name);
@@ -172,9 +172,9 @@ pub(super) async fn verify_code(
     let email = fields::email(&body)?;
     let code = fields::code(&body)?;
     let purpose = fields::purpose(&body)?;
-    match app.records.check_code(SubmittedCode { email, purpose, code: code.to_owned() }).await {
+    match app.accounts.check_code(SubmittedCode { email, purpose, code: code.to_owned() }).await {
         Ok(()) => Ok(done("验证码验证成功", Some(true))),
-        Err(RecordsError::Rejected(Rejection::CodeInvalid)) => {
+        Err(StoreError::Rejected(Rejection::CodeInvalid)) => {
             Err(EmailRouteError::not_valid(CODE_INVALID))
         }
         Err(other) => Err(EmailRouteError::proposal(other)),
@@ -224,7 +224,7 @@ pub(super) async fn bind(
         code: SubmittedCode { email, purpose: Purpose::Bind, code: code.to_owned() },
         lifetimes: auth.lifetimes(),
     };
-    let issued = app.records.bind_email(binding).await.map_err(login_error)?;
+    let issued = app.accounts.bind_email(binding).await.map_err(login_error)?;
     Ok(login_response(&app, "邮箱绑定成功", &issued).await)
 }
 
@@ -256,7 +256,7 @@ pub(super) async fn recover(
     let code = fields::code(&body)?;
     let submitted = SubmittedCode { email, purpose: Purpose::Recover, code: code.to_owned() };
     let lifetimes = app.settings.auth.lifetimes();
-    let issued = app.records.recover(submitted, lifetimes).await.map_err(login_error)?;
+    let issued = app.accounts.recover(submitted, lifetimes).await.map_err(login_error)?;
     Ok(login_response(&app, "玩家ID恢复成功", &issued).await)
 }
 
@@ -304,7 +304,7 @@ pub(super) async fn check_binding(
     let query = Query::<CheckBindingQuery>::try_from_uri(request.uri()).ok();
     let email = query.and_then(|Query(CheckBindingQuery { email })| fields::parse_email(&email));
     let email = email.ok_or_else(|| EmailRouteError::validation(fields::EMAIL_INVALID))?;
-    let player = app.records.player_by_email(email).await.map_err(lookup_error)?;
+    let player = app.accounts.player_by_email(email).await.map_err(lookup_error)?;
     let bound = Bound {
         bound: player.is_some(),
         player_id: player.as_ref().map(|player| player.id.as_str()),
@@ -352,12 +352,12 @@ pub(super) async fn unbind(
     let player = guard::smart(&app, &parts.headers, &parts.uri, &body).await?;
     guard::registered(&player)?;
     fields::player_id(&body)?;
-    match app.records.unbind_email(player.id).await {
+    match app.accounts.unbind_email(player.id).await {
         Ok(()) => Ok(done("邮箱解绑成功", None)),
-        Err(RecordsError::Rejected(Rejection::PlayerUnknown)) => {
+        Err(StoreError::Rejected(Rejection::PlayerUnknown)) => {
             Err(EmailRouteError::plain(StatusCode::NOT_FOUND, PLAYER_UNKNOWN))
         }
-        Err(RecordsError::Rejected(Rejection::EmailUnbound)) => {
+        Err(StoreError::Rejected(Rejection::EmailUnbound)) => {
             Err(EmailRouteError::plain(StatusCode::BAD_REQUEST, "该玩家未绑定邮箱"))
         }
         Err(other) => Err(EmailRouteError::proposal(other)),
@@ -382,27 +382,27 @@ fn done(message: &'static str, valid: Option<bool>) -> Response {
 }
 
 /// Converts an error from looking up an email address.
-fn lookup_error(error: RecordsError) -> EmailRouteError {
+fn lookup_error(error: StoreError) -> EmailRouteError {
     match error {
-        RecordsError::Failed => EmailRouteError::proposal(error),
+        StoreError::Failed => EmailRouteError::proposal(error),
         _ => ApiError::from_lookup(&error).into(),
     }
 }
 
 /// Converts an error from binding an email address or recovering an account.
-fn login_error(error: impl Into<RecordsError>) -> EmailRouteError {
+fn login_error(error: impl Into<StoreError>) -> EmailRouteError {
     match error.into() {
-        RecordsError::Rejected(Rejection::CodeInvalid) => {
+        StoreError::Rejected(Rejection::CodeInvalid) => {
             EmailRouteError::plain(StatusCode::BAD_REQUEST, CODE_INVALID)
         }
-        RecordsError::Rejected(Rejection::PlayerUnknown) => {
+        StoreError::Rejected(Rejection::PlayerUnknown) => {
             EmailRouteError::plain(StatusCode::NOT_FOUND, PLAYER_UNKNOWN)
         }
-        RecordsError::Rejected(Rejection::TokenRequired) => guard::token_required().into(),
-        RecordsError::Rejected(Rejection::EmailTaken) => {
+        StoreError::Rejected(Rejection::TokenRequired) => guard::token_required().into(),
+        StoreError::Rejected(Rejection::EmailTaken) => {
             EmailRouteError::plain(StatusCode::BAD_REQUEST, EMAIL_TAKEN)
         }
-        RecordsError::Rejected(Rejection::EmailUnbound) => {
+        StoreError::Rejected(Rejection::EmailUnbound) => {
             EmailRouteError::plain(StatusCode::NOT_FOUND, EMAIL_UNBOUND)
         }
         other => EmailRouteError::proposal(other),
@@ -420,7 +420,7 @@ struct LoggedIn<'a> {
 
 async fn login_response(app: &App, message: &'static str, issued: &Issued) -> Response {
     // The login has already succeeded, so omit the metadata if it cannot be read.
-    let metadata = app.records.metadata(issued.player.id).await.ok().flatten();
+    let metadata = app.accounts.metadata(issued.player.id).await.ok().flatten();
     let player = PlayerRow::new(&issued.player).with_metadata(metadata.as_deref());
     let auth = AuthResult::sign(app, issued);
     json(

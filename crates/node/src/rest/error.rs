@@ -8,7 +8,7 @@ use serde::Serialize;
 use serverv2_base::text::time::iso_timestamp;
 use serverv2_machine::{Ban, Rejection};
 use serverv2_raft::log_limited;
-use serverv2_stores::records::RecordsError;
+use serverv2_stores::accounts::StoreError;
 use utoipa::ToSchema;
 
 use super::responses::{always_false, always_true};
@@ -139,10 +139,10 @@ impl ApiError {
     }
 
     /// Converts an error from looking up an account.
-    pub(super) fn from_lookup(error: &RecordsError) -> Self {
+    pub(super) fn from_lookup(error: &StoreError) -> Self {
         match error {
-            RecordsError::NoDatabase => Self::no_database(),
-            RecordsError::Failed => Self::new(
+            StoreError::NoDatabase => Self::no_database(),
+            StoreError::Failed => Self::new(
                 StatusCode::INTERNAL_SERVER_ERROR,
                 "检查玩家状态失败",
                 "CHECK_PLAYER_ERROR",
@@ -158,17 +158,17 @@ impl ApiError {
 
     /// Converts a proposal error. `failed` is the route's message and code for unexpected failures.
     pub(super) fn from_proposal(
-        error: impl Into<RecordsError>,
+        error: impl Into<StoreError>,
         failed: (&'static str, &'static str),
     ) -> Self {
         let rejection = match error.into() {
-            RecordsError::Rejected(rejection) => rejection,
-            RecordsError::NoCluster => return Self::unavailable(),
-            RecordsError::NoDatabase => return Self::no_database(),
-            RecordsError::TooLarge => {
+            StoreError::Rejected(rejection) => rejection,
+            StoreError::NoCluster => return Self::unavailable(),
+            StoreError::NoDatabase => return Self::no_database(),
+            StoreError::TooLarge => {
                 return Self::new(StatusCode::PAYLOAD_TOO_LARGE, failed.0, "PAYLOAD_TOO_LARGE");
             }
-            RecordsError::Failed => {
+            StoreError::Failed => {
                 return Self::new(StatusCode::INTERNAL_SERVER_ERROR, failed.0, failed.1);
             }
         };

@@ -20,8 +20,8 @@ use serverv2_gateway::auth::bans;
 use serverv2_gateway::net::client;
 use serverv2_gateway::sockets::rate_limiter::RateSubject;
 use serverv2_machine::{Player, PlayerId};
+use serverv2_stores::accounts::expiry;
 use serverv2_stores::credentials::Claims;
-use serverv2_stores::records::expiry;
 
 use super::body::{BodyFields, FieldValue};
 use super::error::ApiError;
@@ -187,7 +187,7 @@ async fn verify_token(app: &App, text: &str) -> Result<Claims, ApiError> {
 
 /// Keeps a guest from expiring. Fails if they already have.
 pub(super) async fn record_visit(app: &App, player: PlayerId) -> Result<(), ApiError> {
-    let exists = expiry::record_visit(&app.cluster, &*app.records, player).await;
+    let exists = expiry::record_visit(&app.cluster, &*app.accounts, player).await;
     if exists { Ok(()) } else { Err(ApiError::player_unknown()) }
 }
 
@@ -240,7 +240,7 @@ fn token_invalid() -> ApiError {
 /// Looks up the account with this ID.
 pub(super) async fn player(app: &App, id: &str) -> Result<Player, ApiError> {
     let id: PlayerId = id.parse().map_err(|_| ApiError::player_unknown())?;
-    let found = app.records.player(id).await.map_err(|error| ApiError::from_lookup(&error))?;
+    let found = app.accounts.player(id).await.map_err(|error| ApiError::from_lookup(&error))?;
     found.ok_or_else(ApiError::player_unknown)
 }
 

@@ -53,7 +53,7 @@ pub(super) async fn key_for_log(
 ) -> Result<Option<ScopedKey>, ApiError> {
     let key = key(headers, scope)?;
     match &key {
-        Some(key) if app.records.has_stored_response(key).await => Err(reused()),
+        Some(key) if app.accounts.has_stored_response(key).await => Err(reused()),
         _ => Ok(key),
     }
 }

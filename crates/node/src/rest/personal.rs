@@ -25,7 +25,7 @@ use serverv2_machine::{
     BanTarget, BansView, BlocksView, Player, PlayerId, RatedGame, RatingsView, Rejection,
     RuleSetId, Score, WallTime,
 };
-use serverv2_stores::records::RecordsError;
+use serverv2_stores::accounts::StoreError;
 use utoipa::ToSchema;
 use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
@@ -245,7 +245,7 @@ fn to_api_error(error: ErasePlayerError) -> ApiError {
             let text = "集群升级尚未完成，暂时无法删除玩家数据";
             ApiError::new(StatusCode::CONFLICT, text, Rejection::UnsupportedByNode.code())
         }
-        ErasePlayerError::Records(error) | ErasePlayerError::Unfinished(error) => {
+        ErasePlayerError::Store(error) | ErasePlayerError::Unfinished(error) => {
             ApiError::from_proposal(error, FAILED)
         }
     }
@@ -262,9 +262,9 @@ pub enum Recipient {
 }
 
 /// Streams all of a player's data as one JSON document, one battle at a time.
-pub async fn export(app: Arc<App>, player: Player, to: Recipient) -> Result<Body, RecordsError> {
+pub async fn export(app: Arc<App>, player: Player, to: Recipient) -> Result<Body, StoreError> {
     let data = data_without_battles(&app, &player, to).await?;
-    let mut prefix = serde_json::to_string(&data).map_err(|_| RecordsError::Failed)?;
+    let mut prefix = serde_json::to_string(&data).map_err(|_| StoreError::Failed)?;
     // Remove the closing brace, so that the battles can be appended.
     prefix.pop();
     prefix += ",\"battles\":[";
@@ -280,9 +280,9 @@ async fn data_without_battles(
     app: &App,
     player: &Player,
     to: Recipient,
-) -> Result<PersonalData, RecordsError> {
+) -> Result<PersonalData, StoreError> {
     let (id, now) = (player.id, WallTime(random::wall_ms()));
-    let metadata = app.records.metadata(id).await?;
+    let metadata = app.accounts.metadata(id).await?;
     let statistics = app.reports.store.stats(id.as_str()).await?;
     let ratings = app.reports.ratings.of_player(id).await?;
     let (connections, logins, blocked, ban) = app

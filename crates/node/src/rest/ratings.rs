@@ -12,7 +12,7 @@ use axum::http::{HeaderValue, StatusCode, Uri};
 use axum::response::{IntoResponse, Response};
 use serde::Serialize;
 use serverv2_machine::{PlayerId, RATING_START, RuleSetId};
-use serverv2_stores::records::RecordsError;
+use serverv2_stores::accounts::StoreError;
 use utoipa::{IntoParams, IntoResponses, ToSchema};
 use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
@@ -124,16 +124,16 @@ fn route_error(status: StatusCode, error: &'static str) -> RatingRouteError {
 }
 
 /// Returns a converter from storage errors to responses. `error` describes the operation that failed.
-fn storage_error(error: &'static str) -> impl Fn(RecordsError) -> RatingRouteError {
+fn storage_error(error: &'static str) -> impl Fn(StoreError) -> RatingRouteError {
     move |cause| {
         let (status, message) = match cause {
-            RecordsError::NoDatabase => {
+            StoreError::NoDatabase => {
                 (StatusCode::SERVICE_UNAVAILABLE, "The database is unreachable, try again")
             }
-            RecordsError::NoCluster => {
+            StoreError::NoCluster => {
                 (StatusCode::SERVICE_UNAVAILABLE, "The cluster is unavailable, try again")
             }
-            RecordsError::Failed | RecordsError::TooLarge | RecordsError::Rejected(_) => (
+            StoreError::Failed | StoreError::TooLarge | StoreError::Rejected(_) => (
                 StatusCode::INTERNAL_SERVER_ERROR,
                 "The database rejected the query, see the server logs",
             ),
@@ -249,7 +249,7 @@ async fn rated_battles(
     let games = app.reports.ratings.games(player, &rule_set, limit).await;
     let opponents = games.iter().map(|game| game.opponent).collect();
     // Return the battles even if the names cannot be read.
-    let names = app.records.names(opponents).await.unwrap_or_default();
+    let names = app.accounts.names(opponents).await.unwrap_or_default();
     let rows: Vec<_> =
         games.into_iter().map(|game| GameRow::new(names.get(&game.opponent), &game)).collect();
     Ok(Success::response(None, rows))

@@ -12,7 +12,7 @@ use futures::StreamExt;
 use futures::stream::{self, iter};
 use serde::Serialize;
 use serverv2_base::system::random;
-use serverv2_stores::records::RecordsError;
+use serverv2_stores::accounts::StoreError;
 use serverv2_stores::reports::Reports;
 use utoipa::{IntoParams, IntoResponses, ToSchema};
 use utoipa_axum::router::OpenApiRouter;
@@ -127,20 +127,20 @@ fn route_error(
 }
 
 /// Converts a storage error to a response. Only database errors have a code.
-fn storage_error(error: &RecordsError) -> ReportRouteError {
+fn storage_error(error: &StoreError) -> ReportRouteError {
     const DATABASE_ERROR: &str = "Database error";
     match error {
-        RecordsError::NoDatabase => {
+        StoreError::NoDatabase => {
             let text = "The database is unreachable, try again";
             let base_error = route_error(StatusCode::SERVICE_UNAVAILABLE, DATABASE_ERROR, text);
             ReportRouteError { code: Some("DATABASE_UNAVAILABLE"), ..base_error }
         }
-        RecordsError::Failed => {
+        StoreError::Failed => {
             let text = "The database rejected the query, see the server logs";
             let base_error = route_error(StatusCode::INTERNAL_SERVER_ERROR, DATABASE_ERROR, text);
             ReportRouteError { code: Some("DATABASE_ERROR"), ..base_error }
         }
-        RecordsError::NoCluster | RecordsError::TooLarge | RecordsError::Rejected(_) => {
+        StoreError::NoCluster | StoreError::TooLarge | StoreError::Rejected(_) => {
             let text = "The cluster is unavailable, try again";
             route_error(StatusCode::SERVICE_UNAVAILABLE, "Service unavailable", text)
         }
@@ -185,7 +185,7 @@ async fn battles(State(app): State<Arc<App>>, uri: Uri) -> Result<Response, Repo
             let mut text = if index == 0 { Vec::new() } else { vec![b','] };
             // Serialising strings and numbers into memory cannot fail.
             let _ = serde_json::to_writer(&mut text, &BattleRecord::new(&report, body.as_ref()));
-            Ok::<_, RecordsError>(Bytes::from(text))
+            Ok::<_, StoreError>(Bytes::from(text))
         }
     });
     let chunks = stream::once(async { Ok(Bytes::from_static(b"{\"data\":[")) })
@@ -278,7 +278,7 @@ async fn player(
     Path(id): Path<String>,
 ) -> Result<Response, ReportRouteError> {
     let found = match id.parse() {
-        Ok(id) => app.records.player(id).await.map_err(|error| storage_error(&error))?,
+        Ok(id) => app.accounts.player(id).await.map_err(|error| storage_error(&error))?,
         Err(_) => None,
     };
     let player = found.ok_or_else(|| {

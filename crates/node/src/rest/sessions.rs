@@ -381,7 +381,7 @@ async fn is_admin(app: &App, claims: &Claims) -> Result<bool, ApiError> {
     if admins.is_empty() {
         return Ok(false);
     }
-    let account = app.records.player(claims.player).await;
+    let account = app.accounts.player(claims.player).await;
     let account = account.map_err(|error| ApiError::from_lookup(&error))?;
     let email = account.and_then(|account| account.email);
     Ok(email.is_some_and(|email| admins.contains(&email.to_lowercase())))

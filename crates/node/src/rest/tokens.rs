@@ -9,8 +9,8 @@ use axum::response::Response;
 use serde::Serialize;
 use serverv2_base::system::random;
 use serverv2_machine::{Issued, KeyScope, RefreshTokens, Rejection, RevokeToken};
+use serverv2_stores::accounts::StoreError;
 use serverv2_stores::credentials::{Claims, SignedPair};
-use serverv2_stores::records::RecordsError;
 use utoipa::ToSchema;
 
 use super::App;
@@ -117,12 +117,12 @@ pub(super) async fn refresh(
         remaining_ms: claims.remaining_ms,
         lifetimes: app.settings.auth.lifetimes(),
     };
-    let issued = app.records.refresh_tokens(refresh, key).await.map_err(|error| match error {
-        RecordsError::Rejected(Rejection::TokenReused) => {
+    let issued = app.accounts.refresh_tokens(refresh, key).await.map_err(|error| match error {
+        StoreError::Rejected(Rejection::TokenReused) => {
             tracing::warn!(player.id = %claims.player, "a refresh token was used twice");
             refresh_token_invalid()
         }
-        RecordsError::Rejected(
+        StoreError::Rejected(
             Rejection::PlayerUnknown | Rejection::TokenRevoked | Rejection::RevocationsFull,
         ) => refresh_token_invalid(),
         error => ApiError::from_proposal(error, REFRESH_FAILED),

@@ -21,7 +21,7 @@ const TARGETS: [(&str, &str); 28] = [
     ("metrics", "serverv2_node::metrics"),
     ("net", "serverv2_gateway::net"),
     ("operator", "serverv2_node::operator"),
-    ("records", "serverv2_stores::records"),
+    ("records", "serverv2_stores::accounts"),
     ("redis", "serverv2_stores::redis"),
     ("reports", "serverv2_stores::reports"),
     ("rest", "serverv2_node::rest"),
@@ -34,12 +34,17 @@ const TARGETS: [(&str, &str); 28] = [
     ("workbench", "serverv2_node::pages::workbench"),
 ];
 
+/// The target under which version 0.3.0 logs about accounts.
+const RELEASED_ACCOUNTS_TARGET: &str = "serverv2_stores::records";
+
 /// Returns the directives, each followed by its equivalents for the actual targets.
 pub(super) fn expand(directives: &str) -> String {
     let mut all = Vec::new();
     for directive in directives.split(',') {
         all.push(directive.to_owned());
-        let Some(path) = directive.trim_start().strip_prefix("serverv2::") else { continue };
+        let directive =
+            directive.trim_start().replace(RELEASED_ACCOUNTS_TARGET, "serverv2::records");
+        let Some(path) = directive.strip_prefix("serverv2::") else { continue };
         let (module, rest) = path.split_at(path.find([':', '=', '[']).unwrap_or(path.len()));
         let targets = TARGETS.iter().filter(|(name, _)| *name == module);
         all.extend(targets.map(|(_, target)| format!("{target}{rest}")));
@@ -59,6 +64,10 @@ mod tests {
         assert_eq!(
             expand("warn,serverv2::battle::host=debug"),
             "warn,serverv2::battle::host=debug,serverv2_battle::host=debug"
+        );
+        assert_eq!(
+            expand("serverv2_stores::records::expiry=debug"),
+            "serverv2_stores::records::expiry=debug,serverv2_stores::accounts::expiry=debug"
         );
     }
 

@@ -16,8 +16,8 @@ use serverv2_gateway::socketio::{
 };
 use serverv2_machine::{Clocks, NodeId, PackRef, PacksView};
 use serverv2_raft::{Cluster, ClusterSecret, NodeConfig, PeerEncryption, QUORUM_SILENCE_MAX};
+use serverv2_stores::accounts::{self, OpenAccountsError};
 use serverv2_stores::credentials::{CodeKey, SecretError, TokenKeys, signing_secret};
-use serverv2_stores::records::{self, OpenRecordsError};
 use serverv2_stores::redis::Redis;
 use serverv2_stores::redis::blacklist::Blacklist;
 use serverv2_stores::redis::mirror::{ForeignMirror, Mirror, MirrorSettings, MirrorTokenSigner};
@@ -28,7 +28,7 @@ use crate::balance::Balance;
 use crate::balance::registry::{InstanceMetadata, Registration};
 use crate::mail::{MailSetupError, Mailer};
 use crate::packs;
-use crate::rest::{App, BodyBudget, RateLimits, erasure};
+use crate::rest::{App, BodyBudget, Components, RateLimits, erasure};
 
 /// Interval between readiness checks.
 const READINESS_CHECK_INTERVAL: Duration = Duration::from_millis(100);
@@ -56,7 +56,7 @@ pub enum ServerStartError {
     Mail(#[from] MailSetupError),
     /// The account storage does not match the cluster's, or is unreachable.
     #[error(transparent)]
-    Records(#[from] OpenRecordsError),
+    Accounts(#[from] OpenAccountsError),
     /// Redis contains another cluster's mirror.
     #[error(transparent)]
     Mirror(#[from] ForeignMirror),
@@ -113,7 +113,7 @@ pub async fn start(
     let tokens = Arc::new(TokenKeys::new(&secret, settings.auth.verification_secrets()));
     let gateway_settings = gateway_settings(&settings, &connections);
     let codes = Arc::new(CodeKey::new(&secret));
-    let opened = match records::open(&cluster, &settings.database, codes.clone()).await {
+    let opened = match accounts::open(&cluster, &settings.database, codes.clone()).await {
         Ok(opened) => opened,
         Err(error) => {
             cluster.shutdown().await;
@@ -121,8 +121,8 @@ pub async fn start(
         }
     };
     let expiry_ms = settings.auth.guest_expiry_ms;
-    tokio::spawn(records::expiry::run(cluster.clone(), opened.database.clone(), expiry_ms));
-    let records = opened.accounts;
+    tokio::spawn(accounts::expiry::run(cluster.clone(), opened.database.clone(), expiry_ms));
+    let accounts = opened.accounts;
     let reports = LocalReports::start(&cluster, &engines, opened.database)
         .map_err(ServerStartError::Workers)?;
     if settings.redis.session_tokens {
@@ -139,7 +139,7 @@ pub async fn start(
     let signer = settings
         .redis
         .session_tokens
-        .then(|| MirrorTokenSigner { keys: tokens.clone(), records: records.clone() });
+        .then(|| MirrorTokenSigner { keys: tokens.clone(), accounts: accounts.clone() });
     let mirror = match open_mirror(redis.as_ref(), &cluster, &settings, signer).await {
         Ok(mirror) => mirror,
         Err(error) => {
@@ -156,7 +156,7 @@ pub async fn start(
         engines.clone(),
         GatewayAuth {
             tokens: tokens.clone(),
-            records: records.clone(),
+            accounts: accounts.clone(),
             blacklist: blacklist.clone(),
             codes: codes.clone(),
         },
@@ -193,7 +193,7 @@ pub async fn start(
         condition.clone(),
     );
     gateway.set_announcer(announcer.clone());
-    let app = Arc::new(App {
+    let app = Arc::new(App::new(Components {
         settings,
         cluster,
         engines,
@@ -203,7 +203,7 @@ pub async fn start(
         tokens,
         rates,
         bodies: BodyBudget::default(),
-        records,
+        accounts,
         codes,
         mailer,
         redis,
@@ -216,7 +216,7 @@ pub async fn start(
         reports,
         stats: LocalStats::default(),
         metrics: Arc::default(),
-    });
+    }));
     erasure::tasks::start(&app).await;
     app.readiness.set_ready(can_serve(&app.cluster));
     tokio::spawn(watch_readiness(app.clone()));

@@ -16,7 +16,7 @@ use super::rendering::{self, ReportBody};
 use super::{
     FoundPlayer, LocalNames, Page, PlayerReport, Report, ReportMetadata, Reports, rules_failed,
 };
-use crate::records::{RecordsError, RecordsFuture};
+use crate::accounts::{StoreError, StoreFuture};
 
 /// The [`Reports`] backend that reads from the replicated records.
 pub(super) struct EmbeddedReports {
@@ -26,7 +26,7 @@ pub(super) struct EmbeddedReports {
 }
 
 impl EmbeddedReports {
-    async fn row(&self, id: &str) -> Result<Option<ReportRow>, RecordsError> {
+    async fn row(&self, id: &str) -> Result<Option<ReportRow>, StoreError> {
         let Some(id) = ReportId::parse(id) else { return Ok(None) };
         let find = || self.cluster.read(|_, records| ReportsView::new(records).find(id)).value;
         let mut row = match find() {
@@ -80,7 +80,7 @@ impl EmbeddedReports {
 }
 
 impl Reports for EmbeddedReports {
-    fn page(&self, offset: u64, limit: usize) -> RecordsFuture<'_, Page<Report>> {
+    fn page(&self, offset: u64, limit: usize) -> StoreFuture<'_, Page<Report>> {
         Box::pin(async move {
             let page = self.cluster.read(|_, records| {
                 let view = ReportsView::new(records);
@@ -91,7 +91,7 @@ impl Reports for EmbeddedReports {
         })
     }
 
-    fn find<'a>(&'a self, id: &'a str) -> RecordsFuture<'a, Option<Report>> {
+    fn find<'a>(&'a self, id: &'a str) -> StoreFuture<'a, Option<Report>> {
         Box::pin(async move {
             let Some(row) = self.row(id).await? else { return Ok(None) };
             let error = self.cluster.read(|_, records| ReportsView::new(records).failure(row.id()));
@@ -105,7 +105,7 @@ impl Reports for EmbeddedReports {
         })
     }
 
-    fn with_body(&self, report: Report) -> RecordsFuture<'_, (Report, Option<ReportBody>)> {
+    fn with_body(&self, report: Report) -> StoreFuture<'_, (Report, Option<ReportBody>)> {
         Box::pin(async move {
             let body = self.body(&report.id);
             Ok((report, body))
@@ -117,11 +117,11 @@ impl Reports for EmbeddedReports {
         player: &'a str,
         offset: u64,
         limit: usize,
-    ) -> RecordsFuture<'a, Page<PlayerReport>> {
+    ) -> StoreFuture<'a, Page<PlayerReport>> {
         Box::pin(async move { Ok(self.player_page(player, offset, limit)) })
     }
 
-    fn stats<'a>(&'a self, player: &'a str) -> RecordsFuture<'a, Option<PlayerStats>> {
+    fn stats<'a>(&'a self, player: &'a str) -> StoreFuture<'a, Option<PlayerStats>> {
         Box::pin(async move {
             let Ok(id) = player.parse::<PlayerId>() else { return Ok(None) };
             let local = self.cluster.read(|_, records| ReportsView::new(records).stats(id)).value;
@@ -134,24 +134,24 @@ impl Reports for EmbeddedReports {
         })
     }
 
-    fn statistics(&self, today: u32) -> RecordsFuture<'_, ReportStatistics> {
+    fn statistics(&self, today: u32) -> StoreFuture<'_, ReportStatistics> {
         let read = move || {
             self.cluster.read(|_, records| ReportsView::new(records).statistics(today)).value
         };
         Box::pin(async move { Ok(read()) })
     }
 
-    fn named<'a>(&'a self, name: &'a str, limit: usize) -> RecordsFuture<'a, Vec<PlayerId>> {
+    fn named<'a>(&'a self, name: &'a str, limit: usize) -> StoreFuture<'a, Vec<PlayerId>> {
         Box::pin(
-            async move { self.names.named(name, limit).await.map_err(|_| RecordsError::NoCluster) },
+            async move { self.names.named(name, limit).await.map_err(|_| StoreError::NoCluster) },
         )
     }
 
-    fn search<'a>(&'a self, term: &'a str, limit: usize) -> RecordsFuture<'a, Vec<FoundPlayer>> {
+    fn search<'a>(&'a self, term: &'a str, limit: usize) -> StoreFuture<'a, Vec<FoundPlayer>> {
         Box::pin(async move {
             let found = self.names.search(term, limit).await;
             // The name index is being built, so a retry will soon succeed.
-            let found = found.map_err(|_| RecordsError::NoCluster)?;
+            let found = found.map_err(|_| StoreError::NoCluster)?;
             let players = self.cluster.read(|_, records| {
                 let view = ReportsView::new(records);
                 let found = found.iter().filter_map(|id| {

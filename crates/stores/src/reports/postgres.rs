@@ -27,10 +27,10 @@ use tokio::time::{Instant, sleep, timeout};
 use super::{
     FoundPlayer, Page, PlayerReport, RENDER_POLL, RENDER_TIMEOUT, Report, ReportBody, Reports,
 };
-use crate::records::postgres::erase;
-use crate::records::postgres::error::QueryError;
-use crate::records::postgres::pool::CONNECTION_TIMEOUT;
-use crate::records::{Database, RecordsError, RecordsFuture};
+use crate::accounts::postgres::erase;
+use crate::accounts::postgres::error::QueryError;
+use crate::accounts::postgres::pool::CONNECTION_TIMEOUT;
+use crate::accounts::{Database, StoreError, StoreFuture};
 
 mod ratings;
 mod read;
@@ -60,22 +60,22 @@ impl PostgresReports {
     }
 
     /// Returns a page of the hashes of the players who were erased from this database. Start after the empty string.
-    pub async fn tombstones(&self, after: &str) -> Result<Vec<String>, RecordsError> {
+    pub async fn tombstones(&self, after: &str) -> Result<Vec<String>, StoreError> {
         self.database.query(|_| erase::tombstones(&self.database.pool, after)).await
     }
 
     /// Returns a page of the ids in the table `players`. Start after the empty string.
-    pub async fn player_ids(&self, after: &str) -> Result<Vec<String>, RecordsError> {
+    pub async fn player_ids(&self, after: &str) -> Result<Vec<String>, StoreError> {
         self.database.query(|_| erase::player_ids(&self.database.pool, after)).await
     }
 
     /// Checks that the database is reachable.
-    pub(crate) async fn ping(&self) -> Result<(), RecordsError> {
+    pub(crate) async fn ping(&self) -> Result<(), StoreError> {
         self.database.query(|_| read::ping(&self.database.pool)).await
     }
 
     /// Inserts the row for a battle that has started, unless it exists.
-    pub(crate) async fn open(&self, row: &ReportRow) -> Result<(), RecordsError> {
+    pub(crate) async fn open(&self, row: &ReportRow) -> Result<(), StoreError> {
         self.database.query(|_| write::open(&self.database.pool, row)).await
     }
 
@@ -86,7 +86,7 @@ impl PostgresReports {
         row: (&ReportRow, &ReportDetails),
         body: Result<Option<&ReportBody>, MissingReason>,
         error: Option<&str>,
-    ) -> Result<ReportWrite, RecordsError> {
+    ) -> Result<ReportWrite, StoreError> {
         // This timeout is longer than a request's, because no client is waiting.
         let close = |_| Box::pin(write::close(&self.database.pool, row, body, error));
         self.database.query_with_timeout(CLOSE_TIMEOUT, close).await
@@ -97,7 +97,7 @@ impl PostgresReports {
     pub(crate) async fn sweep(
         &self,
         retention: Retention,
-    ) -> Result<Option<(u64, u64)>, RecordsError> {
+    ) -> Result<Option<(u64, u64)>, StoreError> {
         let unwritten = self.cluster.read_linearizable(|_, records| {
             let view = ReportsView::new(records);
             (view.pending_count().0 <= SWEEP_WAITING_MAX).then(|| view.unwritten())
@@ -111,12 +111,12 @@ impl PostgresReports {
 
     /// Runs a query for `/api/v1`. These requests need no token and may be numerous, so they may use only part of the
     /// pool.
-    async fn read<T, F>(&self, work: impl Fn(bool) -> F) -> Result<T, RecordsError>
+    async fn read<T, F>(&self, work: impl Fn(bool) -> F) -> Result<T, StoreError>
     where
         F: Future<Output = Result<T, QueryError>>,
     {
         let permit = timeout(CONNECTION_TIMEOUT, self.database.readers.acquire()).await;
-        let _permit = permit.map_err(|_| RecordsError::NoDatabase)?;
+        let _permit = permit.map_err(|_| StoreError::NoDatabase)?;
         self.database.query(work).await
     }
 
@@ -128,11 +128,11 @@ impl PostgresReports {
 }
 
 impl Reports for PostgresReports {
-    fn page(&self, offset: u64, limit: usize) -> RecordsFuture<'_, Page<Report>> {
+    fn page(&self, offset: u64, limit: usize) -> StoreFuture<'_, Page<Report>> {
         Box::pin(self.read(move |_| read::page(&self.database.pool, offset, limit)))
     }
 
-    fn find<'a>(&'a self, id: &'a str) -> RecordsFuture<'a, Option<Report>> {
+    fn find<'a>(&'a self, id: &'a str) -> StoreFuture<'a, Option<Report>> {
         Box::pin(async move {
             if let Some(report_id) = ReportId::parse(id) {
                 let started = Instant::now();
@@ -147,7 +147,7 @@ impl Reports for PostgresReports {
         })
     }
 
-    fn with_body(&self, report: Report) -> RecordsFuture<'_, (Report, Option<ReportBody>)> {
+    fn with_body(&self, report: Report) -> StoreFuture<'_, (Report, Option<ReportBody>)> {
         Box::pin(async move {
             let found =
                 self.read(|_| read::find_with_body(&self.database.pool, &report.id)).await?;
@@ -164,23 +164,23 @@ impl Reports for PostgresReports {
         player: &'a str,
         offset: u64,
         limit: usize,
-    ) -> RecordsFuture<'a, Page<PlayerReport>> {
+    ) -> StoreFuture<'a, Page<PlayerReport>> {
         Box::pin(self.read(move |_| read::page_of(&self.database.pool, player, offset, limit)))
     }
 
-    fn stats<'a>(&'a self, player: &'a str) -> RecordsFuture<'a, Option<PlayerStats>> {
+    fn stats<'a>(&'a self, player: &'a str) -> StoreFuture<'a, Option<PlayerStats>> {
         Box::pin(self.read(move |_| read::stats(&self.database.pool, player)))
     }
 
-    fn statistics(&self, _today: u32) -> RecordsFuture<'_, ReportStatistics> {
+    fn statistics(&self, _today: u32) -> StoreFuture<'_, ReportStatistics> {
         Box::pin(self.read(move |_| read::statistics(&self.database.pool)))
     }
 
-    fn named<'a>(&'a self, name: &'a str, limit: usize) -> RecordsFuture<'a, Vec<PlayerId>> {
+    fn named<'a>(&'a self, name: &'a str, limit: usize) -> StoreFuture<'a, Vec<PlayerId>> {
         Box::pin(self.read(move |_| read::named(&self.database.pool, name, limit)))
     }
 
-    fn search<'a>(&'a self, term: &'a str, limit: usize) -> RecordsFuture<'a, Vec<FoundPlayer>> {
+    fn search<'a>(&'a self, term: &'a str, limit: usize) -> StoreFuture<'a, Vec<FoundPlayer>> {
         Box::pin(self.read(move |_| read::search(&self.database.pool, term, limit)))
     }
 }

@@ -12,7 +12,7 @@ use serverv2_machine::{
 };
 
 use super::rendering::ReportBody;
-use crate::records::RecordsFuture;
+use crate::accounts::StoreFuture;
 
 /// How long a request for one report waits for its messages if the battle has just ended.
 pub const RENDER_TIMEOUT: Duration = Duration::from_secs(1);
@@ -22,14 +22,14 @@ pub const RENDER_POLL: Duration = Duration::from_millis(20);
 /// Read access to battle reports.
 pub trait Reports: Send + Sync {
     /// Returns a page of reports, newest first.
-    fn page(&self, offset: u64, limit: usize) -> RecordsFuture<'_, Page<Report>>;
+    fn page(&self, offset: u64, limit: usize) -> StoreFuture<'_, Page<Report>>;
 
     /// Returns one report. Waits briefly for the messages of a battle that has just ended.
-    fn find<'a>(&'a self, id: &'a str) -> RecordsFuture<'a, Option<Report>>;
+    fn find<'a>(&'a self, id: &'a str) -> StoreFuture<'a, Option<Report>>;
 
     /// Returns a report with its messages and final state, if it has any. If the report has changed since it was found,
     /// returns the newer version.
-    fn with_body(&self, report: Report) -> RecordsFuture<'_, (Report, Option<ReportBody>)>;
+    fn with_body(&self, report: Report) -> StoreFuture<'_, (Report, Option<ReportBody>)>;
 
     /// Returns a page of a player's reports, newest first.
     fn page_of<'a>(
@@ -37,19 +37,19 @@ pub trait Reports: Send + Sync {
         player: &'a str,
         offset: u64,
         limit: usize,
-    ) -> RecordsFuture<'a, Page<PlayerReport>>;
+    ) -> StoreFuture<'a, Page<PlayerReport>>;
 
     /// Returns a player's battle statistics, if they have played.
-    fn stats<'a>(&'a self, player: &'a str) -> RecordsFuture<'a, Option<PlayerStats>>;
+    fn stats<'a>(&'a self, player: &'a str) -> StoreFuture<'a, Option<PlayerStats>>;
 
     /// Returns statistics over all ended battles. `today` is in days since 1970-01-01; a database uses its own date.
-    fn statistics(&self, today: u32) -> RecordsFuture<'_, ReportStatistics>;
+    fn statistics(&self, today: u32) -> StoreFuture<'_, ReportStatistics>;
 
     /// Returns up to `limit` players who have exactly this name, including letter case.
-    fn named<'a>(&'a self, name: &'a str, limit: usize) -> RecordsFuture<'a, Vec<PlayerId>>;
+    fn named<'a>(&'a self, name: &'a str, limit: usize) -> StoreFuture<'a, Vec<PlayerId>>;
 
     /// Returns the players whose name contains `term`.
-    fn search<'a>(&'a self, term: &'a str, limit: usize) -> RecordsFuture<'a, Vec<FoundPlayer>>;
+    fn search<'a>(&'a self, term: &'a str, limit: usize) -> StoreFuture<'a, Vec<FoundPlayer>>;
 }
 
 /// One side of a reported battle.

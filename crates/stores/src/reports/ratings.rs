@@ -22,7 +22,7 @@ use tokio::time::timeout;
 
 use super::Page;
 use super::postgres::{PostgresReports, UnwrittenRatings};
-use crate::records::RecordsError;
+use crate::accounts::StoreError;
 
 mod unranked;
 pub(super) mod writer;
@@ -93,7 +93,7 @@ impl Ratings {
 
     /// Returns all of a player's ratings, highest first. While the database is down, ranks consider only players who
     /// have played on this cluster.
-    pub async fn of_player(&self, player: PlayerId) -> Result<Vec<RankedRating>, RecordsError> {
+    pub async fn of_player(&self, player: PlayerId) -> Result<Vec<RankedRating>, StoreError> {
         let read = self.read_ranked(|records, unranked| {
             let view = RatingsView::new(records);
             let ours = view.for_player(player);
@@ -119,7 +119,7 @@ impl Ratings {
                 all.sort_by_key(|rated| std::cmp::Reverse(rated.rating.value));
                 Ok(all)
             }
-            Err(RecordsError::NoDatabase) if !ours.is_empty() => Ok(ranked),
+            Err(StoreError::NoDatabase) if !ours.is_empty() => Ok(ranked),
             Err(error) => Err(error),
         }
     }
@@ -130,7 +130,7 @@ impl Ratings {
         rule_set: &RuleSetId,
         offset: u64,
         limit: usize,
-    ) -> Result<Page<LeaderboardRow>, RecordsError> {
+    ) -> Result<Page<LeaderboardRow>, StoreError> {
         let empty = Page { rows: Vec::new(), total: 0 };
         if let Some(database) = &self.database {
             let Some((unwritten, banned)) = self.overlay(rule_set).await else { return Ok(empty) };
@@ -155,7 +155,7 @@ impl Ratings {
 
     /// Returns statistics over all ratings of a rule set. Without a database and with more than [`SAMPLE_SIZE`]
     /// players, the average and the number of games are estimated from a sample of that size.
-    pub async fn statistics(&self, rule_set: &RuleSetId) -> Result<RatingStatistics, RecordsError> {
+    pub async fn statistics(&self, rule_set: &RuleSetId) -> Result<RatingStatistics, StoreError> {
         if let Some(database) = &self.database {
             let Some((unwritten, banned)) = self.overlay(rule_set).await else {
                 return Ok(RatingStatistics::default());

@@ -29,7 +29,7 @@ use super::ReportCounters;
 use super::postgres::{PostgresReports, ReportWrite};
 use super::proposer::{NodeStopped, ReportProposer};
 use super::rendering::{ReplaySource, render, unpack};
-use crate::records::RecordsError;
+use crate::accounts::StoreError;
 
 /// The `nice` value of the renderer thread.
 const NICENESS: i32 = 10;
@@ -254,7 +254,7 @@ impl Renderer {
             Ok(written) => written,
             Err(error) => {
                 debug!(room.id = %room, %error, "failed to write a report; will retry");
-                if error == RecordsError::Failed {
+                if error == StoreError::Failed {
                     // The cause has been logged. Clearing a full map only makes the retries happen sooner.
                     if self.rejected.len() >= REJECTED_MAX {
                         self.rejected.clear();

@@ -15,7 +15,7 @@ use tokio::time::{Instant, sleep};
 use tracing::{debug, info, warn};
 
 use super::postgres::PostgresReports;
-use crate::records::RecordsError;
+use crate::accounts::StoreError;
 
 /// Interval between the leader's checks for whether a sweep is due.
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
@@ -68,7 +68,7 @@ pub async fn run(cluster: Cluster, database: Option<Arc<PostgresReports>>, reten
                 Ok(Some((closed, deleted))) => log_sweep(closed, deleted),
                 Ok(None) => continue,
                 // The cause has already been logged.
-                Err(RecordsError::Failed) => {}
+                Err(StoreError::Failed) => {}
                 Err(error) => {
                     debug!(%error, "failed to sweep reports in the database; will retry");
                     continue;

@@ -1,6 +1,6 @@
 //! Commands for accounts in an external database. Each command carries the account data that the state machine needs.
 //!
-//! A cluster's first [`SetRecords`] permanently decides where it stores accounts, so that all its nodes have the same
+//! A cluster's first [`SetAccountsLocation`] permanently decides where it stores accounts, so that all its nodes have the same
 //! players. After that, commands for the other kind of storage are rejected (`WrongAccountStore`), as is a node with
 //! different settings. Until then, the cluster stores accounts itself. Once it has any, it cannot switch to an external
 //! database.
@@ -17,37 +17,37 @@ use crate::applied::{Done, Issued, Opened, Rejection};
 use crate::effect::Effect;
 use crate::limits::{EMAIL_LEN_MAX, NAME_CHARS_MAX, truncated};
 use crate::records::Player;
-use crate::state::accounts::RecordsLocation;
+use crate::state::accounts::AccountsLocation;
 use crate::state::tokens::TokenLifetimes;
 use crate::state::{ApplyContext, Machine};
 
 /// Permanently sets where accounts are stored. Repeating the same choice changes nothing.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct SetRecords {
+pub struct SetAccountsLocation {
     /// Where accounts are stored.
-    pub location: RecordsLocation,
+    pub location: AccountsLocation,
 }
 
-impl CommandHandler for SetRecords {
+impl CommandHandler for SetAccountsLocation {
     const POSITION: u32 = 25;
     const KIND: u8 = 30;
     const LEVEL: u32 = 1;
 
     fn apply(&self, machine: &mut Machine, ctx: &mut ApplyContext<'_>) -> Result<Done, Rejection> {
-        let is_internal = self.location == RecordsLocation::Cluster;
-        match machine.records_location {
+        let is_internal = self.location == AccountsLocation::Cluster;
+        match machine.accounts_location {
             Some(decided) if decided == self.location => {}
             Some(_) => return Err(Rejection::WrongAccountStore),
             None if !is_internal && ctx.records.player_count() > 0 => {
                 return Err(Rejection::WrongAccountStore);
             }
-            None => machine.records_location = Some(self.location),
+            None => machine.accounts_location = Some(self.location),
         }
         Ok(Done)
     }
 }
 
-impl fmt::Display for SetRecords {
+impl fmt::Display for SetAccountsLocation {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "set-records {}", self.location)
     }

@@ -16,14 +16,14 @@ use crate::records::Records;
 
 /// Storage location of accounts, email addresses and verification codes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum RecordsLocation {
+pub enum AccountsLocation {
     /// In the replicated records.
     Cluster,
     /// In the external database with this id, which was assigned when its tables were created.
     Database([u8; 16]),
 }
 
-impl fmt::Display for RecordsLocation {
+impl fmt::Display for AccountsLocation {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Cluster => f.write_str("cluster"),
@@ -34,13 +34,13 @@ impl fmt::Display for RecordsLocation {
 
 impl Machine {
     /// Returns the storage location of accounts, once it is decided.
-    pub fn records_location(&self) -> Option<RecordsLocation> {
-        self.records_location
+    pub fn accounts_location(&self) -> Option<AccountsLocation> {
+        self.accounts_location
     }
 
     /// Returns whether an external database stores the accounts, and with them the reports and statistics.
     pub fn uses_external_database(&self) -> bool {
-        matches!(self.records_location, Some(RecordsLocation::Database(_)))
+        matches!(self.accounts_location, Some(AccountsLocation::Database(_)))
     }
 
     /// Returns the display name of a session's player, or a name derived from their id if the account cannot be read

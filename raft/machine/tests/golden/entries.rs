@@ -3,13 +3,13 @@
 //! Those names never change. In them, `outside` and `elsewhere` refer to the external database.
 
 use serverv2_machine::{
-    AbandonBattle, AbortBattle, ActivatePack, AppendInput, BindEmail, CheckCode, Clocks,
-    CloseSession, CloseStaleReports, Command, CreateGuestWithTokens, CreatePlayer, DedupFloor,
-    Digest, DrainNode, EndBattle, EndReason, EndSessions, Entry, ExpireReports, FailBattle,
-    ForgetNode, Incarnation, Input, IssueTokens, JoinQueue, KeyScope, LeaveQueue, MissingReason,
-    NanoId, NodeGone, NodeId, NodeUp, OpenExternalSession, OpenSession, Outcome, Purpose,
-    RaiseLevel, RecordsLocation, RecoverPlayer, RefreshExternalTokens, RefreshTokens, RenamePlayer,
-    Rendered, RevokeToken, RoomId, ScopedKey, Seat, SetRecords, SetReports, StateDigest,
+    AbandonBattle, AbortBattle, AccountsLocation, ActivatePack, AppendInput, BindEmail, CheckCode,
+    Clocks, CloseSession, CloseStaleReports, Command, CreateGuestWithTokens, CreatePlayer,
+    DedupFloor, Digest, DrainNode, EndBattle, EndReason, EndSessions, Entry, ExpireReports,
+    FailBattle, ForgetNode, Incarnation, Input, IssueTokens, JoinQueue, KeyScope, LeaveQueue,
+    MissingReason, NanoId, NodeGone, NodeId, NodeUp, OpenExternalSession, OpenSession, Outcome,
+    Purpose, RaiseLevel, RecoverPlayer, RefreshExternalTokens, RefreshTokens, RenamePlayer,
+    Rendered, RevokeToken, RoomId, ScopedKey, Seat, SetAccountsLocation, SetReports, StateDigest,
     StoreReport, Tick, TickBattle, TokenId, UnbindEmail, WallTime,
 };
 
@@ -119,10 +119,10 @@ pub(crate) fn entries() -> Vec<(&'static str, Entry)> {
             RecoverPlayer { email: email(), hash: HASH, lifetimes: LIFETIMES }.into(),
         ),
         ("unbind-email", UnbindEmail { player: owner }.into()),
-        ("set-records-cluster", SetRecords { location: RecordsLocation::Cluster }.into()),
+        ("set-records-cluster", SetAccountsLocation { location: AccountsLocation::Cluster }.into()),
         (
             "set-records-database",
-            SetRecords { location: RecordsLocation::Database([7; 16]) }.into(),
+            SetAccountsLocation { location: AccountsLocation::Database([7; 16]) }.into(),
         ),
         (
             "open-session-outside",

@@ -12,13 +12,13 @@ use std::path::PathBuf;
 
 use goldenfile::Mint;
 use serverv2_machine::{
-    ActivatePack, AppendInput, BindEmail, Blob, Clocks, CloseSession, CodeHash, CodeLimits,
-    CodecError, Command, CreateCode, CreateGuestWithTokens, CreatePlayer, Digest, Effect, Email,
-    EndBattle, EndReason, Entry, FailBattle, Incarnation, Input, Issued, JoinQueue, KeyScope,
-    LATEST_LEVEL, LogTime, Machine, MemoryRecords, NodeGone, NodeId, NodeUp, OpenSession, Outcome,
-    PackRef, Player, PlayerId, Proposal, Purpose, RaiseLevel, Records, RecordsLocation,
-    RefreshTokens, Rendered, Reply, RequestId, RevokeToken, RoomId, ScopedKey, Seat, SessionKey,
-    SetRecords, SetReports, Snapshot, StorePack, StoreReport, TokenLifetimes, WallTime,
+    AccountsLocation, ActivatePack, AppendInput, BindEmail, Blob, Clocks, CloseSession, CodeHash,
+    CodeLimits, CodecError, Command, CreateCode, CreateGuestWithTokens, CreatePlayer, Digest,
+    Effect, Email, EndBattle, EndReason, Entry, FailBattle, Incarnation, Input, Issued, JoinQueue,
+    KeyScope, LATEST_LEVEL, LogTime, Machine, MemoryRecords, NodeGone, NodeId, NodeUp, OpenSession,
+    Outcome, PackRef, Player, PlayerId, Proposal, Purpose, RaiseLevel, Records, RefreshTokens,
+    Rendered, Reply, RequestId, RevokeToken, RoomId, ScopedKey, Seat, SessionKey,
+    SetAccountsLocation, SetReports, Snapshot, StorePack, StoreReport, TokenLifetimes, WallTime,
     decode_entry, encode_entry,
 };
 
@@ -274,7 +274,7 @@ fn populated_state() -> (Machine, MemoryRecords) {
         apply(node, None, NodeUp { packs: vec![pack()], level: 1, grace_ms: 0 }.into());
     }
     apply(1, None, ActivatePack { pack: pack() }.into());
-    apply(1, None, SetRecords { location: RecordsLocation::Cluster }.into());
+    apply(1, None, SetAccountsLocation { location: AccountsLocation::Cluster }.into());
     apply(1, None, SetReports { enabled: true }.into());
     let names = ["ann", "bob", "cat", "dan", "eve"];
     for (name, node) in names.into_iter().zip([1, 1, 2, 2, 2]) {

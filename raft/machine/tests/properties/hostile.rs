@@ -5,13 +5,13 @@ use serverv2_machine::limits::{
     PACKS_PER_NODE_MAX, RATINGS_SYNCED_MAX, SELECTION_BYTES_MAX, TEAM_BYTES_MAX,
 };
 use serverv2_machine::{
-    AbandonBattle, AbortBattle, ActivatePack, AppendInput, Blob, BlockPlayer, Clocks, CloseSession,
-    Command, CreatePlayer, Digest, DrainNode, EndBattle, EndReason, FailBattle, ForgetNode,
-    GlickoState, Incarnation, Input, JoinQueue, JoinRuleSetQueue, LeaveReason, MarkRatingsStored,
-    NanoId, NodeGone, NodeId, NodeUp, OpenExternalSession, OpenSession, Outcome, PackRef, Pairing,
-    PauseClocks, PlayerId, QueueConfig, RaiseLevel, Rating, RatingSystem, RatingWindow,
-    RecordsLocation, RenamePlayer, RoomId, SaveCheckpoint, Seat, SessionKey, SetRecords, SocketId,
-    StartPrivateRoom, StateDigest, StorePack, TickBattle, WallTime,
+    AbandonBattle, AbortBattle, AccountsLocation, ActivatePack, AppendInput, Blob, BlockPlayer,
+    Clocks, CloseSession, Command, CreatePlayer, Digest, DrainNode, EndBattle, EndReason,
+    FailBattle, ForgetNode, GlickoState, Incarnation, Input, JoinQueue, JoinRuleSetQueue,
+    LeaveReason, MarkRatingsStored, NanoId, NodeGone, NodeId, NodeUp, OpenExternalSession,
+    OpenSession, Outcome, PackRef, Pairing, PauseClocks, PlayerId, QueueConfig, RaiseLevel, Rating,
+    RatingSystem, RatingWindow, RenamePlayer, RoomId, SaveCheckpoint, Seat, SessionKey,
+    SetAccountsLocation, SocketId, StartPrivateRoom, StateDigest, StorePack, TickBattle, WallTime,
 };
 
 /// Builds one such command for this session, socket and room.
@@ -64,7 +64,7 @@ pub(crate) fn command(
             let open = open(SessionKey { player: unknown_player, ..session }, socket, 1);
             OpenExternalSession { open, name: "x".into() }.into()
         }
-        24 => SetRecords { location: RecordsLocation::Database([selector; 16]) }.into(),
+        24 => SetAccountsLocation { location: AccountsLocation::Database([selector; 16]) }.into(),
         25 => {
             let (node, incarnation) =
                 (NodeId(u64::from(selector % 5)), Incarnation(u64::from(selector)));

@@ -2,8 +2,8 @@
 
 use goldenscript::ArgumentConsumer;
 use serverv2_machine::{
-    Command, IssueTokens, OpenExternalSession, OpenSession, Player, RecordsLocation,
-    RefreshExternalTokens, RefreshTokens, SetRecords, TokenLifetimes, WallTime,
+    AccountsLocation, Command, IssueTokens, OpenExternalSession, OpenSession, Player,
+    RefreshExternalTokens, RefreshTokens, SetAccountsLocation, TokenLifetimes, WallTime,
 };
 
 use crate::world::{ScriptError, World, positional};
@@ -22,10 +22,10 @@ impl World {
         Ok(match name {
             "records" => {
                 let location = match text {
-                    "cluster" => RecordsLocation::Cluster,
-                    letter => RecordsLocation::Database([letter.bytes().next().unwrap_or(0); 16]),
+                    "cluster" => AccountsLocation::Cluster,
+                    letter => AccountsLocation::Database([letter.bytes().next().unwrap_or(0); 16]),
                 };
-                SetRecords { location }.into()
+                SetAccountsLocation { location }.into()
             }
             "open-outside" => {
                 let open = OpenSession {

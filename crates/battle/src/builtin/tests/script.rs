@@ -14,9 +14,9 @@ use std::collections::BTreeMap;
 use std::error::Error;
 use std::fmt::Write as _;
 
-use goldenscript::{Command, Context, Runner};
 use serde_json::{Value, json};
 use serverv2_machine::{Clocks, LeaveReason, LogTime, Seat, WallTime};
+use serverv2_testkit::goldenscript::{self, Command, Context, Runner};
 
 use super::client::{CheckLevel, Clients, VIEWERS};
 use super::{CLOCKS, ENGINE, PACK, animation, call, player, setup};

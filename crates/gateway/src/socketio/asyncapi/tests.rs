@@ -1,11 +1,12 @@
-//! Checks that the hand-written parsers accept exactly what the document's schemas allow.
+//! Checks that the hand-written parsers accept exactly what the document's schemas allow, and that the
+//! checked-in document is current.
 
-use jsonschema::Validator;
 use proptest::prelude::*;
 use serde_json::{Value, json};
 use serverv2_battle::builtin::testing::sample_setup;
 use serverv2_battle::{selection, team};
 use serverv2_machine::{NanoId, PlayerId};
+use serverv2_testkit::Validator;
 
 use super::document;
 
@@ -141,4 +142,10 @@ proptest! {
         let accepted = selection::parse(&form, ANN.parse().unwrap()).is_ok();
         prop_assert_eq!(accepted, payload_validator("submitPlayerSelection").is_valid(&form), "{:#}", form);
     }
+}
+
+#[test]
+fn asyncapi_document_is_up_to_date() {
+    let document = document().to_string();
+    serverv2_testkit::docs::check_document("protocol/asyncapi.json", document.as_bytes());
 }

@@ -68,7 +68,7 @@ pub(in crate::operator) async fn player(
     let Reference { id, name } = Reference::parse(text);
     let mut found = Vec::new();
     if let Some(id) = id {
-        let account = app.records.player(id).await?;
+        let account = app.accounts.player(id).await?;
         if account.is_some() || allow_without_account(id) {
             found.push(Resolved { id, account });
         }
@@ -76,7 +76,7 @@ pub(in crate::operator) async fn player(
     if let Some(name) = name {
         for named in app.reports.store.named(name, CANDIDATES_SHOWN + 1).await? {
             if Some(named) != id
-                && let Some(account) = app.records.player(named).await?
+                && let Some(account) = app.accounts.player(named).await?
                 && *account.name == *name
             {
                 found.push(Resolved { id: named, account: Some(account) });

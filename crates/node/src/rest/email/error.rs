@@ -4,7 +4,7 @@
 use axum::http::StatusCode;
 use axum::response::{IntoResponse, Response};
 use serde::Serialize;
-use serverv2_stores::records::RecordsError;
+use serverv2_stores::accounts::StoreError;
 use utoipa::ToSchema;
 
 use crate::rest::error::{ApiError, ErrorBody, json};
@@ -90,7 +90,7 @@ impl EmailRouteError {
     }
 
     /// Converts a proposal error for which the route has no specific message.
-    pub(super) fn proposal(error: RecordsError) -> Self {
+    pub(super) fn proposal(error: StoreError) -> Self {
         let error = ApiError::from_proposal(error, (FAILED, ""));
         if error.status() == StatusCode::INTERNAL_SERVER_ERROR {
             return Self::plain(StatusCode::INTERNAL_SERVER_ERROR, FAILED);

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use axum::body::Bytes;
 use serde_json::value::RawValue;
 use serverv2_base::text::time::iso_timestamp;
-use serverv2_stores::records::RecordsError;
+use serverv2_stores::accounts::StoreError;
 use serverv2_stores::reports::Report;
 
 use super::{App, OwnBattle};
@@ -41,7 +41,7 @@ impl BattleExport {
     }
 
     /// Returns the next chunk of the document, or `None` after its end.
-    pub(super) async fn next_chunk(&mut self) -> Result<Option<Bytes>, RecordsError> {
+    pub(super) async fn next_chunk(&mut self) -> Result<Option<Bytes>, StoreError> {
         if let Some(prefix) = self.prefix.take() {
             return Ok(Some(prefix));
         }
@@ -67,7 +67,7 @@ impl BattleExport {
             self.sent.insert(report.id.clone());
             let (report, body) = self.app.reports.store.with_body(report).await?;
             let battle = own_battle(report, body.map(|body| body.messages));
-            let text = serde_json::to_string(&battle).map_err(|_| RecordsError::Failed)?;
+            let text = serde_json::to_string(&battle).map_err(|_| StoreError::Failed)?;
             return Ok(Some(Bytes::from(format!("{comma}{text}"))));
         }
     }

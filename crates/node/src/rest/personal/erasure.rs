@@ -15,7 +15,7 @@ use serverv2_machine::{
     Rejection, ReportsView,
 };
 use serverv2_raft::ProposeError;
-use serverv2_stores::records::RecordsError;
+use serverv2_stores::accounts::StoreError;
 use tokio::time::{Instant, sleep};
 
 use super::App;
@@ -39,20 +39,20 @@ pub enum ErasePlayerError {
     UpgradeIncomplete,
     /// The cluster or the database did not respond, or rejected the request.
     #[error(transparent)]
-    Records(#[from] RecordsError),
-    /// Like `Records`, but after the erasure had begun.
+    Store(#[from] StoreError),
+    /// Like `Store`, but after the erasure had begun.
     #[error(
         "the erasure has begun, but {0}. The player is locked out, and the erasure finishes by itself: check with \
          `serverv2 erasure status`"
     )]
-    Unfinished(RecordsError),
+    Unfinished(StoreError),
 }
 
 impl From<ProposeError> for ErasePlayerError {
     fn from(error: ProposeError) -> Self {
         match error {
             ProposeError::Rejected(Rejection::UnsupportedByNode) => Self::UpgradeIncomplete,
-            other => Self::Records(other.into()),
+            other => Self::Store(other.into()),
         }
     }
 }
@@ -71,7 +71,7 @@ pub(super) async fn erase(app: &App, player: PlayerId) -> Result<u64, ErasePlaye
     }
     match delete(app, player, BATTLE_END_TIMEOUT).await {
         Ok(battles) => Ok(battles.max(stored)),
-        Err(ErasePlayerError::Records(error)) => Err(ErasePlayerError::Unfinished(error)),
+        Err(ErasePlayerError::Store(error)) => Err(ErasePlayerError::Unfinished(error)),
         Err(other) => Err(other),
     }
 }
@@ -95,7 +95,7 @@ async fn erase_under_ban(app: &App, player: PlayerId) -> Result<u64, ErasePlayer
         let ban_request = BanRequest { target, duration, reason: String::new(), by };
         bans::put(&app.cluster, ban_request).await.map_err(|error| match error {
             BanError::Proposal(error) => error.into(),
-            _ => ErasePlayerError::Records(RecordsError::Failed),
+            _ => ErasePlayerError::Store(StoreError::Failed),
         })?;
     }
     let battles = delete(app, player, BATTLE_END_TIMEOUT).await?;
@@ -133,7 +133,7 @@ async fn delete(app: &App, player: PlayerId, timeout: Duration) -> Result<u64, E
     if !is_replicated && has_unwritten_report(app, player) {
         return Err(ErasePlayerError::BattleRunning);
     }
-    battles += app.records.erase(player).await?;
+    battles += app.accounts.erase(player).await?;
     if is_replicated {
         propose(app, ErasureStep::Deleted(player)).await?;
     }
@@ -146,9 +146,9 @@ fn has_unwritten_report(app: &App, player: PlayerId) -> bool {
 }
 
 /// Fails if there is a database and it did not respond to the last query.
-pub(crate) fn check_database(app: &App) -> Result<(), RecordsError> {
+pub(crate) fn check_database(app: &App) -> Result<(), StoreError> {
     if app.reports.database.as_ref().is_some_and(|database| database.is_unreachable()) {
-        return Err(RecordsError::NoDatabase);
+        return Err(StoreError::NoDatabase);
     }
     Ok(())
 }

@@ -13,8 +13,8 @@ use serverv2_machine::{Issued, Player, PlayerId};
 use tracing::debug;
 
 use super::project::MirrorWrite;
+use crate::accounts::Accounts;
 use crate::credentials::{SignedPair, TokenKeys};
-use crate::records::Records;
 
 /// Number of players looked up concurrently.
 const LOOKUP_CONCURRENCY: usize = 32;
@@ -24,7 +24,7 @@ pub struct MirrorTokenSigner {
     /// The signing keys.
     pub keys: Arc<TokenKeys>,
     /// Account storage, for looking up the players.
-    pub records: Arc<dyn Records>,
+    pub accounts: Arc<dyn Accounts>,
 }
 
 impl MirrorTokenSigner {
@@ -52,7 +52,7 @@ impl MirrorTokenSigner {
     }
 
     async fn player(&self, id: PlayerId) -> Option<Player> {
-        let found = self.records.player(id).await;
+        let found = self.accounts.player(id).await;
         found.inspect_err(|error| debug!(%error, "mirroring a login without its tokens")).ok()?
     }
 }

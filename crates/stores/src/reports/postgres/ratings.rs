@@ -11,10 +11,10 @@ use serverv2_machine::{PlayerId, Rating, RuleSetId, WallTime};
 use tokio_postgres::Row;
 
 use super::PostgresReports;
-use crate::records::RecordsError;
-use crate::records::postgres::error::QueryError;
-use crate::records::postgres::pool::{PgPool, PgTransaction};
-use crate::records::postgres::value::SqlValue;
+use crate::accounts::StoreError;
+use crate::accounts::postgres::error::QueryError;
+use crate::accounts::postgres::pool::{PgPool, PgTransaction};
+use crate::accounts::postgres::value::SqlValue;
 use crate::reports::Page;
 use crate::reports::ratings::{LeaderboardRow, RankedRating, RatingStatistics};
 
@@ -118,7 +118,7 @@ impl PostgresReports {
         ours: &[(RuleSetId, Rating)],
         unwritten: impl Fn(&RuleSetId) -> UnwrittenRatings,
         banned: &[String],
-    ) -> Result<Vec<RankedRating>, RecordsError> {
+    ) -> Result<Vec<RankedRating>, StoreError> {
         self.read(|_| async {
             let mut tx = self.database.pool.begin().await?;
             let mut known = ours.to_vec();
@@ -154,7 +154,7 @@ impl PostgresReports {
         banned: &[String],
         offset: u64,
         limit: usize,
-    ) -> Result<Page<LeaderboardRow>, RecordsError> {
+    ) -> Result<Page<LeaderboardRow>, StoreError> {
         self.read(|_| leaderboard(&self.database.pool, rule_set, unwritten, banned, offset, limit))
             .await
     }
@@ -165,7 +165,7 @@ impl PostgresReports {
         rule_set: &RuleSetId,
         unwritten: &UnwrittenRatings,
         banned: &[String],
-    ) -> Result<RatingStatistics, RecordsError> {
+    ) -> Result<RatingStatistics, StoreError> {
         self.read(|_| statistics(&self.database.pool, rule_set, unwritten, banned)).await
     }
 
@@ -175,7 +175,7 @@ impl PostgresReports {
         player: PlayerId,
         rule_set: &RuleSetId,
         time_limit: std::time::Duration,
-    ) -> Result<Option<Rating>, RecordsError> {
+    ) -> Result<Option<Rating>, StoreError> {
         let query = |_| async {
             let mut tx = self.database.pool.begin().await?;
             let rows = stored_ratings(&mut tx, player).await?;
@@ -191,7 +191,7 @@ impl PostgresReports {
     pub(crate) async fn write_ratings(
         &self,
         ratings: &[(PlayerId, RuleSetId, Rating)],
-    ) -> Result<Vec<(PlayerId, RuleSetId, Rating)>, RecordsError> {
+    ) -> Result<Vec<(PlayerId, RuleSetId, Rating)>, StoreError> {
         self.database.query(|_| write(&self.database.pool, ratings)).await
     }
 }

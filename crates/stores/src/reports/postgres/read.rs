@@ -6,9 +6,9 @@ use serde_json::value::RawValue;
 use serverv2_machine::{PlayerId, PlayerStats, ReportStatistics, Seat, WallTime};
 use tokio_postgres::Row;
 
-use crate::records::postgres::error::QueryError;
-use crate::records::postgres::pool::PgPool;
-use crate::records::postgres::value::SqlValue;
+use crate::accounts::postgres::error::QueryError;
+use crate::accounts::postgres::pool::PgPool;
+use crate::accounts::postgres::value::SqlValue;
 use crate::reports::{
     FoundPlayer, Page, PlayerReport, Report, ReportBody, ReportEndTime, ReportMetadata, ReportSide,
 };

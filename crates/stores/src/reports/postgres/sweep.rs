@@ -1,7 +1,7 @@
 //! The cleanup that the Node server does daily and hourly (docs/protocol §6.3), in small statements so that no row
 //! stays locked for long. Concurrent sweeps by two nodes are harmless, and locked rows are left for the next sweep.
 
-use crate::records::{Database, RecordsError};
+use crate::accounts::{Database, StoreError};
 
 /// Maximum number of rows that one statement updates or deletes.
 const BATCH_ROWS: i64 = 500;
@@ -12,7 +12,7 @@ pub(super) async fn close_abandoned(
     database: &Database,
     open_ms: u64,
     unwritten: &[String],
-) -> Result<u64, RecordsError> {
+) -> Result<u64, StoreError> {
     let sql = "update battle_records set ended_at = now(), battle_result = 'abandoned', \
                end_reason = 'timeout', \
                duration_seconds = \
@@ -28,7 +28,7 @@ pub(super) async fn delete_old(
     database: &Database,
     reports_ms: u64,
     unwritten: &[String],
-) -> Result<u64, RecordsError> {
+) -> Result<u64, StoreError> {
     let sql = "delete from battle_records where id in (select id from battle_records \
                    where started_at < now() - $1 * interval '1 millisecond' \
                    and id <> all($2) limit $3 for update skip locked)";
@@ -40,7 +40,7 @@ async fn run_in_batches(
     sql: &'static str,
     age_ms: u64,
     unwritten: &[String],
-) -> Result<u64, RecordsError> {
+) -> Result<u64, StoreError> {
     let mut total = 0;
     loop {
         let swept = database.query(|_| async {

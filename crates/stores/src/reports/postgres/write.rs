@@ -8,9 +8,9 @@ use serverv2_machine::{
     ERASED_NAME, MissingReason, PlayerId, ReportDetails, ReportEnd, ReportResult, ReportRow, Seat,
 };
 
-use crate::records::postgres::erase;
-use crate::records::postgres::error::QueryError;
-use crate::records::postgres::pool::{PgPool, PgTransaction};
+use crate::accounts::postgres::erase;
+use crate::accounts::postgres::error::QueryError;
+use crate::accounts::postgres::pool::{PgPool, PgTransaction};
 use crate::reports::{Report, ReportBody, ReportMetadata, rules_failed};
 
 /// Timeout for writing a battle's outcome, which may be several megabytes.

@@ -16,7 +16,7 @@ use serverv2_raft::{Cluster, ProposeError};
 use tokio::time::sleep;
 use tracing::debug;
 
-use crate::records::RecordsError;
+use crate::accounts::StoreError;
 use crate::reports::postgres::PostgresReports;
 
 /// Interval between the leader's checks for changed ratings.
@@ -64,7 +64,7 @@ async fn write_batch(
         return Ok(false);
     }
     let found = database.write_ratings(&unwritten).await.map_err(|error| match error {
-        RecordsError::Failed => RatingWriteError::Rejected,
+        StoreError::Failed => RatingWriteError::Rejected,
         _ => RatingWriteError::Unavailable,
     })?;
     #[cfg(feature = "failpoints")]

@@ -2,10 +2,10 @@
 
 use super::*;
 use crate::{
-    ActivatePack, Clocks, CloseSession, Command, CreateGuestWithTokens, CreatePlayer, Digest,
-    Incarnation, JoinQueue, LATEST_LEVEL, MemoryRecords, NodeId, NodeUp, OpenExternalSession,
-    OpenSession, PackRef, Player, Position, Proposal, ProtectGuest, PutBan, RaiseLevel,
-    RecordsLocation, Reply, RequestId, SessionKey, SetRecords, SetReports, TokenLifetimes,
+    AccountsLocation, ActivatePack, Clocks, CloseSession, Command, CreateGuestWithTokens,
+    CreatePlayer, Digest, Incarnation, JoinQueue, LATEST_LEVEL, MemoryRecords, NodeId, NodeUp,
+    OpenExternalSession, OpenSession, PackRef, Player, Position, Proposal, ProtectGuest, PutBan,
+    RaiseLevel, Reply, RequestId, SessionKey, SetAccountsLocation, SetReports, TokenLifetimes,
 };
 
 const PERIOD: u64 = 3_200;
@@ -183,7 +183,7 @@ fn player_who_is_in_use_never_expires() {
 #[test]
 fn external_guest_is_locked_out_until_the_database_has_decided() {
     let mut world = World::with_guests(&[]);
-    world.ok(SetRecords { location: RecordsLocation::Database([1; 16]) });
+    world.ok(SetAccountsLocation { location: AccountsLocation::Database([1; 16]) });
     for name in ["ann", "bob"] {
         world.ok(ProtectGuest { player: player(name) });
     }

@@ -2,14 +2,14 @@
 
 use super::*;
 use crate::clock::LogTime;
-use crate::commands::SetRecords;
+use crate::commands::SetAccountsLocation;
 use crate::ids::{Incarnation, NodeId, RequestId};
 use crate::input::{BattleSetup, Clocks, Digest, PackRef, SetupSeat};
 use crate::limits::REPORTS_WAITING_MAX;
 use crate::records::{MemoryRecords, Records, counter_key, number};
 use crate::reports::ReportsView;
 use crate::state::Position;
-use crate::state::accounts::RecordsLocation;
+use crate::state::accounts::AccountsLocation;
 
 const DAY_MS: u64 = 86_400_000;
 
@@ -128,8 +128,8 @@ fn setup() -> BattleSetup {
 /// Returns a state machine that uses an external database, with `waiting` reports pending for it.
 fn machine_with_database(records: &mut MemoryRecords, waiting: u64) -> Machine {
     let mut machine = Machine::new();
-    let location = RecordsLocation::Database([1; 16]);
-    SetRecords { location }.apply(&mut machine, &mut ctx(records, 0)).unwrap();
+    let location = AccountsLocation::Database([1; 16]);
+    SetAccountsLocation { location }.apply(&mut machine, &mut ctx(records, 0)).unwrap();
     SetReports { enabled: true }.apply(&mut machine, &mut ctx(records, 0)).unwrap();
     records.set(counter_key(Counter::PendingReports), Some(number(waiting)));
     machine

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use serverv2_machine::{ErasedId, ErasureStep, ErasuresView, MentionKind, PlayerId};
-use serverv2_stores::records::RecordsError;
+use serverv2_stores::accounts::StoreError;
 
 use super::{ErasePlayerError, delete, erase_under_ban, is_replicated, propose};
 use crate::rest::App;
@@ -164,7 +164,7 @@ pub(super) async fn scan(
     app: &App,
     kind: MentionKind,
     wanted: Hashes,
-) -> Result<Vec<(PlayerId, Vec<u8>)>, RecordsError> {
+) -> Result<Vec<(PlayerId, Vec<u8>)>, StoreError> {
     let cluster = app.cluster.clone();
     let scanning = tokio::task::spawn_blocking(move || {
         let (mut found, mut after) = (Vec::new(), None::<Vec<u8>>);
@@ -184,7 +184,7 @@ pub(super) async fn scan(
         }
     });
     // The task fails only if the node stops.
-    scanning.await.map_err(|_| RecordsError::NoCluster)
+    scanning.await.map_err(|_| StoreError::NoCluster)
 }
 
 #[cfg(test)]

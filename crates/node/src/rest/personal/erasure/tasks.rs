@@ -129,7 +129,7 @@ async fn advance(app: &App, batch: &[(PlayerId, PendingErasure)]) -> Result<(), 
 async fn finish(app: &App, player: PlayerId, keys: &[Vec<u8>]) -> Result<(), ErasePlayerError> {
     list::remove_mentions(app, player, keys).await?;
     // A transaction that was running during the first deletion did not see the tombstone.
-    app.records.erase(player).await?;
+    app.accounts.erase(player).await?;
     propose(app, ErasureStep::Finish(player)).await
 }
 

@@ -1,0 +1,413 @@
+//! Accounts stored in the operator's PostgreSQL database, in the Node server's tables (docs/protocol §6.2). Database
+//! constraints decide conflicts.
+//!
+//! * The first node to connect creates missing tables, adopts existing ones (`migrations.rs`) and assigns the database
+//!   an ID. The cluster is bound to that ID.
+//! * Every query completes within [`QUERY_TIMEOUT`] or fails with [`StoreError::NoDatabase`]. Nothing waits long
+//!   while the database is down: connections, statements and locks have timeouts, and at most [`QUERIES_WAITING_MAX`]
+//!   requests wait at once.
+//! * An operation that fails because of its connection is retried on a new one, which reaches the new primary after a
+//!   failover. A retry is flagged if the earlier attempt may have committed, so that it takes effect only once.
+//! * A node that already knows its database's ID starts without the database and uses it once it is reachable.
+//! * Only the player lookup in the handshake is cached, briefly (`auth_cache.rs`).
+//!
+//! Passwords and email addresses are never logged: database errors are reported by code and constraint name.
+
+use std::collections::HashMap;
+use std::sync::{Arc, OnceLock, Weak};
+use std::time::Duration;
+
+use futures::future::BoxFuture;
+use serde_json::value::RawValue;
+use serverv2_config::addresses::postgres::PostgresTarget;
+use serverv2_machine::{
+    Command, CreatePlayer, Email, ErasuresView, IssueTokens, Issued, OpenExternalSession,
+    OpenSession, Player, PlayerId, RefreshExternalTokens, RefreshTokens, Rejection, RenamePlayer,
+    ScopedKey, TokenLifetimes, VisitsView,
+};
+use serverv2_raft::{Cluster, log_limited};
+use tokio::sync::Semaphore;
+use tokio::time::{Instant, sleep, timeout};
+use tracing::{info, warn};
+
+pub use self::migrations::SCHEMA_VERSION;
+use super::{Accounts, EmailBinding, NewCode, StoreError, StoreFuture, SubmittedCode};
+use crate::credentials::CodeKey;
+
+mod auth_cache;
+mod codes;
+mod connect;
+pub(crate) mod erase;
+pub(crate) mod error;
+pub(super) mod expiry;
+mod migrations;
+mod players;
+pub(crate) mod pool;
+mod tls;
+pub mod value;
+
+pub use migrations::DatabaseError;
+
+use auth_cache::AuthCache;
+use connect::PgConnector;
+use error::{QueryError, Reachability};
+use migrations::prepare;
+use pool::PgPool;
+
+/// Timeout for a query, including retries. Shorter than the timeout for a whole request.
+const QUERY_TIMEOUT: Duration = Duration::from_secs(4);
+/// Timeout for an idempotency key lookup on behalf of a command that can proceed without the database.
+const KEY_LOOKUP_TIMEOUT: Duration = Duration::from_secs(1);
+/// Maximum number of attempts after connection errors, and the delay between them.
+const ATTEMPTS_MAX: u32 = 3;
+const ATTEMPT_DELAY: Duration = Duration::from_millis(50);
+/// Maximum number of requests running in or waiting for the database. Further requests fail as if it were unreachable.
+const QUERIES_WAITING_MAX: usize = 512;
+/// Timeout for erasing a player, who may have thousands of battles.
+const ERASE_TIMEOUT: Duration = Duration::from_secs(20);
+/// How long startup waits for the database if the cluster is not yet bound to one.
+const START_TIMEOUT: Duration = Duration::from_secs(60);
+/// Delay between attempts to reach the database.
+const RECONNECT_DELAY: Duration = Duration::from_secs(1);
+/// The [`Accounts`] backend that stores accounts in PostgreSQL.
+pub struct PostgresAccounts {
+    cluster: Cluster,
+    database: Arc<Database>,
+    codes: Arc<CodeKey>,
+    auth_cache: AuthCache,
+}
+
+/// The connection pool, with the database's verified ID and its reachability.
+pub struct Database {
+    pub(crate) pool: Arc<PgPool>,
+    /// The database's ID, set once its tables have been verified.
+    id: OnceLock<[u8; 16]>,
+    query_permits: Semaphore,
+    /// Limits the number of concurrent report reads.
+    pub(crate) readers: Semaphore,
+    reachability: Reachability,
+}
+
+impl Database {
+    /// Runs `work` with retries and the default timeout. Its argument is `true` if an earlier attempt may have
+    /// committed.
+    pub(crate) async fn query<T, F>(&self, work: impl Fn(bool) -> F) -> Result<T, StoreError>
+    where
+        F: Future<Output = Result<T, QueryError>>,
+    {
+        // Boxed, because this future is nested inside other futures.
+        self.query_with_timeout(QUERY_TIMEOUT, |maybe_committed| Box::pin(work(maybe_committed)))
+            .await
+    }
+
+    pub(crate) async fn query_with_timeout<T, F>(
+        &self,
+        time_limit: Duration,
+        work: impl Fn(bool) -> F,
+    ) -> Result<T, StoreError>
+    where
+        F: Future<Output = Result<T, QueryError>>,
+    {
+        if self.id.get().is_none() {
+            return Err(StoreError::NoDatabase);
+        }
+        let _permit = self.query_permits.try_acquire().map_err(|_| StoreError::NoDatabase)?;
+        let attempts = async {
+            let (mut attempt, mut maybe_committed) = (1, false);
+            loop {
+                let error = match work(maybe_committed).await {
+                    Err(error) if error.is_retryable() => error,
+                    outcome => return outcome,
+                };
+                if error.is_connection_error() {
+                    self.pool.invalidate_connections();
+                }
+                if attempt == ATTEMPTS_MAX {
+                    return Err(error);
+                }
+                attempt += 1;
+                maybe_committed |= matches!(error, QueryError::CommitUnknown(_));
+                sleep(ATTEMPT_DELAY).await;
+            }
+        };
+        let outcome = timeout(time_limit, attempts).await.unwrap_or(Err(QueryError::Timeout));
+        self.reachability.record(outcome)
+    }
+
+    /// Returns whether the last query got no response, or the database has never been reached.
+    pub(crate) fn is_unreachable(&self) -> bool {
+        self.id.get().is_none() || self.reachability.is_unreachable()
+    }
+}
+
+impl PostgresAccounts {
+    /// Connects and creates the tables. If the database ID is already known (`expected`), does not wait for an
+    /// unreachable database.
+    pub(crate) async fn open(
+        cluster: Cluster,
+        target: PostgresTarget,
+        connections_max: u32,
+        codes: Arc<CodeKey>,
+        expected: Option<[u8; 16]>,
+    ) -> Result<Self, DatabaseError> {
+        for warning in &target.warnings {
+            warn!(warning, "DATABASE_URL");
+        }
+        let database = Arc::new(Database {
+            pool: PgPool::new(PgConnector::new(target), connections_max),
+            id: OnceLock::new(),
+            query_permits: Semaphore::new(QUERIES_WAITING_MAX),
+            readers: Semaphore::new((connections_max as usize / 2).max(1)),
+            reachability: Reachability::default(),
+        });
+        let started = Instant::now();
+        loop {
+            match prepare(database.pool.connector(), expected).await {
+                Ok(id) => {
+                    let _ = database.id.set(id);
+                    break;
+                }
+                Err(error) if !error.is_transient() => return Err(error),
+                Err(error) => {
+                    if let Some(expected) = expected {
+                        warn!(%error, "the database is unreachable; starting without it");
+                        tokio::spawn(wait_for_database(Arc::downgrade(&database), expected));
+                        break;
+                    }
+                    if started.elapsed() > START_TIMEOUT {
+                        return Err(error);
+                    }
+                    warn!(%error, "waiting for the database");
+                    sleep(RECONNECT_DELAY).await;
+                }
+            }
+        }
+        Ok(Self { cluster, database, codes, auth_cache: AuthCache::default() })
+    }
+
+    /// Returns the database's ID, once it is known.
+    pub fn id(&self) -> Option<[u8; 16]> {
+        self.database.id.get().copied()
+    }
+
+    /// Returns the database handle, for components that store other data in it.
+    pub(super) fn connections(&self) -> Arc<Database> {
+        self.database.clone()
+    }
+
+    async fn query<T, F>(&self, work: impl Fn(bool) -> F) -> Result<T, StoreError>
+    where
+        F: Future<Output = Result<T, QueryError>>,
+    {
+        self.database.query(work).await
+    }
+
+    /// Returns whether a row with this id is not an account: a placeholder, or a player who is being erased or has
+    /// expired.
+    fn is_erased(&self, id: PlayerId) -> bool {
+        let is_listed = self.cluster.read(|_, records| {
+            ErasuresView::new(records).contains(id) || VisitsView::new(records).is_expiring(id)
+        });
+        id.is_erased() || is_listed.value
+    }
+
+    /// Issues the first token pair to a client that has proved to be this player.
+    async fn issue_tokens(
+        &self,
+        player: Player,
+        lifetimes: TokenLifetimes,
+        key: Option<ScopedKey>,
+    ) -> Result<Issued, StoreError> {
+        Ok(self.cluster.propose(IssueTokens { player, lifetimes }, key).await?.reply)
+    }
+}
+
+/// Waits for the database after the node has started without it. Exits when the node shuts down.
+async fn wait_for_database(database: Weak<Database>, expected: [u8; 16]) {
+    loop {
+        sleep(RECONNECT_DELAY).await;
+        let Some(database) = database.upgrade() else { return };
+        match prepare(database.pool.connector(), Some(expected)).await {
+            Ok(id) => {
+                let _ = database.id.set(id);
+                info!("the database is reachable");
+                return;
+            }
+            Err(problem) => {
+                log_limited!(error, problem; %problem, "the database cannot be used yet");
+            }
+        }
+    }
+}
+
+impl Accounts for PostgresAccounts {
+    fn player(&self, id: PlayerId) -> StoreFuture<'_, Option<Player>> {
+        if self.is_erased(id) {
+            return Box::pin(async { Ok(None) });
+        }
+        Box::pin(self.query(move |_| players::by_id(&self.database.pool, id)))
+    }
+
+    fn player_for_auth(&self, id: PlayerId) -> StoreFuture<'_, Option<Player>> {
+        Box::pin(async move {
+            if let Some(player) = self.auth_cache.get(id, Instant::now().into_std()) {
+                return Ok(Some(player));
+            }
+            let generation = self.auth_cache.generation();
+            let found = self.player(id).await?;
+            if let Some(player) = &found {
+                self.auth_cache.insert(generation, player, Instant::now().into_std());
+            }
+            Ok(found)
+        })
+    }
+
+    fn player_by_email(&self, email: Email) -> StoreFuture<'_, Option<Player>> {
+        Box::pin(async move {
+            let found = self.query(|_| players::by_email_address(&self.database.pool, &email));
+            Ok(found.await?.filter(|player| !self.is_erased(player.id)))
+        })
+    }
+
+    fn names(&self, players: Vec<PlayerId>) -> StoreFuture<'_, HashMap<PlayerId, Arc<str>>> {
+        Box::pin(async move {
+            self.query(|_| players::names_by_id(&self.database.pool, &players)).await
+        })
+    }
+
+    fn create_guest(&self, guest: CreatePlayer, key: Option<ScopedKey>) -> StoreFuture<'_, Player> {
+        Box::pin(async move {
+            let create = |maybe_committed| {
+                players::create(&self.database.pool, &guest, key.as_ref(), maybe_committed)
+            };
+            self.query(create).await
+        })
+    }
+
+    fn create_guest_with_tokens(
+        &self,
+        guest: CreatePlayer,
+        lifetimes: TokenLifetimes,
+        key: Option<ScopedKey>,
+    ) -> StoreFuture<'_, Issued> {
+        Box::pin(async move {
+            let player = self.create_guest(guest, key.clone()).await?;
+            self.issue_tokens(player, lifetimes, key).await
+        })
+    }
+
+    fn has_stored_response<'a>(&'a self, key: &'a ScopedKey) -> BoxFuture<'a, bool> {
+        Box::pin(async move {
+            let lookup = |_| players::has_stored_response(&self.database.pool, key);
+            !self.database.is_unreachable()
+                && self
+                    .database
+                    .query_with_timeout(KEY_LOOKUP_TIMEOUT, lookup)
+                    .await
+                    .unwrap_or(false)
+        })
+    }
+
+    fn rename(&self, rename: RenamePlayer, key: Option<ScopedKey>) -> StoreFuture<'_, Player> {
+        Box::pin(async move {
+            let is_used_in_raft_log = |key| {
+                self.cluster.read(|machine, _| machine.cached_reply_for_key(key).is_some()).value
+            };
+            if key.as_ref().is_some_and(is_used_in_raft_log) {
+                return Err(Rejection::KeyReused.into());
+            }
+            let change = |_| players::rename(&self.database.pool, &rename, key.as_ref());
+            let player = self.query(change).await?;
+            self.auth_cache.invalidate(player.id);
+            Ok(player)
+        })
+    }
+
+    fn refresh_tokens(
+        &self,
+        refresh: RefreshTokens,
+        key: Option<ScopedKey>,
+    ) -> StoreFuture<'_, Issued> {
+        Box::pin(async move {
+            let player = self.player(refresh.player).await?;
+            let player = player.ok_or(StoreError::Rejected(Rejection::PlayerUnknown))?;
+            let refresh = RefreshExternalTokens { refresh, player };
+            Ok(self.cluster.propose(refresh, key).await?.reply)
+        })
+    }
+
+    fn create_code(&self, code: NewCode) -> StoreFuture<'_, Option<Player>> {
+        Box::pin(async move {
+            self.query(|maybe_committed| {
+                codes::create(&self.database.pool, &self.codes, &code, maybe_committed)
+            })
+            .await
+        })
+    }
+
+    fn check_code(&self, code: SubmittedCode) -> StoreFuture<'_, ()> {
+        Box::pin(async move {
+            self.query(|maybe_committed| {
+                codes::check(&self.database.pool, &self.codes, &code, maybe_committed)
+            })
+            .await
+        })
+    }
+
+    fn bind_email(&self, binding: EmailBinding) -> StoreFuture<'_, Issued> {
+        Box::pin(async move {
+            let bind = |maybe_committed| {
+                codes::bind(&self.database.pool, &self.codes, &binding, maybe_committed)
+            };
+            let player = self.query(bind).await?;
+            self.auth_cache.invalidate(player.id);
+            self.issue_tokens(player, binding.lifetimes, None).await
+        })
+    }
+
+    fn recover(&self, code: SubmittedCode, lifetimes: TokenLifetimes) -> StoreFuture<'_, Issued> {
+        Box::pin(async move {
+            let recover = |maybe_committed| {
+                codes::recover(&self.database.pool, &self.codes, &code, maybe_committed)
+            };
+            let player = self.query(recover).await?;
+            self.issue_tokens(player, lifetimes, None).await
+        })
+    }
+
+    fn unbind_email(&self, player: PlayerId) -> StoreFuture<'_, ()> {
+        Box::pin(async move {
+            self.query(|maybe_committed| {
+                players::unbind(&self.database.pool, player, maybe_committed)
+            })
+            .await?;
+            self.auth_cache.invalidate(player);
+            Ok(())
+        })
+    }
+
+    fn erase(&self, player: PlayerId) -> StoreFuture<'_, u64> {
+        Box::pin(async move {
+            let erase = |_| Box::pin(erase::player(&self.database.pool, player));
+            let battles = self.database.query_with_timeout(ERASE_TIMEOUT, erase).await?;
+            self.auth_cache.invalidate(player);
+            Ok(battles)
+        })
+    }
+
+    fn metadata(&self, player: PlayerId) -> StoreFuture<'_, Option<Box<RawValue>>> {
+        Box::pin(self.query(move |_| players::metadata(&self.database.pool, player)))
+    }
+
+    fn open_session_command(&self, open: OpenSession, player: &Player) -> Command {
+        OpenExternalSession { open, name: player.name.clone() }.into()
+    }
+
+    fn invalidate(&self, player: PlayerId) {
+        self.auth_cache.invalidate(player);
+    }
+
+    fn invalidate_all(&self) {
+        self.auth_cache.invalidate_all();
+    }
+}

@@ -1,0 +1,151 @@
+// Runs suites in parallel, under one limit on their weights. The Rust tests are compiled meanwhile, at idle priority.
+
+import { execFileSync, spawn, spawnSync } from 'node:child_process'
+import { closeSync, openSync, readFileSync } from 'node:fs'
+
+import { CAPACITY, ROOT } from './suites.mjs'
+
+/** A suite that takes longer is assumed to hang. */
+const TIMEOUT_MS = 30 * 60_000
+
+/** @typedef {import('./suites.mjs').Suite} Suite */
+/**
+ * @typedef {object} Outcome
+ * @property {string} name
+ * @property {'passed' | 'FAILED' | 'NOT RUN'} status
+ * @property {number} seconds
+ * @property {string} output
+ * @property {string} [log] The file that holds the output.
+ */
+
+/** A first-in, first-out semaphore. */
+class Slots {
+  #free = CAPACITY
+  #waiting = []
+
+  /**
+   * Waits for free slots, and returns the function that releases them.
+   * @param {number} weight
+   * @returns {Promise<() => void>}
+   */
+  take(weight) {
+    return new Promise(resolve => {
+      this.#waiting.push({ weight: Math.min(weight, CAPACITY), resolve })
+      this.#admit()
+    })
+  }
+
+  #admit() {
+    while (this.#waiting[0]?.weight <= this.#free) {
+      const { weight, resolve } = this.#waiting.shift()
+      this.#free -= weight
+      resolve(() => {
+        this.#free += weight
+        this.#admit()
+      })
+    }
+  }
+}
+
+/**
+ * Runs a command with its output in a file.
+ * @param {Pick<Suite, 'name' | 'command' | 'cwd' | 'env'>} suite
+ * @param {string} logs The directory for that file.
+ * @returns {Promise<Outcome>}
+ */
+async function run({ name, command: [program, ...args], cwd = '.', env }, logs) {
+  const [log, start] = [`${logs}/${name.replaceAll('/', '-')}.log`, performance.now()]
+  const file = openSync(log, 'w')
+  const options = { cwd: new URL(cwd, `file://${ROOT}`), env: { ...process.env, ...env } }
+  const child = spawn(program, args, { ...options, stdio: ['ignore', file, file] })
+  closeSync(file)
+  const timeout = setTimeout(() => child.kill(), TIMEOUT_MS)
+  const failure = await new Promise(resolve => {
+    child.once('error', error => resolve(`error: ${error.message}`))
+    child.once('exit', (code, signal) => resolve(code === 0 ? '' : `error: ${program} ended with ${signal ?? `code ${code}`}`))
+  })
+  clearTimeout(timeout)
+  const seconds = (performance.now() - start) / 1_000
+  return { name, status: failure ? 'FAILED' : 'passed', seconds, log, output: `${readFileSync(log, 'utf8')}${failure}` }
+}
+
+/**
+ * Compiles the Rust test binaries, and returns the path of each by its main source file.
+ * @param {Suite[]} suites
+ * @param {string} logs
+ * @returns {Promise<[Outcome, Map<string, string>]>}
+ */
+async function compile(suites, logs) {
+  const idle = spawnSync('chrt', ['--idle', '0', 'true']).status === 0 ? ['chrt', '--idle', '0'] : ['nice', '-n', '19']
+  const cargo = ['cargo', 'test', '--locked', '--workspace', '--exclude=serverv2-raft-simulated', '--no-run']
+  const flags = ['--message-format=json-render-diagnostics', ...new Set(suites.map(suite => suite.rust.flag))]
+  const outcome = await run({ name: 'compile', command: [...idle, ...cargo, ...flags] }, logs)
+  const lines = outcome.output.split('\n')
+  const isMessage = line => line.startsWith('{"reason":')
+  const messages = lines.filter(isMessage).map(line => JSON.parse(line))
+  const binaries = messages.filter(message => message.executable && message.profile.test)
+  outcome.output = lines.filter(line => !isMessage(line)).join('\n')
+  return [outcome, new Map(binaries.map(({ target, executable }) => [target.src_path, executable]))]
+}
+
+/**
+ * Returns a Rust suite with its command.
+ * @param {Suite} suite
+ * @param {string | undefined} binary
+ * @returns {Suite}
+ */
+function withBinary(suite, binary) {
+  if (!binary) throw new Error('it was not compiled')
+  const { only = [], skip = [], weight, cwd } = suite
+  const listed = execFileSync(binary, ['--list'], { encoding: 'utf8' }).split('\n')
+  const unknown = [...only, ...skip].filter(test => !listed.includes(`${test}: test`))
+  if (unknown.length > 0) throw new Error(`tests/slow.txt lists tests that do not exist: ${unknown.join(' ')}`)
+  const flags = ['-Zunstable-options', '--report-time', `--test-threads=${weight}`, '--exact']
+  // A stable toolchain prints the time of each test only with RUSTC_BOOTSTRAP.
+  const env = { RUSTC_BOOTSTRAP: '1', CARGO_MANIFEST_DIR: cwd }
+  return { ...suite, env, command: [binary, ...flags, ...only, ...skip.map(test => `--skip=${test}`)] }
+}
+
+/**
+ * Runs all of the suites, whether or not some fail.
+ * @param {Suite[]} suites
+ * @param {string} logs The directory for their output.
+ * @param {(outcome: Outcome) => void} onOutcome
+ */
+export async function execute(suites, logs, onOutcome) {
+  const slots = new Slots()
+  const start = async suite => {
+    if (suite.needsRoot && process.getuid() !== 0) {
+      return onOutcome({ name: suite.name, status: 'NOT RUN', seconds: 0, output: 'error: it needs root' })
+    }
+    const release = await slots.take(suite.weight)
+    onOutcome(await run(suite, logs).finally(release))
+  }
+  // One suite at a time waits for slots, so that the queues take turns.
+  const inOrder = async queue => {
+    const running = []
+    for (const suite of queue) {
+      running.push(start(suite))
+      await slots.take(0)
+    }
+    await Promise.all(running)
+  }
+  const withCargo = async () => {
+    const [rust, ready] = [suites.filter(suite => suite.rust), []]
+    if (rust.length > 0) {
+      const [outcome, binaries] = await compile(rust, logs)
+      onOutcome(outcome)
+      for (const suite of rust) {
+        try {
+          ready.push(withBinary(suite, binaries.get(suite.rust.path)))
+        } catch (error) {
+          onOutcome({ name: suite.name, status: 'FAILED', seconds: 0, output: `error: ${error.message}` })
+        }
+      }
+    }
+    const tests = inOrder(ready)
+    for (const suite of suites.filter(suite => suite.compiles)) await start(suite)
+    await tests
+  }
+  await Promise.all([inOrder(suites.filter(suite => !suite.rust && !suite.compiles)), withCargo()])
+}

@@ -1,0 +1,51 @@
+// Runs a group of test suites and prints one summary. The Makefile calls it.
+//
+// Usage: SERVERV2_BIN=… node main.mjs test|share|all LOG_DIRECTORY [SUITE]…
+// A SUITE is the beginning of a name. SEED chooses the share, and seeds the randomised suites.
+
+import { mkdirSync, writeFileSync } from 'node:fs'
+
+import { execute } from './execute.mjs'
+import { allSuites, SHARES, share } from './suites.mjs'
+import { summary, times } from './summary.mjs'
+
+/** @param {string} message */
+function refuse(message) {
+  console.error(message)
+  process.exit(2)
+}
+
+const [selection, logs, ...wanted] = process.argv.slice(2)
+const seed = Number(process.env.SEED || Math.floor(Math.random() * 1e6))
+if (!Number.isSafeInteger(seed) || seed < 0) refuse(`SEED must be a whole number, and is "${process.env.SEED}"`)
+// The suites must not inherit the variables and job server of the calling make.
+for (const name of ['MAKEFLAGS', 'MFLAGS', 'MAKELEVEL', ...(selection === 'share' ? ['SEED'] : [])]) delete process.env[name]
+
+const all = allSuites(seed, selection === 'share')
+const group = { test: all.filter(suite => suite.group === 'test'), share: share(all, seed), all }[selection]
+if (!group || !logs) refuse('usage: main.mjs test|share|all LOG_DIRECTORY [SUITE]…')
+const unknown = wanted.filter(start => !group.some(({ name }) => name.startsWith(start)))
+if (unknown.length > 0) refuse(`no suite begins with ${unknown.join(' or ')}. The suites are:\n${group.map(({ name }) => name).join('\n')}`)
+const suites = group.filter(({ name }) => wanted.length === 0 || wanted.some(start => name.startsWith(start)))
+
+console.log(`=== running ${suites.length} suites; their output is in ${logs}`)
+if (selection === 'share') {
+  console.log(`=== share ${(seed % SHARES) + 1} of ${SHARES}, from SEED=${seed}. Left to \`make test-all\`:`)
+  for (const { name, only } of all.filter(suite => suite.group !== 'test')) {
+    const chosen = suites.find(suite => suite.name === name)
+    const left = only ? only.filter(test => !chosen?.only.includes(test)).map(test => ` ${test}`) : chosen ? [] : ['']
+    for (const test of left) console.log(`  ${name}${test}`)
+  }
+}
+
+mkdirSync(logs, { recursive: true })
+const outcomes = []
+await execute(suites, logs, outcome => {
+  outcomes.push(outcome)
+  console.log(`${outcome.status.padEnd(7)} ${outcome.seconds.toFixed(0).padStart(4)} s  ${outcome.name}`)
+})
+writeFileSync(`${logs}/times.txt`, times(outcomes).map(line => `${line}\n`).join(''))
+console.log(summary(outcomes, process.uptime()))
+// `make test-all` promises every check. A share may lack one that this host cannot run.
+const isAcceptable = ({ status }) => status === 'passed' || (status === 'NOT RUN' && selection === 'share')
+process.exitCode = outcomes.every(isAcceptable) ? 0 : 1

@@ -1,0 +1,86 @@
+// Every test belongs to a group, and the runner reports every failure.
+
+import assert from 'node:assert/strict'
+import { mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { test } from 'node:test'
+
+import { execute } from './execute.mjs'
+import { allSuites, packages, ROOT, SHARES, share, withSlow } from './suites.mjs'
+import { summary } from './summary.mjs'
+
+/** Targets of the Makefile that are no suites. */
+const OTHER_TARGETS = {
+  tools: ['help', 'server', 'setup', 'fix', 'package', 'screenshot'],
+  'selections of suites': ['test', 'test-all', 'test-share', 'test-rust', 'test-clients', 'quick', 'check-source', 'conformance'],
+  // They judge speed, so they need a release build and an idle host.
+  benchmarks: ['bench', 'scaling', 'load', 'abuse'],
+}
+
+const read = path => readFileSync(`${ROOT}${path}`, 'utf8')
+const suites = allSuites(0, false)
+/** The Makefile's targets, each with its recipe. */
+const recipes = new Map([...read('Makefile').matchAll(/^([a-z-]+):.*\n((?:(?:\t|if|endif).*\n)*)/gm)].map(([, name, text]) => [name, text]))
+const isSuite = target => suites.some(({ command }) => command?.[0] === 'make' && command.includes(target))
+
+/**
+ * Returns the repository's files whose names match.
+ * @param {RegExp} pattern
+ * @returns {string[]}
+ */
+function files(pattern, dir = '') {
+  return readdirSync(`${ROOT}${dir}`, { withFileTypes: true }).flatMap(entry => {
+    if (/^(\..*|node_modules|target)$/.test(entry.name)) return []
+    if (entry.isDirectory()) return files(pattern, `${dir}${entry.name}/`)
+    return pattern.test(entry.name) ? [`${dir}${entry.name}`] : []
+  })
+}
+
+test('every target of the Makefile is a suite in a group, or is listed as something else', () => {
+  const others = Object.values(OTHER_TARGETS).flat()
+  assert.deepEqual([...recipes.keys()].filter(target => !isSuite(target)).sort(), others.sort())
+})
+
+test('every JavaScript and Python test file is run by a suite', () => {
+  const commands = suites.flatMap(({ command }) => command ?? [])
+  let text = commands.map(word => recipes.get(word) ?? word).join(' ')
+  // Follow the scripts that those commands start.
+  for (const script of new Set(text.match(/tests\/[\w/]+\/run\.(sh|mjs)/g))) text += read(script)
+  const isRun = path => text.includes(path) || text.includes(`'${path.split('/').at(-1)}'`)
+  const found = files(/\.test\.[cm]?[jt]s$/)
+  assert.ok(found.length > 30)
+  assert.deepEqual(found.filter(path => !isRun(path)), [])
+  assert.deepEqual(files(/^test_.*\.py$/).filter(path => !/^tests\/py\/test_\w+\.py$/.test(path)), [])
+})
+
+test('every Rust test is run by a suite, and every benchmark by a target', () => {
+  const targets = packages().flatMap(({ targets }) => targets)
+  const makefile = [...recipes.values()].join()
+  assert.deepEqual(targets.filter(target => target.doctest), [], 'the runner runs no doctests')
+  assert.deepEqual(targets.filter(({ kind, name }) => kind[0] === 'bench' && !makefile.includes(`--bench ${name}`)), [])
+  const ignored = files(/\.rs$/).flatMap(path => read(path).match(/^\s*#\[ignore.*/gm) ?? [])
+  assert.deepEqual(ignored.filter(line => !isSuite(line.match(/make ([a-z-]+)/)?.[1])), [], 'name its make target')
+})
+
+test('the shares together contain each slow suite and test once', () => {
+  const names = list => list.flatMap(({ name, only = [''] }) => only.map(test => `${name} ${test}`)).sort()
+  const shares = Array.from({ length: SHARES }, (_, seed) => share(suites, seed))
+  assert.deepEqual(names(shares.flat()), names(suites.filter(suite => suite.group === 'slow')))
+})
+
+test('the list of slow tests cannot name an unknown suite', () => {
+  assert.throws(() => withSlow(suites, 'js/gone.test.mjs\r\n'), /js\/gone\.test\.mjs/)
+})
+
+test('a failed suite stops no other, and the summary ends with the failures', async t => {
+  const logs = mkdtempSync(`${tmpdir()}/serverv2-runner-`)
+  t.after(() => rmSync(logs, { recursive: true }))
+  const suite = (name, ...command) => ({ name, group: 'test', weight: 100, command })
+  const libtest = 'echo "test a ... FAILED <0.1s>"; echo "test b ... ok <9.0s>"; exit 101'
+  const outcomes = []
+  const list = [suite('rust', 'sh', '-c', libtest), suite('absent', `${logs}/absent`), suite('last', 'true')]
+  await execute(list, logs, outcome => outcomes.push(outcome))
+  const text = summary(outcomes, 1)
+  assert.match(text, /slowest tests\n +9\.0 s {2}rust b\n/)
+  assert.deepEqual(text.split('\n').slice(-3), ['FAILED: rust a', 'FAILED: absent', '2 passed, 2 failed'])
+})

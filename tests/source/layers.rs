@@ -1,0 +1,113 @@
+//! Checks that the top-level modules of each crate have no import cycle. Between crates, Cargo checks it.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::fs;
+use std::path::Path;
+
+use crate::root;
+
+const CRATES: [&str; 7] = [
+    "src",
+    "crates/base/src",
+    "crates/stores/src",
+    "crates/gateway/src",
+    "crates/node/src",
+    "raft/src",
+    "chaos/src",
+];
+
+/// Modules and the modules that each imports.
+type Imports = BTreeMap<String, BTreeSet<String>>;
+
+/// Adds the imports of all sources under `dir`. Tests may import anything.
+fn collect(root: &Path, dir: &Path, imports: &mut Imports) {
+    for entry in fs::read_dir(dir).expect("list a directory") {
+        let path = entry.expect("list a directory").path();
+        if path.is_dir() {
+            collect(root, &path, imports);
+            continue;
+        }
+        let name = path.strip_prefix(root).expect("it is under the root").to_string_lossy();
+        let is_test = name.split(['/', '.']).any(|part| part == "tests");
+        if name.ends_with(".rs") && !is_test && name != "lib.rs" && name != "main.rs" {
+            let text = fs::read_to_string(&path).expect("read a source file");
+            let module = name.split(['/', '.']).next().unwrap_or_default();
+            let others = imported(&name, &text).into_iter().filter(|other| other != module);
+            imports.entry(module.to_owned()).or_default().extend(others);
+        }
+    }
+}
+
+/// Returns the source without comments and without its inline test module.
+fn code(text: &str) -> String {
+    let lines = text.lines().collect::<Vec<_>>();
+    let opens_module = |line: &str| line.contains("mod ") && line.ends_with('{');
+    let end = lines.windows(2).position(|two| two[0] == "#[cfg(test)]" && opens_module(two[1]));
+    let lines = lines[..end.unwrap_or(lines.len())].iter();
+    lines.map(|line| line.split("//").next().unwrap_or_default()).collect::<Vec<_>>().join("\n")
+}
+
+/// Returns the top-level modules that a source file names through `crate::` or a chain of `super::`.
+fn imported(path: &str, text: &str) -> BTreeSet<String> {
+    let text = code(text);
+    let up = "super::".repeat(path.matches('/').count() + 1);
+    let first_word = |text: &str| -> String {
+        text.trim_start().chars().take_while(|c| c.is_alphanumeric() || *c == '_').collect()
+    };
+    let mut modules = BTreeSet::new();
+    for prefix in ["crate::", &up] {
+        for (at, _) in text.match_indices(prefix).filter(|(at, _)| !text[..*at].ends_with("::")) {
+            let rest = &text[at + prefix.len()..];
+            let list = rest.strip_prefix('{');
+            modules.insert(first_word(list.unwrap_or(rest)));
+            let mut depth = 0;
+            for (at, c) in list.unwrap_or_default().char_indices() {
+                match c {
+                    '}' if depth == 0 => break,
+                    '{' => depth += 1,
+                    '}' => depth -= 1,
+                    ',' if depth == 0 => drop(modules.insert(first_word(&rest[at + 2..]))),
+                    _ => {}
+                }
+            }
+        }
+    }
+    modules
+}
+
+/// Removes modules that import no remaining module, until only cycles and their importers are left.
+fn cycles(mut imports: Imports) -> Imports {
+    loop {
+        let remaining: BTreeSet<String> = imports.keys().cloned().collect();
+        imports.values_mut().for_each(|others| others.retain(|it| remaining.contains(it)));
+        imports.retain(|_, others| !others.is_empty());
+        if imports.len() == remaining.len() {
+            return imports;
+        }
+    }
+}
+
+#[test]
+fn modules_have_no_import_cycles() {
+    for dir in CRATES {
+        let root = root().join(dir);
+        let mut imports = Imports::new();
+        collect(&root, &root, &mut imports);
+        assert!(imports.len() > 3, "no modules found in {dir}");
+        assert_eq!(cycles(imports), Imports::new(), "import cycle in {dir}");
+    }
+}
+
+#[test]
+fn a_cycle_is_reported() {
+    let imports = [("a", "b"), ("b", "a"), ("c", "std")];
+    let imports = imports.map(|(from, to)| (from.to_owned(), BTreeSet::from([to.to_owned()])));
+    assert_eq!(cycles(imports.into()).into_keys().collect::<Vec<_>>(), ["a", "b"]);
+}
+
+#[test]
+fn imports_are_found_in_every_form() {
+    let text = "use crate::{a::{b, c}, d};\nuse super::super::e::F;\n// crate::g\nfn x() { crate::h::i() }\n\
+                #[cfg(test)]\nmod tests {\n    use crate::j;\n}\n";
+    assert_eq!(Vec::from_iter(imported("one/two.rs", text)), ["a", "d", "e", "h"]);
+}

@@ -1,0 +1,402 @@
+//! Checks project conventions that no lint covers. Each failure names the file, the line and the rule.
+
+use std::fs;
+use std::path::{Path, PathBuf};
+
+use crate::{read, root};
+
+/// Maximum number of lines in a file. A longer file probably covers more than one subject.
+const LINES_MAX: usize = 450;
+
+/// Socket.IO event names that are not also used for anything else.
+const EVENTS: &[&str] = &[
+    "joinMatchmaking",
+    "cancelMatchmaking",
+    "submitPlayerSelection",
+    "getAvailableSelection",
+    "getServerState",
+    "getBattleHistory",
+    "reportAnimationEnd",
+    "startAnimation",
+    "endAnimation",
+    "matchSuccess",
+    "matchmakingError",
+    "battleEvent",
+    "battleReconnect",
+    "roomClosed",
+    "updateState",
+    "opponentDisconnected",
+    "opponentReconnected",
+    "timerEvent",
+    "timerSnapshot",
+    "reconnectTest",
+    "rateLimitWarning",
+];
+
+struct Source {
+    /// Path relative to the repository root.
+    path: String,
+    text: String,
+}
+
+impl Source {
+    fn lines(&self) -> impl Iterator<Item = (usize, &str)> {
+        self.text.lines().enumerate().map(|(at, line)| (at + 1, line))
+    }
+}
+
+fn is_server_source(path: &str) -> bool {
+    path.starts_with("src/") || path.starts_with("crates/")
+}
+
+fn sources() -> Vec<Source> {
+    let root = root();
+    let mut found = Vec::new();
+    for dir in ["src", "crates", "raft", "storage", "tests", "chaos"] {
+        walk(root, &root.join(dir), &mut found);
+    }
+    assert!(found.len() > 10, "too few source files found: have they moved?");
+    found
+}
+
+fn walk(root: &Path, dir: &Path, found: &mut Vec<Source>) {
+    // The directory may not exist.
+    let Ok(entries) = fs::read_dir(dir) else { return };
+    let mut paths: Vec<PathBuf> =
+        entries.filter_map(Result::ok).map(|entry| entry.path()).collect();
+    paths.sort();
+    for path in paths {
+        let name =
+            path.file_name().expect("a directory entry has a name").to_string_lossy().into_owned();
+        if name.starts_with('.') || name == "node_modules" || name == "target" {
+            continue;
+        }
+        if path.is_dir() {
+            walk(root, &path, found);
+        } else if name.ends_with(".rs") {
+            let text = fs::read_to_string(&path).expect("a source file is valid UTF-8");
+            let path = path
+                .strip_prefix(root)
+                .expect("the path is under the root")
+                .to_string_lossy()
+                .into_owned();
+            found.push(Source { path, text });
+        }
+    }
+}
+
+/// Asserts that there are no violations, and lists all of them otherwise.
+fn assert_no_violations(rule: &str, violations: &[String]) {
+    assert!(violations.is_empty(), "{rule}:\n  {}", violations.join("\n  "));
+}
+
+#[test]
+fn every_file_starts_with_a_module_doc_comment() {
+    let undocumented: Vec<String> = sources()
+        .into_iter()
+        .filter(|source| !source.text.starts_with("//! "))
+        .map(|source| source.path)
+        .collect();
+    assert_no_violations("these files do not start with a module doc comment", &undocumented);
+}
+
+#[test]
+fn no_file_exceeds_the_line_limit() {
+    let long: Vec<String> = sources()
+        .iter()
+        .map(|source| (source, source.text.lines().count()))
+        .filter(|(_, lines)| *lines > LINES_MAX)
+        .map(|(source, lines)| format!("{}: {lines} lines", source.path))
+        .collect();
+    assert_no_violations("these files are too long: split them by subject", &long);
+}
+
+#[test]
+fn no_unfinished_work_markers() {
+    // Each marker is split in two, so that this file passes the check.
+    let words = [
+        concat!("FIX", "ME"),
+        concat!("TO", "DO"),
+        concat!("XX", "X"),
+        concat!("HA", "CK"),
+        concat!("to", "do!("),
+        concat!("unimpl", "emented!("),
+        concat!("dbg", "!("),
+    ];
+    let mut found = Vec::new();
+    for source in sources() {
+        for (number, line) in source.lines() {
+            for word in words.iter().filter(|word| line.contains(**word)) {
+                found.push(format!("{}:{number}: {word}", source.path));
+            }
+        }
+    }
+    assert_no_violations("unfinished work: finish it or file an issue", &found);
+}
+
+#[test]
+fn event_names_are_defined_in_one_file() {
+    let mut found = Vec::new();
+    // The demo is exempt: it is a client, and our clients share no code with the server.
+    let server = |path: &str| {
+        is_server_source(path)
+            && path != "crates/base/src/events.rs"
+            && !path.starts_with("src/demo")
+            && !path.ends_with("/tests.rs")
+    };
+    for source in sources().iter().filter(|source| server(&source.path)) {
+        for (number, line) in source.lines() {
+            for event in EVENTS.iter().filter(|event| line.contains(&format!("\"{event}\""))) {
+                found.push(format!("{}:{number}: {event}", source.path));
+            }
+        }
+    }
+    assert_no_violations("event names belong in crates/base/src/events.rs", &found);
+}
+
+#[test]
+fn every_route_has_an_openapi_description() {
+    // Documented routes are added with `.routes(routes!(…))`. These are exempt: the API documents themselves, the
+    // responses of a starting node at some of the same paths, the control socket, and the web pages with the routes
+    // that they call.
+    let exempt = [
+        "crates/node/src/rest/docs.rs",
+        "crates/node/src/rest/starting.rs",
+        "crates/node/src/control/routes.rs",
+        "crates/node/src/control/starting.rs",
+        "crates/node/src/operator.rs",
+        "crates/node/src/operator/erasures.rs",
+        "crates/node/src/pages/console.rs",
+        "crates/node/src/pages/workbench.rs",
+        "crates/node/src/pages/play.rs",
+    ];
+    let calls = [
+        ".route(",
+        ".route_service(",
+        ".nest_service(",
+        ".fallback_service(",
+        "OpenApiRouter::from",
+    ];
+    let mut found = Vec::new();
+    let server = |path: &str| is_server_source(path) && !exempt.contains(&path);
+    for source in sources().iter().filter(|source| server(&source.path)) {
+        for (number, line) in source.lines() {
+            for call in calls.iter().filter(|call| line.contains(**call)) {
+                found.push(format!("{}:{number}: {call}", source.path));
+            }
+        }
+    }
+    assert_no_violations("these routes need a `utoipa::path` attribute", &found);
+}
+
+#[test]
+fn wrapped_libraries_are_used_by_one_crate() {
+    let owners =
+        [("openraft::", "raft/"), ("sled::", "storage/"), ("socketioxide::", "crates/gateway/")];
+    let mut found = Vec::new();
+    for source in sources() {
+        for (number, line) in source.lines() {
+            for (library, owner) in owners {
+                let inside =
+                    source.path.starts_with(owner) && !source.path.starts_with("raft/machine");
+                if line.contains(library) && !inside && source.path != "tests/source/tidy.rs" {
+                    found.push(format!("{}:{number}: {library}", source.path));
+                }
+            }
+        }
+    }
+    assert_no_violations(
+        "these libraries must not be used outside the crate that wraps them",
+        &found,
+    );
+}
+
+#[test]
+fn state_machine_is_deterministic() {
+    let forbidden = [
+        "std::time",
+        "std::fs",
+        "std::net",
+        "std::thread",
+        "std::env",
+        "tokio",
+        "rand::",
+        "HashMap",
+        "HashSet",
+        "println!",
+    ];
+    let mut found = Vec::new();
+    let pure = |path: &str| path.starts_with("raft/machine/src");
+    for source in sources().iter().filter(|source| pure(&source.path)) {
+        for (number, line) in
+            source.lines().filter(|(_, line)| !line.trim_start().starts_with("//"))
+        {
+            for word in forbidden.iter().filter(|word| line.contains(**word)) {
+                found.push(format!("{}:{number}: {word}", source.path));
+            }
+        }
+    }
+    assert_no_violations(
+        "the state machine must be deterministic: pass all input in a proposal",
+        &found,
+    );
+}
+
+#[test]
+fn no_host_specific_paths() {
+    let prefixes = [concat!("/ho", "me/"), concat!("/ro", "ot/"), concat!("/wo", "rk/")];
+    let mut found = Vec::new();
+    for source in sources() {
+        for (number, line) in source.lines() {
+            if prefixes.iter().any(|prefix| line.contains(prefix)) {
+                found.push(format!("{}:{number}", source.path));
+            }
+        }
+    }
+    assert_no_violations("host-specific paths: use a setting or a temporary directory", &found);
+}
+
+#[test]
+fn no_manifest_of_the_server_enables_the_simulation() {
+    // Cargo unifies features: if one crate enables `simulation`, every crate in the same build gets it.
+    for manifest in
+        ["Cargo.toml", "raft/Cargo.toml", "raft/machine/Cargo.toml", "storage/Cargo.toml"]
+    {
+        let text = read(manifest);
+        let mentions_feature = |line: &&str| line.contains("simulation") && !line.starts_with('#');
+        let found: Vec<&str> = text.lines().filter(mentions_feature).collect();
+        let declared: &[&str] =
+            if manifest == "raft/Cargo.toml" { &["simulation = []"] } else { &[] };
+        assert_eq!(found, declared, "{manifest}");
+    }
+}
+
+#[test]
+fn simulation_has_the_same_dependencies() {
+    let (real, simulated) = (read("raft/Cargo.toml"), read("raft/sim/raft/Cargo.toml"));
+    let dependencies = real.lines().skip_while(|line| *line != "[dependencies]").skip(1);
+    for line in dependencies.take_while(|line| !line.is_empty()) {
+        assert!(
+            simulated.lines().any(|other| other == line),
+            "raft/sim/raft/Cargo.toml lacks: {line}"
+        );
+    }
+}
+
+#[test]
+fn failures_page_names_existing_tests() {
+    let root = root();
+    let text = fs::read_to_string(root.join("docs/failures.md")).expect("read the page");
+    let rows: Vec<&str> = text
+        .lines()
+        .filter(|line| line.starts_with("| ") && !line.starts_with("| What happens |"))
+        .collect();
+    assert!(rows.len() > 10, "too few table rows found in docs/failures.md");
+    let sources = sources();
+    for row in rows {
+        let last_cell = row.trim_end_matches([' ', '|']).rsplit('|').next().unwrap_or_default();
+        let names: Vec<&str> = last_cell.split('`').skip(1).step_by(2).collect();
+        assert!(!names.is_empty(), "this row names no test: {row}");
+        for name in names {
+            let exists = root.join(name).is_file()
+                || sources.iter().any(|source| source.text.contains(&format!("fn {name}")));
+            assert!(exists, "docs/failures.md names `{name}`, which does not exist");
+        }
+    }
+}
+
+/// Files that define the errors with which a server refuses to start or exits.
+const FATAL_ERROR_FILES: &[&str] = &[
+    "crates/stores/src/credentials/secret.rs",
+    "crates/battle/src/engines.rs",
+    "src/cli/serve.rs",
+    "src/cli/dev_cluster.rs",
+    "crates/node/src/mail.rs",
+    "crates/stores/src/accounts/postgres/migrations.rs",
+    "crates/stores/src/redis/mirror.rs",
+    "crates/node/src/server/start.rs",
+    "raft/src/types/error.rs",
+    "storage/src/error.rs",
+];
+
+/// Paths that define error codes for clients and operators.
+const ERROR_CODE_PATHS: &[&str] = &[
+    "crates/battle/src/team.rs",
+    "crates/node/src/pages/console.rs",
+    "crates/node/src/control",
+    "crates/gateway/src/socketio",
+    "crates/node/src/operator",
+    "crates/node/src/rest",
+    "raft/machine/src/applied.rs",
+    "raft/src/types/members.rs",
+];
+
+#[test]
+fn troubleshooting_page_covers_warnings_errors_and_codes() {
+    let root = root();
+    let page = fs::read_to_string(root.join("docs/troubleshooting.md")).expect("read the page");
+    // Normalise whitespace, because a message may be wrapped across lines.
+    let page = page.split_whitespace().collect::<Vec<_>>().join(" ");
+    let is_server = |path: &str| {
+        let ours = ["src/", "crates/", "raft/src/", "raft/machine/src/", "storage/src/"];
+        ours.iter().any(|dir| path.starts_with(dir)) && !path.contains("tests")
+    };
+    let sources = sources();
+    let defines_macro = |it: &Source| it.text.contains(concat!("macro_rules! ", "log_limited"));
+    assert!(sources.iter().any(defines_macro), "`log_limited!` not found: was it renamed?");
+    let (mut missing, mut seen) = (Vec::new(), 0);
+    for source in sources.iter().filter(|source| is_server(&source.path)) {
+        let is_in = |paths: &[&str]| paths.iter().any(|path| source.path.starts_with(path));
+        let text = source.text.split("mod tests {").next().unwrap_or_default();
+        let lines = text.lines().filter(|line| !line.trim_start().starts_with("//"));
+        let text = lines.collect::<Vec<_>>().join("\n");
+        let mut calls = vec!["warn!(", "error!(", "log_limited!(warn", "log_limited!(error"];
+        if is_in(FATAL_ERROR_FILES) {
+            calls.push("#[error(");
+        }
+        let texts = calls.iter().flat_map(|call| text.split(call).skip(1)).map(longest_text);
+        let parts: Vec<&str> = text.split('"').collect();
+        let is_code = |text: &str| {
+            text.contains('_')
+                && text.bytes().all(|it| matches!(it, b'A'..=b'Z' | b'0'..=b'9' | b'_'))
+        };
+        let codes = parts.windows(2).filter(|it| is_code(it[1]) && !it[0].ends_with("env!("));
+        let codes = codes.filter(|_| is_in(ERROR_CODE_PATHS)).map(|it| format!("`{}`", it[1]));
+        for text in texts.chain(codes) {
+            seen += 1;
+            if !page.contains(&text) {
+                missing.push(format!("{}: {text}", source.path));
+            }
+        }
+    }
+    assert!(seen > 200, "too few messages found: have the sources moved?");
+    assert_no_violations(
+        "docs/troubleshooting.md does not explain these messages and codes",
+        &missing,
+    );
+}
+
+/// Returns the longest placeholder-free part of the string literals in a macro call. `call` starts after the opening
+/// parenthesis.
+fn longest_text(call: &str) -> String {
+    let (mut texts, mut text, mut open) = (Vec::new(), None::<String>, 1);
+    let mut chars = call.chars().peekable();
+    while let Some(c) = chars.next() {
+        match (text.as_mut(), c) {
+            (Some(_), '"') => texts.extend(text.take()),
+            (Some(text), '\\') => match chars.next() {
+                Some('\n') => while chars.next_if(|it| it.is_whitespace()).is_some() {},
+                escaped => text.extend(escaped),
+            },
+            (Some(text), c) => text.push(c),
+            (None, '"') => text = Some(String::new()),
+            (None, '(') => open += 1,
+            (None, ')') if open == 1 => break,
+            (None, ')') => open -= 1,
+            (None, _) => {}
+        }
+    }
+    let pieces = texts.iter().flat_map(|text| text.split('{'));
+    let pieces = pieces.map(|piece| piece.rsplit_once('}').map_or(piece, |(_, rest)| rest).trim());
+    pieces.max_by_key(|piece| piece.len()).unwrap_or_default().to_owned()
+}
