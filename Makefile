@@ -8,8 +8,8 @@ SHELL := /bin/bash
 
 TARGET_DIR := $(abspath $(or $(CARGO_TARGET_DIR),target))
 SERVER := $(TARGET_DIR)/debug/serverv2
-# With --workspace and the fail points, which tests enable, the demo and all tests share one build.
-BUILD := cargo build --locked --workspace --features serverv2-battle/failpoints,serverv2-stores/failpoints
+# The profile and the features of `cargo test --workspace`, so that all suites share one build.
+BUILD := cargo build --locked --workspace --profile test --features serverv2-battle/failpoints,serverv2-stores/failpoints
 # A server to test instead of the one that is built here.
 SERVERV2_BIN ?=
 TESTED = $(or $(SERVERV2_BIN),$(SERVER))
@@ -58,10 +58,11 @@ BUGS ?=
 help: ## List the targets.
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "make %-16s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
 
-server: ## Build target/debug/serverv2.
+server: ## Build the server for tests: partly optimised, and with fail points.
 	$(if $(SERVERV2_BIN),,$(BUILD) --bin serverv2)
 
-demo: server ## Build, then show a battle on three nodes that survives kill -9 of their leader.
+demo: ## Build, then show a battle on three nodes that survives kill -9 of their leader.
+	$(if $(SERVERV2_BIN),,cargo build --locked --workspace --bin serverv2)
 	"$(TESTED)" demo
 
 quick: check-source ## Also run the unit and script tests of the crates that changed. BASE=main compares with that commit.

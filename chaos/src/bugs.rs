@@ -104,7 +104,7 @@ pub(crate) struct BugsArgs {
     #[arg(long, default_value_t = 1)]
     seed: u64,
     /// Server binary, built by `make bugs`.
-    #[arg(long, env = "SERVERV2_BIN", default_value = "target/planted/serverv2")]
+    #[arg(long, env = "SERVERV2_BIN", default_value = "target/debug/serverv2-planted")]
     server: PathBuf,
     /// Output directory for the results table and each bug's evidence.
     #[arg(long, default_value = "target/chaos/bugs")]

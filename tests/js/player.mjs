@@ -209,7 +209,8 @@ export class Player extends Guest {
     if (name === 'matchSuccess') [this.room, this.#isQueued] = [argument.data.roomId, false]
     if (name === 'roomClosed') this.isClosed ||= argument.roomId === this.room
     if (name === 'battleEvent') this.#hear(argument)
-    if (name === 'battleReconnect' && argument.roomId === this.room && this.#isReturning) {
+    // With scripted rules, the state counts whenever it arrives.
+    if (name === 'battleReconnect' && argument.roomId === this.room && (this.#isReturning || !this.#isBuiltIn)) {
       this.state = structuredClone(argument.fullBattleState)
       this.sequence = this.state.sequenceId ?? -1
       // A prompt that was sent meanwhile is not repeated.

@@ -99,7 +99,7 @@ fn features(edges: &str) -> BTreeSet<String> {
 /// Cargo applies the features that `dev-dependencies` ask for only when it builds tests. It would then compile the
 /// package a second time, with everything that depends on it.
 #[test]
-fn tests_reuse_the_build_of_the_demo() {
+fn tests_reuse_the_dependencies_of_the_demo() {
     let (demo, tests) = (features("normal,build"), features("normal,build,dev"));
     assert!(demo.len() > 100, "too few packages found");
     let rebuilt: Vec<_> = demo.difference(&tests).collect();

@@ -13,7 +13,7 @@ import { fileURLToPath } from 'node:url'
 
 export const ROOT = fileURLToPath(new URL('../../..', import.meta.url))
 /** The sum of the weights of the suites that run at once. One unit is about one test with a cluster. */
-export const CAPACITY = Number(process.env.TEST_THREADS || 7)
+export const CAPACITY = Number(process.env.TEST_THREADS || 6)
 
 /**
  * @typedef {object} Suite
