@@ -111,7 +111,7 @@ async fn battle_is_reported_from_match_to_end(store: AccountStorage) {
     battle.ready().await;
     battle.attack_once(-1).await;
     surrender(&battle.a, &battle.b).await;
-    let report = get(&server, &format!("/battles/{id}")).await;
+    let report = last_report(&server, a).await;
     let received = messages(&battle.b.client);
     let reported: Vec<_> = report["battle_messages"].as_array().expect("a list").clone();
     assert_eq!(reported.len(), received.len(), "as many messages as the players received");

@@ -1,6 +1,6 @@
 //! Tests that a removed node detects its removal, does not disrupt the cluster and cannot rejoin.
 
-use super::{join, run_cluster_command, status, voters, wait_until_listening};
+use super::{join, run_cluster_command, status, voters};
 use crate::control::{failure_output, run_cli};
 use crate::harness::cluster::TestCluster;
 use crate::harness::{Http, Server, TestBattle, TestPlayer, connected_guest, eventually};
@@ -63,8 +63,9 @@ async fn removed_learner_reports_it_and_its_id_cannot_be_reused() {
     assert_reports_removed(&four).await;
     drop(four);
     let again = cluster.joining_node(4);
-    let _fresh = again.options.launch();
-    wait_until_listening(&again.member_spec).await;
+    // It learns of the removal from its first handshake, and may close its peer port at once.
+    let fresh = again.options.launch();
+    fresh.wait_for_log(REMOVED_MESSAGE).await;
     let output = run_cli(&cluster.nodes[0], &["cluster", "add", &again.member_spec]).await;
     assert!(failure_output(&output).contains("NODE_REMOVED"));
     assert!(
