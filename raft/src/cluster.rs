@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use futures::future::BoxFuture;
+use futures::future::{BoxFuture, join_all};
 use serverv2_machine::{
     Command, DrainNode, Incarnation, LogTime, Machine, NodeGone, NodeId, PackRef, Records, Request,
     RequestId, ScopedKey,
@@ -13,7 +13,7 @@ use serverv2_machine::{
 use tokio::time::Instant;
 
 use crate::backup::{Backup, BackupError};
-use crate::consensus::reads::applied_by;
+use crate::consensus::reads::wait_until_applied;
 use crate::consensus::{failover, status};
 use crate::environment;
 use crate::node::upgrade::{FeatureLevels, UpgradeError};
@@ -154,14 +154,21 @@ impl Cluster {
         self.staleness().is_some() && self.0.freshness.wait_until_fresh().await
     }
 
-    /// Waits until every live node has applied this index, which this node must already have applied. Returns `false`
-    /// if any node does not confirm within `timeout`.
+    /// Waits until every node that may consider its state fresh has applied this index, which this node must already
+    /// have applied. Returns `false` if a live node does not confirm within `timeout`.
     pub async fn applied_everywhere(&self, index: u64, timeout: Duration) -> bool {
-        let other_live_nodes = self.other_live_nodes();
-        let expected = other_live_nodes.len();
-        let waiting = applied_by(self.0.peers.clone(), other_live_nodes, index, timeout);
-        let applied = self.0.handle.spawn(waiting).await;
-        applied.is_ok_and(|applied| applied.len() == expected)
+        let mut nodes = self.0.shared_state.liveness().possibly_fresh(environment::now());
+        nodes.retain(|(node, _)| *node != self.node());
+        let peers = self.0.peers.clone();
+        let waiting = async move {
+            let confirmations = nodes.into_iter().map(async |(node, fresh_for)| {
+                let timeout = fresh_for.map_or(timeout, |fresh_for| fresh_for.min(timeout));
+                wait_until_applied(peers.as_ref(), node, index, timeout).await
+                    || fresh_for.is_some()
+            });
+            !join_all(confirmations).await.contains(&false)
+        };
+        self.0.handle.spawn(waiting).await.unwrap_or(false)
     }
 
     /// Registers the listener for notices that other nodes send with [`Self::send_notice`]. Returns `false` if one is

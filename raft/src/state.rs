@@ -5,6 +5,7 @@
 
 pub(crate) mod applier;
 pub(crate) mod feed;
+pub(crate) mod liveness;
 pub(crate) mod log_clock;
 pub(crate) mod metrics;
 #[cfg(feature = "simulation")]
@@ -19,6 +20,7 @@ use parking_lot::{RwLock, RwLockReadGuard, RwLockWriteGuard};
 use serverv2_machine::Machine;
 use tokio::sync::watch;
 
+use self::liveness::Liveness;
 use self::records::OverlayRecords;
 use crate::types::{LogId, StoredMembership};
 
@@ -43,6 +45,7 @@ struct SharedStateInner {
     membership: watch::Sender<()>,
     /// The active feature level, readable without the state lock.
     level: AtomicU32,
+    liveness: Liveness,
 }
 
 impl SharedState {
@@ -77,6 +80,10 @@ impl SharedState {
     /// Returns the active feature level on this node, or 0 if nothing has been applied yet.
     pub(crate) fn level(&self) -> u32 {
         self.0.level.load(Ordering::Acquire)
+    }
+
+    pub(crate) fn liveness(&self) -> &Liveness {
+        &self.0.liveness
     }
 
     /// Locks the state for writing, for a snapshot between two entries. Only the applier may apply entries.

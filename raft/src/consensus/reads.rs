@@ -8,7 +8,6 @@
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
-use futures::future::join_all;
 use openraft::ReadPolicy;
 use openraft::errors::RaftError;
 use parking_lot::Mutex;
@@ -21,11 +20,13 @@ use super::Raft;
 use super::detached::run_detached;
 use super::forward::{self, Forwarder};
 use crate::state::SharedState;
+use crate::state::liveness::STALE_AFTER;
 use crate::transport::message::{PeerRequest, PeerResponse};
 use crate::transport::peers::Peers;
 
 /// Maximum staleness at which a node may treat its state as current, for example to accept a token.
 pub const STALENESS_MAX: Duration = Duration::from_secs(1);
+const _: () = assert!(STALE_AFTER.as_millis() > STALENESS_MAX.as_millis());
 /// A node that has had no contact with a quorum for this long stops serving, even if it still knows a leader. Elections
 /// finish sooner, including those that replace a hung leader.
 pub const QUORUM_SILENCE_MAX: Duration = Duration::from_secs(3);
@@ -129,18 +130,20 @@ impl ReadFreshness {
 
     /// Runs one check. Returns `false` if consensus has stopped.
     pub(crate) async fn check(self: Arc<Self>) -> bool {
-        let state = self.state.clone();
+        let (state, node) = (self.state.clone(), NodeId(self.node));
         let idle = state.idle.lock().pop();
         let reader = idle.unwrap_or_else(|| self.reader());
         // A long wait must not keep the tracker alive after the node is dropped.
         drop(self);
         let started = Instant::now();
         let caught_up = reader.catch_up().await;
+        // Other nodes do not wait for a node that is marked dead, so it must not become fresh.
+        let is_live = reader.shared_state.liveness().is_live(node);
         let mut idle = state.idle.lock();
         if idle.len() < IDLE_MAX {
             idle.push(reader);
         }
-        if caught_up {
+        if caught_up && is_live {
             *state.waiting_since.lock() = None;
             state.confirmed_at.send_modify(|last| *last = (*last).max(Some(started)));
         }
@@ -173,34 +176,26 @@ pub(crate) async fn keep_fresh(freshness: Weak<ReadFreshness>) {
     }
 }
 
-/// Waits up to `timeout` for these nodes to apply the entry at this index. Returns those that did.
+/// Waits up to `timeout` for a node to apply the entry at this index, and returns whether it did.
 ///
 /// An unreachable node is also waited for until the timeout, because a missing reply does not prove that it is down. It
 /// may briefly keep serving from its old state, for example if its disk has failed or only its outgoing connections
 /// work.
-pub(crate) async fn applied_by(
-    peers: Option<Peers>,
-    nodes: Vec<NodeId>,
+pub(crate) async fn wait_until_applied(
+    peers: Option<&Peers>,
+    node: NodeId,
     index: u64,
     timeout: Duration,
-) -> Vec<NodeId> {
+) -> bool {
     let deadline = Instant::now() + timeout;
-    let queries = nodes.into_iter().map(|node| {
-        let peers = peers.as_ref();
-        async move {
-            loop {
-                if has_applied(peers, node, index, deadline).await {
-                    return Some(node);
-                }
-                let left = deadline.saturating_duration_since(Instant::now());
-                if left.is_zero() {
-                    return None;
-                }
-                tokio::time::sleep(RETRY.min(left)).await;
-            }
+    while !has_applied(peers, node, index, deadline).await {
+        let left = deadline.saturating_duration_since(Instant::now());
+        if left.is_zero() {
+            return false;
         }
-    });
-    join_all(queries).await.into_iter().flatten().collect()
+        tokio::time::sleep(RETRY.min(left)).await;
+    }
+    true
 }
 
 /// Queries a node once, waiting at most until the deadline.

@@ -7,16 +7,14 @@ use tokio::time::{Instant, sleep};
 
 use super::RaftNode;
 use crate::consensus::forward::leader;
-use crate::consensus::reads::STALENESS_MAX;
 use crate::consensus::status;
 use crate::membership::{MembershipChanger, request_change};
+use crate::state::liveness::STALE_AFTER;
 use crate::transport::message::{PeerRequest, PeerResponse};
 use crate::types::members::{ChangeApplied, ChangeError, MembersView, MembershipChange, code};
 
 /// Timeout for fetching the member list from the leader.
 const VIEW_TIMEOUT: Duration = Duration::from_secs(2);
-/// Time after a node's removal by which its reads can no longer be considered fresh.
-const STALE_AFTER_REMOVAL: Duration = STALENESS_MAX.saturating_add(Duration::from_millis(250));
 /// Timeout for proposing `NodeGone` for a removed node.
 const MARK_DEAD_TIMEOUT: Duration = Duration::from_secs(2);
 
@@ -80,8 +78,8 @@ impl RaftNode {
     }
 
     /// Marks a removed node dead, which closes its sessions sooner than the liveness timeout would. Waits first: a
-    /// process that is still running briefly keeps serving from its local state, and requests do not wait for a node
-    /// that is marked dead.
+    /// process that is still running briefly keeps serving from its local state, and nodes older than 0.4.0 do not wait
+    /// for a node that is marked dead.
     async fn mark_removed_node_dead(&self, node: NodeId) {
         let live = self.read(|machine, _| {
             machine.nodes().find(|it| it.id == node && it.live).map(|it| it.incarnation)
@@ -89,7 +87,7 @@ impl RaftNode {
         if node != self.id()
             && let Some(incarnation) = live.value
         {
-            sleep(STALE_AFTER_REMOVAL).await;
+            sleep(STALE_AFTER).await;
             let gone = NodeGone { node, incarnation, grace_ms: self.grace_ms };
             // If this fails, the leader's liveness timeout marks the node dead.
             let _ = tokio::time::timeout(MARK_DEAD_TIMEOUT, self.propose(gone, None)).await;

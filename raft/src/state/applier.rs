@@ -184,6 +184,13 @@ impl Applier {
         let at = state.machine.last_at();
         let wants_snapshot = state.records.wants_snapshot();
         self.shared_state.publish_level(state.machine.level());
+        let proposals = &batch.0.proposals;
+        if proposals
+            .iter()
+            .any(|it| matches!(it.command, Command::NodeUp(_) | Command::NodeGone(_)))
+        {
+            self.shared_state.liveness().update(&state.machine, proposals, environment::now());
+        }
         drop(guard);
 
         if wants_snapshot {
@@ -210,6 +217,7 @@ impl Applier {
         let at = state.machine.last_at();
         let mut guard = self.shared_state.write();
         self.shared_state.publish_level(state.machine.level());
+        self.shared_state.liveness().update(&state.machine, &[], environment::now());
         let before = std::mem::replace(&mut *guard, state);
         self.feed.reset(index);
         // Complete pending requests that the snapshot covers, using their cached outcomes.

@@ -3,6 +3,8 @@
 use std::net::TcpStream;
 use std::time::{Duration, Instant};
 
+use serverv2_machine::NodeGone;
+
 use crate::common::{config, create, start};
 use crate::peers::{TestCluster, create_with_retry, eventually};
 
@@ -93,7 +95,7 @@ async fn applied_everywhere_waits_for_all_live_nodes() {
     let (timeout, started_at) = (Duration::from_millis(500), Instant::now());
     assert!(!cluster.node(leader).applied_everywhere(index, timeout).await);
     assert!(started_at.elapsed() >= timeout, "{:?}", started_at.elapsed());
-    // A node that is marked dead is not waited for.
+    // A node that is marked dead need not confirm.
     eventually("the node to be marked dead", || {
         let live =
             cluster.node(leader).read(|machine, _| machine.nodes().filter(|it| it.live).count());
@@ -101,4 +103,24 @@ async fn applied_everywhere_waits_for_all_live_nodes() {
     })
     .await;
     assert!(cluster.node(leader).applied_everywhere(index, Duration::from_secs(10)).await);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn node_that_is_marked_dead_has_applied_the_entry_or_is_stale() {
+    let cluster = TestCluster::started().await;
+    let at = cluster.leader().await;
+    let (leader, follower) = (cluster.node(at), cluster.node((at + 1) % 3));
+    let is_fresh = || follower.staleness().is_some_and(|age| age < MAX_STALENESS);
+    for _ in 0..10 {
+        let incarnation = follower.incarnation();
+        let gone = NodeGone { node: follower.node(), incarnation, grace_ms: 0 };
+        let index = leader.propose(gone, None).await.unwrap().index;
+        leader.applied_everywhere(index, Duration::from_secs(10)).await;
+        assert!(!is_fresh() || follower.read(|_, _| ()).index >= index);
+        eventually("the node to rejoin", || {
+            let is_live = leader.other_live_nodes().contains(&follower.node());
+            (is_live && follower.incarnation() != incarnation && is_fresh()).then_some(())
+        })
+        .await;
+    }
 }
