@@ -8,8 +8,8 @@ SHELL := /bin/bash
 
 TARGET_DIR := $(abspath $(or $(CARGO_TARGET_DIR),target))
 SERVER := $(TARGET_DIR)/debug/serverv2
-# The profile and the features of `cargo test --workspace`, so that all suites share one build.
-BUILD := cargo build --locked --workspace --profile test --features serverv2-battle/failpoints,serverv2-stores/failpoints
+# The features of `cargo test --workspace`, so that the demo and all suites share one build.
+BUILD := cargo build --locked --workspace --features serverv2-battle/failpoints,serverv2-stores/failpoints
 # A server to test instead of the one that is built here.
 SERVERV2_BIN ?=
 TESTED = $(or $(SERVERV2_BIN),$(SERVER))
@@ -58,23 +58,26 @@ BUGS ?=
 help: ## List the targets.
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "make %-16s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
 
-server: ## Build the server for tests: partly optimised, and with fail points.
+server: ## Build the server for the demo and the tests: unoptimised, and with fail points.
 	$(if $(SERVERV2_BIN),,$(BUILD) --bin serverv2)
 
-demo: ## Build, then show a battle on three nodes that survives kill -9 of their leader.
-	$(if $(SERVERV2_BIN),,cargo build --locked --workspace --bin serverv2)
+demo: server ## Build, then show a battle on three nodes that survives kill -9 of their leader.
 	"$(TESTED)" demo
 
 quick: check-source ## Also run the unit and script tests of the crates that changed. BASE=main compares with that commit.
 	@bash tests/setup/quick.sh $(BASE)
 
-test: setup server ## Install what the tests need, then test every feature. SUITES="js/ rust/raft" selects some suites.
+# Installing mostly waits, so the largest test binary is compiled meanwhile.
+prepare: server
+	@$(MAKE) --no-print-directory setup & $(if $(SUITES),,cargo test --locked --workspace --no-run --test it || true;) wait $$!
+
+test: prepare ## Install what the tests need, then test every feature. SUITES="js/ rust/raft" selects some suites.
 	@$(RUNNER) test "$(TARGET_DIR)/test-logs/test" $(SUITES)
 
-test-all: setup server ## Run every check, including the slow suites. Needs root on Debian.
+test-all: prepare ## Run every check, including the slow suites. Needs root on Debian.
 	@$(RUNNER) all "$(TARGET_DIR)/test-logs/all" $(SUITES)
 
-test-share: setup server ## Run the share of the slow suites that SEED=N chooses.
+test-share: prepare ## Run the share of the slow suites that SEED=N chooses.
 	@$(RUNNER) share "$(TARGET_DIR)/test-logs/share" $(SUITES)
 
 test-rust: ## Run all Rust tests, including the slow ones.

@@ -43,10 +43,10 @@ done
 tmp=$(mktemp -d)
 # This also stops the workers after their current round, because they can no longer write their logs.
 trap 'rm -rf "$tmp"' EXIT
-# Optimise, but keep the overflow checks.
+# Optimise, but keep the overflow checks. That build takes minutes, so a short run uses the binaries of `make test`.
 optimised=()
 for crate in base battle config gateway machine node raft storage stores testkit; do
-    optimised+=(--config "profile.dev.package.serverv2-$crate.opt-level=1")
+    ((seconds < 60)) || optimised+=(--config "profile.dev.package.serverv2-$crate.opt-level=1")
 done
 declare -A chosen=() binaries=()
 targets=(--test properties)

@@ -16,6 +16,6 @@ if [[ ! -x $2/debug/serverv2-$name ]]; then
     mkdir -p "$tree"
     git archive "$commit" | tar -x -C "$tree"
     bash "$(dirname "$0")/variant.sh" "$tree" "$name"
-    cargo build --locked --workspace --profile test --bin "serverv2-$name" --manifest-path "$tree/Cargo.toml" --target-dir "$2" >&2
+    cargo build --locked --workspace --bin "serverv2-$name" --manifest-path "$tree/Cargo.toml" --target-dir "$2" >&2
 fi
 printf '%s\n' "$2/debug/serverv2-$name"

@@ -102,7 +102,7 @@ function withBinary(suite, binary) {
   if (unknown.length > 0) throw new Error(`tests/slow.txt lists tests that do not exist: ${unknown.join(' ')}`)
   const flags = ['-Zunstable-options', '--report-time', `--test-threads=${weight}`, '--exact']
   // A stable toolchain prints the time of each test only with RUSTC_BOOTSTRAP.
-  const env = { RUSTC_BOOTSTRAP: '1', CARGO_MANIFEST_DIR: cwd }
+  const env = { ...suite.env, RUSTC_BOOTSTRAP: '1', CARGO_MANIFEST_DIR: cwd }
   return { ...suite, env, command: [binary, ...flags, ...only, ...skip.map(test => `--skip=${test}`)] }
 }
 

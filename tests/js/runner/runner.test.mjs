@@ -11,7 +11,7 @@ import { summary } from './summary.mjs'
 
 /** Targets of the Makefile that are no suites. */
 const OTHER_TARGETS = {
-  tools: ['help', 'server', 'setup', 'fix', 'package', 'screenshot'],
+  tools: ['help', 'server', 'setup', 'prepare', 'fix', 'package', 'screenshot'],
   'selections of suites': ['test', 'test-all', 'test-share', 'test-rust', 'test-clients', 'quick', 'check-source', 'conformance'],
   // They judge speed, so they need a release build and an idle host.
   benchmarks: ['bench', 'scaling', 'load', 'abuse'],

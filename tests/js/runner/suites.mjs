@@ -156,7 +156,9 @@ export function withSlow(suites, list) {
  */
 export function allSuites(seed, isShare) {
   const found = [...rustBinaries(), ...nodeFiles()].sort((a, b) => b.weight - a.weight)
-  return withSlow([...commands(seed, isShare), ...found], readFileSync(`${ROOT}tests/slow.txt`, 'utf8'))
+  const suites = withSlow([...commands(seed, isShare), ...found], readFileSync(`${ROOT}tests/slow.txt`, 'utf8'))
+  // The state machine's properties are slow, so `make test` tries only a few cases of each.
+  return suites.map(it => (it.name === 'rust/machine/properties' ? { ...it, skip: [], env: { PROPTEST_CASES: '8' } } : it))
 }
 
 /** The number of shares into which the slow suites are divided. */
