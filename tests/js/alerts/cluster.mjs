@@ -1,6 +1,7 @@
 // Real nodes, the operator's commands, and players.
 
 import assert from 'node:assert/strict'
+import { once } from 'node:events'
 import { mkdir, rename, writeFile } from 'node:fs/promises'
 import { connect, createServer } from 'node:net'
 import { join } from 'node:path'
@@ -159,7 +160,11 @@ export class Cluster {
     const node = await this.#node(id)
     this.#launch(node, [node, ...this.nodes.slice(0, 2)])
     this.nodes.push(node)
-    await eventually(`node ${id} to listen`, () => fetch(`${node.url}/health`))
+    // The peer port opens after the client port.
+    await eventually(`node ${id} to listen for peers`, async () => {
+      const socket = connect(Number(node.peerAddress.split(':')[1]), '127.0.0.1')
+      return once(socket, 'connect').finally(() => socket.destroy())
+    })
     await this.prometheus?.scrape(this.nodes.map(it => it.target))
     return node
   }
