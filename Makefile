@@ -40,6 +40,9 @@ SCALING ?=
 # Hostile sockets, battles and seconds.
 ABUSE ?= 2000 200 60
 
+# Battles, and seconds of a long and of a short fault.
+OUTAGE ?= 60 30 10
+
 # For `make chaos`: mode, seed (random if empty) and duration. `make sim` also takes SEED and FOR.
 MODE ?= proxy
 SEED ?=
@@ -129,7 +132,7 @@ soak: ## Kill nodes with tiny Raft logs repeatedly for a minute; fails if a comm
 	cargo test --locked --workspace --bench soak
 
 outage: ## Kill, flush, fill and freeze Redis during battles; fails if a request is lost or rejected.
-	cargo test --locked --workspace --bench outage
+	cargo test --locked --workspace --bench outage -- $(OUTAGE)
 
 mixed: ## Play a battle during a rolling upgrade from the previous release, or from the commit PREVIOUS.
 	previous=$$(bash tests/setup/previous.sh "$(PREVIOUS)" "$(TARGET_DIR)"); SERVERV2_PREVIOUS="$$previous" \

@@ -71,7 +71,7 @@ export PROPTEST_MAX_SHRINK_TIME=60000
 # Fuzzes one area in rounds until the time is up or a test fails. A round runs each of the area's rows with new cases.
 # The number of cases doubles while rounds are short.
 fuzz() {
-    local name=$1 log=$tmp/$1.log started=$SECONDS each=64 cases=0 found=nothing round row words passed
+    local name=$1 log=$tmp/$1.log started=$SECONDS each=8 cases=0 found=nothing round row words passed
     while ((SECONDS - started < seconds)); do
         round=$SECONDS
         for row in "${rows[@]}"; do

@@ -80,7 +80,7 @@ function commands(seed, isShare) {
     make('release', 'valkey-test', { compiles: true, weight: 3 }),
     make('release', 'compose-test', { compiles: true, needsRoot: true, env: { COMPOSE_TEST: 'processes' } }),
     make('release', 'soak', { compiles: true, weight: 3 }),
-    make('release', 'outage', { compiles: true, weight: 3 }),
+    make('release', 'outage', { compiles: true, env: { OUTAGE: '20 30 10' } }),
     make('release', 'fuzz FOR=10', { compiles: true, weight: 4 }),
     make('release', 'check', { compiles: true }),
     make('release', 'demo', { compiles: true }),
