@@ -37,6 +37,15 @@ pub(crate) fn binary() -> &'static Path {
     &BINARY
 }
 
+/// Returns whether the server under test was built with fail points. A release build has none.
+fn has_failpoints() -> bool {
+    static FOUND: LazyLock<bool> = LazyLock::new(|| {
+        let bytes = std::fs::read(binary()).expect("read the server");
+        memchr::memmem::find(&bytes, b"FAILPOINTS").is_some()
+    });
+    *FOUND
+}
+
 /// Options for starting a server.
 #[derive(Clone, Default)]
 pub(crate) struct Options {
@@ -84,6 +93,12 @@ impl Options {
 
     /// Sets an environment variable.
     pub(crate) fn env(mut self, name: &str, value: &str) -> Self {
+        if matches!(name, "FAILPOINTS" | "SERVERV2_PRETEND_LEVEL") {
+            assert!(
+                has_failpoints(),
+                "this test needs a server with fail points; see docs/testing.md"
+            );
+        }
         self.env.push((name.to_owned(), value.to_owned()));
         self
     }
