@@ -27,6 +27,9 @@ impl VerboseServer {
         let mut command = Command::new(binary());
         command.args(["dev", "--port", "0", "--data-dir"]).arg(dir.path()).args(args);
         command.env_clear().env("LOG_LEVEL", "trace,openraft=trace").current_dir(dir.path());
+        // Tracing delays heartbeats so much that a busy host could not keep a leader with the default timeouts.
+        command.env("RAFT_ELECTION_MIN_MS", "2000").env("RAFT_ELECTION_MAX_MS", "3000");
+        command.env("RAFT_HEARTBEAT_MS", "500").env("NODE_GONE_AFTER_MS", "600000");
         command.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(stderr);
         let mut process = command.spawn().expect("start the server binary");
         let mut out = BufReader::new(process.stdout.take().expect("stdout is piped")).lines();
