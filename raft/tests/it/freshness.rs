@@ -106,21 +106,17 @@ async fn applied_everywhere_waits_for_all_live_nodes() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn node_that_is_marked_dead_has_applied_the_entry_or_is_stale() {
-    let cluster = TestCluster::started().await;
-    let at = cluster.leader().await;
-    let (leader, follower) = (cluster.node(at), cluster.node((at + 1) % 3));
-    let is_fresh = || follower.staleness().is_some_and(|age| age < MAX_STALENESS);
-    for _ in 0..10 {
-        let incarnation = follower.incarnation();
-        let gone = NodeGone { node: follower.node(), incarnation, grace_ms: 0 };
-        let index = leader.propose(gone, None).await.unwrap().index;
-        leader.applied_everywhere(index, Duration::from_secs(10)).await;
-        assert!(!is_fresh() || follower.read(|_, _| ()).index >= index);
-        eventually("the node to rejoin", || {
-            let is_live = leader.other_live_nodes().contains(&follower.node());
-            (is_live && follower.incarnation() != incarnation && is_fresh()).then_some(())
-        })
-        .await;
-    }
+async fn node_that_was_just_marked_dead_is_waited_for_until_it_is_stale() {
+    let mut cluster = TestCluster::started().await;
+    let leader = cluster.leader().await;
+    let at = (leader + 1) % 3;
+    let (node, incarnation) = (cluster.node(at).node(), cluster.node(at).incarnation());
+    // The leader cannot tell a stopped node from a paused one, whose last read may still be fresh.
+    let stopped_at = Instant::now();
+    cluster.kill(at);
+    cluster.wait_until_stopped(at).await;
+    let gone = NodeGone { node, incarnation, grace_ms: 0 };
+    let index = cluster.node(leader).propose(gone, None).await.unwrap().index;
+    assert!(cluster.node(leader).applied_everywhere(index, Duration::from_secs(10)).await);
+    assert!(stopped_at.elapsed() >= MAX_STALENESS, "{:?}", stopped_at.elapsed());
 }
