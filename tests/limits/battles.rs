@@ -7,7 +7,7 @@ use serverv2_battle::replica::SEAT_OPTIONAL_INPUTS_MAX;
 use serverv2_gateway::socketio::spectator_replicas::{SPECTATOR_REPLICAS_MAX, SPECTATORS_MAX};
 use serverv2_machine::limits::{
     BANS_MAX, BLOCKS_MAX, CLIENT_KEYS_PER_SCOPE_MAX, CODE_RESEND_MS, CODE_TRIES_MAX,
-    CODE_WINDOWS_MAX, CODES_MAX, INPUTS_MAX, OLDER_SOCKETS_MAX, PLAYERS_MAX,
+    CODE_WINDOWS_MAX, CODES_MAX, INPUTS_MAX, LOGINS_PER_PLAYER_MAX, OLDER_SOCKETS_MAX, PLAYERS_MAX,
     PRIVATE_ROOM_SPECTATORS_MAX, PRIVATE_ROOMS_MAX, PRIVATE_ROOMS_PER_PLAYER_MAX, REVOCATIONS_MAX,
     ROOMS_MAX, SESSIONS_MAX, SESSIONS_PER_PLAYER_MAX, TICKETS_MAX, TOKEN_FAMILIES_MAX,
 };
@@ -61,8 +61,9 @@ pub(super) fn cluster() -> Vec<LimitRow> {
         ("Email and IP addresses tracked for code limits", count(CODE_WINDOWS_MAX), "two per registering player", "429 with `rateLimitSeconds`"),
         ("Bans", count(BANS_MAX), "one per banned player", "409 `BANS_FULL`"),
         ("Revoked logins that have not expired", count(REVOCATIONS_MAX), "few players log out", "507 `REVOCATIONS_FULL`"),
-        ("Logins whose newest refresh token is tracked", count(TOKEN_FAMILIES_MAX), "one per registered device",
+        ("Logins of one player whose newest refresh token is tracked", count(LOGINS_PER_PLAYER_MAX), "one per device",
             "the least recently refreshed login is forgotten, and can continue with any of its tokens"),
+        ("Such logins of all players, below feature level 10", count(TOKEN_FAMILIES_MAX), "one per device", "the same"),
         ("Request IDs remembered for one player", count(CLIENT_KEYS_PER_SCOPE_MAX), "one or two are in flight",
             "the oldest is forgotten, and its retry is treated as a new request"),
     ]

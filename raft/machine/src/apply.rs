@@ -13,6 +13,8 @@
 use crate::applied::Applied;
 use crate::commands::Command;
 use crate::entry::{Entry, Proposal};
+use crate::input::Input;
+use crate::limits::INPUTS_MAX;
 use crate::records::Records;
 use crate::state::{ApplyContext, Machine, Position};
 
@@ -32,6 +34,22 @@ impl Machine {
             .zip(&entry.proposals)
             .map(|(offset, proposal)| self.apply(records, Position { index, offset }, proposal))
             .collect()
+    }
+
+    /// Returns whether these proposals only append battle inputs: no battle ends, and nothing else becomes due. Applying
+    /// them next then takes little time, and does not access the records.
+    pub fn only_appends_inputs(&self, proposals: &[Proposal]) -> bool {
+        let at = proposals.iter().fold(self.now, |at, proposal| at.max(proposal.at));
+        let only_appends = |proposal: &Proposal| {
+            let Command::AppendInput(append) = &proposal.command else { return false };
+            let inputs = self.rooms.get(append.room).map_or(0, |room| room.inputs.len());
+            !matches!(append.input, Input::Surrender(_))
+                && inputs + proposals.len() <= INPUTS_MAX as usize
+        };
+        proposals.iter().all(only_appends)
+            && self.due.first().is_none_or(|due| due > at)
+            && self.has_rule_set_queues()
+            && !self.queue.by_rule_set.is_due(at)
     }
 
     /// Applies one proposal: deduplicates it, fires due timers, runs the command and pairs tickets.

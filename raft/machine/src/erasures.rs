@@ -89,6 +89,8 @@ pub enum MentionKind {
     Account,
     /// A protected guest's flag.
     Protection,
+    /// A login names its owner.
+    Login,
     /// A player's last visit.
     Visit,
     /// A rating names its owner.
@@ -188,6 +190,7 @@ impl<'a> ErasuresView<'a> {
         let keys = match kind {
             MentionKind::Account => KeyKind::PLAYER,
             MentionKind::Protection => KeyKind::PROTECTED_GUEST,
+            MentionKind::Login => KeyKind::PLAYER_LOGIN,
             MentionKind::Visit => KeyKind::LAST_VISIT,
             MentionKind::Rating => KeyKind::RATING,
             MentionKind::Block => KeyKind::BLOCK,
@@ -198,6 +201,7 @@ impl<'a> ErasuresView<'a> {
             let players = match kind {
                 MentionKind::Account
                 | MentionKind::Protection
+                | MentionKind::Login
                 | MentionKind::Visit
                 | MentionKind::Rating => Vec::from_iter(player_in(&key, 0)),
                 MentionKind::Block => (0..2).filter_map(|at| player_in(&key, at)).collect(),

@@ -153,6 +153,22 @@ impl TokenId {
         id.0[..FAMILY_ID_LEN].copy_from_slice(&family.0);
         Self(id)
     }
+
+    /// Returns this id with the number after that of `previous`. The number is the first character after the family's,
+    /// and wraps around. It orders tokens that were issued within one second.
+    pub(crate) fn numbered_after(mut self, previous: Self) -> Self {
+        self.0.0[FAMILY_ID_LEN] = ALPHABET[(previous.number() + 1) % ALPHABET.len()];
+        self
+    }
+
+    /// Returns whether this token's number is among the 16 that follow the other's.
+    pub(crate) fn follows(self, other: Self) -> bool {
+        (1..=16).contains(&((ALPHABET.len() + self.number() - other.number()) % ALPHABET.len()))
+    }
+
+    fn number(self) -> usize {
+        ALPHABET.iter().position(|it| *it == self.0.0[FAMILY_ID_LEN]).unwrap_or_default()
+    }
 }
 
 nano_newtype!(
@@ -248,12 +264,23 @@ impl PrivateRoomCode {
 }
 
 /// Number of leading characters of a [`TokenId`] that identify its family.
-const FAMILY_ID_LEN: usize = 14;
+pub(crate) const FAMILY_ID_LEN: usize = 14;
 
 /// Id of a token family: all tokens derived from one login. They are revoked together.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize)]
 #[serde(transparent)]
 pub struct FamilyId([u8; FAMILY_ID_LEN]);
+
+impl FamilyId {
+    pub(crate) fn as_bytes(&self) -> &[u8] {
+        &self.0
+    }
+
+    /// Returns the id with which a record's key ends.
+    pub(crate) fn at_end_of(key: &[u8]) -> Option<Self> {
+        key.last_chunk().copied().filter(|bytes: &[u8; FAMILY_ID_LEN]| is_nano(bytes)).map(Self)
+    }
+}
 
 impl<'de> Deserialize<'de> for FamilyId {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {

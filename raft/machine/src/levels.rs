@@ -35,6 +35,7 @@
 //! | 8 | 0.3.0 | [`SetGuestExpiry`](crate::SetGuestExpiry), [`RecordVisit`](crate::RecordVisit), [`ExpireGuests`](crate::ExpireGuests): inactive guests can be deleted ([`EXPIRY_LEVEL`]) |
 //! | 8 | 0.3.0 | a scripted battle is coordinated by the less busy of its players' nodes, and all nodes share overdue reports ([`SPREAD_LEVEL`]) |
 //! | 9 | 0.3.0 | a choice in a scripted battle can be the value of a form ([`FORMS_LEVEL`]) |
+//! | 10 | 0.4.0 | logins and revocations are in the records, and refresh tokens are numbered ([`STORED_LOGINS_LEVEL`]) |
 //!
 //! A new command declares its level next to its struct (the compiler enforces this), as does an existing command that
 //! gains a new value. Below that level the proposal is rejected, and the proposer must do without the feature. Guard a
@@ -45,7 +46,7 @@
 pub const FIRST_LEVEL: u32 = 1;
 
 /// Highest feature level that this build supports. A node announces it in [`NodeUp`](crate::NodeUp).
-pub const LATEST_LEVEL: u32 = 9;
+pub const LATEST_LEVEL: u32 = 10;
 
 /// From this level on, a session lasts as long as any of its sockets is open.
 pub(crate) const SOCKETS_LEVEL: u32 = 3;
@@ -89,3 +90,6 @@ pub const SPREAD_LEVEL: u32 = 8;
 
 /// From this level on, scripted rules can offer forms. The replicas of older builds accept only listed choices.
 pub const FORMS_LEVEL: u32 = 9;
+
+/// From this level on, logins and revocations are stored in the records, and limited per player.
+pub(crate) const STORED_LOGINS_LEVEL: u32 = 10;

@@ -139,7 +139,7 @@ pub use state::departures::Departure;
 pub use state::tokens::{Login, TokenLifetimes};
 pub use state::{Machine, Position};
 pub use view::{
-    ClusterCounts, EndView, NodeView, RoomView, SeatView, SessionView, TicketView, WaitReason,
-    WaitStatus,
+    ClusterCounts, EndView, NodeTable, NodeView, RoomView, SeatView, SessionView, TicketView,
+    WaitReason, WaitStatus,
 };
 pub use visits::VisitsView;

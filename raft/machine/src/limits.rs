@@ -82,9 +82,15 @@ pub const CLIENT_KEYS_PER_SCOPE_MAX: usize = 64;
 pub const CLIENT_KEY_SCOPES_MAX: usize = 200_000;
 /// Time for which a client-chosen request id is cached, in log time.
 pub const CLIENT_KEY_MS: u64 = 600_000;
-/// Maximum number of token families whose newest refresh token is tracked. The least recently refreshed family is
-/// evicted; presenting one of its tokens then starts a new family.
+/// Maximum number of token families whose newest refresh token is tracked, below feature level 10. The least recently
+/// refreshed family is evicted; presenting one of its tokens then starts a new family.
 pub const TOKEN_FAMILIES_MAX: usize = 200_000;
+/// Replaces [`TOKEN_FAMILIES_MAX`] from feature level 10 on, with a limit for each player.
+pub const LOGINS_PER_PLAYER_MAX: usize = 32;
+/// Maximum number of expired families and revocations removed when one is added.
+pub const LOGINS_SWEPT_MAX: usize = 4;
+/// Maximum number of families and revocations that one tick moves to the records, and of expired ones that it removes.
+pub const LOGINS_TICK_MAX: usize = 128;
 /// Maximum number of active revocations. Another is rejected (`REVOCATIONS_FULL`); none is ever evicted early.
 pub const REVOCATIONS_MAX: usize = 1_000_000;
 /// Log time during which reusing the last exchanged refresh token returns the same token pair.

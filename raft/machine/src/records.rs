@@ -14,7 +14,7 @@ use sha2::{Digest as _, Sha256};
 
 use crate::clock::WallTime;
 use crate::codec::{self, CodecError};
-use crate::ids::{Email, PlayerId};
+use crate::ids::{Email, FAMILY_ID_LEN, PlayerId};
 use crate::limits::RECORD_BYTES_MAX;
 
 /// Format version of a stored account.
@@ -100,13 +100,25 @@ impl KeyKind {
     pub(crate) const LAST_VISIT: Self = Self::new(b'L', PLAYER_KEY);
     /// Expired guests who may still have a row in the external database, by id.
     pub(crate) const EXPIRING_GUEST: Self = Self::new(b'X', PLAYER_KEY);
+    /// Token families, by id.
+    pub(crate) const LOGIN: Self = Self::new(b'F', FAMILY_ID_LEN);
+    /// Each player's token families, by player and family.
+    pub(crate) const PLAYER_LOGIN: Self = Self::new(b'O', PLAYER_KEY + FAMILY_ID_LEN);
+    /// Revocations, by family.
+    pub(crate) const REVOCATION: Self = Self::new(b'R', FAMILY_ID_LEN);
+    /// Expiry index of token families and revocations, by log time and family.
+    pub(crate) const LOGIN_END: Self = Self::new(b'D', NUMBER_KEY + FAMILY_ID_LEN);
 
     /// All kinds, ordered by their first byte.
-    pub(crate) const ALL: [Self; 31] = [
+    pub(crate) const ALL: [Self; 35] = [
+        Self::LOGIN_END,
         Self::ERASED,
+        Self::LOGIN,
         Self::PROTECTED_GUEST,
         Self::LAST_VISIT,
+        Self::PLAYER_LOGIN,
         Self::PENDING_ERASURE,
+        Self::REVOCATION,
         Self::SCRUBBED,
         Self::EXPIRING_GUEST,
         Self::REPORT_CHUNK,
@@ -217,6 +229,10 @@ pub(crate) enum Counter {
     GuestExpiryMs = 14,
     /// Log time since which visits have been recorded.
     VisitsSince = 15,
+    /// Number of token families in the records.
+    Logins = 16,
+    /// Number of revocations in the records.
+    Revocations = 17,
 }
 
 /// Direction of a range scan.

@@ -74,6 +74,7 @@ pub struct Machine {
     pub(crate) sessions: Sessions,
     pub(crate) queue: Queue,
     pub(crate) rooms: Rooms,
+    /// The logins that are not in the records; see `state/tokens.rs`.
     pub(crate) tokens: Tokens,
     /// Email verification codes.
     pub(crate) codes: Codes,
@@ -170,7 +171,8 @@ impl Machine {
     /// Returns the time of the next scheduled action, at which the leader proposes a [`Tick`](crate::Tick).
     pub fn next_deadline(&self) -> Option<LogTime> {
         let search = self.queue.by_rule_set.next_search(self.now);
-        self.due.first().into_iter().chain(search).min()
+        let moving = self.has_logins_to_move().then_some(self.now);
+        self.due.first().into_iter().chain(search).chain(moving).min()
     }
 
     /// Returns the latest log time seen. A new leader's log time continues from it.

@@ -8,19 +8,16 @@ use std::sync::Arc;
 pub use self::matchmaking::{WaitReason, WaitStatus};
 use crate::applied::{Rejection, Reply};
 use crate::clock::{LogTime, WallTime};
-use crate::ids::{
-    Incarnation, NodeId, PlayerId, RequestId, RoomId, Seat, SessionKey, SocketId, TokenId,
-};
+use crate::ids::{Incarnation, NodeId, PlayerId, RequestId, RoomId, Seat, SessionKey, SocketId};
 use crate::input::{BattleSetup, Clocks, Digest, NumberedInput, Outcome, PackRef};
 use crate::queues::{BattleMode, QueueConfig};
 use crate::state::Machine;
 use crate::state::dedup::ScopedKey;
-use crate::state::nodes::{Node, ProcessStatus};
+use crate::state::nodes::{Node, Nodes, ProcessStatus};
 use crate::state::queue::Ticket;
 use crate::state::rooms::Room;
 use crate::state::seats::Presence;
 use crate::state::sessions::Session;
-use crate::state::tokens::Login;
 
 /// A connected session.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -145,6 +142,41 @@ pub struct NodeView<'a> {
     pub level: u32,
 }
 
+/// A copy of the nodes and the feature level, for readers that cannot borrow the state machine.
+#[derive(Clone, Debug)]
+pub struct NodeTable {
+    nodes: Nodes,
+    level: u32,
+}
+
+impl NodeTable {
+    /// Copies the table from a state machine.
+    pub fn of(machine: &Machine) -> Self {
+        Self { nodes: machine.nodes.clone(), level: machine.level }
+    }
+
+    /// Returns whether this is still the table of that state machine.
+    pub fn is_current(&self, machine: &Machine) -> bool {
+        self.level == machine.level && self.nodes == machine.nodes
+    }
+
+    /// Returns all nodes that have announced themselves.
+    pub fn iter(&self) -> impl Iterator<Item = NodeView<'_>> {
+        self.nodes.iter().map(node_view)
+    }
+
+    /// Returns the active feature level.
+    pub fn level(&self) -> u32 {
+        self.level
+    }
+}
+
+impl Default for NodeTable {
+    fn default() -> Self {
+        Self::of(&Machine::new())
+    }
+}
+
 /// Cluster-wide counts (docs/protocol §3.5.1).
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct ClusterCounts {
@@ -264,17 +296,6 @@ impl Machine {
         self.queue.players_after(after)
     }
 
-    /// Returns the logged-in players in id order, starting after this one.
-    pub fn logged_in_after(&self, after: Option<PlayerId>) -> impl Iterator<Item = PlayerId> {
-        self.tokens.players_after(after)
-    }
-
-    /// Returns a player's logins, most recently refreshed first. Valid logins may be missing, because the oldest across
-    /// all players are evicted at the limit.
-    pub fn logins_of(&self, player: PlayerId) -> impl Iterator<Item = Login> {
-        self.tokens.logins_of(player)
-    }
-
     /// Returns the log time of this state.
     pub fn log_time(&self) -> LogTime {
         self.now
@@ -293,21 +314,6 @@ impl Machine {
     /// Returns all nodes that have announced themselves.
     pub fn nodes(&self) -> impl Iterator<Item = NodeView<'_>> {
         self.nodes.iter().map(node_view)
-    }
-
-    /// Returns whether a token is revoked, even if its signature is valid.
-    pub fn is_revoked(&self, token: TokenId) -> bool {
-        self.tokens.is_revoked(token.family())
-    }
-
-    /// Returns, for each revoked family, the token that was presented and the time at which its last token expires.
-    pub fn revocations(&self) -> impl Iterator<Item = (TokenId, LogTime)> {
-        self.tokens.revoked()
-    }
-
-    /// Returns the number of tracked token families and of revoked ones.
-    pub fn token_counts(&self) -> (usize, usize) {
-        self.tokens.counts()
     }
 
     /// Returns the number of stored verification codes and of rate limit windows.

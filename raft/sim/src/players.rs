@@ -115,7 +115,8 @@ impl SimPlayer {
         let token = login.access;
         for node in 1..=self.nodes {
             let check = self.shared.run_on(node, move |cluster| async move {
-                let read = cluster.read_linearizable(|machine, _| machine.is_revoked(token));
+                let read = cluster
+                    .read_linearizable(|machine, records| machine.is_revoked(records, token));
                 timeout(READ_TIMEOUT, read).await
             });
             if let Some(Ok(Ok(read))) = check.await

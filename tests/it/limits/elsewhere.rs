@@ -105,7 +105,11 @@ pub(super) const TESTED_BY: &[(&str, &str)] = &[
         "oldest_token_family_is_evicted_but_revocations_are_not",
     ),
     (
-        "Logins whose newest refresh token is tracked",
+        "Logins of one player whose newest refresh token is tracked",
+        "oldest_login_of_a_player_is_evicted",
+    ),
+    (
+        "Such logins of all players, below feature level 10",
         "oldest_token_family_is_evicted_but_revocations_are_not",
     ),
     ("Request IDs remembered for one player", "only_newest_64_client_keys_are_kept"),

@@ -72,7 +72,7 @@ async fn try_accept_shared(
 
 /// Rechecks an accepted token. Call this if time has passed since it was validated.
 pub fn check_still_valid(cluster: &Cluster, token: TokenId) -> Result<(), TokenRejection> {
-    if cluster.read(|machine, _| machine.is_revoked(token)).value {
+    if cluster.read(|machine, records| machine.is_revoked(records, token)).value {
         return Err(TokenRejection::Revoked);
     }
     if is_fresh(cluster) { Ok(()) } else { Err(TokenRejection::Stale) }

@@ -8,7 +8,9 @@ use axum::http::{HeaderMap, StatusCode};
 use axum::response::Response;
 use serde::Serialize;
 use serverv2_base::system::random;
-use serverv2_machine::{Issued, KeyScope, RefreshTokens, Rejection, RevokeToken};
+use serverv2_machine::{
+    Issued, KeyScope, Machine, Records, RefreshTokens, Rejection, RevokeToken, ScopedKey, TokenId,
+};
 use serverv2_stores::accounts::StoreError;
 use serverv2_stores::credentials::{Claims, SignedPair};
 use utoipa::ToSchema;
@@ -111,9 +113,13 @@ pub(super) async fn refresh(
     rate::count_player(&app, PlayerLimit::Requests, claims.player)?;
     let key = idempotency::key_for_log(&app, &headers, KeyScope::Player(claims.player)).await?;
     let keyed = key.is_some();
+    let (token, key) = match substitute(&app, &claims).await? {
+        Some((token, key)) => (token, Some(key)),
+        None => (claims.token, key),
+    };
     let refresh = RefreshTokens {
         player: claims.player,
-        token: claims.token,
+        token,
         remaining_ms: claims.remaining_ms,
         lifetimes: app.settings.auth.lifetimes(),
     };
@@ -133,6 +139,23 @@ pub(super) async fn refresh(
         return Err(idempotency::reused());
     }
     Ok(Success::response(Some("令牌刷新成功"), AuthResult::sign(&app, &issued)))
+}
+
+/// Handles a refresh token from after the backup that this cluster was restored from. Returns the token to exchange in
+/// its place, and the key that identifies a retry.
+async fn substitute(app: &App, claims: &Claims) -> Result<Option<(TokenId, ScopedKey)>, ApiError> {
+    let Ok(key) = format!("restored-{}", claims.token).parse() else { return Ok(None) };
+    let key = ScopedKey { scope: KeyScope::Player(claims.player), key };
+    let find = |machine: &Machine, records: &dyn Records| {
+        machine.substitute_refresh_token(records, (claims.token, claims.issued_s), &key)
+    };
+    if app.cluster.read(find).value.is_none() {
+        return Ok(None);
+    }
+    // This node may only be lagging.
+    let found = app.cluster.read_linearizable(find).await;
+    let found = found.map_err(|error| ApiError::from_proposal(&error, REFRESH_FAILED))?;
+    Ok(found.value.map(|token| (token, key)))
 }
 
 fn refresh_token_invalid() -> ApiError {
@@ -184,7 +207,7 @@ pub(super) async fn logout(
     let committed = app.cluster.propose(revoke, key).await;
     let index = committed.map_err(|error| ApiError::from_proposal(&error, LOGOUT_FAILED))?.index;
     // The reply was a stored one: this key was used to revoke a different token.
-    if keyed && !app.cluster.read(|machine, _| machine.is_revoked(token)).value {
+    if keyed && !app.cluster.read(|machine, records| machine.is_revoked(records, token)).value {
         return Err(idempotency::reused());
     }
     if let Some(blacklist) = &app.blacklist {

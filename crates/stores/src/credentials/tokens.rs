@@ -41,6 +41,8 @@ pub struct Claims {
     pub player: PlayerId,
     /// Token id.
     pub token: TokenId,
+    /// Time of issue in seconds since the Unix epoch, or 0 if the token has none.
+    pub issued_s: u64,
     /// Remaining lifetime, in milliseconds.
     pub remaining_ms: u64,
     /// Whether the player was registered when the token was issued.
@@ -66,6 +68,9 @@ struct RawClaims {
     #[serde(rename = "type")]
     kind: Option<String>,
     jti: Option<String>,
+    /// Any value is accepted, because other services may sign tokens too.
+    #[serde(default)]
+    iat: serde_json::Value,
     exp: u64,
     #[serde(default)]
     is_registered: bool,
@@ -160,6 +165,7 @@ impl TokenKeys {
         Ok(Claims {
             player: read.player_id.parse().map_err(|_| InvalidToken)?,
             token: id.unwrap_or_else(|| id_from_hash(text)),
+            issued_s: read.iat.as_u64().unwrap_or_default(),
             remaining_ms: expires_ms - now_ms,
             registered: read.is_registered,
             email: read.email,

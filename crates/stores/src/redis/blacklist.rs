@@ -17,7 +17,7 @@ use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 use futures::future::try_join_all;
 use parking_lot::Mutex;
 use redis::cmd;
-use serverv2_machine::{LogTime, TokenId};
+use serverv2_machine::TokenId;
 use serverv2_raft::Cluster;
 use tokio::time::{interval, sleep};
 use tracing::{debug, info};
@@ -182,17 +182,19 @@ impl Blacklist {
     }
 
     async fn write_all(&self, cluster: &Cluster) -> Result<usize, RedisError> {
-        let revoked: Vec<(TokenId, LogTime)> =
-            cluster.read(|machine, _| machine.revocations().collect()).value;
-        let now = cluster.log_time();
         let batch = if self.is_cluster() { 1 } else { WRITE_BATCH_SIZE };
-        for chunk in revoked.chunks(batch) {
+        let (mut after, mut count) = (None, 0);
+        loop {
+            let page =
+                cluster.read(|machine, records| machine.revocations_after(records, after, batch));
+            let Some((last, _)) = page.value.last() else { return Ok(count) };
+            (after, count) = (Some(*last), count + page.value.len());
+            let now = cluster.log_time();
             let remaining: Vec<(TokenId, u64)> =
-                chunk.iter().map(|(token, end)| (*token, end.ms_since(now))).collect();
+                page.value.iter().map(|(token, end)| (*token, end.ms_since(now))).collect();
             self.write_batch(&remaining).await?;
             sleep(BATCH_DELAY).await;
         }
-        Ok(revoked.len())
     }
 
     /// Writes tokens with their remaining lifetimes in milliseconds. Skips those that have expired.

@@ -294,10 +294,10 @@ impl Mirror {
             if chunk.is_empty() {
                 return Ok(());
             }
-            let read = self.cluster.read(|machine, _| {
+            let read = self.cluster.read(|machine, records| {
                 let mut writes = Vec::new();
                 for entity in chunk {
-                    project::project(machine, &self.names, entity, &mut writes);
+                    project::project(machine, records, &self.names, entity, &mut writes);
                 }
                 writes
             });

@@ -48,7 +48,7 @@ impl CommandHandler for ErasePlayer {
         }
         ratings::RatingsWriter(ctx.records).erase_player(player);
         blocks::remove_all(ctx.records, player);
-        let logins: Vec<_> = machine.tokens.logins_of(player).collect();
+        let logins: Vec<_> = machine.logins_of(ctx.records, player).collect();
         for login in logins {
             // If the revocation limit has been reached, the token still resolves to no account.
             let _ = machine.revoke(ctx, login.pair.access, login.end);

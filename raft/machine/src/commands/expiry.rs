@@ -195,9 +195,7 @@ fn delete(machine: &mut Machine, ctx: &mut ApplyContext<'_>, player: PlayerId) -
     blocks::remove_all(ctx.records, player);
     // Revoking the logins would fill the revocation table, which logouts need. It is also unnecessary: the tokens now
     // belong to no account.
-    for login in machine.tokens.logins_of(player).collect::<Vec<_>>() {
-        machine.remove_family(login.family);
-    }
+    machine.remove_logins(ctx.records, player);
     guests::set_protected(ctx.records, player, false);
     visits::forget(ctx.records, player);
     ctx.records.remove_player(player);

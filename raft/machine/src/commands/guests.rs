@@ -69,7 +69,7 @@ impl CommandHandler for ClaimGuest {
             return Err(Rejection::TokenRequired);
         }
         // Someone else may have logged in by binding an email address and unbinding it again.
-        for login in machine.tokens.logins_of(player.id).collect::<Vec<_>>() {
+        for login in machine.logins_of(ctx.records, player.id).collect::<Vec<_>>() {
             machine.revoke(ctx, login.pair.access, login.end)?;
         }
         ProtectGuest { player: player.id }.apply(machine, ctx)?;

@@ -17,12 +17,9 @@ impl CommandHandler for Tick {
     const KIND: u8 = 15;
     const LEVEL: u32 = 1;
 
-    /// Does nothing, because due deadlines fire before every command.
-    fn apply(
-        &self,
-        _machine: &mut Machine,
-        _ctx: &mut ApplyContext<'_>,
-    ) -> Result<Done, Rejection> {
+    /// Due deadlines fire before every command, so only background work is left.
+    fn apply(&self, machine: &mut Machine, ctx: &mut ApplyContext<'_>) -> Result<Done, Rejection> {
+        machine.maintain_logins(ctx);
         Ok(Done)
     }
 }

@@ -9,6 +9,9 @@
 //! | any other of a known family | rejected, and the family is revoked because the token was copied |
 //! | one of an unknown family | a new pair; the family is tracked from then on |
 //!
+//! After a restore, a client may hold a newer token than the cluster knows. The proposer then presents the one that
+//! [`Machine::substitute_refresh_token`] returns.
+//!
 //! [`REFRESH_REPEAT_MS`]: crate::limits::REFRESH_REPEAT_MS
 
 use std::fmt;
@@ -61,11 +64,11 @@ impl RefreshTokens {
         player: Player,
     ) -> Result<Issued, Rejection> {
         let id = self.token.family();
-        if machine.tokens.is_revoked(id) {
+        if machine.is_revoked(ctx.records, self.token) {
             return Err(Rejection::TokenRevoked);
         }
         let presented_end = ctx.now.plus_ms(self.remaining_ms);
-        let end = match machine.tokens.family(id) {
+        let end = match machine.family(ctx.records, id) {
             None => presented_end,
             Some(family) if family.player != self.player => return Err(Rejection::TokenRevoked),
             Some(family) if family.pair.refresh == self.token => family.end.max(presented_end),

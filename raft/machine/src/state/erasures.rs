@@ -17,9 +17,7 @@ impl Machine {
             }
         }
         // A login remains only if the limit on revocations was reached.
-        for login in self.tokens.logins_of(player).collect::<Vec<_>>() {
-            self.remove_family(login.family);
-        }
+        self.remove_logins(ctx.records, player);
         let absent = self.absences.iter().filter(|(key, _)| key.player == player);
         for (key, _) in absent.collect::<Vec<_>>() {
             self.cancel_absence(&key);

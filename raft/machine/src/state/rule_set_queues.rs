@@ -109,7 +109,7 @@ impl RuleSetQueues {
         self.searches.extend(at.map(|at| (at, position)));
     }
 
-    fn is_due(&self, now: LogTime) -> bool {
+    pub(crate) fn is_due(&self, now: LogTime) -> bool {
         self.searches.first().is_some_and(|(at, _)| *at <= now)
     }
 

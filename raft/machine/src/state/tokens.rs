@@ -8,21 +8,32 @@
 //!
 //! Expiry times are stored as log time. Log time can stall while the wall clock advances, but never the reverse, so a
 //! token is tracked for at least as long as its signature is valid.
+//!
+//! From [`STORED_LOGINS_LEVEL`] on, families and revocations are written to the records, and ticks move those that are
+//! still in memory. Each one is in exactly one of the two places.
 
-use std::collections::{BTreeMap, BTreeSet};
+mod in_memory;
+mod stored;
+
 use std::fmt;
 use std::ops::Bound;
 
 use serde::{Deserialize, Serialize};
 
+pub(crate) use self::in_memory::Tokens;
+use super::dedup::ScopedKey;
 use super::due::Due;
 use super::{ApplyContext, Machine};
-use crate::applied::{Issued, Rejection, TokenPair};
+use crate::applied::{Issued, Rejection, Reply, TokenPair};
 use crate::clock::LogTime;
 use crate::effect::Effect;
 use crate::ids::{FamilyId, NanoId, PlayerId, TokenId};
-use crate::limits::{REFRESH_REPEAT_MS, REVOCATIONS_MAX, TOKEN_FAMILIES_MAX};
-use crate::records::Player;
+use crate::levels::STORED_LOGINS_LEVEL;
+use crate::limits::{
+    LOGINS_PER_PLAYER_MAX, LOGINS_SWEPT_MAX, LOGINS_TICK_MAX, REFRESH_REPEAT_MS, REVOCATIONS_MAX,
+    TOKEN_FAMILIES_MAX,
+};
+use crate::records::{Player, Records};
 use crate::visits;
 
 /// Lifetimes of new tokens.
@@ -40,19 +51,6 @@ impl fmt::Display for TokenLifetimes {
     }
 }
 
-/// All families and revocations.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Tokens {
-    families: BTreeMap<FamilyId, TokenFamily>,
-    revoked: BTreeMap<FamilyId, Revocation>,
-    /// Index of families by last refresh. The first is evicted next.
-    #[serde(skip)]
-    by_refresh: BTreeSet<(LogTime, FamilyId)>,
-    /// The same index per player.
-    #[serde(skip)]
-    by_player: BTreeMap<PlayerId, BTreeSet<(LogTime, FamilyId)>>,
-}
-
 /// A valid login and its token family.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Login {
@@ -65,7 +63,7 @@ pub struct Login {
 }
 
 /// State of the tokens derived from one login.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct TokenFamily {
     pub(crate) player: PlayerId,
     pub(crate) pair: TokenPair,
@@ -86,76 +84,102 @@ struct Revocation {
     end: LogTime,
 }
 
-impl Tokens {
-    pub(crate) fn is_revoked(&self, family: FamilyId) -> bool {
-        self.revoked.contains_key(&family)
+impl Machine {
+    /// Returns whether a token is revoked, even if its signature is valid.
+    pub fn is_revoked(&self, records: &dyn Records, token: TokenId) -> bool {
+        self.revocation(records, token.family()).is_some()
     }
 
-    pub(crate) fn family(&self, id: FamilyId) -> Option<&TokenFamily> {
-        self.families.get(&id)
-    }
-
-    pub(crate) fn counts(&self) -> (usize, usize) {
-        (self.families.len(), self.revoked.len())
-    }
-
-    pub(crate) fn revoked(&self) -> impl Iterator<Item = (TokenId, LogTime)> {
-        self.revoked.values().map(|revoked| (revoked.token, revoked.end))
-    }
-
-    pub(crate) fn family_ends(&self) -> impl Iterator<Item = (FamilyId, LogTime)> {
-        self.families.iter().map(|(id, family)| (*id, family.end))
-    }
-
-    pub(crate) fn revocation_ends(&self) -> impl Iterator<Item = (FamilyId, LogTime)> {
-        self.revoked.iter().map(|(id, revoked)| (*id, revoked.end))
-    }
-
-    pub(crate) fn remove(&mut self, id: FamilyId) -> Option<LogTime> {
-        let family = self.families.remove(&id)?;
-        self.by_refresh.remove(&(family.refreshed, id));
-        if let Some(of_player) = self.by_player.get_mut(&family.player) {
-            of_player.remove(&(family.refreshed, id));
-            if of_player.is_empty() {
-                self.by_player.remove(&family.player);
-            }
-        }
-        Some(family.end)
-    }
-
-    fn insert(&mut self, id: FamilyId, family: TokenFamily) {
-        self.by_refresh.insert((family.refreshed, id));
-        self.by_player.entry(family.player).or_default().insert((family.refreshed, id));
-        self.families.insert(id, family);
-    }
-
-    /// Returns a player's logins, most recently refreshed first.
-    pub(crate) fn logins_of(&self, player: PlayerId) -> impl Iterator<Item = Login> {
-        let ids = self.by_player.get(&player).into_iter().flatten().rev();
-        ids.filter_map(|(_, id)| {
-            let TokenFamily { pair, end, .. } = *self.families.get(id)?;
-            Some(Login { family: *id, pair, end })
-        })
-    }
-
-    /// Returns the players with a login, starting after this one.
-    pub(crate) fn players_after(&self, after: Option<PlayerId>) -> impl Iterator<Item = PlayerId> {
+    /// Returns up to `limit` revocations, starting after this token's: for each revoked family, the token that was
+    /// presented and the time at which its last token expires.
+    pub fn revocations_after(
+        &self,
+        records: &dyn Records,
+        after: Option<TokenId>,
+        limit: usize,
+    ) -> Vec<(TokenId, LogTime)> {
+        let after = after.map(|token| token.family());
         let from = after.map_or(Bound::Unbounded, Bound::Excluded);
-        self.by_player.range((from, Bound::Unbounded)).map(|(player, _)| *player)
+        let in_memory = self.tokens.revoked.range((from, Bound::Unbounded)).map(|(_, it)| *it);
+        let entry = |revocation: Revocation| (revocation.token, revocation.end);
+        page(in_memory.map(entry), stored::revocations_after(records, after).map(entry), limit)
     }
 
-    pub(crate) fn end_revocation(&mut self, id: FamilyId) {
-        self.revoked.remove(&id);
+    /// Returns up to `limit` logged-in players in id order, starting after this one.
+    pub fn logged_in_after(
+        &self,
+        records: &dyn Records,
+        after: Option<PlayerId>,
+        limit: usize,
+    ) -> Vec<PlayerId> {
+        page(self.tokens.players_after(after), stored::owners_after(records, after), limit)
     }
 
-    pub(crate) fn reindex(&mut self) {
-        let families = self.families.iter();
-        self.by_refresh = families.map(|(id, family)| (family.refreshed, *id)).collect();
-        self.by_player = BTreeMap::new();
-        for (id, family) in &self.families {
-            self.by_player.entry(family.player).or_default().insert((family.refreshed, *id));
+    /// Returns a player's logins, most recently refreshed first. Valid logins may be missing, because the oldest are
+    /// evicted at the limit. Expired ones remain until they are swept.
+    pub fn logins_of(
+        &self,
+        records: &dyn Records,
+        player: PlayerId,
+    ) -> impl Iterator<Item = Login> + use<'_> {
+        let stored = stored::families_of(records, player).into_iter().rev();
+        let families = stored.chain(self.tokens.families_of(player));
+        families.map(|(family, TokenFamily { pair, end, .. })| Login { family, pair, end })
+    }
+
+    /// Returns the number of tracked token families and of revoked ones.
+    pub fn token_counts(&self, records: &dyn Records) -> (usize, usize) {
+        let [families, revoked] = stored::counts(records);
+        let Tokens { families: more_families, revoked: more_revoked, .. } = &self.tokens;
+        (families.saturating_add(more_families.len()), revoked.saturating_add(more_revoked.len()))
+    }
+
+    /// Returns the refresh token to exchange in place of `token`, if that was issued (at `issued_s`) after its family's
+    /// newest known pair. The cluster has then lost refreshes, as it does in a restore, and the token is not a copy.
+    ///
+    /// The caller proposes the exchange with `key`, which is unique to `token`, so that a retry gets the same pair.
+    pub fn substitute_refresh_token(
+        &self,
+        records: &dyn Records,
+        (token, issued_s): (TokenId, u64),
+        key: &ScopedKey,
+    ) -> Option<TokenId> {
+        let TokenFamily { pair, previous, .. } = self.family(records, token.family())?;
+        if token == pair.refresh || Some(token) == previous {
+            return None;
         }
+        if let Some(Reply::Issued(issued)) = self.cached_reply_for_key(key) {
+            return previous.filter(|_| issued.pair == pair);
+        }
+        let is_later = issued_s > pair.issued_s
+            || (issued_s == pair.issued_s && self.stores_logins() && token.follows(pair.refresh));
+        is_later.then_some(pair.refresh)
     }
+
+    pub(crate) fn family(&self, records: &dyn Records, id: FamilyId) -> Option<TokenFamily> {
+        self.tokens.families.get(&id).copied().or_else(|| stored::family(records, id))
+    }
+
+    fn revocation(&self, records: &dyn Records, id: FamilyId) -> Option<Revocation> {
+        self.tokens.revoked.get(&id).copied().or_else(|| stored::revocation(records, id))
+    }
+
+    fn stores_logins(&self) -> bool {
+        self.level >= STORED_LOGINS_LEVEL
+    }
+}
+
+/// Merges two ascending sequences, and returns at most `limit` distinct items from the start.
+fn page<T: Ord>(
+    one: impl Iterator<Item = T>,
+    other: impl Iterator<Item = T>,
+    limit: usize,
+) -> Vec<T> {
+    let mut items: Vec<T> = one.take(limit).chain(other.take(limit)).collect();
+    items.sort();
+    items.truncate(limit);
+    items.dedup();
+    items
 }
 
 impl Machine {
@@ -185,24 +209,20 @@ impl Machine {
         let token = |tag| TokenId::in_family(id, NanoId::from_entropy(&ctx.derive_bytes(tag)));
         let issued_s = ctx.wall.0 / 1_000;
         let expires_s = |ms: u64| issued_s.saturating_add(ms / 1_000);
+        let refresh = token(b"refresh token");
+        let numbered = previous.filter(|_| self.stores_logins());
         let pair = TokenPair {
             access: token(b"access token"),
-            refresh: token(b"refresh token"),
+            refresh: numbered.map_or(refresh, |previous| refresh.numbered_after(previous)),
             issued_s,
             access_expires_s: expires_s(lifetimes.access_ms),
             refresh_expires_s: expires_s(lifetimes.refresh_ms),
         };
         let pair_expiry = ctx.now.plus_ms(lifetimes.access_ms.max(lifetimes.refresh_ms));
         let (refreshed, end) = (ctx.now, end.max(pair_expiry));
-        self.remove_family(id);
-        while self.tokens.families.len() >= TOKEN_FAMILIES_MAX
-            && let Some((_, oldest)) = self.tokens.by_refresh.first().copied()
-        {
-            self.remove_family(oldest);
-        }
+        self.remove_family(ctx.records, id);
         let family = TokenFamily { player: player.id, pair, previous, refreshed, end };
-        self.tokens.insert(id, family);
-        self.due.add(end, Due::FamilyEnd(id));
+        self.insert_family(ctx, id, family);
         Issued { player, pair }
     }
 
@@ -214,31 +234,98 @@ impl Machine {
         end: LogTime,
     ) -> Result<(), Rejection> {
         let id = token.family();
-        let before = self.tokens.revoked.get(&id).copied();
-        if before.is_none() && self.tokens.revoked.len() >= REVOCATIONS_MAX {
+        // Sweep first, so that expired revocations never fill the table.
+        stored::remove_expired(ctx.records, ctx.now, LOGINS_SWEPT_MAX);
+        let before = self.revocation(ctx.records, id);
+        if before.is_none() && self.token_counts(ctx.records).1 >= REVOCATIONS_MAX {
             return Err(Rejection::RevocationsFull);
         }
-        let player = self.tokens.families.get(&id).map(|family| family.player);
-        let end = end.max(self.remove_family(id).unwrap_or_default());
-        let (token, end) = match before {
+        let family = self.remove_family(ctx.records, id);
+        let end = end.max(family.map(|family| family.end).unwrap_or_default());
+        let revocation = match before {
             None => {
+                let player = family.map(|family| family.player);
                 ctx.emit(Effect::TokensRevoked { token, player });
-                (token, end)
+                Revocation { token, end }
             }
-            Some(before) => {
-                self.due.cancel(before.end, Due::RevocationEnd(id));
-                (before.token, end.max(before.end))
-            }
+            Some(before) => Revocation { end: end.max(before.end), ..before },
         };
-        self.tokens.revoked.insert(id, Revocation { token, end });
-        self.due.add(end, Due::RevocationEnd(id));
+        self.put_revocation(ctx, id, revocation);
         Ok(())
     }
 
-    pub(crate) fn remove_family(&mut self, id: FamilyId) -> Option<LogTime> {
-        let end = self.tokens.remove(id)?;
-        self.due.cancel(end, Due::FamilyEnd(id));
-        Some(end)
+    /// Removes all logins of a player without revoking them.
+    pub(crate) fn remove_logins(&mut self, records: &mut dyn Records, player: PlayerId) {
+        for login in self.logins_of(records, player).collect::<Vec<_>>() {
+            self.remove_family(records, login.family);
+        }
+    }
+
+    /// Returns whether families or revocations wait to be moved to the records.
+    pub(crate) fn has_logins_to_move(&self) -> bool {
+        self.stores_logins() && !(self.tokens.families.is_empty() && self.tokens.revoked.is_empty())
+    }
+
+    /// Moves some families and revocations to the records, and removes some that have expired.
+    pub(crate) fn maintain_logins(&mut self, ctx: &mut ApplyContext<'_>) {
+        if !self.stores_logins() {
+            return;
+        }
+        stored::remove_expired(ctx.records, ctx.now, LOGINS_TICK_MAX);
+        for _ in 0..LOGINS_TICK_MAX {
+            // Newest first, so that every stored family is newer than those in memory.
+            if let Some((_, id)) = self.tokens.by_refresh.last().copied()
+                && let Some(family) = self.remove_family(ctx.records, id)
+            {
+                self.insert_family(ctx, id, family);
+            } else if let Some((&id, &revocation)) = self.tokens.revoked.first_key_value() {
+                self.put_revocation(ctx, id, revocation);
+            } else {
+                break;
+            }
+        }
+    }
+
+    /// Adds a family that does not exist yet, and evicts the least recently refreshed one at the limit.
+    fn insert_family(&mut self, ctx: &mut ApplyContext<'_>, id: FamilyId, family: TokenFamily) {
+        if self.stores_logins() {
+            stored::remove_expired(ctx.records, ctx.now, LOGINS_SWEPT_MAX);
+            stored::insert_family(ctx.records, id, &family);
+            let own = stored::families_of(ctx.records, family.player);
+            for (oldest, _) in own.iter().rev().skip(LOGINS_PER_PLAYER_MAX) {
+                stored::remove_family(ctx.records, *oldest);
+            }
+            return;
+        }
+        while self.tokens.families.len() >= TOKEN_FAMILIES_MAX
+            && let Some((_, oldest)) = self.tokens.by_refresh.first().copied()
+        {
+            self.remove_family(ctx.records, oldest);
+        }
+        self.tokens.insert(id, family);
+        self.due.add(family.end, Due::FamilyEnd(id));
+    }
+
+    fn remove_family(&mut self, records: &mut dyn Records, id: FamilyId) -> Option<TokenFamily> {
+        let Some(family) = self.tokens.remove(id) else {
+            return stored::remove_family(records, id);
+        };
+        self.due.cancel(family.end, Due::FamilyEnd(id));
+        Some(family)
+    }
+
+    /// Adds or replaces a revocation.
+    fn put_revocation(&mut self, ctx: &mut ApplyContext<'_>, id: FamilyId, revocation: Revocation) {
+        if let Some(before) = self.tokens.revoked.remove(&id) {
+            self.due.cancel(before.end, Due::RevocationEnd(id));
+        }
+        if self.stores_logins() {
+            stored::remove_revocation(ctx.records, id);
+            stored::insert_revocation(ctx.records, id, revocation);
+        } else {
+            self.tokens.revoked.insert(id, revocation);
+            self.due.add(revocation.end, Due::RevocationEnd(id));
+        }
     }
 }
 

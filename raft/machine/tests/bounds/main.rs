@@ -2,6 +2,7 @@
 
 #![expect(clippy::unwrap_used, reason = "tests may panic on failure")]
 
+mod logins;
 mod matchmaking;
 mod sessions;
 
@@ -10,18 +11,16 @@ use std::sync::Arc;
 use serverv2_machine::limits::{
     CODE_RESEND_MS, CODE_TTL_MS, CODE_WINDOW_MS, CODE_WINDOWS_MAX, CODES_MAX, ENDED_ROOM_LINGER_MS,
     FAILURE_BYTES_MAX, INPUTS_MAX, NODES_MAX, PACK_BYTES_MAX, PACK_PART_BYTES_MAX, PACK_PARTS_MAX,
-    PACKS_PER_NODE_MAX, PACKS_STORED_MAX, PENDING_REPORTS_MAX, REFRESH_REPEAT_MS,
-    REPLIES_PER_NODE_MAX, REVOCATIONS_MAX, ROOMS_MAX, SESSIONS_PER_PLAYER_MAX, TICKETS_MAX,
-    TOKEN_FAMILIES_MAX,
+    PACKS_PER_NODE_MAX, PACKS_STORED_MAX, PENDING_REPORTS_MAX, REPLIES_PER_NODE_MAX, ROOMS_MAX,
+    SESSIONS_PER_PLAYER_MAX, TICKETS_MAX,
 };
 use serverv2_machine::{
     ActivatePack, AppendInput, Applied, Blob, Clocks, CodeHash, CodeLimits, Command, CreateCode,
     CreatePlayer, DedupFloor, Digest, Effect, EndBattle, EndReason, Entry, FailBattle, Incarnation,
     Input, JoinQueue, LATEST_LEVEL, LogTime, Machine, MemoryRecords, MissingReason, NodeId, NodeUp,
-    OpenSession, Outcome, PackRef, PacksView, PlayerId, Proposal, Purpose, RaiseLevel,
-    RefreshTokens, Rejection, Rendered, ReportId, ReportMessages, ReportsView, RequestId,
-    RevokeToken, RoomId, Seat, SessionKey, SetReports, StorePack, StoreReport, Tick, TickBattle,
-    TokenId, TokenLifetimes, WallTime,
+    OpenSession, Outcome, PackRef, PacksView, PlayerId, Proposal, Purpose, RaiseLevel, Rejection,
+    Rendered, ReportId, ReportMessages, ReportsView, RequestId, RoomId, Seat, SessionKey,
+    SetReports, StorePack, StoreReport, Tick, TickBattle, WallTime,
 };
 
 /// A state machine whose deduplication floor advances with each request, as it does for a well-behaved node.
@@ -226,49 +225,6 @@ fn nodes_and_packs_are_bounded() {
         assert!(start(node, up(PACKS_PER_NODE_MAX)).is_ok());
     }
     assert_eq!(start(NODES_MAX + 1, up(1)), Err(Rejection::NodesFull));
-}
-
-#[test]
-fn oldest_token_family_is_evicted_but_revocations_are_not() {
-    let mut world = Fixture::new();
-    let lifetimes = TokenLifetimes { access_ms: 1_000_000_000, refresh_ms: 1_000_000_000 };
-    let player = session(0).player;
-    world.ok(CreatePlayer { player, name: "p".into() });
-    let refresh = |number: usize| {
-        let token = token(number);
-        RefreshTokens { player, token, remaining_ms: 1_000_000_000, lifetimes }
-    };
-    for number in 0..TOKEN_FAMILIES_MAX {
-        world.now += 1;
-        world.ok(refresh(number));
-    }
-    assert_eq!(world.machine.token_counts(), (TOKEN_FAMILIES_MAX, 0));
-    // One more family evicts the first. The second is still known to have been exchanged.
-    world.now += REFRESH_REPEAT_MS;
-    world.ok(refresh(TOKEN_FAMILIES_MAX));
-    assert_eq!(world.machine.token_counts(), (TOKEN_FAMILIES_MAX, 0));
-    world.assert_rejected(refresh(1), &Rejection::TokenReused);
-    world.ok(refresh(0));
-
-    let revoke = |number: usize| RevokeToken {
-        token: token(10_000_000 + number),
-        remaining_ms: 2_000_000_000,
-    };
-    for number in 1..REVOCATIONS_MAX {
-        world.ok(revoke(number));
-    }
-    world.assert_rejected(revoke(0), &Rejection::RevocationsFull);
-    world.ok(revoke(1));
-    // No tokens are issued while they could not be revoked.
-    world.assert_rejected(refresh(2), &Rejection::RevocationsFull);
-    assert!(world.machine.is_revoked(token(1)) && world.machine.is_revoked(token(10_000_001)));
-    world.now += 3_000_000_000;
-    world.ok(revoke(0));
-    assert_eq!(world.machine.token_counts(), (0, 1));
-}
-
-fn token(number: usize) -> TokenId {
-    format!("{number:_<21}").parse().unwrap()
 }
 
 fn join(key: &SessionKey) -> JoinQueue {

@@ -109,7 +109,7 @@ fn released_snapshots_decode_to_equal_state() {
 }
 
 /// Returns a state for each snapshot version, and states with records added by later feature levels.
-fn snapshots() -> [(&'static str, (Machine, MemoryRecords)); 8] {
+fn snapshots() -> [(&'static str, (Machine, MemoryRecords)); 9] {
     [
         ("snapshot-1.txt", populated_state()),
         ("snapshot-2.txt", state_with_two_sockets()),
@@ -119,7 +119,28 @@ fn snapshots() -> [(&'static str, (Machine, MemoryRecords)); 8] {
         ("snapshot-3-level-7.txt", state_with_checkpoint()),
         ("snapshot-4.txt", state_with_held_ticket()),
         ("snapshot-5.txt", state_with_absent_spectator()),
+        ("snapshot-1-level-10.txt", state_with_stored_logins()),
     ]
+}
+
+/// Returns a state whose records have a refreshed login and a revocation.
+fn state_with_stored_logins() -> (Machine, MemoryRecords) {
+    let (mut machine, mut records) = (Machine::new(), MemoryRecords::default());
+    let (player, remaining_ms) = (player("ann"), 50_000);
+    let lifetimes = TokenLifetimes { access_ms: 20_000, refresh_ms: remaining_ms };
+    let [token, other] = ["a", "b"].map(|letter| letter.repeat(21).parse().unwrap());
+    let commands: [Command; 5] = [
+        NodeUp { packs: Vec::new(), level: 10, grace_ms: 0 }.into(),
+        RaiseLevel { level: 10 }.into(),
+        CreatePlayer { player, name: "ann".into() }.into(),
+        RefreshTokens { player, token, remaining_ms, lifetimes }.into(),
+        RevokeToken { token: other, remaining_ms }.into(),
+    ];
+    let proposals =
+        (1..).zip(commands).map(|(number, command)| proposal(number, None, command)).collect();
+    machine.apply_entry(&mut records, 1, &Entry { floors: Vec::new(), proposals });
+    assert_eq!(machine.token_counts(&records), (1, 1));
+    (machine, records)
 }
 
 /// Returns a state with a scripted pack, an incomplete pack, and a battle whose rules failed.

@@ -46,7 +46,7 @@ pub(crate) fn check_all(
     no_pairable_tickets_remain(machine, records, handling)?;
     counts_and_indexes_are_consistent(machine)?;
     coordinators_are_live_nodes_if_any_exist(machine)?;
-    revocation_holds_until_expiry(machine)?;
+    revocation_holds_until_expiry(machine, records)?;
     every_limit_holds(machine, records)?;
     tick_runs_all_due_actions(machine, handling)?;
     snapshot_restores_equal_state(machine, records)
@@ -220,9 +220,12 @@ fn coordinators_are_live_nodes_if_any_exist(machine: &Machine) -> CheckResult {
     Ok(())
 }
 
-fn revocation_holds_until_expiry(machine: &Machine) -> CheckResult {
-    for (token, until) in machine.revocations() {
-        prop_assert!(machine.is_revoked(token));
+fn revocation_holds_until_expiry(machine: &Machine, records: &MemoryRecords) -> CheckResult {
+    let revocations = machine.revocations_after(records, None, usize::MAX);
+    prop_assert_eq!(revocations.len(), machine.token_counts(records).1);
+    prop_assert!(revocations.iter().all(|(token, _)| machine.is_revoked(records, *token)));
+    // Those in memory expire at a deadline. Those in the records are swept.
+    for (_, until) in machine.revocations_after(&MemoryRecords::default(), None, usize::MAX) {
         prop_assert!(machine.next_deadline().is_some_and(|deadline| deadline <= until));
     }
     Ok(())
@@ -266,7 +269,7 @@ fn every_limit_holds(machine: &Machine, records: &MemoryRecords) -> CheckResult 
         prop_assert!(node.packs.len() <= PACKS_PER_NODE_MAX);
         prop_assert!(node.packs.iter().all(|pack| pack.engine.len() <= PACK_ENGINE_LEN_MAX));
     }
-    let (families, revoked) = machine.token_counts();
+    let (families, revoked) = machine.token_counts(records);
     prop_assert!(families <= TOKEN_FAMILIES_MAX && revoked <= REVOCATIONS_MAX);
     prop_assert!(records.player_count() <= PLAYERS_MAX);
     let (codes, windows) = machine.code_counts();

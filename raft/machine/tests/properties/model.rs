@@ -5,8 +5,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use proptest::prelude::*;
 use proptest::test_runner::TestCaseError;
 use serverv2_machine::{
-    Applied, Effect, FamilyId, Issued, Machine, PlayerId, Reply, RoomId, Seat, SessionKey, TokenId,
-    TokenPair,
+    Applied, Effect, FamilyId, Issued, Machine, PlayerId, Records, Reply, RoomId, Seat, SessionKey,
+    TokenId, TokenPair,
 };
 
 /// Model built only from the effects.
@@ -104,7 +104,11 @@ impl EffectModel {
         Ok(())
     }
 
-    pub(crate) fn compare(&self, machine: &Machine) -> Result<(), TestCaseError> {
+    pub(crate) fn compare(
+        &self,
+        machine: &Machine,
+        records: &dyn Records,
+    ) -> Result<(), TestCaseError> {
         let sessions: BTreeSet<_> = machine.sessions().map(|(key, _)| key).collect();
         prop_assert_eq!(&sessions, &self.sessions);
         let tickets: BTreeSet<_> = machine.queue().map(|ticket| ticket.session.clone()).collect();
@@ -112,7 +116,7 @@ impl EffectModel {
         let rooms: BTreeMap<_, _> =
             machine.rooms().map(|room| (room.id, room.last_number())).collect();
         prop_assert_eq!(&rooms, &self.inputs);
-        for (token, _) in machine.revocations() {
+        for (token, _) in machine.revocations_after(records, None, usize::MAX) {
             prop_assert!(
                 self.revoked.contains(&token.family()),
                 "revoked without an effect: {token}"

@@ -6,12 +6,13 @@ use proptest::prelude::*;
 use proptest::test_runner::TestCaseError;
 use serverv2_machine::{
     AbandonBattle, AbortBattle, ActivatePack, AppendInput, Applied, ClientKey, Clocks,
-    CloseSession, Command, CreateGuestWithTokens, CreatePlayer, DedupFloor, Digest, Effect,
-    EndBattle, EndReason, EndSessions, Entry, FailBattle, Incarnation, Input, Issued, JoinQueue,
-    KeyScope, LATEST_LEVEL, LeaveQueue, LogTime, Machine, MemoryRecords, NodeGone, NodeId, NodeUp,
-    OpenSession, Outcome, PackRef, PlayerId, Position, Proposal, RaiseLevel, RefreshTokens,
-    Rejection, Reply, RequestId, RevokeToken, RoomId, ScopedKey, Seat, SessionKey, SetReports,
-    SocketId, Tick, TickBattle, TokenId, TokenLifetimes, WallTime,
+    CloseSession, CodecError, Command, CreateGuestWithTokens, CreatePlayer, DedupFloor, Digest,
+    Effect, EndBattle, EndReason, EndSessions, Entry, FailBattle, Incarnation, Input, Issued,
+    JoinQueue, KeyScope, LATEST_LEVEL, LeaveQueue, LogTime, Machine, MemoryRecords, NodeGone,
+    NodeId, NodeUp, OpenSession, Order, Outcome, PackRef, PlayerId, Position, Proposal, RaiseLevel,
+    RecordIter, Records, RefreshTokens, Rejection, Reply, RequestId, RevokeToken, RoomId,
+    ScopedKey, Seat, SessionKey, SetReports, SocketId, Tick, TickBattle, TokenId, TokenLifetimes,
+    Value, WallTime,
 };
 
 use crate::invariants::Handling;
@@ -246,7 +247,7 @@ impl Reference {
         let (applied, handling) = self.append(proposal, new_entry)?;
         if is_new && let Ok(Reply::Issued(Issued { pair, .. })) = &applied.outcome {
             prop_assert!(
-                !self.machine.is_revoked(pair.access),
+                !self.machine.is_revoked(&self.records, pair.access),
                 "issued a token of a revoked family"
             );
         }
@@ -292,7 +293,11 @@ impl Reference {
             .client_key
             .as_ref()
             .is_some_and(|key| self.machine.cached_reply_for_key(key).is_some());
-        let applied = self.machine.apply(&mut self.records, position, proposal);
+        let applied = if self.machine.only_appends_inputs(std::slice::from_ref(proposal)) {
+            self.machine.apply(&mut NoRecords, position, proposal)
+        } else {
+            self.machine.apply(&mut self.records, position, proposal)
+        };
         self.replies.push(applied.clone());
         let is_stale = matches!(
             applied.outcome,
@@ -321,7 +326,7 @@ impl Reference {
             self.tokens.extend([(player.id, pair.access), (player.id, pair.refresh)]);
         }
         self.model.check_issued(applied)?;
-        self.model.compare(&self.machine)?;
+        self.model.compare(&self.machine, &self.records)?;
         self.reports.observe(applied)?;
         self.reports.compare(&self.records)?;
         self.packs.compare(&self.machine, &self.records)?;
@@ -418,4 +423,25 @@ fn session(actor: Actor) -> SessionKey {
 
 fn socket_id(socket: u8) -> SocketId {
     format!("k{socket}").parse().unwrap()
+}
+
+/// Records that must not be accessed.
+struct NoRecords;
+
+impl Records for NoRecords {
+    fn get(&self, key: &[u8]) -> Option<Value> {
+        panic!("read {key:?}")
+    }
+
+    fn set(&mut self, key: Vec<u8>, _: Option<Value>) {
+        panic!("wrote {key:?}")
+    }
+
+    fn range(&self, from: &[u8], _: &[u8], _: Order) -> RecordIter<'_> {
+        panic!("scanned from {from:?}")
+    }
+
+    fn unreadable(&self, error: &CodecError) -> ! {
+        panic!("{error}")
+    }
 }

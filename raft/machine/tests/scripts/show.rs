@@ -27,9 +27,11 @@ impl World {
                 }
             }
             "tokens" => {
-                let (families, revoked) = self.machine.token_counts();
+                let (families, revoked) = self.machine.token_counts(&self.records);
                 writeln!(out, "families={families} revoked={revoked}")?;
-                for (token, until) in self.machine.revocations() {
+                for (token, until) in
+                    self.machine.revocations_after(&self.records, None, usize::MAX)
+                {
                     writeln!(out, "{token} until {until}")?;
                 }
             }

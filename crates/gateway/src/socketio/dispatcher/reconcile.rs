@@ -89,9 +89,10 @@ impl Dispatcher {
     /// Disconnects sockets whose token was revoked, or whose guest was claimed, during the gap.
     fn disconnect_revoked(&self) {
         let held = self.sessions.with_token(|_| true);
-        let revoked = self.cluster.read(|machine, _| {
-            let revoked =
-                |it: &Arc<LocalSocket>| it.token.is_some_and(|held| machine.is_revoked(held.id));
+        let revoked = self.cluster.read(|machine, records| {
+            let revoked = |it: &Arc<LocalSocket>| {
+                it.token.is_some_and(|held| machine.is_revoked(records, held.id))
+            };
             held.into_iter().filter(revoked).collect::<Vec<_>>()
         });
         revoked.value.iter().for_each(|socket| socket.dismiss(DisconnectReason::Revoked));

@@ -3,7 +3,7 @@
 
 use serde_json::json;
 use serverv2_machine::{
-    Input, Login, Machine, NodeId, PlayerId, RoomId, RoomView, Seat, TokenPair,
+    Input, Login, Machine, NodeId, PlayerId, Records, RoomId, RoomView, Seat, TokenPair,
 };
 
 use super::dirty::MirrorEntity;
@@ -57,6 +57,7 @@ impl MirrorNames {
 /// Appends the desired state of this entity's keys to `writes`.
 pub(super) fn project(
     machine: &Machine,
+    records: &dyn Records,
     names: &MirrorNames,
     entity: MirrorEntity,
     writes: &mut Vec<MirrorWrite>,
@@ -71,12 +72,13 @@ pub(super) fn project(
         }
         MirrorEntity::Ticket(id) => ticket(machine, names, id, writes),
         // Most players have no logins, and then there is nothing to remove either.
-        MirrorEntity::LoginsIfAny(id) if mirrored_logins(machine, id).next().is_none() => {}
+        MirrorEntity::LoginsIfAny(id) if mirrored_logins(machine, records, id).next().is_none() => {
+        }
         MirrorEntity::Logins(id) | MirrorEntity::LoginsIfAny(id) => {
-            logins(machine, names, id, writes);
+            logins(machine, records, names, id, writes);
         }
         MirrorEntity::Login(id, family) => {
-            if !mirrored_logins(machine, id).any(|login| login.family == family) {
+            if !mirrored_logins(machine, records, id).any(|login| login.family == family) {
                 let key = keys::login(&names.prefix, &id, &family);
                 writes.push(MirrorWrite::Delete { key });
             }
@@ -167,25 +169,35 @@ fn ticket(machine: &Machine, names: &MirrorNames, id: PlayerId, writes: &mut Vec
 }
 
 /// Returns the logins that are mirrored: the player's newest.
-pub(super) fn mirrored_logins(machine: &Machine, id: PlayerId) -> impl Iterator<Item = Login> {
-    machine.logins_of(id).take(LOGINS_MAX)
+pub(super) fn mirrored_logins(
+    machine: &Machine,
+    records: &dyn Records,
+    id: PlayerId,
+) -> impl Iterator<Item = Login> {
+    machine.logins_of(records, id).take(LOGINS_MAX)
 }
 
 /// Projects a player's logins.
-fn logins(machine: &Machine, names: &MirrorNames, id: PlayerId, writes: &mut Vec<MirrorWrite>) {
+fn logins(
+    machine: &Machine,
+    records: &dyn Records,
+    names: &MirrorNames,
+    id: PlayerId,
+    writes: &mut Vec<MirrorWrite>,
+) {
     let newest_key = keys::newest_login(&names.prefix, &id);
-    let newest = machine.logins_of(id).next();
-    writes.push(match newest {
-        Some(login) => project_login(machine, names, newest_key, id, &login),
+    let logins: Vec<_> = machine.logins_of(records, id).take(LOGINS_MAX + 1).collect();
+    writes.push(match logins.first() {
+        Some(login) => project_login(machine, names, newest_key, id, login),
         None => MirrorWrite::Delete { key: newest_key },
     });
-    for login in mirrored_logins(machine, id) {
+    for login in logins.iter().take(LOGINS_MAX) {
         let key = keys::login(&names.prefix, &id, &login.family);
-        writes.push(project_login(machine, names, key, id, &login));
+        writes.push(project_login(machine, names, key, id, login));
     }
     // Remove the login that a new one has displaced.
     writes.extend(
-        machine.logins_of(id).nth(LOGINS_MAX).map(|login| MirrorWrite::Delete {
+        logins.get(LOGINS_MAX).map(|login| MirrorWrite::Delete {
             key: keys::login(&names.prefix, &id, &login.family),
         }),
     );

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::sync::atomic::Ordering;
 
-use serverv2_machine::{Machine, PlayerId, RoomId};
+use serverv2_machine::{Machine, PlayerId, Records, RoomId};
 use tokio::sync::watch;
 use tracing::info;
 
@@ -24,7 +24,7 @@ impl Mirror {
         let index = *delivered.borrow();
         self.metrics.projections.fetch_add(1, Ordering::Relaxed);
         let mut rooms: Option<RoomId> = None;
-        self.write_chunks(writer, |machine| {
+        self.write_chunks(writer, |machine, _| {
             let chunk: Vec<_> = machine.rooms_after(rooms).take(READ_BATCH / 4).collect();
             rooms = chunk.last().copied().or(rooms);
             chunk
@@ -34,22 +34,22 @@ impl Mirror {
         })
         .await?;
         let mut players: Option<PlayerId> = None;
-        self.write_chunks(writer, |machine| {
+        self.write_chunks(writer, |machine, _| {
             let chunk: Vec<_> = machine.players_after(players).take(READ_BATCH).collect();
             players = chunk.last().copied().or(players);
             chunk.into_iter().map(MirrorEntity::Player).collect()
         })
         .await?;
         let mut queued: Option<PlayerId> = None;
-        self.write_chunks(writer, |machine| {
+        self.write_chunks(writer, |machine, _| {
             let chunk: Vec<_> = machine.queued_after(queued).take(READ_BATCH).collect();
             queued = chunk.last().copied().or(queued);
             chunk.into_iter().map(MirrorEntity::Ticket).collect()
         })
         .await?;
         let mut logged_in: Option<PlayerId> = None;
-        self.write_chunks(writer, |machine| {
-            let chunk: Vec<_> = machine.logged_in_after(logged_in).take(READ_BATCH / 4).collect();
+        self.write_chunks(writer, |machine, records| {
+            let chunk = machine.logged_in_after(records, logged_in, READ_BATCH / 4);
             logged_in = chunk.last().copied().or(logged_in);
             chunk.into_iter().map(MirrorEntity::Logins).collect()
         })
@@ -67,11 +67,11 @@ impl Mirror {
     async fn write_chunks(
         &self,
         writer: &MirrorWriter<'_>,
-        mut next_chunk: impl FnMut(&Machine) -> BTreeSet<MirrorEntity>,
+        mut next_chunk: impl FnMut(&Machine, &dyn Records) -> BTreeSet<MirrorEntity>,
     ) -> Result<(), MirrorStop> {
         loop {
             self.check_leadership(writer)?;
-            let entities = self.cluster.read(|machine, _| next_chunk(machine)).value;
+            let entities = self.cluster.read(&mut next_chunk).value;
             if entities.is_empty() {
                 return Ok(());
             }
@@ -102,9 +102,9 @@ impl Mirror {
                 let found = self.redis.scan(Operation::Mirror, &pattern, page).await;
                 let (keys, next) = found.map_err(MirrorStop::Redis)?;
                 self.check_leadership(writer)?;
-                let orphans = self.cluster.read(|machine, _| {
+                let orphans = self.cluster.read(|machine, records| {
                     let mut orphans = keys;
-                    orphans.retain(|key| !has_entity(machine, &self.names, key));
+                    orphans.retain(|key| !has_entity(machine, records, &self.names, key));
                     orphans
                 });
                 let removed = writer.remove(orphans.index, orphans.value).await?;
@@ -122,19 +122,18 @@ impl Mirror {
     }
 }
 
-fn has_entity(machine: &Machine, names: &MirrorNames, key: &str) -> bool {
+fn has_entity(machine: &Machine, records: &dyn Records, names: &MirrorNames, key: &str) -> bool {
     match keys::parse_mirror_key(&names.prefix, key) {
         MirrorKey::Room(id) => machine.room(id).is_some(),
         MirrorKey::Connection(id) => {
             let mut writes = Vec::new();
-            project::project(machine, names, MirrorEntity::Player(id), &mut writes);
+            project::project(machine, records, names, MirrorEntity::Player(id), &mut writes);
             writes.iter().any(|write| matches!(write, MirrorWrite::Hash { .. }))
         }
         MirrorKey::Queued(id) => machine.tickets_of(id).next().is_some(),
-        MirrorKey::NewestLogin(id) => machine.logins_of(id).next().is_some(),
-        MirrorKey::Login(id, name) => {
-            project::mirrored_logins(machine, id).any(|login| login.family.to_string() == name)
-        }
+        MirrorKey::NewestLogin(id) => machine.logins_of(records, id).next().is_some(),
+        MirrorKey::Login(id, name) => project::mirrored_logins(machine, records, id)
+            .any(|login| login.family.to_string() == name),
         MirrorKey::Invalid => false,
     }
 }

@@ -118,7 +118,10 @@ fn inactive_guest_leaves_no_record_and_no_login() {
     world.now += 1;
     assert_eq!(world.expire(&["ann", "ann", "nobody"]), 1);
     assert!(!world.has_record_of("ann"));
-    assert_eq!((world.records.player_count(), world.machine.token_counts()), (0, (0, 0)));
+    assert_eq!(
+        (world.records.player_count(), world.machine.token_counts(&world.records)),
+        (0, (0, 0))
+    );
     let visit = RecordVisit { player: player("ann") };
     assert_eq!(world.apply(visit), Err(Rejection::PlayerUnknown));
 }
