@@ -4,7 +4,7 @@
 //! exercised is unknown rather than satisfied. Uncertain cases, such as a missing response or a gap in the node logs,
 //! never count as violations.
 
-mod clocks;
+mod elections;
 mod games;
 mod i01_one_room;
 mod i02_ticket_once;
@@ -160,7 +160,7 @@ checks! {
         ["bridge", "flapping", "kill-any", "pause-any"];
     "I12" i12_raft always "within a term, leadership only moves to higher ids; each index has one entry; terms and votes never regress"
         ["power-cut-one", "power-cut-two", "fsync-error", "flapping", "clock-ahead", "clock-fast",
-         "membership"];
+         "membership", "slow-read"];
     "I13" i13_idempotent always "a repeated request gets the original reply and is applied once"
         ["kill-leader", "kill-all", "rolling-restart"];
     "I14" i14_alive always "a healed cluster serves promptly; no request hangs; nothing panics or grows without bound"

@@ -93,6 +93,8 @@ pub(crate) enum FaultEffect {
     WrongTimestamps,
     /// The node's wall clock jumps.
     ClockJump,
+    /// The node's reads from disk are slow.
+    SlowReads,
     /// Redis loses its data.
     RedisDataLoss,
 }
@@ -219,6 +221,8 @@ faults! {
         "one node is partitioned from Redis";
     RedisFull "redis-maxmemory" Redis [Redis Processes] [] redis::full()
         "Redis is out of memory and rejects all writes";
+    SlowRead "slow-read" Nodes [Disks Peers] [Unresponsive SlowReads] disk::slow_reads()
+        "each read from the leader's disk takes 450 ms longer";
 }
 
 impl Kind {

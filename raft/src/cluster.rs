@@ -179,12 +179,9 @@ impl Cluster {
 
     /// Returns the other live nodes.
     pub fn other_live_nodes(&self) -> Vec<NodeId> {
-        let me = self.node();
-        self.read(|machine, _| {
-            let live = machine.nodes().filter(|node| node.live && node.id != me);
-            live.map(|node| node.id).collect()
-        })
-        .value
+        let roster = self.0.shared_state.roster();
+        let live = roster.nodes.iter().filter(|node| node.live && node.id != self.node());
+        live.map(|node| node.id).collect()
     }
 
     /// Sends a notice to these nodes concurrently, bypassing the Raft log, and returns the replies received within
@@ -207,8 +204,8 @@ impl Cluster {
 
     /// Returns the cluster's unique id, generated randomly when the cluster was formed.
     pub fn id(&self) -> Option<u128> {
-        let state = self.0.shared_state.read();
-        let members = state.members.membership().nodes();
+        let roster = self.0.shared_state.roster();
+        let members = roster.members.membership().nodes();
         let mut ids = members.map(|(_, member)| u128::from_be_bytes(member.cluster));
         ids.find(|id| *id != 0)
     }
@@ -316,8 +313,9 @@ impl Cluster {
     /// Removes from this node's data directory everything that was deleted by the entries applied so far. This purges
     /// the Raft log and copies all records.
     pub async fn scrub(&self) -> Result<(), ScrubError> {
+        let applied = self.read(|_, _| ()).index;
         // Run on the consensus runtime, whose timers openraft uses.
-        let scrubbing = self.0.handle.spawn(self.0.clone().scrub());
+        let scrubbing = self.0.handle.spawn(self.0.clone().scrub(applied));
         scrubbing.await.unwrap_or(Err(ScrubError::Stopped))
     }
 

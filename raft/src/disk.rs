@@ -91,7 +91,7 @@ impl Disk {
     /// Returns the error for a failed start of consensus: the storage error that caused it, if there is one.
     pub(crate) fn start_error(&self, fatal: &dyn std::fmt::Display) -> StartError {
         let failed = self.stores().upgrade().and_then(|stores| stores.failed());
-        failed.map_or_else(|| StartError::Consensus(fatal.to_string()), StartError::from)
+        failed.map_or_else(|| StartError::Consensus(fatal.to_string()), StartError::Replay)
     }
 
     /// Starts the applier on its own thread, or as a task in the single-threaded simulation.

@@ -48,20 +48,22 @@ use crate::consensus::forward::Forwarder;
 use crate::consensus::network::Network;
 use crate::consensus::reads::ReadFreshness;
 use crate::consensus::sequencer::Sequencer;
-use crate::consensus::snapshots::{SnapshotScheduler, snapshot_before_shutdown};
+use crate::consensus::snapshots::{
+    SnapshotScheduler, snapshot_before_shutdown, wanted_at_shutdown,
+};
 use crate::consensus::timers::{ConsensusTimer, LeaderContacts};
 use crate::consensus::{self, Raft};
 use crate::disk::Disk;
 use crate::disk::stores::Stores;
 use crate::environment::{Listener, Net, Tcp};
 use crate::membership::{self, MembershipChanger};
-use crate::state::SharedState;
 use crate::state::applier::Applier;
 use crate::state::feed::{FeedGate, FeedSender};
 use crate::state::log_clock::LogClock;
 use crate::state::metrics::Counters;
 use crate::state::records::ReadFailure;
 use crate::state::requests::RequestTracker;
+use crate::state::{SharedState, consensus_thread};
 use crate::transport::handshake::NodeIdentity;
 use crate::transport::notices::Notices;
 use crate::transport::peers::Peers;
@@ -119,6 +121,8 @@ impl RaftNode {
         let runtime = tokio::runtime::Builder::new_multi_thread()
             .worker_threads(RUNTIME_THREADS)
             .thread_name("raft")
+            // Only workers park. The blocking pool's threads may block.
+            .on_thread_park(consensus_thread::mark)
             .enable_all()
             .build()
             .map_err(StartError::Threads)?;
@@ -155,8 +159,7 @@ impl RaftNode {
     /// Whether the cluster has other nodes, or is configured to be formed with some.
     pub(crate) fn has_peers(&self) -> bool {
         let Some(peers) = &self.peers else { return false };
-        let state = self.shared_state.read();
-        let members = state.members.membership().nodes().take(2).count();
+        let members = self.shared_state.roster().members.membership().nodes().take(2).count();
         members > 1 || (members == 0 && peers.own.listed.len() > 1)
     }
 
@@ -165,9 +168,9 @@ impl RaftNode {
     }
 
     pub(crate) async fn shutdown(&self) {
-        let (raft, shared_state) = (self.raft.clone(), self.shared_state.clone());
+        let (raft, wanted) = (self.raft.clone(), wanted_at_shutdown(&self.shared_state));
         let stopping = self.handle.spawn(async move {
-            snapshot_before_shutdown(&raft, &shared_state).await;
+            snapshot_before_shutdown(&raft, wanted).await;
             raft.shutdown().await
         });
         if !matches!(stopping.await, Ok(Ok(()))) {
@@ -327,6 +330,7 @@ async fn build(
     let schedule = SnapshotScheduler {
         raft: raft.clone(),
         shared_state: shared_state.clone(),
+        clock: Arc::clone(&clock),
         entries: config.snapshot_entries,
         keep: config.keep_entries,
         receivers,

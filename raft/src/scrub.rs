@@ -48,9 +48,9 @@ pub enum ScrubError {
 }
 
 impl RaftNode {
-    /// Removes from the data directory everything that was deleted by the entries applied so far.
-    pub(crate) async fn scrub(self: Arc<Self>) -> Result<(), ScrubError> {
-        timeout(PURGE_TIMEOUT, self.scrub_log()).await.unwrap_or(Err(ScrubError::Busy))?;
+    /// Removes from the data directory everything that was deleted by the entries up to `applied`.
+    pub(crate) async fn scrub(self: Arc<Self>, applied: u64) -> Result<(), ScrubError> {
+        timeout(PURGE_TIMEOUT, self.scrub_log(applied)).await.unwrap_or(Err(ScrubError::Busy))?;
         let (stores, stop) = (self.open_stores()?, self.stop.clone());
         let rewriting = tokio::task::spawn_blocking(move || {
             let current = stores.snapshots.position();
@@ -61,8 +61,8 @@ impl RaftNode {
         if is_rewritten { Ok(()) } else { Err(ScrubError::Busy) }
     }
 
-    async fn scrub_log(&self) -> Result<(), ScrubError> {
-        self.snapshot_at(self.applied_index()).await?;
+    async fn scrub_log(&self, applied: u64) -> Result<(), ScrubError> {
+        self.snapshot_at(applied).await?;
         // The second snapshot needs a later index than the first.
         self.propose(Tick, None).await?;
         self.write_log(|stores, done| stores.log.seal(done)).await?;
@@ -91,7 +91,7 @@ impl RaftNode {
     /// Waits until the records on disk include this index.
     async fn snapshot_at(&self, index: u64) -> Result<(), ScrubError> {
         while self.open_stores()?.records.active().position() < index {
-            if self.applied_index() >= index {
+            if self.shared_state.applied().is_some_and(|applied| applied.index >= index) {
                 // Ignored while a snapshot is being built.
                 self.raft.trigger().snapshot().await.map_err(|_| ScrubError::Stopped)?;
             }
@@ -111,10 +111,6 @@ impl RaftNode {
         });
         write(&*self.open_stores()?, done)?;
         Ok(durable.await.map_err(|_| ScrubError::Stopped)??)
-    }
-
-    fn applied_index(&self) -> u64 {
-        self.shared_state.read().applied.map_or(0, |applied| applied.index)
     }
 
     /// Returns the stores. Holding them delays a shutdown.

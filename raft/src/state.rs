@@ -4,6 +4,7 @@
 //! publishes effects to the feed, completes the entry's requests and advances log time.
 
 pub(crate) mod applier;
+pub(crate) mod consensus_thread;
 pub(crate) mod feed;
 pub(crate) mod liveness;
 pub(crate) mod log_clock;
@@ -16,8 +17,8 @@ pub(crate) mod requests;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, Ordering};
 
-use parking_lot::{RwLock, RwLockReadGuard, RwLockWriteGuard};
-use serverv2_machine::Machine;
+use parking_lot::{Mutex, RwLock, RwLockReadGuard, RwLockWriteGuard};
+use serverv2_machine::{Machine, NodeTable};
 use tokio::sync::watch;
 
 use self::liveness::Liveness;
@@ -33,6 +34,13 @@ pub(crate) struct ReplicatedState {
     pub(crate) members: StoredMembership,
 }
 
+/// A copy of the small part of the state that consensus needs: the members, and what they have announced.
+#[derive(Default)]
+pub(crate) struct Roster {
+    pub(crate) members: StoredMembership,
+    pub(crate) nodes: NodeTable,
+}
+
 /// This node's copy of the replicated state. Only the applier applies entries to it.
 #[derive(Clone, Default)]
 pub(crate) struct SharedState(Arc<SharedStateInner>);
@@ -42,6 +50,8 @@ struct SharedStateInner {
     state: RwLock<ReplicatedState>,
     /// Copy of the last applied log id, readable without the state lock.
     applied: watch::Sender<Option<LogId>>,
+    /// Locked only to clone or replace the pointer.
+    roster: Mutex<Arc<Roster>>,
     membership: watch::Sender<()>,
     /// The active feature level, readable without the state lock.
     level: AtomicU32,
@@ -55,8 +65,26 @@ impl SharedState {
         Self(Arc::new(SharedStateInner { state, ..SharedStateInner::default() }))
     }
 
+    /// Locks the state for reading. This can wait for the disk, so consensus threads must not call it.
+    #[track_caller]
     pub(crate) fn read(&self) -> RwLockReadGuard<'_, ReplicatedState> {
+        consensus_thread::assert_may_block();
         self.0.state.read()
+    }
+
+    /// Like [`Self::read`], but returns `None` instead of waiting.
+    pub(crate) fn try_read(&self) -> Option<RwLockReadGuard<'_, ReplicatedState>> {
+        self.0.state.try_read()
+    }
+
+    /// Returns the current roster, without waiting.
+    pub(crate) fn roster(&self) -> Arc<Roster> {
+        Arc::clone(&self.0.roster.lock())
+    }
+
+    /// Returns the last applied log id, without waiting. It is published just after that entry's requests complete.
+    pub(crate) fn applied(&self) -> Option<LogId> {
+        *self.0.applied.borrow()
     }
 
     /// Waits until the index is applied locally. Has no timeout.
@@ -68,8 +96,7 @@ impl SharedState {
 
     /// Returns `wanted` or the last applied log id, whichever has the lower index.
     pub(crate) fn applied_up_to(&self, wanted: LogId) -> Option<LogId> {
-        let applied = *self.0.applied.borrow();
-        applied.map(|applied| if applied.index < wanted.index { applied } else { wanted })
+        self.applied().map(|applied| if applied.index < wanted.index { applied } else { wanted })
     }
 
     /// Returns a receiver that is notified whenever the membership may have changed.
@@ -87,8 +114,20 @@ impl SharedState {
     }
 
     /// Locks the state for writing, for a snapshot between two entries. Only the applier may apply entries.
+    #[track_caller]
     pub(crate) fn write(&self) -> RwLockWriteGuard<'_, ReplicatedState> {
+        consensus_thread::assert_may_block();
         self.0.state.write()
+    }
+
+    fn try_write(&self) -> Option<RwLockWriteGuard<'_, ReplicatedState>> {
+        self.0.state.try_write()
+    }
+
+    /// Copies the roster from the state.
+    pub(crate) fn publish_roster(&self, state: &ReplicatedState) {
+        let (members, nodes) = (state.members.clone(), NodeTable::of(&state.machine));
+        *self.0.roster.lock() = Arc::new(Roster { members, nodes });
     }
 
     fn notify_membership_changed(&self) {

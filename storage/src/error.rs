@@ -62,7 +62,7 @@ pub enum StorageError {
         /// The id of the node that tried to open it.
         opened_by: u64,
     },
-    /// The stored data is corrupt. The directory must not be used again.
+    /// The stored data is corrupt.
     #[error("the data directory is damaged: {0}")]
     Corrupt(String),
     /// sled stored a value in a file that it never syncs, so acknowledged data might be lost.
@@ -116,14 +116,25 @@ impl StorageError {
                 "use a directory that is empty or does not exist; nothing was changed"
             }
             Self::Corrupt(_) => {
-                "do not restart the node with this directory: keep a copy of it, and check the disk. For a single \
-                 node, restore the whole directory from a backup. In a cluster, the other nodes have all \
-                 acknowledged data: leave this node stopped, and never start it with an older copy of its \
-                 directory"
+                "the node cannot repair this: keep a copy of the directory, and check the disk. In a cluster, the \
+                 other nodes have all acknowledged data: replace this node, and never start it with an older copy \
+                 of its directory. For a single node, restore the newest backup into a new directory"
             }
             Self::Unsynced { .. } | Self::Io { .. } | Self::Database { .. } | Self::Stopped(_) => {
                 "check the disk and its free space, then restart the node; all acknowledged data is on the disk"
             }
+        }
+    }
+
+    /// Like [`Self::advice`], for an error that occurred after the directory was opened. Opening repairs what it can, so
+    /// only then is it known whether data is lost.
+    pub fn advice_after_opening(&self) -> &'static str {
+        match self {
+            Self::Corrupt(_) => {
+                "restart the node: it checks the whole directory, and repairs what it can from its Raft log. If this \
+                 error repeats, see docs/troubleshooting.md"
+            }
+            other => other.advice(),
         }
     }
 

@@ -241,6 +241,12 @@ impl<R: Record> LogStore<R> {
         self.durable.push(Write::DropPurged, Some(done))
     }
 
+    /// Returns whether the entries from this index on are in memory, so that reading them needs no disk.
+    pub fn is_cached_from(&self, index: u64) -> bool {
+        let state = self.state.lock();
+        index.max(state.range.start) >= state.cache.range().start
+    }
+
     /// Returns the log's entries in a range, in order. Stops early once their size exceeds `bytes_max`, but always
     /// returns the first.
     pub fn read(&self, range: Range<u64>, bytes_max: usize) -> Result<Vec<R>, StorageError> {

@@ -229,8 +229,15 @@ impl RecordBase {
 
     /// Reads a record while holding the write lock. An unlocked read can fail on a partially written record.
     fn read_locked(&self, key: &[u8]) -> Result<Option<Vec<u8>>, StorageError> {
-        let _guard = self.streaming.lock();
-        self.read(key)
+        let read = {
+            let _guard = self.streaming.lock();
+            self.read(key)
+        };
+        // Failing the base makes the next opening verify all records, and repair them if it can.
+        read.map_err(|error| match error {
+            StorageError::Corrupt(_) => self.fail(error),
+            other => other,
+        })
     }
 
     fn read(&self, key: &[u8]) -> Result<Option<Vec<u8>>, StorageError> {

@@ -3,6 +3,7 @@
  *   ok         no fault
  *   eio        fsync, fdatasync and sync_file_range fail with EIO
  *   slow <ms>  those calls take <ms> longer
+ *   read <ms>  pread takes <ms> longer
  *   enospc     writing, growing, creating and renaming files fail with ENOSPC
  *
  * Only files under $DISK_DIR are affected. The control file is read on every call. Replace it with a
@@ -12,7 +13,7 @@
 
 #include <time.h>
 
-enum mode { OK, EIO_OF_SYNC, SLOW, FULL };
+enum mode { OK, EIO_OF_SYNC, SLOW, SLOW_READ, FULL };
 
 static const char *control;
 
@@ -33,7 +34,13 @@ static enum mode mode(int *ms) {
     if (!strncmp(text, "eio", 3)) return EIO_OF_SYNC;
     if (!strncmp(text, "enospc", 6)) return FULL;
     if (sscanf(text, "slow %d", ms) == 1) return SLOW;
+    if (sscanf(text, "read %d", ms) == 1) return SLOW_READ;
     return OK;
+}
+
+static void pause_for(int ms) {
+    struct timespec pause = {ms / 1000, ms % 1000 * 1000000L};
+    nanosleep(&pause, NULL);
 }
 
 static int fails_sync(int fd) {
@@ -43,11 +50,9 @@ static int fails_sync(int fd) {
     case EIO_OF_SYNC:
         errno = EIO;
         return 1;
-    case SLOW: {
-        struct timespec pause = {ms / 1000, ms % 1000 * 1000000L};
-        nanosleep(&pause, NULL);
+    case SLOW:
+        pause_for(ms);
         return 0;
-    }
     default:
         return 0;
     }
@@ -65,6 +70,18 @@ int fdatasync(int fd) { return fails_sync(fd) ? -1 : REAL(fdatasync)(fd); }
 
 int sync_file_range(int fd, off64_t from, off64_t count, unsigned flags) {
     return fails_sync(fd) ? -1 : REAL(sync_file_range)(fd, from, count, flags);
+}
+
+/* Each delayed read also creates the file $DISK_CONTROL.read, as evidence. */
+ssize_t pread64(int fd, void *bytes, size_t count, off64_t from) {
+    int ms = 0;
+    if (is_watched_fd(fd) && mode(&ms) == SLOW_READ) {
+        char evidence[PATH];
+        snprintf(evidence, sizeof evidence, "%s.read", control);
+        (void)!symlink("delayed", evidence);
+        pause_for(ms);
+    }
+    return REAL(pread64)(fd, bytes, count, from);
 }
 
 ssize_t write(int fd, const void *bytes, size_t count) {

@@ -15,6 +15,8 @@ pub(crate) enum DiskCondition {
     Broken,
     /// Each sync takes this many milliseconds.
     Slow(u32),
+    /// Each read takes this many milliseconds.
+    SlowRead(u32),
     /// No space is left for new data.
     Full,
 }
@@ -37,11 +39,17 @@ impl FaultyDisk {
             DiskCondition::Healthy => "ok".to_owned(),
             DiskCondition::Broken => "eio".to_owned(),
             DiskCondition::Slow(ms) => format!("slow {ms}"),
+            DiskCondition::SlowRead(ms) => format!("read {ms}"),
             DiskCondition::Full => "enospc".to_owned(),
         };
         let new = self.control.path().join("new");
         fs::write(&new, text).expect("write the control file");
         fs::rename(new, self.file()).expect("rename the control file");
+    }
+
+    /// Returns whether a read was delayed since the last call.
+    pub(crate) fn take_delayed_read(&self) -> bool {
+        fs::remove_file(self.file().with_extension("read")).is_ok()
     }
 
     /// Returns the environment variables that the process needs.

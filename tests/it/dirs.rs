@@ -9,7 +9,7 @@ use crate::harness::guests::{GuestCreators, missing};
 use crate::harness::process::Options;
 use crate::harness::{Server, TestBattle, eventually, guest};
 
-const DAMAGED: &str = "do not restart the node with this directory";
+const DAMAGED: &str = "the node cannot repair this";
 
 /// Starts a stopped node twice, and asserts each time that it exits with one log line that contains all the texts.
 async fn assert_refuses_to_start<const N: usize>(node: &mut Server, expected: [&str; N]) {

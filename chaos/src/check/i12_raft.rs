@@ -4,7 +4,7 @@
 
 use std::collections::BTreeMap;
 
-use super::{Findings, clocks, votes};
+use super::{Findings, elections, votes};
 use crate::evidence::Evidence;
 use crate::record::{LifecycleEvent, Nanos};
 use crate::record::{RaftStatus, Vote};
@@ -17,7 +17,7 @@ pub(super) fn examine(evidence: &Evidence) -> Findings {
     }
     check_entry_terms(evidence, &mut findings);
     votes::check_votes_persisted(evidence, &mut findings);
-    clocks::check_no_elections(evidence, &mut findings);
+    elections::check_no_elections(evidence, &mut findings);
     findings
 }
 

@@ -99,6 +99,11 @@ impl NodeDisk {
         self.faulty.set_condition(condition);
     }
 
+    /// Returns whether a read was delayed since the last call.
+    pub(crate) fn take_delayed_read(&self) -> bool {
+        self.faulty.take_delayed_read()
+    }
+
     /// Simulates a power cut after the process has died, by discarding unsynced writes. Returns the number of directory
     /// entries and files that changed.
     pub(crate) fn roll_back(&self, dir: &Path) -> usize {

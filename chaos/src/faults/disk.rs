@@ -4,10 +4,12 @@ use std::time::Duration;
 
 use super::{FaultOutcome, FaultTarget, Injection};
 use crate::client::HttpRequest;
-use crate::cluster::disk::DiskCondition;
+use crate::cluster::disk::{DiskCondition, NodeDisk};
 use crate::error::{ErrorContext as _, HarnessError};
 
 pub(super) const SLOW_MS: u32 = 200;
+/// Longer than an election timeout.
+const SLOW_READ_MS: u32 = 450;
 /// Minimum mean sync time in seconds that confirms the slow disk.
 const SLOW_THRESHOLD_SECONDS: f64 = 0.1;
 /// Timeout for a node with a failing disk to exit.
@@ -37,6 +39,24 @@ pub(super) async fn slow(injection: &mut Injection<'_>) -> Result<FaultOutcome, 
         mean >= SLOW_THRESHOLD_SECONDS,
         &format!("the mean sync time was only {mean:.3} s"),
     ))
+}
+
+pub(super) async fn slow_reads(
+    injection: &mut Injection<'_>,
+) -> Result<FaultOutcome, HarnessError> {
+    let Some(leader) = injection.leader().await else {
+        return Ok(FaultOutcome::skipped("there is no leader"));
+    };
+    if !set_disk_condition(injection, leader, DiskCondition::Healthy).await {
+        return Ok(FaultOutcome::skipped(NO_DISKS));
+    }
+    injection.record_start(&[leader]);
+    set_disk_condition(injection, leader, DiskCondition::SlowRead(SLOW_READ_MS)).await;
+    injection.hold().await;
+    set_disk_condition(injection, leader, DiskCondition::Healthy).await;
+    let node = injection.cluster.node(leader).await;
+    let was_delayed = node.disk().is_some_and(NodeDisk::take_delayed_read);
+    Ok(FaultOutcome::installed_if(was_delayed, "the node read nothing from its disk"))
 }
 
 /// Makes a node's disk fail, waits for the node to exit, and discards its unsynced writes.

@@ -231,7 +231,8 @@ impl RaftNetworkV2<TypeConfig> for PeerClient {
             return Ok(SnapshotResponse::new(vote));
         }
         let meta = codec::encode_snapshot_meta(&snapshot.meta);
-        let OutgoingSnapshot { header, parts } = match self.outgoing(&snapshot.snapshot, position) {
+        let outgoing = self.outgoing(snapshot.snapshot, position).await;
+        let OutgoingSnapshot { header, parts } = match outgoing {
             Ok(outgoing) => outgoing,
             Err(error) => {
                 tracing::debug!(peer = self.link.peer(), %error, "cannot send a snapshot now");
@@ -286,25 +287,23 @@ impl PeerClient {
     /// Delays a heartbeat to a learner. openraft merges the heartbeats that become due meanwhile.
     async fn pace_heartbeat(&mut self) {
         let Some(last) = self.heartbeat_at else { return };
-        let is_learner = {
-            let state = self.link.own().shared_state.read();
-            state.members.membership().learner_ids().any(|id| id == self.link.peer())
-        };
-        if is_learner {
+        let roster = self.link.own().shared_state.roster();
+        if roster.members.membership().learner_ids().any(|id| id == self.link.peer()) {
             sleep_until(last + LEARNER_HEARTBEAT_INTERVAL).await;
         }
         self.heartbeat_at = Some(Instant::now());
     }
 
-    fn outgoing(
-        &self,
-        snapshot: &DiskSnapshot,
+    async fn outgoing(
+        &mut self,
+        snapshot: DiskSnapshot,
         position: u64,
     ) -> Result<OutgoingSnapshot, StorageError> {
         match snapshot {
             DiskSnapshot::File(file) => {
                 let stopping = || StorageError::Stopped("this node is shutting down".to_owned());
-                OutgoingSnapshot::read(&self.stores.upgrade().ok_or_else(stopping)?, file, position)
+                OutgoingSnapshot::read(self.stores.upgrade().ok_or_else(stopping)?, file, position)
+                    .await
             }
             #[cfg(feature = "simulation")]
             DiskSnapshot::Simulated(image) => Ok(image.outgoing()),

@@ -3,6 +3,9 @@
 //! Building a snapshot purges the Raft log before it. A leader therefore postpones it while another node receives a
 //! snapshot and the entries after it. If those entries were purged, that node would need another snapshot, and a node
 //! that is slower than the log grows would never catch up. The delay is bounded.
+//!
+//! Writing a snapshot slows a node down. The voters therefore take turns, by log time, so that the others still form a
+//! fast majority.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -10,12 +13,14 @@ use std::time::{Duration, Instant};
 
 use openraft::async_runtime::WatchReceiver;
 use parking_lot::Mutex;
+use serverv2_machine::LogTime;
 use tokio::sync::{Notify, watch};
 use tokio::time::{sleep, timeout};
 
 use super::Raft;
 use crate::environment;
 use crate::state::SharedState;
+use crate::state::log_clock::LogClock;
 use crate::state::records::SMALL_LAYER_BYTES;
 use crate::types::LogId;
 use crate::types::error::StopReason;
@@ -32,6 +37,19 @@ const CATCHING_UP_MAX: Duration = Duration::from_secs(60);
 /// Once the Raft log has grown by this multiple of the snapshot interval, memory is at risk and snapshots are no longer
 /// postponed.
 const POSTPONE_FACTOR_MAX: u64 = 100;
+/// Log time that each voter has for its snapshots before it is the next one's turn, in milliseconds.
+const TURN_MS: u64 = 1_000;
+/// The first part of a turn, during which a snapshot may start.
+const TURN_START_MS: u64 = 300;
+
+/// Returns whether this node may start a snapshot now. Learners and sole voters always may.
+fn has_turn(voters: &[u64], own: u64, now: LogTime) -> bool {
+    if voters.len() < 2 || !voters.contains(&own) {
+        return true;
+    }
+    let turn = usize::try_from(now.0 / TURN_MS % voters.len() as u64).unwrap_or_default();
+    voters[turn] == own && now.0 % TURN_MS < TURN_START_MS
+}
 
 /// The nodes that are receiving a snapshot from this node, or are catching up after one.
 #[derive(Default)]
@@ -75,21 +93,19 @@ impl SnapshotReceivers {
     }
 }
 
-/// Takes a snapshot if many records have changed. The next start would otherwise replay those changes, and first verify
-/// every range of records that they touch. A failure or a timeout only makes that start slower.
-pub(crate) async fn snapshot_before_shutdown(raft: &Raft, shared_state: &SharedState) {
-    let (changed_bytes, applied) = {
-        let state = shared_state.read();
-        (state.records.changed_bytes(), state.applied)
-    };
+/// Returns the position that a snapshot should cover before a shutdown, if many records have changed. The next start
+/// would otherwise replay those changes, and first verify every range of records that they touch.
+pub(crate) fn wanted_at_shutdown(shared_state: &SharedState) -> Option<LogId> {
+    let state = shared_state.read();
+    state.applied.filter(|_| state.records.changed_bytes() > SMALL_LAYER_BYTES)
+}
+
+/// Takes a snapshot that covers this position, if there is one. A failure or a timeout only makes the next start slower.
+pub(crate) async fn snapshot_before_shutdown(raft: &Raft, wanted: Option<LogId>) {
     let deadline = environment::now() + SHUTDOWN_TIMEOUT;
-    let is_taken = || raft.metrics().borrow_watched().snapshot >= applied;
+    let is_taken = || raft.metrics().borrow_watched().snapshot >= wanted;
     // The trigger is ignored while a snapshot is being built, so it is repeated.
-    while changed_bytes > SMALL_LAYER_BYTES
-        && !is_taken()
-        && environment::now() < deadline
-        && raft.trigger().snapshot().await.is_ok()
-    {
+    while !is_taken() && environment::now() < deadline && raft.trigger().snapshot().await.is_ok() {
         sleep(CHECK_INTERVAL).await;
     }
 }
@@ -98,6 +114,7 @@ pub(crate) async fn snapshot_before_shutdown(raft: &Raft, shared_state: &SharedS
 pub(crate) struct SnapshotScheduler {
     pub(crate) raft: Raft,
     pub(crate) shared_state: SharedState,
+    pub(crate) clock: Arc<LogClock>,
     /// Number of entries between snapshots.
     pub(crate) entries: u64,
     /// Number of entries kept behind a snapshot.
@@ -114,10 +131,13 @@ impl SnapshotScheduler {
         // Index of the newest snapshot at the time of the last trigger.
         let mut requested_at = None;
         let mut triggered_at = environment::now();
+        let mut is_worthwhile = false;
         loop {
             let since_last = environment::now().saturating_duration_since(triggered_at);
-            let is_worthwhile = self.shared_state.read().records.is_snapshot_worthwhile(since_last);
-            let due = {
+            if let Some(state) = self.shared_state.try_read() {
+                is_worthwhile = state.records.is_snapshot_worthwhile(since_last);
+            }
+            let (due, may_start) = {
                 let metrics = metrics.borrow_watched();
                 let newest = metrics.snapshot.map(|at| at.index);
                 let applied = metrics.last_applied.map_or(0, |at| at.index);
@@ -130,10 +150,14 @@ impl SnapshotScheduler {
                         && self.receivers.need_log(progress, last, max_lag, environment::now())
                 };
                 let is_due = grown >= self.entries || (is_worthwhile && grown > 0);
-                (is_due && !is_triggered && !is_postponed()).then_some(newest)
+                let voters: Vec<u64> = metrics.membership_config.voter_ids().collect();
+                let may_start = grown >= self.entries.saturating_mul(2)
+                    || has_turn(&voters, metrics.id, self.clock.read(environment::now()));
+                ((is_due && !is_triggered && !is_postponed()).then_some(newest), may_start)
             };
-            if let Some(newest) = due {
+            if let Some(newest) = due.filter(|_| may_start) {
                 (requested_at, triggered_at) = (Some(newest), environment::now());
+                is_worthwhile = false;
                 if self.raft.trigger().snapshot().await.is_err() {
                     return;
                 }
@@ -141,6 +165,9 @@ impl SnapshotScheduler {
             // Rate-limit the checks: the metrics change with every entry, and snapshots are thousands of entries apart.
             let changed = async {
                 sleep(CHECK_INTERVAL).await;
+                if due.is_some() {
+                    return Ok(());
+                }
                 timeout(IDLE_CHECK_INTERVAL, metrics.changed()).await.unwrap_or(Ok(()))
             };
             let is_requested = tokio::select! {
@@ -166,6 +193,18 @@ mod tests {
 
     fn at(index: u64) -> Option<LogId> {
         Some(LogId { leader_id: LeaderId { term: 1, node_id: 1 }, index })
+    }
+
+    #[test]
+    fn voters_take_turns_with_a_pause_between_them() {
+        let voters = [2, 5, 7];
+        let starters = |ms| voters.map(|own| has_turn(&voters, own, LogTime(ms)));
+        assert_eq!(starters(3 * TURN_MS), [true, false, false]);
+        assert_eq!(starters(3 * TURN_MS + TURN_START_MS), [false; 3]);
+        assert_eq!(starters(4 * TURN_MS + TURN_START_MS - 1), [false, true, false]);
+        assert_eq!(starters(5 * TURN_MS), [false, false, true]);
+        let pause = LogTime(TURN_START_MS);
+        assert!(has_turn(&voters, 9, pause) && has_turn(&[2], 2, pause));
     }
 
     #[test]

@@ -53,14 +53,11 @@ pub(crate) fn status(
 pub(crate) fn members(raft: &Raft, shared_state: &SharedState, own: u64) -> MembersView {
     // Take the locks one at a time, so that none is held while waiting for another.
     let metrics = raft.metrics().borrow_watched().clone();
-    let state = shared_state.read();
-    let (applied, level) = (state.applied.map_or(0, |at| at.index), state.machine.level());
-    let announced: BTreeMap<u64, _> = state
-        .machine
-        .nodes()
-        .map(|node| (node.id.0, (node.live, node.incarnation.0, node.level)))
-        .collect();
-    drop(state);
+    let roster = shared_state.roster();
+    let (applied, level) = (shared_state.applied().map_or(0, |at| at.index), roster.nodes.level());
+    let nodes = roster.nodes.iter();
+    let announced: BTreeMap<u64, _> =
+        nodes.map(|node| (node.id.0, (node.live, node.incarnation.0, node.level))).collect();
     let config = metrics.membership_config.membership();
     let voters: Vec<u64> = config.voter_ids().collect();
     let members = config.nodes().map(|(id, member)| {

@@ -4,7 +4,7 @@
 //! is durable. Truncating, purging and saving the committed position do not wait for the disk (see
 //! [`serverv2_storage::LogStore`]).
 //!
-//! An entry that is no longer in the log's cache is read from disk on the caller's task. This happens during recovery
+//! An entry that is no longer in the log's cache is read from disk on the blocking pool. This happens during recovery
 //! and for followers that are far behind.
 //!
 //! No entry is purged before this node has applied it, even if openraft requests that, because entries queued for the
@@ -41,12 +41,15 @@ impl LogAdapter {
         Self { stores, shared_state }
     }
 
-    fn read(&self, range: Range<u64>, bytes_max: usize) -> Result<Vec<LogEntry>, io::Error> {
-        let records = self
-            .stores
-            .log
-            .read(range, bytes_max)
-            .map_err(|error| self.stores.record_error(error))?;
+    async fn read(&self, range: Range<u64>, bytes_max: usize) -> Result<Vec<LogEntry>, io::Error> {
+        let records = if self.stores.log.is_cached_from(range.start) {
+            self.stores.log.read(range, bytes_max)
+        } else {
+            let stores = Arc::clone(&self.stores);
+            let reading = tokio::task::spawn_blocking(move || stores.log.read(range, bytes_max));
+            reading.await.map_err(io::Error::other)?
+        };
+        let records = records.map_err(|error| self.stores.record_error(error))?;
         Ok(records.into_iter().map(|record| record.0).collect())
     }
 
@@ -71,7 +74,7 @@ impl RaftLogReader<TypeConfig> for LogAdapter {
             Bound::Excluded(index) => *index,
             Bound::Unbounded => u64::MAX,
         };
-        self.read(start..end, usize::MAX)
+        self.read(start..end, usize::MAX).await
     }
 
     async fn limited_get_log_entries(
@@ -79,7 +82,7 @@ impl RaftLogReader<TypeConfig> for LogAdapter {
         start: u64,
         end: u64,
     ) -> Result<Vec<LogEntry>, io::Error> {
-        self.read(start..end, REPLICATION_READ_BYTES_MAX)
+        self.read(start..end, REPLICATION_READ_BYTES_MAX).await
     }
 
     async fn read_vote(&mut self) -> Result<Option<Vote>, io::Error> {
@@ -94,7 +97,9 @@ impl RaftLogStorage<TypeConfig> for LogAdapter {
         let last_purged_log_id = self.last_purged()?;
         let range = self.stores.log.range();
         let last = match range.end.checked_sub(1).filter(|last| *last >= range.start) {
-            Some(last) => self.read(last..range.end, usize::MAX)?.pop().map(|entry| entry.log_id),
+            Some(last) => {
+                self.read(last..range.end, usize::MAX).await?.pop().map(|entry| entry.log_id)
+            }
             None => None,
         };
         Ok(LogState { last_purged_log_id, last_log_id: last.or(last_purged_log_id) })

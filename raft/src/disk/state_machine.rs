@@ -4,8 +4,8 @@
 //! the records as of that snapshot ([`crate::state::records`]). A restart installs the snapshot and replays the log
 //! from there.
 //!
-//! To build a snapshot, the state machine is cloned under the lock (rooms are shared, not copied),
-//! and the *layer*, which holds the records' changes since the last snapshot, is frozen. A blocking pool thread then
+//! To build a snapshot, a blocking pool thread clones the state machine between two entries (rooms are shared, not
+//! copied), and freezes the *layer*, which holds the records' changes since the last snapshot. Another then
 //! writes both to one file and merges the layer into the *base*, the table of records on disk, while the applier
 //! continues. openraft purges the log only afterwards, so the log always contains everything that the base lacks.
 
@@ -16,6 +16,7 @@ use std::time::Instant;
 use futures::{Stream, TryStreamExt};
 use openraft::storage::{EntryResponder, RaftStateMachine, Snapshot as OpenraftSnapshot};
 use openraft::{OptionalSend, RaftSnapshotBuilder};
+use parking_lot::RwLockWriteGuard;
 use serverv2_machine::Snapshot;
 use serverv2_storage::{RecordBase, SnapshotFile, StorageError};
 
@@ -23,7 +24,7 @@ use super::snapshot_format::{self, OpenSnapshot, SnapshotHeader};
 use super::stores::Stores;
 use super::{Disk, DiskSnapshot};
 use crate::state::applier::{ApplierHandle, ApplierWork, EntryToApply};
-use crate::state::records::{self, Layer, OverlayRecords, ReadFailure, RecordWrite};
+use crate::state::records::{self, Layer, OverlayRecords, RecordWrite};
 use crate::state::{ReplicatedState, SharedState};
 use crate::types::codec;
 use crate::types::versions::max_supported_level;
@@ -63,6 +64,18 @@ pub(crate) struct StateCopy {
     pub(crate) layer: Arc<Layer>,
 }
 
+impl StateCopy {
+    /// Copies the state while no entry is being applied. Readers continue meanwhile.
+    fn take(shared_state: &SharedState) -> Self {
+        let mut state = shared_state.write();
+        let layer = state.records.freeze();
+        let state = RwLockWriteGuard::downgrade(state);
+        let meta =
+            SnapshotMeta { last_log_id: state.applied, last_membership: state.members.clone() };
+        Self { meta, machine: Snapshot::without_records(&state.machine), layer }
+    }
+}
+
 impl StateMachine {
     pub(crate) fn new(shared_state: SharedState, applier: ApplierHandle, disk: Disk) -> Self {
         Self { shared_state, applier, disk }
@@ -74,8 +87,7 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
     type SnapshotBuilder = SnapshotBuilder;
 
     async fn applied_state(&mut self) -> Result<(Option<LogId>, StoredMembership), io::Error> {
-        let state = self.shared_state.read();
-        Ok((state.applied, state.members.clone()))
+        Ok((self.shared_state.applied(), self.shared_state.roster().members.clone()))
     }
 
     async fn apply<Strm>(&mut self, mut entries: Strm) -> Result<(), io::Error>
@@ -98,22 +110,19 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
     }
 
     async fn get_snapshot_builder(&mut self) -> SnapshotBuilder {
-        let mut state = self.shared_state.write();
-        let copy = StateCopy {
-            meta: SnapshotMeta {
-                last_log_id: state.applied,
-                last_membership: state.members.clone(),
-            },
-            machine: Snapshot::without_records(&state.machine),
-            layer: state.records.freeze(),
-        };
-        let target = match &self.disk {
-            Disk::Dir(stores) => SnapshotTarget::Dir(Arc::clone(stores), stores.records.active()),
+        let shared_state = self.shared_state.clone();
+        let (copy, target) = match &self.disk {
+            Disk::Dir(stores) => {
+                let copying = tokio::task::spawn_blocking(move || StateCopy::take(&shared_state));
+                let target = SnapshotTarget::Dir(Arc::clone(stores), stores.records.active());
+                (copying.await.ok(), target)
+            }
             #[cfg(feature = "simulation")]
-            Disk::Simulated(disk) => SnapshotTarget::Simulated(disk.clone()),
+            Disk::Simulated(disk) => {
+                (Some(StateCopy::take(&shared_state)), SnapshotTarget::Simulated(disk.clone()))
+            }
         };
-        drop(state);
-        SnapshotBuilder { copy: Some(copy), shared_state: self.shared_state.clone(), target }
+        SnapshotBuilder { copy, shared_state: self.shared_state.clone(), target }
     }
 
     async fn install_snapshot(
@@ -121,12 +130,11 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
         meta: &SnapshotMeta,
         snapshot: DiskSnapshot,
     ) -> Result<(), io::Error> {
-        let read_failure = self.shared_state.read().records.read_failure();
         // Validate everything before replacing anything.
         let (state, was_current) = match &self.disk {
             Disk::Dir(stores) => {
                 let file = snapshot.into_file()?;
-                load_snapshot(stores, meta.clone(), file, read_failure).await?
+                load_snapshot(stores, meta.clone(), file, self.shared_state.clone()).await?
             }
             #[cfg(feature = "simulation")]
             Disk::Simulated(disk) => disk.load_snapshot(meta, snapshot).await?,
@@ -162,7 +170,7 @@ impl RaftSnapshotBuilder<TypeConfig> for SnapshotBuilder {
         let copy = self
             .copy
             .take()
-            .ok_or_else(|| io::Error::other("this builder has already built its snapshot"))?;
+            .ok_or_else(|| io::Error::other("this builder has no state to write"))?;
         match &self.target {
             SnapshotTarget::Dir(stores, base) => {
                 save(stores, base.clone(), self.shared_state.clone(), copy).await
@@ -209,7 +217,7 @@ async fn load_snapshot(
     stores: &Arc<Stores>,
     meta: SnapshotMeta,
     file: SnapshotFile,
-    read_failure: Arc<ReadFailure>,
+    shared_state: SharedState,
 ) -> Result<(ReplicatedState, bool), io::Error> {
     let task_stores = Arc::clone(stores);
     blocking(stores, move || {
@@ -227,6 +235,7 @@ async fn load_snapshot(
         } else {
             adopt(&task_stores, &meta, &file, &header, &changes)?
         };
+        let read_failure = shared_state.read().records.read_failure();
         let records = OverlayRecords::with_base(base, read_failure);
         let members = meta.last_membership.clone();
         Ok((ReplicatedState { machine, records, applied: meta.last_log_id, members }, was_current))

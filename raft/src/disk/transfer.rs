@@ -44,11 +44,16 @@ pub(crate) enum SnapshotPart {
 impl OutgoingSnapshot {
     /// Starts reading the snapshot at this position. Fails if it is unreadable or temporarily unavailable, for example
     /// while another node is receiving it.
-    pub(crate) fn read(
-        stores: &Arc<Stores>,
-        file: &SnapshotFile,
+    pub(crate) async fn read(
+        stores: Arc<Stores>,
+        file: SnapshotFile,
         position: u64,
     ) -> Result<Self, StorageError> {
+        let opening = tokio::task::spawn_blocking(move || Self::open(&stores, &file, position));
+        opening.await.map_err(|error| StorageError::Stopped(error.to_string()))?
+    }
+
+    fn open(stores: &Stores, file: &SnapshotFile, position: u64) -> Result<Self, StorageError> {
         let unavailable = |reason: &str| StorageError::Stopped(reason.to_owned());
         let opened = OpenSnapshot::open(file).map_err(|error| corrupt(&error))?;
         let base = stores.records.active();

@@ -38,12 +38,11 @@ pub(crate) async fn monitor_liveness(node: Weak<RaftNode>, config: NodeConfig) {
             continue;
         };
         let now = Instant::now();
-        let live = node.read(|machine, _| {
-            let live = machine.nodes().filter(|node| node.live);
-            live.map(|node| (node.id, node.incarnation)).collect::<Vec<_>>()
-        });
-        last_seen.retain(|(id, incarnation), _| live.value.contains(&(NodeId(*id), *incarnation)));
-        for (id, incarnation) in live.value {
+        let roster = node.shared_state.roster();
+        let live = roster.nodes.iter().filter(|node| node.live);
+        let live: Vec<_> = live.map(|node| (node.id, node.incarnation)).collect();
+        last_seen.retain(|(id, incarnation), _| live.contains(&(NodeId(*id), *incarnation)));
+        for (id, incarnation) in live {
             // A new incarnation gets a full timeout, however long the previous one was unresponsive.
             let at = last_seen.entry((id.0, incarnation)).or_insert(now);
             let age = acked.get(&id.0).copied().flatten();

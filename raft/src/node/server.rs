@@ -328,7 +328,7 @@ impl PeerServer {
                 let timeout = Duration::from_millis(timeout_ms).min(CHANGE_TIMEOUT_MAX);
                 PeerResponse::Change(self.changer.change(change, timeout).await)
             }
-            PeerRequest::Notice(notice) => self.notices.handle(peer, &notice),
+            PeerRequest::Notice(notice) => self.notices.clone().handle(peer, notice).await,
             PeerRequest::Snapshot { .. } | PeerRequest::Introduce(_) => {
                 PeerResponse::Failed("unexpected message".to_owned())
             }

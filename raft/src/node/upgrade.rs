@@ -81,16 +81,12 @@ pub enum UpgradeError {
 impl RaftNode {
     /// Returns the feature levels according to this node's state.
     pub(crate) fn levels(&self) -> FeatureLevels {
-        let state = self.shared_state.read();
-        let live: BTreeMap<NodeId, u32> = state
-            .machine
-            .nodes()
-            .filter(|node| node.live)
-            .map(|node| (node.id, node.level))
-            .collect();
-        let members = state.members.membership().nodes().map(|(id, _)| NodeId(*id));
+        let roster = self.shared_state.roster();
+        let live = roster.nodes.iter().filter(|node| node.live);
+        let live: BTreeMap<NodeId, u32> = live.map(|node| (node.id, node.level)).collect();
+        let members = roster.members.membership().nodes().map(|(id, _)| NodeId(*id));
         FeatureLevels {
-            active: state.machine.level(),
+            active: roster.nodes.level(),
             supported: max_supported_level(),
             members: members.map(|id| (id, live.get(&id).copied())).collect(),
         }
@@ -121,15 +117,10 @@ impl RaftNode {
         let error = if pack.is_scripted() {
             None
         } else {
-            let state = self.shared_state.read();
-            let members = state.members.membership();
-            let mut members = members.nodes().map(|(id, _)| NodeId(*id));
-            let nodes: BTreeMap<_, _> = state
-                .machine
-                .nodes()
-                .filter(|node| node.live)
-                .map(|node| (node.id, node))
-                .collect();
+            let roster = self.shared_state.roster();
+            let mut members = roster.members.membership().nodes().map(|(id, _)| NodeId(*id));
+            let live = roster.nodes.iter().filter(|node| node.live);
+            let nodes: BTreeMap<_, _> = live.map(|node| (node.id, node)).collect();
             members.find_map(|id| match nodes.get(&id) {
                 None => Some(UpgradeError::MemberDown(id)),
                 Some(node) if !node.packs.contains(&pack) => Some(UpgradeError::PackMissing(id)),
@@ -220,14 +211,11 @@ async fn try_initial_upgrade(node: &RaftNode, levels: &FeatureLevels) -> bool {
 /// Forgets the removed node with the lowest id, if the node table is nearly full. A node that is neither a member nor
 /// live has left permanently. Its entry is kept until the slot is needed, so that it can be informed of its removal.
 async fn forget_removed_node(node: &RaftNode, levels: &FeatureLevels) {
-    let left = node.read(|machine, _| {
-        if !is_node_table_nearly_full(machine.nodes().count()) {
-            return None;
-        }
-        let mut nodes = machine.nodes().filter(|node| !node.live);
-        nodes.find(|node| !levels.members.contains_key(&node.id)).map(|node| node.id)
-    });
-    if let Some(left) = left.value
+    let roster = node.shared_state.roster();
+    let mut dead = roster.nodes.iter().filter(|node| !node.live).map(|node| node.id);
+    let left = dead.find(|id| !levels.members.contains_key(id));
+    if is_node_table_nearly_full(roster.nodes.iter().count())
+        && let Some(left) = left
         && node.propose(ForgetNode { node: left }, None).await.is_ok()
     {
         tracing::info!(node = %left, "forgot a removed node");

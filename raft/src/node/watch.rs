@@ -61,7 +61,7 @@ pub(super) async fn count_elections(
     let mut metrics = raft.server_metrics();
     drop(raft);
     let is_draining =
-        |id: u64| shared_state.read().machine.nodes().any(|node| node.id.0 == id && node.draining);
+        |id: u64| shared_state.roster().nodes.iter().any(|node| node.id.0 == id && node.draining);
     let mut last: Option<(u64, u64)> = None;
     loop {
         let seen = {
@@ -79,7 +79,7 @@ pub(super) async fn count_elections(
 }
 
 fn storage_stop_reason(error: &StorageError) -> StopReason {
-    StopReason::Storage(format!("{error}; {}", error.advice()))
+    StopReason::Storage(format!("{error}; {}", error.advice_after_opening()))
 }
 
 fn reason(fatal: &Fatal<TypeConfig>, stores: &Weak<Stores>) -> StopReason {

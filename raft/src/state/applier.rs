@@ -4,8 +4,9 @@
 //! effects. It then releases the lock and completes the waiting requests. A reader holding the read lock therefore sees
 //! the state at one index, with the feed published exactly up to that index.
 //!
-//! It runs on its own thread, because a command may read records from the disk or take long. A few battle inputs do
-//! neither, so they are applied on openraft's task instead, which saves two thread switches per entry.
+//! It runs on its own thread, because a command may read records from the disk or take long. A few battle inputs
+//! usually do neither. If the lock is free, they are applied on openraft's task instead, which saves two thread switches
+//! per entry.
 //!
 //! The applier never blocks on consumers: the feed is bounded and drops on overflow, and waiters are notified without
 //! blocking. A panic in the state machine is a bug. openraft then receives an error, and the node stops instead of
@@ -17,6 +18,7 @@ use std::sync::Arc;
 
 use openraft::EntryPayload;
 use openraft::storage::ApplyResponder;
+use parking_lot::RwLockWriteGuard;
 use serverv2_machine::{AppliedEntry, Command, Effect, Machine};
 use tokio::sync::{Notify, mpsc, oneshot};
 
@@ -44,20 +46,7 @@ pub(crate) enum ApplierWork {
     Install(Box<ReplicatedState>),
 }
 
-impl ApplierWork {
-    /// Returns whether the work is only a few battle inputs.
-    fn is_light(&self) -> bool {
-        let Self::Apply(entries) = self else { return false };
-        let mut inputs = 0;
-        entries.iter().all(|(entry, _)| {
-            let EntryPayload::Normal(batch) = &entry.payload else { return false };
-            let proposals = &batch.0.proposals;
-            inputs += proposals.len();
-            inputs <= INLINE_INPUTS_MAX
-                && proposals.iter().all(|it| matches!(it.command, Command::AppendInput(_)))
-        })
-    }
-}
+type StateGuard<'a> = RwLockWriteGuard<'a, ReplicatedState>;
 
 /// Work for the thread, and the sender that signals its completion.
 type QueuedWork = (ApplierWork, oneshot::Sender<()>);
@@ -70,11 +59,14 @@ pub(crate) struct ApplierHandle {
 
 impl ApplierHandle {
     /// Does the work and waits for it, so the thread is idle between calls.
-    pub(crate) async fn run(&mut self, work: ApplierWork) -> Result<(), io::Error> {
+    pub(crate) async fn run(&mut self, mut work: ApplierWork) -> Result<(), io::Error> {
         let stopped = || io::Error::other("the applier has stopped");
-        if work.is_light() {
-            return catch_unwind(AssertUnwindSafe(|| self.applier.work(work)))
-                .map_err(|_| stopped());
+        if let ApplierWork::Apply(entries) = &mut work {
+            catch_unwind(AssertUnwindSafe(|| self.applier.apply_inline(entries)))
+                .map_err(|_| stopped())?;
+            if entries.is_empty() {
+                return Ok(());
+            }
         }
         let (done, is_done) = oneshot::channel();
         self.thread.send((work, done)).await.map_err(|_| stopped())?;
@@ -130,18 +122,30 @@ impl Applier {
     fn work(&self, work: ApplierWork) {
         match work {
             ApplierWork::Apply(entries) => {
-                for (entry, responder) in entries {
-                    self.apply(entry);
-                    if let Some(responder) = responder {
-                        responder.send(());
-                    }
+                for entry in entries {
+                    self.apply(self.shared_state.write(), entry);
                 }
             }
             ApplierWork::Install(state) => self.install(*state),
         }
     }
 
-    fn apply(&self, entry: LogEntry) {
+    /// Applies and removes the first entries, as long as that waits for neither the lock nor the disk.
+    fn apply_inline(&self, entries: &mut Vec<EntryToApply>) {
+        let mut inputs = 0;
+        while let Some((LogEntry { payload: EntryPayload::Normal(batch), .. }, _)) = entries.first()
+        {
+            let proposals = &batch.0.proposals;
+            inputs += proposals.len().max(1);
+            let state = self.shared_state.try_write().filter(|state| {
+                inputs <= INLINE_INPUTS_MAX && state.machine.only_appends_inputs(proposals)
+            });
+            let Some(state) = state else { return };
+            self.apply(state, entries.remove(0));
+        }
+    }
+
+    fn apply(&self, mut state: StateGuard<'_>, (entry, responder): EntryToApply) {
         let applied = entry.log_id;
         let commands = match &entry.payload {
             EntryPayload::Normal(batch) => batch.0.proposals.len(),
@@ -149,31 +153,33 @@ impl Applier {
         };
         match entry.payload {
             EntryPayload::Blank => {
-                let mut state = self.shared_state.write();
                 state.applied = Some(entry.log_id);
                 #[cfg(feature = "simulation")]
                 super::observer::applied(self.requests.node(), None, &[], &state);
+                drop(state);
             }
             EntryPayload::Membership(members) => {
-                let mut state = self.shared_state.write();
                 state.applied = Some(entry.log_id);
                 state.members = StoredMembership::new(Some(entry.log_id), members);
                 #[cfg(feature = "simulation")]
                 super::observer::applied(self.requests.node(), None, &[], &state);
+                self.shared_state.publish_roster(&state);
                 drop(state);
                 self.shared_state.notify_membership_changed();
             }
-            EntryPayload::Normal(batch) => self.apply_batch(entry.log_id, &batch),
+            EntryPayload::Normal(batch) => self.apply_batch(state, entry.log_id, &batch),
         }
         self.counters.record_applied(commands);
         self.shared_state.publish_applied(Some(applied));
+        if let Some(responder) = responder {
+            responder.send(());
+        }
     }
 
-    fn apply_batch(&self, log_id: LogId, batch: &Batch) {
+    fn apply_batch(&self, mut guard: StateGuard<'_>, log_id: LogId, batch: &Batch) {
         #[cfg(feature = "failpoints")]
         crate::failpoints::committed(&batch.0);
         let (index, term) = (log_id.index, log_id.committed_leader_id().term);
-        let mut guard = self.shared_state.write();
         let state = &mut *guard;
         let applied: Arc<[_]> =
             state.machine.apply_entry(&mut state.records, index, &batch.0).into();
@@ -184,6 +190,9 @@ impl Applier {
         let at = state.machine.last_at();
         let wants_snapshot = state.records.wants_snapshot();
         self.shared_state.publish_level(state.machine.level());
+        if !self.shared_state.roster().nodes.is_current(&state.machine) {
+            self.shared_state.publish_roster(state);
+        }
         let proposals = &batch.0.proposals;
         if proposals
             .iter()
@@ -218,6 +227,7 @@ impl Applier {
         let mut guard = self.shared_state.write();
         self.shared_state.publish_level(state.machine.level());
         self.shared_state.liveness().update(&state.machine, &[], environment::now());
+        self.shared_state.publish_roster(&state);
         let before = std::mem::replace(&mut *guard, state);
         self.feed.reset(index);
         // Complete pending requests that the snapshot covers, using their cached outcomes.

@@ -223,6 +223,7 @@ impl OverlayRecords {
     }
 
     fn base(&self) -> Option<&RecordBase> {
+        super::consensus_thread::assert_may_block();
         if self.closed {
             self.read_failure.raise(StorageError::Stopped("the node has stopped".to_owned()));
         }

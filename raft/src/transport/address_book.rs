@@ -47,11 +47,11 @@ impl AddressBook {
     /// Returns the peer's address in the membership, and whether the membership has changed since the cluster was
     /// formed.
     fn membership_address(&self, peer: u64) -> (Option<String>, bool) {
-        let state = self.shared_state.read();
-        let member = state.members.membership().get_node(&peer);
+        let roster = self.shared_state.roster();
+        let member = roster.members.membership().get_node(&peer);
         let address = member.map(|member| member.address.clone());
         // The first log entry forms the cluster.
-        let changed = state.members.log_id().is_some_and(|at| at.index > 0);
+        let changed = roster.members.log_id().is_some_and(|at| at.index > 0);
         (address.filter(|address| !address.is_empty()), changed)
     }
 
@@ -126,6 +126,7 @@ mod tests {
     use openraft::vote::leader_id_adv::LeaderId;
 
     use super::*;
+    use crate::state::ReplicatedState;
     use crate::types::LogId;
     use crate::types::Member;
     use crate::types::Membership;
@@ -137,7 +138,8 @@ mod tests {
         let nodes = BTreeMap::from([(2, member)]);
         let members = Membership::new(vec![BTreeSet::from([2])], nodes).unwrap();
         let at = LogId { leader_id: LeaderId { term: 1, node_id: 1 }, index };
-        shared_state.write().members = StoredMembership::new(Some(at), members);
+        let members = StoredMembership::new(Some(at), members);
+        shared_state.publish_roster(&ReplicatedState { members, ..ReplicatedState::default() });
     }
 
     fn book(shared_state: &SharedState) -> AddressBook {

@@ -208,8 +208,8 @@ pub(crate) async fn accept(
 impl NodeIdentity {
     /// Returns the id of this node's cluster, if it is in one.
     pub(crate) fn cluster(&self) -> Option<[u8; 16]> {
-        let state = self.shared_state.read();
-        let member = state.members.membership().nodes().next();
+        let roster = self.shared_state.roster();
+        let member = roster.members.membership().nodes().next();
         member.map(|(_, member)| member.cluster)
     }
 
@@ -228,9 +228,8 @@ impl NodeIdentity {
     /// Checks that this node may communicate with the peer.
     fn check(&self, peer: &Hello, role: PeerRole) -> Result<(), RejectReason> {
         self.check_cluster(peer)?;
-        let state = self.shared_state.read();
-        let member = state.members.membership().get_node(&peer.node).map(|member| member.dir);
-        drop(state);
+        let roster = self.shared_state.roster();
+        let member = roster.members.membership().get_node(&peer.node).map(|member| member.dir);
         match member {
             Some(dir) if dir != peer.dir => Err(RejectReason::Other(format!(
                 "node {} has a different data directory ({} instead of {}): its votes and acknowledged entries \

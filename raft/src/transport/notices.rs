@@ -20,7 +20,7 @@ use super::peers::Peers;
 /// Maximum size of a notice or its reply.
 pub const NOTICE_BYTES_MAX: usize = 64 * 1024;
 
-/// Handles a notice from another node and returns the reply. Must not block.
+/// Handles a notice from another node and returns the reply. Runs on the blocking pool, and may read the state.
 pub type NoticeHandler = Box<dyn Fn(NodeId, &[u8]) -> Vec<u8> + Send + Sync>;
 
 /// This node's notice handler, and its notice links to peers.
@@ -38,7 +38,7 @@ impl Notices {
     }
 
     /// Handles a notice from a peer.
-    pub(crate) fn handle(&self, from: u64, notice: &[u8]) -> PeerResponse {
+    pub(crate) async fn handle(self: Arc<Self>, from: u64, notice: Vec<u8>) -> PeerResponse {
         if notice.len() > NOTICE_BYTES_MAX {
             return PeerResponse::Failed(format!(
                 "a notice of {} bytes is too large",
@@ -46,7 +46,11 @@ impl Notices {
             ));
         }
         // A node that is still starting has no handler, and no sockets to notify.
-        let reply = self.handler.get().map(|handler| handler(NodeId(from), notice));
+        if self.handler.get().is_none() {
+            return PeerResponse::NoticeReply(None);
+        }
+        let handle = move || self.handler.get().map(|handler| handler(NodeId(from), &notice));
+        let reply = tokio::task::spawn_blocking(handle).await.ok().flatten();
         PeerResponse::NoticeReply(reply.filter(|reply| reply.len() <= NOTICE_BYTES_MAX))
     }
 

@@ -72,7 +72,7 @@ pub(crate) async fn probe_voters(peers: Peers, mut stop: watch::Receiver<Option<
             return;
         }
         let voters: Vec<u64> =
-            peers.own.shared_state.read().members.membership().voter_ids().collect();
+            peers.own.shared_state.roster().members.membership().voter_ids().collect();
         probers.retain(|id, _| voters.contains(id));
         for id in voters.into_iter().filter(|id| *id != peers.own.node) {
             let new =

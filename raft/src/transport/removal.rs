@@ -42,11 +42,11 @@ impl RemovalFlag {
 impl NodeIdentity {
     /// Whether the local state shows that the given node was removed.
     pub(crate) fn has_removed(&self, node: u64) -> bool {
-        let state = self.shared_state.read();
-        let members = state.members.membership();
+        let roster = self.shared_state.roster();
+        let members = roster.members.membership();
         members.nodes().next().is_some()
             && members.get_node(&node).is_none()
-            && state.machine.nodes().any(|known| known.id.0 == node)
+            && roster.nodes.iter().any(|known| known.id.0 == node)
     }
 
     /// Whether this node was removed, according to its own state or to a member.
@@ -70,8 +70,8 @@ pub(crate) async fn wait_until_removed(peers: &Peers) {
         sleep(CHECK_INTERVAL).await;
         if check % CHECKS_PER_PROBE == 0 {
             let others: Vec<u64> = {
-                let state = own.shared_state.read();
-                let nodes = state.members.membership().nodes();
+                let roster = own.shared_state.roster();
+                let nodes = roster.members.membership().nodes();
                 nodes.map(|(id, _)| *id).filter(|id| *id != own.node).collect()
             };
             let next = others.get(probes % others.len().max(1));

@@ -36,6 +36,9 @@ pub enum StartError {
         #[from]
         error: StorageError,
     },
+    /// Storage failed while the snapshot was loaded or the Raft log was replayed.
+    #[error("{0}; {advice}", advice = .0.advice_after_opening())]
+    Replay(StorageError),
     /// A setting is out of range.
     #[error("{0}")]
     Setting(String),

@@ -2,6 +2,7 @@
 
 #![expect(clippy::unwrap_used, reason = "a panic is the right way for a test to fail")]
 
+mod blocked_state;
 mod common;
 #[path = "../../../tests/it/harness/fault_proxy.rs"]
 #[expect(dead_code, reason = "shared with the server's tests")]

@@ -79,7 +79,7 @@ async fn assert_start_fails(config: &NodeConfig, expected: &str) {
     for _ in 0..2 {
         let error = Cluster::start(config.clone()).await.err().unwrap().to_string();
         assert!(error.contains(expected), "{error}");
-        assert!(error.contains("restore the whole directory from a backup"), "{error}");
+        assert!(error.contains("restore the newest backup"), "{error}");
     }
 }
 

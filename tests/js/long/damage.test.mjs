@@ -11,14 +11,20 @@ import { createGuests, devNode } from '../server.mjs'
 const [GUESTS, AT_ONCE] = [9_000, 24]
 const ENV = { RATE_LIMIT_AUTH: '0', RAFT_SNAPSHOT_ENTRIES: '100', RAFT_KEEP_ENTRIES: '100' }
 
-test('a damaged account is never served, and stops the node', { timeout: 600_000 }, async t => {
-  const node = await devNode(ENV).start()
+/**
+ * Fills a node, stops it, and damages one stored account. Returns the node, and ways to read that account.
+ * @param {import('node:test').TestContext} t
+ * @param {Record<string, string>} env
+ */
+async function withDamagedAccount(t, env) {
+  const node = await devNode(env).start()
   t.after(() => node.kill())
   const [guest] = await createGuests(node.url, GUESTS, AT_ONCE)
   const read = () => fetch(`${node.url}/api/v1/auth/check-player/${guest.playerId}`)
+  const assertIntact = async () => assert.equal((await (await read()).json()).data.playerName, guest.playerName)
   await node.kill()
   await node.start()
-  assert.equal((await (await read()).json()).data.playerName, guest.playerName)
+  await assertIntact()
   await node.kill()
 
   const path = join(node.dir, 'records', 'db')
@@ -26,7 +32,11 @@ test('a damaged account is never served, and stops the node', { timeout: 600_000
   assert.ok(bytes.includes(guest.playerId), 'the account is on disk')
   for (let at = bytes.indexOf(guest.playerId); at >= 0; at = bytes.indexOf(guest.playerId, at)) bytes[at] ^= 1
   await writeFile(path, bytes)
+  return { node, read, assertIntact }
+}
 
+test('a damaged account is never served, and stops the node', { timeout: 600_000 }, async t => {
+  const { node, read } = await withDamagedAccount(t, ENV)
   node.log = ''
   if (await node.launch().ready()) {
     const answer = await read().catch(() => undefined)
@@ -37,7 +47,20 @@ test('a damaged account is never served, and stops the node', { timeout: 600_000
 
   node.log = ''
   assert.equal(await node.launch().ready(), undefined, 'known damage prevents the next start')
-  assert.match(node.log, /the data directory is damaged/)
+  assert.match(node.log, /the data directory is damaged.*the node cannot repair this/)
+})
+
+test('the advised restart repairs a damaged account from the whole Raft log', { timeout: 600_000 }, async t => {
+  const { node, read, assertIntact } = await withDamagedAccount(t, { ...ENV, RAFT_KEEP_ENTRIES: '1000000' })
+  node.log = ''
+  const isReady = await node.launch().ready()
+  // A node that finds the damage while it opens the directory repairs it at once.
+  if (!isReady || !(await read().catch(() => undefined))?.ok) {
+    assert.notEqual(await node.ended, 0)
+    assert.match(node.log, /the data directory is damaged.*; restart the node/)
+    await node.start()
+  }
+  await assertIntact()
 })
 
 for (const signal of ['SIGTERM', 'SIGKILL']) {

@@ -75,7 +75,7 @@ fn capacities(machine: &Machine, records: &dyn Records, members: usize) -> Vec<C
         ("pending_report_bytes", pending_bytes, limits::PENDING_BYTES_WIDE_MAX),
         ("unwritten_reports", unwritten, limits::REPORTS_WAITING_MAX),
         ("bans", BansView::new(records).count(), limits::BANS_MAX),
-        capacity("revocations", machine.token_counts().1, limits::REVOCATIONS_MAX),
+        capacity("revocations", machine.token_counts(records).1, limits::REVOCATIONS_MAX),
         capacity("codes", codes, limits::CODES_MAX),
         capacity("code_windows", code_windows, limits::CODE_WINDOWS_MAX),
         capacity("packs", packs_in_use(machine, records), limits::PACKS_STORED_MAX),

@@ -1,7 +1,8 @@
-//! Part of I12: changing a wall clock must not trigger an election, because timeouts use monotonic clocks.
+//! Part of I12: some faults must not trigger an election. Timeouts use monotonic clocks, so a wall clock may change.
+//! Heartbeats wait for no disk, so reads may be slow.
 //!
-//! An overloaded host causes elections without any fault. If a run has such elections, those that follow a clock change
-//! are inconclusive.
+//! An overloaded host causes elections without any fault. If a run has such elections, those that follow one of these
+//! faults are inconclusive.
 
 use super::Findings;
 use crate::evidence::{Evidence, Fault};
@@ -10,14 +11,16 @@ use crate::record::Nanos;
 
 /// An election within this time after another node or network fault may have been caused by that fault.
 const FAULT_WINDOW: Nanos = 5_000_000_000;
-/// An election within this time after a clock change may have been caused by the change.
-const CLOCK_CHANGE_WINDOW: Nanos = 1_000_000_000;
+/// An election within this time after a clock change or a slow read may have been caused by it.
+const CAUSE_WINDOW: Nanos = 1_000_000_000;
 
 pub(super) fn check_no_elections(evidence: &Evidence, findings: &mut Findings) {
-    let sets_clock = |fault: &&Fault| fault.has_effect(FaultEffect::ClockJump);
-    let (clock_faults, others): (Vec<&Fault>, Vec<&Fault>) =
-        evidence.faults.iter().filter(|fault| fault.is_node_fault()).partition(sets_clock);
-    findings.items += clock_faults.len();
+    let is_harmless = |fault: &&Fault| {
+        fault.has_effect(FaultEffect::ClockJump) || fault.has_effect(FaultEffect::SlowReads)
+    };
+    let (harmless, others): (Vec<&Fault>, Vec<&Fault>) =
+        evidence.faults.iter().filter(|fault| fault.is_node_fault()).partition(is_harmless);
+    findings.items += harmless.len();
     let (mut suspects, mut term) = (Vec::new(), None);
     let mut has_unexplained_elections = false;
     // Ignore elections while the cluster forms and after all nodes were killed.
@@ -33,13 +36,16 @@ pub(super) fn check_no_elections(evidence: &Evidence, findings: &mut Findings) {
         if !is_new_term || others.iter().any(|fault| is_during(&fault, FAULT_WINDOW)) {
             continue;
         }
-        let follows_clock_change = |fault: &&&Fault| {
+        let may_be_cause = |fault: &&&Fault| {
+            if fault.has_effect(FaultEffect::SlowReads) {
+                return is_during(fault, CAUSE_WINDOW);
+            }
             let moments = [fault.begins, fault.ends];
             moments
                 .iter()
-                .any(|moment| (*moment..=moment.saturating_add(CLOCK_CHANGE_WINDOW)).contains(at))
+                .any(|moment| (*moment..=moment.saturating_add(CAUSE_WINDOW)).contains(at))
         };
-        match clock_faults.iter().find(follows_clock_change) {
+        match harmless.iter().find(may_be_cause) {
             Some(fault) => suspects.push((*at, *fault, status.term)),
             None => has_unexplained_elections = true,
         }
@@ -101,6 +107,13 @@ mod tests {
             1,
             "when the clock was reset"
         );
+    }
+
+    #[test]
+    fn detects_an_election_caused_by_slow_reads() {
+        let fault = fault(1, "slow-read", 10);
+        assert_eq!(violations_in(&[&fault, &[term(9, 3), term(12, 4)]]), 1);
+        assert_eq!(violations_in(&[&fault, &[term(9, 3), term(14, 4)]]), 0, "long after the fault");
     }
 
     #[test]
