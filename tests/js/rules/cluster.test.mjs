@@ -104,7 +104,9 @@ async function proven(pair, source) {
   const [one, ...others] = await all(cluster.nodes, ({ url }) => report(url, pair[0]))
   assert.deepEqual(await all(cluster.nodes, replicaFaults), [[], [], []])
   for (const other of others) assert.deepEqual(other, one)
-  const { battle_messages: messages, final_state: { $record: record, sequenceId, ...state } } = one
+  const { battle_messages: messages, final_state: { sequenceId, ...state } } = one
+  // The comparison with the rules' view below also shows that the public report lacks the record.
+  const record = await cluster.nodes[0].operate('battle', 'export', one.id, '--output', '-')
   const { told, last } = await replayed(source, record)
   assert.deepEqual([state, sequenceId], [last, told.length - 1])
   const said = ({ type, data }) => [type, data]
