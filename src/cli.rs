@@ -20,6 +20,7 @@ use serverv2_node::server::telemetry;
 
 mod advice;
 mod any_node;
+mod backup;
 mod ban;
 mod certs;
 mod cluster;
@@ -29,6 +30,7 @@ mod dev_cluster;
 mod drain;
 mod erasure;
 mod export;
+mod files;
 mod inspect;
 mod lifecycle;
 mod operate;
@@ -142,8 +144,8 @@ fn run(matches: &ArgMatches) -> ExitCode {
         Some(("console", flags)) => operate::command("console", flags, console::console),
         Some(("drain", flags)) => operate::command("drain", flags, drain::drain),
         Some(("ready", flags)) => operate::command("ready", flags, ready::ready),
-        Some(("backup", flags)) => operate::command("backup", flags, lifecycle::backup),
-        Some(("restore", flags)) => lifecycle::restore(flags),
+        Some(("backup", flags)) => operate::command("backup", flags, backup::backup),
+        Some(("restore", flags)) => backup::restore(flags),
         Some(("rules", flags)) => rules::run(flags),
         _ => unreachable!("a subcommand is required, and all are handled"),
     }
@@ -185,8 +187,8 @@ fn command() -> Command {
         .subcommand(operate::with_target(console::command()))
         .subcommand(operate::with_target(drain::command()))
         .subcommand(operate::with_target(ready::command()))
-        .subcommand(lifecycle::backup_command())
-        .subcommand(lifecycle::restore_command())
+        .subcommand(backup::backup_command())
+        .subcommand(backup::restore_command())
         .subcommand(certs::command())
         .subcommand(settings::command())
         .subcommands(shell::commands())

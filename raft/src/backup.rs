@@ -107,20 +107,23 @@ impl Backup {
     /// Starts a backup of everything that this node has applied.
     pub(crate) async fn start(node: Arc<RaftNode>) -> Result<Self, BackupError> {
         let deadline = Instant::now() + START_TIMEOUT;
+        let wanted = node.read(|_, _| ()).index;
         // Run on the consensus runtime, whose timers openraft uses.
         let handle = node.handle.clone();
-        let starting =
-            handle.spawn(async move { Self::start_with_deadline(&node, deadline).await });
+        let starting = handle.spawn(async move { Self::start_at(&node, wanted, deadline).await });
         starting.await.map_err(|_| BackupError::Stopped)?
     }
 
-    async fn start_with_deadline(node: &RaftNode, deadline: Instant) -> Result<Self, BackupError> {
+    async fn start_at(
+        node: &RaftNode,
+        wanted: u64,
+        deadline: Instant,
+    ) -> Result<Self, BackupError> {
         let stores = node.stores.upgrade().ok_or(BackupError::Stopped)?;
-        let wanted = node.shared_state.read().applied.map_or(0, |applied| applied.index);
         let mut requested_at: Option<Instant> = None;
         loop {
             if stores.snapshots.position() >= wanted {
-                if let Some((meta, outgoing)) = open_snapshot(&stores)? {
+                if let Some((meta, outgoing)) = open_snapshot(&stores).await? {
                     return Ok(Self::new(node, &meta, outgoing));
                 }
             } else if requested_at.is_none_or(|at| at.elapsed() > SNAPSHOT_RETRY_DELAY) {
@@ -177,13 +180,13 @@ impl Backup {
 }
 
 /// Opens the current snapshot for reading. Returns `None` if it is not available now.
-fn open_snapshot(
+async fn open_snapshot(
     stores: &Arc<Stores>,
 ) -> Result<Option<(SnapshotMeta, OutgoingSnapshot)>, StorageError> {
     let Some(file) = stores.snapshots.current() else { return Ok(None) };
     let meta = codec::decode_snapshot_meta(file.meta()).map_err(StorageError::Corrupt)?;
     let position = meta.last_log_id.map_or(0, |last| last.index);
-    match OutgoingSnapshot::read(stores, &file, position) {
+    match OutgoingSnapshot::read(Arc::clone(stores), file, position).await {
         Ok(outgoing) => Ok(Some((meta, outgoing))),
         Err(StorageError::Stopped(reason)) => {
             tracing::debug!(why = reason, "cannot start the backup yet");

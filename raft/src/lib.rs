@@ -19,8 +19,9 @@
 //! nothing about client sockets, HTTP or Redis.
 //!
 //! Threads: openraft and all asynchronous code here run on a dedicated runtime, so that a busy gateway cannot delay a
-//! heartbeat. The log writer (in `storage`) and the applier each have their own thread. An entry with only a few
-//! battle inputs is applied inline, on openraft's task, because it reads no records and takes little time.
+//! heartbeat. That runtime never waits for the disk or the state's lock (`state/consensus_thread.rs`). The log writer
+//! (in `storage`) and the applier each have their own thread. An entry with only a few battle inputs is applied inline,
+//! on openraft's task, if the lock is free and the entry needs no records.
 //!
 //! The modules are layered. Each only uses those above it in this list.
 //!

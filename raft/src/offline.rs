@@ -52,9 +52,12 @@ pub enum OfflineError {
     /// The directory's node was never in a cluster.
     #[error("this node was never in a cluster, so there is nothing to recover: start it normally")]
     NoCluster,
-    /// The backup cannot be restored. The directory was not modified.
-    #[error("cannot restore the backup {0}: {1}; use a complete file created by `serverv2 backup`")]
-    Backup(std::path::PathBuf, String),
+    /// The backup is unreadable or damaged.
+    #[error("{0}")]
+    Backup(String),
+    /// The backup's contents could not be stored.
+    #[error("write {0}: {1}; check the disk and its free space, and restore again")]
+    Write(std::path::PathBuf, String),
 }
 
 /// Submits a write to the Raft log and waits until it is durable.

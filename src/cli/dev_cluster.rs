@@ -54,6 +54,10 @@ pub(super) enum DevClusterError {
     NotReady(u64, String),
     #[error("graceful shutdown was cut short: no acknowledged data is lost")]
     ShutdownTimeout,
+    #[error(
+        "each node reads the settings itself, so --config needs a file instead of standard input"
+    )]
+    StandardInput,
 }
 
 /// Settings that the parent sets per node. They are passed as flags, which override all other sources.
@@ -74,6 +78,9 @@ pub(super) fn serve(
     given: &ParentArgs,
     nodes: u16,
 ) -> Result<(), DevClusterError> {
+    if given.file.as_deref().is_some_and(serverv2_base::text::file::is_standard_stream) {
+        return Err(DevClusterError::StandardInput);
+    }
     let runtime = tokio::runtime::Builder::new_current_thread()
         .enable_all()
         .build()

@@ -1,9 +1,6 @@
 //! `serverv2 erasure`: shows the progress of erasures, scrubs the nodes' files, and exports and applies the list of
 //! erased players.
 
-use std::fs::{self, OpenOptions};
-use std::io::{self, Write as _};
-use std::os::unix::fs::OpenOptionsExt as _;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
@@ -17,7 +14,7 @@ use serverv2_node::rest::parse_erasures;
 use tokio::time::{Instant, sleep};
 
 use super::confirm;
-use super::lifecycle::file_arg;
+use super::files::{Existing, OutputFile, file_arg, output_name};
 use super::operate::{Target, is_json, print_success, with_target};
 
 const TO: &str = "TO";
@@ -27,8 +24,16 @@ const REQUEST_HASHES: usize = 20_000;
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 pub(super) fn command() -> Command {
-    let to = file_arg(TO, "to", "File to create. An existing file is not overwritten.");
-    let from = file_arg(FROM, "from", "File with one hash or player id per line.");
+    let to = file_arg(
+        TO,
+        "to",
+        "File to create, or - for standard output. An existing file is not overwritten.",
+    );
+    let from = file_arg(
+        FROM,
+        "from",
+        "File with one hash or player id per line, or - for standard input.",
+    );
     let verbs = [
         Command::new("status").about(
             "Show unfinished erasures, and the nodes whose files may still contain erased data",
@@ -56,7 +61,7 @@ pub(super) async fn run(
     let file = |id: &str| flags.get_one::<PathBuf>(id).cloned().unwrap_or_default();
     let message = match verb {
         "scrub" => scrub(target).await?,
-        "export" => export(target, &file(TO)).await?,
+        "export" => return export(target, flags, &file(TO)).await,
         "apply" => apply(target, flags, &file(FROM)).await?,
         _ => {
             let status = status(target).await?;
@@ -130,7 +135,7 @@ async fn scrub(target: &Target) -> Result<String, ControlError> {
     Ok("all nodes have removed the erased data from their files".to_owned())
 }
 
-async fn export(target: &Target, to: &Path) -> Result<String, ControlError> {
+async fn export(target: &Target, flags: &ArgMatches, to: &Path) -> Result<(), ControlError> {
     let mut node = target.node().await?;
     let mut hashes: Vec<String> = Vec::new();
     loop {
@@ -142,17 +147,9 @@ async fn export(target: &Target, to: &Path) -> Result<String, ControlError> {
         }
         hashes.extend(page);
     }
-    let failed =
-        |error: io::Error| ControlError::Failed(format!("write {}: {error}", to.display()));
-    let mut file =
-        OpenOptions::new().write(true).create_new(true).mode(0o600).open(to).map_err(failed)?;
     let text = format!("# SHA-256 hashes of the ids of erased players\n{}\n", hashes.join("\n"));
-    if let Err(error) = file.write_all(text.as_bytes()).and_then(|()| file.sync_all()) {
-        // A partial file could be mistaken for a complete one.
-        let _ = fs::remove_file(to);
-        return Err(failed(error));
-    }
-    Ok(format!("{}: {} erased players", to.display(), hashes.len()))
+    let message = format!("{}: {} erased players", output_name(to), hashes.len());
+    OutputFile::create(to, Existing::Keep)?.finish_with(&text, flags, &message)
 }
 
 async fn apply(target: &Target, flags: &ArgMatches, from: &Path) -> Result<String, ControlError> {

@@ -5,10 +5,10 @@ use std::path::PathBuf;
 use clap::{Arg, ArgMatches, Command, value_parser};
 use hyper::Method;
 use serde_json::Value as Json;
-use serverv2_base::system::output::print;
 use serverv2_battle::recording::RECORD_KEY;
 use serverv2_node::control::client::ControlError;
 
+use super::files::{Existing, OutputFile, output_name};
 use super::operate::Target;
 
 const OUTPUT: &str = "OUTPUT";
@@ -20,7 +20,7 @@ pub(super) fn command(id: Arg) -> Command {
         .short('o')
         .value_name("FILE")
         .value_parser(value_parser!(PathBuf))
-        .help("Output file.\n[default: the battle's id with .json]");
+        .help("Output file, or - for standard output.\n[default: the battle's id with .json]");
     Command::new("export")
         .about("Export a scripted battle for `serverv2 rules replay`")
         .args([id, output])
@@ -53,13 +53,14 @@ pub(super) async fn run(
     let id = battle["battleId"].as_str().unwrap_or("battle");
     let file = flags.get_one::<PathBuf>(OUTPUT).cloned();
     let file = file.unwrap_or_else(|| PathBuf::from(format!("{id}.json")));
-    let written = std::fs::write(&file, format!("{record}\n"));
-    written.map_err(|error| {
-        ControlError::Failed(format!("cannot write {}: {error}", file.display()))
-    })?;
-    let file = file.display();
-    print(&format!(
-        "written to {file}\nstep through it with: serverv2 rules replay {file} --rules DIR"
-    ));
-    Ok(())
+    let message = format!(
+        "written to {}\nstep through it with: serverv2 rules replay {} --rules DIR",
+        output_name(&file),
+        file.display()
+    );
+    OutputFile::create(&file, Existing::Replace)?.finish_with(
+        &format!("{record}\n"),
+        flags,
+        &message,
+    )
 }

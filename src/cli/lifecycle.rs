@@ -1,75 +1,21 @@
-//! The `backup` and `restore` commands, and the `cluster` subcommands `recover`, `upgrade` and `activate-pack`.
+//! The `cluster` subcommands `recover`, `upgrade` and `activate-pack`.
 //!
-//! `recover` and `restore` work offline. The data directory's lock prevents them from running while a node uses it.
+//! `recover` works offline. The data directory's lock prevents it from running while a node uses the directory.
 
-use std::collections::BTreeMap;
-use std::fs::{self, OpenOptions};
-use std::os::unix::fs::OpenOptionsExt as _;
-use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
-use clap::{Arg, ArgAction, ArgMatches, Command, value_parser};
+use clap::{Arg, ArgAction, ArgMatches, Command};
 use hyper::Method;
-use serverv2_base::system::output::print_error;
-use serverv2_base::text::time::iso_timestamp;
-use serverv2_machine::{NodeId, WallTime};
 use serverv2_node::control::client::ControlError;
-use serverv2_node::control::space::SparingWriter;
 use serverv2_node::control::{ActivatePackRequest, ActivePack, LevelsState};
-use serverv2_node::rest::apply_erasures_at_start;
-use serverv2_raft::{BackupMetadata, DataDirStatus};
+use serverv2_raft::DataDirStatus;
 
 use super::BAD_SETTINGS;
 use super::confirm::{ask, yes_flag};
 use super::operate::{self, Target, failed, print_success};
-use super::progress::Progress;
 
-const TO: &str = "TO";
-const FROM: &str = "FROM";
-const NODE_ID: &str = "NODE_ID";
-const PEERS: &str = "PEERS";
-const ERASURES: &str = "ERASURES";
 const PACK: &str = "PACK";
 const LOSE_THE_OTHERS: &str = "LOSE_THE_OTHERS";
-
-pub(super) fn file_arg(id: &'static str, flag: &'static str, help: &'static str) -> Arg {
-    Arg::new(id)
-        .long(flag)
-        .value_name("FILE")
-        .required(true)
-        .value_parser(value_parser!(PathBuf))
-        .help(help)
-}
-
-pub(super) fn backup_command() -> Command {
-    let to = file_arg(TO, "to", "File to create. An existing file is not overwritten.");
-    operate::with_target(
-        Command::new("backup")
-            .about("Back up the whole state of a running cluster to one file, through any of its nodes")
-            .arg(to),
-    )
-}
-
-pub(super) fn restore_command() -> Command {
-    let from = file_arg(FROM, "from", "Backup file to restore.");
-    let node = Arg::new(NODE_ID)
-        .long("node-id")
-        .value_name("NUMBER")
-        .help("Id of the node that will use the data directory.\n[env: NODE_ID] [default: 1]");
-    let peers = Arg::new(PEERS)
-        .long("peers")
-        .value_name("LIST")
-        .help(
-            "Peer list that the node will be started with. It gives the node's own peer address.\n[env: PEERS]",
-        );
-    let help = "List from `serverv2 erasure export`. The node erases these players before it serves clients.";
-    let erasures = file_arg(ERASURES, "erasures", help).required(false);
-    operate::with_dir(
-        Command::new("restore")
-            .about("Restore a backup into a new data directory, as the first node of a new cluster")
-            .args([from, erasures, node, peers]),
-    )
-}
 
 /// Returns the `serverv2 cluster` subcommands defined in this module.
 pub(super) fn cluster_commands() -> [Command; 3] {
@@ -157,130 +103,6 @@ async fn activate_pack(target: &Target, flags: &ArgMatches) -> Result<(), Contro
     Ok(())
 }
 
-pub(super) async fn backup(target: &Target, flags: &ArgMatches) -> Result<(), ControlError> {
-    let to = flags.get_one::<PathBuf>(TO).cloned().unwrap_or_default();
-    let failed = |error: &dyn std::fmt::Display| {
-        ControlError::Failed(format!(
-            "write {}: {error}; check the directory, its permissions and its free space, or choose another file \
-             with --to",
-            to.display()
-        ))
-    };
-    if to.exists() {
-        let text = format!(
-            "write {}: the file already exists and was left unchanged: choose another file",
-            to.display()
-        );
-        return Err(ControlError::Failed(text));
-    }
-    let mut node = target.node().await?;
-    // The temporary file is in the target's directory so that it can be hard-linked. The pid keeps concurrent backups
-    // apart.
-    let mut unfinished = to.clone().into_os_string();
-    unfinished.push(format!(".{}.unfinished", std::process::id()));
-    let unfinished = TempFile(PathBuf::from(unfinished));
-    let mut open = OpenOptions::new();
-    open.write(true).create_new(true).mode(0o600);
-    let file = open.open(&unfinished.0).map_err(|error| failed(&error))?;
-    let mut writer = SparingWriter::new(&file, target.dir()).map_err(|error| failed(&error))?;
-    let progress = Progress::new("backup");
-    let on_progress = |bytes| progress.update(bytes, None);
-    node.download("/v1/backup", &mut writer, target.timeout, on_progress).await?;
-    drop(progress);
-    file.sync_all().map_err(|error| failed(&error))?;
-    let metadata = serverv2_raft::check_backup(&unfinished.0).map_err(|error| failed(&error))?;
-    // Unlike a rename, this fails if the target was created in the meantime.
-    fs::hard_link(&unfinished.0, &to).map_err(|error| failed(&error))?;
-    drop(unfinished);
-    let dir = to.parent().filter(|it| !it.as_os_str().is_empty()).unwrap_or_else(|| Path::new("."));
-    fs::File::open(dir).and_then(|it| it.sync_all()).map_err(|error| failed(&error))?;
-    let bytes = file.metadata().map(|it| it.len()).unwrap_or_default();
-    print_success(
-        flags,
-        &format!("{}: {}, {bytes} bytes", to.display(), describe_backup(&metadata)),
-    );
-    Ok(())
-}
-
-/// A temporary file that is deleted on drop.
-struct TempFile(PathBuf);
-
-impl Drop for TempFile {
-    fn drop(&mut self) {
-        // If this fails, the `.unfinished` suffix shows that the file is safe to delete.
-        let _ = fs::remove_file(&self.0);
-    }
-}
-
-fn describe_backup(metadata: &BackupMetadata) -> String {
-    let BackupMetadata { cluster_name, node, index, level, wall_ms, .. } = metadata;
-    let when = iso_timestamp(WallTime(*wall_ms));
-    format!(
-        "cluster {cluster_name:?} as of {when} (node {node}, index {index}, feature level {level})"
-    )
-}
-
-pub(super) fn restore(flags: &ArgMatches) -> ExitCode {
-    let settings = match operate::settings(flags, &[operate::DATA_DIR, NODE_ID, PEERS]) {
-        Ok((settings, _)) => settings,
-        Err(bad) => return super::reject_settings(&bad),
-    };
-    let from = flags.get_one::<PathBuf>(FROM).cloned().unwrap_or_default();
-    let (node, dir) = (settings.node_id, settings.data_dir);
-    let address = match address_of(node, &settings.peers) {
-        Ok(address) => address,
-        Err(why) => {
-            print_error(&format!("serverv2 restore: {why}"));
-            return ExitCode::from(BAD_SETTINGS);
-        }
-    };
-    let list = flags.get_one::<PathBuf>(ERASURES).map(|file| super::erasure::read_list(file));
-    let list = match list.transpose() {
-        Ok(list) => list,
-        Err(error) => return failed("restore", flags, &error),
-    };
-    let progress = Progress::new("restore");
-    let on_progress = |done, total| progress.update(done, Some(total));
-    let restored = serverv2_raft::restore(&from, &dir, NodeId(node), &address, &on_progress);
-    drop(progress);
-    match restored {
-        Ok(metadata) => {
-            if let Some(Err(error)) = list.map(|list| apply_erasures_at_start(&dir, &list)) {
-                let text = format!(
-                    "store the list of erasures: {error}; delete {} and restore again",
-                    dir.display()
-                );
-                return failed("restore", flags, &text);
-            }
-            print_success(
-                flags,
-                &format!(
-                    "{} is the data directory of node {node}, the only node of a new cluster: {}",
-                    dir.display(),
-                    describe_backup(&metadata)
-                ),
-            );
-            ExitCode::SUCCESS
-        }
-        Err(error) => failed("restore", flags, &error),
-    }
-}
-
-/// Returns the node's address from the peer list, or an empty string if the list is empty.
-fn address_of(node: u64, peers: &BTreeMap<u64, String>) -> Result<String, String> {
-    match peers.get(&node) {
-        Some(address) => Ok(address.clone()),
-        None if peers.is_empty() => Ok(String::new()),
-        None => {
-            let listed: Vec<_> = peers.iter().map(|(id, at)| format!("{id}={at}")).collect();
-            Err(format!(
-                "PEERS lists no node {node}: {}. Correct the list, or set the node id with --node-id",
-                listed.join(",")
-            ))
-        }
-    }
-}
-
 fn recover(flags: &ArgMatches) -> ExitCode {
     let dir = match operate::dir(flags) {
         Ok(dir) => dir,
@@ -339,17 +161,4 @@ fn print_status(flags: &ArgMatches, when: &str, status: &DataDirStatus) {
             members.join(" "),
         ),
     );
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn own_address_comes_from_peer_list() {
-        assert_eq!(address_of(2, &BTreeMap::new()), Ok(String::new()));
-        let peers = BTreeMap::from([(1, "a:1".to_owned()), (2, "b:2".to_owned())]);
-        assert_eq!(address_of(2, &peers), Ok("b:2".to_owned()));
-        assert!(address_of(3, &peers).is_err());
-    }
 }

@@ -190,8 +190,14 @@ pub(super) fn is_json(flags: &ArgMatches) -> bool {
 
 /// Prints a success message.
 pub(super) fn print_success(flags: &ArgMatches, message: &str) {
+    print_success_to(flags, message, false);
+}
+
+/// Prints a success message to standard output or standard error.
+pub(super) fn print_success_to(flags: &ArgMatches, message: &str, is_stderr: bool) {
+    let print = if is_stderr { print_error } else { print };
     if is_json(flags) {
-        print_json(&serde_json::json!({"success": true, "message": message}));
+        print(&json_line(&serde_json::json!({"success": true, "message": message})));
     } else {
         print(message);
     }

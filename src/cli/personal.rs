@@ -1,7 +1,5 @@
 //! `serverv2 player export|erase`: exports or erases a player's personal data.
 
-use std::fs::OpenOptions;
-use std::io::Write as _;
 use std::path::PathBuf;
 
 use clap::{Arg, ArgMatches, Command, value_parser};
@@ -10,7 +8,8 @@ use serverv2_base::system::output::print;
 use serverv2_node::control::client::ControlError;
 use serverv2_node::operator::{EraseResult, PlayerDetails};
 
-use super::operate::{Target, is_json, print_json, print_success, with_target};
+use super::files::{Existing, OutputFile, output_name};
+use super::operate::{Target, is_json, print_json, with_target};
 use super::{confirm, player};
 
 const OUTPUT: &str = "OUTPUT";
@@ -22,7 +21,7 @@ pub(super) fn commands(player: &[Arg]) -> [Command; 2] {
         .short('o')
         .value_name("FILE")
         .value_parser(value_parser!(PathBuf))
-        .help("Output file. An existing file is not overwritten.\n[default: the player's id followed by .json]");
+        .help("Output file, or - for standard output. An existing file is not overwritten.\n[default: the player's id followed by .json]");
     let yes = confirm::yes_flag().help(
         "Confirm the erasure. Without this flag, the command asks on a terminal, and otherwise only shows which \
          player would be erased.",
@@ -49,24 +48,10 @@ pub(super) async fn export(target: &Target, flags: &ArgMatches) -> Result<(), Co
     let player: PlayerDetails = target.request(flags, Method::GET, &path, &()).await?;
     let file = flags.get_one::<PathBuf>(OUTPUT).cloned();
     let file = file.unwrap_or_else(|| PathBuf::from(format!("{}.json", player.player_id)));
-    let failed =
-        |error: std::io::Error| ControlError::Failed(format!("write {}: {error}", file.display()));
-    let mut options = OpenOptions::new();
-    options.write(true).create_new(true);
-    #[cfg(unix)]
-    std::os::unix::fs::OpenOptionsExt::mode(&mut options, 0o600);
-    let mut output_file = options.open(&file).map_err(failed)?;
     let path = format!("/v1/players/{}/data", player::reference(flags, &player.player_id));
-    let downloaded =
-        target.node().await?.download(&path, &mut output_file, target.timeout, |_| ()).await;
-    let downloaded = downloaded.and_then(|()| output_file.flush().map_err(failed));
-    if let Err(error) = downloaded {
-        // A partial file could be mistaken for a complete one.
-        let _ = std::fs::remove_file(&file);
-        return Err(error);
-    }
-    print_success(flags, &format!("written to {}", file.display()));
-    Ok(())
+    let mut output = OutputFile::create(&file, Existing::Keep)?;
+    target.node().await?.download(&path, &mut output, target.timeout, |_| ()).await?;
+    output.finish(flags, &format!("written to {}", output_name(&file)))
 }
 
 /// Erases the player. Without `--yes` or a confirmation, only reports which player would be erased.

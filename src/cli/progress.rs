@@ -1,7 +1,7 @@
 //! A progress line that is redrawn in place on a terminal. Nothing is printed if standard error is not a terminal, to
 //! keep logs clean.
 
-use std::io::IsTerminal as _;
+use std::io::{self, IsTerminal as _, Read};
 use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
@@ -27,6 +27,11 @@ impl Progress {
         Self { label, started: Instant::now(), last_drawn: is_terminal.then(Mutex::default) }
     }
 
+    /// Returns a reader that reports how much of the input was read.
+    pub(super) fn reader(self, input: impl Read, total: Option<u64>) -> impl Read {
+        ProgressReader { input, done: 0, total, progress: self }
+    }
+
     /// Reports the number of bytes done, and the total if it is known.
     pub(super) fn update(&self, done: u64, total: Option<u64>) {
         let Some(last_drawn) = &self.last_drawn else { return };
@@ -40,6 +45,22 @@ impl Progress {
                 true,
             );
         }
+    }
+}
+
+struct ProgressReader<R> {
+    input: R,
+    done: u64,
+    total: Option<u64>,
+    progress: Progress,
+}
+
+impl<R: Read> Read for ProgressReader<R> {
+    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
+        let read = self.input.read(buffer)?;
+        self.done += read as u64;
+        self.progress.update(self.done, self.total);
+        Ok(read)
     }
 }
 

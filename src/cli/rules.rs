@@ -56,7 +56,7 @@ pub(super) fn command() -> Command {
             Command::new("replay")
                 .about("Step through a failed or exported battle, and continue playing from any choice")
                 .args([
-                    path(FILE, "The recorded battle.").required(true),
+                    path(FILE, "The recorded battle, or - for standard input.").required(true),
                     path(
                         RULES,
                         "Directory of the rules.\n[default: the directory of the battle file, or the current directory]",
@@ -70,7 +70,7 @@ pub(super) fn command() -> Command {
                 .about("Replay recorded battles with new rules before activating them")
                 .args([
                     rules(),
-                    path(AGAINST, "A recorded battle, or a directory of recorded battles.")
+                    path(AGAINST, "A recorded battle, a directory of recorded battles, or - for standard input.")
                         .long("against")
                         .required(true),
                     path(BEFORE, "The rules that the battles were played with. If given, differences are also reported.")

@@ -1,6 +1,7 @@
 //! Cluster lifecycle tests: backup and restore, recovery from one surviving node, and rolling upgrades.
 
 mod backup;
+mod files;
 mod mixed;
 mod packs;
 mod recovery;

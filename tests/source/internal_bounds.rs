@@ -24,6 +24,8 @@ pub(super) const BOUNDS: &[(&str, &str)] = &[
     ("CODE_TTL_MS", "the lifetime of a code"),
     ("CODE_WINDOW_MS", "the window in which codes are counted"),
     ("BANS_SWEPT_MAX", "the next ban sweeps the rest"),
+    ("LOGINS_SWEPT_MAX", "the next login or tick sweeps the rest"),
+    ("LOGINS_TICK_MAX", "the next tick continues the work"),
     ("EXPIRY_WORK_MAX", "the next command continues the work"),
     ("RATING_HISTORY_MAX", "derived from battles"),
     ("RATINGS_SYNCED_MAX", "only in the server's own commands"),

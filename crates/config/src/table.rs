@@ -277,7 +277,8 @@ const CORE: &[Setting] = &[
          whose process has died is replaced immediately."),
     row("RAFT_SNAPSHOT_ENTRIES", "raft-snapshot-entries", RAFT, Always("50000"),
         number("", 100, 10_000_000, |s, n| s.raft_snapshot_entries = n),
-        "Maximum number of Raft log entries between snapshots."),
+        "Number of Raft log entries after which a snapshot is due. It waits for this node's turn, for at most as many \
+         entries again."),
     row("RAFT_KEEP_ENTRIES", "raft-keep-entries", RAFT, Always("100000"),
         number("", 100, 100_000_000, |s, n| s.raft_keep_entries = n),
         "Number of Raft log entries retained before the latest snapshot, for lagging nodes."),

@@ -14,16 +14,20 @@ pub(crate) struct BackupReader<R> {
     file: R,
     /// The backup's metadata.
     pub(crate) metadata: BackupMetadata,
+    /// Checksum of all chunks so far.
+    hash: crc32fast::Hasher,
+    records: u64,
     ended: bool,
 }
 
 impl<R: Read> BackupReader<R> {
     /// Reads the header. Returns an error if the file is not a backup that this build can restore.
     pub(crate) fn open(mut file: R) -> Result<Self, String> {
-        let magic: [u8; 8] =
-            read_array(&mut file).map_err(|_| "the file is not a backup of this server")?;
-        if &magic != MAGIC {
-            return Err("the file is not a backup of this server".to_owned());
+        let mut magic = Vec::new();
+        let read = (&mut file).take(MAGIC.len() as u64).read_to_end(&mut magic);
+        read.map_err(|error| error.to_string())?;
+        if magic != MAGIC {
+            return Err(explain_other_file(&magic));
         }
         let format = u32::from_be_bytes(read_array(&mut file)?);
         if format > FORMAT {
@@ -48,21 +52,47 @@ impl<R: Read> BackupReader<R> {
         if metadata.machine_bytes > MACHINE_BYTES_MAX || metadata.index == 0 {
             return Err(corrupt("invalid metadata"));
         }
-        Ok(Self { file, metadata, ended: false })
+        Ok(Self { file, metadata, hash: crc32fast::Hasher::new(), records: 0, ended: false })
     }
 
-    /// Returns the next part as a peer would send it, or `None` after the end. Data after the trailer is an error.
-    pub(crate) fn next(&mut self) -> Result<Option<SnapshotPart>, String> {
+    /// Reads the state machine's snapshot, which comes first. Returns it both encoded and decoded.
+    pub(crate) fn machine(&mut self) -> Result<(Vec<u8>, Snapshot), String> {
+        let mut bytes = Vec::new();
+        while (bytes.len() as u64) < self.metadata.machine_bytes
+            && let Some(chunk) = self.chunk()?
+        {
+            bytes.extend_from_slice(&chunk);
+        }
+        // The snapshot ends on a chunk boundary.
+        if bytes.len() as u64 != self.metadata.machine_bytes {
+            return Err(corrupt("the state machine snapshot has the wrong size"));
+        }
+        let snapshot = Snapshot::decode(&bytes).map_err(|error| error.to_string())?;
+        Ok((bytes, snapshot))
+    }
+
+    /// Returns the next records as a peer would send them, or `None` after the end. Data after the trailer is an error.
+    pub(crate) fn records(&mut self) -> Result<Option<SnapshotPart>, String> {
         if self.ended {
             return Ok(None);
         }
-        let length = u32::from_be_bytes(read_array(&mut self.file)?);
-        if length > 0 {
-            return read_chunk(&mut self.file, length, CHUNK_BYTES_MAX)
-                .map(|bytes| Some(SnapshotPart::Chunk(bytes)));
+        if let Some(chunk) = self.chunk()? {
+            let mut bytes = &chunk[..];
+            while let Some((key, _)) =
+                snapshot_format::read_record(&mut bytes).map_err(|error| error.to_string())?
+            {
+                if !(1..=serverv2_storage::RECORD_KEY_MAX).contains(&key.len()) {
+                    return Err(corrupt("invalid record key"));
+                }
+                self.records += 1;
+            }
+            return Ok(Some(SnapshotPart::Chunk(chunk)));
         }
         let crc = u32::from_be_bytes(read_array(&mut self.file)?);
         let records = u64::from_be_bytes(read_array(&mut self.file)?);
+        if crc != self.hash.clone().finalize() || records != self.records {
+            return Err(corrupt("the overall checksum or record count does not match"));
+        }
         match self.file.read(&mut [0]) {
             Ok(0) => {}
             Ok(_) => return Err(corrupt("unexpected data after the end")),
@@ -72,44 +102,39 @@ impl<R: Read> BackupReader<R> {
         Ok(Some(SnapshotPart::End { crc, records }))
     }
 
-    /// Verifies the whole file. Only the state machine's snapshot is buffered, in order to decode it.
+    /// Returns the next chunk, or `None` if the trailer follows.
+    fn chunk(&mut self) -> Result<Option<Vec<u8>>, String> {
+        let length = u32::from_be_bytes(read_array(&mut self.file)?);
+        if length == 0 {
+            return Ok(None);
+        }
+        let bytes = read_chunk(&mut self.file, length, CHUNK_BYTES_MAX)?;
+        self.hash.update(&bytes);
+        Ok(Some(bytes))
+    }
+
+    /// Verifies the whole file.
     pub(crate) fn check(mut self) -> Result<BackupMetadata, String> {
-        let (mut hash, mut count) = (crc32fast::Hasher::new(), 0);
-        let mut machine = Vec::new();
-        let wanted =
-            usize::try_from(self.metadata.machine_bytes).map_err(|_| corrupt("invalid length"))?;
-        while let Some(part) = self.next()? {
-            match part {
-                SnapshotPart::Chunk(bytes) => {
-                    hash.update(&bytes);
-                    // The snapshot ends on a chunk boundary.
-                    if machine.len() < wanted {
-                        machine.extend_from_slice(&bytes);
-                        continue;
-                    }
-                    let mut bytes = &bytes[..];
-                    while let Some((key, _)) = snapshot_format::read_record(&mut bytes)
-                        .map_err(|error| error.to_string())?
-                    {
-                        if !(1..=serverv2_storage::RECORD_KEY_MAX).contains(&key.len()) {
-                            return Err(corrupt("invalid record key"));
-                        }
-                        count += 1;
-                    }
-                }
-                SnapshotPart::End { crc, records } => {
-                    if crc != hash.clone().finalize() || records != count {
-                        return Err(corrupt("the overall checksum or record count does not match"));
-                    }
-                }
-            }
-        }
-        if machine.len() != wanted {
-            return Err(corrupt("the state machine snapshot has the wrong size"));
-        }
-        Snapshot::decode(&machine).map_err(|error| error.to_string())?;
+        self.machine()?;
+        while self.records()?.is_some() {}
         Ok(self.metadata)
     }
+}
+
+/// Explains why a file that starts with these bytes is not a backup.
+fn explain_other_file(start: &[u8]) -> String {
+    let program = match start {
+        [] => return "the file is empty: check the command that created it".to_owned(),
+        [0x1f, 0x8b, ..] => "gzip",
+        [0x28, 0xb5, 0x2f, 0xfd, ..] => "zstd",
+        [0xfd, b'7', b'z', b'X', b'Z', ..] => "xz",
+        [b'B', b'Z', b'h', ..] => "bzip2",
+        _ => {
+            return "the file is not a backup of this server: use one from `serverv2 backup`"
+                .to_owned();
+        }
+    };
+    format!("the file is compressed: use `{program} -dc FILE | serverv2 restore --from -`")
 }
 
 fn read_array<const N: usize>(file: &mut impl Read) -> Result<[u8; N], String> {
@@ -134,12 +159,13 @@ fn read_chunk(file: &mut impl Read, length: u32, max: u32) -> Result<Vec<u8>, St
 
 fn read_error(error: &io::Error) -> String {
     if error.kind() == io::ErrorKind::UnexpectedEof {
-        "unexpected end of file: the backup is truncated or was never finished".to_owned()
+        "unexpected end of file: the backup is truncated or was never finished; use another one"
+            .to_owned()
     } else {
         error.to_string()
     }
 }
 
 fn corrupt(detail: &str) -> String {
-    format!("the file is corrupt: {detail}")
+    format!("the file is corrupt: {detail}; use another backup")
 }

@@ -101,7 +101,8 @@ fn newer_format_newer_level_and_foreign_file_get_specific_errors() {
     let error = check(&file(|metadata| metadata.level = 99, 64)).unwrap_err();
     assert!(error.contains("feature level 99"), "{error}");
     for foreign in [&b"SV2SNAP1 and so on"[..], b"", b"x"] {
-        assert_eq!(check(foreign).unwrap_err(), "the file is not a backup of this server");
+        let cause = if foreign.is_empty() { "is empty" } else { "is not a backup of this server" };
+        assert!(check(foreign).unwrap_err().contains(cause));
     }
     for machine_bytes in [0, 1, u64::MAX] {
         assert!(check(&file(|metadata| metadata.machine_bytes = machine_bytes, 64)).is_err());

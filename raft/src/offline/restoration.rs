@@ -4,9 +4,9 @@
 //! empty Raft log that continues after the backup's index. This node is the only member.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::fs::File;
+use std::fs;
 use std::io::{self, BufReader, Read};
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use openraft::vote::leader_id_adv::LeaderId;
@@ -28,46 +28,64 @@ const BUFFER_BYTES: usize = 256 * 1024;
 /// Maximum number of chunks queued between the file reader and the directory writer.
 const QUEUED_CHUNKS_MAX: usize = 4;
 
-/// Progress callback. Receives the bytes done and the total.
-type ProgressFn<'a> = &'a (dyn Fn(u64, u64) + Sync);
-
-/// File reader that reports its progress.
-struct ProgressReader<'a> {
-    file: File,
-    /// Bytes read so far and the total to read, across both passes.
-    done: u64,
-    total: u64,
-    on_progress: ProgressFn<'a>,
-}
-
-impl Read for ProgressReader<'_> {
-    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
-        let read = self.file.read(buffer)?;
-        self.done += read as u64;
-        (self.on_progress)(self.done, self.total);
-        Ok(read)
-    }
-}
-
 /// Reads a whole backup, verifies its integrity and returns its metadata.
-pub fn check_backup(file: &Path) -> Result<BackupMetadata, OfflineError> {
-    open(file, 0, &|_, _| {})?.check().map_err(|reason| OfflineError::Backup(file.into(), reason))
+pub fn check_backup(backup: impl Read) -> Result<BackupMetadata, String> {
+    BackupReader::open(BufReader::with_capacity(BUFFER_BYTES, backup))?.check()
 }
 
-/// Restores a backup into a new directory, for a node that peers reach at `address` (empty if it has no peers). The
-/// file is read twice, so that a damaged backup is rejected before the directory is created.
+/// Restores a backup into a new directory, for a node that peers reach at `address` (empty if it has no peers).
+/// `add_files` is the last step before a node may start on the directory.
+///
+/// The backup is read once, so it can come from a pipe. After a failure, the directory is as it was before.
 pub fn restore(
-    file: &Path,
+    backup: impl Read + Send,
     dir: &Path,
     node: NodeId,
     address: &str,
-    on_progress: ProgressFn<'_>,
+    add_files: impl FnOnce() -> io::Result<()>,
 ) -> Result<BackupMetadata, OfflineError> {
-    let metadata = open(file, 0, on_progress)?.check();
-    let metadata = metadata.map_err(|reason| OfflineError::Backup(file.into(), reason))?;
-    // A former member continues its incarnation numbers. Otherwise its requests would be treated as stale.
-    let boots = boot_count(file, node)?;
+    let reader = BackupReader::open(BufReader::with_capacity(BUFFER_BYTES, backup));
+    let mut reader = reader.map_err(OfflineError::Backup)?;
+    let machine = reader.machine().map_err(OfflineError::Backup)?;
+    let before = entries(dir);
     let data_dir = DataDir::begin_operation(dir, node.0, OfflineOperation::Restore)?;
+    let restored = fill(data_dir, reader, machine, node, address).and_then(|(stores, metadata)| {
+        add_files().map_err(|error| OfflineError::Write(dir.into(), error.to_string()))?;
+        stores.dir.finish()?;
+        Ok(metadata)
+    });
+    restored.inspect_err(|_| undo(dir, before.as_ref()))
+}
+
+/// Returns the paths in a directory, or `None` if it does not exist.
+fn entries(dir: &Path) -> Option<BTreeSet<PathBuf>> {
+    Some(fs::read_dir(dir).ok()?.flatten().map(|entry| entry.path()).collect())
+}
+
+/// Removes what a failed restore has created. The files go last, because one of them marks the directory as unfinished.
+fn undo(dir: &Path, before: Option<&BTreeSet<PathBuf>>) {
+    let mut created = entries(dir).unwrap_or_default();
+    created.retain(|path| before.is_none_or(|before| !before.contains(path)));
+    let (dirs, files): (Vec<_>, Vec<_>) = created.iter().partition(|path| path.is_dir());
+    let removed = dirs.into_iter().try_for_each(fs::remove_dir_all);
+    let removed = removed.and_then(|()| files.into_iter().try_for_each(fs::remove_file));
+    if removed.is_ok() && before.is_none() {
+        let _ = fs::remove_dir(dir);
+    }
+}
+
+/// Writes the backup's contents into the directory.
+fn fill(
+    data_dir: DataDir,
+    reader: BackupReader<impl Read + Send>,
+    (machine, snapshot): (Vec<u8>, Snapshot),
+    node: NodeId,
+    address: &str,
+) -> Result<(Arc<Stores>, BackupMetadata), OfflineError> {
+    let metadata = reader.metadata.clone();
+    // A former member continues its incarnation numbers. Otherwise its requests would be treated as stale.
+    let known = snapshot.restore().0.nodes().find(|it| it.id == node).map(|it| it.incarnation);
+    let boots = known.map_or(0, |incarnation| incarnation.0 >> INCARNATION_BITS);
     let (stores, _) = Stores::from_dir(data_dir, boots)?;
     let last = metadata.last();
     let meta = meta(
@@ -82,31 +100,13 @@ pub fn restore(
     let vote = codec::encode_vote(&Vote { leader_id, committed: false });
     write_durably(|done| log.save_vote(vote, done))?;
 
-    let ingested =
-        ingest(&stores, file, &metadata, &codec::encode_snapshot_meta(&meta), on_progress);
-    let ingested = ingested.map_err(|reason| OfflineError::Backup(file.into(), reason))?;
+    let ingested = ingest(&stores, reader, machine, &codec::encode_snapshot_meta(&meta))?;
     let generation =
         crate::disk::snapshot_format::OpenSnapshot::check(&ingested)?.header.generation;
     stores.snapshots.publish(&ingested, last.index)?;
     stores.records.switch_to(generation)?;
     stores.records.drop_inactive()?;
-    stores.dir.finish()?;
-    Ok(metadata)
-}
-
-/// Opens the backup for the first (`passes_done` = 0) or second (`passes_done` = 1) pass.
-fn open<'a>(
-    file: &Path,
-    passes_done: u64,
-    on_progress: ProgressFn<'a>,
-) -> Result<BackupReader<BufReader<ProgressReader<'a>>>, OfflineError> {
-    let backup_error = |reason| OfflineError::Backup(file.into(), reason);
-    let opened = File::open(file).map_err(|error| backup_error(error.to_string()))?;
-    let bytes = opened.metadata().map_err(|error| backup_error(error.to_string()))?.len();
-    let progress_reader =
-        ProgressReader { file: opened, done: passes_done * bytes, total: 2 * bytes, on_progress };
-    BackupReader::open(BufReader::with_capacity(BUFFER_BYTES, progress_reader))
-        .map_err(backup_error)
+    Ok((stores, metadata))
 }
 
 fn meta(last: LogId, node: NodeId, member: Member) -> Result<SnapshotMeta, StorageError> {
@@ -121,45 +121,26 @@ fn meta(last: LogId, node: NodeId, member: Member) -> Result<SnapshotMeta, Stora
 
 /// Ingests the file like a snapshot from a peer. Returns the snapshot file to publish.
 fn ingest(
-    stores: &Arc<Stores>,
-    file: &Path,
-    metadata: &BackupMetadata,
+    stores: &Stores,
+    mut reader: BackupReader<impl Read + Send>,
+    machine: Vec<u8>,
     meta: &[u8],
-    on_progress: ProgressFn<'_>,
-) -> Result<SnapshotFile, String> {
-    let mut reader = open(file, 1, on_progress).map_err(|error| error.to_string())?;
+) -> Result<SnapshotFile, OfflineError> {
     let (sender, parts) = mpsc::channel(QUEUED_CHUNKS_MAX);
-    let machine_bytes = metadata.machine_bytes;
-    let header = SnapshotHeader { generation: 0, from: metadata.index, machine_bytes, changes: 0 };
+    let BackupMetadata { index, machine_bytes, .. } = reader.metadata;
+    let header = SnapshotHeader { generation: 0, from: index, machine_bytes, changes: 0 };
     std::thread::scope(|scope| {
         let reading = scope.spawn(move || -> Result<(), String> {
-            while let Some(part) = reader.next()? {
-                if sender.blocking_send(part).is_err() {
-                    // The receiver reports the error.
-                    return Ok(());
-                }
+            let mut next = Some(SnapshotPart::Chunk(machine));
+            // If the receiver is gone, it reports the error.
+            while next.is_some_and(|part| sender.blocking_send(part).is_ok()) {
+                next = reader.records()?;
             }
             Ok(())
         });
-        let ingested = receive(stores, meta, metadata.index, &header, parts);
-        let read = reading.join().map_err(|_| "the reader thread panicked".to_owned())?;
-        read.and(ingested)
+        let ingested = receive(stores, meta, index, &header, parts);
+        let read = reading.join().unwrap_or_else(|_| Err("the reader thread panicked".to_owned()));
+        read.map_err(OfflineError::Backup)?;
+        ingested.map_err(|reason| OfflineError::Write(stores.dir.path().into(), reason))
     })
-}
-
-/// Returns the boot count encoded in this node's latest incarnation in the backup, or 0 if it has none.
-fn boot_count(file: &Path, node: NodeId) -> Result<u64, OfflineError> {
-    let backup_error = |reason: String| OfflineError::Backup(file.into(), reason);
-    let mut reader = open(file, 0, &|_, _| {})?;
-    let wanted = reader.metadata.machine_bytes;
-    let mut machine = Vec::new();
-    while (machine.len() as u64) < wanted
-        && let Some(SnapshotPart::Chunk(bytes)) = reader.next().map_err(backup_error)?
-    {
-        machine.extend_from_slice(&bytes);
-    }
-    let snapshot = Snapshot::decode(&machine).map_err(|error| backup_error(error.to_string()))?;
-    let (machine, _) = snapshot.restore();
-    let known = machine.nodes().find(|known| known.id == node);
-    Ok(known.map_or(0, |known| known.incarnation.0 >> INCARNATION_BITS))
 }

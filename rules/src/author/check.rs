@@ -193,7 +193,7 @@ fn with_outcome(before: Option<&Arc<Pool>>, recorded: BattleFile) -> BattleFile 
 fn files(against: &Path) -> io::Result<Vec<PathBuf>> {
     let named =
         |error: io::Error| io::Error::new(error.kind(), format!("{}: {error}", against.display()));
-    if !std::fs::metadata(against).map_err(named)?.is_dir() {
+    if against.as_os_str() == "-" || !std::fs::metadata(against).map_err(named)?.is_dir() {
         return Ok(vec![against.to_owned()]);
     }
     let mut files = Vec::new();

@@ -92,11 +92,14 @@ impl BattleFile {
         Ok(Self { record, outcome: Some(outcome) })
     }
 
-    /// Reads a battle file. The error explains why the file is not a recorded battle.
+    /// Reads a battle file, or standard input if the path is `-`. The error explains why the file is not a recorded battle.
     pub fn read(path: &Path) -> Result<Self, String> {
         let mut bytes = Vec::new();
-        let opened = File::open(path).map(|file| file.take(FILE_BYTES_MAX + 1));
-        let read = opened.and_then(|mut file| file.read_to_end(&mut bytes));
+        let read = if path.as_os_str() == "-" {
+            io::stdin().take(FILE_BYTES_MAX + 1).read_to_end(&mut bytes)
+        } else {
+            File::open(path).and_then(|file| file.take(FILE_BYTES_MAX + 1).read_to_end(&mut bytes))
+        };
         read.map_err(|error| error.to_string())?;
         if bytes.len() as u64 > FILE_BYTES_MAX {
             return Err(format!("the file is larger than {} MiB", FILE_BYTES_MAX / 1024 / 1024));

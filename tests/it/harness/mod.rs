@@ -6,6 +6,7 @@ pub(crate) mod battle;
 pub(crate) mod cluster;
 pub(crate) mod codec;
 mod cpu_permits;
+#[expect(dead_code, reason = "only the chaos tool delays reads")]
 #[path = "../../faults/disk.rs"]
 pub(crate) mod disk;
 pub(crate) mod fault_proxy;
@@ -14,7 +15,7 @@ mod http;
 mod inbound;
 pub(crate) mod jwt;
 #[path = "../../faults/library.rs"]
-mod library;
+pub(crate) mod library;
 pub(crate) mod light_player;
 pub(crate) mod links;
 mod log;

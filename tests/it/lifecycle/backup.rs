@@ -16,7 +16,7 @@ use crate::harness::process::{Options, run_to_exit};
 use crate::harness::{Http, Server, TestBattle, TestPlayer, eventually, guest};
 use crate::members::{run_cluster_command, wait_until_listening};
 use crate::reports::surrender;
-use crate::tokens::{request_with_token, verify};
+use crate::tokens::{GuestTokens, refresh, request_with_token, require_tokens, verify};
 
 fn path(file: &Path) -> &str {
     file.to_str().expect("the temporary path is valid UTF-8")
@@ -169,6 +169,37 @@ async fn restored_cluster_keeps_revocations_and_reports_and_can_grow() {
 }
 
 #[tokio::test]
+async fn tokens_renewed_after_the_backup_work_after_a_restore() {
+    let renew = async |token: &str, server: &Server| {
+        let (status, data) = refresh(token, server).await;
+        assert_eq!(status, 200, "{data}");
+        ["accessToken", "refreshToken"].map(|name| data[name].as_str().expect(name).to_owned())
+    };
+    let server = require_tokens(Options::default()).start().await;
+    let (ann, bob) = (GuestTokens::create(&server).await, GuestTokens::create(&server).await);
+    let [_, second] = renew(&bob.refresh, &server).await;
+    let [_, third] = renew(&second, &server).await;
+    let temp_dir = tempfile::tempdir().expect("create a temporary directory");
+    let file = temp_dir.path().join("one.backup");
+    success_output(&run_cli(&server, &["backup", "--to", path(&file)]).await);
+    let [_, later] = renew(&ann.refresh, &server).await;
+    let [access, latest] = renew(&later, &server).await;
+    drop(server);
+
+    let mut server = restored(&file, 1, require_tokens(Options::default())).await;
+    server.restart().await;
+    assert_eq!(verify(&access, &server).await, 200);
+    let renewed = renew(&latest, &server).await;
+    assert_eq!(renew(&latest, &server).await, renewed, "a retry gets the same pair");
+    let [access, _] = renew(&renewed[1], &server).await;
+    assert_eq!(verify(&access, &server).await, 200);
+
+    // A token that was already used at the time of the backup still counts as stolen.
+    assert_eq!(refresh(&bob.refresh, &server).await.0, 401);
+    assert_eq!(refresh(&third, &server).await.0, 401);
+}
+
+#[tokio::test]
 async fn restore_into_non_empty_dir_is_rejected() {
     let node = Server::start().await;
     let temp_dir = tempfile::tempdir().expect("create a temporary directory");
@@ -248,8 +279,8 @@ async fn departed_nodes_are_removed_only_after_manual_upgrade() {
         "an older build could not decode that command"
     );
     let text = success_output(&run_cli(&server, &["cluster", "upgrade"]).await);
-    assert!(text.contains("feature level from 1 to 9"), "{text}");
+    assert!(text.contains("feature level from 1 to 10"), "{text}");
     server.wait_for_log("forgot a removed node").await;
     let text = success_output(&run_cli(&server, &["cluster", "upgrade"]).await);
-    assert!(text.contains("is already 9"), "{text}");
+    assert!(text.contains("is already 10"), "{text}");
 }

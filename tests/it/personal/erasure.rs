@@ -238,7 +238,8 @@ async fn restored_cluster_does_not_write_an_erased_player_back() {
 #[tokio::test]
 async fn exported_list_erases_players_again_after_a_restore() {
     let server = Server::start().await;
-    let (ann, bob) = (guest(&server).await, guest(&server).await);
+    let battle = TestBattle::started(&server).await;
+    let (ann, bob) = (battle.a.id.clone(), guest(&server).await);
     let dir = tempfile::tempdir().expect("create a temporary directory");
     let [backup, list] = ["backup", "list"].map(|name| dir.path().join(name));
     cli(&server, &["backup", "--to", path_str(&backup)]).await;
@@ -248,6 +249,8 @@ async fn exported_list_erases_players_again_after_a_restore() {
     drop(server);
 
     let server = restore(&backup, &["--erasures", path_str(&list)], Options::default()).await;
+    let battles = Http::get(&server, "/api/v1/battles").send().await.json().to_string();
+    assert!(battles.contains(&battle.b.id) && !battles.contains(&ann), "{battles}");
     assert_eq!(rejection(&server, &ann).await.as_deref(), Some("PLAYER_NOT_FOUND"));
     wait_until_complete(&server, 1).await;
     assert_eq!(files_with(server.dir(), &ann), Vec::<PathBuf>::new());

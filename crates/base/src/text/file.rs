@@ -2,17 +2,31 @@
 //! endings.
 
 use std::fs::File;
-use std::io::Read as _;
+use std::io::{self, Read};
 use std::path::Path;
+use std::sync::OnceLock;
 
 /// Reads a text file and normalises its line endings to `\n`.
 pub fn read(path: &Path, bytes_max: u64) -> Result<String, String> {
     decode(&read_bytes(path, bytes_max)?)
 }
 
-/// Reads a file of at most `bytes_max` bytes.
+/// Returns whether the path is `-`, which means standard input or standard output.
+pub fn is_standard_stream(path: &Path) -> bool {
+    path.as_os_str() == "-"
+}
+
+/// Reads a file, or standard input, of at most `bytes_max` bytes.
 pub fn read_bytes(path: &Path, bytes_max: u64) -> Result<Vec<u8>, String> {
-    let file = File::open(path).map_err(|error| error.to_string())?;
+    // A command may read its settings more than once.
+    static STANDARD_INPUT: OnceLock<Result<Vec<u8>, String>> = OnceLock::new();
+    if is_standard_stream(path) {
+        return STANDARD_INPUT.get_or_init(|| read_all(io::stdin(), bytes_max)).clone();
+    }
+    read_all(File::open(path).map_err(|error| error.to_string())?, bytes_max)
+}
+
+fn read_all(file: impl Read, bytes_max: u64) -> Result<Vec<u8>, String> {
     let mut bytes = Vec::new();
     // Read one extra byte to distinguish a file at the limit from one that exceeds it.
     file.take(bytes_max + 1).read_to_end(&mut bytes).map_err(|error| error.to_string())?;

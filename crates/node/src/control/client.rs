@@ -199,12 +199,7 @@ impl ControlClient {
                 return Ok(());
             };
             if let Ok(bytes) = frame.map_err(|error| connection_error(&error))?.into_data() {
-                let write_error = |error| {
-                    ControlError::Failed(format!(
-                        "write the file: {error}; free up disk space and try again"
-                    ))
-                };
-                to.write_all(&bytes).map_err(write_error)?;
+                to.write_all(&bytes).map_err(|error| ControlError::Failed(error.to_string()))?;
                 bytes_done += bytes.len() as u64;
                 on_progress(bytes_done);
             }

@@ -227,7 +227,7 @@ fn has_data(app: &App, player: PlayerId) -> bool {
     let read = app.cluster.read(|machine, records| {
         let reports = ReportsView::new(records);
         machine.sessions_of(player).next().is_some()
-            || machine.logins_of(player).next().is_some()
+            || machine.logins_of(records, player).next().is_some()
             || machine.live_rooms_of(player).next().is_some()
             || ErasuresView::new(records).pending_of(player).is_some()
             || reports.count_of(player) > 0

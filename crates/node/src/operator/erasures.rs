@@ -109,7 +109,9 @@ async fn apply(
     let hashes = hashes.iter().map(|text| parse_hash(text)).collect::<Result<Vec<_>, _>>()?;
     let app = state.app.clone();
     // Spawned, so that it continues if the command times out.
-    let applying = tokio::spawn(async move { Box::pin(erasure::list::apply(&app, hashes)).await });
+    let applying = tokio::spawn(async move {
+        Box::pin(erasure::list::apply(&app, hashes)).await.map(|found| found.len())
+    });
     let stopped = |_| ErasePlayerError::Store(StoreError::NoCluster);
     let players = applying.await.map_err(stopped)??;
     state.record_action(&by, format!("applied a list of erasures; players found: {players}"));

@@ -297,7 +297,7 @@ async fn data_without_battles(
                 since: iso_timestamp(session.opened),
             });
             let timestamp = |seconds: u64| iso_timestamp(WallTime(seconds.saturating_mul(1_000)));
-            let logins = machine.logins_of(id).map(|login| OpenLogin {
+            let logins = machine.logins_of(records, id).map(|login| OpenLogin {
                 refreshed_at: timestamp(login.pair.issued_s),
                 expires_at: timestamp(login.pair.refresh_expires_s),
             });

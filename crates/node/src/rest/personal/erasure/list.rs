@@ -9,7 +9,9 @@ use std::time::Duration;
 use serverv2_machine::{ErasedId, ErasureStep, ErasuresView, MentionKind, PlayerId};
 use serverv2_stores::accounts::StoreError;
 
-use super::{ErasePlayerError, delete, erase_under_ban, is_replicated, propose};
+use super::{
+    BATTLE_END_TIMEOUT, ErasePlayerError, delete, erase_under_ban, is_replicated, propose,
+};
 use crate::rest::App;
 
 /// File in the data directory with the list that a restored node has yet to apply.
@@ -52,7 +54,14 @@ pub(super) async fn apply_restored(app: &App) -> Result<bool, String> {
     };
     let list = parse_erasures(&text).map_err(|error| failed(&error))?;
     let players = apply(app, list).await.map_err(|error| failed(&error))?;
-    tracing::info!(players, "applied the list of erasures");
+    // A running battle has to end first, and its report would name the player.
+    for player in &players {
+        let pending = app.cluster.read(|_, records| ErasuresView::new(records).pending_of(*player));
+        if pending.value.is_some_and(|pending| pending.deleted.is_none()) {
+            delete(app, *player, BATTLE_END_TIMEOUT).await.map_err(|error| failed(&error))?;
+        }
+    }
+    tracing::info!(players = players.len(), "applied the list of erasures");
     if can_record_erasures {
         std::fs::remove_file(&path).map_err(|error| failed(&error))?;
     }
@@ -80,9 +89,12 @@ pub(super) async fn apply_tombstones(app: &App) -> Result<(), ErasePlayerError> 
     Ok(())
 }
 
-/// Adds these hashes to the list of erasures, and begins to erase those players who have data here. Returns their
-/// number.
-pub(crate) async fn apply(app: &App, list: Vec<ErasedId>) -> Result<usize, ErasePlayerError> {
+/// Adds these hashes to the list of erasures, and begins to erase those players who have data here. Returns those
+/// players.
+pub(crate) async fn apply(
+    app: &App,
+    list: Vec<ErasedId>,
+) -> Result<BTreeSet<PlayerId>, ErasePlayerError> {
     let wanted: Hashes = Arc::new(list.iter().copied().collect());
     let is_wanted = |player: &PlayerId| wanted.contains(&ErasedId::from(*player));
     let mut found = app.cluster.read(|machine, _| machine.mentioned_players()).value;
@@ -90,6 +102,7 @@ pub(crate) async fn apply(app: &App, list: Vec<ErasedId>) -> Result<usize, Erase
     let kinds = [
         MentionKind::Account,
         MentionKind::Protection,
+        MentionKind::Login,
         MentionKind::Visit,
         MentionKind::Rating,
         MentionKind::Block,
@@ -133,7 +146,7 @@ pub(crate) async fn apply(app: &App, list: Vec<ErasedId>) -> Result<usize, Erase
         let Some(last) = page.pop() else { break };
         after = last;
     }
-    Ok(found.len())
+    Ok(found)
 }
 
 /// Removes a player from the records of other players that have these keys.

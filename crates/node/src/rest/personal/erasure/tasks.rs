@@ -30,9 +30,16 @@ const BATCH_SIZE: usize = 256;
 /// Applies the list of erasures that a restore has left, if any, and starts the tasks. They end when the node starts to
 /// drain.
 pub(crate) async fn start(app: &Arc<App>) {
-    let applied = Box::pin(list::apply_restored(app)).await;
-    if applied != Ok(true) {
-        tokio::spawn(retry_restored(Arc::downgrade(app), applied.is_ok()));
+    // The node must not serve clients until this has succeeded.
+    let is_complete = loop {
+        match Box::pin(list::apply_restored(app)).await {
+            Ok(is_complete) => break is_complete,
+            Err(error) => log_unfinished(&error),
+        }
+        sleep(RETRY_DELAY).await;
+    };
+    if !is_complete {
+        tokio::spawn(reapply_after_upgrade(Arc::downgrade(app)));
     }
     tokio::spawn(finish_erasures(Arc::downgrade(app)));
     tokio::spawn(watch_failed_battles(Arc::downgrade(app)));
@@ -53,15 +60,14 @@ fn log_unscrubbed(error: &str) {
     log_limited!(warn, error; %error, "failed to remove erased data from this node's files; retrying");
 }
 
-/// Retries [`list::apply_restored`] until it is complete.
-async fn retry_restored(node: Weak<App>, mut awaits_upgrade: bool) {
+/// Repeats [`list::apply_restored`] once the feature level allows it to complete.
+async fn reapply_after_upgrade(node: Weak<App>) {
     while let Some(app) = sleep_unless_stopping(RETRY_DELAY, &node).await {
-        if awaits_upgrade && !is_replicated(&app) {
+        if !is_replicated(&app) {
             continue;
         }
         match Box::pin(list::apply_restored(&app)).await {
-            Ok(true) => return,
-            Ok(false) => awaits_upgrade = true,
+            Ok(_) => return,
             Err(error) => log_unfinished(&error),
         }
     }
