@@ -327,7 +327,9 @@ export async function begin(pair) {
 /** Both play to the end, and must have received the same wherever both were connected. @param {Player[]} pair */
 export async function fought([a, b]) {
   await Promise.all([a, b].map(player => player.ready().then(() => player.play())))
-  assert.ok(a.end && b.end, 'both are told the end')
+  for (const { end, events } of [a, b]) {
+    assert.ok(end, `a player is not told the end: ${events.slice(-12).map(([name, argument]) => argument?.type ?? name).join(', ')}`)
+  }
   assert.equal(a.sequence, b.sequence)
   for (const [number, message] of a.story) assert.deepEqual(b.story.get(number) ?? message, message, `message ${number}`)
 }
