@@ -106,7 +106,7 @@ impl Gateway {
                 return Ok(OpenPrivateRoom { session, config }.into());
             }
             Event::JoinPrivateRoom | Event::JoinPrivateRoomAsSpectator => {
-                return self.join_private_room(event, socket, payload);
+                return self.join_private_room(event, socket, payload).await;
             }
             Event::StartPrivateRoomBattle => {
                 let private_room = self.current_room_of(event, &session)?;
@@ -154,7 +154,7 @@ impl Gateway {
         Ok(ChangePrivateRoom { session, change }.into())
     }
 
-    fn join_private_room(
+    async fn join_private_room(
         &self,
         event: Event,
         socket: &LocalSocket,
@@ -163,10 +163,12 @@ impl Gateway {
         let unknown = || from_rejection(event, &PrivateRoomRejection::Unknown.into());
         let session = socket.session.clone();
         let code = self.room_code(payload).ok_or_else(unknown)?;
-        let salt = self.cluster.read(|machine, _| {
+        // The room may have been opened, or its password changed, on another node a moment ago.
+        let salt = self.cluster.read_linearizable(|machine, _| {
             let private_room = machine.private_room(&code)?;
             Some(private_room.config.password.map(|password| password.salt))
         });
+        let salt = salt.await.map_err(|_| unavailable_error(event))?;
         if self.guesses.is_blocked(&socket.address, session.player) {
             return Err(errors::too_many_guesses());
         }
