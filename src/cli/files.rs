@@ -157,7 +157,8 @@ fn publish(from: &Path, to: &Path, existing: Existing, bytes: u64) -> io::Result
         let _ = fs::remove_file(to);
         return Err(io::Error::other(format!("only {stored} of {bytes} bytes were stored")));
     }
-    let dir = to.parent().filter(|dir| !dir.as_os_str().is_empty()).unwrap_or(Path::new("."));
+    let dir =
+        to.parent().filter(|dir| !dir.as_os_str().is_empty()).unwrap_or_else(|| Path::new("."));
     // A directory may be writable without being readable.
     File::open(dir).map_or(Ok(()), |dir| sync(&dir))
 }
