@@ -4,8 +4,8 @@ use serverv2_machine::limits::{
     LOGINS_PER_PLAYER_MAX, LOGINS_TICK_MAX, REFRESH_REPEAT_MS, REVOCATIONS_MAX, TOKEN_FAMILIES_MAX,
 };
 use serverv2_machine::{
-    CreatePlayer, LATEST_LEVEL, LogTime, MemoryRecords, RaiseLevel, Records, RefreshTokens,
-    Rejection, RevokeToken, Tick, TokenId, TokenLifetimes,
+    CreatePlayer, LATEST_LEVEL, LogTime, MemoryRecords, PlayerId, RaiseLevel, Records,
+    RefreshTokens, Rejection, RevokeToken, Tick, TokenId, TokenLifetimes,
 };
 
 use crate::{Fixture, session};
@@ -51,8 +51,7 @@ fn oldest_token_family_is_evicted_but_revocations_are_not() {
 
 /// Starts a login with a token of another server.
 fn log_in(world: &mut Fixture, player: usize, number: usize) {
-    let (player, lifetimes) =
-        (session(player).player, TokenLifetimes { access_ms: 1, refresh_ms: 1 });
+    let (player, lifetimes) = (player_id(player), TokenLifetimes { access_ms: 1, refresh_ms: 1 });
     world.apply(CreatePlayer { player, name: "p".into() });
     world.now += 1;
     world.ok(RefreshTokens { player, token: token(number), remaining_ms: 1_000_000, lifetimes });
@@ -64,7 +63,7 @@ fn oldest_login_of_a_player_is_evicted() {
     world.ok(RaiseLevel { level: LATEST_LEVEL });
     log_in(&mut world, 1, 1_000);
     (0..=LOGINS_PER_PLAYER_MAX).for_each(|number| log_in(&mut world, 0, number));
-    let logins = world.machine.logins_of(&world.records, session(0).player);
+    let logins = world.machine.logins_of(&world.records, player_id(0));
     let newest = (1..=LOGINS_PER_PLAYER_MAX).rev().map(|number| token(number).family());
     assert!(logins.map(|login| login.family).eq(newest));
     assert_eq!(world.machine.token_counts(&world.records), (LOGINS_PER_PLAYER_MAX + 1, 0));
@@ -103,6 +102,10 @@ fn logins_move_to_the_records_in_steps_and_read_the_same_meanwhile() {
     world.now += 2_000_000;
     (0..4).for_each(|_| drop(world.ok(Tick)));
     assert_eq!(world.records.all().count(), 11, "only the accounts and their count remain");
+}
+
+fn player_id(number: usize) -> PlayerId {
+    format!("{number:_<21}").parse().unwrap()
 }
 
 fn token(number: usize) -> TokenId {
