@@ -21,6 +21,8 @@ impl Replica {
         if self.fanout.is_watched_by(seat, subscriber.id()) {
             return;
         }
+        // A battle ends before its room does. A player who returns in between gets the end instead of the state.
+        let reconnected = reconnected.filter(|_| !self.resend_end(seat, subscriber.as_ref()));
         let reconnected = reconnected.map(|(now, wall)| (now, self.battle.clocks(now, wall)));
         let last = self.last_input();
         self.fanout.attach((self.room, seat), subscriber, self.battle.as_ref(), last, reconnected);
