@@ -10,8 +10,7 @@
 //! ```
 //!
 //! All numbers are big-endian. A running node takes a snapshot, as it does periodically anyway, and streams the data
-//! that it would send to a peer. Entries continue to be applied meanwhile, and only a few chunks are in memory. Only
-//! one such reader runs at a time, so a backup waits while a peer is receiving a snapshot.
+//! that it would send to a peer. Entries continue to be applied meanwhile, and only a few chunks are in memory.
 //!
 //! No data in the file is used before its checksum is verified. A file that is truncated, extended or modified anywhere
 //! is rejected, as is one with a newer format or feature level.
@@ -40,7 +39,7 @@ pub const FORMAT: u32 = 1;
 const METADATA_BYTES_MAX: u32 = 64 * 1024;
 /// Maximum size of a chunk.
 const CHUNK_BYTES_MAX: u32 = 8 * 1024 * 1024;
-/// Timeout for taking a snapshot and for another reader to finish.
+/// Timeout for taking a snapshot.
 const START_TIMEOUT: Duration = Duration::from_secs(60);
 /// Delay between attempts to start a backup.
 const START_RETRY_DELAY: Duration = Duration::from_millis(50);
@@ -84,10 +83,8 @@ pub enum BackupError {
     /// The node is stopping.
     #[error("the node is shutting down: use another node")]
     Stopped,
-    /// A peer is receiving a snapshot, or the disk is too slow. Try again.
-    #[error(
-        "another snapshot transfer or backup is in progress, or the disk is slow: try again later"
-    )]
+    /// No snapshot was taken in time. Try again.
+    #[error("the node could not take a snapshot in time, perhaps on a slow disk: try again later")]
     Busy,
     /// The stored state could not be read or is corrupt.
     #[error(transparent)]

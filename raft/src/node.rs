@@ -74,8 +74,6 @@ use crate::transport::tls::TlsNet;
 use crate::types::Member;
 use crate::types::error::{StartError, StopReason};
 
-/// Number of threads in openraft's dedicated runtime.
-const RUNTIME_THREADS: usize = 2;
 /// Number of incarnation bits reserved for one process. It allows for more than the number of times that a process
 /// could ever be marked dead.
 pub(crate) const INCARNATION_BITS: u32 = 20;
@@ -118,14 +116,7 @@ impl RaftNode {
     /// Runs startup steps 1 to 4. The returned gate opens the effect feed.
     pub(crate) async fn start(config: &NodeConfig) -> Result<(Self, FeedGate), StartError> {
         let openraft_config = config.openraft()?;
-        let runtime = tokio::runtime::Builder::new_multi_thread()
-            .worker_threads(RUNTIME_THREADS)
-            .thread_name("raft")
-            // Only workers park. The blocking pool's threads may block.
-            .on_thread_park(consensus_thread::mark)
-            .enable_all()
-            .build()
-            .map_err(StartError::Threads)?;
+        let runtime = consensus_thread::runtime().map_err(StartError::Threads)?;
         let runtime = BackgroundRuntime(Some(runtime));
         let handle = runtime.handle().clone();
         let config = config.clone();

@@ -55,7 +55,7 @@ impl RaftNode {
         let rewriting = tokio::task::spawn_blocking(move || {
             let current = stores.snapshots.position();
             stores.snapshots.remove_prepared(|file| is_received_before(file, current))?;
-            stores.records.rewrite(&stores.dir, &|| stop.borrow().is_some())
+            stores.records.rewrite(move || stop.borrow().is_some())
         });
         let is_rewritten = rewriting.await.map_err(|_| ScrubError::Stopped)??;
         if is_rewritten { Ok(()) } else { Err(ScrubError::Busy) }

@@ -1,4 +1,4 @@
-//! Splits a value into pieces of at most 4 KiB, and joins them again.
+//! Joins the pieces of at most 4 KiB into which formats 1 and 2 split a value.
 //!
 //! sled writes a page that exceeds its size limit to a separate file, which it never syncs. This has been observed with
 //! values of 24 KiB. Small pieces keep every page far below that limit.
@@ -38,6 +38,7 @@ pub(crate) fn link(previous_link: u32, value: &[u8]) -> u32 {
 }
 
 /// Splits a value into its pieces, in order. Returns `None` if it is too large.
+#[cfg(test)]
 pub(crate) fn split(previous_link: u32, value: &[u8]) -> Option<Vec<Vec<u8>>> {
     if value.len() > VALUE_BYTES_MAX {
         return None;
@@ -51,11 +52,6 @@ pub(crate) fn split(previous_link: u32, value: &[u8]) -> Option<Vec<Vec<u8>>> {
     let mut pieces = vec![first];
     pieces.extend(rest.chunks(PIECE_BYTES_MAX).map(<[u8]>::to_vec));
     Some(pieces)
-}
-
-/// Whether this piece is certainly the last of its value. All other pieces are full.
-pub(crate) fn is_last(piece: &[u8]) -> bool {
-    piece.len() < PIECE_BYTES_MAX
 }
 
 /// Joins pieces, which must be in order.

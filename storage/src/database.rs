@@ -1,26 +1,17 @@
-//! A sled database with explicit, reliable syncing.
+//! A sled database of an older format, which is opened only to migrate it (`legacy.rs`).
 //!
-//! sled's own flush is not durable, so each one is followed by `fdatasync` of its file, through a separate handle. sled
-//! orders all writes of a database in that file, so a crash leaves a prefix of what was written. It stores large values
-//! in separate files, which it never syncs. Writers therefore split values into pieces (`chunks.rs`), and any such file
-//! is an error.
-//!
-//! Related writes never use a sled batch or transaction. They are ordered so that every prefix is a state that recovery
-//! recognises. The reason is sled's *process-wide* lock: reads, writes and flushes share it, a flush holds it until the
-//! disk responds, and a batch needs it exclusively. A batch that waits for a flush on a slow disk would block every
-//! reader. Without batches the lock is never taken, and cached data can be read and written during a flush.
-//! `clippy.toml` forbids the calls that would take it.
+//! sled stores large values in separate files, which it never syncs. Writers therefore split values into pieces
+//! (`chunks.rs`), and any such file is an error.
 
 use std::fs::{self, File};
 use std::path::{Path, PathBuf};
-use std::sync::Arc;
 use std::thread;
 use std::time::Instant;
 
 use sled::Db;
 
 use crate::error::StorageError;
-use crate::header::{DataDir, LOCK_RETRY_DELAY, LOCK_TIMEOUT};
+use crate::header::{LOCK_RETRY_DELAY, LOCK_TIMEOUT};
 use crate::table::{self, DatabaseKind, Table};
 use crate::{files, leftovers};
 
@@ -31,13 +22,12 @@ const CACHE_BYTES: u64 = 6 * 1024 * 1024;
 const FILE: &str = "db";
 /// Name of sled's configuration file, which sled does not sync.
 const CONFIG_FILE: &str = "conf";
+const BLOBS: &str = "blobs";
 
-/// An open database. Clones share it.
-#[derive(Clone)]
+/// An open database.
 pub(crate) struct Database {
     db: Db,
     kind: DatabaseKind,
-    file: Arc<File>,
     path: PathBuf,
 }
 
@@ -51,27 +41,28 @@ impl Database {
     pub(crate) fn open(path: &Path, kind: DatabaseKind) -> Result<Self, StorageError> {
         leftovers::clear(path)?;
         let db = open_sled(path)?;
-        let file_path = path.join(FILE);
-        let file = File::open(&file_path).map_err(StorageError::io("open", &file_path))?;
         // sled has just written its own snapshot and synced the file, but not the directory entry. Without that
         // snapshot, a sled log whose older segments were reused cannot be recovered, and all data would be lost.
         let config_path = path.join(CONFIG_FILE);
         let synced = File::open(&config_path).and_then(|file| file.sync_all());
         synced.map_err(StorageError::io("sync", &config_path))?;
         files::sync_dir(path)?;
-        Ok(Self { db, kind, file: Arc::new(file), path: path.into() })
+        Ok(Self { db, kind, path: path.into() })
     }
 
-    /// Makes the directory entries of a new database durable.
-    pub(crate) fn sync_dir_entries(&self, dir: &DataDir) -> Result<(), StorageError> {
-        files::sync_dir(&self.path)?;
-        files::sync_dir(dir.path())
-    }
-
-    /// Returns this database after its directory was renamed. sled itself uses its path only when it opens, and for
-    /// blobs.
-    pub(crate) fn renamed_to(self, path: &Path) -> Self {
-        Self { path: path.into(), ..self }
+    /// Removes the files of the database in a directory, if there are any. Once the first is gone, the rest are leftovers.
+    pub(crate) fn remove(path: &Path) -> Result<(), StorageError> {
+        let remove = |name: &Path| fs::remove_file(name).map_err(StorageError::io("remove", name));
+        if Self::exists_at(path) {
+            remove(&path.join(FILE))?;
+            files::sync_dir(path)?;
+        }
+        for item in fs::read_dir(path).map_err(StorageError::io("list", path))?.flatten() {
+            if item.path().is_file() {
+                remove(&item.path())?;
+            }
+        }
+        files::remove_dir(&path.join(BLOBS))
     }
 
     /// Returns the database's directory.
@@ -90,22 +81,14 @@ impl Database {
         self.db.tree_names()
     }
 
-    /// Removes a table and its contents.
-    pub(crate) fn drop_table(&self, name: impl AsRef<[u8]>) -> Result<(), StorageError> {
-        table::guarded_write("drop a table", || self.db.drop_tree(name))?;
-        Ok(())
-    }
-
-    /// Makes everything written so far durable.
-    pub(crate) fn sync(&self) -> Result<(), StorageError> {
-        table::guarded_write("flush", || self.db.flush())?;
-        self.file.sync_data().map_err(StorageError::io("sync", &self.path))?;
-        self.ensure_no_blobs()
+    #[cfg(test)]
+    pub(crate) fn flush(&self) {
+        self.db.flush().unwrap();
     }
 
     /// Fails if sled has stored any large value in a blob file, because it never syncs those.
     pub(crate) fn ensure_no_blobs(&self) -> Result<(), StorageError> {
-        let path = self.path.join("blobs");
+        let path = self.path.join(BLOBS);
         match fs::read_dir(&path).map(|mut files| files.next().is_none()) {
             Ok(true) => Ok(()),
             Ok(false) => Err(StorageError::Unsynced { path }),
@@ -117,10 +100,8 @@ impl Database {
 
 /// Opens sled. A panic is treated as corruption, as for reads in [`crate::table`].
 fn open_sled(path: &Path) -> Result<Db, StorageError> {
-    let open = || {
-        // Disable background flushes: only the writer flushes, and it syncs afterwards.
-        sled::Config::new().path(path).flush_every_ms(None).cache_capacity(CACHE_BYTES).open()
-    };
+    let open =
+        || sled::Config::new().path(path).flush_every_ms(None).cache_capacity(CACHE_BYTES).open();
     let deadline = Instant::now() + LOCK_TIMEOUT;
     loop {
         match std::panic::catch_unwind(open) {

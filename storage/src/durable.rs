@@ -2,8 +2,7 @@
 //!
 //! Callers queue writes. The thread takes everything queued, commits it as one batch, and then notifies the waiters in
 //! the order of their writes. A single `fdatasync` therefore covers all writes that arrived during the previous one,
-//! and callers do not wait for each other's locks. sled also requires a single thread: its asynchronous flush deadlocks
-//! with several callers.
+//! and callers do not wait for each other's locks.
 //!
 //! The first error is fatal. The writes of that batch, all later writes and all waiters receive it, and the thread
 //! exits. After a failed `fsync` the contents of the disk are unknown, and a retry may falsely succeed.
@@ -152,7 +151,7 @@ fn write_until_closed<D: WriteBackend>(shared: &WriterState<D::Write>, mut disk:
             waiters.extend(done);
         }
         writes.extend(lazy);
-        // sled panics on some errors. If the writer died, its waiters would wait forever.
+        // If the writer died, its waiters would wait forever.
         let result = catch_unwind(AssertUnwindSafe(|| disk.commit(writes)))
             .unwrap_or_else(|_| Err(StorageError::Stopped("the writer panicked".into())));
         if let Err(error) = &result {

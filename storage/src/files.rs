@@ -43,6 +43,15 @@ pub(crate) fn create_dir(path: &Path) -> Result<(), StorageError> {
     }
 }
 
+/// Durably removes a directory and its contents, if it exists.
+pub(crate) fn remove_dir(path: &Path) -> Result<(), StorageError> {
+    if !path.exists() {
+        return Ok(());
+    }
+    fs::remove_dir_all(path).map_err(StorageError::io("remove", path))?;
+    sync_dir(path.parent().unwrap_or_else(|| Path::new(".")))
+}
+
 /// Reads a file that is expected to be small. Returns `None` if it does not exist. A larger file is truncated to
 /// `bytes_max`, which its checksum then reveals.
 pub(crate) fn read_small(path: &Path, bytes_max: u64) -> Result<Option<Vec<u8>>, StorageError> {

@@ -103,7 +103,6 @@ proptest! {
             parsed.is_none_or(|number| name(number).len() <= stored.len() + 20)
         };
         prop_assert!(has_bounded_name(keys::parse_segment(&stored), keys::segment_name));
-        prop_assert!(has_bounded_name(keys::parse_generation(&stored), keys::generation_name));
     }
 }
 

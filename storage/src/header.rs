@@ -15,12 +15,14 @@ use std::path::{Path, PathBuf};
 use std::thread;
 use std::time::{Duration, Instant};
 
+use parking_lot::Mutex;
+
 use crate::error::StorageError;
 use crate::files;
 use crate::offline_operation::OfflineOperation;
 
 /// The data directory format that this code writes, and the newest that it reads.
-pub const FORMAT: u32 = 2;
+pub const FORMAT: u32 = 3;
 /// The first format, in which the Raft log is a sled database ([`crate::legacy`]).
 const LEGACY_FORMAT: u32 = 1;
 const MAGIC: &str = "serverv2-data";
@@ -67,7 +69,7 @@ struct Header {
 #[derive(Debug)]
 pub struct DataDir {
     path: PathBuf,
-    header: Header,
+    header: Mutex<Header>,
     _lock: File,
 }
 
@@ -131,7 +133,7 @@ impl DataDir {
         if let Some(what) = what {
             what.start(path)?;
         }
-        let mut dir = Self { path: path.into(), header, _lock: lock };
+        let dir = Self { path: path.into(), header: Mutex::new(header), _lock: lock };
         if header.state == DirState::New {
             dir.reset()?;
         }
@@ -140,12 +142,12 @@ impl DataDir {
 
     /// Returns the directory's random id.
     pub fn id(&self) -> DataDirId {
-        self.header.dir
+        self.header.lock().dir
     }
 
     /// Returns the id of the node that owns the directory.
     pub fn node(&self) -> u64 {
-        self.header.node
+        self.header.lock().node
     }
 
     /// Returns the directory's path.
@@ -155,24 +157,22 @@ impl DataDir {
 
     /// Returns whether the Raft log has not been created yet.
     pub(crate) fn is_new(&self) -> bool {
-        self.header.state == DirState::New
+        self.header.lock().state == DirState::New
     }
 
     /// Marks the directory as ready. From now on, a missing Raft log is an error.
     pub(crate) fn set_ready(&mut self) -> Result<(), StorageError> {
-        self.header.state = DirState::Ready;
-        self.write_header()
+        self.change_header(|header| header.state = DirState::Ready)
     }
 
-    /// Returns whether the Raft log has an older format.
-    pub(crate) fn is_legacy_format(&self) -> bool {
-        self.header.format < FORMAT
+    /// Returns the format that the header states.
+    pub(crate) fn format(&self) -> u32 {
+        self.header.lock().format
     }
 
-    /// Records that the Raft log has the current format.
-    pub(crate) fn set_current_format(&mut self) -> Result<(), StorageError> {
-        self.header.format = FORMAT;
-        self.write_header()
+    /// Records that the directory has been migrated to a format.
+    pub(crate) fn set_format(&self, format: u32) -> Result<(), StorageError> {
+        self.change_header(|header| header.format = format)
     }
 
     pub(crate) fn wal_path(&self) -> PathBuf {
@@ -191,7 +191,7 @@ impl DataDir {
         self.path.join(RECORDS)
     }
 
-    /// Returns the paths of the new and the old records during a rewrite.
+    /// Returns the paths of the new and the old records during a rewrite in format 2.
     pub(crate) fn rewrite_paths(&self) -> [PathBuf; 2] {
         ["new", "old"].map(|extension| self.records_path().with_extension(extension))
     }
@@ -202,27 +202,26 @@ impl DataDir {
 
     /// Removes the snapshots and records, for a caller that can rebuild them.
     pub fn discard_state(&self) -> Result<(), StorageError> {
-        self.remove(self.rewrite_paths())?;
-        self.remove([self.snapshots_path(), self.records_path()])
+        Self::remove(&self.rewrite_paths())?;
+        Self::remove(&[self.snapshots_path(), self.records_path()])
     }
 
-    fn reset(&mut self) -> Result<(), StorageError> {
-        self.set_current_format()?;
-        self.remove(self.rewrite_paths())?;
-        self.remove([self.log_path(), self.wal_path(), self.snapshots_path(), self.records_path()])
+    fn reset(&self) -> Result<(), StorageError> {
+        self.set_format(FORMAT)?;
+        Self::remove(&[self.log_path(), self.wal_path()])?;
+        self.discard_state()
     }
 
-    fn remove<const N: usize>(&self, paths: [PathBuf; N]) -> Result<(), StorageError> {
-        for path in paths {
-            if path.exists() {
-                fs::remove_dir_all(&path).map_err(StorageError::io("remove", &path))?;
-            }
-        }
-        files::sync_dir(&self.path)
+    fn remove(paths: &[PathBuf]) -> Result<(), StorageError> {
+        paths.iter().try_for_each(|path| files::remove_dir(path))
     }
 
-    fn write_header(&self) -> Result<(), StorageError> {
-        files::replace(&self.path.join(HEADER), encode(&self.header).as_bytes())
+    fn change_header(&self, change: impl FnOnce(&mut Header)) -> Result<(), StorageError> {
+        let mut header = *self.header.lock();
+        change(&mut header);
+        files::replace(&self.path.join(HEADER), encode(&header).as_bytes())?;
+        *self.header.lock() = header;
+        Ok(())
     }
 }
 

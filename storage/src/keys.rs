@@ -1,4 +1,4 @@
-//! All keys and table names of both databases. No other file defines any.
+//! The keys and table names of the sled databases in formats 1 and 2. Format 3 uses only [`record_prefix`].
 //!
 //! The Raft log's keys are those of format 1 ([`crate::legacy`]), which has one table per [`SEGMENT_ENTRIES`] indexes.
 
@@ -46,11 +46,6 @@ pub(crate) fn generation_name(generation: u64) -> String {
     format!("{GENERATION_PREFIX}{generation}")
 }
 
-/// Parses a table name into its generation, if it is a table of records.
-pub(crate) fn parse_generation(name: &[u8]) -> Option<u64> {
-    std::str::from_utf8(name).ok()?.strip_prefix(GENERATION_PREFIX)?.parse().ok()
-}
-
 /// Returns the key that stores the position of a generation's records.
 pub(crate) fn generation_position(generation: u64) -> String {
     format!("position/{generation}")
@@ -64,20 +59,10 @@ pub(crate) fn record_prefix(key: &[u8]) -> Vec<u8> {
 }
 
 /// Returns the key of one piece of a record.
+#[cfg(test)]
 pub(crate) fn record_piece(key: &[u8], number: usize) -> Vec<u8> {
     let number = u16::try_from(number).expect("values are bounded");
     [&record_prefix(key)[..], &number.to_be_bytes()].concat()
-}
-
-/// Returns the key of the last piece that a record can have.
-pub(crate) fn last_piece(key: &[u8]) -> Vec<u8> {
-    record_piece(key, usize::from(u16::MAX))
-}
-
-/// Returns a key that sorts after all pieces of the record with this prefix. For an empty prefix, it sorts before all
-/// records.
-pub(crate) fn after_record(prefix: &[u8]) -> Vec<u8> {
-    if prefix.is_empty() { Vec::new() } else { [prefix, &[0xff; 3]].concat() }
 }
 
 /// Returns the key of the record to which a piece belongs.

@@ -73,8 +73,8 @@ mod tests {
         let db = Database::open(dir, DatabaseKind::Log)?;
         let table = db.table("t")?;
         let count = table.iter().count();
-        table.insert(count.to_be_bytes(), &b"value"[..])?;
-        db.sync()?;
+        table.insert(count.to_be_bytes(), &b"value"[..]);
+        db.flush();
         Ok(count)
     }
 

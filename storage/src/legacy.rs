@@ -8,7 +8,6 @@
 //! chained to the previous one. All other metadata is in one value, the [`Tail`].
 
 use std::collections::BTreeMap;
-use std::fs;
 use std::time::{Duration, Instant};
 
 use crate::chunks::{self, JoinResult};
@@ -21,33 +20,32 @@ use crate::keys;
 use crate::table::{self, DatabaseKind, Table};
 use crate::wal::{EntryLocations, Wal, WalState, missing};
 
+mod progress;
+pub(crate) mod records;
 mod tail;
 
 use self::tail::Tail;
 
+/// The first format in which the Raft log is not a sled database.
+const WAL_FORMAT: u32 = 2;
 /// Bytes of entries to copy between syncs.
 const SYNC_BYTES: usize = 4 * 1024 * 1024;
 /// Interval between progress log lines.
 const PROGRESS_INTERVAL: Duration = Duration::from_secs(2);
 
-/// Migrates a data directory to the current format, if necessary.
-pub(crate) fn migrate(dir: &mut DataDir) -> Result<(), StorageError> {
-    let path = dir.log_path();
-    if dir.is_legacy_format() {
+/// Migrates a data directory's Raft log, if necessary.
+pub(crate) fn migrate(dir: &DataDir) -> Result<(), StorageError> {
+    if dir.format() < WAL_FORMAT {
         let started = Instant::now();
         tracing::info!(
             "migrating the data directory to format 2; earlier versions will not be able to open it"
         );
         let entries = copy(dir)?;
-        dir.set_current_format()?;
+        dir.set_format(WAL_FORMAT)?;
         let ms = started.elapsed().as_millis();
         tracing::info!(entries, ms, "migrated the data directory to format 2");
     }
-    if path.exists() {
-        fs::remove_dir_all(&path).map_err(StorageError::io("remove", &path))?;
-        files::sync_dir(dir.path())?;
-    }
-    Ok(())
+    files::remove_dir(&dir.log_path())
 }
 
 /// Copies the old log into a new WAL and returns the number of entries.

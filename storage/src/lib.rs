@@ -22,15 +22,15 @@
 //! header      format, directory id, node id, checksum (text)
 //! lock        held exclusively by the running process
 //! wal/        the Raft log: append-only `<number>.wal` files, and `spare`, a file kept for reuse
-//! records/    sled: one table of records per generation, one of which is active; `ranges-*` checksums
-//! records.new/, records.old/   exist only while the records are rewritten
+//! records/    one LSM tree per generation, one of which is active: `<generation>/current`, `v<version>`, `tables/`
 //! witness     high-water mark of the Raft log
 //! unfinished  marker of an offline operation; exists only until the operation finishes
 //! snapshots/  <position>-<number>.snap files and `current`, which names the valid one
 //! control.sock, jwt-secret   not managed by this crate
 //! ```
 //!
-//! This is format 2. In format 1 the Raft log was a sled database in `log/`. The first start migrates it (`legacy.rs`).
+//! This is format 3. In format 2 the records were a sled database, and in format 1 so was the Raft log, in `log/`. The
+//! first start migrates them (`legacy.rs`).
 
 mod chunks;
 mod database;

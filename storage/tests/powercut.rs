@@ -12,7 +12,6 @@ mod library;
 #[path = "../../tests/faults/powercut.rs"]
 mod powercut;
 
-use std::collections::BTreeSet;
 use std::io::{BufRead, BufReader};
 use std::path::Path;
 use std::process::{Command, Stdio};
@@ -59,36 +58,6 @@ fn acknowledged_writes_survive_power_loss() {
     println!("{cycles} power cuts: {outcome:?}");
     assert_eq!(outcome.lost, None);
     assert!(outcome.rolled_back > 0, "no unsynced write was rolled back");
-}
-
-/// Without its newest snapshot, sled mistakes a log that has wrapped around its file for an empty one.
-#[test]
-fn sled_snapshots_are_durable_before_later_writes() {
-    let dir = tempfile::tempdir().unwrap();
-    let power = PowerCut::new();
-    let mut acknowledged = Acknowledged::default();
-    for run in 0..3 {
-        write_for(
-            "started",
-            Duration::from_millis(50),
-            dir.path(),
-            &power,
-            false,
-            &mut acknowledged,
-        );
-        let before = names(&dir.path().join("records"));
-        power.roll_back(dir.path());
-        assert_eq!(names(&dir.path().join("records")), before, "run {run}");
-        assert_eq!(before.iter().any(|name| name.starts_with("snap.")), run > 0);
-    }
-    check(dir.path(), &acknowledged).unwrap();
-}
-
-/// Lists the files of sled. The saved ranges beside them are a cache that is never synced.
-fn names(dir: &Path) -> BTreeSet<String> {
-    let items = std::fs::read_dir(dir).unwrap();
-    let names = items.map(|item| item.unwrap().file_name().into_string().unwrap());
-    names.filter(|name| !name.starts_with("ranges-")).collect()
 }
 
 #[test]
@@ -238,7 +207,7 @@ fn child_that_writes_until_it_is_killed() {
     let log = LogStore::<TestEntry>::open(&mut dir).unwrap();
     let snapshots = SnapshotStore::open(&dir).unwrap();
     let records = RecordStore::open(&dir, 0).unwrap();
-    println!("\nstarted 0");
+    println!();
     let found = log.read(log.range(), usize::MAX).unwrap();
     if let Some(wrong) = found.iter().find(|found| **found != final_entry(found.index)) {
         log.truncate_from(wrong.index).unwrap();
@@ -275,5 +244,6 @@ fn child_that_writes_until_it_is_killed() {
         let (key, value) = (record_key(position), record_value(position));
         records.active().redo(position, [(&key[..], Some(&value[..]))].into_iter()).unwrap();
         println!("records {position}");
+        records.active().compact().unwrap();
     }
 }

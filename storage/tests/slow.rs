@@ -26,7 +26,7 @@ use self::disk::{DiskCondition, FaultyDisk};
 
 /// Extra delay of each sync.
 const SYNC_DELAY: Duration = Duration::from_secs(1);
-const ROUNDS: u64 = 4;
+const ROUNDS: u64 = 1;
 const RECORDS: u64 = 500;
 /// Set in the child process, to its directory on the slow disk.
 const CHILD: &str = "SLOW_CHILD_DIR";

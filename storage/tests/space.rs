@@ -76,6 +76,7 @@ impl Stores {
         self.snapshots.save(position, b"meta", &body[..]).unwrap();
         let changes = changes.iter().map(|(key, value)| (&key[..], Some(&value[..])));
         self.records.active().redo(position, changes).unwrap();
+        self.records.active().compact().unwrap();
         written.snapshots += body.len() as u64;
         written.records += (body.len() - STATE_MACHINE_BYTES) as u64;
     }

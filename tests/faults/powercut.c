@@ -127,6 +127,10 @@ static void sync_file(int fd, const struct stat *about) {
     snprintf(pending, sizeof pending, "%s/pending/%lu", image, inode);
     snprintf(temporary, sizeof temporary, "%s/pending/%lu.new", image, inode);
     snprintf(self, sizeof self, "/proc/self/fd/%d", fd);
+    /* Some libraries rename without libc, so the file is kept before anything can replace it. */
+    char kept_as[PATH];
+    snprintf(kept_as, sizeof kept_as, "%s/kept/inode-%lu", image, inode);
+    (void)!linkat(AT_FDCWD, self, AT_FDCWD, kept_as, AT_SYMLINK_FOLLOW);
     struct dirty *file = dirty_of(inode);
     int from = REAL(open64)(self, O_RDONLY | O_CLOEXEC);
     int to = REAL(open64)(temporary, O_RDWR | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);

@@ -136,8 +136,8 @@ async fn directory_of_newer_version_or_other_node_is_rejected() {
     node.set_env("NODE_ID", "1");
     let header = node.dir().join("header");
     let text = fs::read_to_string(&header).expect("read the file");
-    fs::write(&header, text.replace("format=2", "format=3")).expect("write the file");
-    assert_refuses_to_start(&mut node, ["has format 3", "start the version that wrote it"]).await;
+    fs::write(&header, text.replace("format=3", "format=4")).expect("write the file");
+    assert_refuses_to_start(&mut node, ["has format 4", "start the version that wrote it"]).await;
     fs::write(&header, text).expect("write the file");
     node.restart().await;
 }
@@ -170,7 +170,7 @@ async fn corrupt_records_and_snapshot_are_rebuilt_from_raft_log() {
     cluster.nodes[victim].kill9();
     let acknowledged = creators.stop().await;
     flip_bit(&newest_snapshot(&dir).1);
-    truncate_half(&dir.join("records/db"));
+    truncate_half(&dir.join("records/0/current"));
     cluster.nodes[victim].restart().await;
     cluster.nodes[victim].wait_for_log("rebuilding it from the complete Raft log").await;
     assert_eq!(missing(&cluster.nodes[victim..=victim], &acknowledged).await, Vec::<String>::new());
@@ -185,25 +185,4 @@ async fn fresh_volume_counts_as_empty_directory() {
     let mut node = Options::default().with_dir(volume);
     node.restart().await;
     guest(&node).await;
-}
-
-#[tokio::test]
-async fn partial_page_table_after_kill_loses_no_data() {
-    let mut node = Server::start().await;
-    let creators = GuestCreators::start(std::slice::from_ref(&node), 1);
-    creators.wait_for_more(20).await;
-    let acknowledged = creators.stop().await;
-    node.kill9();
-    // The database only writes a page table on a start that finds existing data.
-    node.restart().await;
-    node.kill9();
-    let dir = node.dir().join("records");
-    let items = fs::read_dir(&dir).expect("list the directory").flatten().map(|item| item.path());
-    let table = items.filter(|path| path.to_string_lossy().contains("/snap.")).max();
-    let table = table.expect("the database has a page table");
-    let mut bytes = fs::read(&table).expect("read the file");
-    bytes.truncate(bytes.len() / 2);
-    fs::write(table.with_extension("00FFFFFFFFFFFFFF.generating"), bytes).expect("write the file");
-    node.restart().await;
-    assert_eq!(missing(std::slice::from_ref(&node), &acknowledged).await, Vec::<String>::new());
 }

@@ -13,12 +13,8 @@ use crate::harness::{Http, Server, eventually};
 /// Number of concurrent clients per node.
 const CLIENTS_PER_NODE: usize = 6;
 
-/// Expected panics. The records database panics when its last handle is dropped on a disk that fails to sync. The node
-/// is exiting at that point, and each test checks how it exits.
-const EXPECTED_PANICS: &[&str] = &["/sled-", "the Raft log writer panicked"];
-
 fn faulty(options: Options) -> Options {
-    options.on_faulty_disk().on_power_loss_disk().may_panic(EXPECTED_PANICS)
+    options.on_faulty_disk().on_power_loss_disk()
 }
 
 /// Waits for the node to exit because of a disk error, and checks its error message.

@@ -191,8 +191,12 @@ fn every_route_has_an_openapi_description() {
 
 #[test]
 fn wrapped_libraries_are_used_by_one_crate() {
-    let owners =
-        [("openraft::", "raft/"), ("sled::", "storage/"), ("socketioxide::", "crates/gateway/")];
+    let owners = [
+        ("openraft::", "raft/"),
+        ("sled::", "storage/"),
+        ("lsm_tree::", "storage/"),
+        ("socketioxide::", "crates/gateway/"),
+    ];
     let mut found = Vec::new();
     for source in sources() {
         for (number, line) in source.lines() {

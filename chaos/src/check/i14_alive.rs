@@ -27,7 +27,7 @@ const SLOW_SYNC_FAULT: &str = Kind::SlowSync.name();
 const REFUSAL_EXIT_CODE: i32 = 1;
 /// Log fragments that identify a panic in the database engine: its source path, and the message from the thread that
 /// called it.
-const ENGINE_PANIC_MARKERS: [&str; 2] = ["/sled-", "log writer panicked"];
+const ENGINE_PANIC_MARKERS: [&str; 2] = ["/lsm-tree-", "log writer panicked"];
 pub(super) fn examine(evidence: &Evidence) -> Findings {
     let mut findings = Findings::default();
     check_observations(evidence, &mut findings);
@@ -237,7 +237,7 @@ mod tests {
                 vec![vec![crate::record::log::LogLine { at: 20, start_number: 1, text }]];
             examine(&evidence).violations.len()
         };
-        let engine_panic = "panicked: x, panic.place: /registry/sled-0.34.7/src/x.rs";
+        let engine_panic = "panicked: x, panic.place: /registry/lsm-tree-3.1.10/src/x.rs";
         assert_eq!(count_violations("fsync-error", engine_panic), 0);
         assert_eq!(count_violations("disk-full", "the Raft log writer panicked"), 0);
         assert_eq!(count_violations("slow-link", engine_panic), 1);

@@ -36,6 +36,7 @@
 //! | 8 | 0.3.0 | a scripted battle is coordinated by the less busy of its players' nodes, and all nodes share overdue reports ([`SPREAD_LEVEL`]) |
 //! | 9 | 0.3.0 | a choice in a scripted battle can be the value of a form ([`FORMS_LEVEL`]) |
 //! | 10 | 0.4.0 | logins and revocations are in the records, and refresh tokens are numbered ([`STORED_LOGINS_LEVEL`]) |
+//! | 10 | 0.4.0 | a spectator who disconnects just after the end gets the result on reconnecting ([`MISSED_END_LEVEL`]) |
 //!
 //! A new command declares its level next to its struct (the compiler enforces this), as does an existing command that
 //! gains a new value. Below that level the proposal is rejected, and the proposer must do without the feature. Guard a
@@ -93,3 +94,6 @@ pub const FORMS_LEVEL: u32 = 9;
 
 /// From this level on, logins and revocations are stored in the records, and limited per player.
 pub(crate) const STORED_LOGINS_LEVEL: u32 = 10;
+
+/// From this level on, a disconnect keeps a spectator of an ended battle for as long as its room exists.
+pub(crate) const MISSED_END_LEVEL: u32 = 10;

@@ -75,6 +75,7 @@ mod input;
 mod levels;
 pub mod limits;
 mod networks;
+mod ord_map;
 mod packs;
 mod private_rooms;
 mod queues;
@@ -128,8 +129,8 @@ pub use ratings::{
 };
 pub use records::{KeyKind, KeyValue, MemoryRecords, Order, Player, RecordIter, Records, Value};
 pub use reports::{
-    ERASED_NAME, MissingReason, PendingReport, PlayerStats, ReportDetails, ReportEnd, ReportId,
-    ReportMessages, ReportResult, ReportRow, ReportStatistics, ReportsView,
+    ERASED_NAME, MissingReason, PendingReport, PlayerStats, RULES_FAILED, ReportDetails, ReportEnd,
+    ReportId, ReportMessages, ReportResult, ReportRow, ReportStatistics, ReportsView,
 };
 pub use snapshot::{Snapshot, SnapshotV1, SnapshotV2, SnapshotV3, SnapshotV4, SnapshotV5};
 pub use state::accounts::AccountsLocation;

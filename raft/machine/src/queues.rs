@@ -12,8 +12,8 @@
 //! incompatible group to about twice that number.
 
 use std::cmp::Reverse;
-use std::collections::{BTreeMap, BTreeSet};
 
+use imbl::{OrdMap, OrdSet};
 use serde::{Deserialize, Serialize};
 
 use crate::clock::LogTime;
@@ -169,11 +169,11 @@ pub enum SearchResult {
 /// cannot be paired with the others either.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct CandidatePool {
-    by_position: BTreeMap<u64, Candidate>,
-    by_player: BTreeSet<(PlayerId, u64)>,
+    by_position: OrdMap<u64, Candidate>,
+    by_player: OrdSet<(PlayerId, u64)>,
     /// Each player's first position, indexed by arrival order and by rating.
-    first_positions: BTreeMap<u64, Candidate>,
-    by_rating: BTreeMap<(u32, u64), Candidate>,
+    first_positions: OrdMap<u64, Candidate>,
+    by_rating: OrdMap<(u32, u64), Candidate>,
 }
 
 impl CandidatePool {

@@ -22,8 +22,8 @@ mod store;
 mod view;
 
 pub use rows::{
-    ERASED_NAME, MissingReason, PendingReport, PlayerStats, ReportDetails, ReportEnd, ReportId,
-    ReportMessages, ReportResult, ReportRow,
+    ERASED_NAME, MissingReason, PendingReport, PlayerStats, RULES_FAILED, ReportDetails, ReportEnd,
+    ReportId, ReportMessages, ReportResult, ReportRow,
 };
 pub(crate) use store::{DeleteOutcome, ReportReader, ReportsWriter};
 pub use view::{ReportStatistics, ReportsView};

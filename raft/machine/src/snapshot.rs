@@ -7,10 +7,9 @@
 //!
 //! A snapshot with a feature level that this build does not support is rejected; see `levels.rs`.
 
-use std::collections::BTreeMap;
-
 use bincode::enc::write::Writer;
 use bincode::error::EncodeError;
+use imbl::OrdMap;
 use serde::{Deserialize, Serialize};
 use sha2::{Digest as _, Sha256};
 
@@ -120,7 +119,8 @@ impl PresenceState {
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 struct MatchmakingState {
     by_rule_set: RuleSetQueues,
-    modes: BTreeMap<RoomId, BattleMode>,
+    #[serde(with = "crate::ord_map")]
+    modes: OrdMap<RoomId, BattleMode>,
     last_opponents: LastOpponents,
     private_rooms: PrivateRooms,
 }

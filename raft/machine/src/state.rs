@@ -58,8 +58,9 @@ use sessions::Sessions;
 use spectators::Spectators;
 use tokens::Tokens;
 
-/// All state that the cluster agrees on, except for the records. Cloning is cheap because rooms, the bulk of the state,
-/// are copy-on-write. Use [`Snapshot`](crate::Snapshot) to persist it, because the serialized form lacks the indexes.
+/// All state that the cluster agrees on, except for the records. Cloning takes constant time, because every collection
+/// that grows with the load is an `OrdMap` or `OrdSet`. Use [`Snapshot`](crate::Snapshot) to persist it, because the
+/// serialized form lacks the indexes.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Machine {
     /// The latest log time seen.

@@ -94,7 +94,7 @@ impl SnapshotReceivers {
 }
 
 /// Returns the position that a snapshot should cover before a shutdown, if many records have changed. The next start
-/// would otherwise replay those changes, and first verify every range of records that they touch.
+/// would otherwise replay those changes.
 pub(crate) fn wanted_at_shutdown(shared_state: &SharedState) -> Option<LogId> {
     let state = shared_state.read();
     state.applied.filter(|_| state.records.changed_bytes() > SMALL_LAYER_BYTES)

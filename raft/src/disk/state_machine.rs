@@ -4,7 +4,7 @@
 //! the records as of that snapshot ([`crate::state::records`]). A restart installs the snapshot and replays the log
 //! from there.
 //!
-//! To build a snapshot, a blocking pool thread clones the state machine between two entries (rooms are shared, not
+//! To build a snapshot, a blocking pool thread clones the state machine between two entries (its maps are shared, not
 //! copied), and freezes the *layer*, which holds the records' changes since the last snapshot. Another then
 //! writes both to one file and merges the layer into the *base*, the table of records on disk, while the applier
 //! continues. openraft purges the log only afterwards, so the log always contains everything that the base lacks.
@@ -205,7 +205,10 @@ async fn save(
         // This has no effect if a peer's snapshot was installed first, because that brought its own records.
         base.redo(position, records::changes(&changes))?;
         shared_state.write().records.drop_frozen(&layer);
-        let (changes, ms) = (changes.len(), started.elapsed().as_millis());
+        let changes = changes.len();
+        drop(layer);
+        base.compact()?;
+        let ms = started.elapsed().as_millis();
         tracing::info!(raft.index = position, bytes, changes, ms, "saved a snapshot");
         built_snapshot(file)
     })

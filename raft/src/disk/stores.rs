@@ -125,16 +125,15 @@ fn check_state(
 /// Opens the records of the newest snapshot, at its position.
 fn open_records(dir: &DataDir, snapshots: &SnapshotStore) -> Result<RecordStore, StorageError> {
     let Some(file) = snapshots.current() else {
-        let records = RecordStore::open(dir, 0)?;
-        return match records.active().position() {
-            0 => Ok(records),
+        return RecordStore::open_with(dir, 0, |base| match base.position() {
+            0 => Ok(()),
             position => Err(StorageError::Corrupt(format!(
                 "the records are at position {position}, but the matching snapshot is missing"
             ))),
-        };
+        });
     };
     let opened = snapshot_format::OpenSnapshot::check(&file)?;
-    let records = RecordStore::open(dir, opened.header.generation)?;
-    snapshot_format::catch_up(&records.active(), &file, snapshots.position())?;
-    Ok(records)
+    RecordStore::open_with(dir, opened.header.generation, |base| {
+        snapshot_format::catch_up(base, &file, snapshots.position())
+    })
 }

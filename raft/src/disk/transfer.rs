@@ -42,8 +42,7 @@ pub(crate) enum SnapshotPart {
 }
 
 impl OutgoingSnapshot {
-    /// Starts reading the snapshot at this position. Fails if it is unreadable or temporarily unavailable, for example
-    /// while another node is receiving it.
+    /// Starts reading the snapshot at this position. Fails if it is unreadable, or no longer the newest.
     pub(crate) async fn read(
         stores: Arc<Stores>,
         file: SnapshotFile,
@@ -61,9 +60,7 @@ impl OutgoingSnapshot {
             return Err(unavailable("the snapshot's records no longer exist"));
         }
         let records = base.stream(position);
-        let records = records.ok_or_else(|| {
-            unavailable("the snapshot's records are already being sent, or have advanced past it")
-        })?;
+        let records = records.ok_or_else(|| unavailable("the records are at another snapshot"))?;
         let (to, parts) = mpsc::channel(CHUNKS_BUFFERED_MAX);
         let header = opened.header.clone();
         tokio::task::spawn_blocking(move || {
@@ -78,7 +75,7 @@ impl OutgoingSnapshot {
 
 fn send(
     mut opened: OpenSnapshot,
-    mut records: RecordStream,
+    records: RecordStream,
     to: &mpsc::Sender<Result<SnapshotPart, StorageError>>,
 ) -> Result<(), StorageError> {
     let receiver_dropped =
@@ -100,17 +97,16 @@ fn send(
         }
         send_chunk(bytes)?;
     }
-    let mut count = 0;
-    loop {
-        let next = records.next(CHUNK_BYTES)?;
-        if next.is_empty() {
-            break;
+    let (mut count, mut bytes) = (0, Vec::new());
+    for record in records {
+        let (key, value) = record?;
+        snapshot_format::push_record(&mut bytes, &key, &value);
+        count += 1;
+        if bytes.len() > CHUNK_BYTES {
+            send_chunk(std::mem::take(&mut bytes))?;
         }
-        count += next.len() as u64;
-        let mut bytes = Vec::with_capacity(CHUNK_BYTES + CHUNK_BYTES / 4);
-        for (key, value) in next {
-            snapshot_format::push_record(&mut bytes, &key, &value);
-        }
+    }
+    if !bytes.is_empty() {
         send_chunk(bytes)?;
     }
     let crc = hash.finalize();

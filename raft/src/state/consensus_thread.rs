@@ -1,17 +1,35 @@
 //! Keeps the threads that send and answer heartbeats and votes from waiting for the replicated state.
 //!
-//! The state's lock is held while records are read from disk and while the state is copied. These threads therefore use
+//! The state's lock is held while records are read from disk. These threads therefore use
 //! the [`Roster`](super::Roster) instead. Builds with debug assertions, which all tests use, panic if one does not.
 
 use std::cell::Cell;
+use std::sync::atomic::{AtomicUsize, Ordering};
+
+use tokio::runtime::{Builder, Runtime};
+
+/// Number of threads in openraft's dedicated runtime.
+const WORKERS: usize = 2;
 
 thread_local! {
     static IS_CONSENSUS_THREAD: Cell<bool> = const { Cell::new(false) };
 }
 
-/// Marks the current thread as a worker of the consensus runtime.
-pub(crate) fn mark() {
-    IS_CONSENSUS_THREAD.set(true);
+/// Builds the consensus runtime.
+pub(crate) fn runtime() -> std::io::Result<Runtime> {
+    // The workers start first. All later threads belong to the blocking pool.
+    let started = AtomicUsize::new(0);
+    let name = move || match started.fetch_add(1, Ordering::Relaxed) {
+        ..WORKERS => "raft".to_owned(),
+        _ => "storage".to_owned(),
+    };
+    Builder::new_multi_thread()
+        .worker_threads(WORKERS)
+        .thread_name_fn(name)
+        // Only workers park. The blocking pool's threads may block.
+        .on_thread_park(|| IS_CONSENSUS_THREAD.set(true))
+        .enable_all()
+        .build()
 }
 
 /// Declares that the caller may wait for the disk or for the state's lock.

@@ -24,8 +24,8 @@ use tokio::sync::Notify;
 const LAYER_BYTES_MAX: usize = 32 * 1024 * 1024;
 /// Layer size in bytes above which a snapshot is worthwhile at any time.
 const LAYER_BYTES_MIN: usize = 2 * 1024 * 1024;
-/// Time after which a smaller layer is worth a snapshot too. Each record that a restart replays may need its range of
-/// the base verified first, so this limits the start after a crash to a few seconds of changes.
+/// Time after which a smaller layer is worth a snapshot too. This limits the start after a crash to a few seconds of
+/// changes.
 const LAYER_AGE_MAX: Duration = Duration::from_secs(5);
 /// Size of a layer that is never worth a snapshot.
 pub(crate) const SMALL_LAYER_BYTES: usize = 64 * 1024;
@@ -300,7 +300,6 @@ mod tests {
         let mut model = MemoryRecords::default();
         for round in 0..5_u8 {
             let mut write = |number: u8, text: Option<&str>| {
-                // Some values span several chunks on disk.
                 let length = if number.is_multiple_of(5) { 9000 } else { 20 };
                 let value = text.map(|text| text.repeat(length).into_bytes().into());
                 records.set(key(number), Option::clone(&value));

@@ -106,14 +106,15 @@ async fn records_older_than_the_snapshot_range_fail_startup() {
     propose_until_purged(&cluster).await;
     cluster.shutdown().await;
     let old = tempfile::tempdir().unwrap();
-    let copy = |from: &Path, to: &Path| {
-        for item in fs::read_dir(from).unwrap().map(|item| item.unwrap()) {
-            if item.file_type().unwrap().is_file() {
-                fs::copy(item.path(), to.join(item.file_name())).unwrap();
-            }
-        }
-    };
-    copy(&dir.path().join("records"), old.path());
+    let (records, old) = (dir.path().join("records"), old.path().join("records"));
+    assert!(
+        std::process::Command::new("cp")
+            .arg("-R")
+            .args([&records, &old])
+            .status()
+            .unwrap()
+            .success()
+    );
     for number in 10..12 {
         let (cluster, _feed) = start(&frequent_snapshot_config(dir.path())).await;
         let before = cluster.status().snapshot;
@@ -124,9 +125,8 @@ async fn records_older_than_the_snapshot_range_fail_startup() {
         wait_for(&cluster, "the next snapshot", |status| status.snapshot > before).await;
         cluster.shutdown().await;
     }
-    fs::remove_dir_all(dir.path().join("records")).unwrap();
-    fs::create_dir(dir.path().join("records")).unwrap();
-    copy(old.path(), &dir.path().join("records"));
+    fs::remove_dir_all(&records).unwrap();
+    fs::rename(&old, &records).unwrap();
     assert_start_fails(&frequent_snapshot_config(dir.path()), "the records are at position").await;
 }
 
@@ -136,10 +136,7 @@ async fn corrupt_state_is_rebuilt_from_a_complete_log() {
     let damages: [Damage; 4] = [
         |dir| flip_a_bit(&snapshot_file(dir)),
         |dir| fs::remove_dir_all(dir.join("snapshots")).unwrap(),
-        |dir| {
-            let file = fs::File::options().write(true).open(dir.join("records/db"));
-            file.unwrap().set_len(99).unwrap();
-        },
+        |dir| fs::write(dir.join("records/0/current"), "").unwrap(),
         |dir| fs::remove_dir_all(dir.join("records")).unwrap(),
     ];
     let dir = tempfile::tempdir().unwrap();

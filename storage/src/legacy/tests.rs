@@ -1,10 +1,13 @@
-//! Tests of the migration from format 1, as released versions wrote it, including crashes during the migration.
+//! Tests of the migration from formats 1 and 2, as released versions wrote it, including crashes during the migration.
 
+use std::fs;
 use std::path::Path;
 
+use super::progress::{Progress, RecordsChecksum};
 use super::*;
 use crate::keys::{piece, segment_name};
 use crate::log_store::{LogStore, PurgedPosition, Record};
+use crate::records::{RecordBase, RecordStore};
 use crate::values;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -49,7 +52,7 @@ fn write(path: &Path) {
         let table = db.table(segment_name(keys::segment_of(index))).unwrap();
         let bytes = test_entry(index).encode().unwrap();
         for (number, part) in chunks::split(link, &bytes).unwrap().into_iter().enumerate() {
-            table.insert(piece(index, number as u16), part).unwrap();
+            table.insert(piece(index, number as u16), part);
         }
         link = chunks::link(link, &bytes);
     }
@@ -62,17 +65,12 @@ fn write(path: &Path) {
     tail.extend([base, link].into_iter().flat_map(u32::to_be_bytes));
     values::encode_metadata(Some(b"vote"), Some(b"committed"), Some(&purged()), &mut tail);
     let meta = db.table(keys::META).unwrap();
-    meta.insert(keys::TAIL, tail).unwrap();
-    meta.insert(keys::DIR, &dir.id().0).unwrap();
-    db.sync().unwrap();
+    meta.insert(keys::TAIL, tail);
+    meta.insert(keys::DIR, &dir.id().0);
+    db.flush();
     high_water_mark.record(70).unwrap();
     dir.set_ready().unwrap();
-    drop(dir);
-    let header = fs::read_to_string(path.join("header")).unwrap();
-    let (text, _) = header.rsplit_once("crc=").unwrap();
-    let text = text.replace("format=2", "format=1");
-    let crc = crc32fast::hash(text.as_bytes());
-    fs::write(path.join("header"), format!("{text}crc={crc:08x}\n")).unwrap();
+    dir.set_format(1).unwrap();
 }
 
 fn assert_intact(path: &Path, boots: u64) {
@@ -125,12 +123,89 @@ fn corruption_is_reported_and_nothing_is_changed() {
         let db = Database::open(&dir.path().join("log"), DatabaseKind::Log).unwrap();
         let index = ENTRIES.start + 7;
         let table = db.table(segment_name(keys::segment_of(index))).unwrap();
-        table.insert(piece(index, 0), &[7; 30]).unwrap();
-        db.sync().unwrap();
+        table.insert(piece(index, 0), &[7; 30]);
+        db.flush();
     }
     for _ in 0..2 {
         let mut dir = DataDir::open(dir.path(), 1).unwrap();
         let error = LogStore::<TestEntry>::open(&mut dir).err().unwrap();
         assert!(error.to_string().contains("entry 8187 is corrupt"), "{error}");
     }
+}
+
+fn checksum(records: &[(&[u8], &[u8])]) -> RecordsChecksum {
+    let mut sum = RecordsChecksum::default();
+    records.iter().for_each(|(key, value)| sum.add(key, value));
+    sum
+}
+
+const RECORDS: [(&[u8], &[u8]); 3] = [(b"a", b""), (b"b", &[7; 9_000]), (b"cc", b"value")];
+
+/// Returns a data directory in format 2 whose generation 1 has the pieces of [`RECORDS`] that `is_kept` accepts.
+fn with_records(path: &Path, progress: Progress, is_kept: fn(usize) -> bool) -> DataDir {
+    let mut dir = DataDir::open(path, 1).unwrap();
+    dir.set_ready().unwrap();
+    dir.set_format(2).unwrap();
+    let db = Database::open(&dir.records_path(), DatabaseKind::Records).unwrap();
+    let (meta, table) =
+        (db.table(keys::META).unwrap(), db.table(keys::generation_name(1)).unwrap());
+    meta.insert(keys::DIR, &dir.id().0);
+    meta.insert(keys::generation_position(1), progress.encode());
+    for (key, value) in RECORDS {
+        let pieces = chunks::split(chunks::NO_LINK, value).unwrap().into_iter().enumerate();
+        for (at, piece) in pieces.filter(|(at, _)| is_kept(*at)) {
+            table.insert(keys::record_piece(key, at), piece);
+        }
+    }
+    db.flush();
+    dir
+}
+
+fn assert_migrated(dir: &DataDir, position: u64) {
+    let base = RecordStore::open(dir, 1).unwrap().active();
+    let expected = RECORDS.map(|(key, value)| (key.to_vec(), value.to_vec()));
+    assert!(base.iter().map(Result::unwrap).eq(expected));
+    assert_eq!((base.position(), dir.format()), (position, 3));
+    assert_eq!(fs::read_dir(dir.records_path()).unwrap().count(), 1, "sled's files are removed");
+}
+
+#[test]
+fn records_are_migrated_even_after_an_interrupted_rewrite_and_migration() {
+    let temporary = tempfile::tempdir().unwrap();
+    let progress = Progress { position: 5, sum: checksum(&RECORDS), target: None };
+    let dir = with_records(temporary.path(), progress, |_| true);
+    fs::create_dir_all(dir.records_path().join("1/tables")).unwrap();
+    fs::write(dir.records_path().join("1/tables/0"), b"unfinished").unwrap();
+    let [new, old] = dir.rewrite_paths();
+    fs::create_dir(&new).unwrap();
+    fs::rename(dir.records_path(), &old).unwrap();
+    (0..2).for_each(|_| assert_migrated(&dir, 5));
+    assert!(!new.exists() && !old.exists());
+}
+
+#[test]
+fn records_between_two_positions_are_checked_after_the_advance() {
+    let temporary = tempfile::tempdir().unwrap();
+    let target = Some((6, checksum(&RECORDS)));
+    let progress = Progress { position: 5, sum: RecordsChecksum::default(), target };
+    let dir = with_records(temporary.path(), progress, |piece| piece == 0);
+    let redo = |at: usize| {
+        let (key, value) = RECORDS[at];
+        move |base: &RecordBase| base.redo(6, [(key, Some(value))].into_iter())
+    };
+    let error = RecordStore::open_with(&dir, 1, redo(0)).err().unwrap();
+    assert!(error.to_string().contains("records of position 6 are missing"), "{error}");
+    RecordStore::open_with(&dir, 1, redo(1)).unwrap();
+    assert_migrated(&dir, 6);
+}
+
+#[test]
+fn lost_record_stops_the_migration_and_keeps_the_format() {
+    let temporary = tempfile::tempdir().unwrap();
+    let progress = Progress { position: 5, sum: checksum(&RECORDS), target: None };
+    let dir = with_records(temporary.path(), progress, |piece| piece != 1);
+    let error = RecordStore::open(&dir, 1).err().unwrap();
+    assert!(error.to_string().contains("records of position 5 are missing"), "{error}");
+    assert!(dir.format() == 2 && Database::exists_at(&dir.records_path()));
+    assert!(!dir.records_path().join("1").exists());
 }

@@ -3,7 +3,6 @@
 use std::collections::BTreeMap;
 use std::sync::atomic::Ordering;
 
-use super::progress::RecordsChecksum;
 use super::*;
 
 type Model = BTreeMap<Vec<u8>, Vec<u8>>;
@@ -50,11 +49,12 @@ fn redo(
     }
     let changes = changes.iter().map(|(key, value)| (&key[..], value.as_deref()));
     base.redo(position, changes).unwrap();
+    base.compact().unwrap();
 }
 
 /// Returns a mix of insertions, updates and removals, with values of all sizes.
 fn mixed_changes(seed: u32) -> Vec<(Vec<u8>, Option<Vec<u8>>)> {
-    let sizes = [0, 1, 150, 4088, 4089, 40_000];
+    let sizes = [0, 1, 150, 300, 4_000, 9_000];
     (0..200u32)
         .map(|at| {
             let number = at.wrapping_mul(2_654_435_761).wrapping_add(seed * 97) % 500;
@@ -68,7 +68,7 @@ fn mixed_changes(seed: u32) -> Vec<(Vec<u8>, Option<Vec<u8>>)> {
 fn base_advances_and_survives_reopening() {
     let dir = tempfile::tempdir().unwrap();
     let mut model = Model::new();
-    for position in 1..6 {
+    for position in 1..20 {
         let dir = data_dir(dir.path());
         let store = RecordStore::open(&dir, 0).unwrap();
         let base = store.active();
@@ -101,27 +101,19 @@ fn range_is_read_forwards_and_backwards() {
 }
 
 #[test]
-fn partially_written_changes_can_be_redone() {
+fn head_of_a_queue_follows_removals_and_insertions() {
     let dir = tempfile::tempdir().unwrap();
-    let dir = data_dir(dir.path());
-    let store = RecordStore::open(&dir, 0).unwrap();
-    let base = store.active();
+    let base = RecordStore::open(&data_dir(dir.path()), 0).unwrap().active();
     let mut model = Model::new();
-    redo(&base, &mut model, 1, &mixed_changes(1));
-    let next = mixed_changes(2);
-    // Simulate a crash in the middle of `redo`.
-    let before = *base.progress.lock();
-    let last: BTreeMap<_, _> =
-        next.iter().map(|(key, value)| (&key[..], value.as_deref())).collect();
-    let sum = base.ranges_after(&last).unwrap().sum();
-    base.put_progress(Progress { target: Some((2, sum)), ..before }).unwrap();
-    let part = next[..120].iter().map(|(key, value)| (&key[..], value.as_deref()));
-    base.write(&part.collect::<Vec<_>>(), false).unwrap();
-    drop((base, store));
-    let base = RecordStore::open(&dir, 0).unwrap().active();
-    assert_eq!(base.position(), 1);
-    redo(&base, &mut model, 2, &next);
-    assert_matches_model(&base, 2, &model);
+    for position in 1..40_u8 {
+        let change = |at: u8| (vec![b'q', at.wrapping_mul(position) % 9], (at == 1).then(Vec::new));
+        redo(&base, &mut model, position.into(), &[change(3), change(5), change(1), change(7)]);
+        for last in [position % 4, 8, 0, 5] {
+            let (from, to) = (vec![b'q', 0], vec![b'q', last]);
+            let found = base.range(&from, &to, false).map(Result::unwrap).map(|(key, _)| key);
+            assert!(found.eq(model.range(from..=to).map(|(key, _)| key.clone())), "{position}");
+        }
+    }
 }
 
 #[test]
@@ -136,19 +128,14 @@ fn stream_returns_initial_state_while_base_advances() {
     }
     let at_beginning = model.clone();
     let mut stream = base.stream(3).unwrap();
-    assert!(base.stream(3).is_none(), "one at a time");
     let mut streamed = Model::new();
-    for position in 4.. {
-        let records = stream.next(60_000).unwrap();
-        if records.is_empty() {
-            break;
-        }
-        streamed.extend(records);
+    for position in 4..20 {
+        streamed.extend(stream.by_ref().take(10).map(Result::unwrap));
         redo(&base, &mut model, position, &mixed_changes(position as u32));
     }
+    streamed.extend(stream.map(Result::unwrap));
     assert!(streamed == at_beginning);
     assert!(streamed != model, "the base should have advanced");
-    drop(stream);
     assert!(base.stream(3).is_none(), "the base is at another position now");
     assert!(base.stream(base.position()).is_some());
 }
@@ -171,6 +158,7 @@ fn concurrent_reads_never_see_partial_records() {
                     .iter()
                     .map(|(key, is_present, value)| (&key[..], is_present.then_some(&value[..])));
                 writer.redo(u64::from(position), changes).unwrap();
+                writer.compact().unwrap();
             }
             done.store(true, Ordering::Release);
         });
@@ -192,24 +180,6 @@ fn concurrent_reads_never_see_partial_records() {
         }
         assert!(seen > 0, "no concurrent read happened");
     });
-}
-
-#[test]
-fn stream_over_memory_limit_is_cancelled_and_base_continues() {
-    let dir = tempfile::tempdir().unwrap();
-    let dir = data_dir(dir.path());
-    let store = RecordStore::open(&dir, 0).unwrap();
-    let base = store.active();
-    let large: Vec<_> = (0..90).map(|number| (key(number), Some(value(number, 1 << 20)))).collect();
-    let mut model = Model::new();
-    redo(&base, &mut model, 1, &large);
-    let mut stream = base.stream(1).unwrap();
-    stream.next(1).unwrap();
-    let removed: Vec<_> = (0..90).map(|number| (key(number), None)).collect();
-    redo(&base, &mut model, 2, &removed);
-    assert!(matches!(stream.next(1), Err(StorageError::Stopped(_))));
-    assert!(all(&base).is_empty());
-    assert!(base.stream(2).is_some(), "a new stream can start");
 }
 
 #[test]
@@ -242,111 +212,102 @@ fn new_generation_is_active_only_once_complete_and_switched_to() {
 }
 
 #[test]
-fn shrinking_a_record_leaves_no_pieces_behind() {
+fn large_generation_is_filled_in_any_order_and_survives_a_rewrite() {
     let dir = tempfile::tempdir().unwrap();
-    let base = RecordStore::open(&data_dir(dir.path()), 0).unwrap().active();
-    let full = chunks::PIECE_BYTES_MAX - 8;
-    for (position, length) in (1..).zip([20_000, full + 1, full, 9_000, full - 1, full, 0, 9_000]) {
-        let value = vec![7; length];
-        base.redo(position, [(&b"k"[..], Some(&value[..]))].into_iter()).unwrap();
-        assert_eq!(base.table().iter().count(), split_value(b"k", &value).unwrap().len());
-        assert_eq!(base.get(b"k").unwrap(), Some(value));
+    let store = RecordStore::open(&data_dir(dir.path()), 0).unwrap();
+    let (mut filling, mut model) = (store.begin_generation().unwrap().unwrap(), Model::new());
+    for number in (0..300).map(|at| at * 7 % 300) {
+        model.insert(key(number), vec![number as u8; 100_000]);
+        filling.put(&key(number), &model[&key(number)]).unwrap();
     }
-    // A crash after the new first piece was written, and before the old pieces were removed.
-    let first = split_value(b"k", b"new").unwrap().remove(0);
-    base.table().insert(keys::record_piece(b"k", 0), first).unwrap();
-    base.write(&[(b"k", Some(b"new"))], true).unwrap();
-    assert_eq!(base.table().iter().count(), 1);
-}
-
-#[test]
-fn corrupt_record_is_never_returned() {
-    let dir = tempfile::tempdir().unwrap();
-    let dir = data_dir(dir.path());
-    let store = RecordStore::open(&dir, 0).unwrap();
-    let base = store.active();
-    base.redo(1, [(&b"k"[..], Some(&b"value"[..]))].into_iter()).unwrap();
-    let stored = keys::record_piece(b"k", 0);
-    let mut piece = base.table().get(&stored).unwrap().unwrap().to_vec();
-    *piece.last_mut().unwrap() ^= 1;
-    base.table().insert(stored, piece).unwrap();
-    assert!(matches!(base.get(b"k"), Err(StorageError::Corrupt(_))));
-    assert!(matches!(base.iter().next(), Some(Err(StorageError::Corrupt(_)))));
+    assert!(!store.rewrite(|| false).unwrap(), "a generation is being filled");
+    filling.finish(9).unwrap();
+    assert!(store.rewrite(|| false).unwrap());
+    assert_matches_model(&store.switch_to(1).unwrap(), 9, &model);
 }
 
 #[test]
 fn records_of_another_data_dir_are_rejected() {
     let [one, other] = [tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap()];
     for dir in [&one, &other] {
-        RecordStore::open(&data_dir(dir.path()), 0).unwrap();
+        let base = RecordStore::open(&data_dir(dir.path()), 0).unwrap().active();
+        base.redo(1, std::iter::empty()).unwrap();
     }
-    std::fs::remove_dir_all(other.path().join("records")).unwrap();
-    std::fs::rename(one.path().join("records"), other.path().join("records")).unwrap();
+    fs::remove_dir_all(other.path().join("records")).unwrap();
+    fs::rename(one.path().join("records"), other.path().join("records")).unwrap();
     let error = RecordStore::open(&data_dir(other.path()), 0).err().unwrap();
     assert!(error.to_string().contains("another data directory"), "{error}");
 }
 
+fn table_files(dir: &DataDir) -> Vec<PathBuf> {
+    let tables = numbered_files(&dir.records_path().join("0/tables")).unwrap();
+    tables.into_iter().map(|(_, path)| path).collect()
+}
+
+fn find(bytes: &[u8], wanted: &[u8]) -> Option<usize> {
+    bytes.windows(wanted.len()).position(|window| window == wanted)
+}
+
 #[test]
-fn records_lost_by_the_database_are_detected() {
+fn rewrite_leaves_no_removed_key_or_value_once_their_readers_are_gone() {
     let dir = tempfile::tempdir().unwrap();
     let dir = data_dir(dir.path());
-    let mut model = Model::new();
-    let open = || RecordStore::open(&dir, 0);
-    let base = open().unwrap().active();
-    redo(&base, &mut model, 1, &mixed_changes(1));
-    redo(&base, &mut model, 2, &mixed_changes(2));
-    let all: Vec<_> = base.table().iter().map(Result::unwrap).collect();
-    let small = all.iter().find(|(_, piece)| piece.len() < 1000).unwrap().clone();
-    base.table().remove(&small.0).unwrap();
-    base.shared.sync().unwrap();
-    drop(base);
-    let error = open().err().unwrap();
-    assert!(error.to_string().contains("records of position 2 are missing"), "{error}");
+    let store = RecordStore::open(&dir, 0).unwrap();
+    let (base, mut model) = (store.active(), Model::new());
+    redo(&base, &mut model, 1, &[(b"secret".to_vec(), Some(b"a secret".to_vec()))]);
+    redo(&base, &mut model, 2, &[(b"secret".to_vec(), None), (key(1), Some(value(1, 9)))]);
+    let has_secret =
+        || table_files(&dir).iter().any(|path| find(&fs::read(path).unwrap(), b"secret").is_some());
+    assert!(!store.rewrite(|| true).unwrap());
+    assert_eq!(table_files(&dir).len(), 2, "a cancelled rewrite leaves no file");
+    let stream = base.iter();
+    assert!(!store.rewrite(|| false).unwrap() && has_secret());
+    assert_eq!(stream.count(), 1);
+    assert!(store.rewrite(|| false).unwrap() && !has_secret());
+    redo(&base, &mut model, 3, &[(key(2), Some(value(2, 9)))]);
+    drop((base, store));
+    assert_matches_model(&RecordStore::open(&dir, 0).unwrap().active(), 3, &model);
+}
 
-    // A crash while advancing, and a loss of records before the advance is repeated.
-    let base = RecordBase::open(&open_shared(&dir), 0).unwrap();
-    let target = RecordsChecksum::default();
-    let progress = *base.progress.lock();
-    base.put_progress(Progress { target: Some((3, target)), ..progress }).unwrap();
-    drop(base);
-    let base = open().unwrap().active();
-    let error = base.redo(3, [(&b"new"[..], None)].into_iter()).unwrap_err();
-    assert!(error.to_string().contains("records of position 3 are missing"), "{error}");
+/// Returns a closed data directory with one table that is too large to verify on opening, after flipping a bit in it.
+fn with_damaged_table(path: &Path, offset: impl Fn(&[u8]) -> usize) -> DataDir {
+    let dir = data_dir(path);
+    let changes: Vec<_> = (0..100).map(|at| (key(at), Some(vec![at as u8; 50_000]))).collect();
+    redo(&RecordStore::open(&dir, 0).unwrap().active(), &mut Model::new(), 1, &changes);
+    let table = table_files(&dir).remove(0);
+    let mut bytes = fs::read(&table).unwrap();
+    let at = offset(&bytes);
+    bytes[at] ^= 0x80;
+    fs::write(table, bytes).unwrap();
+    dir
 }
 
 #[test]
-fn checksum_counts_each_record_once_for_any_key_distribution() {
+fn damage_fails_every_kind_of_access_and_the_next_open() {
+    type Access = fn(&RecordStore) -> Result<(), StorageError>;
+    let accesses: [Access; 5] = [
+        |store| store.active().get(&key(60)).map(drop),
+        |store| store.active().iter().try_for_each(|record| record.map(drop)),
+        |store| store.active().range(&key(0), &key(99), true).try_for_each(|it| it.map(drop)),
+        |store| store.rewrite(|| false).map(drop),
+        |store| (0..100).try_for_each(|_| store.verify_next().map(drop)),
+    ];
     let dir = tempfile::tempdir().unwrap();
-    let base = RecordStore::open(&data_dir(dir.path()), 0).unwrap().active();
-    assert_eq!(base.scan().unwrap().sum(), RecordsChecksum::default());
-    let mut position = 0;
-    let mut add = |keys: Vec<Vec<u8>>| {
-        position += 1;
-        // Values of one piece and of several.
-        let records: Vec<_> =
-            (0..).zip(keys).map(|(at, key)| (key, value(at, 1 + at as usize % 7 * 900))).collect();
-        let changes = records.iter().map(|(key, value)| (&key[..], Some(&value[..])));
-        base.redo(position, changes).unwrap();
-        let mut one_by_one = RecordsChecksum::default();
-        for record in base.iter() {
-            let (key, value) = record.unwrap();
-            one_by_one.add(&key, &value);
-        }
-        assert_eq!(base.scan().unwrap().sum(), one_by_one, "at {position}");
-    };
-    add(vec![b"a".to_vec()]);
-    add((0..500_u64).map(|number| [b"numbered", &number.to_be_bytes()[..]].concat()).collect());
-    add((0..=u8::MAX).map(|byte| vec![byte; 3]).collect());
-    add(vec![vec![0xff; RECORD_KEY_MAX], vec![0; RECORD_KEY_MAX], vec![0xff]]);
+    let dir = with_damaged_table(dir.path(), |bytes| find(bytes, &[60; 99]).unwrap());
+    for (at, access) in accesses.into_iter().enumerate() {
+        fs::write(dir.records_path().join("0/intact"), []).unwrap();
+        let store = RecordStore::open(&dir, 0).unwrap();
+        assert!(store.active().get(&key(0)).unwrap().is_some());
+        assert!(matches!(access(&store), Err(StorageError::Corrupt(_))), "{at}");
+        assert!(store.failed().is_some() && store.active().get(&key(0)).is_err(), "{at}");
+        drop(store);
+        assert!(matches!(RecordStore::open(&dir, 0), Err(StorageError::Corrupt(_))), "{at}");
+    }
 }
 
-fn open_shared(dir: &DataDir) -> Arc<RecordsState> {
-    let db = Database::open(&dir.records_path(), DatabaseKind::Records).unwrap();
-    let meta = db.table(keys::META).unwrap();
-    Arc::new(RecordsState {
-        db: RwLock::new((db, meta)),
-        write_lock: Mutex::default(),
-        failed: OnceLock::new(),
-        filling: AtomicBool::new(false),
-    })
+#[test]
+fn huge_section_count_is_an_error_and_not_an_allocation() {
+    let dir = tempfile::tempdir().unwrap();
+    let dir = with_damaged_table(dir.path(), |bytes| find(bytes, b"TOC!").unwrap() + 7);
+    assert!(matches!(RecordStore::open(&dir, 0), Err(StorageError::Corrupt(_))));
 }

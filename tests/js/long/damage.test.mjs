@@ -1,7 +1,7 @@
 // A node verifies its records after it is ready. It must still never answer from damaged ones.
 
 import assert from 'node:assert/strict'
-import { readFile, writeFile } from 'node:fs/promises'
+import { readdir, readFile, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { test } from 'node:test'
 
@@ -27,11 +27,14 @@ async function withDamagedAccount(t, env) {
   await assertIntact()
   await node.kill()
 
-  const path = join(node.dir, 'records', 'db')
-  const bytes = await readFile(path)
-  assert.ok(bytes.includes(guest.playerId), 'the account is on disk')
-  for (let at = bytes.indexOf(guest.playerId); at >= 0; at = bytes.indexOf(guest.playerId, at)) bytes[at] ^= 1
-  await writeFile(path, bytes)
+  const tables = join(node.dir, 'records', '0', 'tables')
+  let damaged = 0
+  for (const path of (await readdir(tables)).map(name => join(tables, name))) {
+    const bytes = await readFile(path)
+    for (let at; (at = bytes.indexOf(guest.playerId)) >= 0; damaged++) bytes[at] ^= 1
+    await writeFile(path, bytes)
+  }
+  assert.ok(damaged > 0, 'the account is on disk')
   return { node, read, assertIntact }
 }
 

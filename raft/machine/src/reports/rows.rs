@@ -69,6 +69,9 @@ fn uuid_v5(namespace: &[u8; 16], name: &[u8]) -> [u8; 16] {
 /// Display name of erased players.
 pub const ERASED_NAME: &str = "已注销玩家";
 
+/// End reason of a battle that was aborted because its scripted rules failed.
+pub const RULES_FAILED: &str = "rules_failed";
+
 /// The report of one battle, without its messages.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ReportRow {

@@ -109,9 +109,12 @@ impl<'a> ReportsView<'a> {
         self.0.failure(self.0.report_number(id)?)
     }
 
-    /// Returns a report's details; empty if it has none.
+    /// Returns a report's details; empty if it has none. A failed battle has the reason [`super::RULES_FAILED`].
     pub fn details(self, id: ReportId) -> ReportDetails {
-        self.0.report_number(id).map(|number| self.0.details(number)).unwrap_or_default()
+        let Some(number) = self.0.report_number(id) else { return ReportDetails::default() };
+        let details = self.0.details(number);
+        let failed = || self.0.failure(number).map(|_| super::RULES_FAILED.into());
+        ReportDetails { reason: details.reason.or_else(failed), ..details }
     }
 
     /// Returns the number of pending reports and the total size of their set-ups and inputs.

@@ -4,9 +4,9 @@
 //! period and at least [`ABSENCE_MIN_MS`]. Reconnecting to any node restores all of them. Seats have their own grace
 //! period (`state/seats.rs`).
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use imbl::OrdMap;
 use serde::{Deserialize, Serialize};
 
 use super::due::Due;
@@ -14,13 +14,13 @@ use super::sessions::Session;
 use super::{ApplyContext, Machine};
 use crate::clock::LogTime;
 use crate::ids::SessionKey;
-use crate::levels::PRESENCE_LEVEL;
+use crate::levels::{MISSED_END_LEVEL, PRESENCE_LEVEL};
 use crate::limits::ABSENCE_MIN_MS;
 
 /// The deadlines of disconnected sessions that are in a private room or watch a battle. A suspended ticket stores its
 /// own deadline.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Absences(BTreeMap<SessionKey, LogTime>);
+pub(crate) struct Absences(#[serde(with = "crate::ord_map")] OrdMap<SessionKey, LogTime>);
 
 impl Absences {
     pub(crate) fn is_empty(&self) -> bool {
@@ -68,11 +68,15 @@ impl Machine {
         if !has_absences {
             return;
         }
-        if !closed.client_chose_id || cause == CloseCause::Ended || self.spectated_by(key).is_none()
-        {
+        // A lost connection may be noticed only after the battle's end, which the spectator has then missed.
+        let watched = self.last_spectated_by(key).and_then(|id| self.rooms.get(id));
+        let keeps_watching = closed.client_chose_id
+            && cause != CloseCause::Ended
+            && watched.is_some_and(|room| room.is_live() || self.level >= MISSED_END_LEVEL);
+        if !keeps_watching {
             self.spectators.remove(key);
         }
-        if self.private_rooms.of_session(key).is_some() || self.spectated_by(key).is_some() {
+        if self.private_rooms.of_session(key).is_some() || keeps_watching {
             self.set_absence(key, deadline);
         }
     }

@@ -4,8 +4,9 @@
 //! pack is active, it excludes the ticket from pairing until a [`RecheckTicket`](crate::RecheckTicket) accepts or
 //! rejects it. The ticket keeps its queue position meanwhile.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
+use imbl::OrdMap;
 use serde::{Deserialize, Serialize};
 
 use super::Machine;
@@ -20,7 +21,8 @@ use crate::queues::{QueueConfig, RuleSetChoice};
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct TicketChecks {
     /// The rule set that each client requested, which may resolve to a different queue with another pack.
-    choices: BTreeMap<SessionKey, RuleSetChoice>,
+    #[serde(with = "crate::ord_map")]
+    choices: OrdMap<SessionKey, RuleSetChoice>,
     /// Positions of the held tickets. Below feature level 8, suspended tickets are never held, because they are
     /// replaced when their session rejoins.
     held: BTreeSet<u64>,

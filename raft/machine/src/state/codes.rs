@@ -13,10 +13,10 @@
 //! Email addresses are compared case-sensitively and belong to one player at a time. Only rate limiting ignores case,
 //! so that a mailbox cannot be flooded by varying the capitalisation.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::sync::Arc;
 
+use imbl::{OrdMap, OrdSet};
 use serde::{Deserialize, Serialize};
 
 use crate::applied::Rejection;
@@ -27,6 +27,7 @@ use crate::limits::{
     ADDRESS_LEN_MAX, CODE_RESEND_MS, CODE_TRIES_MAX, CODE_TTL_MS, CODE_WINDOW_MS, CODE_WINDOWS_MAX,
     CODES_MAX, truncated,
 };
+use crate::ord_map::Retain as _;
 
 /// Purpose of a verification code.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -58,14 +59,16 @@ pub struct CodeLimits {
 /// All verification codes and their rate limit windows.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Codes {
-    codes: BTreeMap<CodeKey, Code>,
-    windows: BTreeMap<RateLimitKey, RateLimitWindow>,
+    #[serde(with = "crate::ord_map")]
+    codes: OrdMap<CodeKey, Code>,
+    #[serde(with = "crate::ord_map")]
+    windows: OrdMap<RateLimitKey, RateLimitWindow>,
     /// Index of codes, oldest first.
     #[serde(skip)]
-    by_age: BTreeSet<(LogTime, CodeKey)>,
+    by_age: OrdSet<(LogTime, CodeKey)>,
     /// Index of windows, earliest expiry first.
     #[serde(skip)]
-    by_opening: BTreeSet<(LogTime, RateLimitKey)>,
+    by_opening: OrdSet<(LogTime, RateLimitKey)>,
 }
 
 /// Key of a code. There is at most one code per key.
@@ -131,15 +134,15 @@ impl Codes {
     }
 
     fn remove_expired(&mut self, now: LogTime) {
-        while let Some((_, code_key)) = self.by_age.first()
+        while let Some((_, code_key)) = self.by_age.get_min()
             && self.codes.get(code_key).is_none_or(|code| code.is_expired(now))
-            && let Some((_, code_key)) = self.by_age.pop_first()
+            && let Some((_, code_key)) = self.by_age.remove_min()
         {
             self.codes.remove(&code_key);
         }
-        while let Some((_, key)) = self.by_opening.first()
+        while let Some((_, key)) = self.by_opening.get_min()
             && self.windows.get(key).is_none_or(|window| window.is_expired(now))
-            && let Some((_, key)) = self.by_opening.pop_first()
+            && let Some((_, key)) = self.by_opening.remove_min()
         {
             self.windows.remove(&key);
         }

@@ -12,9 +12,10 @@
 //!   it as queued. Reusing an id for a different command is rejected (`KeyReused`). The cache is bounded per scope, by
 //!   the number of scopes and by [`CLIENT_KEY_MS`] of log time.
 
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 
+use imbl::{OrdMap, OrdSet};
 use serde::{Deserialize, Serialize};
 
 use crate::applied::{Rejection, Reply};
@@ -24,6 +25,7 @@ use crate::limits::{
     ADDRESS_LEN_MAX, CLIENT_KEY_MS, CLIENT_KEY_SCOPES_MAX, CLIENT_KEYS_PER_SCOPE_MAX,
     REPLIES_PER_NODE_MAX, truncated,
 };
+use crate::ord_map::Retain as _;
 
 type CommandResult = Result<Reply, Rejection>;
 
@@ -66,13 +68,14 @@ pub(crate) struct DedupWindows(BTreeMap<NodeId, DedupWindow>);
 struct DedupWindow {
     incarnation: Incarnation,
     lowest_open: u64,
-    replies: BTreeMap<u64, CommandResult>,
+    #[serde(with = "crate::ord_map")]
+    replies: OrdMap<u64, CommandResult>,
 }
 
 impl DedupWindows {
     /// Starts an empty window for this incarnation, replacing that of the node's previous process.
     pub(crate) fn open(&mut self, node: NodeId, incarnation: Incarnation) {
-        let window = DedupWindow { incarnation, lowest_open: 0, replies: BTreeMap::new() };
+        let window = DedupWindow { incarnation, lowest_open: 0, replies: OrdMap::new() };
         self.0.insert(node, window);
     }
 
@@ -87,7 +90,11 @@ impl DedupWindows {
             && window.lowest_open < floor.lowest_open
         {
             window.lowest_open = floor.lowest_open;
-            window.replies = window.replies.split_off(&floor.lowest_open);
+            while let Some(&(oldest, _)) = window.replies.get_min()
+                && oldest < floor.lowest_open
+            {
+                window.replies.remove(&oldest);
+            }
         }
     }
 
@@ -124,10 +131,11 @@ impl DedupWindows {
 /// Cached replies to requests with a client-chosen id, by scope.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct ClientKeys {
-    scopes: BTreeMap<KeyScope, VecDeque<CachedReply>>,
+    #[serde(with = "crate::ord_map")]
+    scopes: OrdMap<KeyScope, VecDeque<CachedReply>>,
     /// Index of scopes by their latest insertion. The first is evicted next.
     #[serde(skip)]
-    by_last_insert: BTreeSet<(LogTime, KeyScope)>,
+    by_last_insert: OrdSet<(LogTime, KeyScope)>,
 }
 
 /// A cached reply. Each scope stores them oldest first.
@@ -195,12 +203,12 @@ impl ClientKeys {
 
     /// Evicts scopes whose entries have all expired, and the oldest scopes beyond `max`.
     fn evict(&mut self, now: LogTime, max: usize) {
-        while let Some((at, _)) = self.by_last_insert.first() {
+        while let Some((at, _)) = self.by_last_insert.get_min() {
             let stale = now.ms_since(*at) >= CLIENT_KEY_MS;
             if !stale && self.scopes.len() <= max {
                 break;
             }
-            if let Some((_, scope)) = self.by_last_insert.pop_first() {
+            if let Some((_, scope)) = self.by_last_insert.remove_min() {
                 self.scopes.remove(&scope);
             }
         }
@@ -238,10 +246,13 @@ fn account_in(reply: &Reply) -> Option<PlayerId> {
 impl DedupWindows {
     /// Replaces the replies that contain a player's account. Their requests are still not applied twice.
     pub(crate) fn forget(&mut self, player: PlayerId) {
-        for cached in self.0.values_mut().flat_map(|window| window.replies.values_mut()) {
-            if cached.as_ref().is_ok_and(|reply| account_in(reply) == Some(player)) {
-                *cached = Err(Rejection::PlayerUnknown);
-            }
+        for window in self.0.values_mut() {
+            window.replies.retain(|_, cached| {
+                if cached.as_ref().is_ok_and(|reply| account_in(reply) == Some(player)) {
+                    *cached = Err(Rejection::PlayerUnknown);
+                }
+                true
+            });
         }
     }
 }

@@ -1,8 +1,7 @@
 //! Departures: remembers that a session has lost its ticket or its place in a private room, so that any node can notify
 //! its client later. Applies from [`PRESENCE_LEVEL`] on.
 
-use std::collections::{BTreeMap, BTreeSet};
-
+use imbl::{OrdMap, OrdSet};
 use serde::{Deserialize, Serialize};
 
 use super::Machine;
@@ -28,9 +27,10 @@ pub enum Departure {
 /// Each session's latest departure and its time. It is removed when the session joins a queue or a private room.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Departures {
-    by_session: BTreeMap<SessionKey, (LogTime, Departure)>,
+    #[serde(with = "crate::ord_map")]
+    by_session: OrdMap<SessionKey, (LogTime, Departure)>,
     #[serde(skip)]
-    by_time: BTreeSet<(LogTime, SessionKey)>,
+    by_time: OrdSet<(LogTime, SessionKey)>,
 }
 
 impl Departures {
@@ -61,7 +61,7 @@ impl Departures {
 
     /// Removes the departures that have expired, and the oldest ones beyond the limit.
     pub(crate) fn evict(&mut self, now: LogTime) {
-        while let Some((at, key)) = self.by_time.first()
+        while let Some((at, key)) = self.by_time.get_min()
             && (at.plus_ms(DEPARTURE_MS) <= now || self.by_time.len() > DEPARTURES_MAX)
         {
             self.remove(&key.clone());

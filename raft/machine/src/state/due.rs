@@ -4,7 +4,7 @@
 //! The schedule is derived from the rest of the state and rebuilt after a restore. Actions with the same deadline run
 //! in the order of [`Due`]. No action schedules another that is due immediately.
 
-use std::collections::BTreeSet;
+use imbl::OrdSet;
 
 use super::{ApplyContext, Machine};
 use crate::clock::LogTime;
@@ -34,11 +34,11 @@ pub(crate) enum Due {
 
 /// All scheduled actions, ordered by deadline.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(crate) struct DueSet(BTreeSet<(LogTime, Due)>);
+pub(crate) struct DueSet(OrdSet<(LogTime, Due)>);
 
 impl DueSet {
     pub(crate) fn first(&self) -> Option<LogTime> {
-        self.0.first().map(|(at, _)| *at)
+        self.0.get_min().map(|(at, _)| *at)
     }
 
     pub(crate) fn add(&mut self, at: LogTime, due: Due) {
@@ -53,7 +53,7 @@ impl DueSet {
         if self.first()? > now {
             return None;
         }
-        self.0.pop_first().map(|(_, due)| due)
+        self.0.remove_min().map(|(_, due)| due)
     }
 }
 

@@ -1,16 +1,18 @@
 //! The players who were recently kicked from a private room, and may not join it again yet.
 
-use std::collections::BTreeMap;
-
+use imbl::OrdMap;
 use serde::{Deserialize, Serialize};
 
 use crate::clock::LogTime;
 use crate::ids::{PlayerId, PrivateRoomCode};
 use crate::limits::{KICK_MS, KICKS_MAX};
+use crate::ord_map::Retain as _;
 
 /// Each private room's kicked players, with the time from which they may join again. Oldest first.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Kicks(BTreeMap<PrivateRoomCode, Vec<(PlayerId, LogTime)>>);
+pub(crate) struct Kicks(
+    #[serde(with = "crate::ord_map")] OrdMap<PrivateRoomCode, Vec<(PlayerId, LogTime)>>,
+);
 
 impl Kicks {
     pub(crate) fn is_empty(&self) -> bool {

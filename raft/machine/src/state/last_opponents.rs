@@ -1,19 +1,20 @@
 //! Tracks each player's last opponent, to delay an immediate rematch while other players are queued.
 
-use std::collections::{BTreeMap, BTreeSet};
-
+use imbl::{OrdMap, OrdSet};
 use serde::{Deserialize, Serialize};
 
 use crate::clock::LogTime;
 use crate::ids::PlayerId;
 use crate::limits::{LAST_OPPONENT_TTL_MS, LAST_OPPONENTS_MAX};
+use crate::ord_map::Retain as _;
 
 /// Last opponents. Serialized separately because snapshot version 1 has no field for them.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct LastOpponents {
-    last: BTreeMap<PlayerId, (PlayerId, LogTime)>,
+    #[serde(with = "crate::ord_map")]
+    last: OrdMap<PlayerId, (PlayerId, LogTime)>,
     #[serde(skip)]
-    by_time: BTreeSet<(LogTime, PlayerId)>,
+    by_time: OrdSet<(LogTime, PlayerId)>,
 }
 
 impl LastOpponents {
@@ -30,10 +31,10 @@ impl LastOpponents {
             }
             self.by_time.insert((now, player));
         }
-        while let Some((at, player)) = self.by_time.first().copied()
+        while let Some((at, player)) = self.by_time.get_min().copied()
             && (now.ms_since(at) > LAST_OPPONENT_TTL_MS || self.last.len() > LAST_OPPONENTS_MAX)
         {
-            self.by_time.pop_first();
+            self.by_time.remove_min();
             self.last.remove(&player);
         }
     }

@@ -6,9 +6,9 @@
 //! becomes host; if there is none, the room is closed. A room therefore always has exactly one host, who is a member. A
 //! room that is idle for a day is also closed.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use imbl::OrdMap;
 use serde::{Deserialize, Serialize};
 
 use super::due::Due;
@@ -24,6 +24,7 @@ use crate::limits::{
     PRIVATE_ROOM_SPECTATORS_MAX, PRIVATE_ROOM_TTL_MS, PRIVATE_ROOMS_MAX,
     PRIVATE_ROOMS_PER_PLAYER_MAX,
 };
+use crate::ord_map::Retain as _;
 use crate::private_rooms::{
     Member, PRIVATE_ROOM_PLAYERS, PrivateRoom, PrivateRoomChanged, PrivateRoomConfig,
     PrivateRoomNotice, PrivateRoomRejection, PrivateRoomResult, PrivateRoomStage,
@@ -32,9 +33,10 @@ use crate::private_rooms::{
 /// All private rooms. Serialized separately because snapshot version 1 has no field for them.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct PrivateRooms {
-    by_code: BTreeMap<PrivateRoomCode, Arc<PrivateRoom>>,
+    #[serde(with = "crate::ord_map")]
+    by_code: OrdMap<PrivateRoomCode, Arc<PrivateRoom>>,
     #[serde(skip)]
-    by_session: BTreeMap<SessionKey, PrivateRoomCode>,
+    by_session: OrdMap<SessionKey, PrivateRoomCode>,
 }
 
 impl PrivateRooms {
@@ -74,7 +76,7 @@ impl PrivateRooms {
 
     /// Anonymises a former member in the results of the last battles.
     pub(crate) fn forget(&mut self, player: PlayerId) {
-        for private_room in self.by_code.values_mut() {
+        self.by_code.retain(|_, private_room| {
             for seat in Seat::BOTH {
                 if private_room.last_result.is_some_and(|it| it.players[seat.index()] == player)
                     && let Some(result) = &mut Arc::make_mut(private_room).last_result
@@ -82,7 +84,8 @@ impl PrivateRooms {
                     result.players[seat.index()] = PlayerId::erased(seat);
                 }
             }
-        }
+            true
+        });
     }
 
     pub(crate) fn reindex(&mut self) {

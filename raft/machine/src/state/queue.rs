@@ -10,10 +10,10 @@
 //! The ticket of a session that may reconnect is suspended, and keeps its position (`state/absences.rs`). Reconnecting
 //! resumes it. Below feature level 8, only the loss of a node suspends a ticket, and the session must join again.
 
-use std::collections::BTreeMap;
 use std::ops::Bound;
 use std::sync::Arc;
 
+use imbl::OrdMap;
 use serde::{Deserialize, Serialize};
 
 use super::checks::TicketChecks;
@@ -33,17 +33,18 @@ use crate::queues::QueueConfig;
 /// All tickets.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Queue {
-    tickets: BTreeMap<SessionKey, Ticket>,
+    #[serde(with = "crate::ord_map")]
+    tickets: OrdMap<SessionKey, Ticket>,
     /// Number of joins so far, used to assign positions.
     joins: u64,
     #[serde(skip)]
-    order: BTreeMap<u64, SessionKey>,
+    order: OrdMap<u64, SessionKey>,
     /// Number of suspended tickets.
     #[serde(skip)]
     suspended: usize,
     /// The pairable subset of `order`, below feature level 5.
     #[serde(skip)]
-    pairable: BTreeMap<u64, SessionKey>,
+    pairable: OrdMap<u64, SessionKey>,
     /// Replaces `pairable` from feature level 5 on. Serialized separately in snapshots.
     #[serde(skip)]
     pub(crate) by_rule_set: RuleSetQueues,
@@ -151,7 +152,7 @@ impl Queue {
     pub(crate) fn reindex(&mut self) {
         self.order =
             self.tickets.iter().map(|(key, ticket)| (ticket.position, key.clone())).collect();
-        self.pairable = BTreeMap::new();
+        self.pairable = OrdMap::new();
         self.suspended = self.suspended().count();
     }
 
@@ -288,7 +289,7 @@ impl Machine {
 
     /// Clears the pairing index that is used below feature level 5.
     pub(crate) fn clear_legacy_index(&mut self) {
-        self.queue.pairable = BTreeMap::new();
+        self.queue.pairable = OrdMap::new();
     }
 
     fn remove_join_key(&mut self, session: &SessionKey) {

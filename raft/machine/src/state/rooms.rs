@@ -5,10 +5,11 @@
 //! live room has a *coordinator*: the node that is first to propose its ticks and its end. This is a preference and
 //! grants no exclusive authority. The role moves to another node when the coordinator's process stops.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::ops::Bound;
 use std::sync::Arc;
 
+use imbl::{OrdMap, OrdSet};
 use serde::{Deserialize, Serialize};
 
 use super::due::Due;
@@ -26,21 +27,22 @@ use crate::queues::BattleMode;
 /// All rooms.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Rooms {
-    by_id: BTreeMap<RoomId, Arc<Room>>,
+    #[serde(with = "crate::ord_map")]
+    by_id: OrdMap<RoomId, Arc<Room>>,
     /// Number of rooms opened so far, used to order them.
     opened: u64,
     /// Index of rooms by player and session, oldest first.
     #[serde(skip)]
-    by_player: BTreeMap<PlayerId, BTreeMap<SessionId, Vec<RoomId>>>,
+    by_player: OrdMap<PlayerId, BTreeMap<SessionId, Vec<RoomId>>>,
     /// Live rooms by coordinator.
     #[serde(skip)]
-    coordinators: BTreeMap<NodeId, BTreeSet<RoomId>>,
+    coordinators: OrdMap<NodeId, OrdSet<RoomId>>,
     #[serde(skip)]
     live: usize,
     /// The mode of each room, from feature level 5 on. Serialized separately because snapshot version 1 has no field
     /// for them.
     #[serde(skip)]
-    pub(crate) modes: BTreeMap<RoomId, BattleMode>,
+    pub(crate) modes: OrdMap<RoomId, BattleMode>,
 }
 
 /// The session and team for one seat of a new room.
@@ -240,8 +242,8 @@ impl Rooms {
     }
 
     pub(crate) fn reindex(&mut self) {
-        self.by_player = BTreeMap::new();
-        self.coordinators = BTreeMap::new();
+        self.by_player = OrdMap::new();
+        self.coordinators = OrdMap::new();
         self.live = 0;
         let ids: Vec<RoomId> = self.by_id.keys().copied().collect();
         for id in ids {
@@ -321,7 +323,7 @@ impl Machine {
 
     /// Reassigns the rooms of this node, and of any dead or draining node, if a better coordinator is available.
     pub(crate) fn move_coordinators_from(&mut self, ctx: &mut ApplyContext<'_>, node: NodeId) {
-        let needs_move = |(coordinator, _): &(&NodeId, &BTreeSet<RoomId>)| {
+        let needs_move = |(coordinator, _): &(&NodeId, &OrdSet<RoomId>)| {
             **coordinator == node || !self.nodes.is_active(**coordinator)
         };
         let rooms: Vec<RoomId> = self
@@ -353,7 +355,7 @@ impl Machine {
     /// coordinates fewer rooms than A's.
     fn choose_coordinator(&self, keys: &[SessionKey; 2], pack: &PackRef) -> Option<NodeId> {
         let socket_nodes = keys.iter().filter_map(|key| self.sessions.get(key)).map(|it| it.node);
-        let load = |id: NodeId| self.rooms.coordinators.get(&id).map_or(0, BTreeSet::len);
+        let load = |id: NodeId| self.rooms.coordinators.get(&id).map_or(0, OrdSet::len);
         let mut socket_nodes: Vec<NodeId> = socket_nodes.collect();
         if self.level >= SPREAD_LEVEL && pack.is_scripted() {
             socket_nodes.sort_by_key(|id| load(*id));

@@ -3,8 +3,7 @@
 //! Each ticket stores the time of its next search for an opponent. This is replicated state, so all nodes run the same
 //! searches at the same Raft log positions, even if some of them have restored a snapshot.
 
-use std::collections::{BTreeMap, BTreeSet};
-
+use imbl::{OrdMap, OrdSet};
 use serde::{Deserialize, Serialize};
 
 use super::queue::Ticket;
@@ -24,13 +23,14 @@ use crate::records::Records;
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct RuleSetQueues {
     #[serde(rename = "stands")]
-    entries: BTreeMap<SessionKey, QueueEntry>,
+    #[serde(with = "crate::ord_map")]
+    entries: OrdMap<SessionKey, QueueEntry>,
     /// Tickets that can be paired, by rule set.
     #[serde(skip)]
-    candidates: BTreeMap<RuleSetId, CandidatePool>,
+    candidates: OrdMap<RuleSetId, CandidatePool>,
     /// Scheduled searches, as (time, ticket position).
     #[serde(skip)]
-    searches: BTreeSet<(LogTime, u64)>,
+    searches: OrdSet<(LogTime, u64)>,
 }
 
 /// A ticket's entry in its rule set's queue.
@@ -110,13 +110,13 @@ impl RuleSetQueues {
     }
 
     pub(crate) fn is_due(&self, now: LogTime) -> bool {
-        self.searches.first().is_some_and(|(at, _)| *at <= now)
+        self.searches.get_min().is_some_and(|(at, _)| *at <= now)
     }
 
     /// Removes the earliest search and returns its ticket's position. Use [`Self::schedule_search`] to schedule the
     /// next one.
     fn take_due(&mut self) -> Option<u64> {
-        self.searches.pop_first().map(|(_, position)| position)
+        self.searches.remove_min().map(|(_, position)| position)
     }
 
     /// Returns the time of the earliest future search. Searches that are already due are blocked by something other

@@ -8,6 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Bound;
 use std::sync::Arc;
 
+use imbl::{OrdMap, OrdSet};
 use serde::{Deserialize, Serialize};
 
 use super::sockets::OlderSockets;
@@ -15,17 +16,19 @@ use crate::applied::Rejection;
 use crate::clock::WallTime;
 use crate::ids::{NodeId, PlayerId, SessionId, SessionKey, SocketId};
 use crate::limits::{SESSIONS_MAX, SESSIONS_PER_PLAYER_MAX};
+use crate::ord_map::Retain as _;
 
 /// All connected sessions.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Sessions {
     /// Boxed, because a map allocates room for eleven values and most players have one session.
-    by_player: BTreeMap<PlayerId, BTreeMap<SessionId, Box<Session>>>,
+    #[serde(with = "crate::ord_map")]
+    by_player: OrdMap<PlayerId, BTreeMap<SessionId, Box<Session>>>,
     /// Serialized separately because snapshot version 1 has no field for them.
     #[serde(skip)]
     pub(crate) older: OlderSockets,
     #[serde(skip)]
-    by_node: BTreeMap<NodeId, BTreeSet<SessionKey>>,
+    by_node: OrdMap<NodeId, OrdSet<SessionKey>>,
     #[serde(skip)]
     count: usize,
 }
@@ -138,7 +141,7 @@ impl Sessions {
         self.older.retain(|key| {
             by_player.get(&key.player).is_some_and(|sessions| sessions.contains_key(&key.session))
         });
-        let mut by_node: BTreeMap<NodeId, BTreeSet<SessionKey>> = BTreeMap::new();
+        let mut by_node: OrdMap<NodeId, OrdSet<SessionKey>> = OrdMap::new();
         let mut count = 0;
         for (key, session) in self.iter() {
             by_node.entry(session.node).or_default().insert(key);

@@ -5,8 +5,7 @@
 //! affecting the game: no ticket is removed and no grace period starts. Below [`SOCKETS_LEVEL`], older sockets are not
 //! tracked and a session closes with its newest socket.
 
-use std::collections::BTreeMap;
-
+use imbl::OrdMap;
 use serde::{Deserialize, Serialize};
 
 use super::sessions::Session;
@@ -15,10 +14,11 @@ use crate::effect::Effect;
 use crate::ids::{NodeId, SessionKey, SocketId};
 use crate::levels::SOCKETS_LEVEL;
 use crate::limits::OLDER_SOCKETS_MAX;
+use crate::ord_map::Retain as _;
 
 /// The sockets of each session other than its newest, oldest first.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct OlderSockets(BTreeMap<SessionKey, Vec<Session>>);
+pub(crate) struct OlderSockets(#[serde(with = "crate::ord_map")] OrdMap<SessionKey, Vec<Session>>);
 
 impl OlderSockets {
     pub(crate) fn is_empty(&self) -> bool {

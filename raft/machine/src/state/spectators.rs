@@ -1,20 +1,20 @@
 //! The battles that sessions have asked to watch, so that any node can restore them after a reconnect.
 //!
 //! An entry is removed when its session stops watching, takes a seat, does not reconnect in time, or disconnects after
-//! the battle has ended. The spectators of a private room need no entry.
+//! the room was removed. The spectators of a private room need no entry.
 
-use std::collections::BTreeMap;
-
+use imbl::OrdMap;
 use serde::{Deserialize, Serialize};
 
 use super::Machine;
 use crate::applied::Rejection;
 use crate::ids::{PlayerId, RoomId, SessionKey};
 use crate::limits::SESSIONS_MAX;
+use crate::ord_map::Retain as _;
 
 /// The watched battle of each session.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Spectators(BTreeMap<SessionKey, RoomId>);
+pub(crate) struct Spectators(#[serde(with = "crate::ord_map")] OrdMap<SessionKey, RoomId>);
 
 impl Spectators {
     pub(crate) fn is_empty(&self) -> bool {
@@ -39,7 +39,7 @@ impl Spectators {
 }
 
 impl Machine {
-    /// Returns the battle that a session has asked to watch, even if it has ended since the session last disconnected.
+    /// Returns the battle that a session has asked to watch, even if it has ended.
     pub fn last_spectated_by(&self, key: &SessionKey) -> Option<RoomId> {
         self.spectators.0.get(key).copied()
     }

@@ -274,11 +274,11 @@ impl Machine {
         stored::remove_expired(ctx.records, ctx.now, LOGINS_TICK_MAX);
         for _ in 0..LOGINS_TICK_MAX {
             // Newest first, so that every stored family is newer than those in memory.
-            if let Some((_, id)) = self.tokens.by_refresh.last().copied()
+            if let Some((_, id)) = self.tokens.by_refresh.get_max().copied()
                 && let Some(family) = self.remove_family(ctx.records, id)
             {
                 self.insert_family(ctx, id, family);
-            } else if let Some((&id, &revocation)) = self.tokens.revoked.first_key_value() {
+            } else if let Some(&(id, revocation)) = self.tokens.revoked.get_min() {
                 self.put_revocation(ctx, id, revocation);
             } else {
                 break;
@@ -298,7 +298,7 @@ impl Machine {
             return;
         }
         while self.tokens.families.len() >= TOKEN_FAMILIES_MAX
-            && let Some((_, oldest)) = self.tokens.by_refresh.first().copied()
+            && let Some((_, oldest)) = self.tokens.by_refresh.get_min().copied()
         {
             self.remove_family(ctx.records, oldest);
         }

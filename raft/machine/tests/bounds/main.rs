@@ -20,7 +20,7 @@ use serverv2_machine::{
     Input, JoinQueue, LATEST_LEVEL, LogTime, Machine, MemoryRecords, MissingReason, NodeId, NodeUp,
     OpenSession, Outcome, PackRef, PacksView, PlayerId, Proposal, Purpose, RaiseLevel, Rejection,
     Rendered, ReportId, ReportMessages, ReportsView, RequestId, RoomId, Seat, SessionKey,
-    SetReports, StorePack, StoreReport, Tick, TickBattle, WallTime,
+    SetReports, Snapshot, StorePack, StoreReport, Tick, TickBattle, WallTime,
 };
 
 /// A state machine whose deduplication floor advances with each request, as it does for a well-behaved node.
@@ -91,6 +91,12 @@ impl Fixture {
     }
 }
 
+/// A node takes a snapshot under the state's lock, so its cost must not depend on the load.
+fn assert_snapshot_copies_little(machine: &Machine) {
+    let allocated = allocation_counter::measure(|| drop(Snapshot::without_records(machine)));
+    assert!(allocated.bytes_total < 16 * 1024, "{allocated:?}");
+}
+
 #[test]
 fn room_and_ticket_limits_apply_until_capacity_is_freed() {
     let mut world = Fixture::new();
@@ -113,6 +119,7 @@ fn room_and_ticket_limits_apply_until_capacity_is_freed() {
     }
     assert_eq!(world.machine.counts().tickets, TICKETS_MAX);
     world.assert_rejected(join(last), &Rejection::QueueFull);
+    assert_snapshot_copies_little(&world.machine);
 
     // An ended room still counts. Removing it frees a slot for the oldest pair of distinct players.
     world.now = 1_000;

@@ -64,7 +64,7 @@ impl World {
             }
             "watching" => {
                 let key = self.session(positional(args)?)?;
-                match self.machine.spectated_by(&key) {
+                match self.machine.last_spectated_by(&key) {
                     Some(room) => writeln!(out, "{room}")?,
                     None => writeln!(out, "none")?,
                 }

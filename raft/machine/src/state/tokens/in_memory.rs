@@ -1,9 +1,9 @@
 //! Token families and revocations in memory and in snapshots. They are kept here below
 //! [`STORED_LOGINS_LEVEL`](crate::levels::STORED_LOGINS_LEVEL), and until they have been moved to the records.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Bound;
 
+use imbl::{OrdMap, OrdSet};
 use serde::{Deserialize, Serialize};
 
 use super::{Revocation, TokenFamily};
@@ -13,14 +13,16 @@ use crate::ids::{FamilyId, PlayerId};
 /// The families and revocations that are in memory.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Tokens {
-    pub(super) families: BTreeMap<FamilyId, TokenFamily>,
-    pub(super) revoked: BTreeMap<FamilyId, Revocation>,
+    #[serde(with = "crate::ord_map")]
+    pub(super) families: OrdMap<FamilyId, TokenFamily>,
+    #[serde(with = "crate::ord_map")]
+    pub(super) revoked: OrdMap<FamilyId, Revocation>,
     /// Index of families by last refresh. The first is evicted next.
     #[serde(skip)]
-    pub(super) by_refresh: BTreeSet<(LogTime, FamilyId)>,
+    pub(super) by_refresh: OrdSet<(LogTime, FamilyId)>,
     /// The same index per player.
     #[serde(skip)]
-    by_player: BTreeMap<PlayerId, BTreeSet<(LogTime, FamilyId)>>,
+    by_player: OrdMap<PlayerId, OrdSet<(LogTime, FamilyId)>>,
 }
 
 impl Tokens {

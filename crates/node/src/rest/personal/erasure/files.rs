@@ -45,13 +45,24 @@ fn possible_ids(text: &str) -> BTreeSet<PlayerId> {
     words.filter_map(|word| word.parse().ok()).collect()
 }
 
+/// Returns the total size of the files in a directory and its subdirectories.
+fn size_of(path: &std::path::Path) -> io::Result<u64> {
+    // A compaction may remove a file meanwhile.
+    match ignore_not_found(std::fs::metadata(path))? {
+        Some(about) if about.is_dir() => {
+            std::fs::read_dir(path)?.map(|it| size_of(&it?.path())).sum()
+        }
+        about => Ok(about.map_or(0, |about| about.len())),
+    }
+}
+
 /// Fails unless the disk has room for a copy of the records. All nodes scrub at about the same time, and a node stops
 /// if its disk is full.
 pub(super) fn check_free_space(dir: &std::path::Path) -> Result<(), String> {
     /// Space that is left for the Raft log and the snapshots, in bytes.
     const RESERVED_BYTES: u64 = 256 << 20;
     let failed = |error: std::io::Error| format!("{}: {error}", dir.display());
-    let records = std::fs::metadata(dir.join("records/db")).map_err(failed)?.len();
+    let records = size_of(&dir.join("records")).map_err(failed)?;
     let disk = rustix::fs::statvfs(dir).map_err(|error| failed(error.into()))?;
     let (free, needed) = (disk.f_bavail.saturating_mul(disk.f_frsize), records + RESERVED_BYTES);
     if free < needed {

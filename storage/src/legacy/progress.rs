@@ -1,4 +1,4 @@
-//! A base's current and target positions, with the checksum expected at each.
+//! The current and target positions of the records in sled, with the checksum expected at each.
 
 use crate::error::StorageError;
 
@@ -13,17 +13,6 @@ impl RecordsChecksum {
     pub(super) fn add(&mut self, key: &[u8], value: &[u8]) {
         self.records = self.records.wrapping_add(1);
         self.hashes = self.hashes.wrapping_add(hash(key, value));
-    }
-
-    pub(super) fn remove(&mut self, key: &[u8], value: &[u8]) {
-        self.records = self.records.wrapping_sub(1);
-        self.hashes = self.hashes.wrapping_sub(hash(key, value));
-    }
-
-    /// Merges another partial checksum into this one.
-    pub(super) fn merge(&mut self, other: Self) {
-        self.records = self.records.wrapping_add(other.records);
-        self.hashes = self.hashes.wrapping_add(other.hashes);
     }
 }
 
@@ -46,6 +35,7 @@ pub(super) struct Progress {
 }
 
 impl Progress {
+    #[cfg(test)]
     pub(super) fn encode(&self) -> Vec<u8> {
         let (target, sum) = self.target.unwrap_or((self.position, self.sum));
         let numbers =
