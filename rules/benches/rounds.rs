@@ -62,7 +62,7 @@ fn main() -> Result<(), Box<dyn Error>> {
     let arguments: Vec<String> =
         std::env::args().skip(1).filter(|it| !it.starts_with('-')).collect();
     if arguments.iter().any(|it| it == RUNNER) {
-        return Ok(serverv2_rules::serve(io::stdin().lock(), io::stdout().lock(), true)?);
+        return Ok(serverv2_rules::serve(io::stdin(), io::stdout(), true)?);
     }
     println!("{:56}{:>8}{:>8}{:>8}", "", "ours", "Node", "ratio");
     for (example, sets) in EXAMPLES {

@@ -1,6 +1,7 @@
 //! A handle to one battle in a runner. If the runner is lost, the handle replays the battle's commands in another one.
 
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use serde::de::{DeserializeOwned, IgnoredAny};
@@ -160,7 +161,13 @@ impl BattleHandle {
         command: &RulesCommand<'_>,
         context: &RulesContext<'_>,
     ) -> Result<A, RulesError> {
-        let reply = self.call_with_retries(&self.request(command, context)?)?;
+        let request = self.request(command, context)?;
+        // Engines load their data on first use, which is slow and must not be interrupted.
+        let may_load = matches!(command, RulesCommand::Start { .. } | RulesCommand::Team { .. });
+        let reply = match context.lazy && !may_load {
+            true => self.call_in_time_slice(&request)?,
+            false => self.call_with_retries(&request)?,
+        };
         if !matches!(command, RulesCommand::View | RulesCommand::Team { .. }) {
             self.history.push(self.request_for_replay(command, context)?);
         }
@@ -237,12 +244,43 @@ impl BattleHandle {
         })
     }
 
+    /// Like `call_with_retries`, but a slow call is interrupted, and repeated in a runner in which no other battle waits.
+    fn call_in_time_slice<A: DeserializeOwned>(&mut self, request: &str) -> Result<A, RulesError> {
+        let (mut evicted_from, mut cpu) = (None, Duration::ZERO);
+        let reply = self.with_retries(|handle, slot| {
+            let (limit, before) = (handle.time_limit.min(handle.pool.time_slice(slot)), handle.cpu);
+            let result = handle.call(slot, request, limit);
+            cpu = handle.cpu - before;
+            let is_evicted = match &result {
+                Ok(Err(RulesError::TimedOut(_)))
+                | Err(RunnerLoss::DuringCall(RulesError::TimedOut(_))) => {
+                    slot.was_interrupted.store(true, Ordering::Relaxed);
+                    limit < handle.time_limit
+                }
+                Ok(Err(_)) => slot.was_interrupted.load(Ordering::Relaxed),
+                _ => false,
+            };
+            if !is_evicted {
+                return result;
+            }
+            evicted_from.clone_from(&handle.slot);
+            Err(RunnerLoss::Evicted)
+        })?;
+        if let Some(slot) = evicted_from {
+            self.pool.undo_interruption(&slot, cpu);
+        }
+        Ok(reply)
+    }
+
     /// Runs `work` in a runner that has this battle. If that runner fails meanwhile, the cause may be another battle or
     /// a signal, so the work is retried in a fresh runner that has no other battle.
     fn with_retries<T>(
         &mut self,
-        work: impl Fn(&mut Self, &WorkerSlot) -> Result<Result<T, RulesError>, RunnerLoss>,
+        mut work: impl FnMut(&mut Self, &WorkerSlot) -> Result<Result<T, RulesError>, RunnerLoss>,
     ) -> Result<T, RulesError> {
+        if self.pool.is_past_deadline() {
+            return Err(RulesError::RunnerLost("was stopped".into()));
+        }
         let mut tries = 0;
         for _ in 0..LOSSES_MAX {
             let is_retry = tries > 0;
@@ -263,6 +301,7 @@ impl BattleHandle {
             self.release_slot();
             match lost {
                 RunnerLoss::BeforeCall => {}
+                RunnerLoss::Evicted => tries = tries.max(1),
                 RunnerLoss::DuringCall(error @ RulesError::TimedOut(_)) => return Err(error),
                 RunnerLoss::OutOfMemory(error) if is_retry => return Err(error),
                 RunnerLoss::OutOfMemory(error) | RunnerLoss::DuringCall(error) => {

@@ -1,7 +1,12 @@
 //! An edit of a view, as the `changes` function of the rules describes it.
 
+use std::collections::BTreeMap;
+
 use serde::{Deserialize, Deserializer};
 use serde_json::Value as Json;
+
+/// Depth below which [`ChangedPaths`] treats everything as changed. It bounds the recursion.
+const PATH_DEPTH_MAX: usize = 32;
 
 /// Sets or removes one value in a view.
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
@@ -48,6 +53,53 @@ impl ViewChange {
             _ => return false,
         }
         true
+    }
+}
+
+/// The parts of a view that some changes can have affected.
+#[derive(Debug)]
+pub enum ChangedPaths {
+    /// Any part.
+    All,
+    /// Only parts of these members or items.
+    Only(BTreeMap<String, Self>),
+}
+
+impl ChangedPaths {
+    /// Collects the paths of these changes.
+    pub fn of(changes: &[ViewChange]) -> Self {
+        let mut paths = Self::Only(BTreeMap::new());
+        for ViewChange { path, value } in changes {
+            let moves_items = value.is_none() && path.last().is_some_and(Json::is_number);
+            paths.add(&path[..(path.len() - usize::from(moves_items)).min(PATH_DEPTH_MAX)]);
+        }
+        paths
+    }
+
+    fn add(&mut self, path: &[Json]) {
+        match (&mut *self, path.first().and_then(key)) {
+            (Self::Only(parts), Some(key)) => {
+                parts.entry(key).or_insert_with(|| Self::Only(BTreeMap::new())).add(&path[1..]);
+            }
+            _ => *self = Self::All,
+        }
+    }
+
+    /// Returns the paths within a member or an item, or `None` if it is unchanged.
+    pub fn below(&self, key: &str) -> Option<&Self> {
+        match self {
+            Self::All => Some(self),
+            Self::Only(parts) => parts.get(key),
+        }
+    }
+
+    /// Returns whether two values differ at these paths.
+    pub fn differ<'a>(&self, old: Option<&'a Json>, new: Option<&'a Json>) -> bool {
+        let (Self::Only(parts), Some(old), Some(new)) = (self, old, new) else { return old != new };
+        parts.iter().any(|(key, paths)| {
+            let part = |of: &'a Json| of.get(key).or_else(|| of.get(key.parse::<usize>().ok()?));
+            paths.differ(part(old), part(new))
+        })
     }
 }
 

@@ -27,7 +27,7 @@ const FREE_TIME_LIMIT: Duration = Duration::from_secs(1);
 pub struct Limits {
     /// Memory for all its battles together, in bytes.
     pub memory: usize,
-    /// Stack size, in bytes.
+    /// Stack size, in bytes. rquickjs takes more than 16 MiB for no limit.
     pub stack: usize,
     /// CPU time limit for loading a bundle. A large one takes a second or two.
     pub load: Duration,
@@ -35,7 +35,7 @@ pub struct Limits {
 
 impl Default for Limits {
     fn default() -> Self {
-        Self { memory: 512 * 1024 * 1024, stack: 1024 * 1024, load: Duration::from_secs(30) }
+        Self { memory: 512 * 1024 * 1024, stack: 16 * 1024 * 1024, load: Duration::from_secs(30) }
     }
 }
 

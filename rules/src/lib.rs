@@ -32,7 +32,7 @@ pub use call::{
     BattleResult, BundleInfo, Offers, RulesCommand, RulesError, RulesMessage, RulesReply,
     TimedOutCall, Viewer,
 };
-pub use change::ViewChange;
+pub use change::{ChangedPaths, ViewChange};
 pub use interpreter::Limits;
 pub use local_battle::{LocalBattle, ReplayStop, StepRejection};
 pub use pool::Pool;

@@ -3,7 +3,7 @@
 use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::thread::{self, JoinHandle};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use parking_lot::{FairMutex, Mutex};
 use serde_json::{Value as Json, json};
@@ -23,6 +23,8 @@ const BATTLES_MAX: usize = 32;
 const SPARE_BELOW: usize = 8;
 /// Maximum number of runners reserved for one large battle each. Further large battles share runners.
 const EXCLUSIVE_MAX: usize = 4;
+/// CPU time for which a call may keep the other battles of its runner waiting, until the rules are known to need more.
+const TIME_SLICE: Duration = Duration::from_millis(200);
 
 /// A runner and its battle count.
 pub(crate) struct WorkerSlot {
@@ -32,6 +34,8 @@ pub(crate) struct WorkerSlot {
     battles: AtomicUsize,
     /// Whether the runner is closed to further battles.
     is_exclusive: AtomicBool,
+    /// Whether a call was interrupted, which may have left data outside its battle half changed, such as a cache.
+    pub(crate) was_interrupted: AtomicBool,
     /// Battles released since the last call. The next call frees them.
     dropped: Mutex<Vec<u64>>,
 }
@@ -58,6 +62,8 @@ pub struct Pool {
     /// Held while a shared runner starts, so that battles that find no room wait for the same one.
     starting: Mutex<()>,
     battles: AtomicU64,
+    time_slice: Mutex<Duration>,
+    deadline: OnceLock<Instant>,
 }
 
 impl Pool {
@@ -99,6 +105,8 @@ impl Pool {
             slots,
             starting,
             battles,
+            time_slice: Mutex::new(TIME_SLICE),
+            deadline: OnceLock::new(),
         }))
     }
 
@@ -106,6 +114,15 @@ impl Pool {
     pub fn fresh_copy(&self) -> Result<Arc<Self>, RulesError> {
         let Self { launch, bundle, limits, rule_sets, .. } = self;
         Self::with_rule_sets(launch.clone(), bundle.clone(), *limits, rule_sets.clone())
+    }
+
+    /// Makes all calls fail from this time on, which ends any replay or search that uses this pool.
+    pub(crate) fn set_deadline(&self, deadline: Instant) {
+        self.deadline.get_or_init(|| deadline);
+    }
+
+    pub(crate) fn is_past_deadline(&self) -> bool {
+        self.deadline.get().is_some_and(|deadline| *deadline <= Instant::now())
     }
 
     /// Returns the information that the bundle reported when it was loaded.
@@ -196,6 +213,23 @@ impl Pool {
         Ok(slot)
     }
 
+    /// Returns the CPU time after which a call in this runner is interrupted for the sake of other battles.
+    pub(crate) fn time_slice(&self, slot: &WorkerSlot) -> Duration {
+        if slot.battles.load(Ordering::Relaxed) > 1 {
+            *self.time_slice.lock()
+        } else {
+            Duration::MAX
+        }
+    }
+
+    /// Called when a call that was evicted from a runner has succeeded elsewhere in `cpu`. The rules are thus correct, and
+    /// must not see what the interruption left behind. The runner is replaced, and such calls get enough time from now on.
+    pub(crate) fn undo_interruption(&self, slot: &WorkerSlot, cpu: Duration) {
+        slot.process.discard();
+        let mut time_slice = self.time_slice.lock();
+        *time_slice = (cpu + cpu / 2).max(*time_slice);
+    }
+
     pub(crate) fn has_room_for_exclusive(&self) -> bool {
         self.exclusive_count() < EXCLUSIVE_MAX
     }
@@ -229,6 +263,7 @@ impl WorkerSlot {
             runner: FairMutex::new(runner),
             battles: AtomicUsize::new(0),
             is_exclusive: AtomicBool::new(false),
+            was_interrupted: AtomicBool::new(false),
             dropped: Mutex::default(),
         })
     }

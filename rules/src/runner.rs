@@ -29,6 +29,9 @@ const HUNG_EXIT_CODE: u8 = 75;
 /// Interval between watchdog checks.
 const WATCHDOG_INTERVAL: Duration = Duration::from_millis(500);
 
+/// Stack space beyond the interpreter's limit, for native code that does not check it, in bytes.
+const STACK_MARGIN: usize = 8 * 1024 * 1024;
+
 /// Prefix of a reply that reports an exception.
 const EXCEPTION_PREFIX: &[u8] = b"{\"fault\"";
 const OUT_OF_MEMORY: &str = "InternalError: out of memory";
@@ -70,10 +73,29 @@ pub(crate) struct CallCost {
 
 /// Reads and loads a bundle, then serves calls until the input ends. `is_own_process` means that this process does
 /// nothing else, so it may exit when a call hangs.
-pub fn serve(calls: impl Read, mut replies: impl Write, is_own_process: bool) -> io::Result<()> {
+pub fn serve(
+    calls: impl Read + Send,
+    replies: impl Write + Send,
+    is_own_process: bool,
+) -> io::Result<()> {
     let mut calls = BufReader::new(calls);
     let Some(init) = frames::read(&mut calls)? else { return Ok(()) };
     let init: InitFrame = serde_json::from_slice(&init)?;
+    let thread =
+        thread::Builder::new().name("rules".into()).stack_size(init.limits.stack + STACK_MARGIN);
+    thread::scope(|scope| {
+        let served =
+            thread.spawn_scoped(scope, || serve_bundle(&init, calls, replies, is_own_process))?;
+        served.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic))
+    })
+}
+
+fn serve_bundle(
+    init: &InitFrame,
+    mut calls: BufReader<impl Read>,
+    mut replies: impl Write,
+    is_own_process: bool,
+) -> io::Result<()> {
     let Some(source) = frames::read(&mut calls)? else { return Ok(()) };
     let source = String::from_utf8(source).map_err(io::Error::other)?;
     let deadline = Arc::<AtomicU64>::default();
@@ -146,6 +168,9 @@ pub(crate) enum RunnerLoss {
     DuringCall(RulesError),
     /// The runner reached its memory limit during the call. Holds the error to report if it ran no other battle.
     OutOfMemory(RulesError),
+    /// The runner continues, but this call must be repeated in another one: it was interrupted for the sake of the other
+    /// battles, or it failed after such an interruption.
+    Evicted,
 }
 
 /// A reply that has not been parsed yet.
@@ -214,6 +239,8 @@ impl Runner {
                     .env_clear()
                     // Use the same time zone on every node.
                     .env("TZ", "UTC0")
+                    // glibc's arenas for further threads grow in small steps, and distort the measured memory.
+                    .env("MALLOC_ARENA_MAX", "1")
                     // Keep signals for the parent's group, such as Ctrl-C, from ending battles during its shutdown.
                     .process_group(0)
                     .stdin(child_input)
@@ -224,7 +251,6 @@ impl Runner {
             Launch::Thread => {
                 thread::Builder::new()
                     .name("rules".into())
-                    .stack_size(8 * 1024 * 1024)
                     .spawn(move || serve(child_input, child_output, false))?;
                 None
             }

@@ -71,7 +71,12 @@ impl SourceMapper {
         frames.take(FRAMES_MAX).collect()
     }
 
-    fn original(&self, function: Option<String>, line: u32, column: u32) -> SourcePosition {
+    pub(crate) fn original(
+        &self,
+        function: Option<String>,
+        line: u32,
+        column: u32,
+    ) -> SourcePosition {
         let token = self.map.as_ref().and_then(|map| {
             let token = map.lookup_token(line.checked_sub(1)?, column.saturating_sub(1))?;
             Some((token.get_source()?.to_owned(), token.get_src_line(), token.get_src_col()))

@@ -6,6 +6,8 @@
 
 #[path = "author/new_game.rs"]
 mod new_game;
+#[path = "author/options.rs"]
+mod options;
 
 use std::fs;
 use std::io::Write as _;
@@ -61,10 +63,10 @@ fn modified_game(from: &str, to: &str) -> Arc<Pool> {
 fn tested(pool: &Arc<Pool>, dir: &Path, battles: u64) -> (TestResult, String) {
     let options = TestOptions {
         battles: Some(battles),
-        seconds: 0,
         seed: Some(1),
         dir: dir.to_owned(),
-        colours: false,
+        jobs: 2,
+        ..TestOptions::default()
     };
     let mut out = Vec::new();
     let tested = test(pool, &options, &mut out).unwrap();

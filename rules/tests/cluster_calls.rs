@@ -227,3 +227,11 @@ fn all_console_methods_exist() {
     );
     assert_eq!(Battle::new(&pool(&counting(&start))).start().unwrap().log[0], "Assertion failed");
 }
+
+#[test]
+fn recursion_goes_as_deep_as_in_node() {
+    let rules = counting(
+        "start() { const depth = n => n && 1 + depth(n - 1); return { depth: depth(14000) } }",
+    );
+    assert_eq!(Battle::new(&pool(&rules)).start().unwrap().views["0"]["depth"], 14_000);
+}

@@ -29,6 +29,9 @@ const RULES: &str = "
     if (choice === 'leak') state.kept.push(megabytes(10));
     if (choice === 'hold') state.kept.push(megabytes(30));
     if (choice === 'crumbs') for (;;) state.kept = [state.kept];
+    if (choice === 'loop') for (;;);
+    if (globalThis.isHalfBuilt) throw new Error('a half-built cache');
+    if (choice === 'build') for (globalThis.isHalfBuilt = true; ;);
     if (choice === 'catch') try { const all = []; while (all.length < 5) all.push(megabytes(10)); } catch { state.caught = true; }
   }";
 
@@ -37,7 +40,7 @@ const RULES: &str = "
 fn runner() {
     if env::var_os("RULES_RUNNER").is_some() {
         let answers = OpenOptions::new().write(true).open("/proc/self/fd/3").unwrap();
-        serverv2_rules::serve(io::stdin().lock(), answers, true).unwrap();
+        serverv2_rules::serve(io::stdin(), answers, true).unwrap();
     }
 }
 
@@ -184,4 +187,26 @@ fn battle_never_sees_out_of_memory_caused_by_another() {
     assert_eq!(answer.views["0"], serde_json::json!({"n": 2}));
     assert_eq!(count(&mut large, "go"), 4);
     assert_eq!(pool.process_ids().len(), 2, "the large battle has a process of its own");
+}
+
+#[test]
+fn endless_call_uses_up_its_time_in_a_process_of_its_own() {
+    let (pool, [mut looping, mut other], process) = battles_sharing_runner();
+    looping.battle_handle.set_time_limit(Duration::from_millis(300));
+    assert_eq!(
+        looping.choose("loop").unwrap_err().to_string(),
+        "the rules ran for more than 300 ms"
+    );
+    assert!(matches!(pool.process_ids()[..], [shared, _] if shared == process));
+    assert!(!other.battle_handle.is_cold());
+    assert_eq!(count(&mut other, "go"), 2);
+}
+
+#[test]
+fn battle_survives_what_an_interrupted_call_has_left_behind() {
+    let (pool, [mut looping, mut other], process) = battles_sharing_runner();
+    looping.battle_handle.set_time_limit(Duration::from_millis(300));
+    looping.choose("build").unwrap_err();
+    assert_eq!(count(&mut other, "go"), 2);
+    assert!(!pool.process_ids().contains(&process));
 }

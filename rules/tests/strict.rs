@@ -18,7 +18,7 @@ fn run(pool: &Arc<Pool>, battles: u64, out: &mut dyn Write) -> (TestResult, Opti
     let directory = tempfile::tempdir().unwrap();
     let dir = directory.path().to_owned();
     let options =
-        TestOptions { battles: Some(battles), seconds: 0, seed: Some(1), dir, colours: false };
+        TestOptions { battles: Some(battles), seed: Some(1), dir, ..TestOptions::default() };
     let tested = test(pool, &options, out).unwrap();
     let recorded = tested.file.as_deref().map(|file| BattleFile::read(file).unwrap());
     (tested, recorded)

@@ -398,9 +398,15 @@ fn format_messages(heading: &str, battle: &Json, state: &str) -> String {
     let messages = parts(&battle["messages"]);
     let lines = messages.iter().map(|message| {
         let kind = message["type"].as_str().unwrap_or_default();
-        let data = message["data"].as_object();
-        let data = data.into_iter().flatten().filter(|(_, it)| !it.is_null());
-        let data: Vec<String> = data.map(|(name, it)| format!("{name}={}", value(it))).collect();
+        let data: Vec<String> = match &message["data"] {
+            Json::Object(data) => data
+                .iter()
+                .filter(|(_, it)| !it.is_null())
+                .map(|(name, it)| format!("{name}={}", value(it)))
+                .collect(),
+            Json::Null => Vec::new(),
+            other => vec![other.to_string()],
+        };
         [format!("#{}", message["sequenceId"]), kind.to_owned(), data.join(" ")]
     });
     if messages.is_empty() {

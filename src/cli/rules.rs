@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::sync::Arc;
 
-use clap::{Arg, ArgMatches, Command, value_parser};
+use clap::{Arg, ArgAction, ArgMatches, Command, value_parser};
 use serverv2_base::system::output::print_error;
 use serverv2_battle::scripted::{self, pack};
 use serverv2_rules::author::{
@@ -20,6 +20,8 @@ const FILE: &str = "FILE";
 const BATTLES: &str = "BATTLES";
 const SECONDS: &str = "SECONDS";
 const SEED: &str = "SEED";
+const JOBS: &str = "JOBS";
+const KEEP_GOING: &str = "KEEP_GOING";
 const RULES: &str = "RULES";
 const AGAINST: &str = "AGAINST";
 const BEFORE: &str = "BEFORE";
@@ -50,6 +52,11 @@ pub(super) fn command() -> Command {
                     number(BATTLES, "battles", "Number of battles to play, with no time limit."),
                     number(SECONDS, "seconds", "How long to play.").default_value("10"),
                     number(SEED, "seed", "Seed printed by an earlier test, to play the same battles again."),
+                    number(JOBS, "jobs", "Number of battles to play at once. [default: the number of cores]"),
+                    Arg::new(KEEP_GOING)
+                        .long("keep-going")
+                        .action(ArgAction::SetTrue)
+                        .help("Continue after a failure, and report each different problem once."),
                 ]),
         )
         .subcommand(
@@ -190,6 +197,11 @@ fn test(flags: &ArgMatches) -> Result<bool, RulesCommandError> {
         seed: number(SEED),
         dir: dir.to_owned(),
         colours: colours(),
+        jobs: number(JOBS).unwrap_or_else(|| {
+            std::thread::available_parallelism().map_or(1, |cores| cores.get() as u64)
+        }),
+        keep_going: flags.get_flag(KEEP_GOING),
+        on_progress: Some(print_error),
     };
     Ok(author::test(&load(dir)?, &options, &mut Output)?.problem.is_none())
 }

@@ -1,11 +1,13 @@
 // The npm client where a lost connection or an early end meets the queue and the battle.
 
 import assert from 'node:assert/strict'
+import { join } from 'node:path'
 import { after, afterEach, before, test } from 'node:test'
 
 import { Client, closeClients } from './npm-client.mjs'
 import { closeAll, Player } from './player.mjs'
-import { PATIENT, startServer } from './server.mjs'
+import { freePorts, temporary } from './programs.mjs'
+import { Node, PATIENT, serverv2, startServer } from './server.mjs'
 import { until, within } from './wait.mjs'
 
 const ABORTED = { winner: null, reason: 'given_up' }
@@ -109,4 +111,29 @@ test('a client that was away at the end is told the result once, and can play ag
   }
   await Promise.all([ann, bob].flatMap(guest => [guest.next('choose'), guest.queue()]))
   assert.equal(ann.ends.length, 1)
+})
+
+test('after a restore, a client returns to the battle of the backup', async t => {
+  const [folder, [port]] = [temporary(), await freePorts(1)]
+  const start = async name => {
+    const node = new Node(['dev', '--port', String(port), '--data-dir', join(folder, name)], { ...PATIENT, JWT_SECRET: 'the same secret after the restore' })
+    t.after(() => node.kill())
+    return await node.start()
+  }
+  const node = await start('old')
+  const guests = [await Client.create(node.url), await Client.create(node.url)]
+  const fight = () => Promise.all(guests.flatMap(guest => [guest.next('choose'), guest.queue()]))
+  const [ann, bob] = guests
+  await fight()
+  const { id } = ann.battle
+  await node.cli('backup', '--to', join(folder, 'backup'))
+  await Promise.all([...guests.map(guest => guest.next('roomClosed')), bob.surrender()])
+  await fight()
+  await node.kill()
+  await serverv2('restore', '--from', join(folder, 'backup'), '--data-dir', join(folder, 'new'))
+  const asked = Promise.all(guests.map(guest => guest.next('choose')))
+  await start('new')
+  await asked
+  assert.deepEqual([ann.battle.id, ann.battles.length], [id, 3])
+  await Promise.all([ann.next('end'), bob.surrender()])
 })

@@ -193,6 +193,18 @@ test('a choice whose answer was lost with the connection counts once', async () 
   assert.equal(sent[0], sent[1])
 })
 
+test('a surrender that has ended the battle resolves, even if the client closes before the ack', async () => {
+  const clients = [await Client.create(server.url), await Client.create(server.url)]
+  let surrendering
+  await fight(clients, client => {
+    if (client !== clients[0]) return
+    client.network.socket.onack = () => {}
+    surrendering = client.surrender()
+  })
+  clients[0].close()
+  await surrendering
+})
+
 test('players go on in their battle when their node is killed', async t => {
   const cluster = await startCluster(PATIENT)
   t.after(cluster.stop)

@@ -5,7 +5,7 @@ import { after, afterEach, before, test } from 'node:test'
 
 import { startBrowser } from './browser.mjs'
 import { begin, closeAll, Guest, twoPlayers } from './player.mjs'
-import { PATIENT, startCluster, UNLIMITED } from './server.mjs'
+import { PATIENT, startCluster, startServer, UNLIMITED, writePack } from './server.mjs'
 import { DEADLINE_MS } from './wait.mjs'
 
 const MARKUP = '<img src=x onerror="document.title=1">'
@@ -61,6 +61,29 @@ test('without a token nothing is shown but how to get one', async () => {
   await page.goto(`${cluster.nodes[0].url}/console/`)
   await page.getByText('serverv2 console').waitFor()
   assert.equal(await page.getByRole('navigation').count(), 0)
+})
+
+test('the console and `room show` assume nothing about the data of a scripted game', async t => {
+  const rules = `export default {
+    start: () => ({ at: 0 }),
+    choices: () => [0, 1, 2, 3],
+    choose(state, seat, at, tell) {
+      state.at = at
+      tell('all', ...[['DAMAGE', null], ['constructor', 'good morning'], ['TURN_END', ['north', 7]], ['last', 0]][at])
+    },
+    view: ({ at }, viewer) => viewer !== 'report' ? {} : [{ players: 2 }, null, { players: [null] }, { players: [{ team: [] }], currentTurn: {} }][at],
+    end: () => null,
+  }`
+  const { node, stop } = await startServer({ PACKS_DIR: writePack('odd', rules) })
+  t.after(stop)
+  const [ann] = await begin(await twoPlayers([node.url], { teams: [null, null] }))
+  for (const at of [0, 1, 2, 3]) await ann.choose(at)
+  assert.match(await node.cli('room', 'show', ann.room), /good morning.*\["north",7\]/s)
+  const page = await open(node)
+  await page.goto(`${node.url}/console/#/rooms/${ann.room}`)
+  await page.getByRole('button', { name: 'Close the room' }).waitFor()
+  assert.match(await page.getByRole('list', { name: 'Battle messages' }).innerText(), /null.*good morning.*north/s)
+  await page.close()
 })
 
 test('a battle is seen step by step, and a name with markup stays text', async () => {

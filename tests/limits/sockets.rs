@@ -1,15 +1,13 @@
 //! Limits on Socket.IO.
 
-use std::time::Duration;
-
 use serverv2_base::system::open_files::CONNECTIONS_DEFAULT;
 use serverv2_gateway::socketio::admission::CONNECT_ATTEMPTS_MAX;
 use serverv2_gateway::socketio::arguments::EVENT_BYTES_MAX;
 use serverv2_gateway::socketio::guesses::{ADDRESS_GUESSES_MAX, PLAYER_GUESSES_MAX};
-use serverv2_gateway::socketio::heartbeat::PONG_TIMEOUT_MS;
+use serverv2_gateway::socketio::heartbeat::SILENCE_TIMEOUT;
 use serverv2_gateway::socketio::inbox::{BYTES_PER_TOKEN, INBOX_MAX, UNHANDLED_PER_TOKEN};
 use serverv2_gateway::socketio::interceptor::UPGRADE_TIMEOUT;
-use serverv2_gateway::socketio::{CONNECT_TIMEOUT, UNSENT_PACKETS_MAX};
+use serverv2_gateway::socketio::{CONNECT_TIMEOUT, UNSENT_MESSAGES_MAX, UNSENT_PACKETS_MAX};
 use serverv2_gateway::sockets::rate_limiter::OVERRUN_EVENTS_MAX;
 
 use super::{LimitRow, bytes, count, setting_default, time};
@@ -63,8 +61,9 @@ pub(super) fn rows() -> Vec<LimitRow> {
             "a `pong` each 5 s",
             "the client is disconnected if it sends too many for too long"),
         ("Events queued behind an earlier one", count(INBOX_MAX), "six", "the client is disconnected"),
-        ("Packets queued for one client", count(UNSENT_PACKETS_MAX), "about ten per turn", "the client is disconnected"),
-        ("Time without a response to `ping`", time(Duration::from_millis(PONG_TIMEOUT_MS)),
+        ("Packets queued for one client, without battle messages", count(UNSENT_PACKETS_MAX), "a few", "the client is disconnected"),
+        ("Packets queued for one client", count(UNSENT_MESSAGES_MAX), "about ten per turn", "the client is disconnected"),
+        ("Time without any traffic from a client", time(SILENCE_TIMEOUT),
             "each `ping` is answered immediately",
             "the client is disconnected"),
         ("Distinct unknown room codes of one player in 10 min", count(PLAYER_GUESSES_MAX),

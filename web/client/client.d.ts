@@ -89,7 +89,7 @@ export type End = {
      */
     winner?: string | null;
     /**
-     * The reason from `BATTLE_END`, `given_up` if the server aborted the battle, or `missed` if
+     * The reason from `BATTLE_END`, `rules_failed`, `given_up` if the server aborted the battle, or `missed` if
      * it ended while this client was disconnected and the server no longer has the result.
      */
     reason: string;

@@ -50,7 +50,7 @@ export { leaderboard, liveBattles, ratingHistory, ratings, ruleSet, ruleSets } f
 /**
  * @typedef {object} End The result of a battle.
  * @property {string | null} [winner] The winner's ID; null if there is none; absent if this client missed the end.
- * @property {string} reason The reason from `BATTLE_END`, `given_up` if the server aborted the battle, or `missed` if
+ * @property {string} reason The reason from `BATTLE_END`, `rules_failed`, `given_up` if the server aborted the battle, or `missed` if
  *   it ended while this client was disconnected and the server no longer has the result.
  */
 
@@ -465,10 +465,10 @@ export class BattleClient {
     // With the same id the server does it once, and repeats its first answer.
     /** @type {any[]} */
     const args = [...(payload === undefined ? [] : [payload]), { requestId: randomId() }]
-    for (;;) {
+    while (wanted()) {
       const socket = await connection()
       await this.#pace()
-      if (!wanted()) return undefined
+      if (!wanted()) break
       if (SILENT.includes(name)) return void socket.emit(name, ...args)
       const answer = await socket.timeout(ANSWER_MS).emitWithAck(name, ...args).catch(() => undefined)
       if (SUCCEEDED.includes(answer?.status)) return answer.data
@@ -641,7 +641,14 @@ export class BattleClient {
         break
       case 'battleReconnect':
         this.#reconnectedTo = args[0].roomId
-        if (this.battle && this.#fighting) this.battle.id ??= args[0].roomId
+        if (!this.battle || !this.#fighting) break
+        this.battle.id ??= args[0].roomId
+        // After a restore from a backup, the player resumes an earlier battle.
+        if (this.#unheard && this.battle.id !== args[0].roomId) {
+          this.#decision += 1
+          this.#offer = undefined
+          this.#enter(args[0].roomId, 'player')
+        }
         break
       case 'timerSnapshot':
         this.#setClock(args[0].snapshots)
@@ -657,8 +664,9 @@ export class BattleClient {
         break
       case 'roomClosed':
         if (this.battle?.id && this.battle.id !== args[0].roomId) break
-        if (this.watching) this.#end(this.#recordedEnd() ?? { ...ABORTED })
-        else if (this.#unheard) this.#resume(socket, true)
+        if (args[0].reason && (this.watching || this.#fighting || this.#matched) && !this.#unheard) this.#end({ winner: null, reason: args[0].reason })
+        else if (this.watching) this.#end(this.#recordedEnd() ?? { ...ABORTED })
+        else if (this.#unheard) this.#resume(socket, args[0])
         else if (this.#fighting) this.#end(this.#recordedEnd() ?? { ...ABORTED })
         break
     }
@@ -767,9 +775,9 @@ export class BattleClient {
   /**
    * Fetches the room and the battle state, then resumes the battle, reports its end or rejoins the queue.
    * @param {Socket} socket
-   * @param {boolean} isRoomClosed Whether `roomClosed` has just arrived.
+   * @param {{ reason?: string }} [closed] The `roomClosed` that has just arrived.
    */
-  async #resume(socket, isRoomClosed = false) {
+  async #resume(socket, closed) {
     const unheard = (this.#unheard ??= [])
     this.#resumes += 1
     const mine = this.#resumes
@@ -818,11 +826,12 @@ export class BattleClient {
         if (!hasBegun) await ask('ready').catch(unlessNoBattle)
       } else if (this.#fighting || this.#matched) {
         // A repeated end is followed by `roomClosed`, which supersedes this call.
-        if (!last && !isRoomClosed) await pause(REPEATED_END_MS)
+        if (!last && !closed) await pause(REPEATED_END_MS)
         await connection()
         if (state !== undefined) this.#tell('state', [(this.state = state)])
-        const isAborted = isRoomClosed && state === undefined
-        this.#end(last?.data ?? this.#recordedEnd() ?? (isAborted ? { ...ABORTED } : { reason: 'missed' }))
+        const isAborted = closed && state === undefined
+        const failure = closed?.reason ? { winner: null, reason: closed.reason } : undefined
+        this.#end(last?.data ?? failure ?? this.#recordedEnd() ?? (isAborted ? { ...ABORTED } : { reason: 'missed' }))
       } else if (this.#team) await this.#enqueue(ask)
       await connection()
     } catch (error) {
@@ -943,7 +952,7 @@ export class BattleClient {
   async #findAnother() {
     if (!this.#assign || this.#urls.length > this.#given || this.#at >= this.#given) return
     const here = new URL(this.#urls[this.#at])
-    const answer = await fetch(`${here.href.replace(/\/$/, '')}/api/v1/cluster/assign`).then(it => it.json(), () => undefined)
+    const answer = await fetch(`${here.href.replace(/\/$/, '')}/api/v1/cluster/assign`).then(it => it.json()).catch(ignore)
     if (!answer?.data) return
     const { host, port } = answer.data
     const local = /^(localhost|127\..*|\[::1\])$/

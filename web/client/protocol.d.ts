@@ -671,6 +671,8 @@ export type ReconnectTest = {
 
 /** Notification that a room was closed. */
 export type RoomClosed = {
+  /** `rules_failed` if an error in the scripted rules aborted the battle. */
+  reason?: string
   roomId: NanoIdText
 }
 

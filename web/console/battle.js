@@ -8,7 +8,7 @@ import { ask } from './api.js'
 import { button, head, meter, nothing } from './parts.js'
 import { links, outcome, presence } from './rooms.js'
 import { app, mayAct, since } from './state.js'
-import { isQuiet, namesOf, tell } from './tell.js'
+import { fightersOf, isQuiet, tell } from './tell.js'
 
 /** @typedef {import('./types.js').Message} Message */
 /** @typedef {import('./types.js').BattleState} BattleState */
@@ -106,12 +106,13 @@ function story(messages, now) {
   let state = {}
   const after = messages.map(({ stateDelta }) => (state = stateDelta ? patched(state, stateDelta) : state))
   const last = messages.length - 1
+  if (fightersOf(now).length === 0) return messages.map((message, at) => ({ message, state: after[at], turn: 0 }))
   return messages.flatMap((message, at) => {
     if (isQuiet(message) && at !== last) return []
     // Numbers that follow quietly belong to the step before them.
     let until = at
     while (until < last && isQuiet(messages[until + 1])) until += 1
-    return [{ message, state: after[until].players ? after[until] : now, turn: after[at].currentTurn ?? 0 }]
+    return [{ message, state: fightersOf(after[until]).length > 0 ? after[until] : now, turn: after[at]?.currentTurn ?? 0 }]
   })
 }
 
@@ -159,7 +160,9 @@ function viewer(steps) {
     h(
       'div',
       { class: 'stage' },
-      h('div', { class: 'sides card' }, (state.players ?? []).map((fighter, side) => one(fighter, side))),
+      fightersOf(state).length > 0
+        ? h('div', { class: 'sides card' }, fightersOf(state).map(one))
+        : h('details', { class: 'raw' }, h('summary', null, 'State'), h('pre', null, JSON.stringify(state, null, 2))),
       h(
         'div',
         { class: 'steps card' },
@@ -189,7 +192,7 @@ function told(steps, at, go) {
       const isNew = place === 0 || turn !== part[place - 1].turn
       return [
         isNew && turn > 0 && h('li', { class: 'turn', key: `turn ${turn}` }, `Turn ${turn}`),
-        h('li', { key: message.sequenceId }, h('button', { type: 'button', 'aria-current': step === at && 'step', class: message.type, onclick: () => (stop(), go(step)) }, tell(message, namesOf(state)))),
+        h('li', { key: message.sequenceId }, h('button', { type: 'button', 'aria-current': step === at && 'step', class: message.type, onclick: () => (stop(), go(step)) }, tell(message, state))),
       ]
     }),
   )

@@ -135,13 +135,14 @@ const REASONS = {
   surrender: 'the opponent surrendered or left',
   timeout: 'the opponent ran out of time',
   total_time_timeout: 'the opponent ran out of time',
+  rules_failed: 'the rules failed',
   aborted: 'the battle was aborted',
   abandoned: 'the battle was abandoned',
 }
 
 /** @param {{playerId: string, playerName: string}[]} players @param {string | null} winner @param {string | null} reason */
 export function outcome(players, winner, reason) {
-  const why = REASONS[reason ?? ''] ?? reason ?? ''
+  const why = reason && Object.hasOwn(REASONS, reason) ? REASONS[reason] : reason
   const name = players.find(player => player.playerId === winner)?.playerName
   return winner ? [h('bdi', null, name ?? winner), ' won', why && h('span', { class: 'soft' }, `, ${why}`)] : ['No winner', why && h('span', { class: 'soft' }, `, ${why}`)]
 }

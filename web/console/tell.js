@@ -46,17 +46,29 @@ const SENTENCES = {
 /** @param {string | string[]} players @param {Names} names */
 const both = (players, names) => [players].flat().map((player, at) => [at > 0 && ' and ', names.player(player)])
 
-/** Other rules may send messages that are not known here: their data say what they mean. @param {Message} message @param {Names} names */
-export function tell(message, names) {
-  const sentence = SENTENCES[message.type]
-  return sentence ? sentence(message.data, names) : [plain(message.type.toLowerCase()), h('span', { class: 'soft' }, ` ${JSON.stringify(message.data)}`)]
+/** @param {any} value @param {string[]} keys */
+const hasTexts = (value, ...keys) => keys.every(key => typeof value?.[key] === 'string')
+/** @param {any} list @param {(item: any) => boolean} fits */
+const isListOf = (list, fits) => Array.isArray(list) && list.length > 0 && list.every(fits)
+/** @param {any} pet */
+const isPet = pet => hasTexts(pet, 'id', 'name', 'speciesID', 'element') && [pet.currentHp, pet.maxHp].every(Number.isFinite)
+/** @param {any} player */
+const isFighter = player => hasTexts(player, 'id', 'name') && [player.rage, player.maxRage].every(Number.isFinite) && isListOf(player.team, isPet)
+
+/** Returns the players of a state in the built-in game's format, and none for any other JSON. @param {any} state @returns {import('./types.js').Fighter[]} */
+export const fightersOf = state => (isListOf(state?.players, isFighter) ? state.players : [])
+
+/** Returns a sentence for a message of the built-in game's format, and otherwise its type and data. @param {Message} message @param {BattleState} state */
+export function tell({ type, data }, state) {
+  const isKnown = fightersOf(state).length > 0 && Object.hasOwn(SENTENCES, type) && data?.constructor === Object
+  return isKnown ? SENTENCES[type](data, namesOf(state)) : [plain(type.toLowerCase()), h('span', { class: 'soft' }, ` ${JSON.stringify(data)}`)]
 }
 
 /** Names by id, marked with the side that they are on. @param {BattleState} state @returns {Names} */
-export function namesOf(state) {
+function namesOf(state) {
   /** @type {Map<string, Child>} */
   const known = new Map()
-  for (const [side, { id, name, team }] of (state.players ?? []).entries()) {
+  for (const [side, { id, name, team }] of fightersOf(state).entries()) {
     known.set(id, named(name, side))
     for (const pet of team) known.set(pet.id, named(pet.name || plain(pet.speciesID), side))
   }

@@ -14,6 +14,7 @@ use std::sync::Arc;
 use serde::ser::{SerializeMap, SerializeSeq};
 use serde::{Serialize, Serializer};
 use serverv2_machine::{NanoId, PlayerId};
+use serverv2_rules::ChangedPaths;
 
 use super::engine::Target;
 use super::view::{
@@ -51,9 +52,12 @@ impl<'a> Delta<'a> {
             (_, View::Pets(new)) => Self::between(None, new),
             (Some(View::Own(old)), View::Own(new)) if Arc::ptr_eq(&old.state, &new.state) => None,
             (Some(View::Own(old)), View::Own(new)) => {
-                json::JsonDelta::between(Some(&old.state), &new.state).map(Self::Scripted)
+                json::JsonDelta::between(Some(&old.state), &new.state, new.paths_since(old))
+                    .map(Self::Scripted)
             }
-            (_, View::Own(new)) => json::JsonDelta::between(None, &new.state).map(Self::Scripted),
+            (_, View::Own(new)) => {
+                json::JsonDelta::between(None, &new.state, &ChangedPaths::All).map(Self::Scripted)
+            }
         }
     }
 }

@@ -1,8 +1,8 @@
 //! Runs this node's battle replicas on workers, each with its own thread (`host/runner.rs`).
 //!
 //! Each room belongs to one worker, which takes work from its mailbox (`host/mailbox.rs`). Callers never wait for a
-//! worker, and committed changes are not dropped on the way to it: pending work is merged per room. A slow engine
-//! therefore only delays its own worker's battles. After a gap in the effect feed, the workers reconcile their replicas
+//! worker, and committed changes are not dropped on the way to it: pending work is merged per room. Slow rules
+//! delay other battles only briefly (`host/offload.rs`). After a gap in the effect feed, the workers reconcile their replicas
 //! with the replicated state.
 //!
 //! A node keeps a replica while it has sockets in the room or is the room's coordinator. Otherwise it drops the replica
@@ -16,6 +16,7 @@ mod background;
 mod due;
 mod failed;
 mod mailbox;
+mod offload;
 mod repair;
 mod repeat_close;
 mod room;
@@ -68,8 +69,15 @@ impl BattleHost {
         let workers = (0..cores.saturating_sub(1).max(1))
             .map(|number| {
                 let mailbox = Arc::new(Mailbox::new(WORK_ITEMS_MAX));
-                let worker = Worker::new(cluster, engines, recordings, mailbox, errors.clone());
-                Runner::start(number, worker, batcher.clone())
+                let worker = Worker::new(
+                    cluster,
+                    engines,
+                    recordings,
+                    mailbox,
+                    errors.clone(),
+                    batcher.clone(),
+                );
+                Runner::start(number, worker)
             })
             .collect::<std::io::Result<_>>()?;
         Ok(Self {
@@ -133,10 +141,11 @@ impl BattleHost {
             if cluster.read(|machine, _| is_queued_or_in_battle(machine, &session)).value {
                 return;
             }
+            let reason = replica.as_ref().and_then(|replica| replica.abort_reason());
             if replica.is_some_and(|replica| replica.resend_end(seat, client.as_ref())) {
                 repeat_close::schedule_room_closed(&cluster, &runtime, (room, seat), &client, None);
             }
-            client.room_closed(room);
+            client.room_closed_for(room, reason);
         });
     }
 
@@ -176,7 +185,7 @@ impl BattleHost {
         self.mailbox(room).write(room, |work| work.callbacks.push(Box::new(callback)));
     }
 
-    /// Whether the room is being replayed. Its pending work is held until the replay finishes.
+    /// Whether the room is being replayed or is in a slow call. Its pending work is held until that finishes.
     pub fn is_replaying(&self, room: RoomId) -> bool {
         self.mailbox(room).holds(room)
     }

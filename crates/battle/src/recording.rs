@@ -112,11 +112,36 @@ impl Recordings {
         }
     }
 
+    /// Drops the oldest recordings, up to the first that is still needed.
+    pub fn expire(&self, is_needed: impl Fn(RoomId) -> bool) {
+        // `is_needed` may read from disk, so it runs without the lock.
+        let oldest = || self.finished.lock().front().map(|(room, digest, _)| (*room, *digest));
+        while let Some((room, digest)) = oldest().filter(|(room, _)| !is_needed(*room)) {
+            self.take(room, digest);
+        }
+    }
+
     /// Removes a room's recording, and returns it if its digest matches the committed one.
     pub fn take(&self, room: RoomId, digest: Digest) -> Option<Recording> {
         let mut queue = self.finished.lock();
         let at = queue.iter().position(|(id, ..)| *id == room)?;
         let (_, recorded_digest, recording) = queue.remove(at)?;
         (recorded_digest == digest).then_some(recording)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn unneeded_recordings_expire() {
+        let (recordings, digest) = (Recordings::default(), Digest([0; 32]));
+        let rooms: [RoomId; 3] = ["a", "b", "c"].map(|it| it.repeat(21).parse().unwrap());
+        for room in rooms {
+            recordings.put(room, digest, Recording { messages: Vec::new(), state: Vec::new() });
+        }
+        recordings.expire(|room| room == rooms[2]);
+        assert_eq!(rooms.map(|room| recordings.take(room, digest).is_some()), [false, false, true]);
     }
 }

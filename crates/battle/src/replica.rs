@@ -16,8 +16,8 @@ use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 use serverv2_machine::{
-    BattleSetup, Digest, Input, LogTime, NumberedInput, Outcome, RoomId, RuleSetId, Seat, SocketId,
-    WallTime,
+    BattleSetup, Digest, Input, LogTime, NumberedInput, Outcome, RULES_FAILED, Records, ReportId,
+    ReportsView, RoomId, RuleSetId, Seat, SocketId, WallTime,
 };
 
 use self::fanout::Fanout;
@@ -51,6 +51,10 @@ pub trait BattleSubscriber: Send + Sync {
     fn battle_event(&self, message: &WireMessage<'_>);
     /// Sends notice that the room is closed.
     fn room_closed(&self, room: RoomId);
+    /// Like `room_closed`, with the reason from [`Replica::abort_reason`].
+    fn room_closed_for(&self, room: RoomId, _reason: Option<&'static str>) {
+        self.room_closed(room);
+    }
     /// Sends the current clocks, from which the client counts down.
     fn clocks(&self, clocks: &[ClockSnapshot]);
     /// Sends the full state, on which subsequent deltas are based.
@@ -99,6 +103,8 @@ pub struct Replica {
     progress: Progress,
     fanout: Fanout,
     broken: bool,
+    /// Whether the coordinator has recorded that the rules failed.
+    has_recorded_failure: bool,
 }
 
 impl Replica {
@@ -127,6 +133,7 @@ impl Replica {
             progress,
             fanout: Fanout::default(),
             broken: false,
+            has_recorded_failure: false,
         })
     }
 
@@ -327,6 +334,18 @@ impl Replica {
     /// Returns the error that stopped the battle, if its scripted rules have failed.
     pub fn error(&self) -> Option<&str> {
         self.battle.error()
+    }
+
+    /// Looks up whether the rules of this aborted battle have failed. They may have met their time limit on this node.
+    pub fn read_failure(&mut self, records: &dyn Records) {
+        self.has_recorded_failure =
+            ReportsView::new(records).failure(ReportId::for_room(self.room)).is_some();
+    }
+
+    /// Returns the reason to give clients if the room closes without a result.
+    pub fn abort_reason(&self) -> Option<&'static str> {
+        (self.has_recorded_failure || self.error().is_some() && self.progress.result.is_none())
+            .then_some(RULES_FAILED)
     }
 
     /// Sets the multiplier for the compute limit of scripted rules.

@@ -6,12 +6,13 @@
 //!
 //! A serialised view is exactly the reply to `getState`. [`super::delta`] compares two views.
 
-use std::sync::Arc;
+use std::sync::{Arc, Weak};
 
 use serde::ser::SerializeMap as _;
 use serde::{Deserialize, Serialize, Serializer};
 use serde_json::{Map, Value};
 use serverv2_machine::{NanoId, PlayerId};
+use serverv2_rules::ChangedPaths;
 use utoipa::ToSchema;
 
 use super::schema::NanoIdText;
@@ -46,12 +47,36 @@ impl View {
 }
 
 /// A view computed by scripted rules. If it is a JSON object, it is serialised with the last message's sequence id.
-#[derive(Clone, Debug, PartialEq)]
+#[derive(Clone, Debug)]
 pub struct ScriptedView {
     /// The state that the rules returned.
     pub state: Arc<Value>,
     /// Sequence id of the last message reflected in this state. Never part of a delta.
     pub sequence_id: Option<u64>,
+    /// The edit that produced the state, if the rules' `changes` did.
+    pub(crate) edit: Option<Arc<ViewEdit>>,
+}
+
+/// The paths at which a state differs from an earlier one.
+#[derive(Debug)]
+pub(crate) struct ViewEdit {
+    /// Identifies the earlier state. While this exists, no other state can have its address.
+    pub(crate) base: Weak<Value>,
+    pub(crate) paths: ChangedPaths,
+}
+
+impl ScriptedView {
+    /// Returns the paths at which this view can differ from `old`.
+    pub(crate) fn paths_since(&self, old: &Self) -> &ChangedPaths {
+        let edit = self.edit.as_ref().filter(|edit| edit.base.as_ptr() == Arc::as_ptr(&old.state));
+        edit.map_or(&ChangedPaths::All, |edit| &edit.paths)
+    }
+}
+
+impl PartialEq for ScriptedView {
+    fn eq(&self, other: &Self) -> bool {
+        self.state == other.state && self.sequence_id == other.sequence_id
+    }
 }
 
 impl Serialize for ScriptedView {

@@ -44,6 +44,7 @@ use tokio::sync::{Semaphore, oneshot, watch};
 use tokio::time::Instant;
 use tracing::debug;
 
+pub use crate::sockets::link::{CONNECT_TIMEOUT, UNSENT_MESSAGES_MAX, UNSENT_PACKETS_MAX};
 pub use crate::sockets::rate_limiter::EventRate;
 
 use self::arguments::{Arguments, BadArguments, arguments};
@@ -75,10 +76,6 @@ use crate::sockets::wire::AckError;
 
 /// Interval between batches of disconnects during a drain.
 const DRAIN_INTERVAL: Duration = Duration::from_millis(50);
-/// Maximum number of unsent packets per connection. Beyond that, the client is disconnected as a slow reader.
-pub const UNSENT_PACKETS_MAX: usize = 1_024;
-/// Timeout from opening the transport to the CONNECT packet.
-pub const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
 /// Timeout for a request to commit. After that, the client is informed that the outcome is unknown, which the protocol
 /// (§3.3) requires within 5 s.
 pub const COMMIT_TIMEOUT: Duration = Duration::from_millis(4_500);

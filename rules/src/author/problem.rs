@@ -201,7 +201,15 @@ impl BattleProblem {
         match self {
             // Stack frames are more stable than the message, which may name a different value each time.
             Self::RulesFailed(RulesError::Thrown { message, stack, .. }) => {
-                let frames: Vec<&str> = stack.lines().take(3).collect();
+                // The host's frames below the rules' differ between a choice and a timeout.
+                let is_own = |(at, frame): &(usize, &str)| *at == 0 || !frame.contains("host.js:");
+                let frames: Vec<&str> = stack
+                    .lines()
+                    .enumerate()
+                    .take(3)
+                    .filter(is_own)
+                    .map(|(_, frame)| frame)
+                    .collect();
                 if frames.is_empty() { without_digits(message) } else { frames.join("\n") }
             }
             Self::Invariant(violation) => {

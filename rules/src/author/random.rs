@@ -1,44 +1,43 @@
 //! `serverv2 rules test`: plays random battles and checks them for problems.
 
-use std::collections::BTreeMap;
 use std::hash::{BuildHasher as _, RandomState};
 use std::io::{self, Write};
+use std::ops::ControlFlow;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use super::coverage::Coverage;
 use super::file::{BattleFile, Outcome};
 use super::isolation::check_isolation;
+use super::jobs::Jobs;
+use super::locales::locale_uses;
 use super::matchups::Matchups;
 use super::output::IgnoreClosedPipe;
-use super::play::{
-    CheckedBattle, FailedBattle, FuzzPolicy, SeededRng, StepError, first_failure, opening,
-};
+use super::play::{FailedBattle, first_failure};
 use super::printer::BattlePrinter;
 use super::problem::BattleProblem;
 use super::restored::check_restore;
 use super::shrink::{shortest, shrink_with};
-use super::terminal::{Palette, WIDTH, count, pluralise, shell_quote, truncate};
-use crate::call::BattleResult;
+use super::stats::{TestStats, print_summary};
+use super::terminal::{Palette, pluralise, shell_quote};
 use crate::pool::Pool;
 use crate::record::Record;
 
 /// Name of the file to which a failing battle is written.
 pub const FAILED_BATTLE_FILE: &str = "failed-battle.json";
-/// Maximum number of distinct end reasons to count.
-const REASONS_MAX: usize = 100;
-/// Maximum number of end reasons to print.
-const REASONS_SHOWN: usize = 6;
-/// Number of steps that are replayed to check that a battle does not depend on other battles.
-const ISOLATION_CHECK_STEPS: usize = 60;
-/// One battle in this many is replayed without views and from checkpoints.
-const RESTORE_CHECK_EVERY: u64 = 7;
+/// Time limit for reproducing and shrinking one failure.
+const SHRINK_TIME_MAX: Duration = Duration::from_secs(30);
+/// Maximum number of different problems after which a test stops even if it should keep going.
+const PROBLEMS_MAX: usize = 20;
+/// Maximum number of battles that are played at once.
+const JOBS_MAX: u64 = 64;
+/// Interval between progress lines.
+const PROGRESS_INTERVAL: Duration = Duration::from_secs(5);
 /// Number of final steps of a failing battle to print.
 const LAST_STEPS_SHOWN: usize = 3;
 
 /// Options for [`test()`].
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 pub struct TestOptions {
     /// Number of battles, at least one. `None` plays as many as fit in [`Self::seconds`].
     pub battles: Option<u64>,
@@ -50,16 +49,22 @@ pub struct TestOptions {
     pub dir: PathBuf,
     /// Whether to use terminal colours.
     pub colours: bool,
+    /// Number of battles to play at once, at least one.
+    pub jobs: u64,
+    /// Whether to continue after a failure. Each different problem is reported once.
+    pub keep_going: bool,
+    /// Called with a line about the progress every few seconds.
+    pub on_progress: Option<fn(&str)>,
 }
 
 /// Result of [`test()`].
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 pub struct TestResult {
     /// Number of battles played to their end.
     pub battles: u64,
     /// Number of choices in those battles, including timeouts.
     pub steps: u64,
-    /// The problem that was found, if any.
+    /// The first problem that was found, if any.
     pub problem: Option<BattleProblem>,
     /// The shortest battle found that shows the problem.
     pub record: Option<Record>,
@@ -67,47 +72,7 @@ pub struct TestResult {
     pub file: Option<PathBuf>,
 }
 
-/// Statistics of the passing battles.
-#[derive(Default)]
-struct TestStats {
-    battles: u64,
-    steps: u64,
-    calls: u64,
-    total_time: Duration,
-    longest: Duration,
-    /// Wins of player 0, wins of player 1, and draws.
-    wins: [u64; 3],
-    reasons: BTreeMap<String, u64>,
-    has_hidden: bool,
-    coverage: Coverage,
-}
-
-impl TestStats {
-    fn record_call(&mut self, battle: &CheckedBattle) {
-        self.calls += 1;
-        self.total_time += battle.call_duration;
-        self.longest = self.longest.max(battle.call_duration);
-        let broken = battle.local().last().broken.as_ref();
-        self.has_hidden |=
-            broken.is_some_and(|broken| broken.hidden.iter().any(|it| !it.is_empty()));
-    }
-
-    fn record_end(&mut self, battle: &CheckedBattle) {
-        self.battles += 1;
-        self.coverage.add(&battle.local().record().steps);
-        let (winner, reason) = match (battle.leaver(), battle.local().end()) {
-            (Some(left), _) => (Some(1 - left), "left"),
-            (None, Some(BattleResult { winner, reason })) => (*winner, &**reason),
-            (None, None) => return,
-        };
-        self.wins[winner.unwrap_or(2).min(2)] += 1;
-        if self.reasons.len() < REASONS_MAX || self.reasons.contains_key(reason) {
-            *self.reasons.entry(reason.to_owned()).or_default() += 1;
-        }
-    }
-}
-
-/// Plays random battles. The first one that fails is shrunk, written to a file and printed.
+/// Plays random battles. The first one that shows a problem is shrunk, written to a file and printed.
 pub fn test(
     pool: &Arc<Pool>,
     options: &TestOptions,
@@ -125,123 +90,151 @@ pub fn test(
     };
     let name = palette.bold(&format!("{} {}", bundle.id, bundle.version));
     writeln!(out, "{name}: playing {how_many} {}\n", palette.dim(&format!("(seed {seed})")))?;
+    let uses = locale_uses(bundle);
+    if !uses.is_empty() {
+        writeln!(
+            out,
+            "{}\n  {}\n",
+            palette.warning("These functions differ from Node's:"),
+            uses.join("\n  ")
+        )?;
+    }
     out.flush()?;
 
-    let matchups = match Matchups::checked(pool, seed) {
-        Ok(matchups) => matchups,
+    let printer = &mut BattlePrinter { out, palette };
+    let start_pools = |matchups| {
+        let count = options.jobs.clamp(1, wanted.unwrap_or(JOBS_MAX).min(JOBS_MAX));
+        let pools: Result<Vec<_>, _> = (0..count).map(|_| pool.fresh_copy()).collect();
+        Ok((matchups, pools.map_err(BattleProblem::RulesFailed)?))
+    };
+    let (matchups, pools) = match Matchups::checked(pool, seed).and_then(start_pools) {
+        Ok(started) => started,
         Err(problem) => {
-            BattlePrinter { out, palette }.problem(&problem, "", bundle)?;
-            return Ok(TestResult {
-                battles: 0,
-                steps: 0,
-                problem: Some(problem),
-                record: None,
-                file: None,
-            });
+            printer.problem(&problem, "", bundle)?;
+            return Ok(TestResult { problem: Some(problem), ..TestResult::default() });
         }
     };
-    let (mut stats, started) = (TestStats::default(), Instant::now());
-    let time = Duration::from_secs(options.seconds);
+    let (started, time) = (Instant::now(), Duration::from_secs(options.seconds));
     let is_done = |battles: u64| match wanted {
         Some(wanted) => battles >= wanted,
         None => battles > 0 && started.elapsed() >= time,
     };
-    let mut number = 0;
-    while !is_done(number) {
-        let Some(failed) = battle(pool, &matchups, seed, number, &mut stats, &is_done) else {
-            number += 1;
-            continue;
-        };
-        let at = format!(
-            "Battle {} failed. Looking for a shorter battle with the same problem …",
-            number + 1
-        );
-        writeln!(out, "{}\n", palette.dim(&at))?;
-        out.flush()?;
-        let found = shrink_failure(pool, failed, seed);
-        return report_failure(
-            pool,
-            options,
-            seed,
-            number,
-            found,
-            &stats,
-            &mut BattlePrinter { out, palette },
-        );
+    let jobs = Jobs { matchups: &matchups, seed, is_done: &is_done, stats: Default::default() };
+    let mut failures =
+        Failures { pool, options, seed, problems: Vec::new(), battles: 0, first: None };
+    let mut shown_at = started;
+    let last = jobs.run(&pools, |number, failed| {
+        if let Some(show) = options.on_progress.filter(|_| shown_at.elapsed() >= PROGRESS_INTERVAL)
+        {
+            let (battles, steps) =
+                (pluralise(number, "battle"), pluralise(jobs.stats.lock().steps, "step"));
+            show(&format!(
+                "{} s: {battles}, {steps}, {} failed",
+                started.elapsed().as_secs(),
+                failures.battles
+            ));
+            shown_at = Instant::now();
+        }
+        let Some(failed) = failed else { return ControlFlow::Continue(()) };
+        if !options.keep_going || failures.problems.len() + 1 == PROBLEMS_MAX {
+            return ControlFlow::Break(Ok((number, failed)));
+        }
+        failures
+            .add(number, failed, printer)
+            .map_or_else(|error| ControlFlow::Break(Err(error)), ControlFlow::Continue)
+    });
+    if let Some((number, failed)) = last.transpose()? {
+        failures.add(number, failed, printer)?;
     }
-    print_summary(pool, &stats, &matchups, palette, out)?;
-    let TestStats { battles, steps, .. } = stats;
-    Ok(TestResult { battles, steps, problem: None, record: None, file: None })
+    let stats = jobs.stats.lock();
+    if failures.first.is_none() {
+        print_summary(&pools[0], &stats, &matchups, palette, printer.out)?;
+    } else if options.keep_going {
+        let (battles, problems) = (
+            pluralise(failures.battles, "battle"),
+            pluralise(failures.problems.len() as u64, "problem"),
+        );
+        writeln!(printer.out, "\n{} {battles} failed, with {problems}", palette.error("✗"))?;
+    }
+    let TestStats { battles, steps, .. } = *stats;
+    Ok(TestResult { battles, steps, ..failures.first.unwrap_or_default() })
 }
 
-/// Plays one battle. Returns `None` if it passes.
-fn battle(
-    pool: &Arc<Pool>,
-    matchups: &Matchups,
+/// The failures of one test.
+struct Failures<'a> {
+    pool: &'a Arc<Pool>,
+    options: &'a TestOptions,
     seed: u64,
-    number: u64,
-    stats: &mut TestStats,
-    is_done: &dyn Fn(u64) -> bool,
-) -> Option<FailedBattle> {
-    let mut rng = SeededRng::new(seed, number);
-    let opening = opening(pool, matchups, &mut rng, number);
-    let mut policy = FuzzPolicy::new(rng);
-    let mut battle = match CheckedBattle::start_strict(pool, &opening) {
-        Ok(battle) => battle,
-        Err(failed) => return Some(*failed),
-    };
-    stats.record_call(&battle);
-    while !battle.is_over() {
-        let step = policy.step(battle.local_mut())?;
-        match battle.apply(step) {
-            Ok(()) => {}
-            Err(StepError::FailedBattle(failed)) => return Some(*failed),
-            Err(StepError::NotOffered) => return None,
+    /// The signatures of the problems that have been reported.
+    problems: Vec<String>,
+    battles: u64,
+    first: Option<TestResult>,
+}
+
+impl Failures<'_> {
+    /// Counts a failed battle. If its problem is new, also shrinks and reports it.
+    fn add(
+        &mut self,
+        number: u64,
+        failed: FailedBattle,
+        printer: &mut BattlePrinter<'_>,
+    ) -> io::Result<()> {
+        self.battles += 1;
+        if self.problems.contains(&failed.problem.signature()) {
+            return Ok(());
         }
-        stats.record_call(&battle);
-        stats.steps += 1;
-        if is_done(number) {
-            // The time limit was reached in the middle of the battle.
-            return None;
-        }
+        self.problems.push(failed.problem.signature());
+        let (gap, file) = match self.problems.len() {
+            1 => ("", FAILED_BATTLE_FILE.to_owned()),
+            nth => ("\n", FAILED_BATTLE_FILE.replace('.', &format!("-{nth}."))),
+        };
+        let seconds = SHRINK_TIME_MAX.as_secs();
+        let next = printer.palette.dim(&format!(
+            "Looking for a shorter battle with the same problem, for up to {seconds} s …"
+        ));
+        writeln!(
+            printer.out,
+            "{gap}Battle {} failed: {}\n{next}\n",
+            number + 1,
+            failed.problem.title()
+        )?;
+        printer.out.flush()?;
+        let found = shrink_failure(self.pool, failed, self.seed);
+        let result =
+            report_failure(self.pool, self.options, self.seed, number, found, &file, printer)?;
+        self.first.get_or_insert(result);
+        Ok(())
     }
-    stats.record_end(&battle);
-    stats.coverage.add_searches(policy.searches);
-    // Check the first battle, then exponentially fewer: with large rules the check takes seconds.
-    let is_power_of_four =
-        number > 1 && number.is_power_of_two() && number.trailing_zeros().is_multiple_of(2);
-    let record = battle.local().record();
-    if number == 0 || is_power_of_four {
-        let mut record = record.clone();
-        record.steps.truncate(ISOLATION_CHECK_STEPS);
-        if let Some(failed) = check_isolation(&pool.fresh_copy().ok()?, pool, &record) {
-            return Some(failed);
-        }
-    }
-    number.is_multiple_of(RESTORE_CHECK_EVERY).then(|| check_restore(pool, record)).flatten()
 }
 
 /// A failing battle after shrinking.
 struct ShrunkFailure {
     failed: FailedBattle,
-    /// Whether it also fails without the battles that were played before it.
+    /// Whether it also fails without the battles that were played before it. Assumed if there was no time to try.
     fails_alone: bool,
 }
 
 /// Finds a short battle that fails in the same way.
 fn shrink_failure(pool: &Arc<Pool>, failed: FailedBattle, seed: u64) -> ShrunkFailure {
-    let replay_alone = |record: &Record| first_failure(&pool.fresh_copy().ok()?, record);
+    let deadline = Instant::now() + SHRINK_TIME_MAX;
+    let has_time = || Instant::now() < deadline;
+    let fresh_pool = || {
+        has_time().then(|| pool.fresh_copy().ok())?.inspect(|fresh| fresh.set_deadline(deadline))
+    };
+    let replay_alone =
+        |record: &Record| first_failure(&fresh_pool()?, record).filter(|_| has_time());
     let replay_interleaved = |record: &Record| {
-        let fresh = pool.fresh_copy().ok()?;
-        check_isolation(&fresh, &pool.fresh_copy().ok()?, record)
+        let fresh = fresh_pool()?;
+        check_isolation(&fresh, &fresh_pool()?, record)
             .or_else(|| check_restore(&fresh, record))
+            .filter(|_| has_time())
     };
     let signature = failed.problem.signature();
     if let Some(alone) =
         replay_alone(&failed.record).filter(|alone| alone.problem.signature() == signature)
     {
         let reproducible = |failed| ShrunkFailure { failed, fails_alone: true };
-        let Ok(fresh) = pool.fresh_copy() else { return reproducible(alone) };
+        let Some(fresh) = fresh_pool() else { return reproducible(alone) };
         let short = shortest(&fresh, alone.clone(), seed);
         // Check in a fresh interpreter that the failure does not depend on the earlier shrinking attempts.
         return reproducible(
@@ -256,7 +249,7 @@ fn shrink_failure(pool: &Arc<Pool>, failed: FailedBattle, seed: u64) -> ShrunkFa
             failed: shrink_with(order_dependent, replay_interleaved),
             fails_alone: true,
         },
-        None => ShrunkFailure { failed, fails_alone: false },
+        None => ShrunkFailure { failed, fails_alone: !has_time() },
     }
 }
 
@@ -267,7 +260,7 @@ fn report_failure(
     seed: u64,
     number: u64,
     found: ShrunkFailure,
-    stats: &TestStats,
+    file: &str,
     printer: &mut BattlePrinter<'_>,
 ) -> io::Result<TestResult> {
     let ShrunkFailure { failed: FailedBattle { mut record, problem }, fails_alone } = found;
@@ -295,7 +288,7 @@ fn report_failure(
     printer.players(&record)?;
     let outcome = print_last_steps(pool, &record, &problem, printer)?;
 
-    let file = options.dir.join(FAILED_BATTLE_FILE);
+    let file = options.dir.join(file);
     let battle_file = BattleFile { record: record.clone(), outcome };
     let dir = shell_quote(&options.dir.to_string_lossy());
     let written = battle_file.write(&file);
@@ -310,14 +303,20 @@ fn report_failure(
             writeln!(printer.out, "  {}", palette.error(&message))?;
         }
     }
+    let mut flags = String::from(if options.keep_going { " --keep-going" } else { "" });
+    if !fails_alone {
+        flags += &format!(" --jobs {}", options.jobs.max(1));
+    }
     writeln!(
         printer.out,
         "  Repeat this test:      {}",
-        palette.bold(&format!("serverv2 rules test {dir} --seed {seed} --battles {}", number + 1))
+        palette.bold(&format!(
+            "serverv2 rules test {dir} --seed {seed} --battles {}{flags}",
+            number + 1
+        ))
     )?;
-    let TestStats { battles, steps, .. } = *stats;
     let file = written.is_ok().then_some(file);
-    Ok(TestResult { battles, steps, problem: Some(problem), record: Some(record), file })
+    Ok(TestResult { problem: Some(problem), record: Some(record), file, ..TestResult::default() })
 }
 
 /// Prints the last steps, and returns the outcome of the whole battle.
@@ -349,82 +348,4 @@ fn print_last_steps(
         printer.out.write_all(&rendered.next().unwrap_or_default())?;
     }
     Ok(outcome.and_then(Result::ok))
-}
-
-/// Prints the summary of a passing test.
-fn print_summary(
-    pool: &Arc<Pool>,
-    stats: &TestStats,
-    matchups: &Matchups,
-    palette: Palette,
-    out: &mut dyn Write,
-) -> io::Result<()> {
-    let TestStats {
-        battles,
-        steps,
-        calls,
-        total_time,
-        longest,
-        wins,
-        reasons,
-        has_hidden,
-        coverage,
-    } = stats;
-    let all = format!(
-        "No problems found in {} with {}",
-        pluralise(*battles, "battle"),
-        pluralise(*steps, "step")
-    );
-    writeln!(out, "{} {}\n", palette.success("✓"), palette.bold(&all))?;
-    let ms = |time: Duration| {
-        let ms = time.as_secs_f64() * 1_000.0;
-        if ms < 10.0 { format!("{ms:.2} ms") } else { format!("{ms:.0} ms") }
-    };
-    let mean = *total_time / u32::try_from(*calls).unwrap_or(u32::MAX).max(1);
-    let speed = Duration::from_secs(1).as_nanos() / mean.as_nanos().max(1);
-    let line = |out: &mut dyn Write, label: &str, text: &str| {
-        writeln!(out, "  {}{}", palette.dim(&format!("{label:<10}")), truncate(text, WIDTH - 12))
-    };
-    let percentage = |number: u64| {
-        let percent = (100 * number + battles / 2) / (*battles).max(1);
-        if percent == 0 && number > 0 { "below 1 %".into() } else { format!("{percent} %") }
-    };
-    line(
-        out,
-        "speed",
-        &format!(
-            "{} steps per second; mean {}, slowest {}",
-            count(u64::try_from(speed).unwrap_or(u64::MAX)),
-            ms(mean),
-            ms(*longest)
-        ),
-    )?;
-    let [first, second, draws] = wins.map(percentage);
-    line(out, "winners", &format!("player 0 {first}, player 1 {second}, draws {draws}"))?;
-    let mut reasons: Vec<(&String, &u64)> = reasons.iter().collect();
-    reasons.sort_by_key(|(_, number)| std::cmp::Reverse(**number));
-    let ends: Vec<String> = reasons
-        .iter()
-        .take(REASONS_SHOWN)
-        .map(|(reason, number)| format!("{reason} {}", percentage(**number)))
-        .collect();
-    let others = if reasons.len() > REASONS_SHOWN { ", …" } else { "" };
-    line(out, "ends", &format!("{}{others}", ends.join(", ")))?;
-    if let Some(bytes) = pool.memory() {
-        line(out, "memory", &format!("{} MB peak", bytes / 1_000_000))?;
-    }
-    let gaps = coverage.gaps(pool.info(), matchups);
-    if !gaps.is_empty() {
-        writeln!(out, "\n  {}", palette.warning("This test left gaps in its coverage:"))?;
-    }
-    for gap in gaps {
-        writeln!(out, "    {}", truncate(&gap, WIDTH - 4))?;
-    }
-    if !has_hidden {
-        writeln!(
-            out,
-            "\n  The rules have no `hidden`, so views were not checked for leaked information."
-        )?;
-    }
-    Ok(())
 }

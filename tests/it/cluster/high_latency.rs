@@ -1,5 +1,7 @@
 //! Nodes in different regions, with high and variable latency between them.
 
+use serde_json::json;
+
 use crate::harness::cluster::TestCluster;
 use crate::harness::{Http, TestBattle, TestPlayer, eventually};
 use crate::members::{run_cluster_command, wait_until_listening};
@@ -63,4 +65,18 @@ async fn round_trip_estimates_follow_links_that_slow_down_after_the_start() {
     for node in &cluster.nodes {
         node.wait_for_log("the link to a peer is fast again").await;
     }
+}
+
+#[tokio::test]
+async fn follower_accepts_the_password_of_a_room_that_it_has_not_applied_yet() {
+    let (cluster, links) = TestCluster::start_with_latency(0..0, |_, options| options).await;
+    let leader = cluster.leader(0).await;
+    let host = TestPlayer::new(&cluster.nodes[leader], 0).await;
+    let member = TestPlayer::new(&cluster.nodes[(leader + 1) % 3], 1).await;
+    // The follower learns of a commit this much later than the leader.
+    links.set_latency(60..61);
+    let config = json!({"config": {"isPrivate": true, "password": "secret"}});
+    let room = host.client.ok("createPrivateRoom", &[config]).await;
+    let request = json!({"roomCode": room["roomCode"], "password": "secret"});
+    member.client.ok("joinPrivateRoom", &[request]).await;
 }

@@ -96,7 +96,9 @@ impl Inbound {
                 Some(Ok(Message::Close(frame))) => break format!("close frame {frame:?}"),
                 Some(Ok(Message::Text(text))) => match codec::decode(&text) {
                     Ok(Frame::Ping) => {
-                        let _ = out.send(Message::text(codec::PONG)).await;
+                        if self.replies_to_pings.load(Ordering::Relaxed) {
+                            let _ = out.send(Message::text(codec::PONG)).await;
+                        }
                     }
                     Ok(Frame::Noop) => {}
                     Ok(Frame::Close | Frame::Disconnect) => {

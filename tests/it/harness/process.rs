@@ -66,6 +66,16 @@ pub(crate) struct Options {
 }
 
 impl Options {
+    /// Plays these scripted rules. Also returns the directory of their pack, which must outlive the server's start.
+    pub(crate) fn with_rules(self, rules: &str) -> (Self, tempfile::TempDir) {
+        let pack = tempfile::tempdir().expect("create a directory");
+        let manifest = r#"{"id": "short", "version": "1", "rules": "rules.js"}"#;
+        for (name, text) in [("pack.json", manifest), ("rules.js", rules)] {
+            std::fs::write(pack.path().join(name), text).expect("write the pack file");
+        }
+        (self.env("PACKS_DIR", pack.path().to_str().expect("the path is valid UTF-8")), pack)
+    }
+
     /// Puts the data directory on a disk that supports [`Server::roll_back_disk`].
     pub(crate) fn on_power_loss_disk(mut self) -> Self {
         self.power_loss_disk = true;

@@ -58,8 +58,18 @@ pub(super) const TESTED_BY: &[(&str, &str)] = &[
         "burst_is_warned_then_rate_is_enforced_then_flood_disconnects",
     ),
     ("Bytes of an event that count as one event", "large_event_costs_several_tokens"),
-    ("Packets queued for one client", "polling_player_who_never_polls_is_disconnected_and_loses"),
-    ("Time without a response to `ping`", "responsive_socket_stays_and_silent_one_is_disconnected"),
+    (
+        "Packets queued for one client",
+        "most_messages_per_call_reach_a_reader_and_overflow_a_non_reader",
+    ),
+    (
+        "Packets queued for one client, without battle messages",
+        "polling_player_who_never_polls_is_disconnected_and_loses",
+    ),
+    (
+        "Time without any traffic from a client",
+        "responsive_socket_stays_and_silent_one_is_disconnected",
+    ),
     ("Token", "oversized_token_is_rejected"),
     ("Body of an admin's announcement", "oversized_notice_is_not_encoded"),
     ("Name of an event that admins may announce", "custom_event_name_must_be_short_and_unreserved"),

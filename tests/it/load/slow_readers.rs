@@ -114,6 +114,34 @@ async fn polling_player_who_never_polls_is_disconnected_and_loses() {
 }
 
 #[tokio::test]
+async fn most_messages_per_call_reach_a_reader_and_overflow_a_non_reader() {
+    const RULES: &str = "export default {
+      start: () => ({}),
+      choices: () => ['A', 'B', 'C', 'D'],
+      choose(state, seat, choice, tell) {
+        for (let at = 1; at < 10000; at += 1) tell(choice === 'A' ? 'all' : 1, 'blow')
+        tell('all', choice)
+      },
+      end: () => null,
+    }";
+    let (options, _pack) = Options::default().with_rules(RULES);
+    let server = options.start().await;
+    let (reader, polling) = polling_battle(&server).await;
+    for choice in ["A", "B", "C", "D"] {
+        assert!(polling.post(&[PONG]).await, "disconnected before {choice}");
+        reader.submit(&json!(choice)).await;
+        reader.message(choice).await;
+    }
+    eventually(
+        "disconnect of the session that never polls",
+        || polling.post(&[PONG]),
+        |alive| !alive,
+    )
+    .await;
+    reader.client.settle().await;
+}
+
+#[tokio::test]
 async fn silent_polling_player_is_disconnected_and_loses() {
     let server = server_with_high_rate_limits().await;
     let (opponent, polling) = polling_battle(&server).await;

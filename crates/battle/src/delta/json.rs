@@ -6,76 +6,78 @@
 use serde::ser::SerializeMap;
 use serde::{Serialize, Serializer};
 use serde_json::{Map, Value};
+use serverv2_rules::ChangedPaths;
 
 /// The difference between two JSON values.
 #[derive(Clone, Copy, Debug)]
 pub struct JsonDelta<'a> {
     old: Option<&'a Value>,
     new: &'a Value,
+    /// The only paths at which the values can differ.
+    paths: &'a ChangedPaths,
 }
 
 impl<'a> JsonDelta<'a> {
     /// Returns `None` if the values are equal. A missing `old` stands for the empty object.
-    pub(super) fn between(old: Option<&'a Value>, new: &'a Value) -> Option<Self> {
-        (old != Some(new)).then_some(Self { old, new })
+    pub(super) fn between(
+        old: Option<&'a Value>,
+        new: &'a Value,
+        paths: &'a ChangedPaths,
+    ) -> Option<Self> {
+        paths.differ(old, Some(new)).then_some(Self { old, new, paths })
+    }
+
+    /// Writes the entry of a member or an item, unless it is unchanged.
+    fn entry<M: SerializeMap>(
+        &self,
+        map: &mut M,
+        key: &str,
+        old: Option<&'a Value>,
+        new: &'a Value,
+    ) -> Result<(), M::Error> {
+        if old.is_none() {
+            return map.serialize_entry(key, &[new]);
+        }
+        let delta = self.paths.below(key).and_then(|paths| Self::between(old, new, paths));
+        delta.map_or(Ok(()), |delta| map.serialize_entry(key, &delta))
     }
 }
 
 impl Serialize for JsonDelta<'_> {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        match (self.old, self.new) {
-            (None, Value::Object(new)) => diff_objects(&Map::new(), new, serializer),
-            (None, new) => (&Map::new(), new).serialize(serializer),
-            (Some(Value::Object(old)), Value::Object(new)) => diff_objects(old, new, serializer),
-            (Some(Value::Array(old)), Value::Array(new)) => diff_arrays(old, new, serializer),
-            (Some(old), new) => (old, new).serialize(serializer),
+        let empty = Value::Object(Map::new());
+        match (self.old.unwrap_or(&empty), self.new) {
+            (Value::Object(old), Value::Object(new)) => {
+                let mut map = serializer.serialize_map(None)?;
+                for (key, new) in new {
+                    self.entry(&mut map, key, old.get(key), new)?;
+                }
+                for (key, old) in old.iter().filter(|(key, _)| !new.contains_key(*key)) {
+                    map.serialize_entry(key, &(old, 0, 0))?;
+                }
+                map.end()
+            }
+            (Value::Array(old), Value::Array(new)) => {
+                let mut map = serializer.serialize_map(None)?;
+                map.serialize_entry("_t", "a")?;
+                for (index, new) in new.iter().enumerate() {
+                    self.entry(&mut map, &index.to_string(), old.get(index), new)?;
+                }
+                for (index, old) in old.iter().enumerate().skip(new.len()) {
+                    map.serialize_entry(&format!("_{index}"), &(old, 0, 0))?;
+                }
+                map.end()
+            }
+            replaced => replaced.serialize(serializer),
         }
     }
-}
-
-fn diff_objects<S: Serializer>(
-    old: &Map<String, Value>,
-    new: &Map<String, Value>,
-    serializer: S,
-) -> Result<S::Ok, S::Error> {
-    let mut map = serializer.serialize_map(None)?;
-    for (key, new) in new {
-        match old.get(key) {
-            None => map.serialize_entry(key, &[new])?,
-            Some(old) if old == new => {}
-            old => map.serialize_entry(key, &JsonDelta { old, new })?,
-        }
-    }
-    for (key, old) in old.iter().filter(|(key, _)| !new.contains_key(*key)) {
-        map.serialize_entry(key, &(old, 0, 0))?;
-    }
-    map.end()
-}
-
-fn diff_arrays<S: Serializer>(
-    old: &[Value],
-    new: &[Value],
-    serializer: S,
-) -> Result<S::Ok, S::Error> {
-    let mut map = serializer.serialize_map(None)?;
-    map.serialize_entry("_t", "a")?;
-    for (index, (old, new)) in old.iter().zip(new).enumerate().filter(|(_, (old, new))| old != new)
-    {
-        map.serialize_entry(&index.to_string(), &JsonDelta { old: Some(old), new })?;
-    }
-    for (index, new) in new.iter().enumerate().skip(old.len()) {
-        map.serialize_entry(&index.to_string(), &[new])?;
-    }
-    for (index, old) in old.iter().enumerate().skip(new.len()) {
-        map.serialize_entry(&format!("_{index}"), &(old, 0, 0))?;
-    }
-    map.end()
 }
 
 #[cfg(test)]
 mod tests {
     use proptest::prelude::*;
     use serde_json::json;
+    use serverv2_rules::ViewChange;
 
     use super::*;
     use crate::patch::patch;
@@ -97,12 +99,43 @@ mod tests {
         prop::collection::btree_map("[abc]", value, 0..4).prop_map(|it| json!(it))
     }
 
+    /// Builds a change whose path mostly exists in the view.
+    fn change(mut view: &Value, picks: &[usize], value: Option<Value>) -> ViewChange {
+        let mut path = Vec::new();
+        for &pick in picks {
+            let key = ["a", "b", "c"][pick];
+            let (part, next) = match view {
+                Value::Array(_) => (json!(pick), &view[pick]),
+                Value::Object(_) => (json!(key), &view[key]),
+                _ => break,
+            };
+            path.push(part);
+            view = next;
+        }
+        ViewChange { path, value }
+    }
+
     proptest! {
+        #[test]
+        fn changed_paths_give_the_same_delta_as_a_full_comparison(
+            old in state(),
+            edits in prop::collection::vec((prop::collection::vec(0..3_usize, 1..4), state()), 0..4),
+        ) {
+            let (mut new, mut changes) = (old.clone(), Vec::new());
+            for (picks, values) in edits {
+                let change = change(&new, &picks, values.get("a").cloned());
+                change.apply(&mut new);
+                changes.push(change);
+            }
+            let delta = |paths| json!(JsonDelta::between(Some(&old), &new, &paths));
+            prop_assert_eq!(delta(ChangedPaths::of(&changes)), delta(ChangedPaths::All));
+        }
+
         #[test]
         fn applying_delta_yields_new_state(old in state(), new in state()) {
             let mut client = json!({});
             for (old, new) in [(None, &old), (Some(&old), &new)] {
-                match JsonDelta::between(old, new) {
+                match JsonDelta::between(old, new, &ChangedPaths::All) {
                     Some(delta) => patch(&mut client, &serde_json::to_value(delta).unwrap()),
                     None => prop_assert_eq!(old, Some(new)),
                 }

@@ -37,12 +37,13 @@ const RENEW_PAUSE: Duration = Duration::from_secs(20);
 
 pub(super) type Job = Box<dyn FnOnce() + Send>;
 
-/// Placeholder for a room that is being replayed.
+/// Placeholder for a room that is being replayed, or is with a helper (`host/offload.rs`).
+#[derive(Default)]
 pub(super) struct ReplayInProgress {
     /// Whether the worker reconciled its replicas with the replicated state during the replay.
     pub(super) missed_reconcile: bool,
     /// Dropping this ends the pause.
-    _pause: oneshot::Sender<()>,
+    _pause: Option<oneshot::Sender<()>>,
 }
 
 impl Worker {
@@ -89,7 +90,8 @@ impl Worker {
     ) {
         let (pause, finished) = oneshot::channel();
         self.runtime.spawn(pause_clocks(self.cluster.clone(), id, finished));
-        self.replaying.insert(id, ReplayInProgress { missed_reconcile: false, _pause: pause });
+        self.replaying
+            .insert(id, ReplayInProgress { missed_reconcile: false, _pause: Some(pause) });
         self.mailbox.hold(id);
         let mailbox = self.mailbox.clone();
         let job = Box::new(move || {
@@ -98,7 +100,9 @@ impl Worker {
             mailbox.return_replayed(Replayed { id, room, work: pending });
         });
         // If the thread could not be started, run the replay inline.
-        if let Err(SendError(job)) = self.replays.get_or_insert_with(start_thread).send(job) {
+        if let Err(SendError(job)) =
+            self.replays.get_or_insert_with(|| start_thread("replays")).send(job)
+        {
             self.replays = None;
             job();
         }
@@ -114,7 +118,9 @@ impl Worker {
         match room {
             Ok(room) => {
                 self.rooms.insert(id, room);
-                self.recheck_divergence(id);
+                if !self.needs_replay(id) {
+                    self.recheck_divergence(id);
+                }
             }
             Err(reason) => {
                 error!(room.id = %id, %reason, "cannot run a battle on this node");
@@ -136,16 +142,16 @@ pub(super) fn lower_priority() {
     }
 }
 
-/// Starts the replay thread, which exits with the worker.
-fn start_thread() -> Sender<Job> {
+/// Starts a thread for jobs, which exits once the sender is dropped.
+pub(super) fn start_thread(name: &str) -> Sender<Job> {
     let (jobs, queue) = channel::<Job>();
-    let thread = std::thread::Builder::new().name("replays".into());
+    let thread = std::thread::Builder::new().name(name.into());
     let run = move || {
         lower_priority();
         queue.into_iter().for_each(|job| job());
     };
     if let Err(error) = thread.spawn(run) {
-        debug!(%error, "failed to start the replay thread");
+        debug!(%error, name, "failed to start a thread");
     }
     jobs
 }

@@ -192,6 +192,11 @@ impl RoomWork {
         self.joining_sockets.iter().flatten().map(|seat_socket| seat_socket.after + 1).min()
     }
 
+    /// Whether processing this item may call the battle's rules.
+    pub(super) fn calls_rules(&self) -> bool {
+        !self.inputs.is_empty() || !self.queries.is_empty() || self.first_input_to_send().is_some()
+    }
+
     /// Returns the past inputs: those that no joining socket needs and that did not just arrive from the Raft log.
     pub(super) fn history(&self) -> &[NumberedInput] {
         let first_live = || self.causes.iter().map(|(number, _)| *number).min();

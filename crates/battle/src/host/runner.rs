@@ -34,12 +34,8 @@ pub(super) struct Runner {
 
 impl Runner {
     /// Starts the worker's thread, which runs until the mailbox is closed.
-    pub(super) fn start(
-        number: usize,
-        worker: Worker,
-        batcher: EmitBatcher,
-    ) -> std::io::Result<Arc<Self>> {
-        let mailbox = worker.mailbox.clone();
+    pub(super) fn start(number: usize, worker: Worker) -> std::io::Result<Arc<Self>> {
+        let (mailbox, batcher) = (worker.mailbox.clone(), worker.batcher.clone());
         let state = Mutex::new((worker, Instant::now()));
         let runner = Arc::new(Self { mailbox, state, replicas: AtomicUsize::new(0) });
         let own = runner.clone();

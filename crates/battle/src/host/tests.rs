@@ -26,6 +26,7 @@ use crate::replica::InputResult;
 use crate::view::View;
 
 mod inline;
+mod offload;
 mod repeat_close;
 mod seats;
 
@@ -144,10 +145,13 @@ struct HostFixture {
 
 impl HostFixture {
     async fn new() -> Self {
+        Self::with_engines(&Engines::load(None).unwrap()).await
+    }
+
+    async fn with_engines(engines: &Engines) -> Self {
         let batcher: EmitBatcher = Arc::new(|emit| emit());
-        let engines = Engines::load(None).unwrap();
         let node = SingleNode::start(engines.packs()).await;
-        let host = BattleHost::start(&node.cluster, &engines, &Arc::default(), &batcher).unwrap();
+        let host = BattleHost::start(&node.cluster, engines, &Arc::default(), &batcher).unwrap();
         Self { host, node }
     }
 

@@ -14,8 +14,8 @@ use tracing::{debug, error, info, warn};
 use super::background::{Job, ReplayInProgress};
 use super::mailbox::{CommittedEnd, Mailbox, PendingSeatSocket, RoomWork, SeatSocket};
 use super::repair::{ReplicaErrorCounts, build, count};
-use super::repeat_close;
 use super::room::{HostedRoom, abort};
+use super::{EmitBatcher, repeat_close};
 use crate::engines::Engines;
 use crate::recording::{LIVE_BYTES_MAX, Recorder, Recordings};
 
@@ -30,6 +30,10 @@ pub(super) struct Worker {
     /// Rooms that are being replayed, and the job queue of the replay thread.
     pub(super) replaying: HashMap<RoomId, ReplayInProgress>,
     pub(super) replays: Option<Sender<Job>>,
+    /// The job queue of the current helper thread, and a reference that each busy helper shares.
+    pub(super) helper: Option<Sender<Job>>,
+    pub(super) helper_count: Arc<()>,
+    pub(super) batcher: EmitBatcher,
     /// Rooms ordered by their next poll time. Entries of rooms that are gone or were replaced are skipped.
     pub(super) poll_schedule: BTreeSet<(Instant, RoomId)>,
     /// Time of the latest periodic poll that is scheduled. Rooms share it, so that one wake-up serves many.
@@ -44,6 +48,7 @@ impl Worker {
         recordings: &Arc<Recordings>,
         mailbox: Arc<Mailbox>,
         errors: Arc<ReplicaErrorCounts>,
+        batcher: EmitBatcher,
     ) -> Self {
         Self {
             cluster: cluster.clone(),
@@ -55,9 +60,27 @@ impl Worker {
             rooms: HashMap::new(),
             replaying: HashMap::new(),
             replays: None,
+            helper: None,
+            helper_count: Arc::default(),
+            batcher,
             poll_schedule: BTreeSet::new(),
             periodic_poll: Instant::now(),
         }
+    }
+
+    /// Returns a worker that shares everything with this one but its rooms and threads.
+    pub(super) fn without_rooms(&self) -> Self {
+        let _runtime = self.runtime.enter();
+        let Self { cluster, engines, recordings, mailbox, errors, batcher, .. } = self;
+        let worker = Self::new(
+            cluster,
+            engines,
+            recordings,
+            mailbox.clone(),
+            errors.clone(),
+            batcher.clone(),
+        );
+        Self { helper_count: self.helper_count.clone(), ..worker }
     }
 
     pub(super) fn is_scripted(&self, id: RoomId, work: &RoomWork) -> bool {
@@ -77,9 +100,8 @@ impl Worker {
             }
             self.open(id, &setup, coordinator, &work.inputs);
         }
-        let calls_rules = !(work.inputs.is_empty() && work.queries.is_empty())
-            || work.first_input_to_send().is_some();
-        if calls_rules && self.rooms.get(&id).is_some_and(|it| it.replica.battle().is_cold()) {
+        if work.calls_rules() && self.rooms.get(&id).is_some_and(|it| it.replica.battle().is_cold())
+        {
             return self.replay_in_background(id, work);
         }
         self.deliver(id, work, reconcile);
@@ -87,7 +109,24 @@ impl Worker {
 
     /// Processes a work item. With `reconcile`, the replica catches up before any callbacks run. If a repair
     /// interrupts the work, the rest waits for the replay.
-    pub(super) fn deliver(&mut self, id: RoomId, mut work: RoomWork, reconcile: bool) {
+    pub(super) fn deliver(&mut self, id: RoomId, work: RoomWork, reconcile: bool) {
+        let rest = if work.calls_rules()
+            && self.is_scripted(id, &work)
+            && let Some(room) = self.rooms.remove(&id)
+        {
+            self.apply_on_helper(id, room, work, reconcile)
+        } else {
+            Some(self.apply(id, work, reconcile))
+        };
+        match rest {
+            Some(rest) if self.needs_replay(id) => self.replay_in_background(id, rest),
+            Some(rest) if rest.removed => self.remove(id),
+            _ => {}
+        }
+    }
+
+    /// Applies a work item to its room, up to a repair or the room's removal. Returns the rest.
+    pub(super) fn apply(&mut self, id: RoomId, mut work: RoomWork, reconcile: bool) -> RoomWork {
         let waiters = std::mem::take(&mut work.waiters);
         match self.rooms.get_mut(&id) {
             Some(room) => {
@@ -112,7 +151,7 @@ impl Worker {
             self.catch_up(id);
         }
         if self.needs_replay(id) {
-            return self.replay_in_background(id, work);
+            return work;
         }
         if let Some(committed_end) = work.committed_end {
             self.end(id, committed_end);
@@ -121,12 +160,10 @@ impl Worker {
             query(self.rooms.get_mut(&id).map(|room| &mut room.replica));
         }
         work.callbacks.into_iter().for_each(|callback| callback());
-        if work.removed {
-            self.remove(id);
-        }
+        RoomWork { removed: work.removed, ..RoomWork::default() }
     }
 
-    fn needs_replay(&self, id: RoomId) -> bool {
+    pub(super) fn needs_replay(&self, id: RoomId) -> bool {
         self.rooms.get(&id).is_some_and(|room| room.needs_replay)
     }
 
@@ -187,7 +224,7 @@ impl Worker {
                 }
                 // The end was found in the state machine before it arrived through the effect feed.
                 Some(room) if !room.notified.contains(subscriber.id()) => {
-                    subscriber.room_closed(id);
+                    subscriber.room_closed_for(id, room.replica.abort_reason());
                     room.notified.push(subscriber.id().clone());
                 }
                 _ => {}
@@ -228,6 +265,9 @@ impl Worker {
                     state,
                 );
             }
+        }
+        if digest.is_none() {
+            self.cluster.read(|_, records| room.replica.read_failure(records));
         }
         room.update_recorder(self.cluster.node(), &self.recordings);
         room.notified = room.replica.close();

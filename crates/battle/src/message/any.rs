@@ -10,7 +10,7 @@ use serverv2_machine::Seat;
 
 use super::{Event, Message, WireMessage};
 use crate::delta::Delta;
-use crate::engine::{ActualEnd, Viewer};
+use crate::engine::{ActualEnd, DISCONNECT, Viewer};
 
 /// Recipients of a message.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -80,7 +80,7 @@ impl Message {
         }
     }
 
-    /// Adds the actual reason to a `BATTLE_END` that gives a different one. If the clients accept arbitrary reasons, it
+    /// Adds the actual reason to a `BATTLE_END` that gives a different one. If the clients accept that reason, it
     /// replaces the placeholder `surrender` instead.
     pub fn set_actual_end_reason(
         &mut self,
@@ -95,7 +95,8 @@ impl Message {
         }
         match &mut self.event {
             AnyEvent::Scripted { data, .. }
-                if !protocol_reasons_only && event_data["reason"] == "surrender" =>
+                if !(protocol_reasons_only && reason == DISCONNECT)
+                    && event_data["reason"] == "surrender" =>
             {
                 event_data["reason"] = reason.into();
                 *data = event_data.to_string().into();

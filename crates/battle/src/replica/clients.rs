@@ -97,7 +97,7 @@ impl Replica {
 
     /// Notifies all attached sockets that the room is closed, and returns their ids. A second call notifies none.
     pub fn close(&mut self) -> Vec<SocketId> {
-        let notified = self.fanout.close(self.room);
+        let notified = self.fanout.close(self.room, self.abort_reason());
         for waiter in std::mem::take(&mut self.waiting).into_values().flatten() {
             waiter(None);
         }

@@ -282,10 +282,10 @@ impl Fanout {
     }
 
     /// Notifies all sockets that the room is closed, and returns their ids.
-    pub(super) fn close(&mut self, room: RoomId) -> Vec<SocketId> {
+    pub(super) fn close(&mut self, room: RoomId, reason: Option<&'static str>) -> Vec<SocketId> {
         let subscriptions = self.subscriptions.iter_mut().filter_map(Option::take);
         let notified = subscriptions.map(|subscription| {
-            subscription.subscriber.room_closed(room);
+            subscription.subscriber.room_closed_for(room, reason);
             subscription.subscriber.id().clone()
         });
         notified.collect()

@@ -194,7 +194,8 @@ fn client_reconnecting_at_any_input_reaches_same_states() {
     let engines = Engines::load(None).unwrap();
     let inputs = whole_battle(&engines);
     let expected = reference(&engines, &inputs).0.copies();
-    for at in 0..=inputs.len() {
+    // After the last input, a client gets the end instead of a state.
+    for at in 0..inputs.len() {
         let (mut replica, client) = (replica(&engines), Client::new());
         let (before, after) = inputs.split_at(at);
         before.iter().for_each(|input| replica.consume(input).unwrap());
@@ -308,7 +309,8 @@ fn surrender_ends_the_battle_at_any_input() {
         let surrender = NumberedInput { input: Input::Surrender(Seat::B), ..inputs[at].clone() };
         replica.consume(&surrender).unwrap();
         assert_eq!(replica.end().unwrap().0.winner, Some(Seat::A), "after {at} inputs");
-        assert!(replica.resend_end(Seat::A, client.as_ref()));
+        // A player who returns before the room has ended gets the end, and not the state.
+        replica.attach(Seat::A, client.clone(), Some((surrender.at, surrender.wall)));
         let end = client.messages.lock().pop().or_else(|| client.skill_ends.lock().pop()).unwrap();
         assert_eq!(end["stateDelta"]["status"], json!(["Ended"]));
     }

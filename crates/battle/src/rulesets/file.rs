@@ -245,25 +245,13 @@ fn with_suggestion(message: &str) -> String {
     let Some(word) = words.next().filter(|_| message.starts_with("unknown ")) else {
         return message.to_owned();
     };
-    let nearest = words.map(|known| (edit_distance(word, known), known)).min();
+    let nearest = words
+        .map(|known| (strsim::levenshtein(&word.to_lowercase(), &known.to_lowercase()), known))
+        .min();
     match nearest {
         Some((distance, known)) if distance <= known.len() / 2 => {
             format!("unknown word `{word}`: did you mean `{known}`?")
         }
         _ => message.to_owned(),
     }
-}
-
-/// Returns the case-insensitive Levenshtein distance between two words.
-fn edit_distance(word: &str, other: &str) -> usize {
-    let mut row: Vec<usize> = (0..=other.chars().count()).collect();
-    for (at, letter) in word.chars().enumerate() {
-        let mut diagonal = std::mem::replace(&mut row[0], at + 1);
-        for (column, other_letter) in other.chars().enumerate() {
-            let changed = diagonal + usize::from(!letter.eq_ignore_ascii_case(&other_letter));
-            diagonal = row[column + 1];
-            row[column + 1] = changed.min(diagonal + 1).min(row[column] + 1);
-        }
-    }
-    row[other.chars().count()]
 }

@@ -12,7 +12,6 @@ use std::time::Duration;
 use axum::extract::Query;
 use serde::Deserialize;
 use serverv2_base::system::random;
-use serverv2_config::TrustedProxies;
 use serverv2_machine::{Player, PlayerId};
 use serverv2_raft::Cluster;
 use socketioxide::extract::SocketRef;
@@ -21,8 +20,8 @@ use tracing::warn;
 
 use super::Gateway;
 use crate::auth::access::{self, TokenRejection};
-use crate::net::client;
 use crate::sockets::counters::DisconnectReason;
+use crate::sockets::link::Link;
 use crate::sockets::sessions::LocalSessions;
 use crate::sockets::socket::{HeldToken, LocalSocket};
 use crate::sockets::wire::{HandshakeAuth, HandshakeError};
@@ -38,33 +37,26 @@ pub const CONNECT_ATTEMPTS_MAX: u32 = 16;
 
 /// What is known about the client of an Engine.IO session. It is stored in the extensions of the request that opened the
 /// session, in place of that request's headers.
-#[derive(Clone)]
+#[derive(Clone, Default)]
 pub(super) struct Origin {
-    address: Option<IpAddr>,
+    pub(super) address: Option<IpAddr>,
+    pub(super) link: Arc<Link>,
     connect_attempts: Arc<AtomicU32>,
 }
 
 impl Origin {
-    pub(super) fn new(address: Option<IpAddr>) -> Self {
-        Self { address, connect_attempts: Arc::default() }
+    pub(super) fn new(address: Option<IpAddr>, link: Arc<Link>) -> Self {
+        Self { address, link, connect_attempts: Arc::default() }
     }
 
-    /// Returns the client's IP address. A request that the library parsed more leniently than the interceptor has no
-    /// origin, but still has its headers.
-    pub(super) fn address(socket: &SocketRef, proxies: &TrustedProxies) -> Option<IpAddr> {
-        let request = socket.req_parts();
-        match request.extensions.get::<Self>() {
-            Some(origin) => origin.address,
-            None => client::address(request, proxies),
-        }
+    /// Returns a socket's origin, which the interceptor gives every session.
+    pub(super) fn of(socket: &SocketRef) -> Self {
+        socket.req_parts().extensions.get::<Self>().cloned().unwrap_or_default()
     }
 
     /// Counts a CONNECT attempt. Returns `false` if it exceeds the limit.
-    pub(super) fn try_record_attempt(socket: &SocketRef) -> bool {
-        let origin = socket.req_parts().extensions.get::<Self>();
-        origin.is_none_or(|it| {
-            it.connect_attempts.fetch_add(1, Ordering::Relaxed) < CONNECT_ATTEMPTS_MAX
-        })
+    pub(super) fn try_record_attempt(&self) -> bool {
+        self.connect_attempts.fetch_add(1, Ordering::Relaxed) < CONNECT_ATTEMPTS_MAX
     }
 }
 

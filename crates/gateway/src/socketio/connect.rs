@@ -8,7 +8,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
-use serverv2_base::events::{Event, PONG, Push};
+use serverv2_base::events::{Event, Push};
 use serverv2_base::language::Language;
 use serverv2_machine::{CloseSession, OpenSession, Player, Rejection, SessionId, SessionKey};
 use serverv2_raft::{ProposeError, log_limited};
@@ -29,9 +29,7 @@ use crate::sockets::counters::{DisconnectReason, SocketCounters};
 use crate::sockets::disconnector::Disconnector;
 use crate::sockets::rate_limiter::RateSubject;
 use crate::sockets::sessions::PendingSession;
-use crate::sockets::socket::{
-    AdmittedClient, HeartbeatTracker, LocalSocket, NO_ANIMATION, Responder,
-};
+use crate::sockets::socket::{AdmittedClient, LocalSocket, NO_ANIMATION, Responder};
 use crate::sockets::wire::{
     AckError, Envelope, HandshakeAuth, HandshakeError, RateLimitWarning, unavailable_error,
 };
@@ -47,7 +45,6 @@ const RETRY_DELAY: Duration = Duration::from_millis(250);
 struct AdmittedSocket {
     account: Player,
     client: AdmittedClient,
-    pulse: Arc<HeartbeatTracker>,
     inbox: Inbox,
     closed: CancellationToken,
     arrival: PendingSession,
@@ -92,7 +89,10 @@ pub(crate) fn serve(gateway: &Arc<Gateway>, io: &SocketIo) {
             // An `auth` value that is not an object is treated as missing.
             async move {
                 let admitted = gateway.admit(&socket, auth.unwrap_or_default()).await;
-                admitted.inspect_err(|error| gateway.counters.handshake_rejected(*error))
+                admitted.inspect_err(|error| {
+                    gateway.counters.handshake_rejected(*error);
+                    Origin::of(&socket).link.answer(false);
+                })
             }
         }
     };
@@ -114,13 +114,14 @@ impl Gateway {
             self.counters.handshake_invalid();
             HandshakeError::AuthenticationError
         };
-        if !Origin::try_record_attempt(socket) {
+        let origin = Origin::of(socket);
+        if !origin.try_record_attempt() {
             self.disconnector.disconnect(socket, DisconnectReason::Flood);
             return Err(invalid());
         }
         let permit = self.socket_permits.clone().try_acquire_owned();
         let permit = permit.map_err(|_| HandshakeError::AuthenticationError)?;
-        let address = Origin::address(socket, &self.settings.trusted_proxies);
+        let address = origin.address;
         let from = address.map(RateSubject::Address);
         if from.is_some_and(|from| !self.rate_limiter.check(from, HANDSHAKE_TOKENS).is_served()) {
             // Clients retry after this error, and give up after any other.
@@ -138,10 +139,8 @@ impl Gateway {
             Some(id) => id.parse().map_err(|_| invalid())?,
             None => generate_session_id(),
         };
-        let pulse = Arc::new(HeartbeatTracker::new());
         let (rate, rate_limiter) = (self.settings.event_rate, self.rate_limiter.clone());
-        let (inlet, inbox) =
-            InboxSender::new(pulse.clone(), rate, rate_limiter, account.id, address);
+        let (inlet, inbox) = InboxSender::new(rate, rate_limiter, account.id, address);
         let session = SessionKey { player: account.id, session };
         let address =
             address.map_or_else(|| Arc::from("unknown"), |address| address.to_string().into());
@@ -155,7 +154,6 @@ impl Gateway {
                 token,
                 language: Language::from_query(socket.req_parts().uri.query()),
             },
-            pulse,
             inbox,
             closed: inlet.closed.clone(),
             permit,
@@ -177,12 +175,13 @@ impl Gateway {
 
     /// Registers a confirmed connection and opens its session.
     async fn activate_socket(&self, io: SocketRef) -> Option<ActiveSocket> {
+        let link = Origin::of(&io).link;
+        link.answer(true);
         let handover = io.extensions.remove::<Handover>();
         let admitted = handover.and_then(|handover| handover.0.lock().take())?;
-        let AdmittedSocket { account, client, pulse, mut inbox, closed, arrival, permit } =
-            admitted;
+        let AdmittedSocket { account, client, mut inbox, closed, arrival, permit } = admitted;
         let disconnector = self.disconnector.clone();
-        let socket = Arc::new(LocalSocket::new(io, client, pulse, disconnector, closed.clone()));
+        let socket = Arc::new(LocalSocket::new(io, client, link, disconnector, closed.clone()));
         self.sessions.connected(&socket);
         self.heartbeat.register(&socket);
         let mut first = None;
@@ -355,13 +354,8 @@ impl MessageHandler<LocalAdapter, EventHandler> for EventHandler {
             counters.received(event);
             let inbound = InboundEvent { event, raw, ack, received: Instant::now() };
             receive(inlet, disconnector, counters, &io, inbound);
-        } else {
-            if name == PONG {
-                inlet.pong();
-            }
-            if !inlet.charge_unhandled(&raw, |warning| send_rate_limit_warning(&io, warning)) {
-                disconnect_flooder(inlet, disconnector, &io);
-            }
+        } else if !inlet.charge_unhandled(&raw, |warning| send_rate_limit_warning(&io, warning)) {
+            disconnect_flooder(inlet, disconnector, &io);
         }
     }
 }

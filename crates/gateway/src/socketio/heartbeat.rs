@@ -1,5 +1,5 @@
 //! The application-level heartbeat (docs/protocol §3.4). Each client gets a `ping` every 5 s, and is disconnected after
-//! more than 10 s without a reply. Every second heartbeat also sends the cluster-wide counts.
+//! more than 10 s without any traffic. Every second heartbeat also sends the cluster-wide counts.
 //!
 //! Heartbeats are spread over the period by connection time, because sending the counts to all clients of a full node
 //! at once would delay every battle. One task serves all sockets. They all have the same period, so a FIFO queue keeps
@@ -20,8 +20,8 @@ use crate::sockets::socket::LocalSocket;
 
 /// Heartbeat interval.
 const PERIOD: Duration = Duration::from_secs(5);
-/// Time without a reply after which a client is disconnected, in milliseconds.
-pub const PONG_TIMEOUT_MS: u64 = 10_000;
+/// Time without any traffic from a client after which it is disconnected.
+pub const SILENCE_TIMEOUT: Duration = Duration::from_secs(10);
 /// If a check is later than this, the process itself has stalled, so the client is not disconnected.
 const CHECK_DELAY_MAX: Duration = Duration::from_secs(1);
 /// Maximum sleep between checks. It is shorter than `PERIOD`, so a socket added to an empty queue is not missed.
@@ -61,7 +61,7 @@ impl Heartbeat {
         let mut counts = None;
         while let Some(ScheduledBeat { at, socket, sends_counts }) = self.next(now) {
             let Some(local) = socket.upgrade().filter(|local| !local.is_closed()) else { continue };
-            if at.elapsed() <= CHECK_DELAY_MAX && local.silent_ms() > PONG_TIMEOUT_MS {
+            if PERIOD * local.link().beat() >= SILENCE_TIMEOUT && at.elapsed() <= CHECK_DELAY_MAX {
                 local.disconnect(DisconnectReason::HeartbeatTimeout);
                 continue;
             }

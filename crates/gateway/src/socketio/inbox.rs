@@ -22,7 +22,6 @@ use super::COMMIT_TIMEOUT;
 use crate::sockets::rate_limiter::{
     EventRate, RateDecision, RateLimiter, RateLimiters, RateSubject, SharedRateLimiter,
 };
-use crate::sockets::socket::HeartbeatTracker;
 use crate::sockets::wire::RateLimitWarning;
 
 /// Maximum number of queued events per socket. Beyond that, the socket is disconnected.
@@ -84,7 +83,6 @@ impl InboundEvent {
 /// which would create a reference cycle.
 pub(crate) struct InboxSender {
     queue: Arc<InboxQueue>,
-    heartbeat: Arc<HeartbeatTracker>,
     limiter: Mutex<RateLimiter>,
     /// The rate limiters of the socket's player and IP address, if they have limits.
     shared_limiters: Vec<SharedRateLimiter>,
@@ -166,7 +164,6 @@ pub(crate) enum Admission {
 impl InboxSender {
     /// Creates both halves of an inbox.
     pub(crate) fn new(
-        heartbeat: Arc<HeartbeatTracker>,
         rate: EventRate,
         rate_limiter: Arc<RateLimiters>,
         player: PlayerId,
@@ -179,12 +176,7 @@ impl InboxSender {
             [RateSubject::Player(player)].into_iter().chain(address.map(RateSubject::Address));
         let shared_limiters = limit_keys.filter_map(|key| rate_limiter.shared(key)).collect();
         let (inbox, closed) = (Inbox(queue.clone()), CancellationToken::new());
-        (Self { queue, heartbeat, limiter, shared_limiters, rate_limiter, player, closed }, inbox)
-    }
-
-    /// Records the client's reply to a heartbeat.
-    pub(crate) fn pong(&self) {
-        self.heartbeat.record();
+        (Self { queue, limiter, shared_limiters, rate_limiter, player, closed }, inbox)
     }
 
     /// Charges each rate limiter in turn. An event that one limiter rejects is not charged to the later ones.

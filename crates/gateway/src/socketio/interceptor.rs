@@ -8,18 +8,20 @@
 //! * A poll that the client aborts may have lost packets, so the session is closed and the client opens a new one.
 //! * A polling session has no connection of its own that counts towards the connection limit, so polling sessions are
 //!   limited here.
+//! * Each session's traffic is reported to its [`Link`].
 
 use std::convert::Infallible;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use axum::Router;
 use axum::body::{Body, to_bytes};
-use axum::extract::{Query, Request, State};
+use axum::extract::{Request, State};
 use axum::http::header::CONTENT_TYPE;
 use axum::http::{HeaderMap, Method, StatusCode};
 use axum::middleware::Next;
 use axum::response::{IntoResponse, Response};
+use futures::{TryStreamExt as _, stream};
 use hyper::upgrade::{OnUpgrade, Upgraded};
 use hyper_util::rt::TokioIo;
 use serde::Deserialize;
@@ -35,9 +37,10 @@ use super::GatewaySettings;
 use super::admission::Origin;
 use super::replay_stream::ReplayStream;
 use super::transport::retry_later;
-use super::upgrade::{Upgrades, WebSocketGuard, await_upgrade};
+use super::upgrade::{SessionUpgrade, Upgrades, WebSocketGuard, await_upgrade};
 use crate::net::{Connection, client};
 use crate::sockets::disconnector::Disconnector;
+use crate::sockets::link::Link;
 
 /// Timeout for a client to complete a WebSocket upgrade.
 pub const UPGRADE_TIMEOUT: Duration = Duration::from_secs(10);
@@ -45,6 +48,10 @@ pub const UPGRADE_TIMEOUT: Duration = Duration::from_secs(10);
 const PING_TIMEOUT: Duration = Duration::from_secs(1);
 /// Maximum size of an open packet or an error response, in bytes.
 const RESPONSE_BYTES_MAX: usize = 4_096;
+/// Header with the id of a new polling session, from which a load balancer learns the session's node.
+const SESSION_HEADER: &str = "x-engine-io-sid";
+/// Separator of the packets in a polling request.
+const SEPARATOR: u8 = 0x1e;
 /// Engine.IO packets.
 const PONG: &str = "3";
 const NOOP: &str = "6";
@@ -59,17 +66,10 @@ pub(super) struct TransportFrontend {
     proxies: TrustedProxies,
 }
 
-/// Permit of one polling session, held until the library drops the session's initial request.
-#[derive(Clone)]
-struct PollingPermit(#[expect(dead_code, reason = "held")] Arc<OwnedSemaphorePermit>);
-
-/// The Engine.IO query parameters.
-#[derive(Deserialize)]
-struct EngineIoQuery {
-    #[serde(rename = "EIO")]
-    protocol: String,
-    transport: String,
-    sid: Option<String>,
+/// Resources of one polling session, held until the library drops the session's initial request.
+struct PollingSession {
+    _permit: OwnedSemaphorePermit,
+    upgrade: OnceLock<Arc<SessionUpgrade>>,
 }
 
 /// An Engine.IO open packet.
@@ -88,12 +88,14 @@ pub(super) async fn serve(
     if !rest.is_some_and(|rest| rest.is_empty() || rest.starts_with('/')) {
         return next.run(request).await;
     }
-    let query = Query::<EngineIoQuery>::try_from_uri(request.uri());
-    let Ok(Query(EngineIoQuery { protocol, transport, sid })) = query else {
-        return frontend.call_library(request).await;
-    };
+    // The query is read as the library reads it, so that no session is opened past this function.
+    let query = request.uri().query().unwrap_or_default();
+    let parameter = |name| query.split('&').find_map(|pair| pair.strip_prefix(name));
+    let word = |name| parameter(name).and_then(|value| value.split('=').next()).unwrap_or_default();
+    let (protocol, transport) = (word("EIO="), word("transport="));
+    let sid = parameter("sid=").map(str::to_owned);
     let is_id = |sid: &String| sid.bytes().all(|b| b.is_ascii_alphanumeric() || b"-_".contains(&b));
-    match (transport.as_str(), sid, request.method()) {
+    match (transport, sid, request.method()) {
         // The library rejects these with its own error.
         _ if protocol != "4" => frontend.call_library(request).await,
         (_, Some(sid), _) if !is_id(&sid) => frontend.call_library(request).await,
@@ -101,6 +103,7 @@ pub(super) async fn serve(
         ("websocket", Some(sid), _) => frontend.try_websocket(request, sid).await,
         ("polling", None, &Method::GET) => frontend.open_polling(request).await,
         ("polling", Some(sid), &Method::GET) => frontend.poll(request, sid).await,
+        ("polling", Some(sid), &Method::POST) => frontend.post(request, &sid).await,
         _ => frontend.call_library(request).await,
     }
 }
@@ -117,9 +120,9 @@ impl TransportFrontend {
     }
 
     /// Prepares the initial request of a session.
-    fn initial_request(&self, request: Request) -> Request {
+    fn initial_request(&self, request: Request, link: Arc<Link>) -> Request {
         let (mut parts, body) = request.into_parts();
-        let origin = Origin::new(client::address(&parts, &self.proxies));
+        let origin = Origin::new(client::address(&parts, &self.proxies), link);
         parts.extensions.insert(origin);
         without_headers(Request::from_parts(parts, body))
     }
@@ -144,12 +147,22 @@ impl TransportFrontend {
         let Ok(permit) = self.polling_permits.clone().try_acquire_owned() else {
             return retry_later();
         };
-        let mut request = self.initial_request(request);
-        request.extensions_mut().insert(PollingPermit(Arc::new(permit)));
-        let (parts, body) = self.call_library(request).await.into_parts();
+        let link = Arc::<Link>::default();
+        let mut request = self.initial_request(request, link.clone());
+        let session = Arc::new(PollingSession { _permit: permit, upgrade: OnceLock::new() });
+        request.extensions_mut().insert(session.clone());
+        let (mut parts, body) = self.call_library(request).await.into_parts();
         let Ok(body) = to_bytes(body, RESPONSE_BYTES_MAX).await else { return bad_request() };
         let opened = body.strip_prefix(b"0").map(serde_json::from_slice::<OpenPacket>);
         if let Some(Ok(OpenPacket { sid })) = opened {
+            session
+                .upgrade
+                .get_or_init(|| self.upgrades.get_or_create(&sid))
+                .link
+                .get_or_init(|| link);
+            if let Ok(value) = sid.parse() {
+                parts.headers.insert(SESSION_HEADER, value);
+            }
             // Only the ping can be pending, because the client does not know its session id yet.
             let ping = timeout(PING_TIMEOUT, self.send_as_client(&sid, Method::GET, ""));
             if ping.await.is_ok() {
@@ -161,6 +174,7 @@ impl TransportFrontend {
 
     async fn poll(&self, request: Request, sid: String) -> Response {
         let upgrade = self.upgrades.get_or_create(&sid);
+        upgrade.link.get().inspect(|link| link.received());
         let poll = PollGuard { disconnector: &self.disconnector, sid: Some(sid) };
         let response = tokio::select! {
             biased;
@@ -169,7 +183,18 @@ impl TransportFrontend {
             () = upgrade.blocked_by_poll() => ([(CONTENT_TYPE, "text/plain; charset=UTF-8")], NOOP).into_response(),
         };
         poll.complete();
+        upgrade.link.get().inspect(|link| link.drained());
         response
+    }
+
+    async fn post(&self, mut request: Request, sid: &str) -> Response {
+        if let Some(link) = self.upgrades.get_or_create(sid).link.get() {
+            link.received();
+            if !link.is_connected() {
+                request = request.map(|body| delay_events(body, link.clone()));
+            }
+        }
+        self.call_library(request).await
     }
 
     fn open_websocket(&self, mut request: Request) -> Response {
@@ -177,10 +202,12 @@ impl TransportFrontend {
             return bad_request();
         };
         let upgrade = hyper::upgrade::on(&mut request);
-        let (library, request) = (self.library.clone(), self.initial_request(request));
+        let link = Arc::<Link>::default();
+        let (library, request) =
+            (self.library.clone(), self.initial_request(request, link.clone()));
         tokio::spawn(async move {
             if let Some(stream) = stream(upgrade).await {
-                pass_to_library(library, ReplayStream::opening(stream), request).await;
+                pass_to_library(library, ReplayStream::opening(stream, link), request).await;
             }
         });
         accepted
@@ -234,6 +261,28 @@ impl TransportFrontend {
         });
         accepted
     }
+}
+
+/// Passes a body on packet by packet, each after its [`Link::delay_for`].
+fn delay_events(body: Body, link: Arc<Link>) -> Body {
+    let pieces = body.into_data_stream().map_ok(|mut chunk| {
+        stream::iter(std::iter::from_fn(move || {
+            let end = chunk.iter().position(|byte| *byte == SEPARATOR);
+            let piece = chunk.split_to(end.map_or(chunk.len(), |at| at + 1));
+            (!piece.is_empty()).then_some(Ok::<_, axum::Error>(piece))
+        }))
+    });
+    let mut starts_packet = true;
+    Body::from_stream(pieces.try_flatten().and_then(move |piece| {
+        let delay = starts_packet.then(|| link.delay_for(&piece)).flatten();
+        starts_packet = piece.ends_with(&[SEPARATOR]);
+        async move {
+            if let Some(delay) = delay {
+                delay.await;
+            }
+            Ok(piece)
+        }
+    }))
 }
 
 /// Drops the request's headers, and copies its URI out of the connection's read buffer. The library keeps the request

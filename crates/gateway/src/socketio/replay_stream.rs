@@ -3,15 +3,22 @@
 //!
 //! The stream also reads ahead, into a buffer that exists only until it is drained. The library's own buffer stays
 //! allocated while the socket is idle, and can thus be small without costing more system calls.
+//!
+//! It reports the traffic to the session's [`Link`]. Until the session is connected, it passes on one frame at a time.
 
 use std::io;
 use std::mem::MaybeUninit;
 use std::pin::Pin;
+use std::sync::Arc;
 use std::task::{Context, Poll, Waker, ready};
 
+use futures::future::BoxFuture;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
+use tokio_tungstenite::tungstenite::protocol::frame::FrameHeader;
+use tokio_tungstenite::tungstenite::protocol::frame::coding::{Data, OpCode};
 
 use super::upgrade::{PROBE_REPLY, WebSocketGuard};
+use crate::sockets::link::{Link, PACKET_HEAD_BYTES};
 
 /// A server frame with the text `2`, a ping.
 const PING: &[u8] = &[0x81, 1, b'2'];
@@ -24,10 +31,16 @@ const READ_AHEAD_BYTES: usize = 1_024;
 /// A stream that replays buffered client frames and drops one server frame.
 pub(super) struct ReplayStream<S> {
     stream: S,
+    link: Arc<Link>,
     /// Bytes that are read before any new data from the client.
     replay: Vec<u8>,
     /// Number of those bytes already read.
     read: usize,
+    /// Number of unread bytes of the current frame, and what it must wait for.
+    frame_left: usize,
+    delay: Option<BoxFuture<'static, ()>>,
+    /// The unwritten part of an additional ping.
+    probe: &'static [u8],
     /// A frame that is dropped the first time the library writes it.
     dropped: Option<&'static [u8]>,
     /// Whether reads block until that frame has been written.
@@ -39,24 +52,64 @@ pub(super) struct ReplayStream<S> {
 
 impl<S> ReplayStream<S> {
     /// Wraps the WebSocket of a new session. The library's immediate first ping is answered here.
-    pub(super) fn opening(stream: S) -> Self {
-        Self::new(stream, PONG.to_vec(), PING, true, None)
+    pub(super) fn opening(stream: S, link: Arc<Link>) -> Self {
+        Self::new(stream, link, PONG.to_vec(), PING, true, None)
     }
 
     /// Wraps the WebSocket to which a session was upgraded, replaying the client's upgrade frames.
     pub(super) fn upgraded(stream: S, received: Vec<u8>, guard: WebSocketGuard) -> Self {
-        Self::new(stream, received, PROBE_REPLY, false, Some(guard))
+        Self::new(stream, guard.link(), received, PROBE_REPLY, false, Some(guard))
     }
 
     fn new(
         stream: S,
+        link: Arc<Link>,
         replay: Vec<u8>,
         dropped: &'static [u8],
         waits_for_write: bool,
         guard: Option<WebSocketGuard>,
     ) -> Self {
         let dropped = Some(dropped);
-        Self { stream, replay, read: 0, dropped, waits_for_write, reader: None, _guard: guard }
+        Self {
+            stream,
+            link,
+            replay,
+            read: 0,
+            frame_left: 0,
+            delay: None,
+            probe: &[],
+            dropped,
+            waits_for_write,
+            reader: None,
+            _guard: guard,
+        }
+    }
+
+    /// Finds the length and the delay of the next frame, unless one is being read. Returns `false` if that needs more
+    /// bytes.
+    fn enter_frame(&mut self) -> bool {
+        if self.frame_left > 0 {
+            return true;
+        }
+        let mut bytes = io::Cursor::new(&self.replay[self.read..]);
+        let Ok(parsed) = FrameHeader::parse(&mut bytes) else {
+            // The library closes the connection when it reads this.
+            self.frame_left = usize::MAX;
+            return true;
+        };
+        let Some((header, length)) = parsed else { return false };
+        let [start, length] =
+            [bytes.position(), length].map(|it| usize::try_from(it).unwrap_or(usize::MAX));
+        let Some(head) = bytes.get_ref().get(start..start + length.min(PACKET_HEAD_BYTES)) else {
+            return false;
+        };
+        if header.opcode == OpCode::Data(Data::Text) {
+            let mask = header.mask.unwrap_or_default();
+            let head: Vec<u8> = head.iter().zip(mask).map(|(byte, mask)| byte ^ mask).collect();
+            self.delay = self.link.delay_for(&head);
+        }
+        self.frame_left = start.saturating_add(length);
+        true
     }
 }
 
@@ -70,22 +123,45 @@ impl<S: AsyncRead + Unpin> AsyncRead for ReplayStream<S> {
             self.reader = Some(context.waker().clone());
             return Poll::Pending;
         }
-        let replay = &self.replay[self.read..];
-        if replay.is_empty() {
+        let this = &mut *self;
+        let is_connected = this.link.is_connected();
+        while this.replay.is_empty() || !(is_connected || this.enter_frame()) {
             let mut chunk = [MaybeUninit::<u8>::uninit(); READ_AHEAD_BYTES];
             let mut chunk = ReadBuf::uninit(&mut chunk);
-            ready!(Pin::new(&mut self.stream).poll_read(context, &mut chunk))?;
-            let (now, later) =
-                chunk.filled().split_at(chunk.filled().len().min(buffer.remaining()));
-            buffer.put_slice(now);
-            self.replay = later.to_vec();
-            return Poll::Ready(Ok(()));
+            ready!(Pin::new(&mut this.stream).poll_read(context, &mut chunk))?;
+            if chunk.filled().is_empty() {
+                return Poll::Ready(Ok(()));
+            }
+            this.link.received();
+            this.replay.drain(..std::mem::take(&mut this.read));
+            this.replay.extend_from_slice(chunk.filled());
         }
-        let length = replay.len().min(buffer.remaining());
+        if let Some(delay) = &mut this.delay {
+            ready!(delay.as_mut().poll(context));
+            this.delay = None;
+        }
+        if is_connected {
+            this.frame_left = usize::MAX;
+        }
+        let replay = &this.replay[this.read..];
+        let length = replay.len().min(buffer.remaining()).min(this.frame_left);
         buffer.put_slice(&replay[..length]);
-        self.read += length;
-        if self.read == self.replay.len() {
-            (self.replay, self.read) = (Vec::new(), 0);
+        this.read += length;
+        this.frame_left -= length;
+        if this.read == this.replay.len() {
+            (this.replay, this.read) = (Vec::new(), 0);
+        }
+        Poll::Ready(Ok(()))
+    }
+}
+
+impl<S: AsyncWrite + Unpin> ReplayStream<S> {
+    fn poll_write_probe(&mut self, context: &mut Context<'_>) -> Poll<io::Result<()>> {
+        while !self.probe.is_empty() {
+            match ready!(Pin::new(&mut self.stream).poll_write(context, self.probe))? {
+                0 => return Poll::Ready(Err(io::ErrorKind::WriteZero.into())),
+                written => self.probe = &self.probe[written..],
+            }
         }
         Poll::Ready(Ok(()))
     }
@@ -106,10 +182,17 @@ impl<S: AsyncWrite + Unpin> AsyncWrite for ReplayStream<S> {
             }
             return Poll::Ready(Ok(frame.len()));
         }
+        ready!(self.poll_write_probe(context))?;
         Pin::new(&mut self.stream).poll_write(context, bytes)
     }
 
+    /// The library flushes when it has written its whole queue, and so at a frame boundary.
     fn poll_flush(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<io::Result<()>> {
+        self.link.drained();
+        if self.probe.is_empty() && self.link.take_probe() {
+            self.probe = PING;
+        }
+        ready!(self.poll_write_probe(context))?;
         Pin::new(&mut self.stream).poll_flush(context)
     }
 
@@ -120,15 +203,35 @@ impl<S: AsyncWrite + Unpin> AsyncWrite for ReplayStream<S> {
 
 #[cfg(test)]
 mod tests {
+    use futures::FutureExt as _;
     use tokio::io::AsyncReadExt as _;
 
     use super::*;
 
     #[tokio::test]
+    async fn event_waits_for_the_answer_to_connect_wherever_the_frames_are_split() {
+        let (connect, event) = (b"\x81\x82\x01\x01\x01\x0151", b"\x81\x0542[1]");
+        let sent = [&connect[..], event].concat();
+        for split in 0..sent.len() {
+            let (link, mut received) = (Arc::<Link>::default(), Vec::new());
+            let parts = (&sent[..split]).chain(&sent[split..]);
+            let mut stream = ReplayStream::new(parts, link.clone(), Vec::new(), PING, false, None);
+            assert!(stream.read_to_end(&mut received).now_or_never().is_none());
+            assert_eq!(received, connect);
+            link.answer(true);
+            stream.read_to_end(&mut received).await.unwrap();
+            assert_eq!(received, sent);
+        }
+    }
+
+    #[tokio::test]
     async fn reads_of_any_size_return_the_replay_and_then_the_stream() {
         let sent: Vec<u8> = (0..=u8::MAX).cycle().take(3 * READ_AHEAD_BYTES + 7).collect();
         for size in [1, 100, READ_AHEAD_BYTES, 2 * READ_AHEAD_BYTES] {
-            let mut stream = ReplayStream::new(&sent[5..], sent[..5].to_vec(), PING, false, None);
+            let link = Arc::<Link>::default();
+            link.answer(true);
+            let mut stream =
+                ReplayStream::new(&sent[5..], link, sent[..5].to_vec(), PING, false, None);
             let (mut received, mut buffer) = (Vec::<u8>::new(), vec![0; size]);
             while let length @ 1.. = stream.read(&mut buffer).await.unwrap() {
                 received.extend_from_slice(&buffer[..length]);

@@ -9,7 +9,7 @@ use socketioxide::{ParserConfig, SocketIo, TransportType};
 use tokio::task::JoinHandle;
 
 use super::interceptor::{self, TransportFrontend};
-use super::{CONNECT_TIMEOUT, Gateway, UNSENT_PACKETS_MAX, connect, polling_utf8, transport};
+use super::{CONNECT_TIMEOUT, Gateway, UNSENT_MESSAGES_MAX, connect, polling_utf8, transport};
 
 /// Size of a WebSocket's read buffer, which stays allocated while the socket is idle. It is filled from the stream's
 /// own buffer (`replay_stream.rs`).
@@ -34,7 +34,7 @@ impl Gateway {
             .ws_max_message_size(self.settings.payload_bytes_max)
             .ws_max_frame_size(self.settings.payload_bytes_max)
             .ws_read_buffer_size(READ_BUFFER_BYTES)
-            .max_buffer_size(UNSENT_PACKETS_MAX)
+            .max_buffer_size(UNSENT_MESSAGES_MAX)
             .build_with_inner_svc(Router::new());
         connect::serve(self, &io);
         let refuse_when_stopping = from_fn_with_state(self.clone(), transport::refuse_new_sessions);

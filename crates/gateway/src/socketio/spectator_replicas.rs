@@ -168,6 +168,7 @@ impl SpectatorWorker {
             self.replicas.retain(|room, replica| {
                 let is_running = catch_panic(|| replica.advance(cluster, *room)) == Some(true);
                 if !is_running {
+                    cluster.read(|_, records| replica.replica.read_failure(records));
                     replica.close(*room);
                 }
                 is_running
@@ -401,15 +402,18 @@ impl SpectatorReplica {
     fn close(&mut self, room: RoomId) {
         let waiting = self.waiting.drain(..).map(|(socket, _)| socket);
         let sockets: Vec<_> = self.spectators.drain(..).chain(waiting).collect();
+        let reason = self.replica.abort_reason();
         // The web page ignores `roomClosed` while it watches, so it needs an end even if the battle was aborted.
         if self.view.is_private && self.over && self.replica.end().is_none() {
             let players = self.replica.setup().players.each_ref().map(|seat| seat.player);
             for socket in &sockets {
-                socket.while_watching(room, || send_result(socket, players, None, None));
+                socket.while_watching(room, || send_result(socket, players, None, reason));
             }
         }
         self.on_end.take().into_iter().for_each(|callback| callback());
-        sockets.iter().for_each(|socket| socket.finish_watching(room, || socket.room_closed(room)));
+        sockets.iter().for_each(|socket| {
+            socket.finish_watching(room, || socket.room_closed_for(room, reason));
+        });
         self.state_requests.drain(..).for_each(|responder| responder.error("BATTLE_NOT_FOUND"));
     }
 }

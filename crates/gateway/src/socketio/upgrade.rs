@@ -5,7 +5,7 @@
 use std::collections::HashMap;
 use std::io;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Weak};
+use std::sync::{Arc, OnceLock, Weak};
 use std::time::Duration;
 
 use parking_lot::Mutex;
@@ -13,6 +13,8 @@ use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 use tokio::sync::watch;
 use tokio_tungstenite::tungstenite::protocol::frame::FrameHeader;
 use tokio_tungstenite::tungstenite::protocol::frame::coding::{Data, OpCode};
+
+use crate::sockets::link::Link;
 
 /// A server frame with the text `3probe`, the reply to a probe.
 pub(super) const PROBE_REPLY: &[u8] = b"\x81\x063probe";
@@ -22,7 +24,7 @@ const UPGRADE: &[u8] = b"5";
 /// Maximum time that an upgrading client waits for its poll to finish.
 const POLL_TIMEOUT: Duration = Duration::from_millis(50);
 
-/// The sessions that currently have a poll or an upgrading WebSocket. Bounded by the number of requests being served.
+/// The sessions that started with polling, and those that a request being served names.
 #[derive(Default)]
 pub(super) struct Upgrades(Mutex<HashMap<String, Weak<SessionUpgrade>>>);
 
@@ -30,6 +32,8 @@ pub(super) struct Upgrades(Mutex<HashMap<String, Weak<SessionUpgrade>>>);
 pub(super) struct SessionUpgrade {
     all: Arc<Upgrades>,
     sid: String,
+    /// Empty if there is no such session.
+    pub(super) link: OnceLock<Arc<Link>>,
     has_websocket: AtomicBool,
     probed: watch::Sender<bool>,
 }
@@ -43,6 +47,7 @@ impl Upgrades {
         let upgrade = Arc::new(SessionUpgrade {
             all: self.clone(),
             sid: sid.to_owned(),
+            link: OnceLock::new(),
             has_websocket: AtomicBool::new(false),
             probed: watch::Sender::new(false),
         });
@@ -80,6 +85,10 @@ impl SessionUpgrade {
 pub(super) struct WebSocketGuard(Arc<SessionUpgrade>);
 
 impl WebSocketGuard {
+    pub(super) fn link(&self) -> Arc<Link> {
+        self.0.link.get().cloned().unwrap_or_default()
+    }
+
     /// Returns `None` if the session already has a WebSocket.
     pub(super) fn acquire(upgrade: Arc<SessionUpgrade>) -> Option<Self> {
         let has_one = upgrade.has_websocket.swap(true, Ordering::Relaxed);

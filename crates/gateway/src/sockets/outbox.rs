@@ -17,6 +17,7 @@ use parking_lot::Mutex;
 use serde::ser::SerializeTuple;
 use serde::{Serialize, Serializer};
 use serde_json::value::RawValue;
+use serverv2_base::events::Push;
 use serverv2_machine::{PlayerId, SocketId};
 use socketioxide::extract::{AckSender, SocketRef};
 use socketioxide::{SendError, SocketError, TransportType};
@@ -28,9 +29,10 @@ use tracing::{debug, info};
 
 use super::counters::DisconnectReason;
 use super::disconnector::Disconnector;
+use super::link::{Link, UNSENT_MESSAGES_MAX};
 
-/// Maximum number of buffered messages, and of events held during a pause. A client that exceeds it is disconnected.
-const BUFFERED_MAX: usize = 4_096;
+/// Number of messages for which an empty buffer keeps space.
+const RETAINED_CAPACITY: usize = 256;
 /// Time that a client needs to process its queue ack: with polling, which delivers packets in batches, and with a
 /// WebSocket.
 const PAUSE_POLLING: Duration = Duration::from_millis(100);
@@ -96,9 +98,9 @@ impl Serialize for RawArguments {
 
 #[derive(Default)]
 struct OutboxBuffer {
-    /// Buffered messages in send order. At most [`BUFFERED_MAX`].
+    /// Buffered messages in send order. At most [`UNSENT_MESSAGES_MAX`].
     messages: Vec<OutboxMessage>,
-    /// Events held by the current pause, all older than the buffered messages. At most [`BUFFERED_MAX`]. `None` if
+    /// Events held by the current pause, all older than the buffered messages. At most [`UNSENT_MESSAGES_MAX`]. `None` if
     /// there is no pause.
     paused: Option<Vec<OutboxMessage>>,
     /// The time by which the client will have processed its queue ack.
@@ -110,6 +112,7 @@ pub(super) struct Outbox {
     id: SocketId,
     player: PlayerId,
     io: SocketRef,
+    pub(super) link: Arc<Link>,
     disconnector: Disconnector,
     disconnect: AtomicBool,
     closed: CancellationToken,
@@ -141,20 +144,31 @@ impl Outbox {
         id: SocketId,
         player: PlayerId,
         io: SocketRef,
+        link: Arc<Link>,
         disconnector: Disconnector,
         closed: CancellationToken,
     ) -> Arc<Self> {
         let (disconnect, buffer) = Default::default();
         let runtime = Handle::current();
-        Arc::new(Self { id, player, io, disconnector, disconnect, closed, buffer, runtime })
+        Arc::new(Self { id, player, io, link, disconnector, disconnect, closed, buffer, runtime })
     }
 
     pub(super) fn is_closed(&self) -> bool {
         self.closed.is_cancelled()
     }
 
+    /// Counts a packet towards the limit of unread ones.
+    fn count_unread(&self) {
+        if !self.link.try_queue() {
+            self.disconnect(DisconnectReason::SlowReader);
+        }
+    }
+
     /// Sends an event with one argument.
     pub(super) fn emit<T: Serialize>(self: &Arc<Self>, event: &'static str, argument: &T) {
+        if event != Push::BattleEvent.name() {
+            self.count_unread();
+        }
         let later = || Some(OutboxMessage::Event(Event::Game(event, to_raw_json(argument)?)));
         if !self.try_buffer(later) {
             self.send_event(|io| io.emit(event, argument), later);
@@ -163,6 +177,7 @@ impl Outbox {
 
     /// Sends an event with a tuple of arguments.
     pub(super) fn emit_args<T: Serialize>(self: &Arc<Self>, event: &str, arguments: &T) {
+        self.count_unread();
         let later = || {
             let arguments = serde_json::from_str(to_raw_json(arguments)?.get()).ok()?;
             Some(OutboxMessage::Event(Event::Other(event.into(), RawArguments(arguments))))
@@ -172,6 +187,7 @@ impl Outbox {
 
     /// Sends the ack for an event.
     pub(super) fn send_ack<T: Serialize>(self: &Arc<Self>, ack: PendingAck, answer: &T) {
+        self.count_unread();
         let mut ack = Some(ack);
         if self.try_buffer(|| Some(OutboxMessage::Ack(ack.take()?, to_raw_json(answer)?))) {
             return;
@@ -239,7 +255,7 @@ impl Outbox {
                 outboxes.push(Arc::clone(self));
             }
             let mut buffer = self.buffer.lock();
-            let fits = buffer.messages.len() < BUFFERED_MAX;
+            let fits = buffer.messages.len() < UNSENT_MESSAGES_MAX;
             if fits {
                 buffer.messages.push(message);
             }
@@ -287,7 +303,8 @@ impl Outbox {
                 None => event.emit(&self.io),
             },
         });
-        // Reuse the allocation.
+        // Reuse the allocation, unless it is that of a burst.
+        all.shrink_to(RETAINED_CAPACITY);
         buffer.messages = all;
         result
     }
@@ -339,7 +356,7 @@ fn to_raw_json<T: Serialize>(value: &T) -> Option<Box<RawValue>> {
 
 /// Holds an event until the pause ends.
 fn hold(paused: &mut Vec<OutboxMessage>, message: OutboxMessage) -> Result<(), SendError> {
-    if paused.len() >= BUFFERED_MAX {
+    if paused.len() >= UNSENT_MESSAGES_MAX {
         return Err(SendError::Socket(SocketError::InternalChannelFull));
     }
     paused.push(message);

@@ -5,8 +5,7 @@
 //! reconnects and requests the state.
 
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::time::Instant;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use parking_lot::Mutex;
 use serde::Serialize;
@@ -26,6 +25,7 @@ use tracing::debug;
 
 use super::counters::DisconnectReason;
 use super::disconnector::Disconnector;
+use super::link::Link;
 use super::outbox::{Outbox, PendingAck};
 use super::wire::{
     AckError, BattleReconnect, Envelope, ReconnectTest, RoomClosed, Status, TimerSnapshot,
@@ -93,35 +93,6 @@ pub(crate) struct LocalSocket {
     /// The choices that the battle's replica last offered.
     offer: Mutex<Option<Box<Offer>>>,
     outbox: Arc<Outbox>,
-    heartbeat: Arc<HeartbeatTracker>,
-}
-
-/// The time of a client's last heartbeat response. It is separate from the socket to avoid a reference cycle through
-/// the event handlers, which live as long as the library's socket.
-pub(crate) struct HeartbeatTracker {
-    created: Instant,
-    last_ms: AtomicU64,
-}
-
-impl HeartbeatTracker {
-    /// Starts counting from now.
-    pub(crate) fn new() -> Self {
-        Self { created: Instant::now(), last_ms: AtomicU64::new(0) }
-    }
-
-    /// Records a heartbeat response.
-    pub(crate) fn record(&self) {
-        self.last_ms.store(self.age_ms(), Ordering::Relaxed);
-    }
-
-    /// Returns the milliseconds since the last response, or since the connection was made.
-    pub(crate) fn silent_ms(&self) -> u64 {
-        self.age_ms().saturating_sub(self.last_ms.load(Ordering::Relaxed))
-    }
-
-    fn age_ms(&self) -> u64 {
-        u64::try_from(self.created.elapsed().as_millis()).unwrap_or(u64::MAX)
-    }
 }
 
 impl LocalSocket {
@@ -129,14 +100,14 @@ impl LocalSocket {
     pub(crate) fn new(
         io: SocketRef,
         client: AdmittedClient,
-        heartbeat: Arc<HeartbeatTracker>,
+        link: Arc<Link>,
         disconnector: Disconnector,
         closed: CancellationToken,
     ) -> Self {
         let id: SocketId =
             io.id.to_string().parse().expect("the library's ids are short and printable");
         let AdmittedClient { session, address, client_chose_id, token, language } = client;
-        let outbox = Outbox::new(id.clone(), session.player, io, disconnector, closed);
+        let outbox = Outbox::new(id.clone(), session.player, io, link, disconnector, closed);
         Self {
             id,
             session,
@@ -152,7 +123,6 @@ impl LocalSocket {
             was_matched: AtomicBool::new(false),
             offer: Mutex::new(None),
             outbox,
-            heartbeat,
         }
     }
 
@@ -223,9 +193,9 @@ impl LocalSocket {
         self.outbox.is_closed()
     }
 
-    /// Returns the milliseconds since the client last responded to a heartbeat.
-    pub(crate) fn silent_ms(&self) -> u64 {
-        self.heartbeat.silent_ms()
+    /// Returns the state of the socket's transport.
+    pub(crate) fn link(&self) -> &Link {
+        &self.outbox.link
     }
 
     /// Sends an event with one argument. A newer client's match is delayed until shortly after its queue ack.
@@ -274,7 +244,11 @@ impl BattleSubscriber for LocalSocket {
     }
 
     fn room_closed(&self, room: RoomId) {
-        self.push(Push::RoomClosed, &RoomClosed { room_id: room });
+        self.room_closed_for(room, None);
+    }
+
+    fn room_closed_for(&self, room: RoomId, reason: Option<&'static str>) {
+        self.push(Push::RoomClosed, &RoomClosed { room_id: room, reason });
     }
 
     fn offered(&self, offer: Option<Box<Offer>>) {

@@ -115,6 +115,10 @@ pub(crate) struct Opponent<'a> {
 pub(crate) struct RoomClosed {
     #[schema(value_type = NanoIdText)]
     pub(crate) room_id: RoomId,
+    /// `rules_failed` if an error in the scripted rules aborted the battle.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub(crate) reason: Option<&'static str>,
 }
 
 /// The current state of the clocks.

@@ -129,10 +129,11 @@ pub(super) fn row(machine: &Machine, records: &dyn Records, room: &RoomView<'_>)
         (true, true) => "active",
         (true, false) => "waiting",
     };
+    // A battle without a report has no details.
+    let details = || ReportsView::new(records).details(ReportId::for_room(room.id));
     let end = room.end.map(|end| match end.result {
         Some((outcome, _)) => {
-            // A battle without a report has no details.
-            let mut details = ReportsView::new(records).details(ReportId::for_room(room.id));
+            let mut details = details();
             details.disconnected = outcome.is_disconnect(room.inputs);
             details.reason.get_or_insert_with(|| "finished".into());
             RoomEnd {
@@ -140,7 +141,10 @@ pub(super) fn row(machine: &Machine, records: &dyn Records, room: &RoomView<'_>)
                 reason: end_reason(outcome.reason, &details).into_owned(),
             }
         }
-        None => RoomEnd { winner: None, reason: "aborted".to_owned() },
+        None => RoomEnd {
+            winner: None,
+            reason: details().reason.as_deref().unwrap_or("aborted").to_owned(),
+        },
     });
     RoomRow {
         room_id: room.id.as_str().to_owned(),

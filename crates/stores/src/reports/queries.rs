@@ -7,8 +7,8 @@ use std::time::Duration;
 use serde_json::value::RawValue;
 use serverv2_battle::engine::{DISCONNECT, reason_on_wire};
 use serverv2_machine::{
-    EndReason, Outcome, PlayerId, PlayerStats, ReportDetails, ReportMessages, ReportResult,
-    ReportRow, ReportStatistics, Seat, WallTime,
+    EndReason, Outcome, PlayerId, PlayerStats, RULES_FAILED, ReportDetails, ReportMessages,
+    ReportResult, ReportRow, ReportStatistics, Seat, WallTime,
 };
 
 use super::rendering::ReportBody;
@@ -85,8 +85,8 @@ pub struct Report {
     pub end: Option<ReportEndTime>,
     /// `player_a_wins`, `player_b_wins`, `draw` or `abandoned`. A running battle also has `abandoned`.
     pub result: Cow<'static, str>,
-    /// `all_pet_fainted`, `surrender`, `timeout`, `disconnect` or a reason defined by the rules. A running battle has
-    /// `disconnect`.
+    /// `all_pet_fainted`, `surrender`, `timeout`, `disconnect`, `rules_failed` or a reason defined by the rules. A
+    /// running battle has `disconnect`.
     pub reason: Cow<'static, str>,
     /// 0 for A, 1 for B.
     pub winner: Option<usize>,
@@ -133,16 +133,16 @@ pub fn end_reason(reason: EndReason, details: &ReportDetails) -> Cow<'static, st
 impl Report {
     /// Returns the closest value to the end reason that the `end_reason` column accepts.
     pub(crate) fn reason_in_column(&self) -> &'static str {
-        END_REASON_VALUES
-            .into_iter()
-            .find(|value| *value == self.reason)
-            .unwrap_or(END_REASON_VALUES[0])
+        let fallback = if self.reason == RULES_FAILED { DISCONNECT } else { END_REASON_VALUES[0] };
+        END_REASON_VALUES.into_iter().find(|value| *value == self.reason).unwrap_or(fallback)
     }
 
     /// Returns the end reason of a database row, preferring the rules' own reason if the column holds only the fallback
     /// value.
     pub(crate) fn reason_from_column(column: String, in_metadata: Option<String>) -> String {
-        in_metadata.filter(|_| column == END_REASON_VALUES[0]).unwrap_or(column)
+        in_metadata
+            .filter(|reason| column == END_REASON_VALUES[0] || reason == RULES_FAILED)
+            .unwrap_or(column)
     }
 
     /// Builds a report from a row in the cluster's records.
@@ -161,7 +161,8 @@ impl Report {
                 ("abandoned", "timeout".into(), None)
             }
             Some(ReportResult::Abandoned { timeout: false }) | None => {
-                ("abandoned", DISCONNECT.into(), None)
+                let has_failed = details.reason.as_deref() == Some(RULES_FAILED);
+                ("abandoned", if has_failed { RULES_FAILED } else { DISCONNECT }.into(), None)
             }
         };
         let true_reason = match row.end.map(|end| end.result) {

@@ -126,6 +126,13 @@ impl Renderer {
 
     /// Renders pending reports that were never queued or that their coordinator has not rendered.
     fn scan_pending(&mut self) -> Result<(), NodeStopped> {
+        // Another node may have rendered the report, or a player may have been erased.
+        self.recordings.expire(|room| {
+            let is_needed = self.cluster.read(|machine, records| {
+                machine.room(room).is_some() || ReportsView::new(records).pending_of(room).is_some()
+            });
+            is_needed.value
+        });
         if !self.is_database_reachable() {
             return Ok(());
         }

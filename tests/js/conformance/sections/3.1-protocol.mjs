@@ -288,6 +288,27 @@ function upgrades() {
 }
 
 export function tests() {
+  const websocket = async playerId => {
+    const frames = new Frames(`playerId=${playerId}&EIO=4&transport=websocket`)
+    await frames.next('0')
+    return frames
+  }
+  for (const [transport, open] of Object.entries({ websocket, polling: Polling.open })) {
+    test(`3.1 an event right behind the connect packet waits for the handshake, by ${transport} (ours)`, async () => {
+      const session = await open((await guest()).playerId)
+      await session.say('40', '421["getServerState"]', '422["getServerState"]')
+      for (const ack of ['431', '432']) assert.match(await session.next(ack), /SUCCESS/)
+      await session.say('1')
+    })
+  }
+
+  test('3.1 a rejected client with an event behind its connect packet gets the reason (ours)', async () => {
+    const frames = await websocket('nobody')
+    frames.say('40', '421["getServerState"]')
+    await frames.next('44')
+    await frames.next('closed')
+  })
+
   handshakes()
   packets()
   heartbeats()

@@ -3,6 +3,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 
+import { Frames } from '../support/engine.mjs'
 import { nodes } from '../support/environment.mjs'
 import { timed } from '../support/lag.mjs'
 import { guest } from '../support/players.mjs'
@@ -30,21 +31,25 @@ export function tests() {
   })
 
   for (const transports of [['websocket'], ['polling']]) {
-    test(`3.4 who does not answer is closed between 10 and 16 s, by ${transports} (row 8)`, async () => {
+    test(`3.4 a client that ignores the ping event stays connected, by ${transports} (ours)`, async () => {
       const { playerId } = await guest()
-      // The server counts from when it has accepted, which is after this.
-      const { value: { arg }, took, lag } = await timed(nodes, async () => {
-        const connection = await Connection.open({ query: { playerId }, transports, silent: true })
-        return await connection.push('disconnect')
-      })
-      // A polling client has nothing that can be cut: its next poll is told that its session is no more.
-      const reasons = [
-        'io server disconnect',
-        'transport close',
-        ...(transports[0] === 'polling' ? ['transport error'] : []),
-      ]
-      assert.ok(reasons.includes(arg), arg)
-      assert.ok(took > 10_000 && took < 16_000 + lag, `closed after ${took} ms`)
+      const connection = await Connection.open({ query: { playerId }, transports, silent: true })
+      await connection.seen('fourth ping', () => connection.count('ping') >= 4 || connection.count('disconnect') > 0)
+      assert.equal(connection.count('disconnect'), 0)
+      connection.close()
     })
   }
+
+  test('3.4 a client that sends nothing is closed between 10 and 16 s (row 8)', async () => {
+    const { playerId } = await guest()
+    // The server counts from when it has accepted, which is after this.
+    const { took, lag } = await timed(nodes, async () => {
+      const frames = new Frames(`playerId=${playerId}&EIO=4&transport=websocket`)
+      await frames.next('0')
+      frames.socket.removeAllListeners('message')
+      frames.say('40')
+      await frames.next('closed')
+    })
+    assert.ok(took > 10_000 && took < 16_000 + lag, `closed after ${took} ms`)
+  })
 }

@@ -152,6 +152,8 @@ export function tests() {
     '3.11 PrivateRoomInfo: the same in questions and pushes; the password belongs to the host',
     withRoom(
       async ({ ann, bob, code }) => {
+        // Ann's node may be behind Bob's until she has been told.
+        await ann.hears('playerJoined', 'roomUpdate', 'playerReady', 'roomUpdate')
         const [own, other] = [
           await ann.ok('getPrivateRoomInfo', { roomCode: code }),
           await bob.ok('getPrivateRoomInfo', { roomCode: code }),

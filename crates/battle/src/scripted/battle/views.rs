@@ -7,14 +7,15 @@ use serde_json::{Value as Json, json};
 use serverv2_raft::log_limited;
 use serverv2_rules::rng::input_seed;
 use serverv2_rules::{
-    BattleHandle, RulesCommand, RulesError, RulesMessage, ViewChange, Viewer as RulesViewer,
+    BattleHandle, ChangedPaths, RulesCommand, RulesError, RulesMessage, ViewChange,
+    Viewer as RulesViewer,
 };
 
 use super::super::describe_error;
 use super::calls::call_context;
 use super::{Lifecycle, ScriptedBattle};
 use crate::engine::{Viewer, Visible};
-use crate::view::{ScriptedView, View};
+use crate::view::{ScriptedView, View, ViewEdit};
 
 /// Number of the input that usually starts a battle: the second `ready`. The preview uses its seed.
 const START_INPUT_NUMBER: u32 = 2;
@@ -66,11 +67,12 @@ struct DoubleBuffer {
     front: Arc<Json>,
     /// The previous version, and the changes that turn it into `front`.
     back: Option<(Arc<Json>, Vec<ViewChange>)>,
+    edit: Option<Arc<ViewEdit>>,
 }
 
 impl DoubleBuffer {
     fn new(front: Arc<Json>) -> Self {
-        Self { front, back: None }
+        Self { front, back: None, edit: None }
     }
 
     /// A path that does not fit is skipped: the last message of the call corrects the view.
@@ -79,6 +81,8 @@ impl DoubleBuffer {
         for change in missed.iter().chain(&changes) {
             change.apply(Arc::make_mut(&mut next));
         }
+        let (base, paths) = (Arc::downgrade(&self.front), ChangedPaths::of(&changes));
+        self.edit = Some(Arc::new(ViewEdit { base, paths }));
         self.back = Some((std::mem::replace(&mut self.front, next), changes));
     }
 }
@@ -86,7 +90,7 @@ impl DoubleBuffer {
 impl IntermediateViews {
     /// `server_follows` means that a server-generated message follows these and carries the remaining delta.
     pub(super) fn new(
-        views: &ViewCache,
+        views: &mut ViewCache,
         viewers: &[RulesViewer],
         messages: &[RulesMessage],
         server_follows: bool,
@@ -101,10 +105,13 @@ impl IntermediateViews {
             (*rules_viewer, last.unwrap_or(messages.len()))
         };
         let earlier = |rules_viewer: &RulesViewer| {
-            Some((
-                *rules_viewer,
-                DoubleBuffer::new(views.earlier.get(rules_viewer.name())?.clone()),
-            ))
+            let name = rules_viewer.name();
+            // A view that has a successor is taken, which saves a copy when it is edited.
+            let view = match views.current.contains_key(name) {
+                true => views.earlier.remove(name),
+                false => views.earlier.get(name).cloned(),
+            };
+            Some((*rules_viewer, DoubleBuffer::new(view?)))
         };
         Self {
             views: viewers.iter().filter_map(earlier).collect(),
@@ -139,14 +146,14 @@ pub(super) struct BattleAtMessage<'a> {
 impl Visible for BattleAtMessage<'_> {
     fn view(&self, viewer: Viewer) -> View {
         match self.intermediate.views.get(&rules_viewer(viewer)) {
-            Some(state) => self.battle.wrap_view(viewer, state.front.clone()),
+            Some(state) => self.battle.wrap_view(viewer, state.front.clone(), state.edit.clone()),
             None => self.battle.view(viewer),
         }
     }
 }
 
 impl ScriptedBattle {
-    fn wrap_view(&self, viewer: Viewer, state: Arc<Json>) -> View {
+    fn wrap_view(&self, viewer: Viewer, state: Arc<Json>, edit: Option<Arc<ViewEdit>>) -> View {
         let hidden_count = match viewer {
             Viewer::Player(seat) => self.hidden_counts[seat.index()],
             Viewer::Spectator => self.hidden_counts.iter().sum(),
@@ -154,6 +161,7 @@ impl ScriptedBattle {
         };
         View::Own(ScriptedView {
             state,
+            edit,
             sequence_id: (self.next_sequence - hidden_count).checked_sub(1),
         })
     }
@@ -213,12 +221,12 @@ impl Visible for ScriptedBattle {
     fn view(&self, viewer: Viewer) -> View {
         let rules_viewer = rules_viewer(viewer);
         if let Some(state) = self.views.lock().current.get(rules_viewer.name()) {
-            return self.wrap_view(viewer, state.clone());
+            return self.wrap_view(viewer, state.clone(), None);
         }
         let empty_view = || Arc::new(json!({}));
         let has_started = self.last != (0, 0);
         if self.error.is_some() || !(has_started || self.has_battle_wire()) {
-            return self.wrap_view(viewer, empty_view());
+            return self.wrap_view(viewer, empty_view(), None);
         }
         let state = match has_started {
             true => self
@@ -233,7 +241,7 @@ impl Visible for ScriptedBattle {
         });
         let state = state.map_or_else(empty_view, Arc::new);
         self.views.lock().current.insert(rules_viewer.name().to_owned(), state.clone());
-        self.wrap_view(viewer, state)
+        self.wrap_view(viewer, state, None)
     }
 }
 
@@ -244,14 +252,15 @@ mod tests {
     #[test]
     fn double_buffer_edits_in_place_and_leaves_held_views_unchanged() {
         let set = |key: &str| vec![ViewChange { path: vec![key.into()], value: Some(1.into()) }];
-        let mut buffer = DoubleBuffer::new(Arc::new(json!({})));
-        let first = Arc::as_ptr(&buffer.front);
+        let mut buffer = DoubleBuffer::new(Arc::new(json!({"text": "x"})));
+        let address = |buffer: &DoubleBuffer| buffer.front["text"].as_str().map(str::as_ptr);
+        let first = address(&buffer);
         buffer.apply(set("a"));
         let held = buffer.front.clone();
         buffer.apply(set("b"));
-        assert_eq!(Arc::as_ptr(&buffer.front), first);
+        assert_eq!(address(&buffer), first);
         buffer.apply(set("c"));
-        assert_eq!(*held, json!({"a": 1}));
-        assert_eq!(*buffer.front, json!({"a": 1, "b": 1, "c": 1}));
+        assert_eq!(*held, json!({"text": "x", "a": 1}));
+        assert_eq!(*buffer.front, json!({"text": "x", "a": 1, "b": 1, "c": 1}));
     }
 }

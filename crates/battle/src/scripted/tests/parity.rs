@@ -117,6 +117,20 @@ fn disconnect_reason_is_added_to_or_replaces_surrender() {
 }
 
 #[test]
+fn timeout_replaces_the_surrender_that_leave_sends() {
+    let rules = HITTING.replace(
+        "tell('all', 'LEFT', { reason });",
+        "state.hp = 0; tell('all', 'BATTLE_END', { reason: 'surrender' });",
+    );
+    let mut game = TestBattle::started(&rules.replace("save:", "timeout() {}, save:"));
+    while let Some(LogTime(at)) = game.replica.progress().wake_at {
+        game.now = at;
+        game.input(Input::Tick);
+    }
+    assert_eq!(last_message(&game)["data"]["reason"], "total_time_timeout");
+}
+
+#[test]
 fn known_end_reason_from_rules_becomes_the_outcome() {
     let mut game = TestBattle::started(HITTING);
     for _ in 0..3 {

@@ -102,7 +102,7 @@ pub(super) fn for_push(push: Push) -> EventText {
     match push {
         Push::Ping => (
             "Heartbeat. Reply with `pong`.",
-            "Sent every 5 seconds. A client that has not replied for 10 seconds is disconnected.",
+            "Sent every 5 seconds. A client that has sent nothing for 10 seconds is disconnected.",
         ),
         Push::UpdateState => (
             "Cluster-wide counts of players, queue entries and rooms.",

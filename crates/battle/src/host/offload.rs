@@ -1,0 +1,63 @@
+//! Runs the work of scripted battles on a helper thread, so that a worker need not wait for slow rules.
+//!
+//! The worker normally waits for its helper. After [`WAIT_MAX`] it leaves the helper with that room, and continues with a
+//! new one. The room then returns like one that was replayed (`host/background.rs`).
+
+use std::sync::Arc;
+use std::sync::mpsc::{SendError, sync_channel};
+use std::time::Duration;
+
+use serverv2_machine::RoomId;
+
+use super::background::{ReplayInProgress, start_thread};
+use super::mailbox::{Replayed, RoomWork};
+use super::room::HostedRoom;
+use super::worker::Worker;
+
+/// Time for which a worker's other rooms wait for one work item.
+const WAIT_MAX: Duration = Duration::from_millis(100);
+/// Maximum number of busy helpers per worker. At this number, the worker waits for as long as the work takes.
+const HELPERS_MAX: usize = 16;
+
+impl Worker {
+    /// Like [`Self::apply`], for a room that has been taken out of this worker. Returns `None` if the work is slow.
+    pub(super) fn apply_on_helper(
+        &mut self,
+        id: RoomId,
+        room: HostedRoom,
+        work: RoomWork,
+        reconcile: bool,
+    ) -> Option<RoomWork> {
+        let mut helper = self.without_rooms();
+        helper.rooms.insert(id, room);
+        // This channel has no buffer, so a result that the worker does not take comes back to the helper.
+        let (done, result) = sync_channel(0);
+        let job = Box::new(move || {
+            let (batcher, mut work) = (helper.batcher.clone(), work);
+            batcher(&mut || work = helper.apply(id, std::mem::take(&mut work), reconcile));
+            let room = helper.rooms.remove(&id).ok_or_else(|| "the room is gone".to_owned());
+            if let Err(SendError(late)) = done.send(Replayed { id, room, work }) {
+                helper.mailbox.return_replayed(late);
+            }
+        });
+        let sent = self.helper.get_or_insert_with(|| start_thread("battles-helper")).send(job);
+        let wait = match &sent {
+            Err(_) => Duration::ZERO,
+            Ok(()) if Arc::strong_count(&self.helper_count) > HELPERS_MAX => Duration::MAX,
+            Ok(()) => WAIT_MAX,
+        };
+        if let Ok(Replayed { room, work, .. }) = result.recv_timeout(wait) {
+            self.rooms.extend(room.map(|room| (id, room)));
+            return Some(work);
+        }
+        drop(result);
+        self.helper = None;
+        self.replaying.insert(id, ReplayInProgress::default());
+        self.mailbox.hold(id);
+        // The thread could not be started.
+        if let Err(SendError(job)) = sent {
+            job();
+        }
+        None
+    }
+}

@@ -1,0 +1,111 @@
+//! Plays the battles of `rules test` on several threads, each with its own interpreter.
+
+use std::ops::ControlFlow;
+use std::sync::Arc;
+use std::sync::mpsc::{RecvTimeoutError, sync_channel};
+use std::thread;
+use std::time::{Duration, Instant};
+
+use parking_lot::Mutex;
+
+use super::isolation::check_isolation;
+use super::matchups::Matchups;
+use super::play::{CheckedBattle, FailedBattle, FuzzPolicy, SeededRng, StepError, opening};
+use super::restored::check_restore;
+use super::stats::TestStats;
+use crate::pool::Pool;
+
+/// Number of steps that are replayed to check that a battle does not depend on other battles.
+const ISOLATION_CHECK_STEPS: usize = 60;
+/// One battle in this many is replayed without views and from checkpoints.
+const RESTORE_CHECK_EVERY: u64 = 7;
+/// Number of battles that a thread may be ahead of the results that have been handled.
+const AHEAD_MAX: usize = 16;
+/// Maximum interval between two calls of the handler.
+const TICK: Duration = Duration::from_secs(1);
+
+/// The battles of one test.
+pub(super) struct Jobs<'a> {
+    pub(super) matchups: &'a Matchups,
+    pub(super) seed: u64,
+    /// Returns whether the battle with this number is beyond the end of the test.
+    pub(super) is_done: &'a (dyn Fn(u64) -> bool + Sync),
+    pub(super) stats: Mutex<TestStats>,
+}
+
+impl Jobs<'_> {
+    /// Deals the battles out to the pools, which cannot be used afterwards. `handle` gets the failures in the order of
+    /// their numbers, so that a seed gives the same result each time. In between, it is called without one.
+    pub(super) fn run<T>(
+        &self,
+        pools: &[Arc<Pool>],
+        mut handle: impl FnMut(u64, Option<FailedBattle>) -> ControlFlow<T>,
+    ) -> Option<T> {
+        thread::scope(|scope| {
+            let mut results = Vec::new();
+            for (first, pool) in (0..).zip(pools) {
+                let (sender, receiver) = sync_channel(AHEAD_MAX);
+                let mut numbers =
+                    (first..).step_by(pools.len()).take_while(|it| !(self.is_done)(*it));
+                scope.spawn(move || numbers.all(|it| sender.send(self.battle(pool, it)).is_ok()));
+                results.push(receiver);
+            }
+            let (mut flow, mut finished) = (ControlFlow::Continue(()), 0);
+            let mut turns = (0..).zip(results.iter().cycle()).peekable();
+            while let Some(&(number, receiver)) = turns.peek()
+                && flow.is_continue()
+                && finished < pools.len()
+            {
+                let result = receiver.recv_timeout(TICK);
+                if !matches!(result, Err(RecvTimeoutError::Timeout)) {
+                    finished = if result.is_ok() { 0 } else { finished + 1 };
+                    turns.next();
+                }
+                flow = handle(number, result.ok().flatten());
+            }
+            pools.iter().for_each(|pool| pool.set_deadline(Instant::now()));
+            flow.break_value()
+        })
+    }
+
+    /// Plays one battle. Returns `None` if it passes.
+    fn battle(&self, pool: &Arc<Pool>, number: u64) -> Option<FailedBattle> {
+        let Self { matchups, seed, is_done, stats } = self;
+        let mut rng = SeededRng::new(*seed, number);
+        let opening = opening(pool, matchups, &mut rng, number);
+        let mut policy = FuzzPolicy::new(rng);
+        let mut battle = match CheckedBattle::start_strict(pool, &opening) {
+            Ok(battle) => battle,
+            Err(failed) => return Some(*failed),
+        };
+        stats.lock().record_call(&battle);
+        while !battle.is_over() {
+            let step = policy.step(battle.local_mut())?;
+            match battle.apply(step) {
+                Ok(()) => {}
+                Err(StepError::FailedBattle(failed)) => return Some(*failed),
+                Err(StepError::NotOffered) => return None,
+            }
+            stats.lock().record_call(&battle);
+            stats.lock().steps += 1;
+            if is_done(number) {
+                // The time limit was reached in the middle of the battle.
+                return None;
+            }
+        }
+        stats.lock().record_end(&battle);
+        stats.lock().coverage.add_searches(policy.searches);
+        // Check the first battle, then exponentially fewer: with large rules the check takes seconds.
+        let is_power_of_four =
+            number > 1 && number.is_power_of_two() && number.trailing_zeros().is_multiple_of(2);
+        let record = battle.local().record();
+        if number == 0 || is_power_of_four {
+            let mut record = record.clone();
+            record.steps.truncate(ISOLATION_CHECK_STEPS);
+            if let Some(failed) = check_isolation(&pool.fresh_copy().ok()?, pool, &record) {
+                return Some(failed);
+            }
+        }
+        number.is_multiple_of(RESTORE_CHECK_EVERY).then(|| check_restore(pool, record)).flatten()
+    }
+}

@@ -1,0 +1,136 @@
+//! The statistics of `rules test`, and its summary.
+
+use std::collections::BTreeMap;
+use std::io::{self, Write};
+use std::sync::Arc;
+use std::time::Duration;
+
+use super::coverage::Coverage;
+use super::matchups::Matchups;
+use super::play::CheckedBattle;
+use super::terminal::{Palette, WIDTH, count, pluralise, truncate};
+use crate::call::BattleResult;
+use crate::pool::Pool;
+
+/// Maximum number of distinct end reasons to count.
+const REASONS_MAX: usize = 100;
+/// Maximum number of end reasons to print.
+const REASONS_SHOWN: usize = 6;
+
+/// Statistics of the passing battles.
+#[derive(Default)]
+pub(super) struct TestStats {
+    pub(super) battles: u64,
+    pub(super) steps: u64,
+    calls: u64,
+    total_time: Duration,
+    longest: Duration,
+    /// Wins of player 0, wins of player 1, and draws.
+    wins: [u64; 3],
+    reasons: BTreeMap<String, u64>,
+    has_hidden: bool,
+    pub(super) coverage: Coverage,
+}
+
+impl TestStats {
+    pub(super) fn record_call(&mut self, battle: &CheckedBattle) {
+        self.calls += 1;
+        self.total_time += battle.call_duration;
+        self.longest = self.longest.max(battle.call_duration);
+        let broken = battle.local().last().broken.as_ref();
+        self.has_hidden |=
+            broken.is_some_and(|broken| broken.hidden.iter().any(|it| !it.is_empty()));
+    }
+
+    pub(super) fn record_end(&mut self, battle: &CheckedBattle) {
+        self.battles += 1;
+        self.coverage.add(&battle.local().record().steps);
+        let (winner, reason) = match (battle.leaver(), battle.local().end()) {
+            (Some(left), _) => (Some(1 - left), "left"),
+            (None, Some(BattleResult { winner, reason })) => (*winner, &**reason),
+            (None, None) => return,
+        };
+        self.wins[winner.unwrap_or(2).min(2)] += 1;
+        if self.reasons.len() < REASONS_MAX || self.reasons.contains_key(reason) {
+            *self.reasons.entry(reason.to_owned()).or_default() += 1;
+        }
+    }
+}
+
+/// Prints the summary of a passing test.
+pub(super) fn print_summary(
+    pool: &Arc<Pool>,
+    stats: &TestStats,
+    matchups: &Matchups,
+    palette: Palette,
+    out: &mut dyn Write,
+) -> io::Result<()> {
+    let TestStats {
+        battles,
+        steps,
+        calls,
+        total_time,
+        longest,
+        wins,
+        reasons,
+        has_hidden,
+        coverage,
+    } = stats;
+    let all = format!(
+        "No problems found in {} with {}",
+        pluralise(*battles, "battle"),
+        pluralise(*steps, "step")
+    );
+    writeln!(out, "{} {}\n", palette.success("✓"), palette.bold(&all))?;
+    let ms = |time: Duration| {
+        let ms = time.as_secs_f64() * 1_000.0;
+        if ms < 10.0 { format!("{ms:.2} ms") } else { format!("{ms:.0} ms") }
+    };
+    let mean = *total_time / u32::try_from(*calls).unwrap_or(u32::MAX).max(1);
+    let speed = Duration::from_secs(1).as_nanos() / mean.as_nanos().max(1);
+    let line = |out: &mut dyn Write, label: &str, text: &str| {
+        writeln!(out, "  {}{}", palette.dim(&format!("{label:<10}")), truncate(text, WIDTH - 12))
+    };
+    let percentage = |number: u64| {
+        let percent = (100 * number + battles / 2) / (*battles).max(1);
+        if percent == 0 && number > 0 { "below 1 %".into() } else { format!("{percent} %") }
+    };
+    line(
+        out,
+        "speed",
+        &format!(
+            "{} steps per second; mean {}, slowest {}",
+            count(u64::try_from(speed).unwrap_or(u64::MAX)),
+            ms(mean),
+            ms(*longest)
+        ),
+    )?;
+    let [first, second, draws] = wins.map(percentage);
+    line(out, "winners", &format!("player 0 {first}, player 1 {second}, draws {draws}"))?;
+    let mut reasons: Vec<(&String, &u64)> = reasons.iter().collect();
+    reasons.sort_by_key(|(_, number)| std::cmp::Reverse(**number));
+    let ends: Vec<String> = reasons
+        .iter()
+        .take(REASONS_SHOWN)
+        .map(|(reason, number)| format!("{reason} {}", percentage(**number)))
+        .collect();
+    let others = if reasons.len() > REASONS_SHOWN { ", …" } else { "" };
+    line(out, "ends", &format!("{}{others}", ends.join(", ")))?;
+    if let Some(bytes) = pool.memory() {
+        line(out, "memory", &format!("{} MB peak", bytes / 1_000_000))?;
+    }
+    let gaps = coverage.gaps(pool.info(), matchups);
+    if !gaps.is_empty() {
+        writeln!(out, "\n  {}", palette.warning("This test left gaps in its coverage:"))?;
+    }
+    for gap in gaps {
+        writeln!(out, "    {}", truncate(&gap, WIDTH - 4))?;
+    }
+    if !has_hidden {
+        writeln!(
+            out,
+            "\n  The rules have no `hidden`, so views were not checked for leaked information."
+        )?;
+    }
+    Ok(())
+}
