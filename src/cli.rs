@@ -91,7 +91,7 @@ pub(crate) fn main() -> ExitCode {
 fn run_rules() -> ExitCode {
     // Without the handlers the rules still run, and only a signal to this process ends them early.
     let _ = serverv2_node::server::shutdown::ignore_stop_signals();
-    let served = serverv2_rules::serve(std::io::stdin().lock(), std::io::stdout().lock(), true);
+    let served = serverv2_rules::serve(std::io::stdin(), std::io::stdout(), true);
     if served.is_ok() { ExitCode::SUCCESS } else { ExitCode::from(FAILED) }
 }
 
@@ -332,7 +332,11 @@ fn sources(flags: &ArgMatches) -> Sources<'static> {
 }
 
 fn load(mode: Mode, flags: &ArgMatches) -> Result<Settings, config::InvalidSettings> {
-    config::load(mode, &sources(flags))
+    let mut settings = config::load(mode, &sources(flags))?;
+    let variables: Vec<_> =
+        std::env::vars_os().filter_map(|(name, _)| name.into_string().ok()).collect();
+    settings.warnings.extend(config::misspelt_variables(&variables));
+    Ok(settings)
 }
 
 #[cfg(test)]

@@ -1,17 +1,19 @@
-//! `serverv2 config check|print`: validates or prints the settings without starting a server.
+//! `serverv2 config check|print|test-email`: validates, prints or tries the settings without starting a server.
 
 use std::process::ExitCode;
 
 use clap::{Arg, ArgAction, ArgMatches, Command};
 use serde_json::json;
 use serverv2_base::system::output::print;
-use serverv2_config::{self as config, EffectiveSetting, InvalidSettings, Mode};
+use serverv2_config::{self as config, EffectiveSetting, InvalidSettings, MailSettings, Mode};
+use serverv2_node::mail::Mailer;
 
 use super::operate::{failed, is_json, json_flag, print_success};
 use super::table::table;
-use super::{BAD_SETTINGS, reject_settings, sources, with_settings};
+use super::{BAD_SETTINGS, load, reject_settings, sources, with_settings};
 
 const FOR_DEV: &str = "FOR_DEV";
+const ADDRESS: &str = "ADDRESS";
 const GIVEN: &str = "GIVEN";
 
 pub(super) fn command() -> Command {
@@ -39,23 +41,33 @@ pub(super) fn command() -> Command {
             )
             .arg(given),
         )
+        .subcommand(settings(
+            Command::new("test-email")
+                .about("Send a test email with these settings; exit code 1 if that fails")
+                .arg(Arg::new(ADDRESS).required(true).help("The recipient's email address.")),
+        ))
 }
 
 pub(super) fn run(flags: &ArgMatches) -> ExitCode {
     let Some((verb, flags)) = flags.subcommand() else { unreachable!("a subcommand is required") };
     let mode = if flags.get_flag(FOR_DEV) { Mode::Dev } else { Mode::Run };
     let sources = sources(flags);
-    let loaded = config::load(mode, &sources);
-    if verb == "check" {
+    let loaded = load(mode, flags);
+    if verb != "print" {
         let settings = match loaded {
             Ok(settings) => settings,
             Err(bad) => return report_invalid(flags, &bad),
         };
-        let mut text = "the settings are valid".to_owned();
-        for warning in &settings.warnings {
-            text += &format!("\n  {warning}");
+        let result = match verb {
+            "check" => Ok("the settings are valid".to_owned()),
+            _ => send_test_email(&settings.mail, flags.get_one(ADDRESS).map_or("", String::as_str)),
+        };
+        let warnings: String =
+            settings.warnings.iter().map(|it| format!("\n  warning: {it}")).collect();
+        match result {
+            Ok(text) => print_success(flags, &(text + &warnings)),
+            Err(error) => return failed("config test-email", flags, &format!("{error}{warnings}")),
         }
-        print_success(flags, &text);
         return ExitCode::SUCCESS;
     }
     let mut shown = config::shown(mode, &sources);
@@ -73,6 +85,20 @@ pub(super) fn run(flags: &ArgMatches) -> ExitCode {
     }
     // Report errors after printing the settings, since the user may be printing them to debug those errors.
     loaded.map_or_else(|bad| report_invalid(flags, &bad), |_| ExitCode::SUCCESS)
+}
+
+fn send_test_email(mail: &MailSettings, to: &str) -> Result<String, Box<dyn std::error::Error>> {
+    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
+    let sent = runtime.block_on(Mailer::new(mail)?.send_test(to));
+    // A name lookup may still be running.
+    runtime.shutdown_background();
+    let relay = format!(
+        "SMTP_HOST={}, SMTP_PORT={}",
+        mail.smtp_host.as_deref().unwrap_or_default(),
+        mail.smtp_port
+    );
+    sent.map_err(|error| format!("{error} ({relay})\n  {}", error.advice()))?;
+    Ok(format!("the SMTP relay accepted an email to {to}"))
 }
 
 /// Reports invalid settings, as JSON or as text.

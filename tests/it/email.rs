@@ -9,7 +9,7 @@ use tokio::net::TcpListener;
 
 use crate::account_storage::{AccountStorage, for_each_account_storage};
 use crate::harness::cluster::TestCluster;
-use crate::harness::process::Options;
+use crate::harness::process::{Options, run_to_exit};
 use crate::harness::relay::SmtpRelay;
 use crate::harness::{ClientBuilder, Http, HttpResponse, Server, eventually, guest};
 
@@ -328,4 +328,24 @@ async fn unsupported_email_providers_are_rejected_with_advice() {
     }
     let output = Options::default().env("EMAIL_PROVIDER", "smtp").run_to_exit().await;
     assert!(String::from_utf8_lossy(&output.stderr).contains("SMTP_HOST is not set"));
+}
+
+#[tokio::test]
+async fn config_command_sends_an_email_or_explains_the_failure() {
+    let relay = SmtpRelay::start().await;
+    let port = relay.port().to_string();
+    let send = async |extra: &[(&str, &str)]| {
+        let env = [("EMAIL_PROVIDER", "smtp"), ("SMTP_HOST", "127.0.0.1"), ("SMTP_PORT", &port)];
+        run_to_exit(&["config", "test-email", "ann@example.com", "--dev"], &[&env, extra].concat())
+            .await
+    };
+    assert_eq!(send(&[]).await.status.code(), Some(0));
+    relay.mail_to("ann@example.com").await;
+    let failed = send(&[("SMTP_SECURE", "true"), ("EMAIL_FORM", "x")]).await;
+    let text = String::from_utf8_lossy(&failed.stderr);
+    assert_eq!(failed.status.code(), Some(1));
+    assert!(
+        text.contains("does not use implicit TLS") && text.contains("did you mean EMAIL_FROM?"),
+        "{text}"
+    );
 }

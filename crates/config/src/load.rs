@@ -78,6 +78,7 @@ pub fn load(mode: Mode, sources: &Sources<'_>) -> Result<Settings, InvalidSettin
     settings.warnings.extend(settings.traces.warnings(ignored, sources));
     settings.warnings.extend(legacy::warnings(sources.env));
     settings.warnings.extend(super::proxies::warning(&settings.auth.trusted_proxies));
+    settings.warnings.extend(super::mail::warning(&settings.mail));
     settings.merge_packs_dirs();
     defaults::adjust(&mut settings, &|name| given.contains(name));
     if settings.instance_id.is_empty() {

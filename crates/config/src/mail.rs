@@ -54,3 +54,49 @@ pub(super) fn check(mail: &MailSettings, problems: &mut Vec<SettingError>) {
         ));
     }
 }
+
+/// Returns a warning for settings that are valid, but probably keep emails from being sent.
+pub(super) fn warning(mail: &MailSettings) -> Option<String> {
+    mail.smtp_host.as_ref()?;
+    Some(match (mail.provider, mail.smtp_secure, mail.smtp_port) {
+        (MailProvider::Console, ..) => {
+            "SMTP_HOST is ignored, and emails are only logged: set EMAIL_PROVIDER=smtp".into()
+        }
+        (_, Some(true), port @ (25 | 587 | 2525)) => format!(
+            "SMTP_SECURE=true means implicit TLS, but SMTP_PORT is {port}, where relays expect STARTTLS: remove \
+             SMTP_SECURE, or set SMTP_PORT=465"
+        ),
+        (_, Some(false), 465) => {
+            "SMTP_SECURE=false, but SMTP_PORT is 465, where relays expect implicit TLS: remove \
+             SMTP_SECURE, or set SMTP_PORT=587"
+                .into()
+        }
+        _ => return None,
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn contradictory_settings_get_a_warning() {
+        for (provider, smtp_secure, smtp_port, has_warning) in [
+            (MailProvider::Smtp, Some(true), 587, true),
+            (MailProvider::Smtp, Some(false), 465, true),
+            (MailProvider::Console, None, 587, true),
+            (MailProvider::Smtp, Some(true), 2465, false),
+            (MailProvider::Smtp, None, 465, false),
+        ] {
+            let smtp_host = Some("localhost".into());
+            let mail = MailSettings {
+                provider,
+                smtp_host,
+                smtp_secure,
+                smtp_port,
+                ..MailSettings::default()
+            };
+            assert_eq!(warning(&mail).is_some(), has_warning, "{mail:?}");
+        }
+    }
+}

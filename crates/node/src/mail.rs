@@ -26,6 +26,7 @@ use serverv2_machine::{Email, NanoId, Purpose};
 use tokio::sync::Semaphore;
 use tokio::time::{sleep, timeout};
 
+use self::message::EmailContent;
 use self::relay::{Envelope, SmtpRelay, SmtpStep};
 
 mod greeting;
@@ -55,6 +56,9 @@ pub enum MailError {
     /// The email address is not valid in an SMTP envelope.
     #[error("invalid recipient email address")]
     Address,
+    /// A test email was requested with the `console` provider.
+    #[error("EMAIL_PROVIDER is console, which only logs emails")]
+    NoRelay,
     /// The message cannot be built.
     #[error("cannot build the message: {0}")]
     Message(#[from] std::io::Error),
@@ -131,6 +135,43 @@ impl Mailer {
         })
     }
 
+    /// Sends an email that only tests the settings. It is not retried.
+    pub async fn send_test(&self, to: &str) -> Result<(), MailError> {
+        let MailTransport::Smtp(relay) = &self.transport else { return Err(MailError::NoRelay) };
+        let text = "This server can send email.";
+        let content = EmailContent {
+            subject: "ServerV2 test email".into(),
+            text: text.into(),
+            html: text.into(),
+        };
+        self.delivery(relay, to, content)?.attempt().await
+    }
+
+    fn delivery(
+        &self,
+        relay: &Arc<SmtpRelay>,
+        to: &str,
+        content: EmailContent,
+    ) -> Result<MailDelivery, MailError> {
+        if !is_address(to) {
+            return Err(MailError::Address);
+        }
+        let message = MessageBuilder::new()
+            .from((self.from_name.as_str(), self.from.as_str()))
+            .to(to)
+            .subject(content.subject)
+            .message_id(format!("{}@{}", random::nano_id(), domain_of(&self.from)))
+            .text_body(content.text)
+            .html_body(content.html)
+            .write_to_vec()?;
+        Ok(MailDelivery {
+            relay: relay.clone(),
+            permits: self.permits.clone(),
+            timeout: self.timeout,
+            envelope: Envelope { from: self.from.clone(), to: to.to_owned(), message },
+        })
+    }
+
     /// Sends a verification code. `player_name` is used in the salutation.
     pub async fn send_code(
         &self,
@@ -153,24 +194,8 @@ impl Mailer {
                 return Ok(());
             }
         };
-        if !is_address(to.as_str()) {
-            return Err(MailError::Address);
-        }
-        let message = MessageBuilder::new()
-            .from((self.from_name.as_str(), self.from.as_str()))
-            .to(to.as_str())
-            .subject(content.subject)
-            .message_id(format!("{}@{}", random::nano_id(), domain_of(&self.from)))
-            .text_body(content.text)
-            .html_body(content.html)
-            .write_to_vec()?;
+        let delivery = self.delivery(relay, to.as_str(), content)?;
         self.retrying.lock().remove(to);
-        let delivery = MailDelivery {
-            relay: relay.clone(),
-            permits: self.permits.clone(),
-            timeout: self.timeout,
-            envelope: Envelope { from: self.from.clone(), to: to.as_str().to_owned(), message },
-        };
         match delivery.attempt().await {
             Err(error) if error.is_retryable() => {
                 let id = random::nano_id();
@@ -243,6 +268,30 @@ impl MailDelivery {
 }
 
 impl MailError {
+    /// Returns what an operator should do about this error.
+    pub fn advice(&self) -> &'static str {
+        match self {
+            Self::NoRelay => "set EMAIL_PROVIDER=smtp and SMTP_HOST",
+            Self::Address | Self::Message(_) => "give an address such as ann@example.com",
+            Self::TimedOut | Self::Relay(_) => {
+                "check SMTP_HOST, SMTP_PORT and SMTP_SECURE, and that no firewall blocks the port"
+            }
+            Self::Rejected { is_temporary: true, .. } => {
+                "the rejection is temporary: try again in a few minutes"
+            }
+            Self::Rejected { step, .. } => match step {
+                SmtpStep::Greeting => "set SMTP_HELO_NAME to a name that resolves in DNS",
+                SmtpStep::Login => "check SMTP_USER and SMTP_PASS",
+                SmtpStep::Sender | SmtpStep::Message => {
+                    "verify EMAIL_FROM or its domain with your provider"
+                }
+                SmtpStep::Recipient => {
+                    "check the address, and whether the relay requires SMTP_USER"
+                }
+            },
+        }
+    }
+
     /// Whether a retry may succeed. A rejection before the recipient step affects all emails and needs an operator, so
     /// it is not retried.
     fn is_retryable(&self) -> bool {

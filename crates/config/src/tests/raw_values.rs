@@ -182,7 +182,16 @@ fn service_links_alone_do_not_enable_services() {
     let settings = load_with(Mode::Dev, &[], &links, None).unwrap();
     assert_eq!((settings.redis.address.is_none(), settings.mail.smtp_port), (true, 587));
     assert_eq!(settings.warnings.len(), 2, "{:?}", settings.warnings);
-    let named = [&links[..], &[("REDIS_HOST", "redis"), ("SMTP_HOST", "smtp")]].concat();
+    let named = [
+        &links[..],
+        &[
+            ("REDIS_HOST", "redis"),
+            ("SMTP_HOST", "smtp"),
+            ("EMAIL_PROVIDER", "smtp"),
+            ("EMAIL_FROM", "a@example.com"),
+        ],
+    ]
+    .concat();
     let settings = load_with(Mode::Dev, &[], &named, None).unwrap();
     assert_eq!(settings.redis.address.unwrap().to_string(), "redis:6380");
     assert_eq!((settings.mail.smtp_port, settings.warnings.len()), (25, 0));
