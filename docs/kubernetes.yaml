@@ -9,7 +9,8 @@ metadata:
   labels: { app: serverv2 }
 spec:
   selector: { app: serverv2 }
-  # Polling clients need sticky sessions. An ingress that routes directly to pods needs a cookie for that.
+  # Polling clients need sticky sessions. An ingress that routes directly to pods must hash the client's address:
+  # a page on another origin sends no cookie.
   sessionAffinity: ClientIP
   ports:
     - { name: http, port: 8102, targetPort: http }

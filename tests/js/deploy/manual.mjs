@@ -1,4 +1,4 @@
-// The parts of docs/deploy.md that the tests use as they are written.
+// The parts of the docs that the tests use as they are written.
 
 import assert from 'node:assert/strict'
 import { readFileSync } from 'node:fs'
@@ -10,17 +10,18 @@ export const doc = name => readFileSync(new URL(`../../../docs/${name}`, import.
  * The text under a heading, up to the next one.
  * @param {string} heading
  */
-export function section(heading) {
-  const found = doc('deploy.md').split(/^#{2,} /m).find(it => it.startsWith(`${heading}\n`))
-  assert.ok(found, `docs/deploy.md has no section "${heading}"`)
+export function section(heading, page = 'deploy.md') {
+  const found = doc(page).split(/^#{2,} /m).find(it => it.startsWith(`${heading}\n`))
+  assert.ok(found, `docs/${page} has no section "${heading}"`)
   return found
 }
 
 /**
  * The fenced blocks under a heading.
  * @param {string} heading
+ * @param {string} [page]
  */
-export const blocks = heading => [...section(heading).matchAll(/```\w+\n(.*?) *```/gs)].map(it => it[1])
+export const blocks = (heading, page) => [...section(heading, page).matchAll(/```\w+\n(.*?) *```/gs)].map(it => it[1])
 
 /**
  * Replaces a text that must be there.

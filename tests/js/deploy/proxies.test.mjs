@@ -10,7 +10,7 @@ import { setTimeout as pause } from 'node:timers/promises'
 import { startBalancer, startProxy } from '../balancer.mjs'
 import { closeAll, Guest } from '../player.mjs'
 import { freePorts, temporary } from '../programs.mjs'
-import { startCluster } from '../server.mjs'
+import { createGuest, PATIENT, startCluster } from '../server.mjs'
 import { eventually } from '../wait.mjs'
 import { blocks, replace, section } from './manual.mjs'
 
@@ -112,6 +112,23 @@ class Client {
 }
 
 for (const [name, start] of Object.entries(PROXIES)) {
+  test(`clients without cookies poll and then upgrade behind ${name}`, async t => {
+    const cluster = await startCluster(PATIENT)
+    t.after(cluster.stop)
+    const proxy = await start(cluster.nodes)
+    t.after(proxy.stop)
+    t.after(closeAll)
+    const { origin, pathname: path } = new URL(`${proxy.url}/socket.io/`)
+    // A browser sends cookies with a WebSocket even to another origin.
+    const transportOptions = { websocket: { extraHeaders: { cookie: 'NODE=node-1' } } }
+    for (let at = 0; at < 6; at += 1) {
+      const query = { playerId: (await createGuest(proxy.url)).playerId, ...(at % 2 === 0 && { sessionId: 'tab' }) }
+      const guest = await Guest.create(origin, { query, path, transports: ['polling', 'websocket'], transportOptions, reconnection: false })
+      await eventually('the upgrade', () => guest.socket.io.engine.transport.name === 'websocket')
+      await guest.ok('getServerState')
+    }
+  })
+
   test(`a rolling restart behind ${name} refuses no request`, async t => {
     const cluster = await startCluster({ TRUST_PROXY: '127.0.0.1', CLIENT_IP_HEADER: 'X-Forwarded-For', GUEST_AUTH: 'token' })
     t.after(cluster.stop)
