@@ -38,10 +38,11 @@ before(async () => {
 })
 
 after(async () => {
-  opened.forEach(it => it.close())
+  await Promise.all(opened.map(it => it.close()))
   closeAll()
   await cluster?.stop()
-  for (const client of clients) client.destroy()
+  // Unlike `destroy`, this waits for the commands with which the closed servers unsubscribe.
+  await Promise.all(clients.map(client => client.close()))
   await Promise.all([redis?.server.stop(), relay?.server.stop()])
 })
 

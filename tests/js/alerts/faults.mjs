@@ -68,8 +68,8 @@ export const FAULTS = [
   {
     name: 'leaders-hang',
     fires: ['LeadersChangeOften'],
-    // Each new leader is stopped at once, so a scrape rarely finds one.
-    mayFire: ['ClusterHasNoLeader'],
+    // Each new leader is stopped at once, so a scrape rarely finds one. It stays stopped for as long as an election takes.
+    mayFire: ['ClusterHasNoLeader', 'NodeIsGone'],
     async run(cluster) {
       const { nodes, prometheus } = await cluster.form({ voters: 3, speed: 5 })
       const leaderAt = async node => (await (await fetch(`${node.url}/cluster/status`)).json()).raft.leader

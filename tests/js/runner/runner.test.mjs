@@ -7,7 +7,7 @@ import { test } from 'node:test'
 
 import { execute } from './execute.mjs'
 import { allSuites, packages, ROOT, SHARES, share, withSlow } from './suites.mjs'
-import { summary } from './summary.mjs'
+import { summary, times } from './summary.mjs'
 
 /** Targets of the Makefile that are no suites. */
 const OTHER_TARGETS = {
@@ -81,6 +81,6 @@ test('a failed suite stops no other, and the summary ends with the failures', as
   const list = [suite('rust', 'sh', '-c', libtest), suite('absent', `${logs}/absent`), suite('last', 'true')]
   await execute(list, logs, outcome => outcomes.push(outcome))
   const text = summary(outcomes, 1)
-  assert.match(text, /slowest tests\n +9\.0 s {2}rust b\n/)
+  assert.equal(times(outcomes)[0], '    9.0 s  rust b')
   assert.deepEqual(text.split('\n').slice(-3), ['FAILED: rust a', 'FAILED: absent', '2 passed, 2 failed'])
 })

@@ -50,7 +50,7 @@ export function times(outcomes) {
 }
 
 /**
- * Returns the text that ends a run: the causes of failures, the slowest tests, and the list of failures.
+ * Returns the text that ends a run: the causes of failures and their list, or else the slowest tests.
  * @param {Outcome[]} outcomes
  * @param {number} seconds
  */
@@ -61,8 +61,8 @@ export function summary(outcomes, seconds) {
   const notices = outcomes.flatMap(({ name, output }) => (output.match(/^.*NOT RUN.*$/gm) ?? []).map(line => `${name}: ${line}`))
   return [
     ...problems.map(({ name, status, output, log }) => `\n=== ${name} ${status}${log ? `; see ${log}` : ''}\n${excerpt(output)}`),
-    '\n=== slowest tests',
-    ...times(outcomes).slice(0, SLOWEST),
+    // A log that is cut to its end must still show the causes.
+    ...(problems.length > 0 ? [] : ['\n=== slowest tests', ...times(outcomes).slice(0, SLOWEST)]),
     `\n=== ${outcomes.length - problems.length} of ${outcomes.length} suites passed in ${Math.round(seconds)} s`,
     ...notices,
     ...problems.filter(({ status }) => status === 'NOT RUN').map(({ name }) => `NOT RUN: ${name}`),
