@@ -805,7 +805,7 @@ export class BattleClient {
       const state = this.#watchSocket === socket ? undefined : fetched
       const isNumbered = state === undefined || isObject(state)
       // A list has no place for the number: what it contains is clear only if nothing came meanwhile.
-      if (!isNumbered && unheard.length > heard) return void this.#resume(socket, isRoomClosed)
+      if (!isNumbered && unheard.length > heard) return void this.#resume(socket, closed)
       const sequence = isNumbered ? (state?.sequenceId ?? -1) : (unheard.at(-1)?.sequenceId ?? NaN)
       const hasBegun = state !== undefined && sequence !== -1
       // Views of most games don't say whether it is over; the clocks stand still then.
