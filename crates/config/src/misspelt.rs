@@ -1,5 +1,7 @@
 //! Finds environment variables that are probably misspelt settings.
 
+use strsim::osa_distance;
+
 use super::{SECRET_FILES, SETTINGS, legacy};
 
 /// A name may have one typo for each this many characters. Short names resemble too many unrelated variables.
@@ -12,10 +14,11 @@ pub fn misspelt_variables(variables: &[String]) -> Vec<String> {
     let replaced = legacy::REPLACED.iter().flat_map(|(names, _)| *names);
     let known: Vec<&str> =
         settings.clone().chain(replaced.chain(legacy::UNSUPPORTED).copied()).collect();
+    let settings: Vec<_> = settings.map(|name| (name, spellings(name))).collect();
     let warning = |variable: &String| {
-        let upper = variable.to_ascii_uppercase();
-        let (_, meant) =
-            settings.clone().filter_map(|name| Some((typos(&upper, name)?, name))).min()?;
+        let spelt = spellings(variable);
+        let near = settings.iter().filter_map(|(name, it)| Some((typos(&spelt, it)?, *name)));
+        let (_, meant) = near.min()?;
         variables.iter().all(|other| other != meant).then(|| {
             format!(
                 "{} is not a setting, and is ignored: did you mean {meant}?",
@@ -31,11 +34,38 @@ pub fn misspelt_variables(variables: &[String]) -> Vec<String> {
 }
 
 /// Returns the number of typos in a variable, if it is close enough to a setting's name.
-fn typos(variable: &str, name: &str) -> Option<usize> {
-    let abbreviated = |it: &str| it.replace("PASSWORD", "PASS").replace("USERNAME", "USER");
-    let typos = strsim::osa_distance(variable, name)
-        .min(strsim::osa_distance(&abbreviated(variable), &abbreviated(name)));
-    (typos <= TYPOS_MAX.min(name.len() / CHARS_PER_TYPO)).then_some(typos)
+fn typos(variable: &Spellings, name: &Spellings) -> Option<usize> {
+    let limit = TYPOS_MAX.min(name[0].text.len() / CHARS_PER_TYPO);
+    variable.iter().zip(name).filter_map(|(one, other)| one.distance(other, limit)).min()
+}
+
+/// A name in upper case, in full and abbreviated.
+type Spellings = [Spelling; 2];
+
+fn spellings(name: &str) -> Spellings {
+    let full = name.to_ascii_uppercase();
+    let abbreviated = full.replace("PASSWORD", "PASS").replace("USERNAME", "USER");
+    [full, abbreviated].map(|text| {
+        let characters = text.chars().fold(0, |set, it| set | 1 << (u32::from(it) % u64::BITS));
+        Spelling { text, characters }
+    })
+}
+
+struct Spelling {
+    text: String,
+    /// The set of its characters, as bits.
+    characters: u64,
+}
+
+impl Spelling {
+    /// Returns the edit distance, if it is at most `limit`.
+    fn distance(&self, other: &Self, limit: usize) -> Option<usize> {
+        // Every start compares each variable with each setting, so nearly all pairs must be ruled out cheaply. A typo
+        // adds at most one character to the set, and removes at most one.
+        let different = (self.characters ^ other.characters).count_ones() as usize;
+        let distance = (different <= 2 * limit).then(|| osa_distance(&self.text, &other.text));
+        distance.filter(|distance| *distance <= limit)
+    }
 }
 
 #[cfg(test)]
