@@ -75,8 +75,15 @@ impl View {
         let is_queue = !backward && from.iter().skip(2).all(|byte| *byte == 0);
         let head = is_queue.then(|| self.heads.lock().get(&from).cloned()).flatten();
         let first = head.unwrap_or_else(|| from.clone());
-        let entries = (first <= to).then(|| (self.range)(first, to.clone()));
-        Scan { view: self, entries, backward, queue: is_queue.then_some((from, to)) }
+        // A queue is read past `to`, which is often the current time, so that the next look finds its head.
+        let end = match (is_queue, from.split_at_checked(2)) {
+            (true, Some((kind, rest))) => {
+                to.clone().max([kind, &vec![0xff; rest.len()]].concat().into())
+            }
+            _ => to.clone(),
+        };
+        let entries = (first <= to).then(|| (self.range)(first, end.clone()));
+        Scan { view: self, entries, backward, to, queue: is_queue.then_some((from, end)) }
     }
 }
 
@@ -85,6 +92,7 @@ pub(super) struct Scan {
     view: Arc<View>,
     entries: Option<Entries>,
     backward: bool,
+    to: Slice,
     /// The range, until the first entry of a queue has been read.
     queue: Option<(Slice, Slice)>,
 }
@@ -96,12 +104,13 @@ impl Scan {
         let Some(mut entries) = self.entries.take() else { return Ok(None) };
         let entry = if self.backward { entries.next_back() } else { entries.next() };
         let entry = entry.transpose()?.map(|entry| (entry.key.user_key, entry.value));
-        self.entries = entry.is_some().then_some(entries);
         if let Some((start, end)) = self.queue.take() {
             // A copy, because a key shares the memory of its block.
             let head = entry.as_ref().map_or(end, |(key, _)| Slice::from(&key[..]));
             self.view.heads.lock().insert(start, head);
         }
+        let entry = entry.filter(|(key, _)| *key <= self.to);
+        self.entries = entry.is_some().then_some(entries);
         Ok(entry)
     }
 }

@@ -68,7 +68,8 @@ impl RefreshTokens {
             return Err(Rejection::TokenRevoked);
         }
         let presented_end = ctx.now.plus_ms(self.remaining_ms);
-        let end = match machine.family(ctx.records, id) {
+        let known = machine.family(ctx.records, id);
+        let end = match known {
             None => presented_end,
             Some(family) if family.player != self.player => return Err(Rejection::TokenRevoked),
             Some(family) if family.pair.refresh == self.token => family.end.max(presented_end),
@@ -80,7 +81,11 @@ impl RefreshTokens {
                 return Err(Rejection::TokenReused);
             }
         };
-        Ok(machine.next_pair(ctx, id, player, Some(self.token), self.lifetimes, end))
+        let issued = machine.next_pair(ctx, id, player, Some(self.token), self.lifetimes, end);
+        if known.is_none() {
+            machine.evict_logins(ctx.records, self.player);
+        }
+        Ok(issued)
     }
 }
 
@@ -138,7 +143,7 @@ impl CommandHandler for CreateGuestWithTokens {
         ctx: &mut ApplyContext<'_>,
     ) -> Result<Issued, Rejection> {
         let guest = self.guest.apply(machine, ctx)?;
-        Ok(machine.issue(ctx, guest, self.lifetimes))
+        Ok(machine.issue_to_new_player(ctx, guest, self.lifetimes))
     }
 }
 

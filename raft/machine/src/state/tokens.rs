@@ -190,6 +190,18 @@ impl Machine {
         player: Player,
         lifetimes: TokenLifetimes,
     ) -> Issued {
+        let issued = self.issue_to_new_player(ctx, player, lifetimes);
+        self.evict_logins(ctx.records, issued.player.id);
+        issued
+    }
+
+    /// Like [`Self::issue`], but does not look for logins to evict, which reads every table of the records.
+    pub(crate) fn issue_to_new_player(
+        &mut self,
+        ctx: &mut ApplyContext<'_>,
+        player: Player,
+        lifetimes: TokenLifetimes,
+    ) -> Issued {
         let family = TokenId(NanoId::from_entropy(&ctx.derive_bytes(b"token family"))).family();
         let no_earlier_expiry = LogTime::default();
         self.next_pair(ctx, family, player, None, lifetimes, no_earlier_expiry)
@@ -278,6 +290,7 @@ impl Machine {
                 && let Some(family) = self.remove_family(ctx.records, id)
             {
                 self.insert_family(ctx, id, family);
+                self.evict_logins(ctx.records, family.player);
             } else if let Some(&(id, revocation)) = self.tokens.revoked.get_min() {
                 self.put_revocation(ctx, id, revocation);
             } else {
@@ -286,15 +299,21 @@ impl Machine {
         }
     }
 
-    /// Adds a family that does not exist yet, and evicts the least recently refreshed one at the limit.
+    /// Evicts a player's least recently refreshed families above the limit. Call it after adding one of theirs.
+    pub(crate) fn evict_logins(&self, records: &mut dyn Records, player: PlayerId) {
+        if self.stores_logins() {
+            let own = stored::families_of(records, player);
+            for (oldest, _) in own.iter().rev().skip(LOGINS_PER_PLAYER_MAX) {
+                stored::remove_family(records, *oldest);
+            }
+        }
+    }
+
+    /// Adds a family that does not exist yet. Below [`STORED_LOGINS_LEVEL`], the cluster's limit evicts the oldest.
     fn insert_family(&mut self, ctx: &mut ApplyContext<'_>, id: FamilyId, family: TokenFamily) {
         if self.stores_logins() {
             stored::remove_expired(ctx.records, ctx.now, LOGINS_SWEPT_MAX);
             stored::insert_family(ctx.records, id, &family);
-            let own = stored::families_of(ctx.records, family.player);
-            for (oldest, _) in own.iter().rev().skip(LOGINS_PER_PLAYER_MAX) {
-                stored::remove_family(ctx.records, *oldest);
-            }
             return;
         }
         while self.tokens.families.len() >= TOKEN_FAMILIES_MAX
