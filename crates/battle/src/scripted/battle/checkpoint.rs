@@ -17,8 +17,8 @@ use crate::clocks::Clocks;
 /// Minimum CPU time that the rules use between two checkpoints. A rebuild repeats less work than this, because it
 /// computes no views.
 const INTERVAL: Duration = Duration::from_millis(50);
-/// The interval is at least this multiple of the cost of the last `save`, so that saving adds at most 25 %.
-const INTERVAL_PER_SAVE: u32 = 4;
+/// The interval is at least this multiple of the cost of the last `save`, so that saving adds at most 5 %.
+const INTERVAL_PER_SAVE: u32 = 20;
 
 /// All state of a running battle that inputs change.
 #[derive(Serialize, Deserialize)]
