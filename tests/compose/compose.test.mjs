@@ -53,14 +53,15 @@ async function anotherLeads(lost) {
 }
 
 /** A battle that is going on while `deed` is done; both have seen the same, and its end. */
-async function battleOver(deed) {
-  const players = await match(await twoPlayers([stage.url], { resends: true }))
+async function battleOver(deed, options = {}) {
+  const players = await match(await twoPlayers([stage.url], { resends: true, ...options }))
   const fighting = fought(players)
   await Promise.all([fighting, deed()])
   players.forEach(player => player.close())
 }
 
-test('players meet and fight through the balancer', () => battleOver(async () => {}))
+test('players who poll without cookies meet and fight through the balancer', () =>
+  battleOver(async () => {}, { transports: ['polling'], reconnection: false }))
 
 test('the leader is killed in a battle and comes back', () =>
   battleOver(async () => {
