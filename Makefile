@@ -14,6 +14,8 @@ BUILD := cargo build --locked --workspace --features serverv2-battle/failpoints,
 SERVERV2_BIN ?=
 TESTED = $(or $(SERVERV2_BIN),$(SERVER))
 WITH_SERVER = SERVERV2_BIN="$(TESTED)"
+WITH_RELEASE = $(if $(SERVERV2_BIN),,cargo build --locked --release --bin serverv2 &&) \
+	SERVERV2_BIN="$(or $(SERVERV2_BIN),$(TARGET_DIR)/release/serverv2)"
 CHAOS_BIN := $(TARGET_DIR)/debug/chaos
 
 # The beginnings of the names of the suites that `make test` and `make test-all` run; all if empty.
@@ -112,16 +114,20 @@ fuzz: ## Fuzz all parsers in parallel for FOR=60 seconds (or 10m, 1h). AREAS="pe
 abuse: ## 200 battles beside 2,000 hostile sockets; fails if honest players are affected. Set ABUSE to change the load.
 	cargo bench --locked --bench abuse -- $(ABUSE)
 
-bench: ## Compare the server and the rules interpreter with Node; writes target/bench/compare.html. BENCH=once is shorter.
+bench: ## Compare the server and the rules interpreter with Node, or with the build AGAINST=…. BENCH=once is shorter.
 	@bash tests/setup/debian.sh
 	@bash tests/setup/node.sh
+ifdef AGAINST
+	$(WITH_RELEASE) node tests/bench/followers.mjs "$(AGAINST)" $(BENCH)
+else
 	cargo bench --locked --bench compare -- $(BENCH)
+	$(WITH_RELEASE) node tests/bench/scaling.mjs showdown 3
 	cargo bench --locked -p serverv2-rules --bench rounds
+endif
 
-scaling: ## Put the same load on 3, 6 and 12 nodes, and print the busiest node's CPU time. SCALING="showdown 3 12" selects some.
+scaling: ## Measure the CPU time of one more move on 3, 6 and 12 nodes. SCALING="showdown 3 12" selects games and sizes.
 	@bash tests/setup/node.sh
-	$(if $(SERVERV2_BIN),,cargo build --locked --release --bin serverv2)
-	SERVERV2_BIN="$(or $(SERVERV2_BIN),$(TARGET_DIR)/release/serverv2)" node tests/bench/scaling.mjs $(SCALING)
+	$(WITH_RELEASE) node tests/bench/scaling.mjs $(SCALING)
 
 setup: ## Install the programs and packages that the tests need; quick if they are installed.
 	@bash tests/setup/debian.sh

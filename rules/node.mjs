@@ -18,10 +18,16 @@ export function seedOf(battleSeed, input) {
 /** A bundle that is loaded, by its text. */
 export class Runtime {
   #host;
-  #context = vm.createContext({});
+  #context;
   #next = 1;
 
-  constructor(source, name = 'rules.js') {
+  /**
+   * `isIsolated: false` loads it into this process's globals, as a Node server would. That replaces `Date`, `console` and
+   * `Math.random` for the whole process. Otherwise it gets plain globals of its own: contextified ones are much slower.
+   */
+  constructor(source, name = 'rules.js', { isIsolated = true } = {}) {
+    this.#context = isIsolated ? vm.createContext(vm.constants?.DONT_CONTEXTIFY) : undefined;
+    if (!isIsolated) delete globalThis.crypto;
     this.#run(file('globals.js'), 'globals.js');
     const environment = this.#run(file('environment.js'), 'environment.js');
     const contract = this.#run(file('contract.js'), 'contract.js')(environment);
@@ -33,7 +39,7 @@ export class Runtime {
   }
 
   #run(source, filename) {
-    return vm.runInContext(source, this.#context, { filename });
+    return this.#context ? vm.runInContext(source, this.#context, { filename }) : vm.runInThisContext(source, { filename });
   }
 
   /** One call; `request` is as `host.js` reads it. Throws what the rules threw. */

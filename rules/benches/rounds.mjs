@@ -11,7 +11,7 @@ const BATTLES = 24;
 const [example, sets, folder] = process.argv.slice(2);
 const isReady = example === 'harbour';
 const file = isReady ? fileURLToPath(new URL('../../examples/harbour/rules.js', import.meta.url)) : await bundle(example, folder);
-const runtime = new Runtime(await readFile(file, 'utf8'), file);
+const runtime = new Runtime(await readFile(file, 'utf8'), file, { isIsolated: false });
 
 /** A battle whose choices depend on its number alone. */
 class Battle {
@@ -74,4 +74,4 @@ const before = process.cpuUsage();
 const course = await play();
 const { user, system } = process.cpuUsage(before);
 const seconds = (user + system) / 1e6;
-console.log(JSON.stringify({ file, course, seconds, memory: process.resourceUsage().maxRSS * 1024 }));
+process.stdout.write(JSON.stringify({ file, course, seconds, memory: process.resourceUsage().maxRSS * 1024 }));

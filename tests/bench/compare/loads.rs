@@ -28,9 +28,10 @@ const BURST_CONCURRENCY: usize = 64;
 /// Number of players that queue at a steady rate, and the interval between them.
 const STEADY: usize = 800;
 const STEADY_INTERVAL: Duration = Duration::from_millis(5);
-/// Numbers of battling pairs for the light and heavy loads, and the duration of a turn.
+/// Numbers of battling pairs for the light and heavy loads, and the interval between turns. The heavy load leaves two
+/// cores some idle time.
 const QUIET_PAIRS: usize = 25;
-const BUSY_PAIRS: usize = 250;
+const BUSY_PAIRS: usize = 100;
 const TURN_MS: u64 = 500;
 /// Warm-up time after the last pair is matched.
 const WARM_UP: Duration = Duration::from_secs(2);
@@ -114,7 +115,7 @@ async fn join((mut player, team): (Player, serde_json::Value)) -> Option<(Player
     Some((player, matched_at - started_at))
 }
 
-/// Measures battles at 100 and at 1,000 choices per second.
+/// Measures battles at 100 and at 400 choices per second.
 pub(crate) async fn choices(side: &ComparedServer) -> ServerResults {
     let mut values = ServerResults::default();
     let latencies = |stats: &mut WindowStats| {

@@ -58,10 +58,10 @@ impl Row {
             Self::MatchCpu => "CPU time per match, ms",
             Self::QuietMedian => "choice to opponent, 100 choices/s, p50, ms",
             Self::QuietP99 => "choice to opponent, 100 choices/s, p99, ms",
-            Self::BusyMedian => "choice to opponent, 1,000 choices/s, p50, ms",
-            Self::BusyP99 => "choice to opponent, 1,000 choices/s, p99, ms",
-            Self::ChoiceRate => "choices/s actually made at 1,000 choices/s",
-            Self::ChoiceCpu => "CPU time per choice, 1,000 choices/s, ms",
+            Self::BusyMedian => "choice to opponent, 400 choices/s, p50, ms",
+            Self::BusyP99 => "choice to opponent, 400 choices/s, p99, ms",
+            Self::ChoiceRate => "choices/s actually made at 400 choices/s",
+            Self::ChoiceCpu => "CPU time per choice, 400 choices/s, ms",
             Self::ChoiceMessages => "messages to clients per choice",
             Self::ChoiceBytes => "bytes to clients per choice",
             Self::IdleSocketMemory => "memory of an idle socket, KiB",
@@ -163,7 +163,7 @@ impl fmt::Display for Table {
         for side in [OURS, DURABLE] {
             let costs = self.costs(side);
             if !costs.is_empty() {
-                writeln!(f, "\n{side}, per choice at 1,000 choices/s, all processes together:")?;
+                writeln!(f, "\n{side}, per choice at 400 choices/s, all processes together:")?;
             }
             for (name, cost) in costs {
                 writeln!(f, "  {name:44} {cost:8.3}")?;

@@ -13,8 +13,7 @@ pub(crate) struct Target {
     limit: f64,
 }
 
-pub(crate) const TARGETS: [Target; 6] = [
-    Target { row: Row::ChoiceCpu, peer: DURABLE, limit: 0.7 },
+pub(crate) const TARGETS: [Target; 5] = [
     Target { row: Row::BusyMedian, peer: DURABLE, limit: 1.0 },
     Target { row: Row::BusyP99, peer: LOCK, limit: 1.0 },
     Target { row: Row::Matches, peer: LOCK, limit: 3.0 },

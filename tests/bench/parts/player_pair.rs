@@ -19,7 +19,7 @@ const SUBMIT: &str = "submitPlayerSelection";
 /// Pacing of the battles.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct BattlePacing {
-    /// Minimum and maximum think time per turn, in milliseconds.
+    /// Minimum and maximum time between turns, in milliseconds. A late turn does not postpone the following ones.
     pub(crate) think_ms: (u64, u64),
     /// Number of turns after which one player surrenders.
     pub(crate) turns_max: u32,
@@ -44,6 +44,8 @@ impl PairGate {
 pub(crate) struct PlayerPair {
     both: [Player; 2],
     recorder: Arc<Recorder>,
+    /// The scheduled time of the latest turn.
+    due: Option<Instant>,
 }
 
 impl PlayerPair {
@@ -58,7 +60,7 @@ impl PlayerPair {
             Player::connect(nodes[0], &a.0, a.1.as_deref(), recorder),
             Player::connect(nodes[1], &b.0, b.1.as_deref(), recorder),
         );
-        Ok(Self { both: [a?, b?], recorder: recorder.clone() })
+        Ok(Self { both: [a?, b?], recorder: recorder.clone(), due: None })
     }
 
     /// Plays one battle.
@@ -79,7 +81,9 @@ impl PlayerPair {
                 break;
             }
             let (least, most) = pacing.think_ms;
-            tokio::time::sleep(Duration::from_millis(rng.random_range(least..=most))).await;
+            let due = self.due.get_or_insert_with(Instant::now);
+            *due += Duration::from_millis(rng.random_range(least..=most));
+            tokio::time::sleep_until((*due).into()).await;
             turns += 1;
             let mut choices = [self.choice(0, rng).await?, self.choice(1, rng).await?];
             if turns > pacing.turns_max && next == Prompt::Turn {
