@@ -6,7 +6,7 @@ use serverv2_battle::rulesets::dir;
 use serverv2_config::addresses::postgres::passfile;
 use serverv2_config::{file, secret_files};
 use serverv2_machine::limits::{
-    PACK_BYTES_MAX, PACK_PART_BYTES_MAX, PACKS_PER_NODE_MAX, PACKS_STORED_MAX,
+    PACK_BYTES_MAX, PACK_PART_BYTES_MAX, PACKS_PER_NODE_MAX, PACKS_RETAINED_MAX, PACKS_STORED_MAX,
 };
 use serverv2_rules::BUNDLE_BYTES_MAX;
 
@@ -34,6 +34,8 @@ pub(super) fn rows() -> Vec<LimitRow> {
         ("One part of scripted rules in the Raft log", bytes(PACK_PART_BYTES_MAX), "all parts but the last are full", "no node creates a larger one"),
         ("Packs stored by a cluster", count(PACKS_STORED_MAX), "the current one and the previous one",
             "the oldest that no battle uses is evicted; `PACKS_FULL` if there is none"),
+        ("Further packs stored for deferred reports", count(PACKS_RETAINED_MAX), "the versions of the last week",
+            "the reports of newer packs are recorded during the battle"),
         ("Packs loaded by a node", count(PACKS_PER_NODE_MAX), "1 to 3", "the node is rejected"),
     ]
 }

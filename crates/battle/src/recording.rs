@@ -1,13 +1,13 @@
 //! Records a battle for its report: all messages and the final state, with nothing hidden.
 //!
-//! The coordinator records a scripted battle as it is played, because a replay would cost as much CPU time as the
-//! battle. The report is only rendered by a replay if there is no such recording, for example after a failover.
+//! The report of a scripted battle is normally deferred: the battle is replayed only if someone reads it. If the report
+//! is needed at once, the coordinator records the battle as it is played, which costs less than a replay.
 
 use std::collections::VecDeque;
 use std::sync::{Arc, Weak};
 
 use parking_lot::Mutex;
-use serverv2_machine::{Digest, RoomId};
+use serverv2_machine::{Digest, Machine, PackRef, Records, RoomId};
 
 use super::engine::Viewer;
 use super::replica::Replica;
@@ -81,6 +81,7 @@ impl Recorder {
 /// Queue of finished recordings from the battle workers to the renderer, oldest first.
 #[derive(Default)]
 pub struct Recordings {
+    defers_reports: bool,
     finished: Mutex<VecDeque<(RoomId, Digest, Recording)>>,
     /// The rooms that are being recorded, with their recorders' buffers.
     running: Mutex<Vec<(RoomId, WeakBuffer)>>,
@@ -89,6 +90,16 @@ pub struct Recordings {
 type WeakBuffer = Weak<Mutex<Vec<u8>>>;
 
 impl Recordings {
+    /// `defers_reports` is the value of the setting `DEFER_BATTLE_REPORTS`.
+    pub fn new(defers_reports: bool) -> Self {
+        Self { defers_reports, ..Self::default() }
+    }
+
+    /// Returns whether the report of a battle with this pack would be deferred now, and so needs no recording.
+    pub fn defers(&self, machine: &Machine, records: &dyn Records, pack: &PackRef) -> bool {
+        self.defers_reports && machine.can_defer_report(records, pack)
+    }
+
     /// Notes that a room is being recorded, for as long as its recorder exists.
     pub fn track(&self, room: RoomId, recorder: &Recorder) {
         let mut running = self.running.lock();

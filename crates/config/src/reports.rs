@@ -7,6 +7,8 @@ use std::time::Duration;
 pub struct ReportSettings {
     /// Whether reports are recorded and their routes are served.
     pub enabled: bool,
+    /// Whether the report of a scripted battle is rendered only when it is first read.
+    pub defer: bool,
     /// How long reports are retained.
     pub retention_period: Duration,
     /// Age at which an open report is closed if its battle is no longer running.

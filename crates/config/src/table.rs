@@ -320,6 +320,10 @@ const CORE: &[Setting] = &[
         SettingKind::Switch { store: |s, v| s.reports.enabled = v },
         "Whether battle reports and player statistics are recorded, and /api/v1/battles, /players and /statistics \
          are served. Use the same value on all nodes; the leader's value decides."),
+    row("DEFER_BATTLE_REPORTS", "defer-battle-reports", REPORTS, Always("true"),
+        SettingKind::Switch { store: |s, v| s.reports.defer = v },
+        "Whether the messages of a scripted battle's report are produced by a replay when it is first read. If false, \
+         or with DATABASE_URL, they are recorded during the battle, which costs less if most reports are read."),
     row("BATTLE_REPORT_RETENTION", "battle-report-retention", REPORTS, Always("7d"),
         text(LIFETIME, |s, v| Lifetime::parse(v).map(|v| s.reports.retention_period = Duration::from_millis(v.ms))),
         "How long a battle report is retained, from the start of the battle. Player statistics are kept."),

@@ -2,9 +2,9 @@
 //! reports, and serving queries.
 //!
 //! The state machine has already decided whether a battle has a report and recorded its outcome
-//! (`raft/machine/src/reports.rs`). This module does the rest: `renderer.rs` attaches the messages, `sweeper.rs`
-//! deletes old reports, `queries.rs` defines the queries, `embedded.rs` implements them, and `names.rs` finds players
-//! by part of their name.
+//! (`raft/machine/src/reports.rs`). This module does the rest: `renderer.rs` attaches the messages, or leaves
+//! that to `deferred.rs`. `sweeper.rs` deletes old reports, `queries.rs` defines the queries, `embedded.rs` implements
+//! them, and `names.rs` finds players by part of their name.
 //!
 //! If players are stored in a database, reports are written, swept and read there instead (`postgres.rs`). `opener.rs`
 //! inserts a row when a battle starts, and the renderer writes its outcome.
@@ -12,6 +12,7 @@
 //! Player ratings, which change when a battle ends, are queried through `ratings.rs`. They are available even if
 //! reports are disabled.
 
+mod deferred;
 mod embedded;
 mod names;
 mod opener;
@@ -108,13 +109,14 @@ impl LocalReports {
         cluster: &Cluster,
         engines: &Engines,
         database: Option<Arc<Database>>,
+        defers_reports: bool,
     ) -> std::io::Result<Arc<Self>> {
         let database =
             database.map(|database| Arc::new(PostgresReports::new(cluster.clone(), database)));
         // Reports that do not fit in the channel are found by polling.
         let (render_queue, render_requests) = sync_channel(PENDING_REPORTS_MAX as usize);
         let counters = Arc::<ReportCounters>::default();
-        let recordings = Arc::<Recordings>::default();
+        let recordings = Arc::new(Recordings::new(defers_reports));
         renderer::start(
             cluster,
             engines,
@@ -124,8 +126,11 @@ impl LocalReports {
             database.clone(),
         )?;
         let names = Arc::new(LocalNames::new(cluster.clone()));
-        let embedded =
-            || embedded::EmbeddedReports { cluster: cluster.clone(), names: names.clone() };
+        let embedded = || embedded::EmbeddedReports {
+            cluster: cluster.clone(),
+            names: names.clone(),
+            deferred: deferred::DeferredReports::new(cluster, engines, &counters),
+        };
         let store: Arc<dyn Reports> = match &database {
             Some(database) => database.clone(),
             None => Arc::new(embedded()),
@@ -184,7 +189,7 @@ impl LocalReports {
             }
             // If the queue is full, the report is found by polling.
             ReportMessages::Pending => drop(self.render_queue.try_send(room)),
-            ReportMessages::None | ReportMessages::Stored(_) => {}
+            ReportMessages::None | ReportMessages::Stored(_) | ReportMessages::Deferred => {}
         }
     }
 

@@ -37,6 +37,7 @@
 //! | 9 | 0.3.0 | a choice in a scripted battle can be the value of a form ([`FORMS_LEVEL`]) |
 //! | 10 | 0.4.0 | logins and revocations are in the records, and refresh tokens are numbered ([`STORED_LOGINS_LEVEL`]) |
 //! | 10 | 0.4.0 | a spectator who disconnects just after the end gets the result on reconnecting ([`MISSED_END_LEVEL`]) |
+//! | 10 | 0.4.0 | [`Rendered::Deferred`](crate::Rendered::Deferred): a report is rendered when it is first read ([`DEFERRED_REPORTS_LEVEL`]) |
 //!
 //! A new command declares its level next to its struct (the compiler enforces this), as does an existing command that
 //! gains a new value. Below that level the proposal is rejected, and the proposer must do without the feature. Guard a
@@ -97,3 +98,6 @@ pub(crate) const STORED_LOGINS_LEVEL: u32 = 10;
 
 /// From this level on, a disconnect keeps a spectator of an ended battle for as long as its room exists.
 pub(crate) const MISSED_END_LEVEL: u32 = 10;
+
+/// From this level on, the report of a scripted battle can be deferred, and its pack is retained.
+pub(crate) const DEFERRED_REPORTS_LEVEL: u32 = 10;

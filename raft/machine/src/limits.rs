@@ -101,9 +101,11 @@ pub const NODES_MAX: usize = 64;
 pub const PACKS_PER_NODE_MAX: usize = 16;
 /// Maximum length in bytes of the engine name in a pack reference. A node that announces a longer one is rejected.
 pub const PACK_ENGINE_LEN_MAX: usize = 64;
-/// Maximum number of stored packs, including incomplete ones. Another one evicts an unused pack or is rejected
-/// (`PACKS_FULL`).
+/// Maximum number of stored packs, including incomplete ones but not those retained for reports. Another one evicts an
+/// unused pack or is rejected (`PACKS_FULL`).
 pub const PACKS_STORED_MAX: usize = 16;
+/// Maximum number of packs that are retained for deferred reports. The reports of further packs are rendered at once.
+pub const PACKS_RETAINED_MAX: usize = 128;
 /// Maximum size of a stored pack as uploaded. The part that exceeds it is rejected.
 pub const PACK_BYTES_MAX: usize = 8 * 1024 * 1024;
 /// Maximum size of one part of a pack. A larger one is rejected.

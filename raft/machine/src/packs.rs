@@ -14,7 +14,7 @@ use crate::clock::LogTime;
 use crate::codec;
 use crate::input::PackRef;
 use crate::limits::{PACK_PART_BYTES_MAX, RECORD_BYTES_MAX};
-use crate::records::{KeyKind, Order, Records};
+use crate::records::{Counter, KeyKind, Order, Records, counter_key, number, read_number};
 
 /// Format version of a pack's row.
 const ROW_FORMAT: u8 = 1;
@@ -102,6 +102,14 @@ impl<'a> PacksView<'a> {
         rows
     }
 
+    /// Returns whether a deferred report may still need this pack. Reports are deleted oldest first, so only the newest
+    /// one matters.
+    pub(crate) fn is_retained(self, row: &PackRow) -> bool {
+        let read = |key: &[u8]| self.0.get(key).map(|value| read_number(&value));
+        read(&report_key(row))
+            .is_some_and(|newest| newest >= read(&counter_key(Counter::FirstReport)).unwrap_or(0))
+    }
+
     /// Returns whether this part of a pack is stored with exactly these bytes.
     pub(crate) fn has_part(self, row: &PackRow, part: u16, bytes: &[u8]) -> bool {
         let chunks = bytes.chunks(RECORD_BYTES_MAX).map(Some).chain([None]);
@@ -137,7 +145,17 @@ impl PacksWriter<'_> {
         self.0.set(row_key(&row.pack), Some(codec::encode(ROW_FORMAT, &row).into()));
     }
 
+    /// Retains a pack for as long as this report exists.
+    pub(crate) fn retain(&mut self, row: &PackRow, report: u64) {
+        if self.0.get(&report_key(row)).is_none_or(|newest| read_number(&newest) < report) {
+            self.0.set(report_key(row), Some(number(report)));
+        }
+    }
+
     pub(crate) fn remove(&mut self, row: &PackRow) {
+        if self.0.get(&report_key(row)).is_some() {
+            self.0.set(report_key(row), None);
+        }
         let (from, to) = KeyKind::PACK_CHUNK.span(&[&row.number.to_be_bytes()]);
         let chunks: Vec<_> =
             self.0.range(&from, &to, Order::Ascending).map(|(key, _)| key).collect();
@@ -151,6 +169,10 @@ impl PacksWriter<'_> {
 fn row_key(pack: &PackRef) -> Vec<u8> {
     let hash = Sha256::new().chain_update(pack.digest.0).chain_update(pack.engine.as_bytes());
     KeyKind::PACK.key(&[&hash.finalize()])
+}
+
+fn report_key(row: &PackRow) -> Vec<u8> {
+    KeyKind::PACK_REPORT.key(&[&row.number.to_be_bytes()])
 }
 
 fn chunk_key(row: &PackRow, part: u16, at: usize) -> Vec<u8> {

@@ -61,7 +61,11 @@ impl KeyKind {
     pub(crate) const OPEN_REPORT: Self = Self::new(b'o', NUMBER_KEY);
     /// Reports whose messages have yet to be rendered, by number.
     pub(crate) const PENDING_REPORT: Self = Self::new(b'q', NUMBER_KEY);
-    /// The set-up and inputs of a pending report, as a blob.
+    /// Reports whose messages are rendered when they are first read, by number.
+    pub(crate) const DEFERRED_REPORT: Self = Self::new(b'Q', NUMBER_KEY);
+    /// The number of a stored pack's newest deferred report, by the pack's number.
+    pub(crate) const PACK_REPORT: Self = Self::new(b'K', NUMBER_KEY);
+    /// The set-up and inputs of a pending or deferred report, as a blob.
     pub(crate) const PENDING_CHUNK: Self = Self::new(b'w', BLOB_KEY);
     /// Stored packs, by the hash of their reference.
     pub(crate) const PACK: Self = Self::new(b'k', PACK_KEY);
@@ -110,14 +114,16 @@ impl KeyKind {
     pub(crate) const LOGIN_END: Self = Self::new(b'D', NUMBER_KEY + FAMILY_ID_LEN);
 
     /// All kinds, ordered by their first byte.
-    pub(crate) const ALL: [Self; 35] = [
+    pub(crate) const ALL: [Self; 37] = [
         Self::LOGIN_END,
         Self::ERASED,
         Self::LOGIN,
         Self::PROTECTED_GUEST,
+        Self::PACK_REPORT,
         Self::LAST_VISIT,
         Self::PLAYER_LOGIN,
         Self::PENDING_ERASURE,
+        Self::DEFERRED_REPORT,
         Self::REVOCATION,
         Self::SCRUBBED,
         Self::EXPIRING_GUEST,

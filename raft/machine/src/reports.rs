@@ -6,6 +6,9 @@
 //! until a node replays the battle and stores the messages ([`StoreReport`](crate::StoreReport)); the first result
 //! wins. If the backlog is full, the report gets no messages, and all nodes are notified.
 //!
+//! Replaying a scripted battle is expensive, and few reports are read. Such a report can be *deferred*: it leaves the
+//! backlog, and keeps its set-up, inputs and pack until it is first read or deleted.
+//!
 //! Reports are numbered consecutively in Raft log order, both globally and per player, and only the oldest are ever
 //! deleted. Any page of any list therefore takes a few reads by key. Aggregates are maintained as counters. A player's
 //! statistics remain when their reports are deleted.

@@ -139,6 +139,10 @@ pub(super) const TESTED_BY: &[(&str, &str)] = &[
     ("Scripted rules, compressed", "pack_size_is_limited"),
     ("One part of scripted rules in the Raft log", "pack_size_is_limited"),
     ("Packs stored by a cluster", "pack_over_limit_evicts_oldest_unused_pack"),
+    (
+        "Further packs stored for deferred reports",
+        "deferred_reports_retain_their_packs_up_to_the_limit",
+    ),
     ("Packs loaded by a node", "nodes_and_packs_are_bounded"),
     (
         "Unauthenticated peer connections",

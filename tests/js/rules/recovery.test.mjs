@@ -4,7 +4,7 @@ import assert from 'node:assert/strict'
 import { after, afterEach, before, test } from 'node:test'
 
 import { closeAll, Guest, twoPlayers } from '../player.mjs'
-import { Node, PATIENT, startCluster, UNLIMITED, writeFiles, writePack } from '../server.mjs'
+import { Node, PATIENT, startCluster, startServer, UNLIMITED, writeFiles, writePack } from '../server.mjs'
 import { until } from '../wait.mjs'
 
 const TURNS = 24
@@ -26,10 +26,11 @@ const RULES = `export default {
   load: saved => saved,
 }`
 
+const soloPack = () => writeFiles({ 'rulesets/cup.toml': 'id = "cup"\n[settings]\nstake = 7\n' }, writePack('solo', RULES))
+
 let cluster
 before(async () => {
-  const pack = writeFiles({ 'rulesets/cup.toml': 'id = "cup"\n[settings]\nstake = 7\n' }, writePack('solo', RULES))
-  cluster = await startCluster({ ...PATIENT, ...UNLIMITED, PACKS_DIR: pack, DISCONNECT_GRACE_PERIOD_TTL: '1' })
+  cluster = await startCluster({ ...PATIENT, ...UNLIMITED, PACKS_DIR: soloPack(), DISCONNECT_GRACE_PERIOD_TTL: '1' })
 })
 afterEach(closeAll)
 after(() => cluster?.stop())
@@ -59,8 +60,29 @@ function report(node, room) {
   })
 }
 
-test('a battle is reported from its recording, with the reason that the rules gave', async () => {
-  const [node] = cluster.nodes
+test('a report is rendered when it is first read, also after its rules have been replaced', async t => {
+  const pack = soloPack()
+  const { node, stop } = await startServer({ ...PATIENT, ...UNLIMITED, PACKS_DIR: pack })
+  t.after(stop)
+  const [ann] = await battle(node, { work: 0 }, TURNS)
+  await ann.choose('stop')
+  await until('the deferred report', async () => /reports_total\S*"stored"\S* 1/.test(await node.metrics()))
+  await node.kill()
+  writeFiles({ 'rules.js': RULES.replace('WENT', 'MOVED') }, pack)
+  await node.start()
+  await node.cli('cluster', 'activate-pack', 'solo')
+  const before = await calls(node)
+  const [first, second] = await Promise.all([report(node, ann.room), report(node, ann.room)])
+  assert.equal(first.battle_messages.filter(it => it.type === 'WENT' && it.data.stake === 7).length, TURNS + 1)
+  assert.deepEqual([first.final_state.viewer, first.metadata.battleMessages, second], ['report', undefined, first])
+  const replayed = await calls(node)
+  assert.ok(replayed - before > TURNS, 'the battle is replayed')
+  assert.deepEqual([await report(node, ann.room), await calls(node)], [first, replayed])
+})
+
+test('a report that is not deferred comes from a recording, with the reason that the rules gave', async t => {
+  const { node, stop } = await startServer({ ...PATIENT, ...UNLIMITED, PACKS_DIR: soloPack(), DEFER_BATTLE_REPORTS: 'false' })
+  t.after(stop)
   const [ann] = await battle(node, { work: 0 }, TURNS)
   const played = await calls(node)
   await ann.choose('stop')

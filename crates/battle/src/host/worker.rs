@@ -6,7 +6,7 @@ use std::sync::mpsc::Sender;
 use std::time::Instant;
 
 use serverv2_machine::{
-    BattleSetup, Command, Digest, NodeId, NumberedInput, RoomId, Seat, WallTime,
+    BattleSetup, Command, Digest, Machine, NodeId, NumberedInput, Records, RoomId, Seat, WallTime,
 };
 use serverv2_raft::Cluster;
 use tracing::{debug, error, info, warn};
@@ -177,9 +177,13 @@ impl Worker {
         match build(&self.engines, id, setup, self.rule_set(id).as_ref(), None) {
             Ok(replica) => {
                 let mut room = HostedRoom::new(replica, coordinator);
+                let is_needed = |machine: &Machine, records: &dyn Records| {
+                    machine.reports_enabled()
+                        && !self.recordings.defers(machine, records, &setup.pack)
+                };
                 if setup.pack.is_scripted()
                     && coordinator == self.cluster.node()
-                    && self.cluster.read(|machine, _| machine.reports_enabled()).value
+                    && self.cluster.read(is_needed).value
                 {
                     let recorder = Recorder::start(&mut room.replica, 0, LIVE_BYTES_MAX);
                     self.recordings.track(id, &recorder);

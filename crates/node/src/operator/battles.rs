@@ -76,7 +76,7 @@ pub(super) async fn details(app: &App, id: &str) -> Result<BattleDetails, Operat
     let report = found.ok_or_else(|| {
         OperatorError::not_found("BATTLE_UNKNOWN", format!("there is no report for battle {id}"))
     })?;
-    let (report, body) = app.reports.store.with_body(report).await?;
+    let (report, body) = app.reports.store.with_body(report, None).await?;
     let empty = |text: &str| RawValue::from_string(text.to_owned()).unwrap_or_default();
     let (messages, state) = match body {
         Some(body) => (body.messages, body.final_state),

@@ -158,6 +158,9 @@ impl IntoResponse for ReportRouteError {
     }
 }
 
+/// Time that a page may spend rendering deferred reports. Those that remain are listed as pending.
+const PAGE_RENDER_TIMEOUT: std::time::Duration = std::time::Duration::from_secs(3);
+
 /// List battles with their messages, newest first.
 ///
 /// The response can be large, because each record contains all messages of its battle.
@@ -176,12 +179,13 @@ async fn battles(State(app): State<Arc<App>>, uri: Uri) -> Result<Response, Repo
     let Pagination { limit, offset } = QueryParams::from_uri(&uri).page()?;
     let page = reports(&app).page(offset, limit).await.map_err(|error| storage_error(&error))?;
     let end = Paged::<()>::json_suffix(page.total, limit, offset);
+    let deadline = tokio::time::Instant::now() + PAGE_RENDER_TIMEOUT;
     let records = iter(page.rows).enumerate().then(move |(index, report)| {
         let app = app.clone();
         async move {
             // Load the report's body: its messages and final state. The response has already started, so an error
             // here aborts it.
-            let (report, body) = reports(&app).with_body(report).await?;
+            let (report, body) = reports(&app).with_body(report, Some(deadline)).await?;
             let mut text = if index == 0 { Vec::new() } else { vec![b','] };
             // Serialising strings and numbers into memory cannot fail.
             let _ = serde_json::to_writer(&mut text, &BattleRecord::new(&report, body.as_ref()));
@@ -224,7 +228,7 @@ async fn battle(
         route_error(StatusCode::NOT_FOUND, "Battle record not found", text)
     })?;
     let (report, body) =
-        reports(&app).with_body(report).await.map_err(|error| storage_error(&error))?;
+        reports(&app).with_body(report, None).await.map_err(|error| storage_error(&error))?;
     Ok(json(StatusCode::OK, &BattleRecord::new(&report, body.as_ref())))
 }
 

@@ -123,7 +123,7 @@ pub async fn start(
     let expiry_ms = settings.auth.guest_expiry_ms;
     tokio::spawn(accounts::expiry::run(cluster.clone(), opened.database.clone(), expiry_ms));
     let accounts = opened.accounts;
-    let reports = LocalReports::start(&cluster, &engines, opened.database)
+    let reports = LocalReports::start(&cluster, &engines, opened.database, settings.reports.defer)
         .map_err(ServerStartError::Workers)?;
     if settings.redis.session_tokens {
         tracing::warn!(

@@ -9,8 +9,9 @@ use serverv2_machine::{
     PlayerId, PlayerStats, ReportId, ReportMessages, ReportRow, ReportStatistics, ReportsView,
 };
 use serverv2_raft::{Cluster, log_limited};
-use tokio::time::{Instant, sleep};
+use tokio::time::{Instant, sleep, timeout_at};
 
+use super::deferred::DeferredReports;
 use super::queries::{RENDER_POLL, RENDER_TIMEOUT};
 use super::rendering::{self, ReportBody};
 use super::{
@@ -23,6 +24,7 @@ pub(super) struct EmbeddedReports {
     pub(super) cluster: Cluster,
     /// Index for searching players by name.
     pub(super) names: Arc<LocalNames>,
+    pub(super) deferred: DeferredReports,
 }
 
 impl EmbeddedReports {
@@ -50,16 +52,6 @@ impl EmbeddedReports {
     fn report(&self, row: &ReportRow) -> Report {
         let details = self.cluster.read(|_, records| ReportsView::new(records).details(row.id()));
         Report::from_row(row, &details.value)
-    }
-
-    fn body(&self, id: &str) -> Option<ReportBody> {
-        let id = ReportId::parse(id)?;
-        let packed = self.cluster.read(|_, records| ReportsView::new(records).messages(id)).value?;
-        let body = rendering::unpack(&packed);
-        if body.is_none() {
-            log_limited!(error, id; report.id = %id, "cannot decode a stored report");
-        }
-        body
     }
 
     fn player_page(&self, player: &str, offset: u64, limit: usize) -> Page<PlayerReport> {
@@ -105,9 +97,31 @@ impl Reports for EmbeddedReports {
         })
     }
 
-    fn with_body(&self, report: Report) -> StoreFuture<'_, (Report, Option<ReportBody>)> {
+    fn with_body(
+        &self,
+        mut report: Report,
+        deadline: Option<Instant>,
+    ) -> StoreFuture<'_, (Report, Option<ReportBody>)> {
         Box::pin(async move {
-            let body = self.body(&report.id);
+            let Some(id) = ReportId::parse(&report.id) else { return Ok((report, None)) };
+            let packed = match deadline {
+                Some(deadline) => timeout_at(deadline, self.deferred.messages(id)).await,
+                None => Ok(self.deferred.messages(id).await),
+            };
+            let body = match packed.unwrap_or(Err(ReportMessages::Pending)) {
+                Ok(packed) => rendering::unpack(&packed).or_else(|| {
+                    log_limited!(error, id; report.id = %id, "cannot decode a stored report");
+                    None
+                }),
+                Err(ReportMessages::None) => None,
+                Err(status) => {
+                    if let ReportMetadata::Embedded { without_messages, .. } = &mut report.metadata
+                    {
+                        *without_messages = Some(status.to_string());
+                    }
+                    None
+                }
+            };
             Ok((report, body))
         })
     }

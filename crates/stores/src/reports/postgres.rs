@@ -147,7 +147,11 @@ impl Reports for PostgresReports {
         })
     }
 
-    fn with_body(&self, report: Report) -> StoreFuture<'_, (Report, Option<ReportBody>)> {
+    fn with_body(
+        &self,
+        report: Report,
+        _: Option<Instant>,
+    ) -> StoreFuture<'_, (Report, Option<ReportBody>)> {
         Box::pin(async move {
             let found =
                 self.read(|_| read::find_with_body(&self.database.pool, &report.id)).await?;

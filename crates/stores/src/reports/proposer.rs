@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use parking_lot::Mutex;
-use serverv2_machine::{Blob, Command, MissingReason, Rendered, RoomId, StoreReport};
+use serverv2_machine::{Command, Rendered, RoomId, StoreReport};
 use serverv2_raft::{Cluster, ProposeError};
 use tokio::runtime::Handle;
 use tokio::sync::Semaphore;
@@ -45,15 +45,8 @@ impl ReportProposer {
     }
 
     /// Proposes a report in the background. Blocks until there is capacity for it, but not until it is committed.
-    pub(super) fn spawn_store(
-        &self,
-        room: RoomId,
-        rendered: Result<Vec<u8>, MissingReason>,
-    ) -> Result<(), NodeStopped> {
-        let (rendered, missing) = match rendered {
-            Ok(bytes) => (Rendered::Messages(Blob(bytes.into())), None),
-            Err(reason) => (Rendered::Nothing(reason), Some(reason)),
-        };
+    pub(super) fn spawn_store(&self, room: RoomId, rendered: Rendered) -> Result<(), NodeStopped> {
+        let missing = if let Rendered::Nothing(reason) = rendered { Some(reason) } else { None };
         let bytes = match &rendered {
             Rendered::Messages(bytes) => bytes.0.len().clamp(BYTES_MIN, BYTES_MAX),
             _ => BYTES_MIN,
@@ -93,7 +86,11 @@ impl ReportProposer {
 }
 
 /// Proposes a report and returns whether it was accepted.
-async fn store(cluster: &Cluster, room: RoomId, rendered: Rendered) -> Result<bool, NodeStopped> {
+pub(super) async fn store(
+    cluster: &Cluster,
+    room: RoomId,
+    rendered: Rendered,
+) -> Result<bool, NodeStopped> {
     let store = Command::StoreReport(StoreReport { room, rendered });
     match cluster.submit(cluster.next_request(), store, None).await {
         Ok(reply) => match reply.outcome {

@@ -10,6 +10,7 @@ use serverv2_machine::{
     EndReason, Outcome, PlayerId, PlayerStats, RULES_FAILED, ReportDetails, ReportMessages,
     ReportResult, ReportRow, ReportStatistics, Seat, WallTime,
 };
+use tokio::time::Instant;
 
 use super::rendering::ReportBody;
 use crate::accounts::StoreFuture;
@@ -28,8 +29,13 @@ pub trait Reports: Send + Sync {
     fn find<'a>(&'a self, id: &'a str) -> StoreFuture<'a, Option<Report>>;
 
     /// Returns a report with its messages and final state, if it has any. If the report has changed since it was found,
-    /// returns the newer version.
-    fn with_body(&self, report: Report) -> StoreFuture<'_, (Report, Option<ReportBody>)>;
+    /// returns the newer version. A deferred report is rendered now, and counts as pending if that is not done by the
+    /// deadline.
+    fn with_body(
+        &self,
+        report: Report,
+        deadline: Option<Instant>,
+    ) -> StoreFuture<'_, (Report, Option<ReportBody>)>;
 
     /// Returns a page of a player's reports, newest first.
     fn page_of<'a>(
@@ -194,7 +200,9 @@ impl Report {
                     ReportMessages::Pending | ReportMessages::Missing(_) => {
                         Some(row.messages.to_string())
                     }
-                    ReportMessages::None | ReportMessages::Stored(_) => None,
+                    ReportMessages::None | ReportMessages::Stored(_) | ReportMessages::Deferred => {
+                        None
+                    }
                 },
             },
         }

@@ -3,7 +3,7 @@
 //! A battle's coordinator renders it. If the coordinator is dead or has not done so within [`COORDINATOR_TIMEOUT_MS`],
 //! another node does ([`substitute`]). Both may render it, because only the first result is stored. Only a few reports
 //! are proposed at a time, and only one if it is large, so that they do not delay turns. A failure is stored as such
-//! and not retried.
+//! and not retried. A scripted battle without a recording is deferred instead, if that is possible (`deferred.rs`).
 //!
 //! If players are stored in a database, the node that rendered a battle writes the report there and then removes it
 //! from the state machine. Both steps may happen twice; the database counts a battle only once. A report that the
@@ -18,12 +18,12 @@ use std::time::{Duration, Instant};
 use serverv2_battle::engines::Engines;
 use serverv2_battle::recording::Recordings;
 use serverv2_machine::{
-    MissingReason, NodeId, PendingReport, Rendered, ReportDetails, ReportId, ReportMessages,
+    Blob, MissingReason, NodeId, PendingReport, Rendered, ReportDetails, ReportId, ReportMessages,
     ReportRow, ReportsView, RoomId, SPREAD_LEVEL,
 };
 use serverv2_raft::{Cluster, ProposeError};
 use tokio::runtime::Handle;
-use tracing::{debug, warn};
+use tracing::debug;
 
 use super::ReportCounters;
 use super::postgres::{PostgresReports, ReportWrite};
@@ -193,38 +193,36 @@ impl Renderer {
         if is_rejected || self.proposer.is_in_flight(room) || self.recordings.is_running(room) {
             return Ok(());
         }
-        let found = self.cluster.read(|_, records| {
+        let found = self.cluster.read(|machine, records| {
             let view = ReportsView::new(records);
             let pending = view.pending_of(room)?;
             let row = view.find(ReportId::for_room(room))?;
-            Some((
-                view.pending_battle(&pending),
-                pending,
-                row,
-                view.details(ReportId::for_room(room)),
-            ))
+            let battle = view.pending_battle(&pending);
+            let defers = battle
+                .as_ref()
+                .is_some_and(|(setup, _)| self.recordings.defers(machine, records, &setup.pack));
+            Some((battle, defers, pending, row, view.details(ReportId::for_room(room))))
         });
-        let Some((battle, pending, row, details)) = found.value else { return Ok(()) };
+        let Some((battle, defers, pending, row, details)) = found.value else { return Ok(()) };
+        let recorded = self.recordings.take(room, pending.digest);
+        if defers && recorded.is_none() {
+            return self.proposer.spawn_store(room, Rendered::Deferred);
+        }
         let rendered = battle.map(|(setup, inputs)| {
             let rule_set = details.rule_set.clone();
             let battle = ReplaySource { room, setup: Arc::new(setup), rule_set, inputs };
-            let recorded = self.recordings.take(room, pending.digest);
-            match render(&self.engines, &battle, pending.digest, recorded) {
-                Ok(bytes) => {
-                    debug!(room.id = %room, bytes = bytes.len(), "rendered a battle");
-                    Ok(bytes)
-                }
-                Err(error) => {
-                    warn!(room.id = %room, %error, "failed to render a battle; its report will have no messages");
-                    Err(error.missing_reason())
-                }
-            }
+            render(&self.engines, &battle, pending.digest, recorded)
+                .inspect(|bytes| debug!(room.id = %room, bytes = bytes.len(), "rendered a battle"))
+                .map_err(|error| error.log(room))
         });
         if let Some(database) = self.database.clone() {
             return self.write(&database, (&row, &details), rendered);
         }
         match rendered {
-            Some(rendered) => self.proposer.spawn_store(room, rendered),
+            Some(Ok(bytes)) => {
+                self.proposer.spawn_store(room, Rendered::Messages(Blob(bytes.into())))
+            }
+            Some(Err(reason)) => self.proposer.spawn_store(room, Rendered::Nothing(reason)),
             None => Ok(()),
         }
     }

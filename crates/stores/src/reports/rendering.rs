@@ -17,6 +17,7 @@ use serverv2_battle::replica::Replica;
 use serverv2_machine::limits::REPORT_BYTES_MAX;
 use serverv2_machine::{BattleSetup, Digest, MissingReason, NumberedInput, RoomId, RuleSetId};
 use tokio::sync::Semaphore;
+use tracing::warn;
 
 /// Format version. It is followed by the length of the messages, then the deflated messages and final state.
 const FORMAT: u8 = 1;
@@ -44,8 +45,9 @@ pub enum RenderError {
 }
 
 impl RenderError {
-    /// Returns the reason to store in the report.
-    pub(super) fn missing_reason(&self) -> MissingReason {
+    /// Logs this error, and returns the reason to store in the report.
+    pub(super) fn log(&self, room: RoomId) -> MissingReason {
+        warn!(room.id = %room, error = %self, "failed to render a battle; its report will have no messages");
         if *self == Self::TooLarge { MissingReason::TooLarge } else { MissingReason::ReplayFailed }
     }
 }
@@ -241,7 +243,7 @@ mod tests {
         let mut broken = setup;
         broken.players[0].team = "no team".into();
         assert_eq!(
-            attempt(&pending, &broken, &inputs).missing_reason(),
+            attempt(&pending, &broken, &inputs).log(pending.room),
             MissingReason::ReplayFailed
         );
     }

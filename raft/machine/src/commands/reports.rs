@@ -10,11 +10,13 @@ use super::CommandHandler;
 use crate::applied::{Done, Rejection, Swept};
 use crate::clock::WallTime;
 use crate::ids::RoomId;
+use crate::levels::DEFERRED_REPORTS_LEVEL;
 use crate::limits::{REPORT_BYTES_MAX, REPORTS_SWEPT_MAX};
+use crate::packs::{PacksView, PacksWriter};
 use crate::records::{Counter, KeyKind, Order, read_number};
 use crate::reports::{
     DeleteOutcome, MissingReason, ReportId, ReportMessages, ReportReader as _, ReportResult,
-    ReportRow, ReportsWriter,
+    ReportRow, ReportsView, ReportsWriter,
 };
 use crate::state::{ApplyContext, Machine};
 
@@ -57,6 +59,10 @@ impl CommandHandler for StoreReport {
     const LEVEL: u32 = 1;
     const IS_LARGE: bool = true;
 
+    fn required_level(&self) -> u32 {
+        if self.rendered == Rendered::Deferred { DEFERRED_REPORTS_LEVEL } else { Self::LEVEL }
+    }
+
     fn apply(&self, machine: &mut Machine, ctx: &mut ApplyContext<'_>) -> Result<Done, Rejection> {
         let report = ctx.records.report_number(ReportId::for_room(self.room));
         let report = report.ok_or(Rejection::ReportUnknown)?;
@@ -71,12 +77,15 @@ impl CommandHandler for StoreReport {
             }
             return Ok(Done);
         }
-        if row.messages != ReportMessages::Pending {
+        if self.rendered == Rendered::Deferred {
+            return defer(machine, ctx, report, row);
+        }
+        if !matches!(row.messages, ReportMessages::Pending | ReportMessages::Deferred) {
             // Another proposal has already stored it.
             return Ok(Done);
         }
         let mut writer = ReportsWriter(ctx.records);
-        writer.remove_pending(report);
+        writer.remove_messages(report, &row);
         let messages = match &self.rendered {
             Rendered::Messages(blob) if blob.0.len() <= REPORT_BYTES_MAX => {
                 ReportMessages::Stored(writer.put_blob(KeyKind::REPORT_CHUNK, report, &blob.0))
@@ -84,11 +93,32 @@ impl CommandHandler for StoreReport {
             Rendered::Messages(_) => ReportMessages::Missing(MissingReason::TooLarge),
             Rendered::Nothing(reason) => ReportMessages::Missing(*reason),
             // Handled above.
-            Rendered::InDatabase => return Ok(Done),
+            Rendered::InDatabase | Rendered::Deferred => return Ok(Done),
         };
         writer.put(report, &ReportRow { messages, ..row });
         Ok(Done)
     }
+}
+
+fn defer(
+    machine: &Machine,
+    ctx: &mut ApplyContext<'_>,
+    report: u64,
+    row: ReportRow,
+) -> Result<Done, Rejection> {
+    let view = ReportsView::new(ctx.records);
+    let Some((setup, _)) = view.pending_of(row.room).and_then(|it| view.pending_battle(&it)) else {
+        // Another proposal has already stored or deferred it.
+        return Ok(Done);
+    };
+    let pack = PacksView::new(ctx.records).row(&setup.pack);
+    let pack = pack.filter(|_| machine.can_defer_report(ctx.records, &setup.pack));
+    let pack = pack.ok_or(Rejection::PacksFull)?;
+    PacksWriter(ctx.records).retain(&pack, report);
+    let mut writer = ReportsWriter(ctx.records);
+    writer.defer(report);
+    writer.put(report, &ReportRow { messages: ReportMessages::Deferred, ..row });
+    Ok(Done)
 }
 
 impl fmt::Display for StoreReport {
@@ -99,6 +129,7 @@ impl fmt::Display for StoreReport {
             }
             Rendered::Nothing(reason) => write!(f, "store-report {} nothing: {reason}", self.room),
             Rendered::InDatabase => write!(f, "store-report {} elsewhere", self.room),
+            Rendered::Deferred => write!(f, "store-report {} deferred", self.room),
         }
     }
 }
@@ -114,6 +145,8 @@ pub enum Rendered {
     /// The whole report is in the external database, so the local copy can be deleted. This is the only valid variant
     /// if an external database is used, and is rejected otherwise.
     InDatabase,
+    /// The report is rendered when it is first read. Rejected unless [`Machine::can_defer_report`].
+    Deferred,
 }
 
 /// Opaque bytes, serialised as a byte string.

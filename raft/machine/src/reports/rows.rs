@@ -153,6 +153,8 @@ pub enum ReportMessages {
     Stored(u32),
     /// The messages are permanently missing.
     Missing(MissingReason),
+    /// The messages are rendered when they are first read.
+    Deferred,
 }
 
 impl fmt::Display for ReportMessages {
@@ -160,6 +162,7 @@ impl fmt::Display for ReportMessages {
         match self {
             Self::None => f.write_str("none"),
             Self::Pending => f.write_str("pending"),
+            Self::Deferred => f.write_str("deferred"),
             Self::Stored(bytes) => write!(f, "{bytes} bytes"),
             Self::Missing(reason) => write!(f, "missing: {reason}"),
         }

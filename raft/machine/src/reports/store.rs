@@ -243,8 +243,14 @@ impl ReportsWriter<'_> {
         DeleteOutcome::Deleted
     }
 
-    fn remove_messages(&mut self, report: u64, row: &ReportRow) {
+    /// Removes a report's messages, or the data from which they would be rendered.
+    pub(crate) fn remove_messages(&mut self, report: u64, row: &ReportRow) {
         match row.messages {
+            ReportMessages::Deferred => {
+                if let Some(deferred) = self.take(KeyKind::DEFERRED_REPORT, report) {
+                    self.remove_blob(KeyKind::PENDING_CHUNK, report, deferred.bytes);
+                }
+            }
             ReportMessages::Pending => self.remove_pending(report),
             ReportMessages::Stored(bytes) => self.remove_blob(KeyKind::REPORT_CHUNK, report, bytes),
             ReportMessages::None | ReportMessages::Missing(_) => {}
@@ -330,14 +336,30 @@ impl ReportsWriter<'_> {
         Ok(())
     }
 
-    pub(crate) fn remove_pending(&mut self, report: u64) {
-        let pending_key = key(KeyKind::PENDING_REPORT, report);
-        let Some(value) = self.0.get(&pending_key) else { return };
-        let pending: PendingReport = self.records().decode_row(&value);
-        self.remove_blob(KeyKind::PENDING_CHUNK, report, pending.bytes);
-        self.0.set(pending_key, None);
+    fn remove_pending(&mut self, report: u64) {
+        if let Some(pending) = self.take_from_backlog(report) {
+            self.remove_blob(KeyKind::PENDING_CHUNK, report, pending.bytes);
+        }
+    }
+
+    /// Takes a pending report out of the backlog, and keeps its set-up and inputs.
+    pub(crate) fn defer(&mut self, report: u64) {
+        if let Some(pending) = self.take_from_backlog(report) {
+            self.encode(key(KeyKind::DEFERRED_REPORT, report), &pending);
+        }
+    }
+
+    fn take_from_backlog(&mut self, report: u64) -> Option<PendingReport> {
+        let pending = self.take(KeyKind::PENDING_REPORT, report)?;
         self.count(Counter::PendingReports, -1);
         self.count(Counter::PendingBytes, -i64::from(pending.bytes));
+        Some(pending)
+    }
+
+    fn take(&mut self, kind: KeyKind, report: u64) -> Option<PendingReport> {
+        let value = self.0.get(&key(kind, report))?;
+        self.0.set(key(kind, report), None);
+        Some(self.records().decode_row(&value))
     }
 
     /// Stores a blob and returns its size in bytes.

@@ -165,13 +165,20 @@ impl<'a> ReportsView<'a> {
 
     /// Returns this room's pending report, if any.
     pub fn pending_of(self, room: RoomId) -> Option<PendingReport> {
-        let number = self.0.report_number(ReportId::for_room(room))?;
-        let (from, to) = KeyKind::PENDING_REPORT.span(&[&number.to_be_bytes()]);
-        let (_, value) = self.0.range(&from, &to, Order::Ascending).next()?;
+        self.unrendered(KeyKind::PENDING_REPORT, ReportId::for_room(room))
+    }
+
+    /// Returns a report if it is deferred.
+    pub fn deferred(self, id: ReportId) -> Option<PendingReport> {
+        self.unrendered(KeyKind::DEFERRED_REPORT, id)
+    }
+
+    fn unrendered(self, kind: KeyKind, id: ReportId) -> Option<PendingReport> {
+        let value = self.0.get(&kind.key(&[&self.0.report_number(id)?.to_be_bytes()]))?;
         Some(self.0.decode_row(&value))
     }
 
-    /// Returns the set-up and inputs of a pending report.
+    /// Returns the set-up and inputs of a pending or deferred report.
     pub fn pending_battle(
         self,
         pending: &PendingReport,

@@ -6,8 +6,8 @@ use std::collections::BTreeSet;
 use super::{ApplyContext, Machine};
 use crate::applied::Rejection;
 use crate::input::PackRef;
-use crate::levels::PACKS_LEVEL;
-use crate::limits::PACKS_STORED_MAX;
+use crate::levels::{DEFERRED_REPORTS_LEVEL, PACKS_LEVEL};
+use crate::limits::{PACKS_RETAINED_MAX, PACKS_STORED_MAX};
 use crate::packs::{PackRow, PacksView, PacksWriter};
 use crate::records::Records;
 use crate::reports::ReportsView;
@@ -24,23 +24,37 @@ impl Machine {
         active.filter(|pack| !self.stores_pack(pack) || PacksView::new(records).is_complete(pack))
     }
 
+    /// Returns whether the report of a battle with this pack can be deferred, which retains the pack.
+    pub fn can_defer_report(&self, records: &dyn Records, pack: &PackRef) -> bool {
+        let view = PacksView::new(records);
+        let retained = || view.rows().iter().filter(|row| view.is_retained(row)).count();
+        self.level >= DEFERRED_REPORTS_LEVEL
+            && !self.uses_external_database()
+            && view.row(pack).is_some_and(|row| {
+                row.is_complete() && (view.is_retained(&row) || retained() < PACKS_RETAINED_MAX)
+            })
+    }
+
     /// Makes room for one more pack by evicting an incomplete pack, or else the oldest unused one. No complete pack is
     /// evicted while reports are pending, because they need a replay and their packs are not tracked here.
     pub(crate) fn evict_pack_if_full(&self, ctx: &mut ApplyContext<'_>) -> Result<(), Rejection> {
-        let rows = PacksView::new(ctx.records).rows();
+        let view = PacksView::new(ctx.records);
+        let mut rows = view.rows();
+        rows.retain(|row| !view.is_retained(row));
         if rows.len() < PACKS_STORED_MAX {
             return Ok(());
         }
         let inactive = |row: &&PackRow| self.nodes.active_pack.as_ref() != Some(&row.pack);
-        let unfinished = rows.iter().filter(inactive).find(|row| !row.is_complete());
-        let unused = || {
-            let (_, to_render) = ReportsView::new(ctx.records).pending_count();
-            let in_use: BTreeSet<_> = self.rooms.iter().map(|(_, room)| &room.setup.pack).collect();
-            let unused = rows.iter().filter(inactive).find(|row| !in_use.contains(&row.pack));
-            unused.filter(|_| to_render == 0)
-        };
-        let evicted = unfinished.or_else(unused).ok_or(Rejection::PacksFull)?;
-        PacksWriter(ctx.records).remove(evicted);
-        Ok(())
+        let unfinished = rows.iter().filter(inactive).filter(|row| !row.is_complete());
+        let (_, to_render) = ReportsView::new(ctx.records).pending_count();
+        let in_use: BTreeSet<_> = self.rooms.iter().map(|(_, room)| &room.setup.pack).collect();
+        let is_unused =
+            |row: &&PackRow| to_render == 0 && row.is_complete() && !in_use.contains(&row.pack);
+        let unused = rows.iter().filter(inactive).filter(is_unused);
+        // Packs whose reports have been deleted can exceed the limit. Evicting two at a time gets back below it.
+        let count = if rows.len() > PACKS_STORED_MAX { 2 } else { 1 };
+        let evicted: Vec<_> = unfinished.chain(unused).take(count).collect();
+        evicted.iter().for_each(|row| PacksWriter(ctx.records).remove(row));
+        if evicted.is_empty() { Err(Rejection::PacksFull) } else { Ok(()) }
     }
 }

@@ -11,16 +11,17 @@ use std::sync::Arc;
 use serverv2_machine::limits::{
     CODE_RESEND_MS, CODE_TTL_MS, CODE_WINDOW_MS, CODE_WINDOWS_MAX, CODES_MAX, ENDED_ROOM_LINGER_MS,
     FAILURE_BYTES_MAX, INPUTS_MAX, NODES_MAX, PACK_BYTES_MAX, PACK_PART_BYTES_MAX, PACK_PARTS_MAX,
-    PACKS_PER_NODE_MAX, PACKS_STORED_MAX, PENDING_REPORTS_MAX, REPLIES_PER_NODE_MAX, ROOMS_MAX,
-    SESSIONS_PER_PLAYER_MAX, TICKETS_MAX,
+    PACKS_PER_NODE_MAX, PACKS_RETAINED_MAX, PACKS_STORED_MAX, PENDING_REPORTS_MAX,
+    REPLIES_PER_NODE_MAX, ROOMS_MAX, SESSIONS_PER_PLAYER_MAX, TICKETS_MAX,
 };
 use serverv2_machine::{
     ActivatePack, AppendInput, Applied, Blob, Clocks, CodeHash, CodeLimits, Command, CreateCode,
-    CreatePlayer, DedupFloor, Digest, Effect, EndBattle, EndReason, Entry, FailBattle, Incarnation,
-    Input, JoinQueue, LATEST_LEVEL, LogTime, Machine, MemoryRecords, MissingReason, NodeId, NodeUp,
-    OpenSession, Outcome, PackRef, PacksView, PlayerId, Proposal, Purpose, RaiseLevel, Rejection,
-    Rendered, ReportId, ReportMessages, ReportsView, RequestId, RoomId, Seat, SessionKey,
-    SetReports, Snapshot, StorePack, StoreReport, Tick, TickBattle, WallTime,
+    CreatePlayer, DedupFloor, Digest, Effect, EndBattle, EndReason, Entry, ExpireReports,
+    FailBattle, Incarnation, Input, JoinQueue, LATEST_LEVEL, LogTime, Machine, MemoryRecords,
+    MissingReason, NodeId, NodeUp, OpenSession, Outcome, PackRef, PacksView, PlayerId, Proposal,
+    Purpose, RaiseLevel, Rejection, Rendered, ReportId, ReportMessages, ReportsView, RequestId,
+    RoomId, Seat, SessionKey, SetReports, Snapshot, StorePack, StoreReport, Tick, TickBattle,
+    WallTime,
 };
 
 /// A state machine whose deduplication floor advances with each request, as it does for a well-behaved node.
@@ -360,6 +361,36 @@ fn pack_over_limit_evicts_oldest_unused_pack() {
     let left = stored(&world);
     assert_eq!((left.len(), left[1], left[14], left[15]), (PACKS_STORED_MAX, 5, 18, 20));
     world.assert_rejected(part(19, 1, 2), &Rejection::InputInvalid);
+}
+
+#[test]
+fn deferred_reports_retain_their_packs_up_to_the_limit() {
+    let mut world = Fixture::new();
+    world.ok(RaiseLevel { level: LATEST_LEVEL });
+    world.ok(SetReports { enabled: true });
+    let keys = world.connect(SESSIONS_PER_PLAYER_MAX + 1);
+    for number in 0..=PACKS_RETAINED_MAX {
+        world.now += ENDED_ROOM_LINGER_MS;
+        world.ok(part(number, 0, 1));
+        world.ok(ActivatePack { pack: scripted_pack(number) });
+        world.ok(join(&keys[0]));
+        let room = opened(&world.ok(join(&keys[SESSIONS_PER_PLAYER_MAX]))).remove(0);
+        let outcome = Outcome { winner: Some(Seat::A), reason: EndReason::Rules };
+        world.ok(EndBattle { room, after: 0, outcome, digest: Digest([3; 32]) });
+        let defer = StoreReport { room, rendered: Rendered::Deferred };
+        if number < PACKS_RETAINED_MAX {
+            world.ok(defer);
+        } else {
+            world.assert_rejected(defer, &Rejection::PacksFull);
+            world.ok(StoreReport { room, rendered: Rendered::Messages(Blob([1].into())) });
+        }
+    }
+    assert_eq!(stored(&world), Vec::from_iter(0..=PACKS_RETAINED_MAX));
+
+    // Once their reports are deleted, each new pack evicts two.
+    world.ok(ExpireReports { before: WallTime(u64::MAX), older_than_ms: 0, at_most: 20 });
+    world.ok(part(200, 0, 1));
+    assert_eq!(stored(&world)[..2], [2, 3]);
 }
 
 #[test]

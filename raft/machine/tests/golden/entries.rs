@@ -203,6 +203,14 @@ pub(crate) fn entries() -> Vec<(&'static str, Entry)> {
     entries
 }
 
+/// Returns the entries for the variants of commands added in feature level 10.
+pub(crate) fn entries_of_level_10() -> Vec<(&'static str, Entry)> {
+    let room: RoomId = "room-________________".parse().unwrap();
+    let command = StoreReport { room, rendered: Rendered::Deferred }.into();
+    let proposals = vec![proposal(1000, None, command)];
+    vec![("store-report-deferred", Entry { floors: Vec::new(), proposals })]
+}
+
 /// Returns the entries for commands added in feature level 4.
 pub(crate) fn entries_of_level_4() -> Vec<(&'static str, Entry)> {
     let room: RoomId = "room-________________".parse().unwrap();

@@ -31,7 +31,7 @@ mod scripted;
 
 use bans::{entries_of_level_6, state_with_bans};
 use checks::{entries_with_checks, state_with_held_ticket};
-use entries::{entries, entries_of_level_4};
+use entries::{entries, entries_of_level_4, entries_of_level_10};
 use matchmaking::{entries_of_level_5, state_with_matchmaking};
 use presence::{entries_of_level_8, state_with_absent_spectator};
 use scripted::{entries_of_level_7, state_with_checkpoint};
@@ -61,7 +61,7 @@ fn released_commands_decode_to_equal_values() {
 }
 
 /// Each later feature level has its own file, so that older files never change.
-fn files() -> [(&'static str, Vec<(&'static str, Entry)>); 7] {
+fn files() -> [(&'static str, Vec<(&'static str, Entry)>); 8] {
     [
         ("entries-1.txt", entries()),
         ("entries-1-level-4.txt", entries_of_level_4()),
@@ -70,6 +70,7 @@ fn files() -> [(&'static str, Vec<(&'static str, Entry)>); 7] {
         ("entries-1-level-7.txt", entries_of_level_7()),
         ("entries-1-level-7-checks.txt", entries_with_checks()),
         ("entries-1-level-8.txt", entries_of_level_8()),
+        ("entries-1-level-10.txt", entries_of_level_10()),
     ]
 }
 

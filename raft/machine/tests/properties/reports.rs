@@ -39,6 +39,7 @@ pub(crate) fn command(step: ReportStep, room: impl FnOnce(usize) -> RoomId) -> C
         ReportStep::Set { enabled } => SetReports { enabled }.into(),
         ReportStep::Store { room: choice, bytes } => {
             let rendered = match bytes {
+                Some(0..20) => Rendered::Deferred,
                 Some(bytes) => Rendered::Messages(Blob(vec![7; bytes].into())),
                 None => Rendered::Nothing(MissingReason::ReplayFailed),
             };
@@ -126,7 +127,10 @@ fn recount(records: &MemoryRecords) -> Result<(), TestCaseError> {
     prop_assert!(waiting <= PENDING_REPORTS_MAX && bytes <= PENDING_BYTES_MAX);
     let pending_rows = rows.iter().rev().filter(|row| row.messages == ReportMessages::Pending);
     prop_assert!(pending_rows.map(|row| row.room).eq(pending.iter().map(|it| it.room)));
-    for report in &pending {
+    let deferred: Vec<_> = rows.iter().filter_map(|row| view.deferred(row.id())).collect();
+    let deferred_rows = rows.iter().filter(|row| row.messages == ReportMessages::Deferred);
+    prop_assert!(deferred_rows.map(|row| row.room).eq(deferred.iter().map(|it| it.room)));
+    for report in pending.iter().chain(&deferred) {
         prop_assert!(
             view.pending_battle(report).is_some(),
             "a pending report has no set-up and inputs"
@@ -164,6 +168,8 @@ fn recount(records: &MemoryRecords) -> Result<(), TestCaseError> {
     prop_assert_eq!(count(b'a'), stored.sum::<usize>());
     let failed = rows.iter().filter(|row| view.failure(row.id()).is_some());
     prop_assert_eq!(count(b'f'), failed.count());
-    prop_assert!(count(b'w') >= pending.len() && (waiting > 0 || count(b'w') == 0));
+    prop_assert_eq!(count(b'Q'), deferred.len());
+    let unrendered = pending.len() + deferred.len();
+    prop_assert!(count(b'w') >= unrendered && (unrendered > 0 || count(b'w') == 0));
     Ok(())
 }

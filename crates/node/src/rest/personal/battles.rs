@@ -65,7 +65,7 @@ impl BattleExport {
             }
             let comma = if self.sent.is_empty() { "\n" } else { ",\n" };
             self.sent.insert(report.id.clone());
-            let (report, body) = self.app.reports.store.with_body(report).await?;
+            let (report, body) = self.app.reports.store.with_body(report, None).await?;
             let battle = own_battle(report, body.map(|body| body.messages));
             let text = serde_json::to_string(&battle).map_err(|_| StoreError::Failed)?;
             return Ok(Some(Bytes::from(format!("{comma}{text}"))));
