@@ -1,7 +1,8 @@
 // Elements made by functions, and a page that is changed into a new picture of itself.
 //
 // Views build what they want to show anew each time. `show` then changes the page only where it differs, so that focus,
-// scrolling and selected text stay. Whatever is given as a child becomes text or an element, never markup.
+// scrolling and typed text stay. An element that a view keeps and shows again is left as it is. Whatever is given as a
+// child becomes text or an element, never markup.
 
 /** @typedef {Node | string | number | null | undefined | false | Child[]} Child */
 /** @typedef {Record<string, string | number | boolean | null | undefined | ((event: any) => void)>} Attributes */
@@ -9,6 +10,16 @@
 const SVG = 'http://www.w3.org/2000/svg'
 /** The handlers of an element by their names, so that they can pass to another one. @type {WeakMap<Node, Record<string, unknown>>} */
 const handlers = new WeakMap()
+/** The elements that `h` and `svg` have made. @type {WeakSet<Node>} */
+const made = new WeakSet()
+/** The elements that have been shown, and for a field the value that it was last drawn with. @type {WeakMap<Node, Value>} */
+const drawn = new WeakMap()
+/** The nodes that a view has shown more than once. They belong to it, and are never changed. @type {WeakSet<Node>} */
+const kept = new WeakSet()
+/** While a view draws: the node of the page that each placeholder stands for. @type {Map<ChildNode, Node> | undefined} */
+let placeholders
+
+/** @typedef {string | boolean | undefined} Value */
 
 /**
  * `h('p', { class: 'soft' }, 'text')`. An attribute that is null, undefined or false is left out; `key` tells siblings apart.
@@ -45,7 +56,15 @@ function fill(element, attributes, children) {
     else if (name === 'key') element.dataset.key = String(value)
     else element.setAttribute(name, value === true && !name.startsWith('aria-') ? '' : String(value))
   }
-  append(element, children)
+  for (const node of nodesOf(children)) {
+    if (!placeholders || !node.isConnected) element.appendChild(node)
+    else {
+      // Moving it here would take its focus and its scroll position.
+      kept.add(node)
+      placeholders.set(element.appendChild(document.createComment('')), node)
+    }
+  }
+  made.add(element)
   return element
 }
 
@@ -56,13 +75,12 @@ function handle(element, wanted) {
   handlers.set(element, wanted)
 }
 
-/** @param {Node} parent @param {Child[]} children */
-function append(parent, children) {
-  for (const child of children) {
-    if (child === null || child === undefined || child === false) continue
-    if (Array.isArray(child)) append(parent, child)
-    else parent.appendChild(child instanceof Node ? child : document.createTextNode(String(child)))
-  }
+/** @param {Child} child @returns {Node[]} */
+function nodesOf(child) {
+  if (child === null || child === undefined || child === false) return []
+  if (Array.isArray(child)) return child.flatMap(nodesOf)
+  if (child instanceof DocumentFragment) return [...child.childNodes]
+  return [child instanceof Node ? child : document.createTextNode(String(child))]
 }
 
 /**
@@ -71,40 +89,64 @@ function append(parent, children) {
  * @param {Child[]} children
  */
 export function show(place, ...children) {
-  const wanted = document.createDocumentFragment()
-  append(wanted, children)
-  const focused = document.activeElement
-  changeChildren(place, wanted)
+  render(place, () => children)
+}
+
+/**
+ * Like `show`, for a view that may put an element of the page into a new one.
+ * @param {Element} place
+ * @param {() => Child} draw
+ */
+export function render(place, draw) {
+  const [focused, outer] = [document.activeElement, placeholders]
+  const own = (placeholders = new Map())
+  try {
+    changeChildren(place, nodesOf(draw()))
+  } finally {
+    placeholders = outer
+    for (const [placeholder, node] of own) placeholder.replaceWith(node)
+  }
   // An element that was moved has lost the focus.
   if (focused instanceof HTMLElement && focused !== document.activeElement && focused.isConnected) {
     focused.focus({ preventScroll: true })
   }
 }
 
-/** @param {Node | null | undefined} node */
-const keyOf = node => (node instanceof HTMLElement || node instanceof SVGElement ? node.dataset.key : undefined)
+/** Only a node of the same kind can be changed into another. @param {Node} node */
+function kindOf(node) {
+  if (!(node instanceof Element)) return node.nodeName
+  return JSON.stringify([node.nodeName, made.has(node), node.getAttribute('data-key'), node.getAttribute('name')])
+}
 
-/** @param {Node} old @param {Node} wanted */
-function changeChildren(old, wanted) {
-  /** @type {Map<string | undefined, ChildNode> | undefined} */
-  let keyed
-  let at = old.firstChild
-  for (const next of [...wanted.childNodes]) {
-    const key = keyOf(next)
-    if (key !== undefined) keyed ??= new Map([...old.childNodes].map(child => [keyOf(child), child]))
-    const same = key === undefined ? at : keyed?.get(key)
-    if (!same || keyOf(same) !== key || same.nodeName !== next.nodeName) {
-      old.insertBefore(next, at)
-      continue
-    }
-    if (same === at) at = at.nextSibling
-    else old.insertBefore(same, at)
-    change(same, next)
+/** @param {Node} parent @param {Node[]} children */
+function changeChildren(parent, children) {
+  const wanted = children.map(child => {
+    const node = placeholders?.get(/** @type {ChildNode} */ (child)) ?? child
+    placeholders?.delete(/** @type {ChildNode} */ (child))
+    if (drawn.has(node) || node.parentNode === parent) kept.add(node)
+    return node
+  })
+  /** The children that can be changed, by kind and last first. @type {Map<string, Node[]>} */
+  const spare = new Map()
+  for (const child of [...parent.childNodes].reverse()) {
+    // A canvas has its picture in itself.
+    if (kept.has(child) || child instanceof HTMLCanvasElement) continue
+    const kind = kindOf(child)
+    if (!spare.get(kind)?.push(child)) spare.set(kind, [child])
   }
-  while (at) {
-    const rest = at.nextSibling
-    old.removeChild(at)
-    at = rest
+  const shown = wanted.map(node => (kept.has(node) ? node : (spare.get(kindOf(node))?.pop() ?? node)))
+  const staying = new Set(shown)
+  for (const child of [...parent.childNodes]) if (!staying.has(child)) child.remove()
+
+  let next = parent.firstChild
+  for (const [at, node] of shown.entries()) {
+    const isInPlace = node === next || (node.parentNode === parent && node.contains(document.activeElement))
+    if (isInPlace) next = node.nextSibling
+    else parent.insertBefore(node, next)
+    if (node !== wanted[at]) change(node, wanted[at])
+    else if (node instanceof Element && !drawn.has(node)) {
+      for (const element of [node, ...node.querySelectorAll('*')]) drawn.set(element, valueIn(element))
+    }
   }
 }
 
@@ -114,6 +156,7 @@ function change(old, wanted) {
     if (old.nodeValue !== wanted.nodeValue) old.nodeValue = wanted.nodeValue
     return
   }
+  const [entered, value] = [valueIn(old), valueIn(wanted)]
   for (const { name } of [...old.attributes]) {
     // Whether details are open is the reader's business.
     if (!wanted.hasAttribute(name) && name !== 'open') old.removeAttribute(name)
@@ -122,5 +165,41 @@ function change(old, wanted) {
     if (old.getAttribute(name) !== value) old.setAttribute(name, value)
   }
   if (handlers.has(old) || handlers.has(wanted)) handle(old, handlers.get(wanted) ?? {})
-  changeChildren(old, wanted)
+  changeChildren(old, [...wanted.childNodes])
+  if (value !== undefined) changeValue(/** @type {HTMLInputElement} */ (old), entered, value)
+}
+
+/** Returns what a field shows now; undefined for any other element. @param {Element} element @returns {Value} */
+function valueIn(element) {
+  if (!element.matches('input:not([type=file]), textarea, select:not([multiple])')) return undefined
+  const { type, checked, value } = /** @type {HTMLInputElement} */ (element)
+  return type === 'checkbox' || type === 'radio' ? checked : value
+}
+
+/**
+ * A field shows a value that differs from its last drawing, unless the user is typing in it. Otherwise it keeps its own.
+ * @param {HTMLInputElement} field
+ * @param {Value} entered
+ * @param {string | boolean} value
+ */
+function changeValue(field, entered, value) {
+  const before = drawn.get(field)
+  drawn.set(field, value)
+  const isTyping = field === document.activeElement && entered !== before && field.matches(':read-write')
+  if (value === before || isTyping || valueIn(field) === value) return
+  if (typeof value === 'boolean') field.checked = value
+  else field.value = value
+}
+
+/**
+ * Ignores the second click of a double click wherever it could answer a question that the first one has raised.
+ * @param {(target: Element) => boolean} isAnswer
+ */
+export function ignoreDoubleClicks(isAnswer) {
+  const listener = (/** @type {MouseEvent} */ event) => {
+    if (event.detail !== 2 || !isAnswer(/** @type {Element} */ (event.target))) return
+    event.preventDefault()
+    event.stopImmediatePropagation()
+  }
+  addEventListener('click', listener, true)
 }

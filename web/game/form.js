@@ -1,7 +1,7 @@
 // Fields for a choice that is not listed, made from the schema of its form.
 
 import { h } from '../dom.js'
-import { isObject, label, same } from './json.js'
+import { hasOwn, isObject, label, same } from './json.js'
 
 /** @import { Child } from '../dom.js' */
 /** @import { Json } from './json.js' */
@@ -28,7 +28,7 @@ import { isObject, label, same } from './json.js'
  * @property {string[]} [required]
  */
 /** @typedef {{send: string, add: string, remove: string}} FormWords */
-/** What has been entered. `edition` counts the changes that move fields. @typedef {{value: any, edition: number}} Draft */
+/** What has been entered. `edition` counts the changes that move fields. @typedef {{value: any, edition: number, schema: Schema}} Draft */
 
 /** @type {FormWords} */
 const ENGLISH = { send: 'Send', add: 'Add', remove: 'Remove' }
@@ -46,7 +46,7 @@ const picks = schema => (schema.uniqueItems ? schema.items?.enum : undefined)
 
 /** The value with which a field starts; undefined if it starts empty. @param {Schema} schema @returns {any} */
 function initial(schema) {
-  if (schema.default !== undefined) return structuredClone(schema.default)
+  if (schema.default !== undefined) return JSON.parse(JSON.stringify(schema.default))
   if (schema.const !== undefined) return schema.const
   if (schema.enum) return schema.enum[0]
   if (schema.type === 'array') return Array.from({ length: picks(schema) ? 0 : (schema.minItems ?? 0) }, () => initial(schema.items ?? {}))
@@ -54,7 +54,19 @@ function initial(schema) {
   return schema.type === 'boolean' ? false : schema.type === 'string' ? '' : undefined
 }
 
-/** The forms of one player. What is entered survives redrawing, and a refusal. */
+/** What stays the same in a form while its limits, options and texts follow the game. @param {Schema} schema @returns {unknown} */
+const shapeOf = ({ type, const: constant, enum: options, items, properties = {}, required }) => [type, constant, Boolean(options), items && shapeOf(items), Object.entries(properties).map(([name, part]) => [name, shapeOf(part)]), required]
+
+/** Returns an entered value without the options that are no longer offered. @param {Schema} schema @param {any} value @returns {any} */
+function fitted(schema, value) {
+  const isAmong = (/** @type {Json[]} */ options, /** @type {Json} */ item) => options.some(option => same(option, item))
+  if (schema.enum) return value === undefined || isAmong(schema.enum, value) ? value : initial(schema)
+  const options = picks(schema)
+  if (Array.isArray(value)) return options ? value.filter(item => isAmong(options, item)) : value.map(item => fitted(schema.items ?? {}, item))
+  return isObject(value) ? Object.fromEntries(Object.entries(value).map(([name, part]) => [name, fitted(schema.properties?.[name] ?? {}, part)])) : value
+}
+
+/** The forms of one player. What is entered survives redrawing, a refusal, and a change of the form's limits. */
 export class Forms {
   /** @type {Map<string, Draft>} */
   #drafts = new Map()
@@ -74,9 +86,13 @@ export class Forms {
 
   /** @param {Schema[]} schemas @param {(value: Json) => void} send @param {FormWords} [words] */
   draw(schemas, send, words = ENGLISH) {
-    return schemas.map(schema => {
-      const key = JSON.stringify(schema)
-      const draft = this.#drafts.get(key) ?? { value: initial(schema), edition: 0 }
+    const shapes = schemas.map(schema => JSON.stringify(shapeOf(schema)))
+    return schemas.map((schema, at) => {
+      const alike = schemas.filter((_, other) => shapes[other] === shapes[at])
+      const key = alike.length === 1 ? shapes[at] : `${shapes[at]} ${alike.indexOf(schema)} of ${alike.length}`
+      const draft = this.#drafts.get(key) ?? { value: initial(schema), edition: 0, schema }
+      const isUntouched = JSON.stringify(draft.value) === JSON.stringify(initial(draft.schema))
+      if (JSON.stringify(schema) !== JSON.stringify(draft.schema)) Object.assign(draft, { schema, value: isUntouched ? initial(schema) : fitted(schema, draft.value) })
       this.#drafts.set(key, draft)
       const moved = () => {
         draft.edition += 1
@@ -134,7 +150,7 @@ function field(schema, name, value, set, context) {
   if (value === undefined) return group(action(words.add, () => set(initial(schema))))
   const omit = !isRequired && action(words.remove, () => set(undefined))
   if (schema.type === 'object') {
-    const own = (/** @type {string} */ key) => (Object.hasOwn(value, key) ? value[key] : undefined)
+    const own = (/** @type {string} */ key) => (hasOwn(value, key) ? value[key] : undefined)
     return group(Object.entries(schema.properties ?? {}).map(([key, part]) => field(part, key, own(key), next => (value[key] = next), { ...context, isRequired: schema.required?.includes(key) ?? false })), omit)
   }
   /** @type {any[]} */

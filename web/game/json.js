@@ -15,6 +15,9 @@ export const isTree = value => typeof value === 'object' && value !== null
 /** @param {Json | undefined} value @returns {value is {[key: string]: Json}} */
 export const isObject = value => isTree(value) && !Array.isArray(value)
 
+/** `Object.hasOwn`, which Safari lacks before 15.4. @param {object} value @param {string} key */
+export const hasOwn = (value, key) => Object.getOwnPropertyDescriptor(value, key) !== undefined
+
 /** A text, number or the like. Texts have quotes only where they could be taken for something else. @param {Json} value */
 export function word(value) {
   if (typeof value !== 'string') return String(value)
@@ -50,7 +53,7 @@ export function same(one, other) {
   const keys = Object.keys(one)
   if (keys.length !== Object.keys(other).length) return false
   const [a, b] = /** @type {{[key: string]: Json}[]} */ ([one, other])
-  return keys.every(key => Object.hasOwn(b, key) && same(a[key], b[key]))
+  return keys.every(key => hasOwn(b, key) && same(a[key], b[key]))
 }
 
 /** How many single values there are in it; counting ends at `most`. @param {Json} value @param {number} most @returns {number} */

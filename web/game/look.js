@@ -64,6 +64,7 @@ export class Look {
     this.#channel.port1.onmessage = ({ data }) => {
       if (data?.type === 'choose') choose(JSON.parse(String(data.json)))
       else if (data?.type === 'height') frame.style.height = `${Math.min(Number(data.height), HEIGHT_MAX)}px`
+      else if (data?.type === 'open' && /^https?:\/\//i.test(data.link)) open(data.link, '_blank', 'noopener,noreferrer')
       else if (data?.type === 'error') report(text(data.error))
       else if (data?.type === 'about') {
         this.about = { title: text(data.title, 60), about: text(data.about), cover: text(data.cover, code.length * 8), teams: teams.map((_, at) => text(data.teams?.[at], 120)), offersChoices: data.offersChoices !== false }
@@ -71,6 +72,7 @@ export class Look {
       }
     }
     const start = async () => {
+      frame.addEventListener('load', () => report('The look has left its frame.'))
       try {
         runtime ??= Promise.all(['../look/inside.js', '../dom.js', '../theme.css'].map(source))
         const [inside, dom, theme] = await runtime

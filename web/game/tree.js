@@ -2,7 +2,7 @@
 
 import { h } from '../dom.js'
 import { count } from '../words.js'
-import { isObject, isTree, label, merged, partners, same, short, weight, word } from './json.js'
+import { hasOwn, isObject, isTree, label, merged, partners, same, short, weight, word } from './json.js'
 
 /** @import { Child } from '../dom.js' */
 /** @import { Json } from './json.js' */
@@ -36,10 +36,10 @@ export function tree(pane, value, before) {
 /** @param {{[key: string]: Json}} value @param {Json | undefined} before @param {string} path @returns {Child} */
 function fields(value, before, path) {
   const old = isObject(before) ? before : {}
-  const gone = Object.keys(old).filter(key => !Object.hasOwn(value, key))
+  const gone = Object.keys(old).filter(key => !hasOwn(value, key))
   return [
-    Object.entries(value).map(([key, part]) => row(key, part, Object.hasOwn(old, key) ? old[key] : undefined, `${path}.${key}`)),
-    gone.map(key => h('div', { class: 'row' }, h('span', { class: 'key' }, key), ' ', h('del', null, short(label(old[key]), CHIP_CHARS)))),
+    Object.entries(value).map(([key, part]) => row(key, part, hasOwn(old, key) ? old[key] : undefined, `${path}.${key}`)),
+    gone.map(key => h('div', { class: 'row named gone' }, h('span', { class: 'key' }, key), ' ', h('del', null, short(label(old[key]), CHIP_CHARS)))),
   ]
 }
 
@@ -54,7 +54,7 @@ function fields(value, before, path) {
 export function row(key, value, before, path) {
   const name = key !== '' && [h('span', { class: 'key' }, key), ' ']
   const line = inline(value, before, path)
-  if (line !== null) return h('div', { class: 'row' }, name, h('span', { class: 'value' }, line))
+  if (line !== null) return h('div', { class: name ? 'row named' : 'row' }, name, h('span', { class: 'value' }, line))
   const inside = /** @type {Json[] | {[key: string]: Json}} */ (value)
   const size = weight(value, BRANCH_MAX + 1)
   if (key !== '' && !trees.folds.has(path)) trees.folds.set(path, size <= BRANCH_MAX && used + size <= OPEN_MAX)
@@ -133,7 +133,7 @@ function body(value, before, path) {
 
 /** @param {Json} thing @param {Json | undefined} before @param {string} name */
 function cell(thing, before, name) {
-  const [value, old] = [thing, before].map(from => (isObject(from) && Object.hasOwn(from, name) ? from[name] : undefined))
+  const [value, old] = [thing, before].map(from => (isObject(from) && hasOwn(from, name) ? from[name] : undefined))
   if (value === undefined) return old === undefined ? '' : h('del', null, label(old))
   return h(same(value, old) ? 'span' : 'ins', { class: kind(value), title: old !== undefined && !same(value, old) && `was ${label(old)}` }, label(value))
 }

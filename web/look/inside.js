@@ -18,7 +18,21 @@ export async function start({ dom, theme, code, teams }, port, load) {
   addEventListener('unhandledrejection', ({ reason }) => fail(reason))
   addEventListener('submit', event => event.preventDefault())
 
-  const { h, svg, show } = await load(dom, 'dom.js')
+  // Following a link would replace the look.
+  addEventListener('click', event => {
+    const link = /** @type {Element} */ (event.target).closest?.('a[href]')?.getAttribute('href')
+    if (typeof link !== 'string' || event.defaultPrevented) return
+    event.preventDefault()
+    if (link.startsWith('#')) document.getElementById(link.slice(1))?.scrollIntoView()
+    else port.postMessage({ type: 'open', link })
+  })
+  // No content security policy covers WebRTC.
+  for (const name of ['RTCPeerConnection', 'webkitRTCPeerConnection']) Reflect.deleteProperty(globalThis, name)
+
+  const { h, svg, render, ignoreDoubleClicks } = await load(dom, 'dom.js')
+  let hasChosen = false
+  addEventListener('click', ({ detail }) => detail < 2 && (hasChosen = false), true)
+  ignoreDoubleClicks(() => hasChosen)
   const look = await load(code, 'look.js')
   if (typeof look.default !== 'function') throw new TypeError('a look must have a function as its default export')
   document.head.append(h('style', null, theme, BASE), h('style', null, look.css))
@@ -27,12 +41,15 @@ export async function start({ dom, theme, code, teams }, port, load) {
 
   const measure = () => port.postMessage({ type: 'height', height: Math.ceil(document.body.getBoundingClientRect().height) })
   new ResizeObserver(measure).observe(document.body)
-  const choose = (/** @type {unknown} */ choice) => port.postMessage({ type: 'choose', json: JSON.stringify(choice ?? null) })
+  const choose = (/** @type {unknown} */ choice) => {
+    hasChosen = true
+    port.postMessage({ type: 'choose', json: JSON.stringify(choice ?? null) })
+  }
   /** @type {any} */
   let picture
   const redraw = () => {
     document.documentElement.lang = picture.language
-    show(document.body, look.default({ ...picture, choose, redraw, h, svg }))
+    render(document.body, () => look.default({ ...picture, choose, redraw, h, svg }))
     measure()
     if (hasFailed) port.postMessage({ type: 'error', error: '' })
     hasFailed = false
