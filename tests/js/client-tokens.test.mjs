@@ -6,6 +6,7 @@ import { after, afterEach, before, test } from 'node:test'
 import { io } from 'socket.io-client'
 
 import { createGuest as createOpenGuest, startServer } from './server.mjs'
+import { within } from './wait.mjs'
 
 const NEEDS_TOKEN = { code: 'TOKEN_REQUIRED_FOR_REGISTERED_USER', details: /Store `token`/ }
 const DAY_MS = 86_400_000
@@ -127,4 +128,28 @@ test('an old token is renewed early only if the new one can be stored', async t 
   const client = await connect(guest, tokens => (stored = tokens))
   assert.notEqual(stored.refreshToken, guest.refreshToken)
   assert.deepEqual(stored, { token: client.token, refreshToken: client.refreshToken })
+})
+
+test('a rejected token is renewed whatever the device clock says, also by two tabs at once', async t => {
+  const guest = await (await newRun()).createGuest(server.url)
+  const now = Date.now
+  t.mock.method(Date, 'now', () => now() - 1_000 * DAY_MS)
+  const rejected = { ...guest, token: `${guest.token}x` }
+  const tabs = await Promise.all([newRun(), newRun()].map(async run => (await run).connect(rejected)))
+  assert.notEqual(tabs[0].refreshToken, guest.refreshToken)
+  assert.equal(tabs[0].refreshToken, tabs[1].refreshToken)
+  await assert.rejects((await newRun()).connect({ ...rejected, refreshToken: 'useless' }), { code: 'INVALID_TOKEN' })
+})
+
+test('a device clock that is far ahead causes one renewal, and one that is set back delays no request', async t => {
+  const guest = await (await newRun()).createGuest(server.url)
+  const now = Date.now
+  let [days, renewals] = [1_000, 0]
+  t.mock.method(Date, 'now', () => now() + days * DAY_MS)
+  const client = await (await newRun()).connect(guest, () => (renewals += 1))
+  client.close()
+  await client.connect()
+  assert.equal(renewals, 1)
+  days = 0
+  await within('the ack', client.ask('getServerState'))
 })

@@ -104,6 +104,16 @@ test('the packed client works in an empty project', async t => {
   })
 })
 
+test('a value that would close the connection is refused before it is sent', async () => {
+  const client = await Client.create(server.url)
+  const { socket } = client.network
+  const huge = '字'.repeat(1_400_000)
+  await assert.rejects(client.choose({ type: 'surrender', huge }), { code: 'BATTLE_ACTION_ERROR' })
+  await assert.rejects(client.join({ ...client.team, huge }), { code: 'PAYLOAD_TOO_LARGE' })
+  await client.ask('getServerState')
+  assert.equal(client.network.socket, socket)
+})
+
 test('refusals say what was refused and why', async () => {
   const stranger = new BattleClient(io, { url: server.url, playerId: 'V1StGXR8_Z5jdHi6B-myT' })
   await assert.rejects(stranger.connect(), { name: 'BattleError', code: 'PLAYER_NOT_FOUND' })

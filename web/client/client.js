@@ -5,7 +5,7 @@
 
 import { patched } from './delta.js'
 import { BattleError } from './error.js'
-import { request, userLanguage } from './rest.js'
+import { request, userLanguage, withTimeout } from './rest.js'
 
 export { BattleError }
 export { leaderboard, liveBattles, ratingHistory, ratings, ruleSet, ruleSets } from './rest.js'
@@ -93,6 +93,11 @@ const RETRY_MS_MAX = 5_000
 /** The server allows 20 events per second, with bursts of 60. */
 const PACE_MS = 55
 const BURST = 40
+/** The server refuses a larger choice, and closes the connection after a larger message. */
+const CHOICE_BYTES_MAX = 65_536
+const MESSAGE_BYTES_MAX = 3_999_000
+/** Failed attempts after which polling is tried although a WebSocket has worked before. The network may have changed. */
+const TRIES_BEFORE_POLLING = 4
 /** The server sends `updateState` every 10 s. Until it has named a second node, the request is repeated after this many. */
 const COUNTS_UNTIL_ASSIGN = 6
 /** Timeout and number of attempts for a request for tokens. */
@@ -156,6 +161,14 @@ export class BattleClient {
   /** Resolves to the socket once the battle state is synchronised. @type {Deferred<Socket>} */
   #online = deferred()
   #tries = 0
+  /** Whether the last connection began as a WebSocket. */
+  #hasUsedWebSocket = false
+  /** The access token that the server has rejected as invalid or expired. @type {string | undefined} */
+  #rejectedToken
+  /** The refresh token that cannot help: it was refused, or came with a rejected access token. @type {string | undefined} */
+  #uselessRefreshToken
+  /** Seconds by which the server's clock is ahead of this device's. It is known after a renewal. */
+  #clockOffset = 0
   /** @type {ReturnType<typeof setTimeout> | undefined} */
   #timer
   #counts = 0
@@ -271,7 +284,13 @@ export class BattleClient {
     this.#team = mine
     this.#hasTicket = true
     this.#queued = false
-    await this.#enqueue((name, payload) => this.#ask(name, payload, () => this.#team === mine && !this.#queued))
+    try {
+      await this.#enqueue((name, payload) => this.#ask(name, payload, () => this.#team === mine && !this.#queued))
+    } catch (error) {
+      // A reconnect must not send a refused team again.
+      if (this.#team === mine && (this.#socket || this.#timer)) this.#team = undefined
+      throw error
+    }
   }
 
   /**
@@ -465,6 +484,9 @@ export class BattleClient {
     // With the same id the server does it once, and repeats its first answer.
     /** @type {any[]} */
     const args = [...(payload === undefined ? [] : [payload]), { requestId: randomId() }]
+    const bytes = new TextEncoder().encode(JSON.stringify(payload)).length
+    if (name === 'submitPlayerSelection' && bytes > CHOICE_BYTES_MAX) throw new BattleError(name, 'BATTLE_ACTION_ERROR', 'INVALID_SELECTION_DATA')
+    if (bytes > MESSAGE_BYTES_MAX) throw new BattleError(name, 'PAYLOAD_TOO_LARGE', `${bytes} bytes`)
     while (wanted()) {
       const socket = await connection()
       await this.#pace()
@@ -479,7 +501,7 @@ export class BattleClient {
 
   /** Waits as needed to stay below the server's event rate limit. */
   async #pace() {
-    const now = Date.now()
+    const now = performance.now()
     this.#tokens = Math.min(this.#tokens + (now - this.#refilled) / PACE_MS, BURST) - 1
     this.#refilled = now
     if (this.#tokens < 0) await pause(-this.#tokens * PACE_MS)
@@ -504,12 +526,20 @@ export class BattleClient {
     }
     const isRemembered = known?.token === token
     const { iat, exp } = claimsOf(token)
-    // Renewal uses up the refresh token, so it waits for the expiry unless the new one can be stored.
-    const due = isHeard || (isRemembered && storage()) ? (iat + exp) / 2 : exp
-    if (!refreshToken || !(Date.now() / 1_000 >= due)) return
-    const renewed = await requestTokens(url, 'refresh', { refreshToken }, this.#language).then(tokensOf, () => undefined)
-    if (renewed && isRemembered) remember(this.playerId, renewed)
-    this.#setTokens(renewed)
+    // Only the server says that a token has expired. The device's clock merely suggests an early renewal, which uses up
+    // the refresh token and so needs a place to store the new one.
+    const isRejected = token === this.#rejectedToken
+    const isEarly = (isHeard || (isRemembered && storage())) && Date.now() / 1_000 + this.#clockOffset >= (iat + exp) / 2
+    if (!refreshToken || !(isRejected || isEarly)) return
+    try {
+      const renewed = tokensOf(await requestTokens(url, 'refresh', { refreshToken }, this.#language))
+      this.#clockOffset = claimsOf(renewed.token).iat - Date.now() / 1_000
+      if (isRejected) this.#uselessRefreshToken = renewed.refreshToken
+      if (isRemembered) remember(this.playerId, renewed)
+      this.#setTokens(renewed)
+    } catch (error) {
+      if (!isUnknown(error) && !hasCode(error, 'RATE_LIMIT_EXCEEDED')) this.#uselessRefreshToken = refreshToken
+    }
   }
 
   /** Reports a refused claim. The handshake reports an unreachable server. @param {unknown} error */
@@ -530,7 +560,8 @@ export class BattleClient {
     if (isNew) this.#emit('tokens', tokens)
   }
 
-  #open() {
+  /** @param {boolean} isPolling Whether to begin by polling, for a network that blocks WebSockets. */
+  #open(isPolling = false) {
     const url = this.#urls[this.#at]
     const { origin, pathname } = new URL(url)
     const socket = this.#io(origin, {
@@ -538,7 +569,7 @@ export class BattleClient {
       query: { playerId: this.playerId, sessionId: this.sessionId, lang: this.#language },
       auth: send => void this.#updateTokens(url).finally(() => send(this.token ? { token: this.token } : {})),
       // Polling needs a balancer that sends each request to the same node.
-      transports: ['websocket'],
+      transports: isPolling ? ['polling', 'websocket'] : ['websocket'],
       // It may be another node's turn.
       reconnection: false,
       forceNew: true,
@@ -548,6 +579,8 @@ export class BattleClient {
     socket.on('connect', () => {
       this.#tries = 0
       this.#counts = 0
+      this.#hasUsedWebSocket = !isPolling
+      this.#uselessRefreshToken = undefined
       this.#watch(socket)
       this.#emit('connection', 'online')
       this.#findAnother()
@@ -555,6 +588,14 @@ export class BattleClient {
     })
     socket.on('connect_error', ({ message }) => {
       if (socket !== this.#socket) return
+      if (['websocket error', 'timeout'].includes(message) && !isPolling && (!this.#hasUsedWebSocket || this.#tries >= TRIES_BEFORE_POLLING)) {
+        socket.close()
+        return this.#open(true)
+      }
+      if (message === 'INVALID_TOKEN' && this.refreshToken && this.refreshToken !== this.#uselessRefreshToken) {
+        this.#rejectedToken = this.token
+        return this.#again(socket, message)
+      }
       // Such words are the server's. This one says that nobody can tell now.
       const refused = /^[A-Z_]+$/.test(message) && message !== 'AUTHENTICATION_ERROR'
       const advice = message.startsWith('TOKEN_REQUIRED') ? `This player needs a token. ${STORE_TOKENS}` : ''
@@ -806,7 +847,7 @@ export class BattleClient {
       const isNumbered = state === undefined || isObject(state)
       // A list has no place for the number: what it contains is clear only if nothing came meanwhile.
       if (!isNumbered && unheard.length > heard) return void this.#resume(socket, closed)
-      const sequence = isNumbered ? (state?.sequenceId ?? -1) : (unheard.at(-1)?.sequenceId ?? NaN)
+      const sequence = isNumbered ? (state?.sequenceId ?? -1) : (unheard[unheard.length - 1]?.sequenceId ?? NaN)
       const hasBegun = state !== undefined && sequence !== -1
       // Views of most games don't say whether it is over; the clocks stand still then.
       const clock = hasBegun ? await ask('getPlayerTimerState', {}) : undefined
@@ -1015,6 +1056,9 @@ function unlessNoBattle(error) {
 /** @param {unknown} error @param {string} code */
 const hasCode = (error, code) => error instanceof BattleError && error.code === code
 
+/** Whether a failed request may have taken effect, or may succeed if it is repeated. @param {unknown} error */
+const isUnknown = error => !(error instanceof BattleError) || /_UNAVAILABLE$|^HTTP (200|5)/.test(error.code)
+
 /** Returns a handler that discards errors with this code. @param {string} code */
 const unless = code => (/** @type {unknown} */ error) => {
   if (!hasCode(error, code)) throw error
@@ -1187,10 +1231,9 @@ async function requestTokens(url, route, body, language, key) {
   const headers = key ? { 'idempotency-key': key } : undefined
   for (let attempt = 1; ; attempt += 1) {
     try {
-      return await rest(url, 'POST', route, body, { language, headers, signal: AbortSignal.timeout(TOKENS_MS) })
+      return await withTimeout(TOKENS_MS, signal => rest(url, 'POST', route, body, { language, headers, signal }))
     } catch (error) {
-      const isUnknown = !(error instanceof BattleError) || /_UNAVAILABLE$|^HTTP (200|5)/.test(error.code)
-      if (!isUnknown || attempt === TOKENS_ATTEMPTS) throw error
+      if (!isUnknown(error) || attempt === TOKENS_ATTEMPTS) throw error
       await pause(RETRY_MS)
     }
   }

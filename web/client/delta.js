@@ -19,7 +19,7 @@ export function patched(old, delta) {
  */
 function changed(old, delta) {
   // [new], [old, new] or [old, 0, 0]
-  if (Array.isArray(delta)) return delta.length === 3 ? undefined : delta.at(-1)
+  if (Array.isArray(delta)) return delta.length === 3 ? undefined : delta[delta.length - 1]
   if (delta._t === 'a') return changedList(old, delta)
   const next = { ...old }
   for (const [key, change] of Object.entries(delta)) {

@@ -15,6 +15,13 @@ export type LanguageOption = {
 /** Returns the language of the browser or the process. */
 export declare const userLanguage: () => string;
 /**
+ * Runs a request with a signal that aborts it after this time.
+ * @template Result
+ * @param {number} ms
+ * @param {(signal: AbortSignal) => Promise<Result>} send
+ */
+export declare function withTimeout<Result>(ms: number, send: (signal: AbortSignal) => Promise<Result>): Promise<Result>;
+/**
  * Sends a request, and resolves to the `data` of its response.
  * @param {string} url
  * @param {string} path The path below `/api/v1/`.

@@ -14,6 +14,22 @@ import { BattleError } from './error.js'
 export const userLanguage = () => globalThis.navigator?.language ?? new Intl.DateTimeFormat().resolvedOptions().locale
 
 /**
+ * Runs a request with a signal that aborts it after this time.
+ * @template Result
+ * @param {number} ms
+ * @param {(signal: AbortSignal) => Promise<Result>} send
+ */
+export async function withTimeout(ms, send) {
+  const controller = new AbortController()
+  const timer = setTimeout(() => controller.abort(), ms)
+  try {
+    return await send(controller.signal)
+  } finally {
+    clearTimeout(timer)
+  }
+}
+
+/**
  * Sends a request, and resolves to the `data` of its response.
  * @param {string} url
  * @param {string} path The path below `/api/v1/`.
