@@ -51,4 +51,4 @@ export const plain = id => id.replace(/^(skill|pet|mark)_/, '').replaceAll('_', 
 export const prose = text => text.split('`').map((part, at) => (at % 2 ? h('code', null, part) : part))
 
 /** `1, 2 and 3`. @param {(string | number)[]} items */
-export const list = items => (items.length < 2 ? items.join('') : `${items.slice(0, -1).join(', ')} and ${items.at(-1)}`)
+export const list = items => (items.length < 2 ? items.join('') : `${items.slice(0, -1).join(', ')} and ${items[items.length - 1]}`)

@@ -93,7 +93,7 @@ export const css = `
 .cargoes { display: flex; gap: .75rem; }
 .cargo { display: flex; align-items: center; gap: 2px; white-space: nowrap; }
 .cargo small { margin-right: .2rem; }
-.cargo i { width: 1.15rem; height: 1.15rem; border: 1px solid color-mix(in srgb, var(--cargo) 45%, transparent); border-radius: .25rem; color: #12344d; font: 700 .75rem/1.05rem system-ui; text-align: center; }
+.cargo i { width: 1.15rem; height: 1.15rem; border: 1px solid #fff5; border-radius: .25rem; color: #12344d; font: 700 .75rem/1.05rem system-ui; text-align: center; }
 .cargo .has { background: var(--cargo); animation: pop .5s; }
 .score { width: 2.25rem; border-radius: 50%; background: #ffcf5c; color: #4a3200; line-height: 2.25rem; text-align: center; }
 .backs { position: relative; display: flex; justify-content: center; gap: .3rem; height: 3rem; padding: .45rem; }

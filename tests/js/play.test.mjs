@@ -35,14 +35,14 @@ async function person(options = {}) {
   const context = await browser.newContext({ ...usual, ...options })
   const complaints = []
   const hosts = new Set()
-  const open = async (url, name) => {
+  const open = async (url, name, query = '') => {
     const page = await context.newPage()
     page.setDefaultTimeout(DEADLINE_MS)
     page.on('pageerror', error => complaints.push(error.stack))
     page.on('console', message => message.type() === 'error' && complaints.push(message.text()))
     page.on('request', request => hosts.add(new URL(request.url()).host))
     page.on('websocket', socket => hosts.add(new URL(socket.url()).host))
-    await page.goto(`${url}/play/`)
+    await page.goto(`${url}/play/${query}`)
     await page.locator('#lobby').waitFor()
     // Another tab may have been here.
     if ((await page.getAttribute('#quick', 'aria-pressed')) === 'false') await page.click('#quick')
@@ -53,7 +53,7 @@ async function person(options = {}) {
     assert.deepEqual(complaints, [])
     assert.deepEqual([...hosts], [new URL(url).host])
   }
-  return { open, check, close: () => context.close() }
+  return { open, check, context, close: () => context.close() }
 }
 
 /** Both look for an opponent, one after the other, and find each other. */
@@ -129,9 +129,9 @@ test('two people fight until one has won', async () => {
   }
 })
 
-test('two tabs are two guests, and a battle goes on after one was loaded anew', async () => {
-  const { open, check, close } = await person()
-  const [ann, bob] = [await open(server.url, 'Ann'), await open(server.url, 'Bob')]
+test('a profile is one player, whose battle continues after a reload, in another tab and after closing that', async () => {
+  const { open, check, close, context } = await person()
+  const [ann, bob] = [await open(server.url, 'Ann'), await open(server.url, 'Bob', '?player=2')]
   await match(ann, bob)
   await Promise.all([fight(ann, played(ann, 2)), fight(bob, played(bob, 2))])
   const creature = await ann.textContent('.ours h2')
@@ -139,18 +139,56 @@ test('two tabs are two guests, and a battle goes on after one was loaded anew', 
   await ann.locator(FREE).first().waitFor()
   assert.equal(await ann.textContent('.ours h2'), creature)
   await Promise.all([fight(ann, played(ann, 2)), fight(bob, played(bob, 4))])
-  await surrender(ann, bob)
+
+  const other = await context.newPage()
+  await other.goto(ann.url())
+  await other.locator('.ours h2').waitFor()
+  await ann.getByText('You are playing in another tab.').waitFor()
+  await ann.getByRole('button', { name: 'Play here' }).click()
+  await ann.locator('.ours h2').waitFor()
+  await other.getByText('You are playing in another tab.').waitFor()
+  await ann.close()
+  await other.reload()
+  await other.getByRole('button', { name: 'Give up' }).dblclick()
+  await other.getByRole('button', { name: 'Really give up?' }).click()
+  assert.deepEqual(await Promise.all([result(other), result(bob)]), ['You have lost', 'You have won!'])
   check(server.url)
+  await close()
+})
+
+test('the page says why it cannot start, and plays without storage and WebSockets', async () => {
+  const { open, close, context } = await person()
+  const broken = await context.newPage()
+  await broken.route('**/lobby.js', route => route.abort())
+  await broken.goto(`${server.url}/play/`)
+  await broken.getByText('This page could not start. Please check your connection').waitFor()
+  await broken.unrouteAll()
+  await broken.route('**/api/game*', route => route.abort())
+  await broken.reload()
+  await broken.getByText('The server does not answer.').waitFor()
+  await broken.close()
+
+  await context.addInitScript(() => {
+    for (const name of ['localStorage', 'sessionStorage']) Object.defineProperty(window, name, { get: () => null.denied })
+    window.WebSocket = class extends WebSocket {
+      constructor(url) {
+        super(url.replace('/socket.io/', '/blocked/'))
+      }
+    }
+  })
+  const page = await open(server.url, 'Ann')
+  await page.click('#bot')
+  await fight(page, played(page, 1))
   await close()
 })
 
 test('the page protects its guest, and claims a stored guest that has no token', async () => {
   const { open, check, close } = await person()
-  const [ann, bob] = [await open(server.url, 'Ann'), await open(server.url, 'Bob')]
+  const [ann, bob] = [await open(server.url, 'Ann'), await open(server.url, 'Bob', '?player=2')]
   const { playerId } = await createGuest(server.url)
-  await bob.evaluate(guest => sessionStorage.setItem('play.player', JSON.stringify(guest)), { playerId, name: 'Bob' })
+  await bob.evaluate(guest => sessionStorage.setItem('play.2.player', JSON.stringify(guest)), { playerId, name: 'Bob' })
   await match(ann, bob)
-  const guests = await Promise.all([ann, bob].map(page => page.evaluate(() => JSON.parse(sessionStorage.getItem('play.player')))))
+  const guests = await Promise.all(['play.player', 'play.2.player'].map(key => ann.evaluate(key => JSON.parse(localStorage.getItem(key)), key)))
   assert.equal(guests[1].playerId, playerId)
   for (const guest of guests) {
     assert.ok(guest.token && guest.refreshToken)
@@ -166,7 +204,7 @@ test('the page protects its guest, and claims a stored guest that has no token',
 
 test('a page that is loaded anew while it looks for an opponent goes on looking', async () => {
   const { open, check, close } = await person()
-  const [ann, bob] = [await open(server.url, 'Ann'), await open(server.url, 'Bob')]
+  const [ann, bob] = [await open(server.url, 'Ann'), await open(server.url, 'Bob', '?player=2')]
   await ann.click('#find')
   await ann.locator('#connection[data-state=online]').waitFor({ state: 'attached' })
   await ann.reload()

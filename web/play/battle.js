@@ -59,7 +59,7 @@ export const on = {
     play()
   },
   /** @param {{graceTimeRemaining: number}} event */
-  opponentDisconnected: ({ graceTimeRemaining }) => (away = Date.now() + graceTimeRemaining),
+  opponentDisconnected: ({ graceTimeRemaining }) => (away = performance.now() + graceTimeRemaining),
   opponentReconnected() {
     away = 0
     log(() => words().back(rival()?.name ?? ''))
@@ -93,7 +93,7 @@ export function begin(player, seated) {
 async function play() {
   if (playing) return
   playing = true
-  for (const button of at('choices').querySelectorAll('[aria-disabled]')) button.ariaDisabled = 'true'
+  for (const button of at('choices').querySelectorAll('[aria-disabled]')) button.setAttribute('aria-disabled', 'true')
   while (queue.length > 0) {
     const [next] = queue.splice(0, 1)
     const { message } = next
@@ -190,7 +190,7 @@ const chip = (text, look = '') => make('span', { className: `chip ${look}` }, te
 /** @param {string} look @param {string} name @param {number} value @param {number} most */
 function meter(look, name, value, most) {
   const part = most > 0 ? value / most : 0
-  const bar = make('div', { className: `meter ${look}`, title: name, role: 'meter', ariaLabel: name, ariaValueMin: '0', ariaValueMax: `${most}`, ariaValueNow: `${value}` })
+  const bar = make('div', { className: `meter ${look}`, title: name, role: 'meter', 'aria-label': name, 'aria-valuemin': '0', 'aria-valuemax': `${most}`, 'aria-valuenow': `${value}` })
   if (look === 'life') bar.dataset.state = part > 0.5 ? 'good' : part > 0.2 ? 'warn' : 'bad'
   bar.dataset.text = `${value} / ${most}`
   bar.style.setProperty('--part', String(part))
@@ -200,7 +200,7 @@ function meter(look, name, value, most) {
 /** One dot for each creature of the team. @param {PlayerView} player */
 function pips({ team, teamAlives }) {
   const dots = team.map(pet => make('i', { className: pet.isUnknown ? 'unknown' : pet.currentHp > 0 ? '' : 'fainted' }))
-  return make('span', { className: 'pips', role: 'img', ariaLabel: `${teamAlives} / ${team.length}` }, ...dots)
+  return make('span', { className: 'pips', role: 'img', 'aria-label': `${teamAlives} / ${team.length}` }, ...dots)
 }
 
 /** @param {BattleMessage} message */
@@ -213,7 +213,7 @@ function animate({ type, data }) {
   } else if (type === 'DAMAGE') {
     const element = fighter(data.target)
     move(element, [{}, { transform: 'translateX(-.5rem) rotate(-3deg)' }, { transform: 'translateX(.5rem) rotate(3deg)' }, {}], 350)
-    const loss = make('b', { className: data.isCrit ? 'loss critical' : 'loss', ariaHidden: 'true' }, `−${data.damage}`)
+    const loss = make('b', { className: data.isCrit ? 'loss critical' : 'loss', 'aria-hidden': 'true' }, `−${data.damage}`)
     element?.parentElement?.append(loss)
     move(loss, [{ opacity: 0, transform: 'translateY(.6rem)' }, { opacity: 1, offset: 0.2 }, { opacity: 1, offset: 0.7 }, { opacity: 0, transform: 'translateY(-1.4rem)' }], 900)
     setTimeout(() => loss.remove(), 900)
@@ -240,26 +240,26 @@ function offer() {
   const had = at('choices').contains(focused) || focused === document.body
   const key = focused?.dataset.key
   at('choices').replaceChildren(
-    make('div', { className: 'skills', role: 'group', ariaLabel: say.skills }, ...(active(mine).skills ?? []).map(skillButton)),
-    make('div', { className: 'mates', role: 'group', ariaLabel: say.team }, ...mine.team.map(pet => petButton(pet, mine))),
+    make('div', { className: 'skills', role: 'group', 'aria-label': say.skills }, ...(active(mine).skills ?? []).map(skillButton)),
+    make('div', { className: 'mates', role: 'group', 'aria-label': say.team }, ...mine.team.map(pet => petButton(pet, mine))),
     make('div', { className: 'others' }, ...otherButtons()),
   )
   const buttons = /** @type {HTMLElement[]} */ ([...at('choices').querySelectorAll('button')])
-  const free = buttons.find(button => button.ariaDisabled !== 'true')
+  const free = buttons.find(button => button.getAttribute('aria-disabled') !== 'true')
   if (had && state.status === 'On') (buttons.find(button => button.dataset.key === key) ?? free)?.focus({ preventScroll: true })
 }
 
 /**
  * A button that makes one of the choices; without one it can be focused, but does nothing.
  * @param {PlayerSelection | undefined} choice
- * @param {Partial<HTMLButtonElement>} properties
+ * @param {{ className?: string }} properties
  * @param {Array<Node | string>} parts
  */
 function choiceButton(choice, properties, ...parts) {
-  const button = make('button', { type: 'button', ariaDisabled: String(!choice || Boolean(chosen)), ...properties }, ...parts)
-  if (chosen && choice === chosen) button.ariaPressed = 'true'
+  const button = make('button', { type: 'button', 'aria-disabled': String(!choice || Boolean(chosen)), ...properties }, ...parts)
+  if (chosen && choice === chosen) button.setAttribute('aria-pressed', 'true')
   button.onclick = () => {
-    if (choice && button.ariaDisabled !== 'true') choose(choice)
+    if (choice && button.getAttribute('aria-disabled') !== 'true') choose(choice)
   }
   return button
 }
@@ -278,9 +278,9 @@ function skillButton(skill, at) {
   const button = choiceButton(
     choice,
     { className: 'skill' },
-    make('kbd', { ariaHidden: 'true' }, String(at + 1)),
+    make('kbd', { 'aria-hidden': 'true' }, String(at + 1)),
     make('b', {}, named(skill.baseId)),
-    make('span', { className: 'cost', title: say.cost(skill.rage), ariaLabel: say.cost(skill.rage) }, String(skill.rage)),
+    make('span', { className: 'cost', title: say.cost(skill.rage), 'aria-label': say.cost(skill.rage) }, String(skill.rage)),
     // Each of them stays in one line.
     make('small', {}, facts.filter(Boolean).map(fact => fact.replaceAll(' ', '\u00a0')).join(' · ')),
   )
@@ -301,9 +301,9 @@ function petButton(pet, mine) {
     creature(pet.speciesID, pet.element),
     make('b', {}, nameOf(pet)),
     make('small', {}, standing),
-    make('i', { className: 'level', ariaHidden: 'true' }),
+    make('i', { className: 'level', 'aria-hidden': 'true' }),
   )
-  if (fighting) button.ariaCurrent = 'true'
+  if (fighting) button.setAttribute('aria-current', 'true')
   button.dataset.key = pet.id
   button.style.setProperty('--part', String(pet.currentHp / pet.maxHp))
   return button
@@ -349,21 +349,22 @@ async function readClock() {
   const mine = clocks.find(({ playerId }) => playerId === client.playerId)
   if (!mine) return
   limit = Math.max(limit, mine.remainingTurnTime)
-  deadline = mine.state === 'running' ? Date.now() + Math.min(mine.remainingTurnTime, mine.remainingTotalTime) * 1000 : 0
+  deadline = mine.state === 'running' ? performance.now() + Math.min(mine.remainingTurnTime, mine.remainingTotalTime) * 1000 : 0
 }
 
 /** Shows the clocks; called several times in a second. */
 export function tick() {
-  const left = Math.ceil((deadline - Date.now()) / 1000)
+  const left = Math.ceil((deadline - performance.now()) / 1000)
   const clock = at('clock')
   clock.hidden = left < 0 || playing || choices.length === 0 || chosen !== undefined || end !== undefined
   if (!clock.hidden) {
     clock.textContent = String(left)
-    clock.title = clock.ariaLabel = words().seconds(left)
+    clock.title = words().seconds(left)
+    clock.setAttribute('aria-label', clock.title)
     clock.style.setProperty('--part', String(left / limit))
     clock.classList.toggle('soon', left <= 10)
   }
-  const back = Math.ceil((away - Date.now()) / 1000)
+  const back = Math.ceil((away - performance.now()) / 1000)
   if (back > 0 && !playing && !end) at('said').textContent = words().away(rival()?.name ?? '', back)
 }
 

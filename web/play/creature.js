@@ -5,9 +5,9 @@
 
 /** Colours, as angles of the colour wheel. @type {Record<Kind, number>} */
 export const HUES = {
-  Normal: 70, Grass: 145, Water: 245, Fire: 40, Wind: 175, Bug: 120, Flying: 265, Electric: 95, Ground: 55, Ice: 215,
-  Psychic: 345, Fighting: 25, Trait: 320, Light: 85, Mystery: 305, Shadow: 295, Dragon: 280, Desert: 75, Ancient: 50,
-  Divine: 90, Miracle: 330, Holy: 100, ElfKing: 160,
+  Normal: 32, Grass: 121, Water: 207, Fire: 16, Wind: 165, Bug: 75, Flying: 221, Electric: 47, Ground: 24, Ice: 191,
+  Psychic: 326, Fighting: 5, Trait: 289, Light: 41, Mystery: 267, Shadow: 254, Dragon: 235, Desert: 35, Ancient: 21,
+  Divine: 44, Miracle: 306, Holy: 51, ElfKing: 148,
 }
 
 /** @typedef {[tag: string, look: string, attributes: Record<string, string | number>]} Shape */
@@ -29,7 +29,7 @@ export function creature(id, element) {
   const body = { x: 100, top: GROUND - 6 - height, width, height }
   const shoulders = between(0.55, 0.95)
   const [behind, before] = (GROWTHS[element] ?? crown)(body)
-  return drawing('creature', HUES[element] ?? 70, [
+  return drawing('creature', HUES[element] ?? HUES.Normal, [
     ['ellipse', 'shade', { cx: 100, cy: GROUND, rx: width * 1.15, ry: 8 }],
     ...behind,
     ...limbs(body, between(0.2, 0.42)),
@@ -49,8 +49,6 @@ export function creature(id, element) {
 function drawing(look, hue, shapes) {
   const svg = draw(['svg', look, { viewBox: '0 0 200 200', 'aria-hidden': 'true' }])
   svg.style.setProperty('--hue', String(hue))
-  // Yellow that is not light is brown.
-  if (hue > 80 && hue < 110) svg.style.setProperty('--lift', '.07')
   svg.append(...shapes.map(draw))
   return svg
 }

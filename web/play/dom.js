@@ -1,15 +1,21 @@
+/** @typedef {Record<`aria-${string}`, string>} Aria */
+
 /** The element with this id. @param {string} id */
 export const at = id => /** @type {HTMLElement} */ (document.getElementById(id))
 
 /**
- * An element with these properties. Texts stay texts, whatever is in them.
+ * An element with these properties, and ARIA attributes. Texts stay texts, whatever is in them.
  * @template {keyof HTMLElementTagNameMap} Tag
  * @param {Tag} tag
- * @param {Partial<HTMLElementTagNameMap[Tag]>} properties
+ * @param {Partial<HTMLElementTagNameMap[Tag]> & Aria} properties
  * @param {Array<Node | string>} parts
  */
 export function make(tag, properties, ...parts) {
-  const element = Object.assign(document.createElement(tag), properties)
+  const element = document.createElement(tag)
+  for (const [name, value] of Object.entries(properties)) {
+    if (/^(aria-|role$)/.test(name)) element.setAttribute(name, String(value))
+    else Object.assign(element, { [name]: value })
+  }
   element.append(...parts)
   return element
 }

@@ -1,5 +1,6 @@
 // What the server says about the game, and the game's look.
 
+import { withTimeout } from '../web/client/rest.js'
 import { Look } from '../web/game/look.js'
 import { at } from './dom.js'
 
@@ -33,10 +34,9 @@ export async function fetchGame(battle) {
   const known = latest
   const query = new URLSearchParams({ ...(battle && { battle }), ...(known && { known: known.digest }) })
   try {
-    const response = await fetch(`api/game?${query}`, { signal: AbortSignal.timeout(REQUEST_MS) })
-    if (!response.ok) return undefined
-    /** @type {Game} */
-    const game = await response.json()
+    /** @type {Game | undefined} */
+    const game = await withTimeout(REQUEST_MS, signal => fetch(`api/game?${query}`, { signal }).then(response => (response.ok ? response.json() : undefined)))
+    if (!game) return undefined
     return (latest = game.digest === known?.digest ? { ...game, look: known.look } : game)
   } catch {
     return undefined

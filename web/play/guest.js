@@ -1,7 +1,8 @@
-// Guests who keep their place while the tab lives, also when it is loaded anew.
+// The guests of a browser profile. All tabs use the same session, so each of them can continue what another has begun.
 
 import { io } from '../web/vendor/socket.io.esm.min.js'
 import { BattleClient, BattleError, createGuest, rename } from '../web/client/client.js'
+import { profile, tab } from './storage.js'
 import { language } from './words.js'
 
 /** Where the server is; a proxy may have put it below a path. */
@@ -11,6 +12,16 @@ export const SERVER = new URL('..', location.href).href
 
 /** Errors after which a stored guest is of no use: the server has forgotten it, or does not accept its token. */
 const GUEST_LOST = /^(PLAYER_NOT_FOUND|INVALID_TOKEN|TOKEN_.*|.*_TOKEN_MISMATCH)$/
+
+/** @type {Seat[]} */
+const seats = []
+let isRetired = false
+
+/** Disconnects all guests of this tab for good, because another tab has taken over. */
+export function retireSeats() {
+  isRetired = true
+  for (const seat of seats) seat.disconnect()
+}
 
 export class Seat {
   /** @type {BattleClient | undefined} */
@@ -23,13 +34,19 @@ export class Seat {
    * @param {(client: BattleClient) => void} attach Adds the listeners to a new client.
    */
   constructor(key, attach) {
-    this.#key = `play.${key}`
+    this.#key = key
     this.#attach = attach
+    seats.push(this)
   }
 
   /** @returns {Guest | undefined} */
   get guest() {
-    return JSON.parse(sessionStorage.getItem(this.#key) ?? 'null') ?? undefined
+    try {
+      // Version 0.3.0 kept a guest in its tab.
+      return JSON.parse(profile.get(this.#key) ?? tab.get(this.#key) ?? 'null') ?? undefined
+    } catch {
+      return undefined
+    }
   }
 
   /** Goes back to where this guest was before the page was loaded. */
@@ -49,20 +66,22 @@ export class Seat {
       return client
     } catch (error) {
       if (!known || !(error instanceof BattleError) || !GUEST_LOST.test(error.code)) throw error
-      this.leave()
+      this.disconnect()
+      profile.set(this.#key, 'null')
       return await this.take(name)
     }
   }
 
-  /** Forgets this guest. */
-  leave() {
-    this.client?.close()
+  /** Closes the client. The next one reports the guest's room and battle from the beginning. */
+  disconnect() {
+    const { client } = this
     this.client = undefined
-    sessionStorage.removeItem(this.#key)
+    client?.close()
   }
 
   /** @param {Guest} guest */
   async #connect(guest) {
+    if (isRetired) throw new BattleError('The player is in another tab', 'CLOSED')
     if (this.client?.playerId !== guest.playerId) {
       this.client = new BattleClient(io, { ...guest, url: SERVER, language: language() })
       this.client.on('tokens', tokens => this.#store(tokens))
@@ -76,6 +95,6 @@ export class Seat {
 
   /** @param {Partial<Guest>} changes */
   #store(changes) {
-    sessionStorage.setItem(this.#key, JSON.stringify({ ...this.guest, ...changes }))
+    profile.set(this.#key, JSON.stringify({ ...this.guest, ...changes }))
   }
 }

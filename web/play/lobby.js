@@ -4,18 +4,19 @@
 /** @import { Game } from './game.js' */
 
 import { leaderboard, ratings } from '../web/client/client.js'
-import { h, show } from '../web/dom.js'
+import { h, show, svg } from '../web/dom.js'
 import { label, short } from '../web/game/json.js'
 import { creature } from './creature.js'
 import { at } from './dom.js'
 import { look, usesCreatures } from './game.js'
 import { SERVER } from './guest.js'
 import { drawTeam, elementOf, known, schemaOf } from './pack.js'
+import { profile, tab } from './storage.js'
 import { named, words } from './words.js'
 
 const LEADERS = 10
 
-let creatures = (localStorage.getItem('play.team') ?? '').split(',')
+let creatures = (profile.get('team') ?? '').split(',')
 /** @type {{player_id: string, player_name: string, elo_rating: number, wins: number, losses: number}[]} */
 let leaders = []
 /** @type {{elo_rating: number, rank?: number | null} | undefined} */
@@ -23,11 +24,11 @@ let rating
 
 export function changeCreatures() {
   creatures = drawTeam()
-  localStorage.setItem('play.team', creatures.join(','))
+  profile.set('team', creatures.join(','))
 }
 
 /** @param {Game} game */
-const teamIndex = game => Math.min(Number(sessionStorage.getItem('play.teamIndex')), game.teams.length - 1)
+const teamIndex = game => Math.min(Number(tab.get('teamIndex') ?? 0), game.teams.length - 1)
 
 /** The team to play with; undefined in a game without teams. @param {Game} game @returns {any} */
 export function teamOf(game) {
@@ -40,7 +41,7 @@ export function teamOf(game) {
 const ruleSetsOf = game => game.ruleSets.filter(({ isBuiltIn, isDefault }) => isDefault || !isBuiltIn || game.wire !== 'battle')
 
 /** @param {Game} game */
-export const ruleSetOf = game => ruleSetsOf(game).find(({ id }) => id === sessionStorage.getItem('play.ruleSet')) ?? game.ruleSets.find(({ isDefault }) => isDefault) ?? game.ruleSets[0]
+export const ruleSetOf = game => ruleSetsOf(game).find(({ id }) => id === tab.get('ruleSet')) ?? game.ruleSets.find(({ isDefault }) => isDefault) ?? game.ruleSets[0]
 
 /** Requests the ratings. If that fails, the previous ones stay. @param {Game} game @param {string} [me] */
 export async function loadRatings(game, me) {
@@ -55,18 +56,37 @@ export async function loadRatings(game, me) {
 /** @param {string} id @param {string} title @param {{value: string | number, text: string, selected: boolean}[]} options @param {() => void} changed */
 function select(id, title, options, changed) {
   const onchange = (/** @type {any} */ { target }) => {
-    sessionStorage.setItem(`play.${id}`, target.value)
+    tab.set(id, target.value)
     changed()
   }
   return options.length > 1 && h('label', { key: id }, title, h('select', { id, class: 'entry', onchange }, options.map(({ text, ...option }) => h('option', option, text))))
 }
 
+/** Shows a game's title and icon in the header and in the browser's tab. @param {string} title @param {string} icon A URL. */
+function brand(title, icon) {
+  document.title = title
+  show(at('brand'), title)
+  at('logo').hidden = false
+  if (at('logo').getAttribute('src') === icon) return
+  at('logo').setAttribute('src', icon)
+  at('icon').setAttribute('href', icon)
+}
+
+/** @param {string} source */
+const imageUrl = source => `data:image/svg+xml,${encodeURIComponent(source)}`
+
+/** Draws the icon of a game that has no cover. @param {string} letter */
+function initialIcon(letter) {
+  const text = svg('text', { x: 16, y: 23, fill: '#fff', 'font-size': 20, 'font-family': 'sans-serif', 'text-anchor': 'middle' }, letter)
+  return new XMLSerializer().serializeToString(svg('svg', { viewBox: '0 0 32 32' }, svg('rect', { width: 32, height: 32, rx: 7, fill: '#4456d6' }), text))
+}
+
 /**
  * @param {Game} game
  * @param {BattleClient | undefined} client
- * @param {{watch: (battle: string) => void, changed: () => void}} actions
+ * @param {{isInvited: boolean, watch: (battle: string) => void, changed: () => void}} page
  */
-export function drawLobby(game, client, { watch, changed }) {
+export function drawLobby(game, client, { isInvited, watch, changed }) {
   const say = words()
   const hasCreatures = usesCreatures(game)
   const about = look?.about
@@ -74,18 +94,20 @@ export function drawLobby(game, client, { watch, changed }) {
   at('cover').hidden = hasCreatures
   at('quick').hidden = game.wire !== 'battle'
   if (hasCreatures) {
+    brand('ServerV2', 'icon.svg')
     teamOf(game)
     show(at('team'), creatures.map(species => h('li', { key: species }, creature(species, elementOf(species)), h('b', null, named(species)), h('small', null, named(elementOf(species))))))
   } else {
     const title = about?.title || named(game.id.replaceAll('-', '_'))
-    document.title = title
+    brand(title, imageUrl(about?.cover || initialIcon([...title][0])))
     show(at('title'), title)
     show(at('about'), about?.about || say.anyGame)
-    show(at('cover'), about?.cover ? h('img', { alt: '', src: `data:image/svg+xml,${encodeURIComponent(about.cover)}` }) : h('span', { 'aria-hidden': true }, [...title][0]))
+    show(at('cover'), about?.cover ? h('img', { alt: '', src: imageUrl(about.cover) }) : h('span', { 'aria-hidden': true }, [...title][0]))
   }
   const teams = game.teams.map((team, value) => ({ value, text: about?.teams[value] || (team === null ? '–' : short(label(team), 60)), selected: value === teamIndex(game) }))
   const ruleSets = ruleSetsOf(game).map(({ id, name, isBuiltIn }) => ({ value: id, text: isBuiltIn ? (id.startsWith('casual') ? say.casual : say.competitive) : name, selected: id === ruleSetOf(game).id }))
-  show(at('options'), select('teamIndex', say.team, teams, changed), select('ruleSet', say.mode, ruleSets, changed))
+  // The host of a room has chosen its mode.
+  show(at('options'), select('teamIndex', say.team, teams, changed), !isInvited && select('ruleSet', say.mode, ruleSets, changed))
 
   const room = client?.room
   const link = room ? new URL(`?room=${room.config.roomCode}`, location.href).href : ''

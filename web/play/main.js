@@ -4,21 +4,25 @@
 /** @import { Game } from './game.js' */
 
 import { BattleError } from '../web/client/client.js'
+import { ignoreDoubleClicks } from '../web/dom.js'
 import { hurry } from './battle.js'
 import { recallBot, resumeBot, sendBot } from './bot.js'
 import { at } from './dom.js'
 import { resultOf } from './end.js'
 import { fetchGame, listeners, wear } from './game.js'
-import { Seat } from './guest.js'
+import { retireSeats, Seat } from './guest.js'
 import { changeCreatures, drawLobby, loadRatings, ruleSetOf, teamOf } from './lobby.js'
 import { joining, useSpecies } from './pack.js'
 import { rewrite, stage, tick } from './stage.js'
+import { claimPlayer, PLAYER, profile, tab } from './storage.js'
 import { switchLanguage, translate, words } from './words.js'
 
 /** How often the lobby asks for the active game and the running battles. */
 const REFRESH_MS = 3_000
 /** How often an invited player checks whether the room's battle is over. */
 const ROOM_POLL_MS = 1_000
+/** Whether the server is on this computer, as with `serverv2 dev`. */
+const IS_LOCAL = ['localhost', '127.0.0.1', '[::1]'].includes(location.hostname)
 
 /** @type {'online' | 'lost' | 'closed' | 'connecting' | ''} */
 let connection = ''
@@ -30,7 +34,7 @@ let bot
 let notice = () => ''
 /** @type {{ onlinePlayers: number, matchmakingQueue: number } | undefined} */
 let counts
-/** @type {'lobby' | 'looking' | 'busy' | 'room' | 'battle' | undefined} */
+/** @type {'lobby' | 'looking' | 'busy' | 'room' | 'battle' | 'replaced' | undefined} */
 let view
 /** The active game. @type {Game | undefined} */
 let game
@@ -62,6 +66,7 @@ const seat = new Seat('player', client => {
   client.on('connection', (state, why) => {
     connection = state
     if (state === 'closed' && why === 'DISCONNECTED') {
+      seat.disconnect()
       notice = () => words().ended
       open('lobby')
     }
@@ -115,7 +120,9 @@ function fail(error) {
 
 function forgetInvitation() {
   invitation = null
-  history.replaceState(null, '', location.pathname)
+  const url = new URL(location.href)
+  url.searchParams.delete('room')
+  history.replaceState(null, '', url)
 }
 
 /** Asks for the active game, which may have changed. */
@@ -131,7 +138,9 @@ async function refresh() {
 async function activeGame() {
   while (!game) {
     await refresh()
-    if (!game) await pause(REFRESH_MS)
+    if (game) break
+    if (!view) explain('unreachable')
+    await pause(REFRESH_MS)
   }
   return game
 }
@@ -141,18 +150,26 @@ async function refreshRatings() {
   write()
 }
 
+/** Says why there is neither a lobby nor a battle. @param {'unreachable' | 'connecting' | 'otherTab'} why */
+function explain(why) {
+  at('pause-text').dataset.say = why
+  translate()
+}
+
 /** @param {NonNullable<typeof view>} next */
 function open(next) {
+  if (view === 'replaced') return
   if ((view === 'battle') !== (next === 'battle')) scrollTo(0, 0)
   if (next === 'lobby' && view !== next) refreshRatings()
   view = next
   at('battle').hidden = view !== 'battle'
-  at('lobby').hidden = view === 'battle'
+  at('lobby').hidden = view === 'battle' || view === 'replaced'
+  at('pause').hidden = at('here').hidden = view !== 'replaced'
   at('looking').hidden = view !== 'looking'
   at('busy').hidden = view !== 'busy'
   at('room').hidden = view !== 'room'
   at('start').hidden = at('others').hidden = view !== 'lobby'
-  sessionStorage.setItem('play.looking', view !== 'looking' ? '' : withBot ? 'bot' : 'anybody')
+  tab.set('looking', view !== 'looking' ? '' : withBot ? 'bot' : 'anybody')
   write()
 }
 
@@ -168,13 +185,16 @@ function write() {
   at('invited').hidden = at('accept').hidden = at('spectate').hidden = !invitation
   at('find').hidden = at('bot').hidden = at('invite').hidden = Boolean(invitation)
   at('community').hidden = view !== 'lobby' || Boolean(invitation)
-  if (game) drawLobby(game, seat.client, { watch, changed: refreshRatings })
+  at('ready').hidden = Boolean(tab.get('ready')) || !seat.client?.room?.players.some(({ playerId }) => playerId === seat.client?.playerId)
+  at('second').hidden = !IS_LOCAL || Boolean(PLAYER)
+  at('second').setAttribute('href', `?player=2${seat.client?.room ? `&room=${seat.client.room.config.roomCode}` : ''}`)
+  if (game) drawLobby(game, seat.client, { isInvited: Boolean(invitation), watch, changed: refreshRatings })
 }
 
 /** Connects, and then does what the player asked for. @param {(client: BattleClient<any>, game: Game) => Promise<unknown>} action */
 async function enter(action) {
   notice = () => ''
-  localStorage.setItem('play.name', name.value)
+  profile.set('name', name.value)
   connection ||= 'connecting'
   write()
   try {
@@ -212,7 +232,7 @@ function watch(battle) {
 
 /** Notes whether this player wants the next battle of their room. @param {boolean} wants */
 function wantBattle(wants) {
-  sessionStorage.setItem('play.ready', wants ? 'yes' : '')
+  tab.set('ready', wants ? 'yes' : '')
 }
 
 /** Waits in the room for its next battle, which starts as soon as both players wait. */
@@ -228,7 +248,7 @@ async function advance() {
   /** @type {BattleClient<any> | undefined} */
   const client = seat.client
   const room = client?.room
-  if (!client || !game || room?.status !== 'waiting' || isAdvancing || !sessionStorage.getItem('play.ready')) return
+  if (!client || !game || room?.status !== 'waiting' || isAdvancing || !tab.get('ready')) return
   const me = room.players.find(({ playerId }) => playerId === client.playerId)
   const isHost = room.config.hostPlayerId === client.playerId
   if (!me || (isHost ? !room.players.some(player => player !== me && player.isReady) : me.isReady)) return
@@ -321,7 +341,8 @@ at('cancel').onclick = async () => {
   open('lobby')
   await Promise.all([seat.client?.cancel(), recallBot()])
 }
-at('again').onclick = () => (seat.client?.room ? waitInRoom() : play(withBot))
+at('here').onclick = () => location.reload()
+at('again').onclick = at('ready').onclick = () => (seat.client?.room ? waitInRoom() : play(withBot))
 at('home').onclick = at('leave').onclick = at('stop').onclick = goHome
 at('language').onclick = () => {
   switchLanguage()
@@ -329,7 +350,7 @@ at('language').onclick = () => {
   rewrite()
 }
 at('quick').onclick = () => {
-  localStorage.setItem('play.quick', at('quick').ariaPressed === 'true' ? '' : 'yes')
+  profile.set('quick', at('quick').getAttribute('aria-pressed') === 'true' ? '' : 'yes')
   setPace()
 }
 listeners.changed = () => {
@@ -338,22 +359,40 @@ listeners.changed = () => {
 }
 
 function setPace() {
-  const quick = localStorage.getItem('play.quick') === 'yes'
-  at('quick').ariaPressed = String(quick)
+  const quick = profile.get('quick') === 'yes'
+  at('quick').setAttribute('aria-pressed', String(quick))
   hurry(quick)
 }
 
-name.value = localStorage.getItem('play.name') ?? words().guest(Math.floor(Math.random() * 900) + 100)
+name.value = profile.get('name') ?? words().guest(Math.floor(Math.random() * 900) + 100)
 setPace()
 setInterval(tick, 250)
-setInterval(() => !seat.client?.battle && !document.hidden && connection !== 'lost' && refresh(), REFRESH_MS)
+setInterval(() => view !== 'replaced' && !seat.client?.battle && !document.hidden && connection !== 'lost' && refresh(), REFRESH_MS)
+ignoreDoubleClicks(target => target.closest('#turn button:not(.form [type=button])') !== null)
+claimPlayer(() => {
+  explain('otherTab')
+  open('replaced')
+  retireSeats()
+  connection = ''
+  counts = undefined
+  write()
+})
 write()
-// After a reload, the player is still in their battle, their room or the queue.
-const lookingFor = sessionStorage.getItem('play.looking')
+// After a reload, and in a new tab, the player is still in their battle or their room.
+const lookingFor = tab.get('looking')
 await activeGame()
+if (!view) explain('connecting')
 await Promise.all([seat.resume(), resumeBot()]).catch(() => {})
+const room = seat.client?.room
+if (room?.config.roomCode === invitation) forgetInvitation()
 if (!seat.client?.battle && !view) {
-  if (seat.client?.room && !invitation) waitInRoom()
+  // Only a press of the button accepts a rematch.
+  if (room?.lastBattleResult && !invitation && !tab.get('ready')) open('room')
+  else if (room && !invitation) waitInRoom()
   else if (lookingFor) play(lookingFor === 'bot')
-  else open('lobby')
+  else {
+    open('lobby')
+    // A tab that was closed may have left its ticket.
+    seat.client?.cancel().catch(() => {})
+  }
 }

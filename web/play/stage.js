@@ -6,10 +6,9 @@
 import * as arena from './battle.js'
 import { at } from './dom.js'
 import { fetchGame, usesArena, wear } from './game.js'
+import { profile } from './storage.js'
 import * as table from './table.js'
 
-/** The id of the battle, which the client may not know just after a reload. */
-const KEY = 'play.battle'
 const EVENTS = /** @type {const} */ (['state', 'choose', 'end', 'opponentDisconnected', 'opponentReconnected'])
 
 /** @type {typeof arena | typeof table | undefined} */
@@ -27,7 +26,7 @@ export function stage(client, page) {
   /** Events wait here, in order, until the battle's game is known. */
   let queue = Promise.resolve()
   const later = (/** @type {() => void | Promise<void>} */ work) => {
-    queue = queue.then(work).catch(reportError)
+    queue = queue.then(work).catch(console.error)
   }
   /** @type {Player | undefined} */
   let opponent
@@ -41,8 +40,9 @@ export function stage(client, page) {
     return seated.length > 0 ? seated : members
   }
 
-  client.on('battle', ({ id = sessionStorage.getItem(KEY) ?? undefined, role }) => {
-    if (id) sessionStorage.setItem(KEY, id)
+  // The client may not know the id just after a reload.
+  client.on('battle', ({ id = profile.get('battle'), role }) => {
+    if (id) profile.set('battle', id)
     later(async () => {
       const own = id === undefined ? undefined : await fetchGame(id)
       const game = own ?? (await page.game())
@@ -62,7 +62,7 @@ export function stage(client, page) {
   })
   for (const name of EVENTS) client.on(name, (/** @type {any[]} */ ...args) => later(() => void /** @type {any} */ (shown)?.on[name](...args)))
   client.on('end', how => {
-    sessionStorage.removeItem(KEY)
+    profile.set('battle', '')
     later(() => page.ended(how))
   })
 }

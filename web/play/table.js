@@ -97,7 +97,7 @@ export const on = {
     rewrite()
   },
   /** @param {{graceTimeRemaining: number}} event */
-  opponentDisconnected: ({ graceTimeRemaining }) => (battle.away = Date.now() + graceTimeRemaining),
+  opponentDisconnected: ({ graceTimeRemaining }) => (battle.away = performance.now() + graceTimeRemaining),
   opponentReconnected: () => (battle.away = 0),
 }
 
@@ -176,7 +176,7 @@ export function rewrite() {
   at('battle').classList.toggle('alone', Boolean(drawn) || messages.length === 0)
   // Plain views and messages refer to players by seat.
   const note = (/** @type {number} */ place) => [place === own && say.you, !drawn && say.seat(place)].filter(Boolean).join(' · ')
-  show(at('versus'), players.map(({ id, name }, place) => h('span', { class: asked.includes(id) ? 'asked' : '' }, h('b', null, name), note(place) !== '' && h('small', { class: drawn ? 'soft' : 'soft seat' }, note(place)))))
+  show(at('versus'), players.map(({ id, name }, place) => h('span', { class: `${asked.includes(id) ? 'asked' : ''} ${drawn ? '' : 'plain'}` }, h('b', null, name), note(place) !== '' && h('small', { class: 'soft' }, note(place)))))
   show(at('view'), look?.error && h('p', { class: 'soft' }, say.lookFailed(look.error)), !drawn && view !== undefined && tree('view', view, before))
   show(at('log'), messages.map(({ type, data }) => h('p', null, h('b', null, named(type)), ' ', data !== null && data !== undefined && JSON.stringify(data) !== '{}' && short(label(data), 300))))
   if (logged !== messages) at('log').scrollTop = at('log').scrollHeight
@@ -195,7 +195,7 @@ export function tick() {
   const rival = players.find(({ id }) => id !== client.playerId)?.name ?? ''
   const isAsked = battle.offered.length > 0
   const prompt = isAsked ? say.yourTurn : seatOf(client.playerId) < 0 ? say.watching : say.wait(rival)
-  const back = Math.ceil((battle.away - Date.now()) / 1000)
+  const back = Math.ceil((battle.away - performance.now()) / 1000)
   show(at('prompt'), prompt)
   show(at('said'), back > 0 ? say.away(rival, back) : prompt)
   const { turn: forTurn = Number.POSITIVE_INFINITY, total = Number.POSITIVE_INFINITY } = client.clock ?? {}
@@ -205,7 +205,8 @@ export function tick() {
   if (clock.hidden) return
   battle.limit = Math.max(battle.limit, left)
   clock.textContent = String(left)
-  clock.title = clock.ariaLabel = say.seconds(left)
+  clock.title = say.seconds(left)
+  clock.setAttribute('aria-label', clock.title)
   clock.style.setProperty('--part', String(left / battle.limit))
   clock.classList.toggle('soon', left <= 10)
 }

@@ -3,6 +3,7 @@
 /** @import { PetView } from '../web/client/protocol.js' */
 
 import { CHINESE } from './names.js'
+import { profile } from './storage.js'
 
 const ENGLISH = {
   title: 'Battle',
@@ -54,7 +55,11 @@ const ENGLISH = {
   remove: 'Remove',
   counts: (/** @type {number} */ players, /** @type {number} */ waiting) => `${players} online, ${waiting} waiting for an opponent`,
   looking: 'Looking for an opponent…',
-  friend: 'No opponent yet? Open this page in another window, or play against a bot.',
+  friend: 'No opponent yet? Invite a friend, or play against a bot.',
+  second: 'Open a second player in a new tab',
+  otherTab: 'You are playing in another tab.',
+  playHere: 'Play here',
+  unreachable: 'The server does not answer. Trying again…',
   cancel: 'Stop looking',
   botName: 'Robin the bot',
   connecting: 'Connecting…',
@@ -129,7 +134,7 @@ const ENGLISH = {
 /** A name within Chinese text, apart from it if it is Latin. */
 function spaced(/** @type {string} */ name, within = false) {
   const latin = (/** @type {string | undefined} */ letter) => (letter && letter < '\u2e80' ? ' ' : '')
-  return `${within ? latin(name[0]) : ''}${name}${latin(name.at(-1))}`
+  return `${within ? latin(name[0]) : ''}${name}${latin(name[name.length - 1])}`
 }
 
 /** @type {typeof ENGLISH} */
@@ -183,7 +188,11 @@ const IN_CHINESE = {
   remove: '移除',
   counts: (players, waiting) => `${players} 人在线，${waiting} 人等待对手`,
   looking: '正在寻找对手…',
-  friend: '没有人？在另一个窗口打开本页，或者让机器人陪你玩。',
+  friend: '没有人？邀请朋友，或者让机器人陪你玩。',
+  second: '在新标签页中打开第二位玩家',
+  otherTab: '你正在另一个标签页中游戏。',
+  playHere: '在这里继续',
+  unreachable: '服务器没有响应，正在重试…',
   cancel: '停止寻找',
   botName: '机器人小罗',
   connecting: '正在连接…',
@@ -255,9 +264,7 @@ const IN_CHINESE = {
   youSend: pet => `你派出了${pet}。`,
 }
 
-const KEY = 'play.language'
-
-let chinese = (localStorage.getItem(KEY) ?? navigator.language).startsWith('zh')
+let chinese = (profile.get('language') ?? navigator.language).startsWith('zh')
 
 /** The texts of the language that was chosen. */
 export const words = () => (chinese ? IN_CHINESE : ENGLISH)
@@ -268,13 +275,12 @@ export const language = () => (chinese ? 'zh' : 'en')
 /** Goes on in the other language. */
 export function switchLanguage() {
   chinese = !chinese
-  localStorage.setItem(KEY, chinese ? 'zh' : 'en')
+  profile.set('language', chinese ? 'zh' : 'en')
 }
 
 /** Puts the fixed texts of the page in their places. */
 export function translate() {
   document.documentElement.lang = language()
-  document.title = `${words().title} · ServerV2`
   for (const place of /** @type {NodeListOf<HTMLElement>} */ (document.querySelectorAll('[data-say]'))) {
     const text = words()[/** @type {'title'} */ (place.dataset.say)]
     place.textContent = text

@@ -211,8 +211,12 @@ test('an invitation to a room that is busy, full or gone leads somewhere', async
   await picture(cy, 'invitation-full')
   await press(bob, 'Play again')
   await ann.getByText('Bob wants to play again.').waitFor()
+  await ann.reload()
+  // A reload does not accept the rematch.
+  await ann.locator('#room').getByRole('button', { name: 'Play again' }).waitFor()
+  await picture(ann, 'rematch-after-reload')
   await press(bob, 'Leave')
-  await ann.getByText('Your opponent has left.').waitFor()
+  await ann.getByText('Send this link to a friend').waitFor()
   await press(cy, 'Take the free seat')
   await press(ann, 'Play again')
   await cy.getByLabel('Your bid').waitFor()
@@ -231,6 +235,46 @@ test('an invitation to a room that is busy, full or gone leads somewhere', async
   await bob.locator('#log', { hasText: 'Sold' }).waitFor()
 })
 
+/** Both may bid at any time, above the highest bid. */
+const AUCTION = `export default {
+  start: () => ({ bids: [] }),
+  choices: ({ bids }) => [{ $form: { type: 'integer', title: 'Bid', minimum: Math.max(0, ...bids) + 1 } }],
+  choose(state, seat, bid) { state.bids.push(bid) },
+  end: () => null,
+}`
+const AUCTION_LOOK = `export const title = 'Auction'
+export const offersChoices = false
+export default ({ view, forms: [form], choose, h }) => [
+  h('a', { href: 'https://example.invalid/help' }, 'Help'),
+  h('a', { href: 'help.html' }, 'Nowhere'),
+  h('button', { onclick: () => choose(form.minimum) }, 'Raise'),
+  h('button', { onclick: () => location.assign('about:blank') }, 'Escape'),
+  h('p', null, 'Bids: [' + view.bids + ']'),
+]`
+
+test('a half-typed bid, a double click and a link in the look cost the player nothing', async () => {
+  await mkdir('auction')
+  const files = { 'pack.json': '{"id": "auction", "version": "1", "rules": "rules.js", "look": "look.js"}', 'rules.js': AUCTION, 'look.js': AUCTION_LOOK }
+  for (const [name, text] of Object.entries(files)) await writeFile(`auction/${name}`, text)
+  await run('serverv2 dev --packs-dir auction')
+  const ann = await open(`${server.url}/play/`, 'Ann')
+  await invite(ann)
+  const [bob] = await Promise.all([ann.context().waitForEvent('page'), ann.getByText('Open a second player').click()])
+  await press(bob, 'Join the game')
+  await ann.getByLabel('Bid').pressSequentially('25')
+  await look(bob).getByText('Raise').dblclick({ delay: 200 })
+  await ann.locator('input[min="2"]').waitFor()
+  await ann.keyboard.type('7\n')
+  await look(bob).getByText('Bids: [1,257]').waitFor()
+  assert.deepEqual([await ann.title(), await ann.textContent('#brand')], ['Auction', 'Auction'])
+
+  await look(ann).getByText('Nowhere').click()
+  const [help] = await Promise.all([ann.context().waitForEvent('request', it => it.isNavigationRequest()), look(ann).getByText('Help').click()])
+  assert.equal(help.url(), 'https://example.invalid/help')
+  await look(ann).getByText('Escape').click()
+  await ann.locator('#view', { hasText: 'The look has left its frame.' }).waitFor()
+})
+
 test('the new game has a look that is isolated, reloads, and plays against a bot; a plain dev plays the built-in game', async () => {
   await run('serverv2 rules new harbour')
   await run('serverv2 dev --packs-dir harbour')
@@ -245,10 +289,10 @@ test('the new game has a look that is isolated, reloads, and plays against a bot
   await look(ann).getByText('Ship 3 of 9').waitFor()
   await picture(ann, 'harbour-battle')
   const reach = await look(ann).locator('body').evaluate(async (_, url) => {
-    const attempts = [() => localStorage.length, () => sessionStorage.length, () => parent.document.title, () => fetch(`${url}/health`, { mode: 'no-cors' })]
+    const attempts = [() => localStorage.length, () => sessionStorage.length, () => parent.document.title, () => fetch(`${url}/health`, { mode: 'no-cors' }), () => new RTCPeerConnection()]
     return (await Promise.allSettled(attempts.map(async attempt => await attempt()))).map(({ status }) => status)
   }, server.url)
-  assert.deepEqual(reach, Array(4).fill('rejected'))
+  assert.deepEqual(reach, Array(5).fill('rejected'))
 
   const cy = await open(`${server.url}/play/`, 'Cy', PHONE)
   await cy.locator('#live button').waitFor()
