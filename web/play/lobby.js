@@ -116,7 +116,7 @@ export function drawLobby(game, client, { isInvited, watch, changed }) {
   const rival = room?.players.find(({ playerId }) => playerId !== client?.playerId)
   const isPlayer = room?.players.some(({ playerId }) => playerId === client?.playerId)
   const hasFreeSeat = room?.players.length === 1
-  show(at('room-state'), !isPlayer ? (hasFreeSeat ? say.waitForBattle : say.seatsTaken) : rival ? say.wait(rival.playerName) : say.sendLink)
+  show(at('room-state'), !isPlayer ? (hasFreeSeat ? say.waitForBattle : say.seatsTaken) : !rival ? say.sendLink : rival.isReady && !tab.get('ready') ? say.wantsRematch(rival.playerName) : say.wait(rival.playerName))
   at('sit').hidden = isPlayer || !hasFreeSeat
   // Below the result. The server does not tell whether the host is ready.
   show(at('rematch'), room && (!isPlayer ? say.watchNext : !rival ? say.rivalLeft : rival.isReady && say.wantsRematch(rival.playerName)))

@@ -213,7 +213,7 @@ test('an invitation to a room that is busy, full or gone leads somewhere', async
   await ann.getByText('Bob wants to play again.').waitFor()
   await ann.reload()
   // A reload does not accept the rematch.
-  await ann.locator('#room').getByRole('button', { name: 'Play again' }).waitFor()
+  await ann.locator('#room').getByText('Bob wants to play again.').waitFor()
   await picture(ann, 'rematch-after-reload')
   await press(bob, 'Leave')
   await ann.getByText('Send this link to a friend').waitFor()
