@@ -73,7 +73,7 @@ function commands(seed, isShare) {
     conformance('slow', 1, 'builtin'),
     make('release', `journey SEED=${seed}`),
     make('slow', 'test-damage'),
-    make('slow', `sim SEEDS=${seed}..${seed + 100}`, { compiles: true, weight: 3 }),
+    make('slow', `sim SEEDS=${seed}..${seed + 100} SEED=`, { compiles: true, weight: 3 }),
     make('slow', 'bugs', { compiles: true, weight: 4, env: { BUGS: isShare ? `--rotate ${seed}` : '' } }),
     make('slow', 'netns-test', { compiles: true, needsRoot: true }),
     make('release', 'mixed', { compiles: true }),
