@@ -179,6 +179,7 @@ impl Gateway {
             reports: reports.clone(),
             marks: mirror_changes,
             spectators: spectators.clone(),
+            private_rooms: Default::default(),
             delivered: delivered_sender,
         };
         tokio::spawn(dispatcher.run(feed));

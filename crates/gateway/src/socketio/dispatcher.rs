@@ -31,7 +31,7 @@ use tracing::field::display;
 use tracing::{Span, debug, info, warn};
 
 pub(crate) use self::acks::{Acks, ProposalFailure};
-use self::private_rooms::MemberRole;
+use self::private_rooms::{DeliveredRooms, MemberRole};
 use self::subscriptions::Attachment;
 use super::spectators::Spectators;
 use crate::sockets::counters::{DisconnectReason, SocketCounters};
@@ -84,6 +84,7 @@ pub(crate) struct Dispatcher {
     pub(crate) marks: Option<Arc<DirtySet>>,
     /// Decides who may watch which battle.
     pub(super) spectators: Arc<Spectators>,
+    pub(super) private_rooms: DeliveredRooms,
     /// Log index up to which everything has been delivered.
     pub(crate) delivered: watch::Sender<u64>,
 }

@@ -1,7 +1,11 @@
 //! Notifies the members of a private room of a change: first the events, then the room's current state.
 
+use std::collections::BTreeMap;
+use std::sync::{Arc, Weak};
+
+use parking_lot::Mutex;
 use serverv2_base::events::Push;
-use serverv2_machine::{PrivateRoomChanged, PrivateRoomNotice, SessionKey};
+use serverv2_machine::{NanoId, PrivateRoom, PrivateRoomChanged, PrivateRoomNotice, SessionKey};
 
 use super::Dispatcher;
 use crate::sockets::private_rooms::events_for;
@@ -14,9 +18,40 @@ pub(super) enum MemberRole {
     Spectator,
 }
 
+/// A private room as of the last delivered effect; `None` once it is closed.
+type DeliveredRoom = Mutex<Option<Arc<PrivateRoom>>>;
+
+/// The private rooms for which a deferred notification is pending, by id. The state machine cannot stand in for them,
+/// because it may be ahead of the delivered effects, whose states would then follow a newer one.
+#[derive(Default)]
+pub(in crate::socketio) struct DeliveredRooms(Mutex<BTreeMap<NanoId, Weak<DeliveredRoom>>>);
+
+impl DeliveredRooms {
+    /// Records a change of a room that is being followed.
+    fn update(&self, changed: &PrivateRoomChanged) {
+        let followed = self.0.lock().get(&changed.private_room.id).and_then(Weak::upgrade);
+        if let Some(room) = followed {
+            *room.lock() = (!changed.is_closed()).then(|| changed.private_room.clone());
+        }
+    }
+
+    /// Records a change, and follows its room for as long as the result exists.
+    fn follow(&self, changed: &PrivateRoomChanged) -> Arc<DeliveredRoom> {
+        let mut rooms = self.0.lock();
+        rooms.retain(|_, room| room.strong_count() > 0);
+        let entry = rooms.entry(changed.private_room.id).or_default();
+        let room = entry.upgrade().unwrap_or_default();
+        *entry = Arc::downgrade(&room);
+        drop(rooms);
+        self.update(changed);
+        room
+    }
+}
+
 impl Dispatcher {
     /// Notifies the members who are connected to this node.
     pub(super) fn notify_private_room(&self, changed: &PrivateRoomChanged) {
+        self.private_rooms.update(changed);
         let members = || changed.private_room.members().map(|member| &member.session);
         let is_kick =
             changed.events.iter().any(|it| matches!(it, PrivateRoomNotice::Kicked { .. }));
@@ -34,28 +69,30 @@ impl Dispatcher {
         changed: &PrivateRoomChanged,
         role: MemberRole,
     ) -> Box<dyn FnOnce() + Send> {
-        let (cluster, sessions) = (self.cluster.clone(), self.sessions.clone());
+        let (delivered, sessions) = (self.private_rooms.follow(changed), self.sessions.clone());
         let changed = changed.clone();
         Box::new(move || {
-            // Send while reading the state machine, so that these events precede those of any later entry.
-            cluster.read(|machine, _| {
-                let private_room = machine.private_room(&changed.private_room.code);
-                // Nothing is sent if the room has been closed.
-                let Some(private_room) =
-                    private_room.filter(|private_room| private_room.id == changed.private_room.id)
-                else {
-                    return;
-                };
-                let members = match role {
-                    MemberRole::Player => &private_room.players,
-                    MemberRole::Spectator => &private_room.spectators,
-                };
-                let changed = PrivateRoomChanged { private_room: private_room.clone(), ..changed };
-                members
-                    .iter()
-                    .for_each(|member| notify_session(&sessions, &changed, &member.session));
-            });
+            // Send under the lock, so that these events precede those of any later change.
+            let delivered = delivered.lock();
+            let Some(private_room) = &*delivered else { return };
+            let members = match role {
+                MemberRole::Player => &private_room.players,
+                MemberRole::Spectator => &private_room.spectators,
+            };
+            let changed = PrivateRoomChanged { private_room: private_room.clone(), ..changed };
+            members.iter().for_each(|member| notify_session(&sessions, &changed, &member.session));
         })
+    }
+
+    /// Updates the rooms with a deferred notification after a gap in the effects.
+    pub(super) fn reconcile_private_rooms(&self) {
+        let followed: Vec<_> =
+            self.private_rooms.0.lock().values().filter_map(Weak::upgrade).collect();
+        for room in followed {
+            let Some(old) = room.lock().clone() else { continue };
+            let new = self.cluster.read(|machine, _| machine.private_room(&old.code).cloned());
+            *room.lock() = new.value.filter(|new| new.id == old.id);
+        }
     }
 }
 

@@ -37,6 +37,7 @@ impl Dispatcher {
     pub(super) fn reconcile(&self) -> u64 {
         let snapshot = self.cluster.read(|machine, _| self.snapshot(machine));
         let SocketsSnapshot { outcomes, sockets } = snapshot.value;
+        self.reconcile_private_rooms();
         // As in normal delivery, acks come before effects.
         for (request, outcome) in outcomes {
             if let Some(on_committed) = self.acks.take(request) {
