@@ -117,13 +117,9 @@ abuse: ## 200 battles beside 2,000 hostile sockets; fails if honest players are 
 bench: ## Compare the server and the rules interpreter with Node, or with the build AGAINST=…. BENCH=once is shorter.
 	@bash tests/setup/debian.sh
 	@bash tests/setup/node.sh
-ifdef AGAINST
-	$(WITH_RELEASE) node tests/bench/followers.mjs "$(AGAINST)" $(BENCH)
-else
-	cargo bench --locked --bench compare -- $(BENCH)
-	$(WITH_RELEASE) node tests/bench/scaling.mjs showdown 3
-	cargo bench --locked -p serverv2-rules --bench rounds
-endif
+	$(if $(AGAINST),,cargo bench --locked --bench compare -- $(BENCH))
+	$(WITH_RELEASE) node tests/bench/$(if $(AGAINST),followers.mjs "$(AGAINST)" $(BENCH),scaling.mjs showdown 3)
+	$(if $(AGAINST),,cargo bench --locked -p serverv2-rules --bench rounds)
 
 scaling: ## Measure the CPU time of one more move on 3, 6 and 12 nodes. SCALING="showdown 3 12" selects games and sizes.
 	@bash tests/setup/node.sh
