@@ -38,10 +38,10 @@ async fn no_event_is_handled_after_a_rejected_handshake() {
     let events = events(&server).await;
     let mut table = AccessTable::new("Handshake", callers.iter().map(|caller| caller.name));
     for caller in &callers {
-        let mut is_connected = false;
-        for event in &events {
-            is_connected = is_connected || can_connect(&server, caller, event).await;
-        }
+        // Each rejected attempt waits a second, so they run concurrently.
+        let mut attempts = events.iter().map(|event| can_connect(&server, caller, event));
+        let is_connected = attempts.next().unwrap().await
+            || futures::future::join_all(attempts).await.contains(&true);
         table.record("/socket.io/", "", is_connected);
     }
     table.assert_matches_docs();
