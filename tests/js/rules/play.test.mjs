@@ -210,7 +210,7 @@ test('an invitation to a room that is busy, full or gone leads somewhere', async
   await cy.getByText('Both seats are taken.').waitFor()
   await picture(cy, 'invitation-full')
   await press(bob, 'Play again')
-  await ann.getByText('Bob wants to play again.').waitFor()
+  await ann.locator('#end').getByText('Bob wants to play again.').waitFor()
   await ann.reload()
   // A reload does not accept the rematch.
   await ann.locator('#room').getByText('Bob wants to play again.').waitFor()
