@@ -1,5 +1,5 @@
 //! A minimal client for the wire protocol: REST over HTTP and Socket.IO over a WebSocket (docs/protocol §3.1
-//! lists the frames). Used by the demo and the bots.
+//! lists the frames). Used by the demo.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -38,17 +38,7 @@ impl ClientError {
 
 /// Sends a request with a JSON body and returns the response's `data`.
 pub(crate) async fn rest(method: &str, url: &str, body: &Json) -> Result<Json, ClientError> {
-    rest_as(None, method, url, body).await
-}
-
-/// Like [`rest`], with an optional access token.
-pub(crate) async fn rest_as(
-    token: Option<&str>,
-    method: &str,
-    url: &str,
-    body: &Json,
-) -> Result<Json, ClientError> {
-    let mut reply = exchange(token, method, url, body.to_string()).await?;
+    let mut reply = exchange(method, url, body.to_string()).await?;
     if reply["success"] != true {
         return Err(ClientError::failed("send a REST request")(&reply));
     }
@@ -57,23 +47,14 @@ pub(crate) async fn rest_as(
 
 /// Sends a GET request and returns the whole response body.
 pub(crate) async fn get(url: &str) -> Result<Json, ClientError> {
-    exchange(None, "GET", url, String::new()).await
+    exchange("GET", url, String::new()).await
 }
 
-async fn exchange(
-    token: Option<&str>,
-    method: &str,
-    url: &str,
-    body: String,
-) -> Result<Json, ClientError> {
+async fn exchange(method: &str, url: &str, body: String) -> Result<Json, ClientError> {
     let failed = |reason: &dyn std::fmt::Display| {
         ClientError::failed("send a REST request")(&format!("{method} {url}: {reason}"))
     };
-    let mut request = hyper::Request::builder();
-    if let Some(token) = token {
-        request = request.header("authorization", format!("Bearer {token}"));
-    }
-    let request = request
+    let request = hyper::Request::builder()
         .method(method)
         .uri(url)
         .header("content-type", "application/json")
@@ -103,12 +84,11 @@ pub(crate) struct Socket {
 }
 
 impl Socket {
-    /// Connects over a WebSocket, with an optional token. Returns once the server has confirmed the namespace
+    /// Connects over a WebSocket. Returns once the server has confirmed the namespace
     /// connection.
     pub(crate) async fn connect(
         base: &str,
         (player, session): (&str, &str),
-        token: Option<&str>,
     ) -> Result<Self, ClientError> {
         let failed = ClientError::failed("connect over WebSocket");
         let host = base.strip_prefix("http://").ok_or_else(|| failed(&"not an http:// URL"))?;
@@ -123,10 +103,6 @@ impl Socket {
         let lost = CancellationToken::new();
         let closed = CancellationToken::new();
         let open = closed.clone().drop_guard();
-        let connect_packet = match token {
-            Some(token) => format!("40{}", json!({ "token": token })),
-            None => "40".to_owned(),
-        };
         let write = async move {
             while let Some(frame) = outgoing.recv().await {
                 if sink.send(Message::text(frame)).await.is_err() {
@@ -146,7 +122,7 @@ impl Socket {
                     let reply = match text.as_str() {
                         "2" => Some("3".to_owned()),
                         "42[\"ping\"]" => Some("42[\"pong\"]".to_owned()),
-                        frame if frame.starts_with('0') => Some(connect_packet.clone()),
+                        frame if frame.starts_with('0') => Some("40".to_owned()),
                         frame => {
                             receive(frame, &acks, &event_tx, &mut confirm);
                             None
@@ -195,11 +171,6 @@ impl Socket {
         Ok(answer["data"].take())
     }
 
-    /// Returns the next event other than a heartbeat, without a timeout. Returns `None` once the connection is lost.
-    pub(crate) async fn next_event(&mut self) -> Option<(String, Json)> {
-        self.events.recv().await
-    }
-
     /// Returns the next event other than a heartbeat, or `None` once the connection is lost. Fails on timeout.
     pub(crate) async fn event_or_loss(&mut self) -> Result<Option<(String, Json)>, ClientError> {
         let failed = ClientError::failed("wait for an event");
@@ -243,20 +214,6 @@ fn receive(
         // If the channel is full or closed, events are no longer being read: the demo is over.
         let _ = event_tx.try_send((name, all.get_mut(1).map(Json::take).unwrap_or_default()));
     }
-}
-
-/// Picks the choice with the most powerful skill. Among choices without power, prefers a switch. Never surrenders.
-pub(crate) fn strongest_choice<'a>(choices: &'a Json, state: &Json) -> Option<&'a Json> {
-    let power = |choice: &Json| {
-        let skills = list(&state["players"])
-            .flat_map(|player| list(&player["team"]))
-            .flat_map(|pet| list(&pet["skills"]));
-        let skill = skills.into_iter().find(|skill| skill["id"] == choice["skill"]);
-        skill.and_then(|skill| skill["power"].as_f64()).unwrap_or(-1.0)
-    };
-    let rank = |choice: &Json| u8::from(choice["type"] == "switch-pet");
-    let choosable = list(choices).filter(|choice| choice["type"] != "surrender");
-    choosable.max_by(|a, b| power(a).total_cmp(&power(b)).then_with(|| rank(a).cmp(&rank(b))))
 }
 
 /// Iterates over the elements of a JSON array. Yields nothing for other values.

@@ -2,7 +2,6 @@
 //!
 //! The server itself is in the crates under `crates/`; see `ARCHITECTURE.md`.
 
-mod bots;
 mod cli;
 mod client;
 mod demo;

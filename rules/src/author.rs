@@ -11,6 +11,7 @@ mod interactive;
 mod isolation;
 mod jobs;
 mod locales;
+mod look;
 mod matchups;
 mod output;
 mod play;

@@ -198,7 +198,7 @@ fn eval<'js, T: rquickjs::FromJs<'js>>(
     ctx.eval_with_options(source, options)
 }
 
-fn exception<'js>(ctx: &Ctx<'js>, caught: &CaughtError<'js>) -> Exception {
+pub(crate) fn exception<'js>(ctx: &Ctx<'js>, caught: &CaughtError<'js>) -> Exception {
     match caught {
         CaughtError::Exception(exception) => describe_thrown(ctx, exception.as_value()),
         CaughtError::Value(value) => describe_thrown(ctx, value),

@@ -92,7 +92,13 @@ pub(super) fn commands() -> [Command; 4] {
                     .about(
                         "Disconnect all sessions of a player; their client does not reconnect automatically",
                     )
-                    .args(player_args.clone()),
+                    .args(player_args.clone())
+                    .arg(
+                        Arg::new("reason")
+                            .long("reason")
+                            .value_name("TEXT")
+                            .help("Reason, which is shown to the player."),
+                    ),
             ))
             .subcommands(player::block_commands(&player_args))
             .subcommands(personal::commands(&player_args)),
@@ -133,7 +139,7 @@ pub(super) fn run(name: &str, flags: &ArgMatches) -> ExitCode {
                     flags,
                     "End this battle without a winner? It cannot be resumed.",
                 )?;
-                post_action(target, flags, &path_with_id("/v1/rooms", flags), "close").await
+                post_action(target, flags, &path_with_id("/v1/rooms", flags), "close", &()).await
             }
             ("room", _) => {
                 show(target, flags, &path_with_id("/v1/rooms", flags), |room: &Json| {
@@ -148,7 +154,8 @@ pub(super) fn run(name: &str, flags: &ArgMatches) -> ExitCode {
             }
             ("player", "list") => show(target, flags, &query("/v1/players", flags), players).await,
             ("player", "kick") => {
-                post_action(target, flags, &player::path("/v1/players", flags), "kick").await
+                let body = serde_json::json!({"reason": flags.get_one::<String>("reason")});
+                post_action(target, flags, &player::path("/v1/players", flags), "kick", &body).await
             }
             ("player", "export") => personal::export(target, flags).await,
             ("player", "erase") => personal::erase(target, flags).await,
@@ -205,9 +212,10 @@ async fn post_action(
     flags: &ArgMatches,
     path: &str,
     verb: &str,
+    body: &impl serde::Serialize,
 ) -> Result<(), ControlError> {
     let done: ActionResult =
-        target.request(flags, Method::POST, &format!("{path}/{verb}"), &()).await?;
+        target.request(flags, Method::POST, &format!("{path}/{verb}"), body).await?;
     print_success(flags, &done.message);
     Ok(())
 }

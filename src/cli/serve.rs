@@ -32,7 +32,6 @@ use tokio_util::sync::CancellationToken;
 use tracing::{error, info, warn};
 
 use super::advice::{FOR_RESOURCE_LIMIT, for_listen_error};
-use crate::bots;
 
 /// Lifetime of the console token that `dev` prints.
 const DEV_CONSOLE_TOKEN_HOURS: u64 = 12;
@@ -175,7 +174,6 @@ async fn start(mut settings: Settings, is_child: bool) -> Result<(), ServeError>
     }
     let stopping = stop.clone().cancelled_owned();
     let serving = tokio::spawn(run_with(listener, app.clone(), extra_routes, stopping));
-    bots::start(&app, format!("http://{}", reachable(bound)));
     let stop_reason = tokio::select! {
         reason = app.cluster.stopped() => Some(reason),
         () = signal.next() => None,

@@ -5,11 +5,12 @@ use std::fmt;
 use std::time::Duration;
 
 use serde_json::{Value as Json, json};
+use serverv2_gateway::socketio::bots::strongest_choice;
 
 use super::DemoError;
 use super::cluster::{DemoCluster, eventually};
 use super::transcript::Transcript;
-use crate::client::{Socket, list, rest, strongest_choice};
+use crate::client::{Socket, list, rest};
 
 /// Delay before a client retries connecting.
 const RECONNECT_DELAY: Duration = Duration::from_millis(20);
@@ -79,7 +80,7 @@ impl DemoPlayer {
         transcript.set_name(&id, name);
         let session = serverv2_base::system::random::nano_id().to_string();
         transcript.set_name(&format!(":{session}"), "");
-        let socket = Socket::connect(&base, (&id, &session), None).await?;
+        let socket = Socket::connect(&base, (&id, &session)).await?;
         Ok(Self {
             name,
             node,
@@ -158,7 +159,7 @@ impl DemoPlayer {
         let (url, id, session) = (cluster.url(node), self.id.clone(), self.session.clone());
         self.socket = eventually("connection", async || {
             // Retry until the connection succeeds, as real clients do.
-            let socket = Socket::connect(&url, (&id, &session), None).await.ok();
+            let socket = Socket::connect(&url, (&id, &session)).await.ok();
             if socket.is_none() {
                 tokio::time::sleep(RECONNECT_DELAY).await;
             }

@@ -122,6 +122,15 @@ async fn all_battle_traffic_matches_the_asyncapi_document() {
     battle = TestBattle { a, b: TestPlayer { id, session, team, client }, room };
     battle.play(3, prompt, true).await;
 
+    // A client of the extended protocol watches another battle, and is replaced.
+    let query = format!("playerId={}&extended=true&", guest(&server).await);
+    let extended = || ClientBuilder::query(&server, &query).session("tab").open();
+    let watcher = extended().await;
+    let running = TestBattle::started(&server).await;
+    watcher.ok("joinSpectateBattle", &[json!({"battleRoomId": running.room})]).await;
+    let _replacement = extended().await;
+    watcher.event("sessionClosing").await;
+
     for _ in 0..60 {
         idle.send(r#"42["getServerState"]"#.to_owned()).await;
     }
@@ -132,7 +141,7 @@ async fn all_battle_traffic_matches_the_asyncapi_document() {
         client.event("roomClosed").await;
         client.event("updateState").await;
     }
-    for client in [&battle.a.client, &battle.b.client, &idle] {
+    for client in [&battle.a.client, &battle.b.client, &idle, &watcher] {
         for event in events(&client.records()) {
             received.insert(event.name.clone());
             if event.name != "ping" {

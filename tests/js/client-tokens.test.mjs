@@ -1,10 +1,12 @@
 // The npm client's tokens: it asks for them, stores and renews them, and locks no guest out.
 
 import assert from 'node:assert/strict'
+import { cp } from 'node:fs/promises'
 import { after, afterEach, before, test } from 'node:test'
 
 import { io } from 'socket.io-client'
 
+import { temporary } from './programs.mjs'
 import { createGuest as createOpenGuest, startServer } from './server.mjs'
 import { within } from './wait.mjs'
 
@@ -12,7 +14,6 @@ const NEEDS_TOKEN = { code: 'TOKEN_REQUIRED_FOR_REGISTERED_USER', details: /Stor
 const DAY_MS = 86_400_000
 
 let server
-let runs = 0
 const open = []
 before(async () => (server = await startServer()))
 afterEach(() => {
@@ -23,8 +24,9 @@ after(() => server?.stop())
 
 /** Loads the package with an empty memory, as a new run of a program does. */
 async function newRun() {
-  runs += 1
-  const exported = await import(`../../web/client/client.js?run=${runs}`)
+  const copy = temporary()
+  await cp(new URL('../../web/client', import.meta.url), copy, { recursive: true })
+  const exported = await import(`${copy}/client.js`)
   const connect = async (options, onTokens) => {
     const client = new exported.BattleClient(io, { url: server.url, assign: false, ...options })
     open.push(client)

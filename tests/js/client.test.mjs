@@ -1,7 +1,7 @@
 // The npm package serverv2-client, as its users get it: web/client.
 
 import assert from 'node:assert/strict'
-import { cp, readdir, readFile, symlink, writeFile } from 'node:fs/promises'
+import { cp, readdir, readFile, rm, symlink, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { after, afterEach, before, test } from 'node:test'
 import { fileURLToPath } from 'node:url'
@@ -46,8 +46,11 @@ test('the types of REST resources are those that the server describes', async ()
 
 test('the declarations are those of the sources', async () => {
   const made = join(folder, 'declarations')
+  const names = ['client', 'delta', 'error', 'guests', 'index', 'rest', 'status', 'util']
+  // The compiler would read old declarations instead of their sources.
+  if (process.env.UPDATE_GOLDENFILES) for (const name of names) await rm(join(web, 'client', `${name}.d.ts`), { force: true })
   await run(tsc, ['-p', web, '--noEmit', 'false', '--declaration', '--emitDeclarationOnly', '--outDir', made])
-  for (const name of ['client', 'delta', 'error', 'index', 'rest']) {
+  for (const name of names) {
     const text = await readFile(join(made, 'client', `${name}.d.ts`), 'utf8')
     await checkFile(`${name}.d.ts`, `// biome-ignore-all lint: made by tsc of ${name}.js\n${text}`)
   }

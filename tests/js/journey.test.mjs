@@ -7,24 +7,23 @@ import { generate } from './journey/generate.mjs'
 import { report } from './journey/report.mjs'
 import { format, parse } from './journey/script.mjs'
 import { shrink } from './journey/shrink.mjs'
-import { Site } from './journey/site.mjs'
-import { travel } from './journey/travel.mjs'
+import { startClients } from './journey/travel.mjs'
 
 /** Between them they contain every kind of action, and none waits out the grace period after an outage. */
 const SEEDS = [4, 523, 1294]
 const SHRINK_MS = 60_000
 const skip = !process.env.SERVERV2_BIN && 'needs SERVERV2_BIN, because it stops and starts nodes'
 
-let site
+let journeys
 before(async () => {
-  if (!skip) site = await Site.start()
+  if (!skip) journeys = await startClients()
 })
-after(() => site?.stop())
+after(() => journeys?.stop())
 
 for (const seed of SEEDS) {
   test(`journey ${seed} keeps all invariants`, { skip }, async () => {
-    const outcome = await travel(site, generate(seed))
-    if (outcome.finding) assert.fail(await report(site, outcome, SHRINK_MS))
+    const outcome = await journeys.travel(generate(seed))
+    if (outcome.finding) assert.fail(await report(journeys, outcome, SHRINK_MS))
     assert.ok(outcome.battles > 0, 'the journey has a battle')
   })
 }

@@ -143,10 +143,10 @@ test('a profile is one player, whose battle continues after a reload, in another
   const other = await context.newPage()
   await other.goto(ann.url())
   await other.locator('.ours h2').waitFor()
-  await ann.getByText('You are playing in another tab.').waitFor()
+  await ann.getByText('You are playing in another tab').waitFor()
   await ann.getByRole('button', { name: 'Play here' }).click()
   await ann.locator('.ours h2').waitFor()
-  await other.getByText('You are playing in another tab.').waitFor()
+  await other.getByText('You are playing in another tab').waitFor()
   await ann.close()
   await other.reload()
   await other.getByRole('button', { name: 'Give up' }).dblclick()
@@ -239,7 +239,7 @@ test('a player whose opponent is never ready can leave without losing', async ()
   }
 })
 
-test('a bot of the page plays to the end, and once more', async () => {
+test('a bot plays to the end, and once more', async () => {
   const { open, check, close } = await person({ reducedMotion: 'no-preference' })
   const page = await open(server.url, 'Ann')
   await page.click('#bot')

@@ -31,6 +31,9 @@ const EVENTS: &[&str] = &[
     "timerSnapshot",
     "reconnectTest",
     "rateLimitWarning",
+    "sessionOpened",
+    "sessionClosing",
+    "battleDetails",
 ];
 
 struct Source {

@@ -1,14 +1,17 @@
 // biome-ignore-all lint: made by tsc of client.js
 /** @import { io as Io, Socket } from 'socket.io-client' */
 /** @import { BuiltIn, ChoiceOf, ClientEventsOf, Form, Joining, MessageOf, OfferOf, Seating, ServerEventsOf, ViewOf } from './game.js' */
-/** @import { ClockSnapshot, PrivateRoom, PrivateRoomNews, StateDelta, TimerConfig, TimerState } from './protocol.js' */
-/** @import { LanguageOption } from './rest.js' */
+/** @import { ClockSnapshot, PrivateRoom, PrivateRoomNews, SessionClosing, StateDelta, TimerState } from './protocol.js' */
+/** @import { Closed, Status } from './status.js' */
+/** @import { Deferred } from './util.js' */
 import type { io as Io } from 'socket.io-client';
 import type { BuiltIn, ChoiceOf, ClientEventsOf, Form, Joining, MessageOf, OfferOf, Seating, ServerEventsOf, ViewOf } from './game.js';
 import type { PrivateRoom, StateDelta } from './protocol.js';
-import type { LanguageOption } from './rest.js';
+import type { Status } from './status.js';
 import { BattleError } from './error.js';
 export { BattleError };
+export { claimGuest, createGuest, rename } from './guests.js';
+export { clocksOf } from './status.js';
 export { leaderboard, liveBattles, ratingHistory, ratings, ruleSet, ruleSets } from './rest.js';
 export type Options = {
     /**
@@ -24,6 +27,11 @@ export type Options = {
      * session ID resumes its battle.
      */
     sessionId?: string;
+    /**
+     * Whether `connect` continues the player's battle, private room or search from any other
+     * tab or device. Defaults to true if no `sessionId` is given.
+     */
+    takeOver?: boolean;
     /**
      * The access token. Defaults to the one that this package remembers for the guest.
      */
@@ -79,10 +87,7 @@ export type RoomOptions = {
      */
     password?: string;
 };
-export type Tokens = {
-    token: string;
-    refreshToken?: string;
-};
+export type Tokens = import('./guests.js').Tokens;
 export type End = {
     /**
      * The winner's ID; null if there is none; absent if this client missed the end.
@@ -129,9 +134,15 @@ export type OwnEvents<Rules, Messages> = {
      */
     claimError: (error: BattleError) => void;
     /**
-     * The battle is over.
+     * The battle is over, and the ratings include it.
      */
     end: (end: End) => void;
+    /**
+     * The operator has sent a text to the players.
+     */
+    announcement: (announcement: {
+        text: string;
+    }) => void;
     /**
      * The player has new tokens. Store them in place of the old ones.
      */
@@ -145,10 +156,25 @@ export type Message = {
     data: any;
 };
 export type Offer = {
+    entries: any[];
+    /**
+     * The same as JSON.
+     */
     choices: string[];
-    hasForm: boolean;
+    /**
+     * When they were emitted.
+     */
     at: number;
-    isAnswered: boolean;
+    /**
+     * This client's number for the prompt.
+     */
+    prompt: number;
+    /**
+     * The server's. Nodes of version 0.3.0 have none.
+     */
+    serverPrompt?: number;
+    isAnswered?: boolean;
+    isSending?: boolean;
 };
 /**
  * Whether an entry of the `choose` event is a form, whose `$form` is the JSON Schema of the values that it accepts.
@@ -164,6 +190,7 @@ export declare function isForm(entry: unknown): entry is Form;
 export declare class BattleClient<Rules = BuiltIn, Messages = Record<string, any>> {
     #private;
     playerId: string;
+    /** It changes if the client takes over another session. */
     sessionId: string;
     /** The view of the battle that is played or watched; undefined before the first battle. @type {ViewOf<Rules> | undefined} */
     state: ViewOf<Rules> | undefined;
@@ -179,7 +206,14 @@ export declare class BattleClient<Rules = BuiltIn, Messages = Record<string, any
      * @param {typeof Io} io The `io` function of socket.io-client 4.
      * @param {Options} options
      */
-    constructor(io: typeof Io, { url, playerId, sessionId, token, refreshToken, protect, assign, language }: Options);
+    constructor(io: typeof Io, { url, playerId, sessionId, takeOver, token, refreshToken, protect, assign, language }: Options);
+    /** All that a user interface shows. It is replaced on each change, and never mutated. @returns {Status<Rules, Messages>} */
+    get status(): Status<Rules, Messages>;
+    /**
+     * Calls a listener with each new `status`. Returns a function that removes it.
+     * @param {(status: Status<Rules, Messages>) => void} listener
+     */
+    subscribe(listener: (status: Status<Rules, Messages>) => void): () => undefined;
     /**
      * Adds a listener for an event. Returns a function that removes it.
      * @template {keyof Events<Rules, Messages>} Name
@@ -195,8 +229,13 @@ export declare class BattleClient<Rules = BuiltIn, Messages = Record<string, any
     get clock(): Clock | undefined;
     /** Connects, and resumes this session's room and battle, if any. Rejects if the server refuses the connection. */
     connect(): Promise<void>;
-    /** Leaves the queue and closes the connection. The server keeps a running battle open for another minute. */
-    close(): void;
+    /**
+     * Leaves the queue and closes the connection. The server keeps a running battle open for another minute.
+     * @param {{ keepQueue?: boolean }} [options] With `keepQueue`, the next client can take over the place in the queue.
+     */
+    close(options?: {
+        keepQueue?: boolean;
+    }): void;
     /**
      * Joins the queue with a team. The client then emits `matchSuccess`, and `choose` once the battle has started. It emits
      * `matchmakingError` instead if the server switches to a pack that rejects the team.
@@ -213,8 +252,9 @@ export declare class BattleClient<Rules = BuiltIn, Messages = Record<string, any
      * if the client has stopped. If a form's value is refused, it rejects with the code `CHOICE_REFUSED` and the reason in
      * `details`: call it again with another value.
      * @param {ChoiceOf<Rules>} choice
+     * @param {number} [prompt] The `status.prompt` that the player saw. If that is over, the choice is not sent.
      */
-    choose(choice: ChoiceOf<Rules>): Promise<boolean>;
+    choose(choice: ChoiceOf<Rules>, prompt?: number): Promise<boolean>;
     /** Surrenders the battle. A battle that is still waiting for the opponent to be ready ends without a winner. */
     surrender(): Promise<void>;
     /**
@@ -270,6 +310,11 @@ export declare class BattleClient<Rules = BuiltIn, Messages = Record<string, any
      * @param {Seating<Rules>} given The team. Omit it if the rules have no teams.
      */
     switchToPlayer(...given: Seating<Rules>): Promise<void>;
+    /**
+     * Seats one of the server's bots in the room, ready for one battle. Only the host may.
+     * @param {Seating<Rules>} given The bot's team. Omit it if the rules have no teams.
+     */
+    addBot(...given: Seating<Rules>): Promise<void>;
     /** Gives up the seat in the room, and stays as a spectator. */
     switchToSpectator(): Promise<void>;
     /** Changes the given settings of the room. Only the host may. @param {RoomOptions} options */
@@ -287,46 +332,3 @@ export declare class BattleClient<Rules = BuiltIn, Messages = Record<string, any
      */
     ask<Name extends keyof ClientEventsOf<Rules>>(name: Name, payload?: ClientEventsOf<Rules>[Name]['payload']): Promise<ClientEventsOf<Rules>[Name]['data']>;
 }
-export type Deferred<Value> = {
-    promise: Promise<Value>;
-    resolve: (value: Value) => void;
-    reject: (error: Error) => void;
-    done: boolean;
-};
-/**
- * Creates a guest player. Without a name, the server generates one. The guest cannot be used without its token, so
- * store the whole result.
- * @param {string} url
- * @param {string} [name] 1 to 30 characters.
- * @param {LanguageOption & { protect?: boolean }} [options] With `protect: false`, anyone who knows the guest's ID can
- *   act as the guest.
- * @returns {Promise<{ playerId: string, name: string, token?: string, refreshToken?: string }>} The tokens are absent if
- *   the server issued none.
- */
-export declare function createGuest(url: string, name?: string, options?: LanguageOption & {
-    protect?: boolean;
-}): Promise<{
-    playerId: string;
-    name: string;
-    token?: string;
-    refreshToken?: string;
-}>;
-/**
- * Protects a guest that has no token: from now on, its ID alone is not enough. Store the result.
- * @param {string} url
- * @param {string} playerId
- * @param {LanguageOption} [options]
- * @returns {Promise<Tokens>}
- */
-export declare function claimGuest(url: string, playerId: string, options?: LanguageOption): Promise<Tokens>;
-/**
- * Renames a player.
- * @param {string} url
- * @param {{ playerId: string, name: string, token?: string }} player
- * @param {LanguageOption} [options]
- */
-export declare function rename(url: string, { playerId, name, token }: {
-    playerId: string;
-    name: string;
-    token?: string;
-}, options?: LanguageOption): Promise<void>;

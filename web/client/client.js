@@ -1,13 +1,19 @@
 /** @import { io as Io, Socket } from 'socket.io-client' */
 /** @import { BuiltIn, ChoiceOf, ClientEventsOf, Form, Joining, MessageOf, OfferOf, Seating, ServerEventsOf, ViewOf } from './game.js' */
-/** @import { ClockSnapshot, PrivateRoom, PrivateRoomNews, StateDelta, TimerConfig, TimerState } from './protocol.js' */
-/** @import { LanguageOption } from './rest.js' */
+/** @import { ClockSnapshot, PrivateRoom, PrivateRoomNews, SessionClosing, StateDelta, TimerState } from './protocol.js' */
+/** @import { Closed, Status } from './status.js' */
+/** @import { Deferred } from './util.js' */
 
 import { patched } from './delta.js'
-import { BattleError } from './error.js'
-import { request, userLanguage, withTimeout } from './rest.js'
+import { BattleError, hasCode } from './error.js'
+import { Login, STORE_TOKENS } from './guests.js'
+import { userLanguage } from './rest.js'
+import { clockOf, StatusStore } from './status.js'
+import { deferred, ignore, isObject, pause, randomId } from './util.js'
 
 export { BattleError }
+export { claimGuest, createGuest, rename } from './guests.js'
+export { clocksOf } from './status.js'
 export { leaderboard, liveBattles, ratingHistory, ratings, ruleSet, ruleSets } from './rest.js'
 
 /**
@@ -16,6 +22,8 @@ export { leaderboard, liveBattles, ratingHistory, ratings, ruleSet, ruleSets } f
  * @property {string} playerId The player's ID.
  * @property {string} [sessionId] Identifies one tab or process of this player. A client that reconnects with the same
  *   session ID resumes its battle.
+ * @property {boolean} [takeOver] Whether `connect` continues the player's battle, private room or search from any other
+ *   tab or device. Defaults to true if no `sessionId` is given.
  * @property {string} [token] The access token. Defaults to the one that this package remembers for the guest.
  * @property {string} [refreshToken] Lets the client renew `token`.
  * @property {boolean} [protect] Whether to claim a guest that has no token, provided that the token can be stored: by a
@@ -45,7 +53,7 @@ export { leaderboard, liveBattles, ratingHistory, ratings, ruleSet, ruleSets } f
  * @property {string} [password] Needed to join the room, which then accepts no spectators. An empty one removes it.
  */
 
-/** @typedef {{ token: string, refreshToken?: string }} Tokens */
+/** @typedef {import('./guests.js').Tokens} Tokens */
 
 /**
  * @typedef {object} End The result of a battle.
@@ -69,7 +77,8 @@ export { leaderboard, liveBattles, ratingHistory, ratings, ruleSet, ruleSets } f
  * @property {(room: PrivateRoom | undefined, why?: 'left' | 'kicked' | 'closed') => void} room The private room has
  *   changed, or the player is no longer in it.
  * @property {(error: BattleError) => void} claimError The server refused to protect the guest, who connects without a token.
- * @property {(end: End) => void} end The battle is over.
+ * @property {(end: End) => void} end The battle is over, and the ratings include it.
+ * @property {(announcement: { text: string }) => void} announcement The operator has sent a text to the players.
  * @property {(tokens: Tokens) => void} tokens The player has new tokens. Store them in place of the old ones.
  */
 
@@ -80,7 +89,16 @@ export { leaderboard, liveBattles, ratingHistory, ratings, ruleSet, ruleSets } f
 
 /** @typedef {{ sequenceId: number, stateDelta?: StateDelta, type: string, data: any }} Message A battle message of any game. */
 
-/** @typedef {{ choices: string[], hasForm: boolean, at: number, isAnswered: boolean }} Offer Choices as JSON, and when they were emitted. */
+/**
+ * @typedef {object} Offer The choices of a `choose` event.
+ * @property {any[]} entries
+ * @property {string[]} choices The same as JSON.
+ * @property {number} at When they were emitted.
+ * @property {number} prompt This client's number for the prompt.
+ * @property {number} [serverPrompt] The server's. Nodes of version 0.3.0 have none.
+ * @property {boolean} [isAnswered]
+ * @property {boolean} [isSending]
+ */
 
 /** The server pings every 5 s. Engine.IO itself would notice a silent loss only after 85 s. */
 const SILENCE_MS = 15_000
@@ -88,6 +106,10 @@ const CONNECT_MS = 8_000
 const ANSWER_MS = 10_000
 /** How long to wait for the server to repeat the end of a battle that is over. */
 const REPEATED_END_MS = 2_000
+/** How long `end` waits after `BATTLE_END` for `roomClosed`, which says that the result is committed. */
+const COMMIT_MS = 5_000
+/** A smaller change of a clock is not emitted. */
+const CLOCK_TOLERANCE_S = 0.1
 const RETRY_MS = 200
 const RETRY_MS_MAX = 5_000
 /** The server allows 20 events per second, with bursts of 60. */
@@ -100,14 +122,6 @@ const MESSAGE_BYTES_MAX = 3_999_000
 const TRIES_BEFORE_POLLING = 4
 /** The server sends `updateState` every 10 s. Until it has named a second node, the request is repeated after this many. */
 const COUNTS_UNTIL_ASSIGN = 6
-/** Timeout and number of attempts for a request for tokens. */
-const TOKENS_MS = 5_000
-const TOKENS_ATTEMPTS = 3
-/** Number of guests that are remembered in memory and in `localStorage`. The least recently used is forgotten first. */
-const GUESTS_IN_MEMORY_MAX = 10_000
-const GUESTS_STORED_MAX = 200
-const STORAGE_KEY = 'serverv2.guests'
-const STORE_TOKENS = 'Store `token` and `refreshToken` with the player ID, and pass them to BattleClient.'
 
 /** Transient errors. The request is retried with the same request ID. */
 const TEMPORARY = ['BATTLE_OWNER_TEMP_UNAVAILABLE', 'CLUSTER_UNAVAILABLE', 'Failed to add to matchmaking queue', 'RATE_LIMIT_EXCEEDED']
@@ -145,9 +159,18 @@ export class BattleClient {
   battle
   /** The private room that the player is in. @type {PrivateRoom | undefined} */
   room
-  #protect
+  #login
+  #store
   #language
-  #hasWarnedOfClaim = false
+  #takeOver
+  /** Whether the client has been online since `connect` was called. */
+  #hasConnected = false
+  /** Why the client has stopped. @type {Closed | undefined} */
+  #closed
+  /** What the server has said before it disconnects this socket. @type {SessionClosing | undefined} */
+  #closing
+  /** Whether `room` was taken over from another session, and this client has not used it. */
+  #isRoomInherited = false
   #io
   #urls
   /** Index of the URL in use. */
@@ -163,12 +186,6 @@ export class BattleClient {
   #tries = 0
   /** Whether the last connection began as a WebSocket. */
   #hasUsedWebSocket = false
-  /** The access token that the server has rejected as invalid or expired. @type {string | undefined} */
-  #rejectedToken
-  /** The refresh token that cannot help: it was refused, or came with a rejected access token. @type {string | undefined} */
-  #uselessRefreshToken
-  /** Seconds by which the server's clock is ahead of this device's. It is known after a renewal. */
-  #clockOffset = 0
   /** @type {ReturnType<typeof setTimeout> | undefined} */
   #timer
   #counts = 0
@@ -179,11 +196,15 @@ export class BattleClient {
   /** The team to queue with, until there is a match. @type {object | undefined} */
   #team
   #queued = false
+  /** The queue in which the player is, also with a ticket from an earlier client. @type {Status['queue']} */
+  #queue
   /** Whether the server may have a ticket for this session. A ticket outlasts a lost connection. */
   #hasTicket = false
   /** Whether there is a match whose state has not been fetched yet. */
   #matched = false
   #fighting = false
+  /** The result from `BATTLE_END`, until it is committed. @type {{ end: End, timer: ReturnType<typeof setTimeout> } | undefined} */
+  #ending
   /** Sequence ID of the last message applied to `state`: -1 before the first, NaN if unknown. */
   #sequence = -1
   /** Number of the current decision. Incremented whenever the pending choices may have changed. */
@@ -192,6 +213,8 @@ export class BattleClient {
   #offered
   /** The choices emitted for that decision. @type {Offer | undefined} */
   #offer
+  /** Number of prompts so far. */
+  #prompts = 0
   /** Resolves when the last choice has been acknowledged. @type {Promise<unknown> | undefined} */
   #choosing
   /** All choices emitted in this battle. @type {Set<string>} */
@@ -205,7 +228,9 @@ export class BattleClient {
   #watchSocket
   /** The battle that `watch` is asking for. @type {string | undefined} */
   #toWatch
-  /** The battle that the server named in its last `battleReconnect`. @type {string | undefined} */
+  /** The battle that the server has last announced to a spectator. @type {string | undefined} */
+  #watched
+  /** The battle in which the server has last said that the player is. @type {string | undefined} */
   #reconnectedTo
   /** The last reading of this player's clock, and when it arrived. @type {{ snapshot: ClockSnapshot, at: number } | undefined} */
   #reading
@@ -216,17 +241,36 @@ export class BattleClient {
    * @param {typeof Io} io The `io` function of socket.io-client 4.
    * @param {Options} options
    */
-  constructor(io, { url, playerId, sessionId = randomId(), token, refreshToken, protect = true, assign, language = userLanguage() }) {
+  constructor(io, { url, playerId, sessionId, takeOver = !sessionId, token, refreshToken, protect = true, assign, language = userLanguage() }) {
     this.#io = io
     this.#urls = [url].flat()
     this.#given = this.#urls.length
     this.#assign = assign ?? this.#given === 1
     this.token = token
     this.refreshToken = refreshToken
-    this.#protect = protect
+    this.#takeOver = takeOver
     this.#language = language
     this.playerId = playerId
-    this.sessionId = sessionId
+    /** It changes if the client takes over another session. */
+    this.sessionId = sessionId ?? randomId()
+    this.#store = new StatusStore(playerId)
+    const isHeard = (/** @type {string} */ name) => Boolean(this.#listeners.get(name)?.size)
+    this.#login = new Login(this, { protect, language, isHeard, emit: (name, argument) => this.#tell(name, [argument]) })
+  }
+
+  /** All that a user interface shows. It is replaced on each change, and never mutated. @returns {Status<Rules, Messages>} */
+  get status() {
+    return /** @type {any} */ (this.#store.status)
+  }
+
+  /**
+   * Calls a listener with each new `status`. Returns a function that removes it.
+   * @param {(status: Status<Rules, Messages>) => void} listener
+   */
+  subscribe(listener) {
+    const subscriber = (/** @type {any} */ status) => listener(status)
+    this.#store.subscribers.add(subscriber)
+    return () => void this.#store.subscribers.delete(subscriber)
   }
 
   /**
@@ -262,15 +306,22 @@ export class BattleClient {
   async connect() {
     if (!this.#socket && !this.#timer) {
       this.#online = deferred()
+      this.#hasConnected = false
+      this.#closed = undefined
       this.#open()
+      this.#publish()
     }
     await this.#online.promise
   }
 
-  /** Leaves the queue and closes the connection. The server keeps a running battle open for another minute. */
-  close() {
-    if (this.#hasTicket && this.#socket?.connected) this.#socket.emit('cancelMatchmaking', ignore)
-    this.#team = undefined
+  /**
+   * Leaves the queue and closes the connection. The server keeps a running battle open for another minute.
+   * @param {{ keepQueue?: boolean }} [options] With `keepQueue`, the next client can take over the place in the queue.
+   */
+  close(options) {
+    if (options?.keepQueue) this.#hasTicket = false
+    else if ((this.#hasTicket || this.#queue) && this.#socket?.connected) this.#socket.emit('cancelMatchmaking', ignore)
+    this.#team = this.#queue = undefined
     this.#stop(new BattleError('The client is closed', 'CLOSED'))
   }
 
@@ -284,11 +335,15 @@ export class BattleClient {
     this.#team = mine
     this.#hasTicket = true
     this.#queued = false
+    this.#queue = { ruleSetId: given[1]?.ruleSetId }
+    this.#publish()
     try {
+      if (this.#isRoomInherited) await this.#leaveInheritedRoom()
       await this.#enqueue((name, payload) => this.#ask(name, payload, () => this.#team === mine && !this.#queued))
     } catch (error) {
       // A reconnect must not send a refused team again.
-      if (this.#team === mine && (this.#socket || this.#timer)) this.#team = undefined
+      if (this.#team === mine && (this.#socket || this.#timer)) this.#team = this.#queue = undefined
+      this.#publish()
       throw error
     }
   }
@@ -298,7 +353,9 @@ export class BattleClient {
    * cancelled.
    */
   async cancel() {
-    this.#team = undefined
+    this.#hasTicket ||= this.#queue !== undefined
+    this.#team = this.#queue = undefined
+    this.#publish()
     await this.#ask('cancelMatchmaking', undefined, () => !this.#team)
     if (!this.#team) this.#hasTicket = false
   }
@@ -308,29 +365,36 @@ export class BattleClient {
    * if the client has stopped. If a form's value is refused, it rejects with the code `CHOICE_REFUSED` and the reason in
    * `details`: call it again with another value.
    * @param {ChoiceOf<Rules>} choice
+   * @param {number} [prompt] The `status.prompt` that the player saw. If that is over, the choice is not sent.
    */
-  async choose(choice) {
+  async choose(choice, prompt) {
     const offer = this.#offer
+    if (prompt !== undefined && prompt !== offer?.prompt) return false
     const text = JSON.stringify(choice)
     if ((!offer || offer.isAnswered) && /** @type {any} */ (choice)?.type !== 'surrender') return false
-    if (offer) offer.isAnswered = true
+    if (offer) offer.isAnswered = offer.isSending = true
+    this.#publish()
+    const hasForm = Boolean(offer?.entries.some(isForm))
     const decision = this.#decision
     // What is being asked for is from before this choice.
     this.#offered = decision
     try {
       // After a lost connection it may be too late: the next decision is another one.
-      const choosing = this.#ask('submitPlayerSelection', choice, () => this.#decision === decision)
+      const choosing = this.#ask('submitPlayerSelection', choice, () => this.#decision === decision, undefined, offer?.serverPrompt)
       this.#choosing = choosing.catch(ignore)
       return (await choosing) !== undefined
     } catch (error) {
       if (!this.#socket && !this.#timer) return false
-      const isLate = isNotLegal(error) && (this.#known.has(text) || Boolean(offer?.hasForm))
+      const isLate = isNotLegal(error) && (this.#known.has(text) || hasForm)
       // The answer to an older question leaves this one open, and so does a choice that never was one.
-      if (offer && !(isLate && (offer.hasForm || offer.choices.includes(text)))) offer.isAnswered = false
+      if (offer && !(isLate && (hasForm || offer.choices.includes(text)))) offer.isAnswered = false
       this.#decision += 1
       this.#prompt().catch(ignore)
       if (isLate) return false
       throw error
+    } finally {
+      if (offer) offer.isSending = false
+      this.#publish()
     }
   }
 
@@ -368,6 +432,7 @@ export class BattleClient {
   async stopWatching() {
     await this.#ask('leaveSpectateBattle', {})
     if (this.watching) this.battle = undefined
+    this.#publish()
   }
 
   /**
@@ -375,6 +440,7 @@ export class BattleClient {
    * @param {RoomOptions} [options]
    */
   async createRoom(options = {}) {
+    await this.#leaveInheritedRoom()
     await this.#ask('createPrivateRoom', { config: configOf(options) })
     return await this.#enteredRoom()
   }
@@ -385,6 +451,8 @@ export class BattleClient {
    * @param {{ password?: string, spectator?: boolean }} [options]
    */
   async joinRoom(roomCode, { password, spectator = false } = {}) {
+    if (this.room?.config.roomCode !== roomCode.toUpperCase()) await this.#leaveInheritedRoom()
+    this.#isRoomInherited = false
     try {
       await this.#ask(spectator ? 'joinPrivateRoomAsSpectator' : 'joinPrivateRoom', { roomCode, password })
     } catch (error) {
@@ -442,6 +510,14 @@ export class BattleClient {
     await this.#ask('switchToPlayer', { team: roomTeam(given[0]) })
   }
 
+  /**
+   * Seats one of the server's bots in the room, ready for one battle. Only the host may.
+   * @param {Seating<Rules>} given The bot's team. Omit it if the rules have no teams.
+   */
+  async addBot(...given) {
+    await this.#ask('addPrivateRoomBot', { team: roomTeam(given[0]) })
+  }
+
   /** Gives up the seat in the room, and stays as a spectator. */
   async switchToSpectator() {
     await this.#ask('switchToSpectator', {})
@@ -476,14 +552,28 @@ export class BattleClient {
   /**
    * @param {string} name
    * @param {unknown} [payload]
-   * @param {() => boolean} wanted Checked before each attempt. If it returns false, the request resolves to undefined.
-   * @param {() => Promise<Socket>} connection
+   * @param {() => boolean} [wanted] Checked before each attempt. If it returns false, the request resolves to undefined.
+   * @param {() => Promise<Socket>} [connection]
+   * @param {number} [prompt] The server's number for the prompt that this answers.
    * @returns {Promise<any>}
    */
-  async #ask(name, payload, wanted = () => true, connection = () => this.#online.promise) {
+  async #ask(name, payload, wanted, connection, prompt) {
+    return (await this.#request(name, payload, wanted, connection, prompt))?.data
+  }
+
+  /**
+   * Like `#ask`, but resolves to the whole ack.
+   * @param {string} name
+   * @param {unknown} [payload]
+   * @param {() => boolean} wanted
+   * @param {() => Promise<Socket>} connection
+   * @param {number} [prompt]
+   * @returns {Promise<any>}
+   */
+  async #request(name, payload, wanted = () => true, connection = () => this.#online.promise, prompt = undefined) {
     // With the same id the server does it once, and repeats its first answer.
     /** @type {any[]} */
-    const args = [...(payload === undefined ? [] : [payload]), { requestId: randomId() }]
+    const args = [...(payload === undefined ? [] : [payload]), { requestId: randomId(), prompt }]
     const bytes = new TextEncoder().encode(JSON.stringify(payload)).length
     if (name === 'submitPlayerSelection' && bytes > CHOICE_BYTES_MAX) throw new BattleError(name, 'BATTLE_ACTION_ERROR', 'INVALID_SELECTION_DATA')
     if (bytes > MESSAGE_BYTES_MAX) throw new BattleError(name, 'PAYLOAD_TOO_LARGE', `${bytes} bytes`)
@@ -493,7 +583,7 @@ export class BattleClient {
       if (!wanted()) break
       if (SILENT.includes(name)) return void socket.emit(name, ...args)
       const answer = await socket.timeout(ANSWER_MS).emitWithAck(name, ...args).catch(() => undefined)
-      if (SUCCEEDED.includes(answer?.status)) return answer.data
+      if (SUCCEEDED.includes(answer?.status)) return answer
       if (answer && !TEMPORARY.includes(answer.details)) throw new BattleError(name, answer.code, answer.details)
       await pause(RETRY_MS)
     }
@@ -507,67 +597,14 @@ export class BattleClient {
     if (this.#tokens < 0) await pause(-this.#tokens * PACE_MS)
   }
 
-  /** Brings the tokens up to date before a handshake. If that fails, the handshake reports the cause. @param {string} url */
-  async #updateTokens(url) {
-    const isHeard = Boolean(this.#listeners.get('tokens')?.size)
-    const known = recall(this.playerId)
-    // Another tab may have renewed them, and the server revokes a login whose old refresh token is used again.
-    if (known?.token && (!this.token || known.token === this.token || claimsOf(known.token).iat > claimsOf(this.token).iat)) {
-      if (!this.token && !isHeard && !storage()) warnOfLoss()
-      remember(this.playerId, known)
-      this.#setTokens({ token: known.token, refreshToken: known.refreshToken })
-    }
-    const { token, refreshToken } = this
-    if (!token) {
-      // A token that nobody stores would lock the guest out.
-      if (!this.#protect || known?.isOpen || !(isHeard || storage())) return
-      const claiming = claimGuest(url, this.playerId, { language: this.#language })
-      return this.#setTokens(await claiming.catch(error => void this.#reportClaim(error)))
-    }
-    const isRemembered = known?.token === token
-    const { iat, exp } = claimsOf(token)
-    // Only the server says that a token has expired. The device's clock merely suggests an early renewal, which uses up
-    // the refresh token and so needs a place to store the new one.
-    const isRejected = token === this.#rejectedToken
-    const isEarly = (isHeard || (isRemembered && storage())) && Date.now() / 1_000 + this.#clockOffset >= (iat + exp) / 2
-    if (!refreshToken || !(isRejected || isEarly)) return
-    try {
-      const renewed = tokensOf(await requestTokens(url, 'refresh', { refreshToken }, this.#language))
-      this.#clockOffset = claimsOf(renewed.token).iat - Date.now() / 1_000
-      if (isRejected) this.#uselessRefreshToken = renewed.refreshToken
-      if (isRemembered) remember(this.playerId, renewed)
-      this.#setTokens(renewed)
-    } catch (error) {
-      if (!isUnknown(error) && !hasCode(error, 'RATE_LIMIT_EXCEEDED')) this.#uselessRefreshToken = refreshToken
-    }
-  }
-
-  /** Reports a refused claim. The handshake reports an unreachable server. @param {unknown} error */
-  #reportClaim(error) {
-    if (!(error instanceof BattleError)) return
-    if (this.#listeners.get('claimError')?.size) return this.#emit('claimError', error)
-    const text = `the guest could not be protected (${error.message}). The next connection tries again.`
-    if (!this.#hasWarnedOfClaim) console.warn(`serverv2-client: ${text}`)
-    this.#hasWarnedOfClaim = true
-  }
-
-  /** @param {Tokens | undefined} tokens */
-  #setTokens(tokens) {
-    if (!tokens) return
-    const isNew = tokens.token !== this.token
-    this.token = tokens.token
-    this.refreshToken = tokens.refreshToken
-    if (isNew) this.#emit('tokens', tokens)
-  }
-
   /** @param {boolean} isPolling Whether to begin by polling, for a network that blocks WebSockets. */
   #open(isPolling = false) {
     const url = this.#urls[this.#at]
     const { origin, pathname } = new URL(url)
     const socket = this.#io(origin, {
       path: `${pathname.replace(/\/$/, '')}/socket.io/`,
-      query: { playerId: this.playerId, sessionId: this.sessionId, lang: this.#language },
-      auth: send => void this.#updateTokens(url).finally(() => send(this.token ? { token: this.token } : {})),
+      query: { playerId: this.playerId, sessionId: this.sessionId, lang: this.#language, extended: true, takeOver: this.#takeOver && !this.#hasConnected },
+      auth: send => void this.#login.update(url).finally(() => send(this.token ? { token: this.token } : {})),
       // Polling needs a balancer that sends each request to the same node.
       transports: isPolling ? ['polling', 'websocket'] : ['websocket'],
       // It may be another node's turn.
@@ -576,35 +613,35 @@ export class BattleClient {
       timeout: CONNECT_MS,
     })
     this.#socket = socket
+    this.#closing = undefined
     socket.on('connect', () => {
       this.#tries = 0
       this.#counts = 0
       this.#hasUsedWebSocket = !isPolling
-      this.#uselessRefreshToken = undefined
+      this.#login.accepted()
       this.#watch(socket)
       this.#emit('connection', 'online')
       this.#findAnother()
       this.#resume(socket)
     })
-    socket.on('connect_error', ({ message }) => {
+    socket.on('connect_error', error => {
       if (socket !== this.#socket) return
+      const [, message = error.message, details] = /^([A-Z_]+) ({.*})$/s.exec(error.message) ?? []
+      if (details) this.#closing = JSON.parse(details)
       if (['websocket error', 'timeout'].includes(message) && !isPolling && (!this.#hasUsedWebSocket || this.#tries >= TRIES_BEFORE_POLLING)) {
         socket.close()
         return this.#open(true)
       }
-      if (message === 'INVALID_TOKEN' && this.refreshToken && this.refreshToken !== this.#uselessRefreshToken) {
-        this.#rejectedToken = this.token
-        return this.#again(socket, message)
-      }
+      if (message === 'INVALID_TOKEN' && this.#login.rejected()) return this.#again(socket, message)
       // Such words are the server's. This one says that nobody can tell now.
       const refused = /^[A-Z_]+$/.test(message) && message !== 'AUTHENTICATION_ERROR'
-      const advice = message.startsWith('TOKEN_REQUIRED') ? `This player needs a token. ${STORE_TOKENS}` : ''
+      const advice = message.startsWith('TOKEN_REQUIRED') ? `This player needs a token. ${STORE_TOKENS}` : this.#closing?.message
       if (refused) this.#stop(new BattleError('The server refused the connection', message, advice))
       else this.#again(socket, message)
     })
     socket.on('disconnect', reason => {
       if (socket !== this.#socket) return
-      if (reason === 'io server disconnect') this.#stop(new BattleError('The server ended the session', 'DISCONNECTED'))
+      if (reason === 'io server disconnect') this.#stop(new BattleError('The server ended the session', 'DISCONNECTED', this.#closing?.message))
       else this.#again(socket, reason)
     })
     /** Events that wait for `join` to resolve, in order. @type {[string, any[]][]} */
@@ -627,10 +664,13 @@ export class BattleClient {
     const socket = this.#socket
     this.#socket = undefined
     socket?.close()
+    this.#closed = { code: error.code, ...this.#closing }
+    this.#closing = this.#unheard = undefined
     // Who waits for an answer is told, and who asks from now on.
     this.#online.reject(error)
     this.#online = deferred()
     this.#online.reject(error)
+    if (this.#ending) this.#end(this.#ending.end)
     this.#emit('connection', 'closed', error.code)
   }
 
@@ -680,32 +720,47 @@ export class BattleClient {
       case 'privateRoomEvent':
         this.#hearRoom(socket, args[0])
         break
+      case 'sessionOpened':
+        this.#isRoomInherited ||= args[0].sessionId !== this.sessionId
+        this.sessionId = args[0].sessionId
+        this.#hasConnected = true
+        if (!this.#hasTicket) this.#queue = args[0].isQueued ? { ruleSetId: args[0].ruleSetId } : undefined
+        break
+      case 'sessionClosing':
+        this.#closing ??= args[0]
+        if (args[0].reason !== 'replaced') break
+        // The ticket is the other client's now.
+        this.#team = this.#queue = undefined
+        this.#queued = this.#hasTicket = false
+        this.#stop(new BattleError('Another tab or device has taken over', 'REPLACED'))
+        break
+      case 'battleDetails':
+        if (this.#ending && this.battle?.id !== args[0].roomId) this.#end(this.#ending.end)
+        this.#store.hear(name, args)
+        if (args[0].players.some((/** @type {{ id: string }} */ { id }) => id === this.playerId) && !this.#toWatch) this.#returnTo(args[0].roomId)
+        else this.#watched = args[0].roomId
+        break
       case 'battleReconnect':
-        this.#reconnectedTo = args[0].roomId
-        if (!this.battle || !this.#fighting) break
-        this.battle.id ??= args[0].roomId
-        // After a restore from a backup, the player resumes an earlier battle.
-        if (this.#unheard && this.battle.id !== args[0].roomId) {
-          this.#decision += 1
-          this.#offer = undefined
-          this.#enter(args[0].roomId, 'player')
-        }
+        this.#returnTo(args[0].roomId)
         break
       case 'timerSnapshot':
         this.#setClock(args[0].snapshots)
         break
       case 'matchmakingError':
-        this.#team = undefined
+        this.#team = this.#queue = undefined
         this.#queued = this.#hasTicket = false
         break
       case 'battleEvent':
         // Only spectators get messages without a number.
         if (this.watching || args[0].sequenceId === undefined) this.#spectate(socket, args[0])
         else this.#hear(socket, args[0])
+        // The battle ended before this client connected.
+        if (args[0].type === 'BATTLE_END' && this.#unheard && !this.battle && !this.status.battle) this.#store.hear('end', [args[0].data])
         break
       case 'roomClosed':
         if (this.battle?.id && this.battle.id !== args[0].roomId) break
-        if (args[0].reason && (this.watching || this.#fighting || this.#matched) && !this.#unheard) this.#end({ winner: null, reason: args[0].reason })
+        if (this.#ending) this.#end(this.#ending.end)
+        else if (args[0].reason && (this.watching || this.#fighting || this.#matched) && !this.#unheard) this.#end({ winner: null, reason: args[0].reason })
         else if (this.watching) this.#end(this.#recordedEnd() ?? { ...ABORTED })
         else if (this.#unheard) this.#resume(socket, args[0])
         else if (this.#fighting) this.#end(this.#recordedEnd() ?? { ...ABORTED })
@@ -714,13 +769,48 @@ export class BattleClient {
     this.#tell(name, args)
   }
 
+  /** Notes the battle in which the player has a seat. @param {string} id */
+  #returnTo(id) {
+    this.#reconnectedTo = id
+    if (!this.battle || !(this.#fighting || this.#matched)) return
+    if (!this.battle.id) this.#enter(id, 'player')
+    // It is an earlier battle after a restore from a backup, or a later one that another client has started.
+    if (this.#unheard && this.battle.id !== id) {
+      this.#decision += 1
+      this.#offer = undefined
+      this.#leaving = false
+      this.#enter(id, 'player')
+    }
+  }
+
+  /** @param {ClockSnapshot[]} snapshots */
+  #setClock(snapshots) {
+    const snapshot = snapshots.find(({ playerId }) => playerId === this.playerId)
+    if (!snapshot) return
+    const before = this.clock
+    this.#reading = { snapshot, at: performance.now() }
+    const { clock } = this
+    // Only the opponent's clock may have changed.
+    const isNear = (/** @type {'turn' | 'total'} */ key) => Math.abs((before?.[key] ?? 0) - (clock?.[key] ?? 0)) < CLOCK_TOLERANCE_S
+    if (clock && !(before?.running === clock.running && isNear('turn') && isNear('total'))) this.#emit('clock', clock)
+  }
+
+  /** Leaves a private room that an earlier session was in, because the player wants something else. */
+  async #leaveInheritedRoom() {
+    if (!this.#isRoomInherited) return
+    await this.#online.promise
+    this.#isRoomInherited = false
+    if (this.room?.status === 'waiting') await this.leaveRoom()
+  }
+
   /**
    * Enters a battle for which the queue or the private room has paired the player.
    * @param {Socket} socket
    * @param {string | undefined} id
    */
   #takeSeat(socket, id) {
-    this.#team = this.#offered = this.#offer = this.#watchSocket = this.#reading = undefined
+    if (this.#ending) this.#end(this.#ending.end)
+    this.#team = this.#queue = this.#offered = this.#offer = this.#watchSocket = this.#reading = undefined
     this.#known.clear()
     this.#queued = this.#hasTicket = this.#leaving = false
     this.#matched = true
@@ -737,17 +827,9 @@ export class BattleClient {
   #enter(id, role) {
     const known = this.battle
     const isSame = known?.role === role && (!id || !known.id || id === known.id)
-    this.battle = { id: isSame ? (known.id ?? id) : id, role }
+    if (isSame && (known.id || !id)) return
+    this.battle = { id, role }
     if (!isSame) this.#emit('battle', this.battle)
-  }
-
-  /** @param {ClockSnapshot[]} snapshots */
-  #setClock(snapshots) {
-    const snapshot = snapshots.find(({ playerId }) => playerId === this.playerId)
-    if (!snapshot) return
-    this.#reading = { snapshot, at: performance.now() }
-    const { clock } = this
-    if (clock) this.#emit('clock', clock)
   }
 
   /**
@@ -760,7 +842,8 @@ export class BattleClient {
     if (type === 'BATTLE_START' && sequenceId === undefined) {
       if (this.#fighting || this.#matched) this.#end({ reason: 'missed' })
       this.#watchSocket = socket
-      this.#enter(this.#toWatch ?? this.room?.battleRoomId, 'spectator')
+      this.#enter(this.#toWatch ?? this.#watched ?? this.room?.battleRoomId, 'spectator')
+      this.#watched = undefined
       this.state = isBlank(data) ? undefined : data
       if (this.state !== undefined) this.#tell('state', [this.state])
     } else if (this.watching) {
@@ -791,7 +874,9 @@ export class BattleClient {
     const before = this.room
     this.room = room
     this.#roomUpdates += 1
-    if (this.battle) this.battle.id ??= room?.battleRoomId
+    if (this.battle && !this.battle.id) this.#enter(room?.battleRoomId, this.battle.role)
+    // Entering a room drops a ticket from an earlier client.
+    if (room && !this.#hasTicket) this.#queue = undefined
     if (room) return this.#emit('room', room)
     if (!before) return
     // The messages of a room's battle stop for a spectator who is no longer a member.
@@ -860,19 +945,19 @@ export class BattleClient {
         this.#sequence = sequence
         this.#fighting = true
         this.#matched = false
-        this.#team = undefined
+        this.#team = this.#queue = undefined
         this.state = hasBegun || !isBlank(state) ? state : undefined
         this.#enter(this.battle?.id ?? this.room?.battleRoomId ?? this.#reconnectedTo, 'player')
         if (this.state !== undefined) this.#tell('state', [state])
         if (!hasBegun) await ask('ready').catch(unlessNoBattle)
       } else if (this.#fighting || this.#matched) {
         // A repeated end is followed by `roomClosed`, which supersedes this call.
-        if (!last && !closed) await pause(REPEATED_END_MS)
+        if (!last && !closed && !this.#ending) await pause(REPEATED_END_MS)
         await connection()
         if (state !== undefined) this.#tell('state', [(this.state = state)])
         const isAborted = closed && state === undefined
         const failure = closed?.reason ? { winner: null, reason: closed.reason } : undefined
-        this.#end(last?.data ?? failure ?? this.#recordedEnd() ?? (isAborted ? { ...ABORTED } : { reason: 'missed' }))
+        this.#end(last?.data ?? this.#ending?.end ?? failure ?? this.#recordedEnd() ?? (isAborted ? { ...ABORTED } : { reason: 'missed' }))
       } else if (this.#team) await this.#enqueue(ask)
       await connection()
     } catch (error) {
@@ -882,7 +967,9 @@ export class BattleClient {
       return
     }
     this.#unheard = undefined
+    this.#hasConnected = true
     this.#online.resolve(socket)
+    this.#publish()
     for (const message of unheard) if (this.#fighting) this.#hear(socket, message)
     if (this.#fighting && (this.#sequence !== -1 || this.#leaving)) this.#prompt(true).catch(ignore)
   }
@@ -906,15 +993,20 @@ export class BattleClient {
     if (sequenceId <= this.#sequence) return
     if (!this.#fighting || sequenceId > this.#sequence + 1) return void this.#resume(socket)
     this.#sequence = sequenceId
+    if (type === 'BATTLE_END') {
+      this.#decision += 1
+      this.#offer = undefined
+      this.#ending = { end: data, timer: setTimeout(() => this.#end(data), COMMIT_MS) }
+    }
     this.#apply(message)
-    if (type === 'BATTLE_END') return this.#end(data)
     const isAsked = ASKING.includes(type) && [data?.player].flat().includes(this.playerId)
-    // The others ask one player, and take nothing back from the other.
-    if (!isAsked && type !== 'TURN_ACTION') return
+    // The other messages ask only the opponent. This player's prompt may still be open, or have timed out.
+    const isInDoubt = ASKING.includes(type) && this.#offer?.serverPrompt !== undefined && !this.#offer.isAnswered
+    if (!isAsked && !isInDoubt && type !== 'TURN_ACTION') return
     this.#decision += 1
-    if (!isAsked) this.#offer = undefined
+    if (!isAsked && type === 'TURN_ACTION') this.#offer = undefined
     if (this.#leaving) this.#giveUp().catch(ignore)
-    else if (isAsked) this.#prompt().catch(ignore)
+    else if (isAsked || this.#offer) this.#prompt().catch(ignore)
   }
 
   /** Updates `state` with a message, and emits it. @param {Message} message */
@@ -934,7 +1026,8 @@ export class BattleClient {
 
   /** @param {End} end */
   #end(end) {
-    this.battle = this.#reading = this.#reconnectedTo = undefined
+    clearTimeout(this.#ending?.timer)
+    this.battle = this.#reading = this.#reconnectedTo = this.#ending = undefined
     this.#fighting = this.#matched = false
     this.#decision += 1
     this.#offer = this.#offered = undefined
@@ -942,35 +1035,43 @@ export class BattleClient {
     const state = this.state
     // Views of the built-in game say it, and this end may have come without a last one.
     if (state?.currentPhase) this.state = { ...state, status: 'Ended' }
+    if (state?.currentPhase && this.status.view === state) this.#store.hear('state', [this.state])
     this.#emit('end', end)
   }
 
-  /** Emits the available choices. After a reconnect, the player may already have chosen. */
+  /** Emits the available choices. After a reconnect, the player may already have chosen. @returns {Promise<unknown>} */
   async #prompt(returned = false) {
     if (this.#leaving) return await this.#giveUp()
     const decision = this.#decision
     const wanted = () => decision === this.#decision && this.#offered !== decision
     // Until then the server may still offer what was open before it.
     await this.#choosing
-    while (returned && wanted()) {
-      const clock = await this.#ask('getPlayerTimerState', {}, wanted)
+    const answer = await this.#request('getAvailableSelection', undefined, wanted)
+    /** Null if the player is not prompted. @type {number | null | undefined} */
+    const serverPrompt = answer?.prompt
+    if (returned && serverPrompt === undefined && wanted()) {
       // So it is for who has chosen; and for everybody while somebody's animation lasts.
-      if (clock?.state !== 'paused') break
-      await pause(1_000)
+      if ((await this.#ask('getPlayerTimerState', {}, wanted))?.state === 'paused') return await pause(1_000).then(() => wanted() && this.#prompt(true))
     }
     /** @type {any[]} */
-    const offered = (await this.#ask('getAvailableSelection', undefined, wanted)) ?? []
-    const choices = offered.map(choice => JSON.stringify(choice))
-    const isKnown = await this.#isOpen(choices)
-    if (choices.length === 0 || !wanted()) return
+    const entries = serverPrompt === null ? [] : (answer?.data ?? [])
+    const choices = entries.map(choice => JSON.stringify(choice))
+    const before = this.#offer
+    const isSamePrompt = serverPrompt === undefined ? await this.#isOpen(choices) : serverPrompt === before?.serverPrompt
+    if (!wanted()) return
+    if (choices.length === 0) {
+      this.#offer = undefined
+      return this.#publish()
+    }
     this.#offered = decision
-    if (isKnown) return
-    this.#offer = { choices, hasForm: offered.some(isForm), at: performance.now(), isAnswered: false }
+    if (isSamePrompt && before && !before.isAnswered && String(before.choices) === String(choices)) return
+    if (!isSamePrompt) this.#prompts += 1
+    this.#offer = { entries, choices, at: performance.now(), prompt: this.#prompts, serverPrompt: serverPrompt ?? undefined }
     for (const choice of choices) this.#known.add(choice)
-    this.#tell('choose', [offered])
+    this.#tell('choose', [[...entries]])
   }
 
-  /** Whether these choices were already emitted for this turn, and only the opponent has chosen since. @param {string[]} choices */
+  /** For nodes that do not number prompts: whether these choices are open, and only the opponent has chosen since. @param {string[]} choices */
   async #isOpen(choices) {
     const offer = this.#offer
     if (!offer || offer.isAnswered || String(offer.choices) !== String(choices)) return false
@@ -1017,47 +1118,25 @@ export class BattleClient {
    * @param {any[]} args
    */
   #tell(name, args) {
+    this.#store.hear(name, args)
+    this.#publish()
     for (const listener of this.#listeners.get(name) ?? []) listener(...args)
   }
+
+  /** Brings `status` up to date. */
+  #publish() {
+    const offer = this.#offer?.isAnswered && !this.#offer.isSending ? undefined : this.#offer
+    const waiting = this.#hasConnected && this.status.connection !== 'connecting' ? 'lost' : 'connecting'
+    const connection = !this.#socket && !this.#timer ? 'closed' : this.#online.done ? 'online' : waiting
+    const { room, battle } = this
+    this.#store.publish({ connection, closed: this.#closed, queue: this.#queue, room, battle, choices: offer?.entries, prompt: offer?.prompt, isSending: Boolean(offer?.isSending) })
+  }
 }
-
-/**
- * @template Value
- * @typedef {object} Deferred
- * @property {Promise<Value>} promise
- * @property {(value: Value) => void} resolve
- * @property {(error: Error) => void} reject
- * @property {boolean} done
- */
-
-/**
- * Returns a promise together with its `resolve` and `reject`.
- * @template Value
- * @returns {Deferred<Value>}
- */
-function deferred() {
-  const made = /** @type {Deferred<Value>} */ ({ done: false })
-  made.promise = new Promise((resolve, reject) => {
-    made.resolve = value => ((made.done = true), resolve(value))
-    made.reject = error => ((made.done = true), reject(error))
-  })
-  made.promise.catch(ignore)
-  return made
-}
-
-/** Discards an error that is reported elsewhere. */
-const ignore = () => {}
 
 /** @param {BattleError} error */
 function unlessNoBattle(error) {
   if (!NO_BATTLE.includes(error.details)) throw error
 }
-
-/** @param {unknown} error @param {string} code */
-const hasCode = (error, code) => error instanceof BattleError && error.code === code
-
-/** Whether a failed request may have taken effect, or may succeed if it is repeated. @param {unknown} error */
-const isUnknown = error => !(error instanceof BattleError) || /_UNAVAILABLE$|^HTTP (200|5)/.test(error.code)
 
 /** Returns a handler that discards errors with this code. @param {string} code */
 const unless = code => (/** @type {unknown} */ error) => {
@@ -1079,186 +1158,5 @@ const isBlank = view => isObject(view) && Object.keys(view).length === 0
 /** Converts a result in which the server has its own word for an aborted battle. @param {End} result @returns {End} */
 const endOf = ({ winner = null, reason }) => ({ winner, reason: ['aborted', 'abandoned'].includes(reason) && !winner ? 'given_up' : reason })
 
-/**
- * Returns a clock as it is some seconds after a reading.
- * @param {TimerState & { hasActiveAnimations?: boolean }} reading
- * @param {TimerConfig} limits
- * @param {number} seconds
- * @returns {Clock}
- */
-function clockOf({ state, hasActiveAnimations, remainingTurnTime, remainingTotalTime }, limits, seconds) {
-  const running = state === 'running' && !hasActiveAnimations
-  const left = (/** @type {number} */ time) => Math.max(time - (running ? seconds : 0), 0)
-  return {
-    running,
-    ...(limits.turnTimeLimit ? { turn: left(remainingTurnTime) } : {}),
-    ...(limits.totalTimeLimit ? { total: left(remainingTotalTime) } : {}),
-  }
-}
-
 /** @param {unknown} error */
 const isNotLegal = error => error instanceof BattleError && error.details === 'INVALID_SELECTION'
-
-/** @param {any} value */
-const isObject = value => Object(value) === value && !Array.isArray(value)
-
-/** @param {number} ms */
-const pause = ms => new Promise(resolve => setTimeout(resolve, ms))
-
-/** Returns a random ID in the server's format. It comes from Web Crypto where that exists, which excludes Node 18. */
-function randomId() {
-  const letters = 'ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789_-'
-  const bytes = globalThis.crypto?.getRandomValues(new Uint8Array(21)) ?? new Uint8Array(21).map(() => Math.random() * 256)
-  return Array.from(bytes, byte => letters[byte % letters.length]).join('')
-}
-
-/**
- * What this package remembers of its guests, least recently used first: their tokens, the idempotency key of a claim in
- * progress, or that they were created without protection.
- * @type {Map<string, Partial<Tokens> & { claimKey?: string, isOpen?: boolean }>}
- */
-const guests = new Map()
-let hasWarned = false
-
-/** Returns the browser's `localStorage`, if it is available. */
-function storage() {
-  try {
-    return globalThis.window?.localStorage ?? undefined
-  } catch {
-    return undefined
-  }
-}
-
-/** @returns {typeof guests} */
-function storedGuests() {
-  try {
-    return new Map(JSON.parse(storage()?.getItem(STORAGE_KEY) ?? '[]'))
-  } catch {
-    return new Map()
-  }
-}
-
-/** @param {string} playerId */
-const recall = playerId => storedGuests().get(playerId) ?? guests.get(playerId)
-
-/**
- * @param {string} playerId
- * @param {NonNullable<ReturnType<typeof recall>>} guest
- */
-function remember(playerId, guest) {
-  /** @param {typeof guests} all @param {number} max */
-  const put = (all, max) => {
-    all.delete(playerId)
-    all.set(playerId, guest)
-    const [oldest] = all.keys()
-    if (all.size > max) all.delete(oldest)
-    return all
-  }
-  put(guests, GUESTS_IN_MEMORY_MAX)
-  try {
-    storage()?.setItem(STORAGE_KEY, JSON.stringify([...put(storedGuests(), GUESTS_STORED_MAX)]))
-  } catch {
-    warnOfLoss()
-  }
-}
-
-/** Warns once that a guest's token is only in memory. */
-function warnOfLoss() {
-  const text = `this guest's token is only in memory, and the guest cannot connect without it. ${STORE_TOKENS}`
-  if (!hasWarned) console.warn(`serverv2-client: ${text} To do without tokens, pass { protect: false } to createGuest.`)
-  hasWarned = true
-}
-
-/** Returns a token's times of issue and expiry in seconds, or NaN if it is malformed. @param {string} token */
-function claimsOf(token) {
-  try {
-    const { iat, exp } = JSON.parse(atob(token.split('.')[1].replaceAll('-', '+').replaceAll('_', '/')))
-    return { iat: Number(iat), exp: Number(exp) }
-  } catch {
-    return { iat: NaN, exp: NaN }
-  }
-}
-
-/** @param {{ accessToken: string, refreshToken: string }} auth @returns {Tokens} */
-const tokensOf = ({ accessToken, refreshToken }) => ({ token: accessToken, refreshToken })
-
-/**
- * Creates a guest player. Without a name, the server generates one. The guest cannot be used without its token, so
- * store the whole result.
- * @param {string} url
- * @param {string} [name] 1 to 30 characters.
- * @param {LanguageOption & { protect?: boolean }} [options] With `protect: false`, anyone who knows the guest's ID can
- *   act as the guest.
- * @returns {Promise<{ playerId: string, name: string, token?: string, refreshToken?: string }>} The tokens are absent if
- *   the server issued none.
- */
-export async function createGuest(url, name, options) {
-  const protect = options?.protect ?? true
-  const language = options?.language
-  const { playerId, playerName, auth } = await rest(url, 'POST', 'create-guest', protect ? { token: true } : {}, { language })
-  const tokens = auth ? tokensOf(auth) : undefined
-  if (tokens || !protect) remember(playerId, tokens ?? { isOpen: true })
-  if (name) await rename(url, { playerId, name }, { language })
-  return { playerId, name: name ?? playerName, token: undefined, ...tokens }
-}
-
-/**
- * Protects a guest that has no token: from now on, its ID alone is not enough. Store the result.
- * @param {string} url
- * @param {string} playerId
- * @param {LanguageOption} [options]
- * @returns {Promise<Tokens>}
- */
-export async function claimGuest(url, playerId, options) {
-  // A guest can be claimed only once. With the same key, a retry gets the same tokens, even after a reload.
-  const known = recall(playerId)
-  const claimKey = known?.claimKey ?? randomId()
-  remember(playerId, { ...known, claimKey })
-  const tokens = tokensOf((await requestTokens(url, 'claim-guest', { playerId }, options?.language, claimKey)).auth)
-  remember(playerId, tokens)
-  return tokens
-}
-
-/**
- * Sends a request for tokens, and repeats it while its outcome is unknown.
- * @param {string} url
- * @param {string} route
- * @param {object} body
- * @param {string | undefined} language
- * @param {string} [key] The idempotency key.
- */
-async function requestTokens(url, route, body, language, key) {
-  const headers = key ? { 'idempotency-key': key } : undefined
-  for (let attempt = 1; ; attempt += 1) {
-    try {
-      return await withTimeout(TOKENS_MS, signal => rest(url, 'POST', route, body, { language, headers, signal }))
-    } catch (error) {
-      if (!isUnknown(error) || attempt === TOKENS_ATTEMPTS) throw error
-      await pause(RETRY_MS)
-    }
-  }
-}
-
-/**
- * Renames a player.
- * @param {string} url
- * @param {{ playerId: string, name: string, token?: string }} player
- * @param {LanguageOption} [options]
- */
-export async function rename(url, { playerId, name, token = recall(playerId)?.token }, options) {
-  const headers = token ? { authorization: `Bearer ${token}` } : undefined
-  await rest(url, 'PUT', 'update-player-name', { playerId, name }, { language: options?.language, headers })
-}
-
-/**
- * Sends a request to a route below `/auth`.
- * @param {string} url
- * @param {string} method
- * @param {string} route
- * @param {object} body
- * @param {LanguageOption & { headers?: Record<string, string>, signal?: AbortSignal }} options
- */
-function rest(url, method, route, body, { language, headers, signal }) {
-  const init = { method, headers: { 'content-type': 'application/json', ...headers }, body: JSON.stringify(body), signal }
-  return request(url, `auth/${route}`, { language, init })
-}

@@ -11,3 +11,5 @@ export declare class BattleError extends Error {
      */
     constructor(what: string, code: string, details?: string);
 }
+/** @param {unknown} error @param {string} code */
+export declare const hasCode: (error: unknown, code: string) => boolean;

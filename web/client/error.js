@@ -13,3 +13,6 @@ export class BattleError extends Error {
     this.details = details
   }
 }
+
+/** @param {unknown} error @param {string} code */
+export const hasCode = (error, code) => error instanceof BattleError && error.code === code

@@ -12,6 +12,11 @@
 /** @typedef {import('./resources.js').RatedBattle} RatedBattle */
 /** @typedef {import('./resources.js').Rating} Rating */
 /** @typedef {import('./resources.js').RuleSet} RuleSet */
+/**
+ * @template [Rules=BuiltIn]
+ * @template [Messages=Record<string, any>]
+ * @typedef {import('./status.js').Status<Rules, Messages>} Status
+ */
 import type { Options } from './client.js';
 import type { BuiltIn } from './game.js';
 export type BattleView = import('./protocol.js').BattleView;
@@ -25,8 +30,9 @@ export type LiveBattle = import('./resources.js').LiveBattle;
 export type RatedBattle = import('./resources.js').RatedBattle;
 export type Rating = import('./resources.js').Rating;
 export type RuleSet = import('./resources.js').RuleSet;
+export type Status<Rules = BuiltIn, Messages = Record<string, any>> = import('./status.js').Status<Rules, Messages>;
 import { BattleClient as Client } from './client.js';
-export { BattleError, claimGuest, createGuest, isForm, rename } from './client.js';
+export { BattleError, claimGuest, clocksOf, createGuest, isForm, rename } from './client.js';
 export { leaderboard, liveBattles, ratingHistory, ratings, ruleSet, ruleSets } from './rest.js';
 /**
  * A client for one player that connects with the `socket.io-client` package.

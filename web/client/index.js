@@ -11,12 +11,17 @@
 /** @typedef {import('./resources.js').RatedBattle} RatedBattle */
 /** @typedef {import('./resources.js').Rating} Rating */
 /** @typedef {import('./resources.js').RuleSet} RuleSet */
+/**
+ * @template [Rules=BuiltIn]
+ * @template [Messages=Record<string, any>]
+ * @typedef {import('./status.js').Status<Rules, Messages>} Status
+ */
 
 import { io } from 'socket.io-client'
 
 import { BattleClient as Client } from './client.js'
 
-export { BattleError, claimGuest, createGuest, isForm, rename } from './client.js'
+export { BattleError, claimGuest, clocksOf, createGuest, isForm, rename } from './client.js'
 export { leaderboard, liveBattles, ratingHistory, ratings, ruleSet, ruleSets } from './rest.js'
 
 /**

@@ -44,11 +44,12 @@ export class Look {
   #channel = new MessageChannel()
   #timer
   #drawn = ''
+  #clocks = ''
 
   /**
    * @param {HTMLElement} place
    * @param {{code: string, teams: Json[], title: string}} look
-   * @param {{choose: (choice: Json) => void, changed: () => void}} listeners `changed` follows `about` and `error`.
+   * @param {{choose: (choice: Json, turn: number) => void, changed: () => void}} listeners `changed` follows `about` and `error`.
    */
   constructor(place, { code, teams, title }, { choose, changed }) {
     this.code = code
@@ -62,7 +63,7 @@ export class Look {
     this.#timer = setTimeout(report, START_MS, 'The look did not start.')
     // The look can send anything here.
     this.#channel.port1.onmessage = ({ data }) => {
-      if (data?.type === 'choose') choose(JSON.parse(String(data.json)))
+      if (data?.type === 'choose') choose(JSON.parse(String(data.json)), Number(data.turn))
       else if (data?.type === 'height') frame.style.height = `${Math.min(Number(data.height), HEIGHT_MAX)}px`
       else if (data?.type === 'open' && /^https?:\/\//i.test(data.link)) open(data.link, '_blank', 'noopener,noreferrer')
       else if (data?.type === 'error') report(text(data.error))
@@ -93,6 +94,12 @@ export class Look {
   draw(picture) {
     const json = JSON.stringify(picture)
     if (json !== this.#drawn) this.#channel.port1.postMessage((this.#drawn = json))
+  }
+
+  /** Gives the look both clocks, in whole seconds. @param {{running: boolean, turn?: number, total?: number}[]} clocks */
+  setClocks(clocks) {
+    const json = JSON.stringify(clocks, (_, value) => (typeof value === 'number' ? Math.ceil(value) : value))
+    if (json !== this.#clocks) this.#channel.port1.postMessage((this.#clocks = json))
   }
 
   remove() {

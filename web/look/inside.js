@@ -43,20 +43,28 @@ export async function start({ dom, theme, code, teams }, port, load) {
   new ResizeObserver(measure).observe(document.body)
   const choose = (/** @type {unknown} */ choice) => {
     hasChosen = true
-    port.postMessage({ type: 'choose', json: JSON.stringify(choice ?? null) })
+    port.postMessage({ type: 'choose', json: JSON.stringify(choice ?? null), turn: picture?.turn })
   }
   /** @type {any} */
   let picture
+  /** @type {unknown[]} */
+  let clocks = []
+  /** Only a look that reads the clocks is drawn again each second. */
+  let showsClocks = false
   const redraw = () => {
     document.documentElement.lang = picture.language
-    render(document.body, () => look.default({ ...picture, choose, redraw, h, svg }))
+    render(document.body, () => look.default({ ...picture, choose, redraw, h, svg, get clocks() { return (showsClocks = true) && clocks } }))
     measure()
     if (hasFailed) port.postMessage({ type: 'error', error: '' })
     hasFailed = false
   }
   port.onmessage = ({ data }) => {
-    const before = picture
-    picture = JSON.parse(data)
+    const [before, sent] = [picture, JSON.parse(data)]
+    if (Array.isArray(sent)) {
+      clocks = sent
+      return void (showsClocks && redraw())
+    }
+    picture = sent
     if (before?.turn !== picture.turn) for (const form of document.forms) form.reset()
     redraw()
   }

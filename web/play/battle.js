@@ -1,12 +1,15 @@
 // The battle: what happens is shown message by message, then it is the player's turn.
 
-/** @import { End, BattleClient } from '../web/client/client.js' */
+/** @import { BattleClient } from '../web/client/client.js' */
+/** @import { Status } from '../web/client/status.js' */
 /** @import { BattleMessage, BattleView, PetView, PlayerSelection, PlayerView, SkillView } from '../web/client/protocol.js' */
 
+import { INITIAL_STATUS } from '../web/client/status.js'
 import { creature, HUES } from './creature.js'
 import { at, make, move } from './dom.js'
 import { showEnd } from './end.js'
 import { sentence } from './story.js'
+import { absenceOf } from './versus.js'
 import { named, nameOf, words } from './words.js'
 
 /** How long a message stays before the next one. @type {Partial<Record<BattleMessage['type'], number>>} */
@@ -15,56 +18,31 @@ const QUICK = 0.06
 
 /** @type {BattleClient} */
 let client
-/** @type {import('./game.js').Player[]} */
-let players = []
+/** @type {Status} */
+let status = INITIAL_STATUS
 /** What has not been shown yet. @type {Array<{ state: BattleView, message?: BattleMessage }>} */
 let queue = []
 let playing = false
 /** What is shown. @type {BattleView | undefined} */
 let state
-/** What the player may choose. @type {PlayerSelection[]} */
-let choices = []
-/** @type {PlayerSelection | undefined} */
+/** The choice that the player has made in this turn. @type {PlayerSelection | undefined} */
 let chosen
-/** @type {End | undefined} */
-let end
 /** The line above the choices, in whatever language. */
 let news = () => ''
-/** When the player's time is up. */
-let deadline = 0
-let limit = 30
+/** What that line says once all messages have been shown. */
+let prompt = ''
 let quick = false
-/** When the opponent must be back. */
-let away = 0
 
-/** What the client reports. */
-export const on = {
-  /** @param {BattleView} state @param {BattleMessage} [message] */
-  state(state, message) {
-    // The turn is played, whoever chose.
-    if (message?.type === 'TURN_START') choices = []
-    queue.push({ state, message })
-    play()
-  },
-  /** @param {PlayerSelection[]} offered */
-  choose(offered) {
-    choices = offered
-    chosen = undefined
-    play()
-    readClock()
-  },
-  /** @param {End} how */
-  end(how) {
-    end = how
-    play()
-  },
-  /** @param {{graceTimeRemaining: number}} event */
-  opponentDisconnected: ({ graceTimeRemaining }) => (away = performance.now() + graceTimeRemaining),
-  opponentReconnected() {
-    away = 0
-    log(() => words().back(rival()?.name ?? ''))
-    offer()
-  },
+/** @param {Status<any>} next */
+export function update(next) {
+  const before = status
+  status = next
+  const message = status.messages[status.messages.length - 1]
+  const isNew = before.messages !== status.messages && message !== undefined
+  if (status.view && (isNew || before.view !== status.view)) queue.push({ state: status.view, message: isNew ? message : undefined })
+  if (status.choices.length > 0 && !status.isSending) chosen = undefined
+  if (absenceOf(before) && !absenceOf(status) && !status.result) log(() => words().back(rival()?.name ?? ''))
+  if (queue.length > 0 || ['choices', 'isSending', 'result'].some(key => Reflect.get(before, key) !== Reflect.get(status, key))) play()
 }
 
 /** Whether turns are shown quickly. @param {boolean} on */
@@ -79,14 +57,12 @@ export function rewrite() {
   offer()
 }
 
-/** @param {BattleClient} player @param {import('./game.js').Player[]} seated */
-export function begin(player, seated) {
+/** @param {BattleClient<any>} player */
+export function begin(player) {
   client = player
-  players = seated
+  status = INITIAL_STATUS
   queue = []
-  choices = []
-  state = chosen = end = undefined
-  away = deadline = 0
+  state = chosen = undefined
 }
 
 /** Shows what waits, one after the other; then lets the player choose. */
@@ -115,6 +91,7 @@ async function play() {
 function tell(message, state) {
   if (message.type === 'TURN_START') {
     const { turn } = message.data
+    chosen = undefined
     log(() => words().turn(turn), 'heading')
   }
   const say = () => sentence(message, state, client.playerId)
@@ -225,12 +202,13 @@ function offer() {
   const mine = own()
   if (playing) return
   const say = words()
-  if (end) return showEnd(end, client.playerId, state?.players ?? players, say.turns(state?.currentTurn ?? 0))
+  const { choices, result, players } = status
+  if (result) return showEnd(result, client.playerId, state?.players ?? players, say.turns(state?.currentTurn ?? 0))
   if (!mine || !state) return
-  if (isWatching()) return void (at('said').textContent = say.watching)
+  if (isWatching()) return void (at('said').textContent = prompt = say.watching)
   const asked = choices.length > 0 && !chosen
   const must = choices.length > 0 && active(mine).currentHp === 0
-  const prompt = asked ? (must ? say.next : state.currentPhase === 'SWITCH_PHASE' ? say.may : say.choose) : say.wait(rival()?.name ?? '')
+  prompt = asked ? (must ? say.next : state.currentPhase === 'SWITCH_PHASE' ? say.may : say.choose) : say.wait(rival()?.name ?? '')
   if (state.status !== 'Ended') {
     at('said').textContent = prompt
     if (at('prompt').textContent !== prompt) at('prompt').textContent = prompt
@@ -257,7 +235,6 @@ function offer() {
  */
 function choiceButton(choice, properties, ...parts) {
   const button = make('button', { type: 'button', 'aria-disabled': String(!choice || Boolean(chosen)), ...properties }, ...parts)
-  if (chosen && choice === chosen) button.setAttribute('aria-pressed', 'true')
   button.onclick = () => {
     if (choice && button.getAttribute('aria-disabled') !== 'true') choose(choice)
   }
@@ -267,7 +244,7 @@ function choiceButton(choice, properties, ...parts) {
 /** @param {SkillView} skill @param {number} at */
 function skillButton(skill, at) {
   const say = words()
-  const choice = choices.find(choice => choice.type === 'use-skill' && choice.skill === skill.id)
+  const choice = status.choices.find(choice => choice.type === 'use-skill' && choice.skill === skill.id)
   const hits = skill.multihit === 1 ? '' : say.hits([skill.multihit].flat().join('–'))
   const facts = [
     skill.power > 0 ? say.power(skill.power) : say.noDamage,
@@ -284,6 +261,7 @@ function skillButton(skill, at) {
     // Each of them stays in one line.
     make('small', {}, facts.filter(Boolean).map(fact => fact.replaceAll(' ', '\u00a0')).join(' · ')),
   )
+  if (chosen?.type === 'use-skill' && chosen.skill === skill.id) button.setAttribute('aria-pressed', 'true')
   button.dataset.key = String(at + 1)
   button.style.setProperty('--hue', String(HUES[skill.element]))
   return button
@@ -292,7 +270,7 @@ function skillButton(skill, at) {
 /** @param {PetView} pet @param {PlayerView} mine */
 function petButton(pet, mine) {
   const say = words()
-  const choice = choices.find(choice => choice.type === 'switch-pet' && choice.pet === pet.id)
+  const choice = status.choices.find(choice => choice.type === 'switch-pet' && choice.pet === pet.id)
   const fighting = pet.id === mine.activePet
   const standing = pet.currentHp === 0 ? say.fainted : fighting ? say.fighting : `${pet.currentHp} / ${pet.maxHp}`
   const button = choiceButton(
@@ -303,6 +281,7 @@ function petButton(pet, mine) {
     make('small', {}, standing),
     make('i', { className: 'level', 'aria-hidden': 'true' }),
   )
+  if (chosen?.type === 'switch-pet' && chosen.pet === pet.id) button.setAttribute('aria-pressed', 'true')
   if (fighting) button.setAttribute('aria-current', 'true')
   button.dataset.key = pet.id
   button.style.setProperty('--part', String(pet.currentHp / pet.maxHp))
@@ -311,17 +290,15 @@ function petButton(pet, mine) {
 
 function otherButtons() {
   const say = words()
-  const pass = choices.find(({ type }) => type === 'do-nothing')
-  const surrender = make('button', { type: 'button', className: 'danger quiet' }, say.surrender)
+  const pass = status.choices.find(({ type }) => type === 'do-nothing')
+  // A redraw keeps the question.
+  const isAsked = document.activeElement?.textContent === say.really
+  const surrender = make('button', { type: 'button', className: 'danger quiet' }, isAsked ? say.really : say.surrender)
   surrender.dataset.key = 'surrender'
   surrender.onblur = () => (surrender.textContent = words().surrender)
   surrender.onclick = () => {
     if (surrender.textContent !== say.really) surrender.textContent = say.really
-    else {
-      client.surrender().catch(() => {})
-      chosen = { type: 'surrender', player: client.playerId }
-      offer()
-    }
+    else client.surrender().catch(() => {})
   }
   if (!pass) return [surrender]
   const button = choiceButton(pass, {}, state?.currentPhase === 'SWITCH_PHASE' ? say.stay : say.pass)
@@ -330,42 +307,15 @@ function otherButtons() {
 }
 
 /** @param {PlayerSelection} choice */
-async function choose(choice) {
-  if (chosen) return
+function choose(choice) {
   chosen = choice
-  offer()
-  try {
-    await client.choose(choice)
-  } catch {
-    // It is offered again if there is still something to choose.
-    if (chosen === choice) chosen = undefined
-    offer()
-  }
+  // After a failure, the status has the choices again.
+  client.choose(choice, status.prompt).catch(() => {})
 }
 
-/** Asks how much time there is to choose. */
-async function readClock() {
-  const clocks = await client.ask('getAllPlayerTimerStates').catch(() => [])
-  const mine = clocks.find(({ playerId }) => playerId === client.playerId)
-  if (!mine) return
-  limit = Math.max(limit, mine.remainingTurnTime)
-  deadline = mine.state === 'running' ? performance.now() + Math.min(mine.remainingTurnTime, mine.remainingTotalTime) * 1000 : 0
-}
-
-/** Shows the clocks; called several times in a second. */
+/** Counts down the time that an absent opponent has left. */
 export function tick() {
-  const left = Math.ceil((deadline - performance.now()) / 1000)
-  const clock = at('clock')
-  clock.hidden = left < 0 || playing || choices.length === 0 || chosen !== undefined || end !== undefined
-  if (!clock.hidden) {
-    clock.textContent = String(left)
-    clock.title = words().seconds(left)
-    clock.setAttribute('aria-label', clock.title)
-    clock.style.setProperty('--part', String(left / limit))
-    clock.classList.toggle('soon', left <= 10)
-  }
-  const back = Math.ceil((away - performance.now()) / 1000)
-  if (back > 0 && !playing && !end) at('said').textContent = words().away(rival()?.name ?? '', back)
+  if (!playing && state && !status.result) at('said').textContent = absenceOf(status) ?? prompt
 }
 
 /** 1 to 5 use skills, arrows go from button to button. */

@@ -27,7 +27,7 @@ let latest
 /** The look that is loaded. It is kept, because the node that served it may die. @type {Look | undefined} */
 export let look
 /** What the look asks for. */
-export const listeners = { choose: (/** @type {Json} */ _choice) => {}, changed: () => {} }
+export const listeners = { choose: /** @type {(choice: Json, turn: number) => unknown} */ (() => {}), changed: () => {} }
 
 /** Requests the active game, or that of one battle; undefined if this node cannot tell now. @param {string} [battle] */
 export async function fetchGame(battle) {
@@ -47,7 +47,7 @@ export async function fetchGame(battle) {
 export function wear({ look: code, teams, id }) {
   if ((code ?? undefined) === look?.code) return
   look?.remove()
-  look = code ? new Look(at('look'), { code, teams, title: id }, { choose: choice => listeners.choose(choice), changed: () => listeners.changed() }) : undefined
+  look = code ? new Look(at('look'), { code, teams, title: id }, { choose: (choice, turn) => listeners.choose(choice, turn), changed: () => listeners.changed() }) : undefined
 }
 
 /** Whether the game is shown in the arena of the built-in game. @param {Game} game */

@@ -1,6 +1,5 @@
-// What the lobby shows: the game, the team, a private room, running battles and ratings.
+// What the lobby shows: the game, the team, running battles and ratings.
 
-/** @import { BattleClient } from '../web/client/client.js' */
 /** @import { Game } from './game.js' */
 
 import { leaderboard, ratings } from '../web/client/client.js'
@@ -83,10 +82,10 @@ function initialIcon(letter) {
 
 /**
  * @param {Game} game
- * @param {BattleClient | undefined} client
+ * @param {string | undefined} me
  * @param {{isInvited: boolean, watch: (battle: string) => void, changed: () => void}} page
  */
-export function drawLobby(game, client, { isInvited, watch, changed }) {
+export function drawLobby(game, me, { isInvited, watch, changed }) {
   const say = words()
   const hasCreatures = usesCreatures(game)
   const about = look?.about
@@ -109,19 +108,7 @@ export function drawLobby(game, client, { isInvited, watch, changed }) {
   // The host of a room has chosen its mode.
   show(at('options'), select('teamIndex', say.team, teams, changed), !isInvited && select('ruleSet', say.mode, ruleSets, changed))
 
-  const room = client?.room
-  const link = room ? new URL(`?room=${room.config.roomCode}`, location.href).href : ''
-  at('link').setAttribute('value', link)
-  show(at('members'), room?.players.map(({ playerName }) => h('li', null, playerName)), room?.spectators.map(({ playerName }) => h('li', { class: 'soft' }, say.watcher(playerName))))
-  const rival = room?.players.find(({ playerId }) => playerId !== client?.playerId)
-  const isPlayer = room?.players.some(({ playerId }) => playerId === client?.playerId)
-  const hasFreeSeat = room?.players.length === 1
-  show(at('room-state'), !isPlayer ? (hasFreeSeat ? say.waitForBattle : say.seatsTaken) : !rival ? say.sendLink : rival.isReady && !tab.get('ready') ? say.wantsRematch(rival.playerName) : say.wait(rival.playerName))
-  at('sit').hidden = isPlayer || !hasFreeSeat
-  // Below the result. The server does not tell whether the host is ready.
-  show(at('rematch'), room && (!isPlayer ? say.watchNext : !rival ? say.rivalLeft : rival.isReady && say.wantsRematch(rival.playerName)))
-
-  const battles = game.battles.filter(({ players }) => players.every(({ id }) => id !== client?.playerId))
+  const battles = game.battles.filter(({ players }) => players.every(({ id }) => id !== me))
   show(
     at('community'),
     battles.length > 0 && h('section', { key: 'live', id: 'live' }, h('h2', null, say.live), h('ul', null, battles.map(({ id, players }) => h('li', { key: id }, h('span', null, players.map(({ name }) => name).join(' – ')), h('button', { type: 'button', onclick: () => watch(id) }, say.watch))))),
@@ -130,7 +117,7 @@ export function drawLobby(game, client, { isInvited, watch, changed }) {
         'section',
         { key: 'ratings', id: 'ratings' },
         h('h2', null, say.ratings),
-        h('ol', null, leaders.map((row, place) => h('li', { class: row.player_id === client?.playerId ? 'own' : '' }, h('span', null, `${place + 1}. ${row.player_name}`), h('small', { class: 'soft' }, `${row.wins} : ${row.losses}`), h('b', null, row.elo_rating)))),
+        h('ol', null, leaders.map((row, place) => h('li', { class: row.player_id === me ? 'own' : '' }, h('span', null, `${place + 1}. ${row.player_name}`), h('small', { class: 'soft' }, `${row.wins} : ${row.losses}`), h('b', null, row.elo_rating)))),
         rating && h('p', { class: 'soft' }, say.yourRating(rating.elo_rating)),
       ),
   )

@@ -1,20 +1,23 @@
-// The page: who plays against whom, through the queue, a bot or an invitation.
+// The page. What it shows follows from the client's status, and its buttons only send requests.
 
-/** @import { BattleClient, End } from '../web/client/client.js' */
+/** @import { BattleClient } from '../web/client/client.js' */
+/** @import { Status } from '../web/client/status.js' */
 /** @import { Game } from './game.js' */
 
 import { BattleError } from '../web/client/client.js'
-import { ignoreDoubleClicks } from '../web/dom.js'
+import { INITIAL_STATUS } from '../web/client/status.js'
+import { ignore, pause } from '../web/client/util.js'
+import { ignoreDoubleClicks, show } from '../web/dom.js'
 import { hurry } from './battle.js'
-import { recallBot, resumeBot, sendBot } from './bot.js'
 import { at } from './dom.js'
 import { resultOf } from './end.js'
 import { fetchGame, listeners, wear } from './game.js'
-import { retireSeats, Seat } from './guest.js'
+import { Guest } from './guest.js'
 import { changeCreatures, drawLobby, loadRatings, ruleSetOf, teamOf } from './lobby.js'
 import { joining, useSpecies } from './pack.js'
+import { advance, drawRoom, isBotRoom, reserveForBot, wantBattle, wantsBattle } from './room.js'
 import { rewrite, stage, tick } from './stage.js'
-import { claimPlayer, PLAYER, profile, tab } from './storage.js'
+import { claimPlayer, PLAYER, profile } from './storage.js'
 import { switchLanguage, translate, words } from './words.js'
 
 /** How often the lobby asks for the active game and the running battles. */
@@ -24,98 +27,143 @@ const ROOM_POLL_MS = 1_000
 /** Whether the server is on this computer, as with `serverv2 dev`. */
 const IS_LOCAL = ['localhost', '127.0.0.1', '[::1]'].includes(location.hostname)
 
-/** @type {'online' | 'lost' | 'closed' | 'connecting' | ''} */
-let connection = ''
-/** Who is met: anybody, or the bot of this page. */
-let withBot = false
-/** @type {string | undefined} */
-let bot
-/** What there is to say about a failure. */
+/** The status that is on the screen. @type {Status<any>} */
+let status = INITIAL_STATUS
+/** The active game. @type {Game | undefined} */
+let game
+/** @type {ReturnType<typeof screenOf> | undefined} */
+let screen
+/** Why there is neither a lobby nor a battle. @type {'unreachable' | 'connecting' | 'otherTab' | undefined} */
+let obstacle = 'connecting'
+/** What there is to say about the last failure. */
 let notice = () => ''
 /** @type {{ onlinePlayers: number, matchmakingQueue: number } | undefined} */
 let counts
-/** @type {'lobby' | 'looking' | 'busy' | 'room' | 'battle' | 'replaced' | undefined} */
-let view
-/** The active game. @type {Game | undefined} */
-let game
+/** The result and the announcement that the player has closed. @type {WeakSet<object>} */
+const dismissed = new WeakSet()
 /** The code of the room to which this page's link invites. */
 let invitation = new URLSearchParams(location.search).get('room')
-/** Counts the attempts to follow the invitation. Only the last one goes on. */
-let attempts = 0
-/** Whether a request for the room's next battle is under way. */
-let isAdvancing = false
+/** The attempt to enter that room, while it has a battle. @type {object | undefined} */
+let knocking
+/** Whether one of the player's requests is under way. */
+let isBusy = false
 
 const name = /** @type {HTMLInputElement} */ (at('name'))
 
-const seat = new Seat('player', client => {
-  stage(client, {
-    game: activeGame,
-    began: () => open('battle'),
-    // The opponent may give up before this page has shown the battle.
-    ended: how => view !== 'battle' && view !== 'room' && reportEnd(how),
-  })
-  client.on('battle', () => wantBattle(false))
-  client.on('room', room => {
-    if (!room && view === 'room') {
-      notice = () => words().roomClosed
-      open('lobby')
+const guest = new Guest(client => {
+  // Each status waits until the game of its battle is loaded.
+  let drawing = Promise.resolve()
+  client.subscribe(next => {
+    const update = async () => {
+      await stage(client, next, activeGame)
+      const before = status
+      status = next
+      react(client, before)
+      draw()
     }
-    write()
-    advance()
-  })
-  client.on('connection', (state, why) => {
-    connection = state
-    if (state === 'closed' && why === 'DISCONNECTED') {
-      seat.disconnect()
-      notice = () => words().ended
-      open('lobby')
-    }
-    write()
+    drawing = drawing.then(update).catch(console.error)
   })
   client.on('updateState', state => {
     counts = state
-    write()
+    draw()
   })
-  client.on('matchSuccess', ({ data }) => {
-    // Somebody else may have been faster than the bot.
-    if (withBot && data?.opponent.id !== bot) recallBot()
-  })
-  client.on('matchmakingError', ({ code, details }) => {
-    recallBot()
-    fail(new BattleError('joinMatchmaking', code, details))
-  })
-  client.on('battleEvent', message => {
-    // The battle ended while the page was loading.
-    if (message.type === 'BATTLE_END' && !client.state && !client.battle && view !== 'battle') reportEnd(message.data)
-  })
+  client.on('matchmakingError', ({ code, details }) => fail(new BattleError('joinMatchmaking', code, details)))
 })
 
-/** Shows the result of a battle in the lobby. @param {End} how */
-function reportEnd(how) {
-  notice = () => words().lastBattle(resultOf(how, seat.client?.playerId ?? ''))
-  write()
+function screenOf() {
+  const { connection, closed, battle, result, queue, room } = status
+  if (obstacle || closed?.reason === 'replaced') return 'pause'
+  if (connection === 'closed') return 'lobby'
+  if (battle && !(result && dismissed.has(result))) return 'battle'
+  if (knocking) return 'busy'
+  if (invitation) return 'lobby'
+  return queue ? 'looking' : room ? 'room' : 'lobby'
+}
+
+/** Takes the steps that need no press of a button. @param {BattleClient<any>} client @param {Status<any>} before */
+function react(client, before) {
+  const { connection, room, battle, result } = status
+  if (room && room.config.roomCode === invitation?.toUpperCase()) forgetInvitation()
+  if (battle && !result) knocking = undefined
+  if (connection === 'online' && game && room && !invitation) advance(client, game).catch(fail)
+  if (before.room && !room && !isBusy && connection !== 'closed') {
+    const { config } = before.room
+    notice = () => words().roomClosed
+    // The room removes a guest who is away for long, for example while the phone is locked.
+    const isGuest = before.connection !== 'online' && config.hostPlayerId !== client.playerId
+    const isSpectator = before.room.spectators.some(({ playerId }) => playerId === client.playerId)
+    if (isGuest) accept(config.roomCode, isSpectator, wantsBattle(before.room))
+  }
+}
+
+/** What the lobby says first. */
+function noticeOf() {
+  const say = words()
+  const { closed, result, battle } = status
+  const until = closed?.until && new Date(closed.until).toLocaleString(document.documentElement.lang, { dateStyle: 'medium', timeStyle: 'short' })
+  const reason = closed?.message ? ` ${say.because(closed.message)}` : ''
+  if (closed?.reason === 'banned' || closed?.code === 'BANNED') return say.banned(until) + reason
+  if (closed?.code === 'DISCONNECTED') return say.ended + reason
+  return notice() || (result && !battle && !dismissed.has(result) ? say.lastBattle(resultOf(result, guest.client?.playerId ?? '')) : '')
+}
+
+function draw() {
+  const [before, say] = [screen, words()]
+  screen = screenOf()
+  if ((before === 'battle') !== (screen === 'battle')) scrollTo(0, 0)
+  if (screen === 'lobby' && before !== screen) refreshRatings()
+  const isReplaced = obstacle === 'otherTab' || status.closed?.reason === 'replaced'
+  at('pause-text').dataset.say = isReplaced ? 'otherTab' : (obstacle ?? 'connecting')
+  translate()
+  const announcement = status.announcement && !dismissed.has(status.announcement) ? status.announcement.text : ''
+  const isShown = {
+    pause: screen === 'pause',
+    here: isReplaced,
+    battle: screen === 'battle',
+    lobby: screen !== 'battle' && screen !== 'pause',
+    looking: screen === 'looking',
+    busy: screen === 'busy',
+    room: screen === 'room',
+    start: screen === 'lobby',
+    others: screen === 'lobby',
+    community: screen === 'lobby' && !invitation,
+    notice: noticeOf(),
+    announcement,
+    second: IS_LOCAL && !PLAYER,
+  }
+  for (const [id, shown] of Object.entries(isShown)) at(id).hidden = !shown
+  for (const id of ['invited', 'accept', 'spectate']) at(id).hidden = !invitation
+  for (const id of ['find', 'bot', 'invite']) at(id).hidden = Boolean(invitation)
+  at('start').setAttribute('aria-busy', String(isBusy))
+  const connection = isReplaced || status === INITIAL_STATUS ? '' : status.connection
+  show(at('connection'), connection && say[connection])
+  at('connection').dataset.state = connection
+  show(at('counts'), counts && say.counts(counts.onlinePlayers, counts.matchmakingQueue))
+  show(at('notice'), noticeOf())
+  show(at('announced'), announcement)
+  at('second').setAttribute('href', `?player=2${status.room ? `&room=${status.room.config.roomCode}` : ''}`)
+  const me = guest.client?.playerId
+  drawRoom(status.room, me)
+  if (game) drawLobby(game, me, { isInvited: Boolean(invitation), watch, changed: refreshRatings })
+  tick()
 }
 
 /** @param {unknown} error */
 const codeOf = error => (error instanceof BattleError ? error.code : '')
 
-/** @param {number} ms */
-const pause = ms => new Promise(resolve => setTimeout(resolve, ms))
-
 /** Returns to the start, and says why. @param {unknown} error */
 function fail(error) {
   const code = codeOf(error)
+  // The status has the reason.
+  if (['REPLACED', 'DISCONNECTED', 'BANNED', 'CLOSED'].includes(code)) return
   const message = (error instanceof BattleError && error.details) || (error instanceof Error ? error.message : String(error))
-  notice = () => {
-    const say = words()
-    if (code === 'ROOM_NOT_FOUND') return say.roomGone
-    if (code === 'JOIN_FAILED') return say.cannotWatch
-    return message === 'Failed to validate player data' ? say.otherPack : say.failed(message)
-  }
+  const known = /** @type {const} */ ({ ROOM_NOT_FOUND: 'roomGone', JOIN_FAILED: 'cannotWatch' })
+  const key = message === 'Failed to validate player data' ? 'otherPack' : known[/** @type {'JOIN_FAILED'} */ (code)]
   if (code === 'ROOM_NOT_FOUND') forgetInvitation()
-  if (connection === 'connecting') connection = ''
+  notice = () => (key ? words()[key] : words().failed(message))
   // Otherwise the other player would wait in the room for ever.
-  goHome()
+  if (guest.client?.status.connection === 'online' && !guest.client.fighting) request(leave, ignore)
+  draw()
 }
 
 function forgetInvitation() {
@@ -130,8 +178,8 @@ async function refresh() {
   game = (await fetchGame()) ?? game
   if (!game) return
   useSpecies(game.species)
-  if (view !== 'battle' && !seat.client?.battle) wear(game)
-  write()
+  if (screen !== 'battle' && !guest.client?.battle) wear(game)
+  draw()
 }
 
 /** Waits until the active game is known. @returns {Promise<Game>} */
@@ -139,222 +187,161 @@ async function activeGame() {
   while (!game) {
     await refresh()
     if (game) break
-    if (!view) explain('unreachable')
+    if (obstacle === 'connecting') obstacle = 'unreachable'
+    draw()
     await pause(REFRESH_MS)
   }
   return game
 }
 
 async function refreshRatings() {
-  await loadRatings(await activeGame(), seat.guest?.playerId)
-  write()
+  await loadRatings(await activeGame(), guest.stored?.playerId)
+  draw()
 }
 
-/** Says why there is neither a lobby nor a battle. @param {'unreachable' | 'connecting' | 'otherTab'} why */
-function explain(why) {
-  at('pause-text').dataset.say = why
-  translate()
+/** @typedef {(client: BattleClient<any>, game: Game) => Promise<void>} Action */
+
+/** Connects, and does what the player has asked for. @param {Action} action @param {(error: unknown) => void} failed */
+async function request(action, failed = fail) {
+  if (isBusy) return
+  isBusy = true
+  draw()
+  const run = async () => {
+    const client = await guest.connectAs(name.value)
+    // The player may have left a battle that still runs.
+    if (!client.fighting) await action(client, await activeGame())
+    // The screen follows a little later.
+    await pause(0)
+  }
+  await run().finally(() => (isBusy = false)).catch(failed)
+  draw()
 }
 
-/** @param {NonNullable<typeof view>} next */
-function open(next) {
-  if (view === 'replaced') return
-  if ((view === 'battle') !== (next === 'battle')) scrollTo(0, 0)
-  if (next === 'lobby' && view !== next) refreshRatings()
-  view = next
-  at('battle').hidden = view !== 'battle'
-  at('lobby').hidden = view === 'battle' || view === 'replaced'
-  at('pause').hidden = at('here').hidden = view !== 'replaced'
-  at('looking').hidden = view !== 'looking'
-  at('busy').hidden = view !== 'busy'
-  at('room').hidden = view !== 'room'
-  at('start').hidden = at('others').hidden = view !== 'lobby'
-  tab.set('looking', view !== 'looking' ? '' : withBot ? 'bot' : 'anybody')
-  write()
-}
-
-/** Writes the texts that are not the battle's. */
-function write() {
-  translate()
-  const say = words()
-  at('connection').textContent = connection && say[connection]
-  at('connection').dataset.state = connection
-  at('counts').textContent = counts ? say.counts(counts.onlinePlayers, counts.matchmakingQueue) : ''
-  at('notice').textContent = notice()
-  at('notice').hidden = !notice()
-  at('invited').hidden = at('accept').hidden = at('spectate').hidden = !invitation
-  at('find').hidden = at('bot').hidden = at('invite').hidden = Boolean(invitation)
-  at('community').hidden = view !== 'lobby' || Boolean(invitation)
-  at('ready').hidden = Boolean(tab.get('ready')) || !seat.client?.room?.players.some(({ playerId }) => playerId === seat.client?.playerId)
-  at('second').hidden = !IS_LOCAL || Boolean(PLAYER)
-  at('second').setAttribute('href', `?player=2${seat.client?.room ? `&room=${seat.client.room.config.roomCode}` : ''}`)
-  if (game) drawLobby(game, seat.client, { isInvited: Boolean(invitation), watch, changed: refreshRatings })
-}
-
-/** Connects, and then does what the player asked for. @param {(client: BattleClient<any>, game: Game) => Promise<unknown>} action */
-async function enter(action) {
+/** Handles the press of a button that starts something. @param {Action} action */
+function start(action) {
+  if (screen === 'lobby' && !name.reportValidity()) return
   notice = () => ''
   profile.set('name', name.value)
-  connection ||= 'connecting'
-  write()
-  try {
-    const client = await seat.take(name.value)
-    // The player may have left a battle that still runs.
-    if (!client.fighting || client.watching) await action(client, await activeGame())
-  } catch (error) {
-    fail(error)
-  }
-}
-
-/** Leaves any private room and stops watching. @param {BattleClient<any> | undefined} client */
-async function leave(client) {
-  wantBattle(false)
-  if (client?.watching) await client.stopWatching()
-  if (client?.room) await client.leaveRoom()
-}
-
-/** Looks for an opponent. @param {boolean} bots Whether the bot of this page shall be one. */
-function play(bots) {
-  withBot = bots
-  open('looking')
-  return enter(async (client, game) => {
-    await leave(client)
-    const ruleSet = ruleSetOf(game)
-    await client.join(...joining(game, name.value, teamOf(game), ruleSet))
-    if (bots) bot = await sendBot(words().botName, game, ruleSet)
+  request(async (client, game) => {
+    const { result } = client.status
+    await action(client, game)
+    if (result) dismissed.add(result)
   })
 }
 
+/** Leaves the queue and any private room, and stops watching. @param {BattleClient<any>} client */
+async function leave(client) {
+  if (client.status.queue) await client.cancel()
+  if (client.watching) await client.stopWatching()
+  if (client.room) await client.leaveRoom()
+}
+
+/** @type {Action} */
+async function findOpponent(client, game) {
+  await leave(client)
+  await client.join(...joining(game, name.value, teamOf(game), ruleSetOf(game)))
+}
+
+/** @param {boolean} isForBot @returns {Action} */
+const openRoom = isForBot => async (client, game) => {
+  await leave(client)
+  if (client.status.battle && !client.status.result) return
+  const room = await client.createRoom({ ruleSetId: ruleSetOf(game).id })
+  if (isForBot) reserveForBot(room)
+  await advance(client, game)
+}
+
+/** @type {Action} */
+async function playAgain(client, game) {
+  if (!client.room) return await findOpponent(client, game)
+  wantBattle(client.room)
+  await advance(client, game)
+}
+
 /** @param {string} battle */
-function watch(battle) {
-  if (name.reportValidity()) enter(client => client.watch(battle))
-}
-
-/** Notes whether this player wants the next battle of their room. @param {boolean} wants */
-function wantBattle(wants) {
-  tab.set('ready', wants ? 'yes' : '')
-}
-
-/** Waits in the room for its next battle, which starts as soon as both players wait. */
-function waitInRoom() {
-  if (seat.client?.battle) return
-  wantBattle(true)
-  open('room')
-  advance()
-}
-
-/** Gets ready; as the host, starts the battle once the other player is ready. */
-async function advance() {
-  /** @type {BattleClient<any> | undefined} */
-  const client = seat.client
-  const room = client?.room
-  if (!client || !game || room?.status !== 'waiting' || isAdvancing || !tab.get('ready')) return
-  const me = room.players.find(({ playerId }) => playerId === client.playerId)
-  const isHost = room.config.hostPlayerId === client.playerId
-  if (!me || (isHost ? !room.players.some(player => player !== me && player.isReady) : me.isReady)) return
-  isAdvancing = true
-  try {
-    await (isHost ? client.startBattle(teamOf(game)) : client.setReady(teamOf(game)))
-  } catch (error) {
-    // The other player may just have left.
-    if (codeOf(error) !== 'INVALID_STATE') fail(error)
-  }
-  isAdvancing = false
-  if (client.room !== room) advance()
-}
+const watch = battle => start(client => client.watch(battle))
 
 /**
- * Follows the invitation; as a spectator if both seats are taken. A room accepts nobody during a battle, so this waits
- * for its end.
+ * Enters a room; as a spectator if both seats are taken. A room accepts nobody during a battle, so this waits for its end.
+ * @param {string} code
  * @param {boolean} spectator
+ * @param {boolean} [isReady] Whether the player wants the room's next battle.
  */
-function accept(spectator) {
-  const code = invitation ?? ''
-  const attempt = (attempts += 1)
-  /** @param {BattleClient<any>} client */
-  const join = client =>
-    client.joinRoom(code, { spectator }).catch(error => {
-      if (spectator || codeOf(error) !== 'ROOM_FULL') throw error
-      return client.joinRoom(code, { spectator: true })
-    })
-  return enter(async client => {
+function accept(code, spectator, isReady = true) {
+  start(async (client, game) => {
     if (client.room?.config.roomCode !== code) await leave(client)
-    while (attempt === attempts) {
-      try {
-        await join(client)
-        forgetInvitation()
-        return waitInRoom()
-      } catch (error) {
-        if (codeOf(error) !== 'INVALID_STATE') throw error
-      }
-      if (attempt === attempts) open('busy')
-      do await pause(ROOM_POLL_MS)
-      while (attempt === attempts && (await client.findRoom(code))?.status === 'started')
+    try {
+      const room = await client.joinRoom(code, { spectator }).catch(error => {
+        if (spectator || codeOf(error) !== 'ROOM_FULL') throw error
+        return client.joinRoom(code, { spectator: true })
+      })
+      if (isReady) wantBattle(room)
+      await advance(client, game)
+    } catch (error) {
+      if (codeOf(error) !== 'INVALID_STATE') throw error
+      knock(client, code).then(isOver => isOver && accept(code, spectator, isReady), fail)
     }
   })
 }
 
-function goHome() {
-  open('lobby')
-  leave(seat.client).catch(() => {})
+/** Waits for the end of a room's battle. Resolves to false if the player stops waiting. @param {BattleClient<any>} client @param {string} code */
+async function knock(client, code) {
+  const attempt = (knocking = {})
+  do await pause(ROOM_POLL_MS)
+  while (attempt === knocking && (await client.findRoom(code))?.status === 'started')
+  if (attempt !== knocking) return false
+  knocking = undefined
+  return true
 }
 
 at('start').addEventListener('submit', event => {
   event.preventDefault()
-  if (invitation) accept(false)
-  else play(false)
+  if (invitation) accept(invitation, false)
+  else start(findOpponent)
 })
-at('spectate').onclick = () => name.reportValidity() && accept(true)
-at('bot').onclick = () => name.reportValidity() && play(true)
-at('bot-too').onclick = () => play(true)
-at('invite').onclick = () =>
-  name.reportValidity() &&
-  enter(async (client, game) => {
-    await leave(client)
-    await client.createRoom({ ruleSetId: ruleSetOf(game).id })
-    waitInRoom()
-  })
+at('spectate').onclick = () => accept(invitation ?? '', true)
+at('bot').onclick = at('bot-too').onclick = () => start(openRoom(true))
+at('invite').onclick = () => start(openRoom(false))
+at('again').onclick = at('ready').onclick = () => start(playAgain)
+at('home').onclick = at('leave').onclick = at('stop').onclick = at('cancel').onclick = () => start(leave)
 at('decline').onclick = () => {
-  attempts += 1
+  knocking = undefined
   forgetInvitation()
-  open('lobby')
+  draw()
 }
 at('sit').onclick = () =>
-  enter(async (client, game) => {
+  start(async (client, game) => {
     // Another spectator may have been faster.
     await client.switchToPlayer(teamOf(game)).catch(error => {
       if (!['PLAYER_LIMIT_REACHED', 'INVALID_STATE'].includes(codeOf(error))) throw error
     })
-    waitInRoom()
+    if (client.room) await playAgain(client, game)
   })
 at('copy').onclick = async () => {
   const link = /** @type {HTMLInputElement} */ (at('link'))
   link.select()
   // Without HTTPS there is no clipboard, and the link stays selected.
-  await navigator.clipboard?.writeText(link.value).then(() => (at('copy').textContent = words().copied), () => {})
+  await navigator.clipboard?.writeText(link.value).then(() => (at('copy').textContent = words().copied), ignore)
 }
 at('others').onclick = () => {
   changeCreatures()
-  write()
+  draw()
 }
-at('cancel').onclick = async () => {
-  open('lobby')
-  await Promise.all([seat.client?.cancel(), recallBot()])
+at('dismiss').onclick = () => {
+  if (status.announcement) dismissed.add(status.announcement)
+  draw()
 }
 at('here').onclick = () => location.reload()
-at('again').onclick = at('ready').onclick = () => (seat.client?.room ? waitInRoom() : play(withBot))
-at('home').onclick = at('leave').onclick = at('stop').onclick = goHome
 at('language').onclick = () => {
   switchLanguage()
-  write()
-  rewrite()
+  listeners.changed()
 }
 at('quick').onclick = () => {
   profile.set('quick', at('quick').getAttribute('aria-pressed') === 'true' ? '' : 'yes')
   setPace()
 }
 listeners.changed = () => {
-  write()
+  draw()
   rewrite()
 }
 
@@ -367,32 +354,20 @@ function setPace() {
 name.value = profile.get('name') ?? words().guest(Math.floor(Math.random() * 900) + 100)
 setPace()
 setInterval(tick, 250)
-setInterval(() => view !== 'replaced' && !seat.client?.battle && !document.hidden && connection !== 'lost' && refresh(), REFRESH_MS)
-ignoreDoubleClicks(target => target.closest('#turn button:not(.form [type=button])') !== null)
+setInterval(() => screen !== 'pause' && !guest.client?.battle && !document.hidden && status.connection !== 'lost' && refresh(), REFRESH_MS)
+// The next screen may have a button in the same place.
+ignoreDoubleClicks(target => target.closest('main button:not(.form [type=button], #others)') !== null)
 claimPlayer(() => {
-  explain('otherTab')
-  open('replaced')
-  retireSeats()
-  connection = ''
-  counts = undefined
-  write()
+  obstacle = 'otherTab'
+  guest.retire()
+  draw()
 })
-write()
-// After a reload, and in a new tab, the player is still in their battle or their room.
-const lookingFor = tab.get('looking')
+draw()
 await activeGame()
-if (!view) explain('connecting')
-await Promise.all([seat.resume(), resumeBot()]).catch(() => {})
-const room = seat.client?.room
-if (room?.config.roomCode === invitation) forgetInvitation()
-if (!seat.client?.battle && !view) {
-  // Only a press of the button accepts a rematch.
-  if (room?.lastBattleResult && !invitation && !tab.get('ready')) open('room')
-  else if (room && !invitation) waitInRoom()
-  else if (lookingFor) play(lookingFor === 'bot')
-  else {
-    open('lobby')
-    // A tab that was closed may have left its ticket.
-    seat.client?.cancel().catch(() => {})
-  }
-}
+await guest.resume().catch(ignore)
+// Nobody is waiting for a rematch against a bot.
+const { client } = guest
+if (client?.room && !client.battle && isBotRoom(client.room) && !wantsBattle(client.room)) await client.leaveRoom().catch(ignore)
+await pause(0)
+if (/** @type {string} */ (obstacle) !== 'otherTab') obstacle = undefined
+draw()

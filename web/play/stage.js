@@ -1,68 +1,53 @@
 // Shows each battle with the game that it started with: in the arena of the built-in game, or at the table.
 
-/** @import { BattleClient, End } from '../web/client/client.js' */
+/** @import { BattleClient } from '../web/client/client.js' */
+/** @import { Status } from '../web/client/status.js' */
 /** @import { Game, Player } from './game.js' */
 
 import * as arena from './battle.js'
 import { at } from './dom.js'
 import { fetchGame, usesArena, wear } from './game.js'
-import { profile } from './storage.js'
 import * as table from './table.js'
+import { drawVersus } from './versus.js'
 
-const EVENTS = /** @type {const} */ (['state', 'choose', 'end', 'opponentDisconnected', 'opponentReconnected'])
-
-/** @type {typeof arena | typeof table | undefined} */
+/** @type {{ board: typeof arena | typeof table, status: Status<any>, players: Player[] } | undefined} */
 let shown
 
-export const tick = () => shown?.tick()
-export const rewrite = () => shown?.rewrite()
+/** Counts the clocks down; called several times in a second. */
+export function tick() {
+  if (!shown) return
+  drawVersus(shown.status, at('battle').classList.contains('plain'))
+  shown.board.tick()
+}
+
+/** Draws the battle again, in the language that was chosen. */
+export const rewrite = () => shown?.board.rewrite()
 
 /**
- * Shows the battles of this client from now on.
- * @param {BattleClient} client
- * @param {{game: () => Promise<Game>, began: () => void, ended: (how: End) => void}} page
+ * Shows the battle of a status. Calls must not overlap.
+ * @param {BattleClient<any>} client
+ * @param {Status<any>} status
+ * @param {() => Promise<Game>} activeGame
  */
-export function stage(client, page) {
-  /** Events wait here, in order, until the battle's game is known. */
-  let queue = Promise.resolve()
-  const later = (/** @type {() => void | Promise<void>} */ work) => {
-    queue = queue.then(work).catch(console.error)
+export async function stage(client, status, activeGame) {
+  const { battle } = status
+  if (!battle) return void (shown = undefined)
+  const before = shown?.status.battle
+  if (!shown || before?.role !== battle.role || (before.id ?? battle.id) !== battle.id) {
+    const own = battle.id === undefined || status.result ? undefined : await fetchGame(battle.id)
+    const game = own ?? (await activeGame())
+    wear(game)
+    shown = { board: usesArena(game) ? arena : table, status, players: own?.battles[0].players ?? [] }
+    Object.assign(at('battle').dataset, { kind: shown.board === arena ? 'arena' : 'table', role: battle.role })
+    for (const id of ['log', 'choices', 'refusal']) at(id).replaceChildren()
+    at('battle').className = ''
+    at('end').hidden = true
+    at('news').hidden = false
+    shown.board.begin(client)
   }
-  /** @type {Player | undefined} */
-  let opponent
-  client.on('matchSuccess', ({ data }) => (opponent = data?.opponent))
-
-  /** The players as the socket tells them, for when the node that served this page is gone. */
-  const players = async () => {
-    const members = client.room?.players.map(({ playerId, playerName }) => ({ id: playerId, name: playerName })) ?? []
-    const known = [...members, opponent, { id: client.playerId, name: /** @type {HTMLInputElement} */ (at('name')).value }]
-    const seated = (await client.clocks().catch(() => [])).map(({ playerId }) => ({ id: playerId, name: known.find(player => player?.id === playerId)?.name ?? '?' }))
-    return seated.length > 0 ? seated : members
-  }
-
-  // The client may not know the id just after a reload.
-  client.on('battle', ({ id = profile.get('battle'), role }) => {
-    if (id) profile.set('battle', id)
-    later(async () => {
-      const own = id === undefined ? undefined : await fetchGame(id)
-      const game = own ?? (await page.game())
-      const seated = own?.battles[0].players ?? (await players())
-      wear(game)
-      shown = usesArena(game) ? arena : table
-      Object.assign(at('battle').dataset, { kind: shown === arena ? 'arena' : 'table', role })
-      at('log').replaceChildren()
-      at('choices').replaceChildren()
-      at('refusal').replaceChildren()
-      at('battle').classList.remove('alone')
-      at('end').hidden = true
-      at('news').hidden = false
-      shown.begin(client, seated)
-      page.began()
-    })
-  })
-  for (const name of EVENTS) client.on(name, (/** @type {any[]} */ ...args) => later(() => void /** @type {any} */ (shown)?.on[name](...args)))
-  client.on('end', how => {
-    profile.set('battle', '')
-    later(() => page.ended(how))
-  })
+  // A node of version 0.3.0 does not name the players.
+  const { players } = shown
+  const seat = /** @type {0 | 1 | -1} */ (players.findIndex(({ id }) => id === client.playerId))
+  shown.status = status.players.length > 0 ? status : { ...status, players, seat: seat === -1 ? undefined : seat }
+  shown.board.update(shown.status)
 }

@@ -67,11 +67,13 @@ pub enum Event {
     JoinSpectateBattle,
     /// Stops spectating.
     LeaveSpectateBattle,
+    /// Seats a bot in the private room.
+    AddPrivateRoomBot,
 }
 
 impl Event {
     /// All client events, for registering handlers.
-    pub const ALL: [Self; 31] = [
+    pub const ALL: [Self; 32] = [
         Self::GetServerState,
         Self::JoinMatchmaking,
         Self::CancelMatchmaking,
@@ -103,6 +105,7 @@ impl Event {
         Self::KickPlayerFromPrivateRoom,
         Self::JoinSpectateBattle,
         Self::LeaveSpectateBattle,
+        Self::AddPrivateRoomBot,
     ];
 
     /// Returns the event with the given wire name.
@@ -144,6 +147,7 @@ impl Event {
             Self::KickPlayerFromPrivateRoom => "kickPlayerFromPrivateRoom",
             Self::JoinSpectateBattle => "joinSpectateBattle",
             Self::LeaveSpectateBattle => "leaveSpectateBattle",
+            Self::AddPrivateRoomBot => "addPrivateRoomBot",
         }
     }
 
@@ -173,6 +177,7 @@ impl Event {
                 | Self::KickPlayerFromPrivateRoom
                 | Self::JoinSpectateBattle
                 | Self::LeaveSpectateBattle
+                | Self::AddPrivateRoomBot
         )
     }
 
@@ -247,11 +252,17 @@ pub enum Push {
     RateLimitWarning,
     /// A newly activated pack rejects a team that was accepted earlier.
     MatchmakingError,
+    /// The socket's session, for a client of the extended protocol.
+    SessionOpened,
+    /// The reason why such a client is about to lose its session.
+    SessionClosing,
+    /// The players of the battle that such a client enters.
+    BattleDetails,
 }
 
 impl Push {
     /// All pushed events.
-    pub const ALL: [Self; 13] = [
+    pub const ALL: [Self; 16] = [
         Self::Ping,
         Self::UpdateState,
         Self::MatchSuccess,
@@ -265,6 +276,9 @@ impl Push {
         Self::PrivateRoomEvent,
         Self::RateLimitWarning,
         Self::MatchmakingError,
+        Self::SessionOpened,
+        Self::SessionClosing,
+        Self::BattleDetails,
     ];
 
     /// Returns the event's wire name.
@@ -283,6 +297,9 @@ impl Push {
             Self::PrivateRoomEvent => "privateRoomEvent",
             Self::RateLimitWarning => "rateLimitWarning",
             Self::MatchmakingError => "matchmakingError",
+            Self::SessionOpened => "sessionOpened",
+            Self::SessionClosing => "sessionClosing",
+            Self::BattleDetails => "battleDetails",
         }
     }
 }

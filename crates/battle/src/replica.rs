@@ -47,6 +47,10 @@ const DIGESTS_KEPT: usize = 8;
 pub trait BattleSubscriber: Send + Sync {
     /// Returns the socket's id.
     fn id(&self) -> &SocketId;
+    /// Whether the client uses the extended protocol: it gets both players' clocks, and is never frozen.
+    fn is_extended(&self) -> bool {
+        false
+    }
     /// Sends a message, rendered for this viewer.
     fn battle_event(&self, message: &WireMessage<'_>);
     /// Sends notice that the room is closed.
@@ -98,6 +102,8 @@ pub struct Replica {
     results: Vec<InputResult>,
     waiting: BTreeMap<u32, Vec<OnInput>>,
     optional: [u32; 2],
+    /// For each seat, the number of the input that ended its last prompt.
+    prompts: [u32; 2],
     /// The last [`DIGESTS_KEPT`] digests with their input numbers, taken every [`DIGEST_EVERY`] inputs.
     digests: VecDeque<(u32, Digest)>,
     progress: Progress,
@@ -129,6 +135,7 @@ impl Replica {
             results: Vec::new(),
             waiting: BTreeMap::new(),
             optional: [0; 2],
+            prompts: [0; 2],
             digests: VecDeque::new(),
             progress,
             fanout: Fanout::default(),
@@ -221,6 +228,11 @@ impl Replica {
         (self.ready != [true; 2]).then_some(self.ready_by)
     }
 
+    /// Returns the number of this seat's prompt. It changes when the player chooses, times out or loses their choices.
+    pub fn prompt(&self, seat: Seat) -> u32 {
+        self.prompts[seat.index()]
+    }
+
     /// Whether another repeatable input may be proposed for this seat.
     pub fn admits_optional(&self, seat: Seat) -> bool {
         self.optional[seat.index()] < SEAT_OPTIONAL_INPUTS_MAX
@@ -237,12 +249,24 @@ impl Replica {
             return Err(InputGap);
         }
         let call = CallContext { now: input.at, wall: input.wall, input: input.number };
+        let mut answered = [false; 2];
+        if input.input == Input::Tick {
+            answered = self.timers(input.at, input.wall).map(|it| it.remaining_turn_time <= 0.0);
+        }
         let result = self.advance(&input.input, call);
+        if let Input::Select(seat, _) = input.input {
+            answered[seat.index()] = result == InputResult::Choice(ChoiceResult::Accepted);
+        }
         for waiter in self.waiting.remove(&input.number).unwrap_or_default() {
             waiter(Some(&result));
         }
         self.results.push(result);
-        self.progress = self.battle.progress();
+        let before = std::mem::replace(&mut self.progress, self.battle.progress());
+        for seat in before.pending {
+            if answered[seat.index()] || !self.progress.pending.contains(&seat) {
+                self.prompts[seat.index()] = input.number;
+            }
+        }
         if self.is_watched() {
             self.fanout.finish_input(input, self.battle.clocks(input.at, input.wall));
             self.publish_offers();
@@ -367,14 +391,6 @@ impl Replica {
     /// Returns both players' clocks at `now`.
     pub fn timers(&self, now: LogTime, wall: WallTime) -> [TimerState; 2] {
         self.battle.timers(now, wall)
-    }
-}
-
-/// Returns the element of a pair that belongs to `seat`.
-fn for_seat<T>([a, b]: [T; 2], seat: Seat) -> T {
-    match seat {
-        Seat::A => a,
-        Seat::B => b,
     }
 }
 

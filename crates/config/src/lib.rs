@@ -163,6 +163,8 @@ pub struct Settings {
     pub spectator_delay: Duration,
     /// Grace period for reconnecting to a battle. With zero, a disconnected player loses immediately.
     pub disconnect_grace: Duration,
+    /// How long an invitation waits for a host who is away.
+    pub invitation_lifetime: Duration,
     /// Sustained rate limit per socket, in events per second.
     pub socket_events_per_second: u32,
     /// Burst limit per socket, in events.
@@ -285,6 +287,7 @@ impl Settings {
             public_battles: false,
             spectator_delay: Duration::ZERO,
             disconnect_grace: Duration::ZERO,
+            invitation_lifetime: Duration::ZERO,
             socket_events_per_second: 0,
             socket_events_burst: 0,
             socket_overruns_max: 0,

@@ -9,6 +9,7 @@ pub mod arguments;
 #[cfg(test)]
 mod asyncapi;
 mod battle;
+pub mod bots;
 mod connect;
 pub mod dispatcher;
 #[cfg(test)]
@@ -44,10 +45,12 @@ use tokio::sync::{Semaphore, oneshot, watch};
 use tokio::time::Instant;
 use tracing::debug;
 
+pub use crate::sockets::extended::SessionClosing;
 pub use crate::sockets::link::{CONNECT_TIMEOUT, UNSENT_MESSAGES_MAX, UNSENT_PACKETS_MAX};
 pub use crate::sockets::rate_limiter::EventRate;
 
 use self::arguments::{Arguments, BadArguments, arguments};
+use self::bots::RunningBots;
 use self::dispatcher::{Acks, Dispatcher, ProposalFailure};
 use self::guesses::RoomCodeGuesses;
 use self::heartbeat::Heartbeat;
@@ -117,6 +120,7 @@ pub struct Gateway {
     /// Tracks lookups of private rooms that do not exist.
     guesses: RoomCodeGuesses,
     spectators: Arc<Spectators>,
+    bots: RunningBots,
     /// Relays signalling messages between the browsers of a peer-to-peer battle, once it has been set.
     announcer: OnceLock<Arc<Announcer>>,
 }
@@ -131,6 +135,8 @@ struct EventRequest {
     raw: RawEvent,
     /// The client's request id, used to deduplicate retries.
     key: Option<ScopedKey>,
+    /// The prompt that a choice answers, if the client has named it.
+    prompt: Option<u64>,
     /// Deadline for the commit.
     deadline: Instant,
     /// Sends the ack.
@@ -222,9 +228,11 @@ impl Gateway {
             codes,
             guesses: RoomCodeGuesses::default(),
             spectators,
+            bots: RunningBots::default(),
             announcer: OnceLock::new(),
         });
         tokio::spawn(recheck::run(Arc::downgrade(&gateway), gateway.delivered.clone()));
+        tokio::spawn(bots::run(Arc::downgrade(&gateway), gateway.delivered.clone()));
         Ok(gateway)
     }
 
@@ -264,24 +272,25 @@ impl Gateway {
     }
 
     /// Handles one event from a socket's inbox until it is acked. The socket's next event waits until then.
-    async fn handle(&self, socket: &Arc<LocalSocket>, inbound: InboundEvent) {
+    async fn handle(self: &Arc<Self>, socket: &Arc<LocalSocket>, inbound: InboundEvent) {
         let event = inbound.event;
         debug!(event = event.name(), player.id = %socket.session.player, socket.id = %socket.id, "received");
         let (arguments, deadline) = (arguments(event, inbound.text()), inbound.deadline());
         let (responder, acked) = Responder::new(socket.clone(), event, inbound.ack);
         match arguments {
-            Ok(Arguments { payload, key }) => {
+            Ok(Arguments { payload, key, prompt }) => {
                 let scope = KeyScope::Player(socket.session.player);
                 let key = key.map(|key| ScopedKey { scope, key });
                 let (socket, raw) = (socket.clone(), inbound.raw);
-                let req = EventRequest { socket, payload, raw, key, deadline, responder, acked };
+                let req =
+                    EventRequest { socket, payload, raw, key, prompt, deadline, responder, acked };
                 self.serve(req).await;
             }
             Err(bad) => responder.reject(bad_arguments(event, bad)),
         }
     }
 
-    async fn serve(&self, req: EventRequest) {
+    async fn serve(self: &Arc<Self>, req: EventRequest) {
         if req.responder.event() == Event::JoinMatchmaking {
             req.socket.set_listens_late(matchmaking::is_wrapped(req.payload()));
         }
@@ -303,6 +312,7 @@ impl Gateway {
             | Event::GetTimerConfig => self.query_battle(req).await,
             Event::JoinSpectateBattle => self.watch_battle(req).await,
             Event::LeaveSpectateBattle => self.stop_watching(req).await,
+            Event::AddPrivateRoomBot => self.add_private_room_bot(req).await,
             _ => self.handle_private_room_event(req).await,
         }
     }

@@ -5,6 +5,7 @@
 
 pub(crate) mod counters;
 pub(crate) mod disconnector;
+pub(crate) mod extended;
 pub(crate) mod link;
 pub mod outbox;
 pub mod private_rooms;

@@ -223,8 +223,12 @@ async fn kick(
     State(state): State<OperatorState>,
     Extension(operator): Extension<Operator>,
     Path(player): Path<String>,
+    body: axum::body::Bytes,
 ) -> JsonResult<ActionResult> {
-    actions::kick(&state, &operator, &player).await.map(Json)
+    // The body is optional.
+    let body: serde_json::Value = serde_json::from_slice(&body).unwrap_or_default();
+    let reason = body["reason"].as_str().unwrap_or_default();
+    actions::kick(&state, &operator, &player, reason).await.map(Json)
 }
 
 async fn block(

@@ -129,6 +129,7 @@ table::commands! {
         SetGuestExpiry => Done,
         RecordVisit => Done,
         ExpireGuests => Swept,
+        OpenInvitation => InPrivateRoom,
     }
 }
 

@@ -117,6 +117,8 @@ nano_newtype!(
     PlayerId
 );
 
+const BOT_PREFIX: &str = "serverv2_bot_";
+
 impl PlayerId {
     /// Returns the placeholder id that replaces an erased player in reports. No account has this id.
     pub fn erased(seat: Seat) -> Self {
@@ -130,6 +132,18 @@ impl PlayerId {
     /// Returns whether this is a placeholder for an erased player.
     pub fn is_erased(self) -> bool {
         Seat::BOTH.into_iter().any(|seat| self == Self::erased(seat))
+    }
+
+    /// Returns the id of one of the server's bots. Ids sort by this number.
+    pub fn bot(number: u16) -> Self {
+        let mut id = [0; NANO_ID_LEN];
+        id.copy_from_slice(format!("{BOT_PREFIX}{number:08}").as_bytes());
+        Self(NanoId(id))
+    }
+
+    /// Returns whether this is one of the server's bots.
+    pub fn is_bot(self) -> bool {
+        self.0.0.starts_with(BOT_PREFIX.as_bytes())
     }
 }
 
@@ -247,7 +261,7 @@ text_newtype!(
     RuleSetId, RULE_SET_ID_LEN_MAX, |c| c.is_ascii_alphanumeric() || matches!(c, '_' | '-' | '.')
 );
 
-const PRIVATE_ROOM_CODE_LEN: usize = 6;
+pub(crate) const PRIVATE_ROOM_CODE_LEN: usize = 6;
 
 /// Letters and digits that are not easily confused with each other.
 const UNAMBIGUOUS_ALPHABET: &[u8; 30] = b"23456789ABCDEFGHJKMNPQRSTVWXYZ";

@@ -38,6 +38,8 @@
 //! | 10 | 0.4.0 | logins and revocations are in the records, and refresh tokens are numbered ([`STORED_LOGINS_LEVEL`]) |
 //! | 10 | 0.4.0 | a spectator who disconnects just after the end gets the result on reconnecting ([`MISSED_END_LEVEL`]) |
 //! | 10 | 0.4.0 | [`Rendered::Deferred`](crate::Rendered::Deferred): a report is rendered when it is first read ([`DEFERRED_REPORTS_LEVEL`]) |
+//! | 11 | 0.4.0 | [`OpenInvitation`](crate::OpenInvitation): a private room waits for its host, and its rematches swap seats ([`INVITATIONS_LEVEL`]) |
+//! | 11 | 0.4.0 | a battle against a bot is unrated ([`UNRATED_BOTS_LEVEL`]) |
 //!
 //! A new command declares its level next to its struct (the compiler enforces this), as does an existing command that
 //! gains a new value. Below that level the proposal is rejected, and the proposer must do without the feature. Guard a
@@ -48,7 +50,7 @@
 pub const FIRST_LEVEL: u32 = 1;
 
 /// Highest feature level that this build supports. A node announces it in [`NodeUp`](crate::NodeUp).
-pub const LATEST_LEVEL: u32 = 10;
+pub const LATEST_LEVEL: u32 = 11;
 
 /// From this level on, a session lasts as long as any of its sockets is open.
 pub(crate) const SOCKETS_LEVEL: u32 = 3;
@@ -101,3 +103,9 @@ pub(crate) const MISSED_END_LEVEL: u32 = 10;
 
 /// From this level on, the report of a scripted battle can be deferred, and its pack is retained.
 pub(crate) const DEFERRED_REPORTS_LEVEL: u32 = 10;
+
+/// From this level on, a private room can be an invitation.
+pub(crate) const INVITATIONS_LEVEL: u32 = 11;
+
+/// From this level on, bots have no ratings, and their opponents' ratings stay as they are.
+pub(crate) const UNRATED_BOTS_LEVEL: u32 = 11;

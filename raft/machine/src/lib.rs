@@ -38,6 +38,7 @@
 //! | queue | the tickets of one rule set |
 //! | ban | bars a player, or all clients in a network, from playing |
 //! | private room | a lobby that players join by code; its *host* controls it |
+//! | invitation | a private room that waits for its host while they are away |
 //! | report | the stored record of a battle; *open* while the battle runs, its messages *pending* until rendered |
 //! | due | an action scheduled for a log time; [`Machine::next_deadline`] returns the earliest such time |
 //!
@@ -45,7 +46,7 @@
 //!
 //! Each module uses only those listed before it: `limits`, `ids`, `networks`, `clock`, `input`, `levels`, `queues`,
 //! `codec`, `records`, `checkpoints`, `bans`, `blocks`, `guests`, `ratings`, `packs`, `reports`, `erasures`, `visits`,
-//! `private_rooms`, `effect`, `applied`, `state`, `snapshot`, `view`, `commands`, `entry`, `apply`.
+//! `invitations`, `private_rooms`, `effect`, `applied`, `state`, `snapshot`, `view`, `commands`, `entry`, `apply`.
 //!
 //! # Adding a command
 //!
@@ -72,6 +73,7 @@ mod erasures;
 mod guests;
 mod ids;
 mod input;
+mod invitations;
 mod levels;
 pub mod limits;
 mod networks;

@@ -157,6 +157,10 @@ pub const PRIVATE_ROOMS_MAX: usize = 50_000;
 /// Maximum number of private rooms in which a player has sessions, including disconnected ones. Another is rejected
 /// (`PARTIES_FULL`).
 pub const PRIVATE_ROOMS_PER_PLAYER_MAX: usize = 64;
+/// Number of private rooms above which an invitation waits for its host only as long as any other private room.
+pub const INVITATIONS_MAX: usize = PRIVATE_ROOMS_MAX / 2;
+/// Longest time for which an invitation can wait for its host. A longer one is shortened.
+pub const INVITATION_MAX_MS: u64 = 30 * 24 * 3_600_000;
 /// Maximum number of spectators per private room. Another is rejected.
 pub const PRIVATE_ROOM_SPECTATORS_MAX: usize = 100;
 /// Time for which the cluster remembers the ticket or private room that a session has lost, in log time.

@@ -112,13 +112,16 @@ impl KeyKind {
     pub(crate) const REVOCATION: Self = Self::new(b'R', FAMILY_ID_LEN);
     /// Expiry index of token families and revocations, by log time and family.
     pub(crate) const LOGIN_END: Self = Self::new(b'D', NUMBER_KEY + FAMILY_ID_LEN);
+    /// How long an invitation waits for its host, by the code of its private room.
+    pub(crate) const INVITATION: Self = Self::new(b'I', crate::ids::PRIVATE_ROOM_CODE_LEN);
 
     /// All kinds, ordered by their first byte.
-    pub(crate) const ALL: [Self; 37] = [
+    pub(crate) const ALL: [Self; 38] = [
         Self::LOGIN_END,
         Self::ERASED,
         Self::LOGIN,
         Self::PROTECTED_GUEST,
+        Self::INVITATION,
         Self::PACK_REPORT,
         Self::LAST_VISIT,
         Self::PLAYER_LOGIN,

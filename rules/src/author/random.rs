@@ -90,6 +90,11 @@ pub fn test(
     };
     let name = palette.bold(&format!("{} {}", bundle.id, bundle.version));
     writeln!(out, "{name}: playing {how_many} {}\n", palette.dim(&format!("(seed {seed})")))?;
+    if let Some(error) = bundle.look.as_deref().and_then(super::look::load_error) {
+        writeln!(out, "{} The look does not load: {error}", palette.error("✗"))?;
+        let problem = Some(BattleProblem::ApiMisuse(error));
+        return Ok(TestResult { problem, ..TestResult::default() });
+    }
     let uses = locale_uses(bundle);
     if !uses.is_empty() {
         writeln!(

@@ -60,7 +60,7 @@ pub(super) enum RoomStage {
 
 pub(super) fn stage(event: &str) -> RoomStage {
     match event {
-        "joinPrivateRoom" | "switchToPlayer" => RoomStage::SeatFree,
+        "joinPrivateRoom" | "switchToPlayer" | "addPrivateRoomBot" => RoomStage::SeatFree,
         "sendPrivateRoomPeerSignal" => RoomStage::WaitingP2p,
         "switchToSpectator" => RoomStage::Waiting,
         _ if event.contains("PrivateRoom") || event.contains("Matchmaking") => RoomStage::Waiting,

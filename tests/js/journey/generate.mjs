@@ -5,6 +5,7 @@
 // their players, so each one starts from whatever the previous ones left behind.
 
 import { CAST } from './cast.mjs'
+import { Dice } from './dice.mjs'
 import { ENGINES, PACKS } from './packs.mjs'
 import { ABSENCE_MS, GRACE_MS, READY_MS } from './timing.mjs'
 
@@ -13,45 +14,6 @@ import { ABSENCE_MS, GRACE_MS, READY_MS } from './timing.mjs'
 const SCENES_PER_JOURNEY = 3
 const PLAYERS = Object.keys(CAST)
 const NEWER = PLAYERS.filter(name => !CAST[name].isLegacy)
-
-class Dice {
-  #state
-
-  /** @param {number} seed */
-  constructor(seed) {
-    this.#state = seed >>> 0
-  }
-
-  /** Mulberry32. */
-  next() {
-    this.#state = (this.#state + 0x6d2b79f5) >>> 0
-    let mixed = Math.imul(this.#state ^ (this.#state >>> 15), this.#state | 1)
-    mixed ^= mixed + Math.imul(mixed ^ (mixed >>> 7), mixed | 61)
-    return ((mixed ^ (mixed >>> 14)) >>> 0) / 2 ** 32
-  }
-
-  /** @param {number} probability */
-  chance(probability) {
-    return this.next() < probability
-  }
-
-  /** @template T @param {T[]} list */
-  pick(list) {
-    return list[Math.floor(this.next() * list.length)]
-  }
-
-  /** Different items in random order. @template T @param {T[]} list @param {number} count */
-  some(list, count) {
-    const rest = [...list]
-    return Array.from({ length: count }, () => rest.splice(Math.floor(this.next() * rest.length), 1)[0])
-  }
-
-  /** @template T @param {[number, T][]} options weights and values */
-  weighted(options) {
-    let rest = this.next() * options.reduce((sum, [weight]) => sum + weight, 0)
-    return options.find(([weight]) => (rest -= weight) < 0)[1]
-  }
-}
 
 /** @typedef {{tabs: string[], lines: string[]}} Scene */
 
@@ -179,21 +141,12 @@ function interruption(dice, tabs) {
 export function generate(seed) {
   const dice = new Dice(seed)
   const script = [`activate ${ENGINES[seed % ENGINES.length]}-calm`]
-  /** @type {string[][]} */
-  let postponed = []
-  for (let count = 0; count < SCENES_PER_JOURNEY; count += 1) {
-    const { tabs, lines } = dice.weighted(SCENES)(dice)
-    if (count > 0 && dice.chance(0.8)) script.push(...gather([...new Set(tabs)]))
-    for (const line of lines) {
-      if (dice.chance(0.97)) script.push(line)
-      const due = postponed.filter(() => dice.chance(0.5))
-      postponed = postponed.filter(later => !due.includes(later))
-      script.push(...due.flat())
-      if (!dice.chance(0.3)) continue
-      const [now, later] = interruption(dice, tabs)
-      script.push(...now)
-      if (later) postponed.push(later)
+  function* scenes() {
+    for (let count = 0; count < SCENES_PER_JOURNEY; count += 1) {
+      const scene = dice.weighted(SCENES)(dice)
+      if (count > 0 && dice.chance(0.8)) script.push(...gather([...new Set(scene.tabs)]))
+      yield scene
     }
   }
-  return script.map(line => line.trim().split(' '))
+  return dice.interleave(scenes(), ({ tabs }) => interruption(dice, tabs), script)
 }

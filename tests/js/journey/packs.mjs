@@ -15,11 +15,8 @@ export const ENGINES = Object.keys(SOURCES)
 export const PACKS = ENGINES.flatMap(engine => Object.keys(PACES).map(pace => `${engine}-${pace}`))
 export const RULE_SETS = { casual: 'casual_standard_ruleset', ranked: 'competitive_ruleset' }
 
-/**
- * @param {string} folder becomes `PACKS_DIR`
- * @param {boolean} hasReadyDeadline false for builds that reject the key `ready`
- */
-export async function writePacks(folder, hasReadyDeadline) {
+/** @param {string} folder becomes `PACKS_DIR` */
+export async function writePacks(folder) {
   for (const id of PACKS) {
     const [engine, pace] = id.split('-')
     const { turn, total, level } = PACES[pace]
@@ -27,8 +24,7 @@ export async function writePacks(folder, hasReadyDeadline) {
     await cp(fileURLToPath(new URL(SOURCES[engine], import.meta.url)), pack, { recursive: true })
     const manifest = JSON.parse(await readFile(join(pack, 'pack.json'), 'utf8'))
     await writeFile(join(pack, 'pack.json'), JSON.stringify({ ...manifest, id }))
-    const ready = hasReadyDeadline ? `ready = ${READY_MS / 1_000}\n` : ''
-    const common = `[clocks]\nturn = ${turn}\ntotal = ${total}\n${ready}[team]\nlevels = [1, ${level}]\n`
+    const common = `[clocks]\nturn = ${turn}\ntotal = ${total}\nready = ${READY_MS / 1_000}\n[team]\nlevels = [1, ${level}]\n`
     const casual = `id = "${RULE_SETS.casual}"\ndefault = true\n${common}`
     const pairing = '[pairing]\nby = "rating"\ndifference = 400\n'
     const ranked = `id = "${RULE_SETS.ranked}"\nbattles_at_once = 1\n${common}${pairing}`

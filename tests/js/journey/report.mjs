@@ -2,20 +2,27 @@
 
 import { format } from './script.mjs'
 import { shrink } from './shrink.mjs'
-import { travel } from './travel.mjs'
+
+/**
+ * @typedef {object} Journeys one kind of journey, with its cluster
+ * @property {string[]} actions
+ * @property {(seed: number) => import('./script.mjs').Step[]} generate
+ * @property {(steps: import('./script.mjs').Step[], options?: object) => Promise<import('./travel.mjs').Outcome>} travel
+ * @property {() => Promise<void>} stop
+ */
 
 /** Every candidate that fails waits this long, so it is shorter than usual. The result is confirmed with the usual. */
 const SHRINK_PATIENCE_MS = 3_000
 
 /**
- * @param {import('./site.mjs').Site} site
+ * @param {Journeys} journeys
  * @param {import('./travel.mjs').Outcome} outcome with a finding
  * @param {number} budgetMs for shrinking
  * @returns {Promise<string>} a script whose comments describe the finding
  */
-export async function report(site, outcome, budgetMs) {
+export async function report(journeys, outcome, budgetMs) {
   const retry = async (steps, patienceMs) => {
-    const again = await travel(site, steps, { patienceMs, hasFinalCheck: outcome.isPastLastStep })
+    const again = await journeys.travel(steps, { patienceMs, hasFinalCheck: outcome.isPastLastStep })
     return again.finding?.kind === outcome.finding.kind ? again : undefined
   }
   const short = await shrink(outcome.taken, async steps => (await retry(steps, SHRINK_PATIENCE_MS))?.taken, budgetMs)

@@ -4,19 +4,19 @@
 //   node run.mjs --seed N              one journey
 //   node run.mjs --replay FILE         a script, with everything that the clients send and receive
 //
+//   --browsers     people who use /play/ and the npm client, instead of the existing game's clients
 //   --shrink 5m    time for shrinking a failure; with --replay the default is 0
-//   --keep-going   continue after a finding, and shrink only the first of each kind
+//   --keep-going   continue after a finding, and shrink only the first of each kind; with --browsers, ignore the others
 //   --trace        print what the clients send and receive
 
 import { randomInt } from 'node:crypto'
 import { readFileSync } from 'node:fs'
 import { parseArgs } from 'node:util'
 
-import { generate } from './generate.mjs'
+import { startPeople } from './people/journeys.mjs'
 import { report } from './report.mjs'
 import { parse } from './script.mjs'
-import { Site } from './site.mjs'
-import { travel } from './travel.mjs'
+import { startClients } from './travel.mjs'
 
 const UNITS = { '': 1_000, s: 1_000, m: 60_000, h: 3_600_000 }
 
@@ -37,24 +37,24 @@ function printTrace(who, what, data) {
 }
 
 const [text, flag] = [{ type: 'string' }, { type: 'boolean' }]
-const options = { for: text, seed: text, replay: text, shrink: text, 'keep-going': flag, trace: flag }
+const options = { for: text, seed: text, replay: text, shrink: text, 'keep-going': flag, trace: flag, browsers: flag }
 const { values } = parseArgs({ options })
 const first = values.seed === undefined ? randomInt(1_000_000) : Number(values.seed)
 if (!Number.isInteger(first) || first < 0) throw new Error(`the seed must be a natural number, not ${values.seed}`)
 const deadline = started + milliseconds(values.for ?? '0')
 const shrinkMs = milliseconds(values.shrink ?? (values.replay ? '0' : '5m'))
-const script = values.replay && parse(readFileSync(values.replay, 'utf8'))
-const trace = values.trace || script ? printTrace : undefined
+const source = values.replay && readFileSync(values.replay, 'utf8')
+const trace = values.trace || source ? printTrace : undefined
 
-const site = await Site.start()
-for (const signal of ['SIGINT', 'SIGTERM']) process.once(signal, () => site.stop().finally(() => process.exit(130)))
+const journeys = await (values.browsers ? startPeople() : startClients())
+for (const signal of ['SIGINT', 'SIGTERM']) process.once(signal, () => journeys.stop().finally(() => process.exit(130)))
 const kinds = new Set()
 const total = { journeys: 0, steps: 0, battles: 0, findings: 0 }
 try {
   do {
     const seed = first + total.journeys
-    const name = script ? values.replay : `seed ${seed}`
-    const outcome = await travel(site, script || generate(seed), { trace }).catch(error => {
+    const name = source ? values.replay : `seed ${seed}`
+    const outcome = await journeys.travel(source ? parse(source, journeys.actions) : journeys.generate(seed), { trace, known: kinds }).catch(error => {
       throw new Error(`${name} could not be completed`, { cause: error })
     })
     const { finding, taken, battles } = outcome
@@ -65,11 +65,11 @@ try {
     console.log(`${elapsed().toFixed(0)} s: ${name}, ${taken.length} steps, ${battles} battles: ${verdict}`)
     if (!finding) continue
     total.findings += 1
-    console.log(`\n${await report(site, outcome, kinds.has(finding.kind) ? 0 : shrinkMs)}`)
+    console.log(`\n${await report(journeys, outcome, kinds.has(finding.kind) ? 0 : shrinkMs)}`)
     kinds.add(finding.kind)
   } while (performance.now() < deadline && (total.findings === 0 || values['keep-going']))
 } finally {
-  await site.stop()
+  await journeys.stop()
 }
 const counts = Object.entries(total).map(([what, count]) => `${count} ${what}`)
 console.log(`${counts.join(', ')} in ${elapsed().toFixed(0)} s`)

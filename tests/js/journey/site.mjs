@@ -6,7 +6,6 @@ import { join } from 'node:path'
 import { temporary } from '../programs.mjs'
 import { PATIENT, startCluster } from '../server.mjs'
 import { DEADLINE_MS } from '../wait.mjs'
-import { writePacks } from './packs.mjs'
 import { GRACE_MS, outlasting } from './timing.mjs'
 
 const SETTINGS = {
@@ -27,19 +26,11 @@ export class Site {
   down = undefined
   #cluster
 
-  static async start() {
-    const site = new Site()
-    const packs = temporary()
-    const start = async hasReadyDeadline => {
-      await writePacks(packs, hasReadyDeadline)
-      return await startCluster({ ...SETTINGS, PACKS_DIR: packs })
-    }
-    // Journeys also run on builds from before the ready deadline.
-    site.#cluster = await start(true).catch(error => {
-      if (!error.message.includes('`ready`')) throw error
-      console.warn('This server rejects the rule set key `ready`: continuing without a short ready deadline.')
-      return start(false)
-    })
+  /** @param {(packs: string) => Promise<void>} writePacks @param {Record<string, string>} [settings] */
+  static async start(writePacks, settings) {
+    const [site, packs] = [new Site(), temporary()]
+    await writePacks(packs)
+    site.#cluster = await startCluster({ ...SETTINGS, ...settings, PACKS_DIR: packs })
     return site
   }
 

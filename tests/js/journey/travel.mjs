@@ -2,10 +2,13 @@
 
 import { ACTIONS } from './actions.mjs'
 import { Finding } from './finding.mjs'
+import { generate } from './generate.mjs'
 import { Entitlements } from './invariants/entitlement.mjs'
 import { playToTheEnd, queueAgain } from './invariants/freedom.mjs'
 import { wrongPicture } from './invariants/picture.mjs'
 import { Ratings } from './invariants/ratings.mjs'
+import { writePacks } from './packs.mjs'
+import { Site } from './site.mjs'
 import { outlasting, PATIENCE_MS } from './timing.mjs'
 import { World } from './world.mjs'
 
@@ -18,13 +21,19 @@ import { World } from './world.mjs'
  * @property {number} battles
  */
 
+/** Starts the journeys of the existing game's two client generations. @returns {Promise<import('./report.mjs').Journeys>} */
+export async function startClients() {
+  const site = await Site.start(writePacks)
+  return { actions: [...Object.keys(ACTIONS), 'finish'], generate, travel: (steps, options) => travel(site, steps, options), stop: () => site.stop() }
+}
+
 /**
- * @param {import('./site.mjs').Site} site
+ * @param {Site} site
  * @param {Step[]} steps
  * @param {{patienceMs?: number, hasFinalCheck?: boolean, trace?: World['trace']}} [options]
  * @returns {Promise<Outcome>}
  */
-export async function travel(site, steps, { patienceMs = PATIENCE_MS, hasFinalCheck = true, trace = () => {} } = {}) {
+async function travel(site, steps, { patienceMs = PATIENCE_MS, hasFinalCheck = true, trace = () => {} } = {}) {
   const world = new World(site, trace)
   const settle = settler(world, patienceMs)
   const finish = () => playToTheEnd(world, settle, patienceMs)

@@ -229,7 +229,7 @@ test('an invitation to a room that is busy, full or gone leads somewhere', async
   await press(bob, 'Join the game')
   await bob.getByText('This invitation is no longer valid.').waitFor()
   await picture(bob, 'invitation-gone')
-  // The page's bot fills in forms.
+  // The bot fills in forms.
   await press(bob, 'Play against a bot')
   await say(bob, 'Your bid', '20')
   await bob.locator('#log', { hasText: 'Sold' }).waitFor()
@@ -277,11 +277,11 @@ test('a half-typed bid, a double click and a link in the look cost the player no
 
 test('the new game has a look that is isolated, reloads, and plays against a bot; a plain dev plays the built-in game', async () => {
   await run('serverv2 rules new harbour')
-  await run('serverv2 dev --packs-dir harbour')
+  await run('serverv2 dev --packs-dir harbour --bots 1 --bots-after 0')
   const ann = await open(`${server.url}/play/`, 'Ann')
   await ann.locator('#cover img').waitFor()
   await picture(ann, 'harbour-lobby')
-  await press(ann, 'Play against a bot')
+  await press(ann, 'Find an opponent')
   for (const ship of [1, 2]) {
     await look(ann).getByText(`Ship ${ship} of 9`).waitFor()
     await look(ann).locator('.sailor:not(.pass):enabled').last().click()
@@ -302,7 +302,7 @@ test('the new game has a look that is isolated, reloads, and plays against a bot
   assert.equal(await look(cy).locator('.sailor').count(), 0)
   await picture(cy, 'harbour-spectator')
   await giveUp(ann)
-  await result(cy, 'Robin the bot has won')
+  await result(cy, '(bot) has won')
   await look(cy).getByText('Cargo landed').waitFor()
   await picture(ann, 'harbour-result')
   await cy.close()
@@ -326,7 +326,6 @@ test('the new game has a look that is isolated, reloads, and plays against a bot
   await run('serverv2 dev')
   assert.match(server.lines('Game ')[0], /starter \(the built-in game\)$/)
   const host = await open(`${server.url}/play/`, 'Ann')
-  await host.locator('#ratings', { hasText: 'Robin the bot' }).waitFor()
   await picture(host, 'built-in-lobby')
   const link = await invite(host)
   const [bob, dee] = [await open(link, 'Bob'), await open(link, 'Dee')]

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use serverv2_machine::{EndReason, LogTime, Seat, SocketId, WallTime};
 
-use super::{AfterReady, BattleSubscriber, Replica, for_seat};
+use super::{AfterReady, BattleSubscriber, Replica};
 use crate::engine::Viewer;
 use crate::view::View;
 
@@ -38,8 +38,8 @@ impl Replica {
         (now, wall): (LogTime, WallTime),
     ) {
         let is_running = self.ready == [true; 2] && self.progress.result.is_none();
-        let clock = is_running.then(|| for_seat(self.battle.clocks(now, wall), seat));
-        self.fanout.loaded(seat, client, clock, (after_ready, now));
+        let clocks = is_running.then(|| self.battle.clocks(now, wall));
+        self.fanout.loaded(seat, client, clocks, (after_ready, now));
         self.resend_end(seat, client);
     }
 

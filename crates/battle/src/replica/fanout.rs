@@ -14,7 +14,7 @@ use sha2::digest::common::hazmat::SerializableState as _;
 use sha2::{Digest as _, Sha256};
 
 use super::frozen::{AfterReady, Frozen};
-use super::{BattleSubscriber, OnMessage, for_seat};
+use super::{BattleSubscriber, OnMessage};
 use crate::delta::Delta;
 use crate::engine::{ActualEnd, ClockSnapshot, Sink, TimerPhase, Viewer, Visible};
 use crate::message::{self, AnyEvent, Message};
@@ -41,8 +41,8 @@ struct SeatSubscription {
     messages_sent: u64,
     /// Number of the last input that has been fully sent to the client.
     last_input: u32,
-    /// The player's clocks as last sent.
-    clock: Option<ClockSnapshot>,
+    /// The clocks as last sent.
+    clocks: Vec<ClockSnapshot>,
     /// Set from a reconnect until the client has recovered.
     frozen: Option<Frozen>,
 }
@@ -72,17 +72,27 @@ pub(super) struct SavedFanout {
     skill_ends: Vec<(u64, NanoId, Arc<str>, message::Recipients)>,
 }
 
+/// Returns the clocks that a seat's client shows.
+fn shown<'a>(
+    client: &dyn BattleSubscriber,
+    seat: Seat,
+    clocks: &'a [ClockSnapshot; 2],
+) -> &'a [ClockSnapshot] {
+    if client.is_extended() { clocks } else { slice::from_ref(&clocks[seat.index()]) }
+}
+
 impl SeatSubscription {
     /// Sends the player their clocks, unless their client's countdown already matches.
-    fn send_clock(&mut self, clock: ClockSnapshot) {
-        let is_predicted = match &self.clock {
+    fn send_clocks(&mut self, seat: Seat, clocks: &[ClockSnapshot; 2]) {
+        let clocks = shown(&*self.subscriber, seat, clocks);
+        let is_predicted = clocks.iter().enumerate().all(|(at, clock)| match self.clocks.get(at) {
             // The clocks are not running before the battle starts.
             None => clock.state == TimerPhase::Stopped,
-            Some(sent) => sent.predicts(&clock),
-        };
+            Some(sent) => sent.predicts(clock),
+        });
         if !is_predicted {
-            self.subscriber.clocks(slice::from_ref(&clock));
-            self.clock = Some(clock);
+            self.subscriber.clocks(clocks);
+            clocks.clone_into(&mut self.clocks);
         }
     }
 }
@@ -161,9 +171,12 @@ impl Fanout {
             }
             subscriber.rejoined(room, &view(), clocks);
         }
-        let (frozen, clock) = match reconnected {
-            Some((now, clocks)) => (Some(Frozen::new(now)), Some(for_seat(clocks, seat))),
-            None => (None, None),
+        let (frozen, clocks) = match reconnected {
+            Some((now, clocks)) => {
+                let frozen = (!subscriber.is_extended()).then(|| Frozen::new(now));
+                (frozen, shown(&*subscriber, seat, &clocks).to_vec())
+            }
+            None => (None, Vec::new()),
         };
         let last_view = (self.messages > 0).then(view);
         let messages_sent = self.messages;
@@ -172,7 +185,7 @@ impl Fanout {
             last_view,
             messages_sent,
             last_input,
-            clock,
+            clocks,
             frozen,
         });
     }
@@ -190,7 +203,7 @@ impl Fanout {
 
     /// Called after all messages of an input have been sent, with the resulting clocks.
     pub(super) fn finish_input(&mut self, input: &NumberedInput, clocks: [ClockSnapshot; 2]) {
-        for (subscription, clock) in self.subscriptions.iter_mut().zip(clocks) {
+        for (subscription, seat) in self.subscriptions.iter_mut().zip(Seat::BOTH) {
             // Skip sockets that already got this input from the replica that this one replaces.
             let Some(subscription) =
                 subscription.as_mut().filter(|it| it.last_input < input.number)
@@ -198,32 +211,33 @@ impl Fanout {
                 continue;
             };
             subscription.last_input = input.number;
-            subscription.send_clock(clock);
+            subscription.send_clocks(seat, &clocks);
         }
     }
 
-    /// Records that this socket's client has loaded the battle. `clock` is its player's clock if the battle is running.
+    /// Records that this socket's client has loaded the battle. `clocks` are given if the battle is running.
     pub(super) fn loaded(
         &mut self,
         seat: Seat,
         client: &dyn BattleSubscriber,
-        clock: Option<ClockSnapshot>,
+        clocks: Option<[ClockSnapshot; 2]>,
         (after_ready, now): (AfterReady, LogTime),
     ) {
-        if let Some(clock) = &clock {
-            client.clocks(slice::from_ref(clock));
-        }
+        let clocks = clocks.as_ref().map(|clocks| shown(client, seat, clocks));
+        clocks.iter().for_each(|clocks| client.clocks(clocks));
         let subscription = self.subscriptions[seat.index()].as_mut();
         if let Some(subscription) = subscription.filter(|it| it.subscriber.id() == client.id()) {
             subscription.frozen.iter_mut().for_each(|frozen| frozen.on_ready(after_ready, now));
             subscription.frozen.take_if(|frozen| frozen.has_recovered());
-            subscription.clock = clock.or_else(|| subscription.clock.take());
+            clocks.iter().for_each(|clocks| (*clocks).clone_into(&mut subscription.clocks));
         }
     }
 
     /// Treats a seat's client as frozen from now on.
     pub(super) fn freeze(&mut self, seat: Seat, now: LogTime) {
-        if let Some(subscription) = &mut self.subscriptions[seat.index()] {
+        if let Some(subscription) = &mut self.subscriptions[seat.index()]
+            && !subscription.subscriber.is_extended()
+        {
             subscription.frozen.get_or_insert_with(|| Frozen::new(now));
         }
     }

@@ -12,19 +12,21 @@ pub struct Offer {
     seat: Seat,
     /// Number of the last input. Any later one may change the choices.
     after: u32,
+    prompt: u32,
     choices: Vec<Selection>,
 }
 
 impl Offer {
-    /// Whether the replica accepts this choice, given the number of the room's last input. `false` means that only the
+    /// Whether the replica accepts this choice for this prompt, given the number of the room's last input. `false` means that only the
     /// replica can tell.
     pub fn contains(
         &self,
         (room, seat): (RoomId, Seat),
         last_input: u32,
-        choice: &Selection,
+        (choice, prompt): (&Selection, Option<u64>),
     ) -> bool {
         (self.room, self.seat, self.after) == (room, seat, last_input)
+            && prompt.is_none_or(|prompt| prompt >= self.prompt.into())
             && self.choices.contains(choice)
     }
 }
@@ -40,7 +42,8 @@ impl Replica {
             subscriber.offered(self.progress.pending.contains(&seat).then(|| {
                 let mut choices = self.battle.available(seat);
                 choices.retain(|choice| !self.battle.is_surrender(seat, choice));
-                Box::new(Offer { room: self.room, seat, after: self.last_input(), choices })
+                let (after, prompt) = (self.last_input(), self.prompt(seat));
+                Box::new(Offer { room: self.room, seat, after, prompt, choices })
             }));
         }
     }

@@ -155,7 +155,11 @@ fn offer_holds_only_what_the_replica_accepts_until_the_next_input() {
     replica.attach(Seat::A, client.clone(), None);
     let room = replica.room();
     let is_offered = |seat: Seat, last_input: u32, choice: &Selection| {
-        client.offer.lock().as_ref().is_some_and(|it| it.contains((room, seat), last_input, choice))
+        client
+            .offer
+            .lock()
+            .as_ref()
+            .is_some_and(|it| it.contains((room, seat), last_input, (choice, None)))
     };
     let mut seen = vec![Selection::DoNothing, Selection::Surrender];
     for input in whole_battle(&engines) {

@@ -19,6 +19,7 @@ use super::node::{NodeJsBroadcast, Room};
 use super::notice::{Announcement, Notice, NoticeCommand, To};
 use crate::health::LocalCondition;
 use crate::sockets::counters::DisconnectReason;
+use crate::sockets::extended::SessionClosing;
 use crate::sockets::sessions::LocalSessions;
 use crate::sockets::socket::LocalSocket;
 
@@ -155,11 +156,15 @@ impl LocalDelivery {
                 {
                     sockets.retain(|socket| socket.session.session.as_str() == target);
                 }
+                if event == Push::SessionClosing.name() {
+                    sockets.retain(|socket| socket.is_extended);
+                }
                 self.emit(sockets, &event, &EventArguments::Json(data)).await;
             }
             NoticeCommand::Disconnect(player) => {
                 let sockets = self.sessions.all().into_iter().map(|(socket, _)| socket);
                 for socket in sockets.filter(|socket| socket.session.player == player) {
+                    socket.push_extended(Push::SessionClosing, &SessionClosing::kicked(""));
                     socket.dismiss(DisconnectReason::Disconnected);
                 }
             }

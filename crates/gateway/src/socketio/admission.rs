@@ -12,10 +12,11 @@ use std::time::Duration;
 use axum::extract::Query;
 use serde::Deserialize;
 use serverv2_base::system::random;
-use serverv2_machine::{Player, PlayerId};
+use serverv2_machine::{Machine, Player, PlayerId, Records, SessionKey};
 use serverv2_raft::Cluster;
 use socketioxide::extract::SocketRef;
 use tokio::sync::watch;
+use tokio::time::timeout;
 use tracing::warn;
 
 use super::Gateway;
@@ -31,6 +32,8 @@ use crate::sockets::wire::{HandshakeAuth, HandshakeError};
 const ISOLATION_TIMEOUT: Duration = Duration::from_secs(5);
 /// Interval between isolation checks.
 const CHECK_INTERVAL: Duration = Duration::from_millis(250);
+/// Timeout for a linearizable read of the session to take over, after which the local state is used.
+const TAKEOVER_READ_TIMEOUT: Duration = Duration::from_secs(1);
 /// Maximum number of CONNECT attempts on one connection. The Socket.IO client library opens a new connection for each
 /// attempt.
 pub const CONNECT_ATTEMPTS_MAX: u32 = 16;
@@ -67,6 +70,23 @@ struct Handshake {
     player_id: Option<String>,
     session_id: Option<String>,
     token: Option<String>,
+    extended: Option<String>,
+    take_over: Option<String>,
+}
+
+impl Handshake {
+    fn of(socket: &SocketRef) -> Self {
+        Query::try_from_uri(&socket.req_parts().uri).map(|Query(it)| it).unwrap_or_default()
+    }
+}
+
+fn is_on(flag: Option<&str>) -> bool {
+    matches!(flag, Some("true" | "1"))
+}
+
+/// Returns whether a client asks for the extended protocol (docs/protocol §3.12).
+pub(super) fn is_extended(socket: &SocketRef) -> bool {
+    is_on(Handshake::of(socket).extended.as_deref())
 }
 
 /// The identity of an authenticated client.
@@ -76,6 +96,8 @@ pub(super) struct Identity {
     pub(super) session: Option<String>,
     /// The token with which the player authenticated, if any.
     pub(super) token: Option<HeldToken>,
+    /// Whether the client wants to continue what another session of the player has begun.
+    pub(super) takes_over: bool,
 }
 
 impl Gateway {
@@ -85,14 +107,13 @@ impl Gateway {
         socket: &SocketRef,
         auth: HandshakeAuth,
     ) -> Result<Identity, HandshakeError> {
-        let uri = &socket.req_parts().uri;
-        let Query(handshake) = Query::<Handshake>::try_from_uri(uri).unwrap_or_default();
+        let handshake = Handshake::of(socket);
         let non_empty = |text: Option<String>| text.filter(|text| !text.is_empty());
         let player = non_empty(handshake.player_id).ok_or(HandshakeError::PlayerIdRequired)?;
         let player: PlayerId = player.parse().map_err(|_| HandshakeError::PlayerNotFound)?;
         let account = self.accounts.player_for_auth(player).await;
         let account = account.map_err(|_| HandshakeError::AuthenticationError)?;
-        let account = account.ok_or(HandshakeError::PlayerNotFound)?;
+        let account = account.filter(|it| !it.id.is_bot()).ok_or(HandshakeError::PlayerNotFound)?;
         let token =
             if access::needs_token(&self.cluster, &account, self.settings.guests_need_tokens) {
                 let text = auth.token().or_else(|| non_empty(handshake.token));
@@ -112,7 +133,28 @@ impl Gateway {
             } else {
                 None
             };
-        Ok(Identity { account, session: non_empty(handshake.session_id), token })
+        let takes_over = is_on(handshake.take_over.as_deref());
+        Ok(Identity { account, session: non_empty(handshake.session_id), token, takes_over })
+    }
+
+    /// Returns the session that a client takes over: the one with its player's battle, private room or ticket. As for a
+    /// lost seat, the client needs a token or that session's IP address, because opponents know a guest's id.
+    pub(super) async fn session_to_take_over(
+        &self,
+        own: &SessionKey,
+        has_token: bool,
+        address: Option<IpAddr>,
+    ) -> Option<SessionKey> {
+        let find = |machine: &Machine, _: &dyn Records| {
+            let key = machine.engaged_session(own)?;
+            let held_from = machine.session(&key).and_then(|it| it.address.parse().ok());
+            (has_token || address.is_some() && address == held_from).then_some(key)
+        };
+        // The battle may just have started on another node.
+        match timeout(TAKEOVER_READ_TIMEOUT, self.cluster.read_linearizable(find)).await {
+            Ok(Ok(found)) => found.value,
+            Ok(Err(_)) | Err(_) => self.cluster.read(find).value,
+        }
     }
 
     /// Rechecks the token of a socket that is now in the session table. If the check fails, disconnects the socket and

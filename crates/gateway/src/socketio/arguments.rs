@@ -32,6 +32,8 @@ pub(crate) struct Arguments {
     pub(crate) payload: Option<Json>,
     /// The client's request id (docs/protocol §3.3, *New in our server*).
     pub(crate) key: Option<ClientKey>,
+    /// The prompt that a choice answers (docs/protocol §3.12).
+    pub(crate) prompt: Option<u64>,
 }
 
 /// Error returned when an event's arguments cannot be parsed.
@@ -61,13 +63,14 @@ pub(super) fn arguments(event: Event, text: &str) -> Result<Arguments, BadArgume
     if is_persisted && payload.as_ref().is_some_and(|payload| !text::is_json_storable(payload)) {
         return Err(BadArguments::ContainsNul);
     }
-    let key = match rest.next().as_ref().and_then(|options| options.get(REQUEST_ID)) {
+    let options = rest.next().unwrap_or_default();
+    let key = match options.get(REQUEST_ID) {
         None => None,
         Some(id) => {
             Some(id.as_str().and_then(|id| id.parse().ok()).ok_or(BadArguments::BadRequestId)?)
         }
     };
-    Ok(Arguments { payload, key })
+    Ok(Arguments { payload, key, prompt: options["prompt"].as_u64() })
 }
 
 /// Returns the unfiltered value of `team`, or the whole payload if it has no such key. Returns `None` if that is too large

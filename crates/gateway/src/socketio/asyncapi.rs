@@ -17,6 +17,7 @@ use serverv2_battle::schema::{self, NanoIdText, SelectionForm, TeamForm, Wrapped
 use serverv2_battle::view::BattleView;
 use utoipa::ToSchema;
 
+use crate::sockets::extended::{BattleDetails, SessionClosing, SessionOpened};
 use crate::sockets::private_rooms::{PrivateRoomEvent, PrivateRoomInfo};
 use crate::sockets::wire::{
     BattleReconnect, HandshakeError, MatchSuccess, OpponentDisconnected, OpponentReconnected,
@@ -127,6 +128,9 @@ fn push_schema(push: Push) -> Option<Value> {
         Push::RateLimitWarning => Some(schema_ref::<RateLimitWarning>()),
         Push::MatchmakingError => Some(error(&[Event::JoinMatchmaking.error_code()])),
         Push::PrivateRoomEvent => Some(schema_ref::<PrivateRoomEvent<'static>>()),
+        Push::SessionOpened => Some(schema_ref::<SessionOpened<'static>>()),
+        Push::SessionClosing => Some(schema_ref::<SessionClosing>()),
+        Push::BattleDetails => Some(schema_ref::<BattleDetails<'static>>()),
     }
 }
 
@@ -154,6 +158,8 @@ fn document() -> Value {
             "playerId": schema_ref::<NanoIdText>(),
             "sessionId": {"type": "string", "maxLength": 64, "description": "Identifies this tab or app. Reconnecting with the same id resumes a battle."},
             "token": {"type": "string", "description": "The access token, for clients that cannot send it in `auth`."},
+            "extended": {"type": "boolean", "description": "Asks for the extended protocol: `sessionOpened`, `sessionClosing`, `battleDetails`, both players' clocks, numbered prompts, and private rooms that wait for their host."},
+            "takeOver": {"type": "boolean", "description": "With `extended`: continues the session that holds the player's battle, private room or ticket."},
             "lang": {"type": "string", "description": "A language tag. Texts are in English unless it is absent or Chinese."},
         },
     });
@@ -301,6 +307,9 @@ fn schemas() -> Value {
     collect::<OpponentDisconnected>(&mut found);
     collect::<OpponentReconnected>(&mut found);
     collect::<RateLimitWarning>(&mut found);
+    collect::<SessionOpened<'static>>(&mut found);
+    collect::<SessionClosing>(&mut found);
+    collect::<BattleDetails<'static>>(&mut found);
     collect::<PrivateRoomInfo<'static>>(&mut found);
     collect::<PrivateRoomEvent<'static>>(&mut found);
     collect::<serverv2_battle::message::Event>(&mut found);

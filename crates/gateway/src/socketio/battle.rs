@@ -10,7 +10,7 @@
 //! client tolerates.
 
 mod forms;
-mod queries;
+pub(super) mod queries;
 
 use std::sync::Arc;
 
@@ -117,7 +117,8 @@ impl Gateway {
         let last_input = self.cluster.read(|machine, _| {
             machine.room(room).filter(|it| it.is_live()).map(|it| it.last_number())
         });
-        let is_offered = |last| req.socket.is_offered((room, seat), last, &selection);
+        let prompt = req.prompt;
+        let is_offered = |last| req.socket.is_offered((room, seat), last, (&selection, prompt));
         if last_input.value.is_some_and(is_offered) {
             let input = Input::Select(seat, selection.to_log().into());
             return self.propose_input(req, room, input).await;
@@ -129,6 +130,9 @@ impl Gateway {
             let (battle, progress) = (replica.battle(), replica.progress());
             if can_surrender && progress.result.is_none() && battle.is_surrender(seat, &selection) {
                 return Some(Ok(Input::Surrender(seat)));
+            }
+            if prompt.is_some_and(|prompt| prompt < u64::from(replica.prompt(seat))) {
+                return Some(Err(AckError::new(event.error_code(), TOO_LATE)));
             }
             if let Some(checked) = forms::check(battle, seat, &selection, level) {
                 return Some(checked.map(|()| Input::Select(seat, selection.to_log().into())));
@@ -253,9 +257,9 @@ impl Gateway {
                 Event::GetState => responder.success(replica.battle().view(Viewer::Player(seat))),
                 Event::GetAvailableSelection => {
                     let choices = replica.available(seat);
-                    responder.success(
-                        choices.iter().map(|choice| choice.on_wire(own)).collect::<Vec<_>>(),
-                    );
+                    let choices: Vec<_> = choices.iter().map(|it| it.on_wire(own)).collect();
+                    let is_prompted = replica.progress().pending.contains(&seat);
+                    responder.choices(choices, is_prompted.then(|| replica.prompt(seat)));
                 }
                 Event::GetPlayerTimerState => {
                     let wanted = player.unwrap_or_else(|| own.to_string());
@@ -340,7 +344,7 @@ fn choice_error_details(result: ChoiceResult) -> &'static str {
     }
 }
 
-/// Error for a choice that arrives after its battle has ended. It is not `BATTLE_NOT_FOUND`, because the client may
+/// Error for a choice that arrives after its prompt or its battle has ended. It is not `BATTLE_NOT_FOUND`, because the client may
 /// still have to show the ending.
 const TOO_LATE: &str = "INVALID_SELECTION";
 

@@ -10,7 +10,7 @@ use std::time::{Duration, Instant};
 use parking_lot::Mutex;
 use serverv2_base::events::{Event, Push};
 use serverv2_base::language::Language;
-use serverv2_machine::{CloseSession, OpenSession, Player, Rejection, SessionId, SessionKey};
+use serverv2_machine::{Ban, CloseSession, OpenSession, Player, Rejection, SessionId, SessionKey};
 use serverv2_raft::{ProposeError, log_limited};
 use socketioxide::SocketIo;
 use socketioxide::adapter::LocalAdapter;
@@ -22,11 +22,12 @@ use tokio_util::sync::CancellationToken;
 use tracing::debug;
 
 use super::Gateway;
-use super::admission::{Identity, Origin};
+use super::admission::{Identity, Origin, is_extended};
 use super::inbox::{Admission, InboundEvent, Inbox, InboxSender, RawEvent};
 use crate::auth::bans;
 use crate::sockets::counters::{DisconnectReason, SocketCounters};
 use crate::sockets::disconnector::Disconnector;
+use crate::sockets::extended::SessionClosing;
 use crate::sockets::rate_limiter::RateSubject;
 use crate::sockets::sessions::PendingSession;
 use crate::sockets::socket::{AdmittedClient, LocalSocket, NO_ANIMATION, Responder};
@@ -76,6 +77,25 @@ impl ActiveSocket {
     }
 }
 
+/// A refused handshake. The library sends only its text, so details follow the code as JSON.
+struct Refusal {
+    error: HandshakeError,
+    details: Option<SessionClosing>,
+}
+
+impl From<HandshakeError> for Refusal {
+    fn from(error: HandshakeError) -> Self {
+        Self { error, details: None }
+    }
+}
+
+impl std::fmt::Display for Refusal {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        write!(f, "{}", self.error)?;
+        self.details.iter().try_for_each(|details| write!(f, " {}", serde_json::json!(details)))
+    }
+}
+
 /// Passes the admitted socket from the middleware to the connect handler, through the socket's extensions.
 #[derive(Clone)]
 struct Handover(Arc<Mutex<Option<AdmittedSocket>>>);
@@ -89,8 +109,8 @@ pub(crate) fn serve(gateway: &Arc<Gateway>, io: &SocketIo) {
             // An `auth` value that is not an object is treated as missing.
             async move {
                 let admitted = gateway.admit(&socket, auth.unwrap_or_default()).await;
-                admitted.inspect_err(|error| {
-                    gateway.counters.handshake_rejected(*error);
+                admitted.inspect_err(|refusal| {
+                    gateway.counters.handshake_rejected(refusal.error);
                     Origin::of(&socket).link.answer(false);
                 })
             }
@@ -109,10 +129,15 @@ pub(crate) fn serve(gateway: &Arc<Gateway>, io: &SocketIo) {
 
 impl Gateway {
     /// Admits or rejects a client. On success, attaches all event handlers.
-    async fn admit(&self, socket: &SocketRef, auth: HandshakeAuth) -> Result<(), HandshakeError> {
+    async fn admit(&self, socket: &SocketRef, auth: HandshakeAuth) -> Result<(), Refusal> {
         let invalid = || {
             self.counters.handshake_invalid();
-            HandshakeError::AuthenticationError
+            Refusal::from(HandshakeError::AuthenticationError)
+        };
+        let is_extended = is_extended(socket);
+        let banned = |ban: Ban| Refusal {
+            error: HandshakeError::Banned,
+            details: is_extended.then(|| SessionClosing::banned(&ban)),
         };
         let origin = Origin::of(socket);
         if !origin.try_record_attempt() {
@@ -127,13 +152,13 @@ impl Gateway {
             // Clients retry after this error, and give up after any other.
             return Err(invalid());
         }
-        if bans::find(&self.cluster, None, address).is_some() {
-            return Err(HandshakeError::Banned);
+        if let Some(ban) = bans::find(&self.cluster, None, address) {
+            return Err(banned(ban));
         }
-        let Identity { account, session: requested_id, token } =
+        let Identity { account, session: requested_id, token, takes_over } =
             self.identify(socket, auth).await?;
-        if bans::find(&self.cluster, Some(account.id), None).is_some() {
-            return Err(HandshakeError::Banned);
+        if let Some(ban) = bans::find(&self.cluster, Some(account.id), None) {
+            return Err(banned(ban));
         }
         let session = match &requested_id {
             Some(id) => id.parse().map_err(|_| invalid())?,
@@ -141,7 +166,13 @@ impl Gateway {
         };
         let (rate, rate_limiter) = (self.settings.event_rate, self.rate_limiter.clone());
         let (inlet, inbox) = InboxSender::new(rate, rate_limiter, account.id, address);
-        let session = SessionKey { player: account.id, session };
+        let mut session = SessionKey { player: account.id, session };
+        if is_extended
+            && takes_over
+            && let Some(other) = self.session_to_take_over(&session, token.is_some(), address).await
+        {
+            session = other;
+        }
         let address =
             address.map_or_else(|| Arc::from("unknown"), |address| address.to_string().into());
         let admitted = AdmittedSocket {
@@ -150,9 +181,10 @@ impl Gateway {
             client: AdmittedClient {
                 session,
                 address,
-                client_chose_id: requested_id.is_some(),
+                client_chose_id: requested_id.is_some() || is_extended,
                 token,
                 language: Language::from_query(socket.req_parts().uri.query()),
+                is_extended,
             },
             inbox,
             closed: inlet.closed.clone(),
@@ -174,7 +206,7 @@ impl Gateway {
     }
 
     /// Registers a confirmed connection and opens its session.
-    async fn activate_socket(&self, io: SocketRef) -> Option<ActiveSocket> {
+    async fn activate_socket(self: &Arc<Self>, io: SocketRef) -> Option<ActiveSocket> {
         let link = Origin::of(&io).link;
         link.answer(true);
         let handover = io.extensions.remove::<Handover>();

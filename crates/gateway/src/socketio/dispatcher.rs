@@ -34,7 +34,9 @@ pub(crate) use self::acks::{Acks, ProposalFailure};
 use self::private_rooms::{DeliveredRooms, MemberRole};
 use self::subscriptions::Attachment;
 use super::spectators::Spectators;
+use crate::auth::bans;
 use crate::sockets::counters::{DisconnectReason, SocketCounters};
+use crate::sockets::extended::SessionClosing;
 use crate::sockets::sessions::LocalSessions;
 use crate::sockets::socket::LocalSocket;
 use crate::sockets::wire::{
@@ -167,11 +169,13 @@ impl Dispatcher {
     fn effect(&self, effect: &Effect, cause: InputCause) {
         match effect {
             Effect::SessionOpened { session, socket, node } => {
-                // The session moved to another node, so detach the local socket from its seat.
-                if *node != self.me()
-                    && let Some(previous) = self.sessions.current(session)
+                if let Some(previous) = self.sessions.current(session).filter(|it| it.id != *socket)
                 {
-                    self.detach_from_seat(session, &previous.id);
+                    previous.push_extended(Push::SessionClosing, &SessionClosing::REPLACED);
+                    // On this node, the new socket takes the seat by itself.
+                    if *node != self.me() {
+                        self.detach_from_seat(session, &previous.id);
+                    }
                 }
                 if let Some(local) = self.sessions.opened(session, socket) {
                     self.subscribe(&local, Attachment::Returned);
@@ -255,6 +259,10 @@ impl Dispatcher {
             }
             Effect::SessionEnded { socket, .. } => {
                 if let Some(local) = self.sessions.socket(socket) {
+                    let (player, address) = (local.session.player, local.address.parse().ok());
+                    if let Some(ban) = bans::find(&self.cluster, Some(player), address) {
+                        local.push_extended(Push::SessionClosing, &SessionClosing::banned(&ban));
+                    }
                     local.dismiss(DisconnectReason::Ended);
                 }
             }

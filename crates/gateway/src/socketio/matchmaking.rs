@@ -6,10 +6,10 @@ use std::time::Duration;
 
 use serde_json::Value as Json;
 use serverv2_base::events::Event;
-use serverv2_battle::team::admission::{SubmittedTeam, TeamPurpose};
+use serverv2_battle::team::admission::{AdmittedTeam, SubmittedTeam, TeamPurpose};
 use serverv2_machine::{
     AbandonBattle, Abandoned, Command, Input, JoinChecked, JoinQueue, JoinRuleSetQueue, LeaveQueue,
-    Machine, PrivateRoomRejection, Rejection, RoomId,
+    Machine, PackRef, PrivateRoomRejection, Rejection, RoomId, RuleSetChoice, SessionKey, SocketId,
 };
 use tokio::sync::oneshot;
 use tokio::time::{Instant, timeout_at};
@@ -39,24 +39,33 @@ impl Gateway {
             Ok(admitted) => admitted,
             Err(error) => return req.responder.error(error.to_string()),
         };
-        let (queue_config, clocks) = (admitted.rule_set.queue(), self.clocks_for(&admitted));
         if !socket.record_queued() && self.is_matched_by_inherited_ticket(socket) {
             return req.responder.success(Status::QUEUED);
         }
         self.abandon_inherited_battle(socket, req.deadline).await;
-        let (session, socket) = (socket.session.clone(), socket.id.clone());
-        let stored_rating =
-            self.reports.ratings.stored_rating(session.player, &queue_config.rule_set).await;
-        let join = JoinQueue { session, socket, team: admitted.team, clocks };
-        let join_queue =
-            JoinRuleSetQueue { join: join.clone(), queue: queue_config, known: stored_rating };
-        let checked = JoinChecked { join: join_queue.clone(), pack: active.pack, choice };
-        let command = self.newest_supported([checked.into(), join_queue.into()], join.into());
+        let sender = (socket.session.clone(), socket.id.clone());
+        let command = self.join_command(sender, admitted, active.pack, choice).await;
         let on_outcome: OnOutcome = Box::new(|responder, outcome| match outcome {
             Ok(_) => responder.success(Status::QUEUED),
             Err(failure) => ack_failure(responder, &failure),
         });
         self.commit(command, req, on_outcome).await;
+    }
+
+    /// Builds the command that queues a team, which was admitted for this pack and choice of rule set.
+    pub(super) async fn join_command(
+        &self,
+        (session, socket): (SessionKey, SocketId),
+        admitted: AdmittedTeam,
+        pack: PackRef,
+        choice: RuleSetChoice,
+    ) -> Command {
+        let (queue, clocks) = (admitted.rule_set.queue(), self.clocks_for(&admitted));
+        let known = self.reports.ratings.stored_rating(session.player, &queue.rule_set).await;
+        let join = JoinQueue { session, socket, team: admitted.team, clocks };
+        let join_queue = JoinRuleSetQueue { join: join.clone(), queue, known };
+        let checked = JoinChecked { join: join_queue.clone(), pack, choice };
+        self.newest_supported([checked.into(), join_queue.into()], join.into())
     }
 
     /// Whether the session was matched and has not responded yet. A client that joins again after reconnecting races

@@ -4,6 +4,7 @@
 //! this node has delivered the command's effects, and a read never returns a room state that the local members have not
 //! been notified of.
 
+mod bot;
 mod code;
 mod config;
 mod errors;
@@ -14,8 +15,9 @@ use std::sync::Arc;
 use serde::Deserialize;
 use serde_json::{Value as Json, json};
 use serverv2_machine::{
-    ChangePrivateRoom, Command, Departure, InPrivateRoom, JoinPrivateRoom, OpenPrivateRoom,
-    PlayerId, PrivateRoom, PrivateRoomChange, PrivateRoomRejection, Rejection, Reply, SessionKey,
+    ChangePrivateRoom, Command, Departure, InPrivateRoom, JoinPrivateRoom, OpenInvitation,
+    OpenPrivateRoom, PlayerId, PrivateRoom, PrivateRoomChange, PrivateRoomRejection, Rejection,
+    Reply, SessionKey,
 };
 use serverv2_raft::ProposeError;
 use tokio::time::timeout;
@@ -65,7 +67,12 @@ impl Gateway {
                 Ok(command) => command,
                 Err(error) => return self.reject(req, error).await,
             };
-            if matches!(command, Command::OpenPrivateRoom(_) | Command::JoinPrivateRoom(_)) {
+            if matches!(
+                command,
+                Command::OpenPrivateRoom(_)
+                    | Command::OpenInvitation(_)
+                    | Command::JoinPrivateRoom(_)
+            ) {
                 self.drop_inherited_ticket(&req).await;
             }
             match self.commit_and_notify(&req, command).await {
@@ -103,7 +110,10 @@ impl Gateway {
             Event::CreatePrivateRoom => {
                 let requested = RoomConfigUpdate::read(payload.get("config").unwrap_or(payload))?;
                 let config = requested.config(None, &self.codes, self.rule_set_resolver().await)?;
-                return Ok(OpenPrivateRoom { session, config }.into());
+                let open = OpenPrivateRoom { session, config };
+                let wait_ms = self.settings.invitation_ms;
+                let invitation = || OpenInvitation { open: open.clone(), wait_ms }.into();
+                return Ok(self.newest_supported(socket.is_extended.then(invitation), open.into()));
             }
             Event::JoinPrivateRoom | Event::JoinPrivateRoomAsSpectator => {
                 return self.join_private_room(event, socket, payload).await;
@@ -345,6 +355,7 @@ impl Gateway {
         );
         // A page that is reloaded on the result of a battle shows an empty battle until it gets this event.
         if !req.socket.record_page_load()
+            && !req.socket.is_extended
             && self.sessions.room(&session).is_none()
             && let Some(private_room) = private_room.filter(|it| it.is_waiting())
             && let Some(result) = private_room.last_result

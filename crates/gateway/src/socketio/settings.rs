@@ -24,6 +24,14 @@ pub struct GatewaySettings {
     pub clocks_override: bool,
     /// The spectator delay for matchmaking battles, or `None` if they are not open to spectators.
     pub public_battles: Option<Duration>,
+    /// How long an invitation waits for a host who is away, in milliseconds.
+    pub invitation_ms: u64,
+    /// Number of bots that this node sends to players who wait alone in a queue.
+    pub queue_bots: usize,
+    /// How long such a player waits for a bot.
+    pub bots_after: Duration,
+    /// Whether the host of a private room may ask for a bot.
+    pub has_room_bots: bool,
     /// Rate limit for one socket.
     pub event_rate: EventRate,
     /// Rate limit shared by all of a player's sockets and REST requests.

@@ -18,17 +18,19 @@ use serde::Serialize;
 use serde_json::json;
 use serde_json::value::{RawValue, to_raw_value};
 use serverv2_base::events::Push;
+use serverv2_base::system::random::wall_ms;
 use serverv2_battle::delta::Delta;
 use serverv2_battle::engine::{Viewer, reason_on_wire};
 use serverv2_battle::engines::Engines;
 use serverv2_battle::host::BattleSubscriber as _;
 use serverv2_battle::replica::Replica;
 use serverv2_battle::view::View;
-use serverv2_machine::{Checkpoint, NumberedInput, Outcome, PlayerId, RoomId};
+use serverv2_machine::{Checkpoint, LogTime, NumberedInput, Outcome, PlayerId, RoomId, WallTime};
 use serverv2_raft::Cluster;
 use tokio::sync::oneshot;
 use tracing::{debug, error};
 
+use crate::sockets::extended::BattleDetails;
 use crate::sockets::socket::{LocalSocket, Responder};
 
 /// Maximum number of spectated battles per node.
@@ -319,8 +321,16 @@ impl SpectatorReplica {
         self.replica.battle().view(self.view.viewer)
     }
 
+    /// Sends both clocks to a client of the extended protocol, as they were the spectators' delay before `now`.
+    fn send_clocks(&self, socket: &LocalSocket, now: LogTime) {
+        if socket.is_extended {
+            let at = LogTime(now.0.saturating_sub(self.view.delay_ms));
+            socket.clocks(&self.replica.battle().clocks(at, WallTime(wall_ms())));
+        }
+    }
+
     /// Sends the current state to the waiting spectators. Views are only computed once there is a spectator.
-    fn admit_waiting(&mut self, room: RoomId) {
+    fn admit_waiting(&mut self, room: RoomId, now: LogTime) {
         if self.spectators.is_empty() && !self.waiting.is_empty() {
             let buffer = self.messages.clone();
             self.replica.observe_as(
@@ -332,7 +342,12 @@ impl SpectatorReplica {
             let data = &self.current_view();
             let state_delta = Delta::between_views(None, data);
             let message = FullStateMessage { r#type: "BATTLE_START", data, state_delta };
-            socket.while_watching(room, || socket.push(Push::BattleEvent, &message));
+            let details = BattleDetails::new(room, self.replica.setup());
+            socket.while_watching(room, || {
+                socket.push_extended(Push::BattleDetails, &details);
+                socket.push(Push::BattleEvent, &message);
+                self.send_clocks(&socket, now);
+            });
             // The battle's last message was sent before this spectator arrived.
             if let Some((outcome, _)) = self.replica.end() {
                 let players = self.replica.setup().players.each_ref().map(|seat| seat.player);
@@ -382,11 +397,12 @@ impl SpectatorReplica {
             for socket in &self.spectators {
                 socket.while_watching(room, || {
                     messages.iter().for_each(|message| socket.push(Push::BattleEvent, message));
+                    self.send_clocks(socket, now);
                 });
             }
         }
         self.is_behind = false;
-        self.admit_waiting(room);
+        self.admit_waiting(room, now);
     }
 
     /// Advances the replica. Returns `false` once the battle is over or has no spectators.

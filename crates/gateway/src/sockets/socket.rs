@@ -53,6 +53,8 @@ pub(crate) struct AdmittedClient {
     pub(crate) token: Option<HeldToken>,
     /// The language that the client asked for.
     pub(crate) language: Language,
+    /// Whether the client asked for the extended protocol.
+    pub(crate) is_extended: bool,
 }
 
 /// The battle that a socket watches.
@@ -78,6 +80,8 @@ pub(crate) struct LocalSocket {
     pub(crate) token: Option<HeldToken>,
     /// The language that the client asked for.
     pub(crate) language: Language,
+    /// Whether the client asked for the extended protocol.
+    pub(crate) is_extended: bool,
     /// Locked while a spectator's messages are sent, so that none follows a change.
     pub(crate) spectating: Mutex<Spectating>,
     /// Whether the client has asked to join the queue over this socket.
@@ -106,7 +110,8 @@ impl LocalSocket {
     ) -> Self {
         let id: SocketId =
             io.id.to_string().parse().expect("the library's ids are short and printable");
-        let AdmittedClient { session, address, client_chose_id, token, language } = client;
+        let AdmittedClient { session, address, client_chose_id, token, language, is_extended } =
+            client;
         let outbox = Outbox::new(id.clone(), session.player, io, link, disconnector, closed);
         Self {
             id,
@@ -115,6 +120,7 @@ impl LocalSocket {
             client_chose_id,
             token,
             language,
+            is_extended,
             spectating: Mutex::new(Spectating::No),
             has_queued: AtomicBool::new(false),
             listens_late: AtomicBool::new(false),
@@ -168,7 +174,7 @@ impl LocalSocket {
         &self,
         seat: (RoomId, Seat),
         last_input: u32,
-        choice: &Selection,
+        choice: (&Selection, Option<u64>),
     ) -> bool {
         self.offer.lock().as_ref().is_some_and(|offer| offer.contains(seat, last_input, choice))
     }
@@ -207,6 +213,13 @@ impl LocalSocket {
         debug!(player.id = %self.session.player, socket.id = %self.id, event = push.name(), "sent an event");
     }
 
+    /// Sends an event of the extended protocol, if the client has asked for those.
+    pub(crate) fn push_extended<T: Serialize>(&self, push: Push, argument: &T) {
+        if self.is_extended {
+            self.push(push, argument);
+        }
+    }
+
     /// Tells the client that it is no longer queued. The web page only stops searching on `roomClosed`, whose room id
     /// it ignores.
     pub(crate) fn stop_search(&self) {
@@ -237,6 +250,10 @@ impl LocalSocket {
 impl BattleSubscriber for LocalSocket {
     fn id(&self) -> &SocketId {
         &self.id
+    }
+
+    fn is_extended(&self) -> bool {
+        self.is_extended
     }
 
     fn battle_event(&self, message: &WireMessage<'_>) {
@@ -321,6 +338,14 @@ impl Responder {
         self.send(&Envelope::Success { data: Some(data) });
         if needs_pause {
             self.socket.outbox.queued();
+        }
+    }
+
+    /// Sends a list of choices, and to a client of the extended protocol the number of the prompt.
+    pub(crate) fn choices<T: Serialize>(self, data: T, prompt: Option<u32>) {
+        match self.socket.is_extended {
+            true => self.respond(&Envelope::Prompt { data, prompt }),
+            false => self.success(data),
         }
     }
 

@@ -36,6 +36,9 @@ pub(crate) enum Envelope<T> {
         #[serde(skip_serializing_if = "Option::is_none")]
         data: Option<T>,
     },
+    /// Success, with the number of the prompt to which the choices in `data` belong, if the player must choose.
+    #[serde(rename = "SUCCESS")]
+    Prompt { data: T, prompt: Option<u32> },
     /// Failure.
     #[serde(rename = "ERROR")]
     Error(AckError),
@@ -101,7 +104,7 @@ pub(crate) struct MatchSuccess<'a> {
     pub(crate) opponent: Opponent<'a>,
 }
 
-/// The other player of a match.
+/// A player of a battle.
 #[derive(Debug, Serialize, ToSchema)]
 pub(crate) struct Opponent<'a> {
     #[schema(value_type = NanoIdText)]
@@ -124,7 +127,7 @@ pub(crate) struct RoomClosed {
 /// The current state of the clocks.
 #[derive(Debug, Serialize, ToSchema)]
 pub(crate) struct TimerSnapshot<'a> {
-    /// The recipient's own clock. After a reconnect, player A's and then player B's.
+    /// The recipient's own clock. After a reconnect, and in the extended protocol, player A's and then player B's.
     pub(crate) snapshots: &'a [ClockSnapshot],
 }
 

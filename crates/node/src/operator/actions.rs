@@ -5,8 +5,11 @@ use std::time::Duration;
 use axum::http::header::CONTENT_TYPE;
 use axum::response::{IntoResponse as _, Response};
 use serde::{Deserialize, Serialize};
+use serverv2_base::events::Push;
 use serverv2_gateway::announce::{AnnounceError, Announcement, NoticeReach, To};
-use serverv2_machine::limits::BLOCKS_MAX;
+use serverv2_gateway::auth::bans::BanError;
+use serverv2_gateway::socketio::SessionClosing;
+use serverv2_machine::limits::{BAN_TEXT_BYTES_MAX, BLOCKS_MAX};
 use serverv2_machine::{
     AbortBattle, BlockPlayer, BlocksView, ErasuresView, NodeId, PlayerId, RatingsView, Rejection,
     ReportsView, RoomId,
@@ -104,9 +107,19 @@ pub(super) async fn kick(
     state: &OperatorState,
     by: &Operator,
     player: &str,
+    reason: &str,
 ) -> Result<ActionResult, OperatorError> {
+    if reason.len() > BAN_TEXT_BYTES_MAX {
+        return Err(OperatorError::new(BanError::TooLong.code(), BanError::TooLong.to_string()));
+    }
     let player = account(&state.app, player).await?;
     let (name, was_connected) = (label(&player), is_connected(&state.app, player.id));
+    if !reason.is_empty() {
+        let (to, event) = (To::Player(player.id), Push::SessionClosing.name().to_owned());
+        let data = serde_json::json!(SessionClosing::kicked(reason));
+        let told = state.app.announcer.announce(Announcement { to, event, data }).await;
+        told.map_err(|error| announce_error(&error))?;
+    }
     // Sent in any case, because a socket is open shortly before its session is committed.
     let reach = state.app.announcer.disconnect(player.id).await;
     let NoticeReach { nodes, total } = reach.map_err(|error| announce_error(&error))?;

@@ -10,10 +10,11 @@ use super::CommandHandler;
 use crate::applied::{Done, InPrivateRoom, Rejection};
 use crate::ids::{PlayerId, PrivateRoomCode, RoomId, RuleSetId, SessionKey};
 use crate::input::{Clocks, CodeHash};
-use crate::levels::QUEUES_LEVEL;
+use crate::invitations;
+use crate::levels::{INVITATIONS_LEVEL, QUEUES_LEVEL};
 use crate::limits::{
-    PRIVATE_ROOM_LOCK_BYTES_MAX, PRIVATE_ROOM_SPECTATORS_MAX, PRIVATE_ROOM_TRANSPORT_LEN_MAX,
-    ROOMS_MAX, TEAM_BYTES_MAX,
+    INVITATION_MAX_MS, PRIVATE_ROOM_LOCK_BYTES_MAX, PRIVATE_ROOM_SPECTATORS_MAX,
+    PRIVATE_ROOM_TRANSPORT_LEN_MAX, ROOMS_MAX, TEAM_BYTES_MAX,
 };
 use crate::private_rooms::{
     HashedPassword, Member, PRIVATE_ROOM_PLAYERS, PrivateRoom, PrivateRoomConfig,
@@ -52,6 +53,37 @@ impl CommandHandler for OpenPrivateRoom {
 impl fmt::Display for OpenPrivateRoom {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "open-party {} rules={}", self.session, self.config.rule_set)
+    }
+}
+
+/// Creates a private room that is an invitation (`invitations.rs`).
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct OpenInvitation {
+    /// The room and its host.
+    pub open: OpenPrivateRoom,
+    /// How long the room waits for a host who is away, at most [`INVITATION_MAX_MS`].
+    pub wait_ms: u64,
+}
+
+impl CommandHandler for OpenInvitation {
+    const POSITION: u32 = 61;
+    const KIND: u8 = 74;
+    const LEVEL: u32 = INVITATIONS_LEVEL;
+
+    fn apply(
+        &self,
+        machine: &mut Machine,
+        ctx: &mut ApplyContext<'_>,
+    ) -> Result<InPrivateRoom, Rejection> {
+        let opened = self.open.apply(machine, ctx)?;
+        invitations::put(ctx.records, &opened.code, self.wait_ms.min(INVITATION_MAX_MS));
+        Ok(opened)
+    }
+}
+
+impl fmt::Display for OpenInvitation {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{} wait={}ms", self.open, self.wait_ms)
     }
 }
 
@@ -428,7 +460,7 @@ impl StartPrivateRoom {
         machine: &mut Machine,
         ctx: &mut ApplyContext<'_>,
         code: &PrivateRoomCode,
-        sides: [RoomSide; 2],
+        mut sides: [RoomSide; 2],
     ) -> Result<RoomId, Rejection> {
         let pack = machine.playable_pack(ctx.records).cloned().ok_or(Rejection::NoPack)?;
         if machine.rooms.len() >= ROOMS_MAX {
@@ -436,6 +468,15 @@ impl StartPrivateRoom {
         }
         if sides.iter().any(|side| machine.rooms.live_seat(&side.session).is_some()) {
             return Err(PrivateRoomRejection::InBattle.into());
+        }
+        let last = machine.private_rooms.get(code).and_then(|it| it.last_result);
+        let keeps_seat = |last: [PlayerId; 2]| {
+            sides.iter().zip(last).any(|(side, player)| side.session.player == player)
+        };
+        if last.is_some_and(|last| keeps_seat(last.players))
+            && invitations::wait_ms(ctx.records, code).is_some()
+        {
+            sides.reverse();
         }
         let rule_set = self.rule_set.clone();
         let mode = BattleMode { rule_set, rating: None, private_room: Some(code.clone()) };

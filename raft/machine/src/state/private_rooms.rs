@@ -19,6 +19,7 @@ use crate::clock::LogTime;
 use crate::effect::Effect;
 use crate::ids::{NanoId, PlayerId, PrivateRoomCode, RoomId, Seat, SessionKey};
 use crate::input::Outcome;
+use crate::invitations;
 use crate::levels::PRESENCE_LEVEL;
 use crate::limits::{
     PRIVATE_ROOM_SPECTATORS_MAX, PRIVATE_ROOM_TTL_MS, PRIVATE_ROOMS_MAX,
@@ -54,6 +55,11 @@ impl PrivateRooms {
 
     pub(crate) fn iter(&self) -> impl Iterator<Item = &Arc<PrivateRoom>> {
         self.by_code.values()
+    }
+
+    /// Returns the members from this session on, in key order.
+    pub(crate) fn members_from(&self, from: SessionKey) -> impl Iterator<Item = &SessionKey> {
+        self.by_session.range(from..).map(|(key, _)| key)
     }
 
     pub(crate) fn of_session(&self, session: &SessionKey) -> Option<&Arc<PrivateRoom>> {
@@ -312,7 +318,7 @@ impl Machine {
             Ok(EditResult::Changed(events))
         })?;
         if is_closed {
-            self.remove_private_room(&code);
+            self.remove_private_room(ctx, &code);
         }
         Ok(())
     }
@@ -323,13 +329,26 @@ impl Machine {
         ctx: &mut ApplyContext<'_>,
         code: &PrivateRoomCode,
     ) {
+        if self.is_waiting_for_host(ctx, code) {
+            let _ =
+                self.edit_private_room(ctx, code, None, |_| Ok(EditResult::Changed(Vec::new())));
+            return;
+        }
         let closed = |_: &mut PrivateRoom| Ok(EditResult::Changed(vec![PrivateRoomNotice::Closed]));
         // Cannot fail: removing a private room also cancels its expiry.
         let _ = self.change_private_room(ctx, code, None, closed);
-        self.remove_private_room(code);
+        self.remove_private_room(ctx, code);
     }
 
-    fn remove_private_room(&mut self, code: &PrivateRoomCode) {
+    /// Returns whether this is an invitation whose host is away, and may still return.
+    fn is_waiting_for_host(&self, ctx: &ApplyContext<'_>, code: &PrivateRoomCode) -> bool {
+        let host = self.private_rooms.get(code).and_then(|it| it.member_of(it.host));
+        host.is_some_and(|host| !host.is_connected())
+            && invitations::wait_ms(ctx.records, code).is_some()
+    }
+
+    fn remove_private_room(&mut self, ctx: &mut ApplyContext<'_>, code: &PrivateRoomCode) {
+        invitations::remove(ctx.records, code);
         self.kicks.remove_room(code);
         if let Some(private_room) = self.private_rooms.by_code.remove(code) {
             self.due.cancel(expiry_of(&private_room), Due::PrivateRoomEnd(code.clone()));

@@ -156,6 +156,13 @@ impl Rooms {
         ids.copied().collect()
     }
 
+    /// Returns the sessions with a seat in any room, from this player on.
+    pub(crate) fn sessions_from(&self, from: PlayerId) -> impl Iterator<Item = SessionKey> {
+        self.by_player.range(from..).flat_map(|(player, sessions)| {
+            sessions.keys().map(|id| SessionKey { player: *player, session: id.clone() })
+        })
+    }
+
     /// Assigns a seat to another session.
     pub(crate) fn reseat(&mut self, id: RoomId, seat: Seat, to: &SessionKey) {
         let Some(room) = self.edit(id) else { return };

@@ -13,7 +13,7 @@ use crate::blocks::BlocksView;
 use crate::clock::LogTime;
 use crate::ids::{PlayerId, RuleSetId, SessionKey};
 use crate::input::PackRef;
-use crate::levels::QUEUES_LEVEL;
+use crate::levels::{QUEUES_LEVEL, UNRATED_BOTS_LEVEL};
 use crate::limits::{REMATCH_MS, ROOMS_MAX};
 use crate::queues::{BattleMode, Candidate, CandidatePool, Eligibility, QueueConfig, SearchResult};
 use crate::ratings::{RATING_START, RatingsView};
@@ -242,8 +242,9 @@ impl Machine {
         let keys = if position(&one) <= position(&other) { [one, other] } else { [other, one] };
         let config = self.queue.by_rule_set.get(&keys[0]).map(|entry| entry.config.clone());
         let config = config.unwrap_or_else(QueueConfig::casual);
-        let mode =
-            BattleMode { rule_set: config.rule_set, rating: config.rating, private_room: None };
+        let has_bot = self.level >= UNRATED_BOTS_LEVEL && keys.iter().any(|it| it.player.is_bot());
+        let rating = config.rating.filter(|_| !has_bot);
+        let mode = BattleMode { rule_set: config.rule_set, rating, private_room: None };
         let [a, b] = keys;
         if let (Some(first), Some(second)) = (self.take_ticket(&a), self.take_ticket(&b)) {
             let clocks = first.clocks;

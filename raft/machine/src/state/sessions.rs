@@ -84,6 +84,11 @@ impl Sessions {
         ids.map(move |id| SessionKey { player, session: id.clone() })
     }
 
+    /// Returns the sessions from this player on.
+    pub(crate) fn keys_from(&self, from: PlayerId) -> impl Iterator<Item = SessionKey> {
+        self.by_player.range(from..).flat_map(|(player, _)| self.of_player(*player))
+    }
+
     pub(crate) fn at_node(&self, node: NodeId) -> impl Iterator<Item = &SessionKey> {
         self.by_node.get(&node).into_iter().flatten()
     }

@@ -26,6 +26,7 @@ mod bans;
 mod checks;
 mod entries;
 mod matchmaking;
+mod people;
 mod presence;
 mod scripted;
 
@@ -61,7 +62,7 @@ fn released_commands_decode_to_equal_values() {
 }
 
 /// Each later feature level has its own file, so that older files never change.
-fn files() -> [(&'static str, Vec<(&'static str, Entry)>); 8] {
+fn files() -> [(&'static str, Vec<(&'static str, Entry)>); 9] {
     [
         ("entries-1.txt", entries()),
         ("entries-1-level-4.txt", entries_of_level_4()),
@@ -71,6 +72,7 @@ fn files() -> [(&'static str, Vec<(&'static str, Entry)>); 8] {
         ("entries-1-level-7-checks.txt", entries_with_checks()),
         ("entries-1-level-8.txt", entries_of_level_8()),
         ("entries-1-level-10.txt", entries_of_level_10()),
+        ("entries-1-level-11.txt", people::entries_of_level_11()),
     ]
 }
 
@@ -84,7 +86,7 @@ fn every_command_has_golden_entry() {
         .map(|kind| format!("{kind:?}"))
         .collect();
     // Update this number when adding a command. It appears nowhere else.
-    assert_eq!(kinds.len(), 61);
+    assert_eq!(kinds.len(), 62);
 }
 
 #[test]

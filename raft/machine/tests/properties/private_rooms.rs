@@ -11,9 +11,9 @@ use serverv2_machine::limits::{
 };
 use serverv2_machine::{
     Applied, ChangePrivateRoom, Clocks, CodeHash, Command, Effect, HashedPassword, InPrivateRoom,
-    JoinPrivateRoom, Machine, Member, OpenPrivateRoom, PRIVATE_ROOM_PLAYERS, PlayerId, PrivateRoom,
-    PrivateRoomChange, PrivateRoomChanged, PrivateRoomCode, PrivateRoomConfig, PrivateRoomStage,
-    Reply, RuleSetId, SessionKey, StartPrivateRoom,
+    JoinPrivateRoom, Machine, Member, OpenInvitation, OpenPrivateRoom, PRIVATE_ROOM_PLAYERS,
+    PlayerId, PrivateRoom, PrivateRoomChange, PrivateRoomChanged, PrivateRoomCode,
+    PrivateRoomConfig, PrivateRoomStage, Reply, RuleSetId, SessionKey, StartPrivateRoom,
 };
 
 use crate::steps::{Actor, actor};
@@ -90,8 +90,9 @@ pub(crate) fn command(
     );
     let (session, change) = match step.action {
         0..4 => {
-            return OpenPrivateRoom { session, config: config(step.private_room, is_invalid) }
-                .into();
+            let open = OpenPrivateRoom { session, config: config(step.private_room, is_invalid) };
+            let invitation = OpenInvitation { open: open.clone(), wait_ms: 200_000 };
+            return if step.action < 3 { open.into() } else { invitation.into() };
         }
         4..10 => {
             let code = private_room.map_or_else(

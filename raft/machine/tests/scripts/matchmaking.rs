@@ -10,9 +10,10 @@ use goldenscript::ArgumentConsumer;
 use serverv2_machine::{
     BlockPlayer, ChangePrivateRoom, CheckedTeam, Clocks, CodeHash, Command, HashedPassword,
     JoinChecked, JoinPrivateRoom, JoinQueue, JoinRuleSetQueue, Machine, MarkRatingsStored,
-    OpenPrivateRoom, Pairing, PrivateRoomChange, PrivateRoomCode, PrivateRoomConfig, QueueConfig,
-    Rating, RatingSystem, RatingWindow, RatingsView, Readmission, RecheckTicket, RuleSetChoice,
-    RuleSetId, SessionKey, StartCheckedPrivateRoom, StartPrivateRoom, WallTime,
+    OpenInvitation, OpenPrivateRoom, Pairing, PrivateRoomChange, PrivateRoomCode,
+    PrivateRoomConfig, QueueConfig, Rating, RatingSystem, RatingWindow, RatingsView, Readmission,
+    RecheckTicket, RuleSetChoice, RuleSetId, SessionKey, StartCheckedPrivateRoom, StartPrivateRoom,
+    WallTime,
 };
 
 use crate::packs::pack;
@@ -70,8 +71,10 @@ impl World {
         Ok(match name {
             "line" => self.join_queue(session, args)?,
             "open-party" => {
-                let config = config(args)?;
-                OpenPrivateRoom { session, config }.into()
+                let wait = args.take_key("wait").map(number).transpose()?;
+                let open = OpenPrivateRoom { session, config: config(args)? };
+                let Some(wait_ms) = wait else { return Ok(open.into()) };
+                OpenInvitation { open, wait_ms }.into()
             }
             "join-party" => {
                 let code = self.private_room_code(positional(args)?)?;

@@ -208,6 +208,7 @@ impl World {
 
     pub(crate) fn player(&mut self, name: &str) -> PlayerId {
         let id = format!("{name:_<21}").parse().expect("a padded short name is a valid id");
+        let id = if name == "bot" { PlayerId::bot(0) } else { id };
         self.players.insert(name.into(), id);
         id
     }

@@ -129,6 +129,19 @@ pub(super) fn event_doc(event: Event) -> EventDoc {
                 status_ack("KICKED"),
                 &["NOT_IN_ROOM", "NOT_HOST", "PLAYER_NOT_FOUND", "CANNOT_KICK_SELF"],
             ),
+            Event::AddPrivateRoomBot => (
+                Some(object(&[], &[("team", team())])),
+                status_ack("JOINED"),
+                &[
+                    "NOT_IN_ROOM",
+                    "NOT_HOST",
+                    "ROOM_FULL",
+                    "INVALID_STATE",
+                    "INVALID_TEAM",
+                    "TEAM_VALIDATION_FAILED",
+                    "BOT_UNAVAILABLE",
+                ],
+            ),
             Event::JoinSpectateBattle => (
                 Some(object(&["battleRoomId"], &[("battleRoomId", schema_ref::<NanoIdText>())])),
                 status_ack("SPECTATING"),
@@ -263,6 +276,11 @@ fn event_text(event: Event) -> EventText {
         Event::KickPlayerFromPrivateRoom => (
             "Remove a member from the room.",
             "The member may be a player or a spectator. They cannot join this room for 10 minutes.",
+        ),
+        Event::AddPrivateRoomBot => (
+            "Seat a bot, which is ready with this team.",
+            "Only the host may, and only if the server has bots or serves its play page. The bot leaves after one \
+             battle, or if the host does not start it within a minute.",
         ),
         Event::JoinSpectateBattle => (
             "Spectate a battle.",

@@ -164,5 +164,19 @@ pub(super) fn for_push(push: Push) -> EventText {
             "Each change ends with a `roomUpdate`, which contains the whole room. `peerSignal` comes from another \
              browser (`sendPrivateRoomPeerSignal`).",
         ),
+        Push::SessionOpened => (
+            "The session is open.",
+            "Only in the extended protocol, in which it is the first event of each connection.",
+        ),
+        Push::SessionClosing => (
+            "Another connection has taken over, or the operator disconnects the player.",
+            "Only in the extended protocol. A replaced socket stays open, but gets no more events of its session. If \
+             this event is sent twice, the first one has the details.",
+        ),
+        Push::BattleDetails => (
+            "The players of the battle that this client enters.",
+            "Only in the extended protocol. It precedes the battle's other events, for players and spectators, and \
+             is sent again after a reconnect.",
+        ),
     }
 }

@@ -1,8 +1,7 @@
-//! Handles the values of forms (docs/rules): their refusals, and random values for bots.
+//! Handles the values of forms (docs/rules) and their refusals.
 
-use serde_json::Value as Json;
 use serverv2_battle::engine::{Battle, Selection};
-use serverv2_machine::{FORMS_LEVEL, RoomId, Seat, SessionKey};
+use serverv2_machine::{FORMS_LEVEL, RoomId, Seat};
 
 use super::queries::worker_deadline;
 use crate::socketio::Gateway;
@@ -36,14 +35,5 @@ impl Gateway {
             replica.is_some_and(|it| it.battle().forms().is_some_and(|it| it.is_offered(seat)))
         });
         matches!(has_form.await, Ok(true))
-    }
-
-    /// Searches for a random value that the session's forms allow now. Equal draws give equal values.
-    pub async fn random_form_value(&self, session: &SessionKey, draw: u32) -> Option<Json> {
-        let (room, seat) = self.cluster.read(|machine, _| machine.live_seat_of(session)).value?;
-        let found = self.query_replica(room, worker_deadline(), move |replica| {
-            replica?.battle().forms()?.random_value(seat, draw)
-        });
-        found.await.ok()?
     }
 }

@@ -28,7 +28,7 @@ impl EventRequest {
 }
 
 /// Error returned when the battle's worker did not run a query in time, or has no replica yet.
-pub(super) struct WorkerBusy;
+pub(in crate::socketio) struct WorkerBusy;
 
 /// A query for a replica. It is returned to the caller if there is no replica or the worker's queue is full.
 struct ReplicaQuery<Query, Output> {
@@ -62,7 +62,7 @@ impl Gateway {
     /// Runs `query` on the battle's worker, in order with the battle's messages. It receives `None` if the battle is
     /// over and has no replica. If a live battle has no replica here yet, retries until the deadline `until`, which is
     /// extended while the battle is being replayed.
-    pub(super) async fn query_replica<T: Send + 'static>(
+    pub(in crate::socketio) async fn query_replica<T: Send + 'static>(
         &self,
         room: RoomId,
         mut until: Instant,
@@ -104,6 +104,6 @@ impl Gateway {
 }
 
 /// Returns the deadline for waiting on a battle's worker, after which the player is asked to retry.
-pub(super) fn worker_deadline() -> Instant {
+pub(in crate::socketio) fn worker_deadline() -> Instant {
     Instant::now() + ACK_TIMEOUT
 }

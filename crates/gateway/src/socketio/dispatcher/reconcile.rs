@@ -6,6 +6,7 @@
 
 use std::sync::Arc;
 
+use serverv2_base::events::Push;
 use serverv2_machine::{
     Machine, NodeId, PlayerId, Rejection, Reply, RequestId, SocketId, is_protected,
 };
@@ -13,6 +14,7 @@ use serverv2_machine::{
 use super::subscriptions::{Attachment, SeatInfo, seat_info};
 use super::{Dispatcher, ProposalFailure};
 use crate::sockets::counters::DisconnectReason;
+use crate::sockets::extended::SessionClosing;
 use crate::sockets::socket::LocalSocket;
 
 /// The status of a socket according to the state machine.
@@ -59,6 +61,9 @@ impl Dispatcher {
         }
         for (socket, was_current, status) in others {
             if was_current {
+                if matches!(status, SocketStatus::Replaced) {
+                    socket.push_extended(Push::SessionClosing, &SessionClosing::REPLACED);
+                }
                 self.detach_from_seat(&socket.session, &socket.id);
                 self.sessions.closed(&socket.session, &socket.id);
             }

@@ -6,11 +6,13 @@
 
 use std::sync::Arc;
 
+use serverv2_base::events::Push;
 use serverv2_battle::host::{CommittedEnd, SeatSocket};
-use serverv2_machine::{BattleSetup, Digest, Input, Machine, PlayerId, RoomId, Seat, SessionKey};
+use serverv2_machine::{BattleSetup, Digest, Input, Machine, RoomId, Seat, SessionKey, SetupSeat};
 
 use super::{Dispatcher, NO_SOCKETS, SeatSockets, single_seat};
 use crate::socketio::spectators::Subscribe;
+use crate::sockets::extended::{BattleDetails, SessionOpened};
 use crate::sockets::socket::{LocalSocket, Spectating};
 
 /// What a socket has received of its session's battle so far.
@@ -26,8 +28,7 @@ pub(super) enum Attachment {
 pub(super) struct SeatInfo {
     room: RoomId,
     seat: Seat,
-    opponent: PlayerId,
-    opponent_name: Arc<str>,
+    setup: Arc<BattleSetup>,
     /// `Some` if the battle has ended, with its digest unless it was aborted.
     ended: Option<Option<Digest>>,
     /// Whether the player was matched and has not sent `ready`, and so may not know about this room.
@@ -52,6 +53,9 @@ impl Dispatcher {
         info: Option<SeatInfo>,
         attachment: Attachment,
     ) {
+        if local.is_extended && attachment == Attachment::Returned {
+            self.notify_session(local);
+        }
         self.update_spectator(&local.session);
         self.notify_ticket_expired(local);
         match info {
@@ -61,14 +65,29 @@ impl Dispatcher {
         }
     }
 
+    fn notify_session(&self, local: &LocalSocket) {
+        self.cluster.read(|machine, _| {
+            let ticket = machine.ticket(&local.session);
+            let opened = SessionOpened {
+                session_id: local.session.session.as_str(),
+                is_queued: ticket.is_some(),
+                rule_set_id: ticket.and_then(|it| it.queue).map(|(it, _)| it.rule_set.as_str()),
+            };
+            local.push(Push::SessionOpened, &opened);
+        });
+    }
+
     /// Sends a socket the current state of its battle and then all messages, or the end of a battle that is over.
     fn attach_to_seat(&self, local: &Arc<LocalSocket>, info: &SeatInfo, attachment: Attachment) {
-        let SeatInfo { room, seat, opponent, ended, .. } = *info;
+        let SeatInfo { room, seat, ended, .. } = *info;
+        let SetupSeat { player: opponent, ref name, .. } =
+            info.setup.players[seat.opponent().index()];
         let (session, returned) = (&local.session, attachment == Attachment::Returned);
         let is_new = self.sessions.seated(local, room, seat);
         if returned && !is_new && ended.is_none() {
             return;
         }
+        local.push_extended(Push::BattleDetails, &BattleDetails::new(room, &info.setup));
         // A socket that returns may have missed `matchSuccess`, if its node died before sending it.
         let needs_match_success = info.is_unconfirmed
             && match attachment {
@@ -76,7 +95,7 @@ impl Dispatcher {
                 Attachment::Stayed => !self.sessions.is_match_notified(session, room),
             };
         if needs_match_success {
-            self.send_match_success(session, room, seat, opponent, &info.opponent_name);
+            self.send_match_success(session, room, seat, opponent, name);
         }
         // After the end, only a socket that has missed the whole battle in a gap is attached.
         let should_attach = ended.is_none() || (is_new && !returned);
@@ -106,6 +125,7 @@ impl Dispatcher {
             let local = self.sessions.current(&session)?;
             self.sessions.seated(&local, room, seat);
             local.record_match();
+            local.push_extended(Push::BattleDetails, &BattleDetails::new(room, setup));
             Some(SeatSocket { subscriber: local, returned: false })
         })
     }
@@ -125,15 +145,13 @@ impl Dispatcher {
 pub(super) fn seat_info(machine: &Machine, session: &SessionKey) -> Option<SeatInfo> {
     let (id, seat) = machine.seat_of(session)?;
     let room = machine.room(id)?;
-    let opponent = &room.setup.players[seat.opponent().index()];
     let lost_until = room.seat(seat.opponent()).lost_until;
     let opponent_session = machine.session(room.seat(seat.opponent()).session);
     let was_ready = room.inputs.iter().any(|input| input.input == Input::Ready(seat));
     Some(SeatInfo {
         room: id,
         seat,
-        opponent: opponent.player,
-        opponent_name: opponent.name.clone(),
+        setup: room.setup.clone(),
         ended: room.end.map(|end| end.result.map(|(_, digest)| digest)),
         is_unconfirmed: !was_ready && !room.is_private(),
         grace_left_ms: lost_until.map(|until| until.ms_since(machine.last_at())),

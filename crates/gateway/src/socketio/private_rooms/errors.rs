@@ -62,6 +62,7 @@ fn not_host(event: Event) -> AckError {
         Event::KickPlayerFromPrivateRoom => "只有房主可以踢出玩家",
         Event::TransferPrivateRoomHost => "只有房主可以转移房主权限",
         Event::UpdatePrivateRoomRuleSet => "只有房主可以更改规则集",
+        Event::AddPrivateRoomBot => "只有房主可以添加机器人",
         _ => "只有房主可以更改房间配置",
     };
     AckError::new("NOT_HOST", details)
@@ -115,6 +116,11 @@ pub(super) fn no_target(is_known: bool) -> AckError {
         true => AckError::new("SIGNAL_TARGET_NOT_FOUND", "目标会话不在房间中"),
         false => AckError::new("PLAYER_NOT_FOUND", "目标用户不在房间中"),
     }
+}
+
+/// The error for when bots are disabled or all of them are busy.
+pub(super) fn no_bot() -> AckError {
+    AckError::new("BOT_UNAVAILABLE", "现在没有可用的机器人")
 }
 
 /// The error for when there are no active rules.

@@ -1,0 +1,110 @@
+//! Sends bots to this node's players who wait alone in a queue. A queue has at most one bot.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use serde_json::json;
+use serverv2_base::system::random;
+use serverv2_battle::team::admission::{self, SubmittedTeam, TeamPurpose};
+use serverv2_battle::team::is_pet_list;
+use serverv2_machine::{
+    Machine, Records, RuleSetChoice, RuleSetId, SessionKey, TicketView, WaitReason,
+};
+use tokio::task::JoinSet;
+use tokio::time::{Instant, sleep};
+
+use super::{Bot, propose, socket_id};
+use crate::socketio::Gateway;
+
+/// Interval between searches for a waiting player.
+const SEARCH_INTERVAL: Duration = Duration::from_millis(400);
+/// Delay after a bot has failed to queue.
+const RETRY_DELAY: Duration = Duration::from_secs(5);
+
+/// The bots that this node has sent.
+#[derive(Default)]
+pub(super) struct QueueBots {
+    tasks: JoinSet<()>,
+    /// Shared with the task whose bot has no ticket yet.
+    joining: Arc<()>,
+    searched_at: Option<Instant>,
+}
+
+/// What a bot copies from a waiting player, so that it passes the same checks.
+struct Example {
+    choice: RuleSetChoice,
+    team: Arc<str>,
+}
+
+impl QueueBots {
+    pub(super) fn send_to_waiting_player(&mut self, gateway: &Arc<Gateway>) {
+        while self.tasks.try_join_next().is_some() {}
+        if self.tasks.len() >= gateway.settings.queue_bots
+            || Arc::strong_count(&self.joining) > 1
+            || self.searched_at.is_some_and(|at| at.elapsed() < SEARCH_INTERVAL)
+        {
+            return;
+        }
+        self.searched_at = Some(Instant::now());
+        let found = gateway.cluster.read(|machine, records| lone_player(gateway, machine, records));
+        let Some(example) = found.value else { return };
+        let (gateway, joining) = (gateway.clone(), self.joining.clone());
+        self.tasks.spawn(async move {
+            let bot = queue_bot(&gateway, example).await;
+            drop((gateway, joining));
+            match bot {
+                Some(bot) => bot.run().await,
+                None => sleep(RETRY_DELAY).await,
+            }
+        });
+    }
+}
+
+fn queue_of<'a>(ticket: &TicketView<'a>) -> Option<&'a RuleSetId> {
+    ticket.queue.map(|(queue, _)| &queue.rule_set)
+}
+
+fn is_waiting_player(machine: &Machine, ticket: &TicketView<'_>) -> bool {
+    !ticket.session.player.is_bot()
+        && !ticket.suspended
+        && machine.live_seat_of(ticket.session).is_none()
+}
+
+/// Returns whether a bot is in a queue in which a player waits. With rating-based pairing, it may take time until their
+/// windows overlap.
+pub(super) fn is_needed(machine: &Machine, bot: &SessionKey) -> bool {
+    machine.ticket(bot).is_some_and(|own| {
+        machine.queue().any(|it| queue_of(&it) == queue_of(&own) && is_waiting_player(machine, &it))
+    })
+}
+
+/// Finds the player on this node who has waited longest, and long enough, without an eligible opponent or a bot.
+fn lone_player(gateway: &Gateway, machine: &Machine, records: &dyn Records) -> Option<Example> {
+    let bots = machine.bot_sessions();
+    let served: Vec<_> = bots.iter().filter_map(|bot| machine.ticket(bot)).collect();
+    let (me, now) = (gateway.cluster.node(), random::wall_ms());
+    let ticket = machine.queue().find(|ticket| {
+        let reason = || machine.wait_status(records, ticket.session).map(|wait| wait.reason);
+        Duration::from_millis(now.saturating_sub(ticket.wall.0)) >= gateway.settings.bots_after
+            && is_waiting_player(machine, ticket)
+            && machine.session(ticket.session).is_some_and(|held| held.node == me)
+            && served.iter().all(|bot| queue_of(bot) != queue_of(ticket))
+            && matches!(reason(), None | Some(WaitReason::Alone | WaitReason::NoEligibleOpponent))
+    })?;
+    Some(Example { choice: machine.rule_set_choice(ticket.session), team: ticket.team.clone() })
+}
+
+async fn queue_bot(gateway: &Arc<Gateway>, Example { choice, team }: Example) -> Option<Bot> {
+    let (active, bot) = (gateway.active_pack().await?, gateway.hire_bot().await?);
+    let mut team = admission::stored_team(&team);
+    if is_pet_list(&team) {
+        let ids = team.as_array_mut().into_iter().flatten().filter_map(|pet| pet.get_mut("id"));
+        ids.for_each(|id| *id = json!(random::nano_id()));
+    }
+    let name = gateway.cluster.read(|it, records| it.display_name(records, &bot.session)).value;
+    let candidate = SubmittedTeam::named(bot.session.player, &name, team);
+    let admitted = active.admit(candidate, &choice, TeamPurpose::Battle).await.ok()?;
+    let sender = (bot.session.clone(), socket_id());
+    let join = gateway.join_command(sender, admitted, active.pack, choice).await;
+    propose(&gateway.cluster, join).await.map(|()| bot)
+}

@@ -1,0 +1,82 @@
+//! `addPrivateRoomBot`: seats one of the server's bots in a private room, ready for one battle.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use serverv2_battle::team::admission::TeamPurpose;
+use serverv2_machine::{
+    ChangePrivateRoom, JoinPrivateRoom, PrivateRoom, PrivateRoomChange, PrivateRoomRejection,
+    SessionKey,
+};
+use serverv2_raft::ProposeError;
+use tokio::time::{Instant, sleep};
+
+use super::errors::{self, from_rejection};
+use crate::socketio::{EventRequest, Gateway};
+use crate::sockets::wire::{AckError, Status, unavailable_error};
+
+/// Interval between checks whether the bot of the last battle has left.
+const POLL_INTERVAL: Duration = Duration::from_millis(20);
+
+impl Gateway {
+    pub(in crate::socketio) async fn add_private_room_bot(self: &Arc<Self>, req: EventRequest) {
+        match self.seat_bot(&req).await {
+            Ok(()) => req.responder.success(Status::new("JOINED")),
+            Err(error) => req.responder.reject(error),
+        }
+    }
+
+    async fn seat_bot(self: &Arc<Self>, req: &EventRequest) -> Result<(), AckError> {
+        let (event, host) = (req.responder.event(), &req.socket.session);
+        let private_room = loop {
+            let private_room = self.current_room_of(event, host)?;
+            if private_room.host != host.player {
+                return Err(from_rejection(event, &PrivateRoomRejection::NotHost.into()));
+            }
+            match private_room.players.iter().find(|member| member.session.player.is_bot()) {
+                // This is a retry.
+                Some(bot) if bot.is_ready && bot.is_connected() => return Ok(()),
+                Some(_) if private_room.is_waiting() && Instant::now() < req.deadline => {
+                    sleep(POLL_INTERVAL).await;
+                }
+                _ => break private_room,
+            }
+        };
+        if !self.settings.has_room_bots || private_room.config.is_among_peers {
+            return Err(errors::no_bot());
+        }
+        let bot = self.hire_bot().await.ok_or_else(errors::no_bot)?;
+        let seated = self.prepare_bot(req, &private_room, &bot.session).await;
+        // A bot that is not ready leaves by itself.
+        tokio::spawn(bot.run());
+        seated
+    }
+
+    async fn prepare_bot(
+        &self,
+        req: &EventRequest,
+        private_room: &PrivateRoom,
+        bot: &SessionKey,
+    ) -> Result<(), AckError> {
+        let (event, config) = (req.responder.event(), &private_room.config);
+        let failed = |error| match error {
+            ProposeError::Rejected(rejection) => from_rejection(event, &rejection),
+            _ => unavailable_error(event),
+        };
+        let join = JoinPrivateRoom {
+            session: bot.clone(),
+            code: private_room.code.clone(),
+            password: config.password.map(|password| password.hash),
+            packs: config.pack_lock.clone(),
+            assets: config.asset_lock.clone(),
+            watches: false,
+        };
+        self.commit_and_deliver(join.into()).await.map_err(failed)?;
+        let (joined, team) = (self.current_room_of(event, bot)?, &req.payload()["team"]);
+        let team = self.private_room_team(&joined, bot, team, TeamPurpose::Battle).await?;
+        let rule_set = joined.config.rule_set.clone();
+        let change = PrivateRoomChange::GetReady { team: Some(team), rule_set };
+        let ready = ChangePrivateRoom { session: bot.clone(), change };
+        self.commit_and_deliver(ready.into()).await.map_err(failed)
+    }
+}

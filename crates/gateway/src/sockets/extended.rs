@@ -1,0 +1,81 @@
+//! The wire types of the extended protocol (docs/protocol §3.12), which a client asks for in its handshake.
+
+use serde::Serialize;
+use serverv2_base::text::time::iso_timestamp;
+use serverv2_battle::schema::NanoIdText;
+use serverv2_machine::{Ban, BattleSetup, RoomId};
+use utoipa::ToSchema;
+
+use super::wire::Opponent;
+
+/// The session in which a socket acts.
+#[derive(Debug, Serialize, ToSchema)]
+#[serde(rename_all = "camelCase")]
+pub(crate) struct SessionOpened<'a> {
+    /// The id to reconnect with. After a takeover, it differs from the one in the handshake.
+    pub(crate) session_id: &'a str,
+    /// Whether the session is in the queue.
+    pub(crate) is_queued: bool,
+    /// The rule set of that queue.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub(crate) rule_set_id: Option<&'a str>,
+}
+
+/// The reason why a socket loses its session.
+#[derive(Clone, Debug, Serialize, ToSchema)]
+pub struct SessionClosing {
+    #[schema(inline)]
+    reason: ClosingReason,
+    /// The operator's text for the player.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    message: Option<String>,
+    /// The end of a ban, as an ISO 8601 time. Absent if it lasts until it is lifted.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    until: Option<String>,
+}
+
+#[derive(Clone, Copy, Debug, Serialize, ToSchema)]
+#[serde(rename_all = "lowercase")]
+enum ClosingReason {
+    Replaced,
+    Kicked,
+    Banned,
+}
+
+impl SessionClosing {
+    /// A newer socket has taken over the session.
+    pub(crate) const REPLACED: Self =
+        Self { reason: ClosingReason::Replaced, message: None, until: None };
+
+    /// An operator disconnects the player. `message` may be empty.
+    pub fn kicked(message: &str) -> Self {
+        let message = (!message.is_empty()).then(|| message.to_owned());
+        Self { reason: ClosingReason::Kicked, message, until: None }
+    }
+
+    pub(crate) fn banned(ban: &Ban) -> Self {
+        let until = ban.until.map(iso_timestamp);
+        Self { reason: ClosingReason::Banned, until, ..Self::kicked(&ban.reason) }
+    }
+}
+
+/// The battle that a client plays or watches.
+#[derive(Debug, Serialize, ToSchema)]
+#[serde(rename_all = "camelCase")]
+pub(crate) struct BattleDetails<'a> {
+    #[schema(value_type = NanoIdText)]
+    room_id: RoomId,
+    /// In the order of their seats.
+    #[schema(value_type = Vec<Opponent>, min_items = 2, max_items = 2)]
+    players: [Opponent<'a>; 2],
+}
+
+impl<'a> BattleDetails<'a> {
+    pub(crate) fn new(room_id: RoomId, setup: &'a BattleSetup) -> Self {
+        let players = setup.players.each_ref().map(|it| Opponent { id: it.player, name: &it.name });
+        Self { room_id, players }
+    }
+}

@@ -1,0 +1,89 @@
+// The npm client's status, and a player with several clients.
+
+import assert from 'node:assert/strict'
+import { after, afterEach, before, test } from 'node:test'
+import { fileURLToPath } from 'node:url'
+
+import { ratings } from '../../web/client/client.js'
+import { Client, closeClients } from './npm-client.mjs'
+import { PATIENT, startServer } from './server.mjs'
+import { until } from './wait.mjs'
+
+let server
+before(async () => (server = await startServer({ ...PATIENT, BOTS: '1', BOTS_AFTER: '3600', PACKS_DIR: fileURLToPath(new URL('../../examples/words', import.meta.url)) })))
+afterEach(closeClients)
+after(() => server?.stop())
+
+/** Waits until a condition holds. Its source is its name. @param {() => unknown} condition */
+const holds = condition => until(String(condition), condition)
+const another = ({ playerId, token }, options) => Client.create(server.url, { playerId, token, ...options })
+
+async function inBattle() {
+  const players = [await Client.create(server.url), await Client.create(server.url)]
+  for (const player of players) await player.join()
+  await holds(() => players.every(({ status }) => status.choices.length > 0))
+  return players
+}
+
+test('a new client takes over the search and the battle, and the old one can take them back', async () => {
+  const [phone, bob] = [await Client.create(server.url), await Client.create(server.url)]
+  await phone.join()
+  const laptop = await another(phone)
+  assert.ok(laptop.status.queue)
+  await holds(() => phone.status.connection === 'closed')
+  assert.deepEqual(phone.status.closed, { code: 'REPLACED', reason: 'replaced' })
+  await bob.join()
+  await holds(() => laptop.status.choices.length > 0)
+  for (const options of [{ takeOver: false }, { sessionId: 'other' }]) assert.equal((await another(phone, options)).status.battle, undefined)
+
+  await phone.connect()
+  await holds(() => phone.status.choices.length > 0 && laptop.status.connection === 'closed')
+  const { battle, seat, players, view, clocks, queue } = phone.status
+  assert.deepEqual([battle, seat, players.map(({ id }) => id), queue], [bob.status.battle, 0, [phone.playerId, bob.playerId], undefined])
+  assert.deepEqual([view, clocks.map(({ running }) => running)], [laptop.status.view, [true, true]])
+})
+
+test('a choice answers only its own prompt, and the end has the new rating', async () => {
+  const [ann, bob] = await inBattle()
+  const { prompt } = ann.status
+  const { prompt: numbered } = await ann.network.socket.emitWithAck('getAvailableSelection')
+  await bob.choose(3)
+  await holds(() => !ann.status.clocks[1].running)
+  assert.equal(await ann.choose(7, prompt), true)
+  await holds(() => ann.status.choices.length > 0)
+  assert.equal(await ann.choose('rate', prompt), false)
+  const late = await ann.network.socket.emitWithAck('submitPlayerSelection', 'rate', { prompt: numbered })
+  assert.equal(late.details, 'INVALID_SELECTION')
+
+  const rated = new Promise(resolve => ann.on('end', () => resolve(ratings(server.url, ann.playerId))))
+  await bob.surrender()
+  assert.equal((await rated)[0].wins, 1)
+  assert.deepEqual([ann.status.result, ann.status.choices], [{ winner: ann.playerId, reason: 'surrender' }, []])
+})
+
+test('the status has the reasons for a kick and a ban', async () => {
+  const ann = await Client.create(server.url)
+  const operate = (...args) => server.node.cli(...args, ann.playerId, '--reason', 'rude “words”')
+  await operate('player', 'kick')
+  await holds(() => ann.status.closed)
+  assert.deepEqual(ann.status.closed, { code: 'DISCONNECTED', reason: 'kicked', message: 'rude “words”' })
+  await ann.connect()
+  await operate('ban', 'player', '--for', '1h')
+  await holds(() => ann.status.closed?.until)
+  await assert.rejects(ann.connect(), { code: 'BANNED', details: 'rude “words”' })
+})
+
+test('a bot joins a private room for one battle, and a new client leaves that room for the queue', async () => {
+  const ann = await Client.create(server.url)
+  await ann.createRoom()
+  await ann.addBot()
+  await ann.startBattle()
+  await holds(() => ann.status.choices.length > 0 && ann.status.clocks[1]?.running === false)
+  await ann.surrender()
+  await holds(() => ann.room.players.length === 1)
+  ann.close()
+  const next = await another(ann)
+  assert.equal(next.room.id, ann.room.id)
+  await next.join()
+  assert.equal(next.room, undefined)
+})

@@ -1,0 +1,66 @@
+// biome-ignore-all lint: made by tsc of guests.js
+import type { LanguageOption } from './rest.js';
+export type Tokens = {
+    token: string;
+    refreshToken?: string;
+};
+export declare const STORE_TOKENS = "Store `token` and `refreshToken` with the player ID, and pass them to BattleClient.";
+/** Keeps the tokens of one client up to date. */
+export declare class Login {
+    #private;
+    /**
+     * @param {{ playerId: string } & Partial<Tokens>} player Its tokens are replaced in place.
+     * @param {{ protect: boolean, language: string, isHeard: (event: string) => boolean, emit: (event: string, argument: unknown) => void }} options
+     */
+    constructor(player: {
+        playerId: string;
+    } & Partial<Tokens>, options: {
+        protect: boolean;
+        language: string;
+        isHeard: (event: string) => boolean;
+        emit: (event: string, argument: unknown) => void;
+    });
+    /** Notes that the server has accepted the access token. */
+    accepted(): void;
+    /** Notes that the server has rejected the access token. Returns whether the refresh token may help. */
+    rejected(): boolean;
+    /** Brings the tokens up to date before a handshake. If that fails, the handshake reports the cause. @param {string} url */
+    update(url: string): Promise<void>;
+}
+/**
+ * Creates a guest player. Without a name, the server generates one. The guest cannot be used without its token, so
+ * store the whole result.
+ * @param {string} url
+ * @param {string} [name] 1 to 30 characters.
+ * @param {LanguageOption & { protect?: boolean }} [options] With `protect: false`, anyone who knows the guest's ID can
+ *   act as the guest.
+ * @returns {Promise<{ playerId: string, name: string, token?: string, refreshToken?: string }>} The tokens are absent if
+ *   the server issued none.
+ */
+export declare function createGuest(url: string, name?: string, options?: LanguageOption & {
+    protect?: boolean;
+}): Promise<{
+    playerId: string;
+    name: string;
+    token?: string;
+    refreshToken?: string;
+}>;
+/**
+ * Protects a guest that has no token: from now on, its ID alone is not enough. Store the result.
+ * @param {string} url
+ * @param {string} playerId
+ * @param {LanguageOption} [options]
+ * @returns {Promise<Tokens>}
+ */
+export declare function claimGuest(url: string, playerId: string, options?: LanguageOption): Promise<Tokens>;
+/**
+ * Renames a player.
+ * @param {string} url
+ * @param {{ playerId: string, name: string, token?: string }} player
+ * @param {LanguageOption} [options]
+ */
+export declare function rename(url: string, { playerId, name, token }: {
+    playerId: string;
+    name: string;
+    token?: string;
+}, options?: LanguageOption): Promise<void>;

@@ -1,0 +1,29 @@
+// biome-ignore-all lint: made by tsc of util.js
+export type Deferred<Value> = {
+    promise: Promise<Value>;
+    resolve: (value: Value) => void;
+    reject: (error: Error) => void;
+    done: boolean;
+};
+/**
+ * @template Value
+ * @typedef {object} Deferred
+ * @property {Promise<Value>} promise
+ * @property {(value: Value) => void} resolve
+ * @property {(error: Error) => void} reject
+ * @property {boolean} done
+ */
+/**
+ * Returns a promise together with its `resolve` and `reject`.
+ * @template Value
+ * @returns {Deferred<Value>}
+ */
+export declare function deferred<Value>(): Deferred<Value>;
+/** Discards an error that is reported elsewhere. */
+export declare const ignore: () => void;
+/** @param {any} value */
+export declare const isObject: (value: any) => boolean;
+/** @param {number} ms */
+export declare const pause: (ms: number) => Promise<any>;
+/** Returns a random ID in the server's format. It comes from Web Crypto where that exists, which excludes Node 18. */
+export declare function randomId(): string;

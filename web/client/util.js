@@ -1,0 +1,41 @@
+// Small helpers of this package.
+
+/**
+ * @template Value
+ * @typedef {object} Deferred
+ * @property {Promise<Value>} promise
+ * @property {(value: Value) => void} resolve
+ * @property {(error: Error) => void} reject
+ * @property {boolean} done
+ */
+
+/**
+ * Returns a promise together with its `resolve` and `reject`.
+ * @template Value
+ * @returns {Deferred<Value>}
+ */
+export function deferred() {
+  const made = /** @type {Deferred<Value>} */ ({ done: false })
+  made.promise = new Promise((resolve, reject) => {
+    made.resolve = value => ((made.done = true), resolve(value))
+    made.reject = error => ((made.done = true), reject(error))
+  })
+  made.promise.catch(ignore)
+  return made
+}
+
+/** Discards an error that is reported elsewhere. */
+export const ignore = () => {}
+
+/** @param {any} value */
+export const isObject = value => Object(value) === value && !Array.isArray(value)
+
+/** @param {number} ms */
+export const pause = ms => new Promise(resolve => setTimeout(resolve, ms))
+
+/** Returns a random ID in the server's format. It comes from Web Crypto where that exists, which excludes Node 18. */
+export function randomId() {
+  const letters = 'ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789_-'
+  const bytes = globalThis.crypto?.getRandomValues(new Uint8Array(21)) ?? new Uint8Array(21).map(() => Math.random() * 256)
+  return Array.from(bytes, byte => letters[byte % letters.length]).join('')
+}
