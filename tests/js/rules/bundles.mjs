@@ -1,9 +1,11 @@
 // Makes packs of the examples that bring an engine.
 import { execFile } from 'node:child_process';
-import { copyFile, mkdir } from 'node:fs/promises';
+import { copyFile, cp, mkdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
+
+import { temporary } from '../programs.mjs';
 
 const run = promisify(execFile);
 const examples = fileURLToPath(new URL('../../../examples/', import.meta.url));
@@ -18,4 +20,11 @@ export async function bundle(example, folder) {
     env: { ...process.env, NODE_PATH: packages },
   });
   return rules;
+}
+
+/** Builds `examples/chess` with its look and rule sets, and returns the pack's directory. */
+export async function chessPack(folder = join(temporary(), 'chess')) {
+  await bundle('chess', folder);
+  for (const name of ['look.js', 'rulesets']) await cp(join(examples, 'chess', name), join(folder, name), { recursive: true });
+  return folder;
 }
