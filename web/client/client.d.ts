@@ -1,11 +1,11 @@
 // biome-ignore-all lint: made by tsc of client.js
 /** @import { io as Io, Socket } from 'socket.io-client' */
-/** @import { BuiltIn, ChoiceOf, ClientEventsOf, Form, Joining, MessageOf, OfferOf, Seating, ServerEventsOf, ViewOf } from './game.js' */
+/** @import { BuiltIn, ChoiceOf, ClientEventsOf, Form, Joining, MessageOf, OfferOf, OptionalChoiceOf, Seating, ServerEventsOf, ViewOf } from './game.js' */
 /** @import { ClockSnapshot, PrivateRoom, PrivateRoomNews, SessionClosing, StateDelta, TimerState } from './protocol.js' */
 /** @import { Closed, Status } from './status.js' */
 /** @import { Deferred } from './util.js' */
 import type { io as Io } from 'socket.io-client';
-import type { BuiltIn, ChoiceOf, ClientEventsOf, Form, Joining, MessageOf, OfferOf, Seating, ServerEventsOf, ViewOf } from './game.js';
+import type { BuiltIn, ChoiceOf, ClientEventsOf, Form, Joining, MessageOf, OfferOf, OptionalChoiceOf, Seating, ServerEventsOf, ViewOf } from './game.js';
 import type { PrivateRoom, StateDelta } from './protocol.js';
 import type { Status } from './status.js';
 import { BattleError } from './error.js';
@@ -255,6 +255,12 @@ export declare class BattleClient<Rules = BuiltIn, Messages = Record<string, any
      * @param {number} [prompt] The `status.prompt` that the player saw. If that is over, the choice is not sent.
      */
     choose(choice: ChoiceOf<Rules>, prompt?: number): Promise<boolean>;
+    /**
+     * Submits one of `status.optional`, or a value for a form among them. The player's move stays open. Resolves to false
+     * if the battle is over, and rejects with the code `CHOICE_REFUSED` if the choice is invalid, too fast or out of date.
+     * @param {OptionalChoiceOf<Rules>} choice
+     */
+    chooseOptional(choice: OptionalChoiceOf<Rules>): Promise<boolean>;
     /** Surrenders the battle. A battle that is still waiting for the opponent to be ready ends without a winner. */
     surrender(): Promise<void>;
     /**

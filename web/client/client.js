@@ -1,5 +1,5 @@
 /** @import { io as Io, Socket } from 'socket.io-client' */
-/** @import { BuiltIn, ChoiceOf, ClientEventsOf, Form, Joining, MessageOf, OfferOf, Seating, ServerEventsOf, ViewOf } from './game.js' */
+/** @import { BuiltIn, ChoiceOf, ClientEventsOf, Form, Joining, MessageOf, OfferOf, OptionalChoiceOf, Seating, ServerEventsOf, ViewOf } from './game.js' */
 /** @import { ClockSnapshot, PrivateRoom, PrivateRoomNews, SessionClosing, StateDelta, TimerState } from './protocol.js' */
 /** @import { Closed, Status } from './status.js' */
 /** @import { Deferred } from './util.js' */
@@ -213,6 +213,8 @@ export class BattleClient {
   #offered
   /** The choices emitted for that decision. @type {Offer | undefined} */
   #offer
+  /** The optional choices: undefined until they are fetched, and null if the rules never offer any. @type {unknown[] | null | undefined} */
+  #optional
   /** Number of prompts so far. */
   #prompts = 0
   /** Resolves when the last choice has been acknowledged. @type {Promise<unknown> | undefined} */
@@ -395,6 +397,21 @@ export class BattleClient {
     } finally {
       if (offer) offer.isSending = false
       this.#publish()
+    }
+  }
+
+  /**
+   * Submits one of `status.optional`, or a value for a form among them. The player's move stays open. Resolves to false
+   * if the battle is over, and rejects with the code `CHOICE_REFUSED` if the choice is invalid, too fast or out of date.
+   * @param {OptionalChoiceOf<Rules>} choice
+   */
+  async chooseOptional(choice) {
+    const id = this.battle?.id
+    try {
+      return (await this.#ask('submitPlayerSelection', { $optional: choice }, () => this.#fighting && this.battle?.id === id)) !== undefined
+    } catch (error) {
+      if (isNotLegal(error) || (!this.#socket && !this.#timer)) return false
+      throw error
     }
   }
 
@@ -829,7 +846,9 @@ export class BattleClient {
     const isSame = known?.role === role && (!id || !known.id || id === known.id)
     if (isSame && (known.id || !id)) return
     this.battle = { id, role }
-    if (!isSame) this.#emit('battle', this.battle)
+    if (isSame) return
+    this.#optional = undefined
+    this.#emit('battle', this.battle)
   }
 
   /**
@@ -995,7 +1014,7 @@ export class BattleClient {
     this.#sequence = sequenceId
     if (type === 'BATTLE_END') {
       this.#decision += 1
-      this.#offer = undefined
+      this.#offer = this.#optional = undefined
       this.#ending = { end: data, timer: setTimeout(() => this.#end(data), COMMIT_MS) }
     }
     this.#apply(message)
@@ -1006,7 +1025,7 @@ export class BattleClient {
     this.#decision += 1
     if (!isAsked && type === 'TURN_ACTION') this.#offer = undefined
     if (this.#leaving) this.#giveUp().catch(ignore)
-    else if (isAsked || this.#offer) this.#prompt().catch(ignore)
+    else if (isAsked || this.#offer || this.#optional !== null) this.#prompt().catch(ignore)
   }
 
   /** Updates `state` with a message, and emits it. @param {Message} message */
@@ -1030,7 +1049,7 @@ export class BattleClient {
     this.battle = this.#reading = this.#reconnectedTo = this.#ending = undefined
     this.#fighting = this.#matched = false
     this.#decision += 1
-    this.#offer = this.#offered = undefined
+    this.#offer = this.#offered = this.#optional = undefined
     /** @type {any} */
     const state = this.state
     // Views of the built-in game say it, and this end may have come without a last one.
@@ -1059,12 +1078,13 @@ export class BattleClient {
     const before = this.#offer
     const isSamePrompt = serverPrompt === undefined ? await this.#isOpen(choices) : serverPrompt === before?.serverPrompt
     if (!wanted()) return
+    if (JSON.stringify(answer?.optional) !== JSON.stringify(this.#optional) || !this.#optional) this.#optional = answer?.optional ?? null
     if (choices.length === 0) {
       this.#offer = undefined
       return this.#publish()
     }
     this.#offered = decision
-    if (isSamePrompt && before && !before.isAnswered && String(before.choices) === String(choices)) return
+    if (isSamePrompt && before && !before.isAnswered && String(before.choices) === String(choices)) return this.#publish()
     if (!isSamePrompt) this.#prompts += 1
     this.#offer = { entries, choices, at: performance.now(), prompt: this.#prompts, serverPrompt: serverPrompt ?? undefined }
     for (const choice of choices) this.#known.add(choice)
@@ -1129,7 +1149,7 @@ export class BattleClient {
     const waiting = this.#hasConnected && this.status.connection !== 'connecting' ? 'lost' : 'connecting'
     const connection = !this.#socket && !this.#timer ? 'closed' : this.#online.done ? 'online' : waiting
     const { room, battle } = this
-    this.#store.publish({ connection, closed: this.#closed, queue: this.#queue, room, battle, choices: offer?.entries, prompt: offer?.prompt, isSending: Boolean(offer?.isSending) })
+    this.#store.publish({ connection, closed: this.#closed, queue: this.#queue, room, battle, choices: offer?.entries, optional: this.#optional ?? undefined, prompt: offer?.prompt, isSending: Boolean(offer?.isSending) })
   }
 }
 

@@ -63,6 +63,25 @@ export type ChoiceOf<Rules> = Rules extends BuiltIn
     ? EntryOf<Rules>
     : Listed<EntryOf<Rules>> | Accepted<Rules>
 
+/** An entry of the list that the rules' `optional` returns. */
+type OptionalEntryOf<Rules> = Rules extends { optional?(state: never, seat: never): infer Entries }
+  ? unknown extends Entries
+    ? never
+    : Awaited<Entries> extends Iterable<infer Entry>
+      ? Entry
+      : never
+  : never
+
+/** An entry of `status.optional`: a listed choice, or a form. */
+export type OptionalOfferOf<Rules> = unknown extends Rules ? unknown : Listed<OptionalEntryOf<Rules>> | Forms<OptionalEntryOf<Rules>>
+
+/** A choice that a player may make but need not: a listed one, or a value for a form. */
+export type OptionalChoiceOf<Rules> = unknown extends Rules
+  ? unknown
+  : [Forms<OptionalEntryOf<Rules>>] extends [never]
+    ? OptionalEntryOf<Rules>
+    : Listed<OptionalEntryOf<Rules>> | Accepted<Rules>
+
 /** A player's view of a battle. */
 export type ViewOf<Rules> = Rules extends BuiltIn
   ? BattleView

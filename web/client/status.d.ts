@@ -1,6 +1,6 @@
 // biome-ignore-all lint: made by tsc of status.js
 import type { Battle, Clock, End } from './client.js';
-import type { BuiltIn, MessageOf, OfferOf, ViewOf } from './game.js';
+import type { BuiltIn, MessageOf, OfferOf, OptionalOfferOf, ViewOf } from './game.js';
 import type { PrivateRoom, SessionClosing, TimerConfig, TimerState } from './protocol.js';
 export type Player = {
     id: string;
@@ -48,6 +48,10 @@ export type Status<Rules = BuiltIn, Messages = Record<string, any>> = {
      */
     choices: OfferOf<Rules>[];
     /**
+     * What the player may pass to `chooseOptional`, in or out of turn.
+     */
+    optional: OptionalOfferOf<Rules>[];
+    /**
      * Identifies the question that `choices` answer. It stays if only the opponent has moved.
      */
     prompt?: number;
@@ -76,6 +80,7 @@ export type Status<Rules = BuiltIn, Messages = Record<string, any>> = {
 };
 export type Session = Pick<Status, 'connection' | 'closed' | 'queue' | 'room' | 'battle' | 'prompt' | 'isSending'> & {
     choices?: any[];
+    optional?: any[];
 };
 /** The status of a client that has not connected yet. @type {Status<any, any>} */
 export declare const INITIAL_STATUS: Status<any, any>;
@@ -90,7 +95,7 @@ export declare class StatusStore {
     /** Records an event of the server or the client. @param {string} name @param {any[]} args */
     hear(name: string, [argument, message]: any[]): void;
     /** Replaces the status, if anything has changed. @param {Session} session */
-    publish({ choices, ...session }: Session): void;
+    publish({ choices, optional, ...session }: Session): void;
 }
 /**
  * Returns both players' clocks as of now.

@@ -1,7 +1,7 @@
 // The client's status: one immutable object with all that a user interface shows.
 
 /** @import { Battle, Clock, End } from './client.js' */
-/** @import { BuiltIn, MessageOf, OfferOf, ViewOf } from './game.js' */
+/** @import { BuiltIn, MessageOf, OfferOf, OptionalOfferOf, ViewOf } from './game.js' */
 /** @import { ClockSnapshot, PrivateRoom, SessionClosing, TimerConfig, TimerState } from './protocol.js' */
 
 /**
@@ -27,6 +27,7 @@
  * @property {ViewOf<Rules>} [view]
  * @property {MessageOf<Rules, Messages>[]} messages The last 200 that this client has received.
  * @property {OfferOf<Rules>[]} choices Empty unless the player must choose.
+ * @property {OptionalOfferOf<Rules>[]} optional What the player may pass to `chooseOptional`, in or out of turn.
  * @property {number} [prompt] Identifies the question that `choices` answer. It stays if only the opponent has moved.
  * @property {boolean} isSending Whether a choice is waiting for the server's answer.
  * @property {Clock[]} clocks In the order of the seats, as of `clocksAt`. `clocksOf` counts them down.
@@ -35,7 +36,7 @@
  * @property {{ text: string }} [announcement] The operator's last announcement.
  */
 
-/** @typedef {Pick<Status, 'connection' | 'closed' | 'queue' | 'room' | 'battle' | 'prompt' | 'isSending'> & { choices?: any[] }} Session */
+/** @typedef {Pick<Status, 'connection' | 'closed' | 'queue' | 'room' | 'battle' | 'prompt' | 'isSending'> & { choices?: any[], optional?: any[] }} Session */
 
 const MESSAGES_MAX = 200
 /** @type {any[]} */
@@ -43,7 +44,7 @@ const NONE = []
 const NO_BATTLE = { battle: undefined, view: undefined, messages: NONE, result: undefined }
 
 /** The status of a client that has not connected yet. @type {Status<any, any>} */
-export const INITIAL_STATUS = { connection: 'closed', players: NONE, messages: NONE, choices: NONE, isSending: false, clocks: NONE, clocksAt: 0 }
+export const INITIAL_STATUS = { connection: 'closed', players: NONE, messages: NONE, choices: NONE, optional: NONE, isSending: false, clocks: NONE, clocksAt: 0 }
 
 /** Builds a client's status from its events, and tells the subscribers of each change. */
 export class StatusStore {
@@ -100,13 +101,13 @@ export class StatusStore {
   }
 
   /** Replaces the status, if anything has changed. @param {Session} session */
-  publish({ choices = NONE, ...session }) {
+  publish({ choices = NONE, optional = NONE, ...session }) {
     const heard = this.#heard
     const battle = session.battle ?? (heard.result && heard.battle)
     const shown = battle ? heard : { ...heard, view: undefined, messages: NONE, players: NONE, clocks: NONE }
     const place = battle?.role === 'player' ? heard.players.findIndex(({ id }) => id === this.#playerId) : -1
     /** @type {Status<any, any>} */
-    const status = { ...shown, ...session, battle, choices, seat: place === 0 || place === 1 ? place : undefined }
+    const status = { ...shown, ...session, battle, choices, optional, seat: place === 0 || place === 1 ? place : undefined }
     if (Object.entries(status).every(([key, value]) => Reflect.get(this.status, key) === value)) return
     this.status = status
     // A subscriber may cause the next change.

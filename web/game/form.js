@@ -35,12 +35,6 @@ const ENGLISH = { send: 'Send', add: 'Add', remove: 'Remove' }
 /** Text that may be longer gets several lines. */
 const LINE_MAX = 120
 
-/** Splits what the rules offer into listed choices and the schemas of forms. @param {Json[]} offered */
-export function split(offered) {
-  const isForm = (/** @type {Json} */ entry) => isObject(entry) && String(Object.keys(entry)) === '$form'
-  return { choices: offered.filter(entry => !isForm(entry)), forms: offered.filter(isForm).map(entry => /** @type {Schema} */ (/** @type {any} */ (entry).$form)) }
-}
-
 /** The items of a list that is entered by picking them in order. @param {Schema} schema */
 const picks = schema => (schema.uniqueItems ? schema.items?.enum : undefined)
 

@@ -11,12 +11,14 @@
  * @property {string[]} names
  * @property {Json[]} choices
  * @property {Schema[]} forms
+ * @property {Json[]} optional
+ * @property {Schema[]} optionalForms
  * @property {{type: string, data: Json}[]} messages
  * @property {{winner: number | null, reason: string} | null} end
  * @property {string} language
  * @property {number} turn Changes when what was typed is no longer needed.
  */
-/** What a look says about its game. @typedef {{title: string, about: string, cover: string, teams: string[], offersChoices: boolean}} About */
+/** What a look says about its game. @typedef {{title: string, about: string, cover: string, teams: string[], offersChoices: boolean, offersOptional: boolean}} About */
 
 const HEIGHT_MAX = 4_000
 const TEXT_MAX = 500
@@ -48,11 +50,12 @@ export class Look {
 
   /**
    * @param {HTMLElement} place
-   * @param {{code: string, teams: Json[], title: string}} look
+   * @param {{code: string, assetsOf?: string, teams: Json[], title: string}} look `assetsOf` is the digest of its pack, if that has assets.
    * @param {{choose: (choice: Json, turn: number) => void, changed: () => void}} listeners `changed` follows `about` and `error`.
    */
-  constructor(place, { code, teams, title }, { choose, changed }) {
+  constructor(place, { code, assetsOf, teams, title }, { choose, changed }) {
     this.code = code
+    this.assetsOf = assetsOf
     const frame = this.#frame
     const report = (/** @type {string} */ error) => {
       clearTimeout(this.#timer)
@@ -68,7 +71,7 @@ export class Look {
       else if (data?.type === 'open' && /^https?:\/\//i.test(data.link)) open(data.link, '_blank', 'noopener,noreferrer')
       else if (data?.type === 'error') report(text(data.error))
       else if (data?.type === 'about') {
-        this.about = { title: text(data.title, 60), about: text(data.about), cover: text(data.cover, code.length * 8), teams: teams.map((_, at) => text(data.teams?.[at], 120)), offersChoices: data.offersChoices !== false }
+        this.about = { title: text(data.title, 60), about: text(data.about), cover: text(data.cover, code.length * 8), teams: teams.map((_, at) => text(data.teams?.[at], 120)), offersChoices: data.offersChoices !== false, offersOptional: data.offersOptional === true }
         report('')
       }
     }
@@ -86,7 +89,9 @@ export class Look {
     }
     frame.addEventListener('load', start, { once: true })
     frame.setAttribute('sandbox', 'allow-scripts allow-forms')
-    Object.assign(frame, { className: 'look', title, referrerPolicy: 'no-referrer', src: new URL('../look/frame.html', import.meta.url).href })
+    // The look's relative URLs resolve against its frame.
+    const path = assetsOf ? `../packs/${assetsOf}/frame.html` : '../look/frame.html'
+    Object.assign(frame, { className: 'look', title, referrerPolicy: 'no-referrer', src: new URL(path, import.meta.url).href })
     place.append(frame)
   }
 

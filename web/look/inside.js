@@ -36,8 +36,8 @@ export async function start({ dom, theme, code, teams }, port, load) {
   const look = await load(code, 'look.js')
   if (typeof look.default !== 'function') throw new TypeError('a look must have a function as its default export')
   document.head.append(h('style', null, theme, BASE), h('style', null, look.css))
-  const { title, about, cover, offersChoices } = look
-  port.postMessage({ type: 'about', title, about, cover, offersChoices, teams: teams.map(team => team !== null && look.teamName?.(team)) })
+  const { title, about, cover, offersChoices, offersOptional } = look
+  port.postMessage({ type: 'about', title, about, cover, offersChoices, offersOptional, teams: teams.map(team => team !== null && look.teamName?.(team)) })
 
   const measure = () => port.postMessage({ type: 'height', height: Math.ceil(document.body.getBoundingClientRect().height) })
   new ResizeObserver(measure).observe(document.body)

@@ -16,6 +16,7 @@ import { at } from './dom.js'
  * @property {Json[]} teams
  * @property {Species[]} [species] Only for the built-in engine.
  * @property {string | null} [look]
+ * @property {boolean} [hasAssets]
  * @property {{id: string, name: string, isDefault: boolean, isBuiltIn: boolean}[]} ruleSets
  * @property {{id: string, players: Player[]}[]} battles
  */
@@ -44,10 +45,11 @@ export async function fetchGame(battle) {
 }
 
 /** Loads this game's look, unless it is loaded. @param {Game} game */
-export function wear({ look: code, teams, id }) {
-  if ((code ?? undefined) === look?.code) return
+export function wear({ look: code, hasAssets, digest, teams, id }) {
+  const assetsOf = code && hasAssets ? digest : undefined
+  if ((code ?? undefined) === look?.code && assetsOf === look?.assetsOf) return
   look?.remove()
-  look = code ? new Look(at('look'), { code, teams, title: id }, { choose: (choice, turn) => listeners.choose(choice, turn), changed: () => listeners.changed() }) : undefined
+  look = code ? new Look(at('look'), { code, assetsOf, teams, title: id }, { choose: (choice, turn) => listeners.choose(choice, turn), changed: () => listeners.changed() }) : undefined
 }
 
 /** Whether the game is shown in the arena of the built-in game. @param {Game} game */

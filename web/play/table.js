@@ -3,12 +3,14 @@
 /** @import { BattleClient } from '../web/client/client.js' */
 /** @import { Status } from '../web/client/status.js' */
 /** @import { Json } from '../web/game/json.js' */
+/** @import { Offers } from '../web/game/offers.js' */
 
 import { BattleError, clocksOf } from '../web/client/client.js'
 import { INITIAL_STATUS } from '../web/client/status.js'
 import { h, show } from '../web/dom.js'
-import { Forms, split } from '../web/game/form.js'
+import { Forms } from '../web/game/form.js'
 import { isObject, label, short } from '../web/game/json.js'
+import { isOptional, offersOf } from '../web/game/offers.js'
 import { tree, trees } from '../web/game/tree.js'
 import { at } from './dom.js'
 import { showEnd } from './end.js'
@@ -22,6 +24,7 @@ const CHOICES_MAX = 40
 const UNLISTED = ['BATTLE_START', 'TURN_ACTION', 'BATTLE_END']
 
 const forms = new Forms(rewrite)
+const optionalForms = new Forms(rewrite)
 /** @type {BattleClient<any>} */
 let client
 /** @type {Status<any>} */
@@ -40,11 +43,14 @@ const fresh = () => ({
 })
 let battle = fresh()
 
+const offered = () => offersOf(/** @type {Json[]} */ (status.choices), /** @type {Json[]} */ (status.optional))
+
 /** @param {BattleClient<any>} player */
 export function begin(player) {
   client = player
   battle = fresh()
-  listeners.choose = (choice, drawnTurn) => drawnTurn === turn && send(choice)
+  listeners.choose = (choice, drawnTurn) => drawnTurn === turn && (isOptional(offered(), choice) ? sendOptional : send)(choice)
+  optionalForms.clear()
   trees.redraw = rewrite
   trees.folds.clear()
   endPrompt()
@@ -69,7 +75,7 @@ export function update(next) {
   if (text !== JSON.stringify(battle.view)) Object.assign(battle, { before: battle.view ?? JSON.parse(text), view: text && JSON.parse(text) })
   rewrite()
   if (before.messages !== next.messages) at('log').scrollTop = at('log').scrollHeight
-  const field = /** @type {HTMLElement | null} */ (at('choices').querySelector('.form :is(input, select, textarea)'))
+  const field = /** @type {HTMLElement | null} */ (at('choices').querySelector(':scope > .form :is(input, select, textarea)'))
   if (before.prompt !== next.prompt && document.activeElement === document.body) field?.focus({ preventScroll: true })
 }
 
@@ -81,9 +87,31 @@ async function send(choice) {
   try {
     await client.choose(/** @type {any} */ (choice), prompt)
   } catch (error) {
-    if (client.status.prompt === prompt) battle.refusal = error instanceof BattleError && error.code === 'CHOICE_REFUSED' ? error.details : words().notAllowed
+    if (client.status.prompt === prompt) battle.refusal = refusalOf(error)
     rewrite()
   }
+}
+
+/** @param {Json} choice */
+async function sendOptional(choice) {
+  const own = battle
+  own.refusal = ''
+  try {
+    if (await client.chooseOptional(choice)) optionalForms.clear()
+  } catch (error) {
+    own.refusal = refusalOf(error)
+  }
+  rewrite()
+}
+
+/** @param {unknown} error */
+const refusalOf = error => (error instanceof BattleError && error.code === 'CHOICE_REFUSED' ? error.details : words().notAllowed)
+
+/** The choices that the player need not make. @param {Offers} offers */
+function optionalChoices({ optional, optionalForms: schemas }) {
+  const listed = optional.slice(0, CHOICES_MAX).map(choice => h('button', { key: JSON.stringify(choice), type: 'button', onclick: () => sendOptional(choice) }, short(label(choice), 140)))
+  const parts = [optionalForms.draw(schemas, sendOptional, words()), listed.length > 0 && h('div', { class: 'offers' }, listed)]
+  return listed.length + schemas.length > 0 && h('section', { key: 'optional', id: 'optional' }, h('h2', { class: 'soft' }, words().optional), parts)
 }
 
 /** @param {Json[]} choices */
@@ -117,7 +145,7 @@ export function rewrite() {
   const { view, before, refusal } = battle
   const { players, result, seat = 'spectator' } = status
   const messages = status.messages.filter(({ type }) => !UNLISTED.includes(type)).map(({ type, data }) => ({ type, data: /** @type {Json} */ (data) }))
-  const offers = split(/** @type {Json[]} */ (status.choices))
+  const offers = offered()
   const drawn = look?.error ? undefined : look
   if (view !== undefined) {
     const winner = players.findIndex(({ id }) => id === result?.winner)
@@ -135,7 +163,7 @@ export function rewrite() {
   tick()
   if (result) return showEnd(result, client.playerId, players, named(result.reason.toLowerCase()))
   const isOurs = !drawn || drawn.about?.offersChoices === false
-  show(at('choices'), isOurs && [forms.draw(offers.forms, send, say), buttons(offers.choices)], seat !== 'spectator' && surrenderButton())
+  show(at('choices'), isOurs && [forms.draw(offers.forms, send, say), buttons(offers.choices)], !drawn?.about?.offersOptional && optionalChoices(offers), seat !== 'spectator' && surrenderButton())
 }
 
 /** Says whose turn it is, and gives the look the clocks. */

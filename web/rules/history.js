@@ -1,8 +1,8 @@
 // The steps of the battle, any of which can be looked at, and what the rules wrote to the console.
 
 import { h } from '../web/dom.js'
-import { label, short } from '../web/game/json.js'
-import { app, nameOf, shownStep } from './state.js'
+import { short } from '../web/game/json.js'
+import { app, choiceLabel, nameOf, shownStep } from './state.js'
 
 /** @import { Step } from './types.js' */
 
@@ -13,7 +13,7 @@ const LINES_MAX = 200
 /** What happened, in a line. @param {Step | undefined} step */
 export function tellStep(step) {
   if (!step || step.kind === 'start' || step.seat === null) return 'Start'
-  return `${nameOf(step.seat)}: ${step.kind === 'timeout' ? 'timeout' : label(step.choice ?? null)}`
+  return `${nameOf(step.seat)}: ${step.kind === 'timeout' ? 'timeout' : choiceLabel(step.choice ?? null)}`
 }
 
 /** @param {(step: number) => void} look */

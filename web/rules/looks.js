@@ -1,10 +1,10 @@
 // The pack's look, as each player would see the shown step.
 
 import { show } from '../web/dom.js'
-import { split } from '../web/game/form.js'
 import { Look } from '../web/game/look.js'
+import { isOptional } from '../web/game/offers.js'
 import { ask } from './api.js'
-import { app, nameOf, shownStep } from './state.js'
+import { app, asOptional, nameOf, offersAt, shownStep } from './state.js'
 
 /** @import { Json, Seat } from './types.js' */
 
@@ -24,10 +24,13 @@ async function load(choose) {
   const wanted = (digest = app.scene?.pack?.digest)
   /** @type {any} */
   const answer = await ask('look').catch(() => (digest = undefined))
-  if (digest !== wanted || !answer || answer.look === looks[0]?.code) return
+  if (digest !== wanted || !answer) return
+  const assetsOf = answer.assetsOf ?? undefined
+  if (answer.look === looks[0]?.code && assetsOf === looks[0]?.assetsOf) return
   for (const look of looks) look.remove()
   const seats = answer.look === null ? [] : SEATS
-  looks = seats.map(seat => new Look(place(`look-${seat}`), { code: answer.look, teams: [], title: `Look for ${nameOf(seat)}` }, { choose: choice => choose(seat, choice), changed: app.redraw }))
+  const send = (/** @type {Seat} */ seat, /** @type {Json} */ choice) => choose(seat, isOptional(offersAt(seat), choice) ? asOptional(choice) : choice)
+  looks = seats.map(seat => new Look(place(`look-${seat}`), { code: answer.look, assetsOf, teams: [], title: `Look for ${nameOf(seat)}` }, { choose: choice => send(seat, choice), changed: app.redraw }))
   app.redraw()
 }
 
@@ -45,7 +48,7 @@ export function drawLooks(choose) {
   for (const seat of SEATS) {
     const messages = told.filter(({ to }) => to === 'all' || to === seat).slice(-MESSAGES_MAX).map(({ type, data }) => ({ type, data }))
     show(/** @type {Element} */ (place(`look-${seat}`).firstElementChild), `What ${nameOf(seat)} sees`)
-    const { view, choices } = moment.seats[seat]
-    looks[seat]?.draw({ view, seat, names: SEATS.map(nameOf), ...split(choices), messages, end: moment.end, language: 'en', turn })
+    const { view } = moment.seats[seat]
+    looks[seat]?.draw({ view, seat, names: SEATS.map(nameOf), ...offersAt(seat), messages, end: moment.end, language: 'en', turn })
   }
 }

@@ -8,7 +8,7 @@ import { printed, tellStep, timeline } from './history.js'
 import { label, same, short } from '../web/game/json.js'
 import { drawLooks } from './looks.js'
 import { asked, offered, player } from './seat.js'
-import { app, comparison, forgetFilters, missing, nameOf, shownStep, take } from './state.js'
+import { app, comparison, forgetFilters, missing, movesAt, nameOf, shownStep, take } from './state.js'
 import { tree, trees } from '../web/game/tree.js'
 import { wrong } from './wrong.js'
 
@@ -316,7 +316,7 @@ function announce() {
   const last = (scene?.steps.length ?? 0) - 1
   const moment = moments[last]
   if (!moment || app.running) return
-  const who = /** @type {Seat[]} */ ([0, 1]).filter(seat => moment.seats[seat].choices.length > 0).map(seat => `${nameOf(seat)} has ${count(moment.seats[seat].choices.length, 'choice')}`)
+  const who = /** @type {Seat[]} */ ([0, 1]).filter(seat => movesAt(seat, last) > 0).map(seat => `${nameOf(seat)} has ${count(movesAt(seat, last), 'choice')}`)
   const { end } = moment
   const text = `${tellStep(scene?.steps[last])}. ${end ? `${end.winner === null ? 'A draw' : `${nameOf(end.winner)} has won`}: ${end.reason}` : who.join(', ')}.`
   if (place('said').textContent !== text) place('said').textContent = text

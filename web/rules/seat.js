@@ -1,10 +1,9 @@
 // One player: whether he is asked, what he may choose, what he was told and what he sees.
 
 import { h } from '../web/dom.js'
-import { split } from '../web/game/form.js'
 import { count } from '../web/words.js'
 import { isTree, label, same, short } from '../web/game/json.js'
-import { app, comparison, forms, nameOf, shownStep } from './state.js'
+import { app, asOptional, comparison, forms, movesAt, nameOf, offersAt, optionalForms, shownStep } from './state.js'
 import { row, tree } from '../web/game/tree.js'
 
 /** @import { Child } from '../web/dom.js' */
@@ -19,11 +18,11 @@ const TELLING_MAX = 30
 const MESSAGE_CHARS = 120
 
 /** The seat for which the digits choose: the first that is asked. @returns {Seat | undefined} */
-export const asked = () => /** @type {Seat[]} */ ([0, 1]).find(seat => (app.moments[shownStep()]?.seats[seat].choices.length ?? 0) > 0)
+export const asked = () => /** @type {Seat[]} */ ([0, 1]).find(seat => movesAt(seat) > 0)
 
 /** What this player may choose, and is looked for. @param {Seat} seat */
 export function offered(seat) {
-  const { choices } = split(app.moments[shownStep()]?.seats[seat].choices ?? [])
+  const { choices } = offersAt(seat)
   const wanted = app.filters[seat].toLowerCase().split(/\s+/)
   return choices.map(choice => ({ choice, text: label(choice) })).filter(({ text }) => wanted.every(part => text.toLowerCase().includes(part)))
 }
@@ -34,7 +33,7 @@ export function offered(seat) {
  */
 export function player(seat, act) {
   const moment = app.moments[shownStep()]
-  const isAsked = (moment?.seats[seat].choices.length ?? 0) > 0
+  const isAsked = movesAt(seat) > 0
   return h(
     'section',
     { key: `seat-${seat}`, class: `seat card ${isAsked ? 'asked' : ''}`, 'aria-labelledby': `name-${seat}` },
@@ -45,7 +44,7 @@ export function player(seat, act) {
       h('span', { class: 'stand' }, stand(seat)),
       isAsked && app.at === null && h('button', { type: 'button', class: 'quiet', title: 'Continue as if this player had run out of time', onclick: () => act.timeout(seat) }, 'Time out'),
     ),
-    h('div', { class: 'choices', role: 'group', 'aria-label': `Choices of ${nameOf(seat)}` }, moment && choices(seat, act.choose)),
+    h('div', { class: 'choices', role: 'group', 'aria-label': `Choices of ${nameOf(seat)}` }, moment && [choices(seat, act.choose), optionalChoices(seat, act.choose)]),
     h('div', { class: 'told', tabindex: 0, role: 'region', 'aria-label': `Messages to ${nameOf(seat)}` }, messages(seat)),
     moment ? h('div', { class: 'view', role: 'region', 'aria-label': `View of ${nameOf(seat)}` }, tree(`seat-${seat}`, moment.seats[seat].view, before(seat, moment.seats[seat].view))) : h('div'),
   )
@@ -61,15 +60,15 @@ function before(seat, view) {
 function stand(seat) {
   const moment = app.moments[shownStep()]
   if (!moment) return ''
-  const { end, seats } = moment
+  const { end } = moment
   if (end) return end.winner === null ? 'draw' : end.winner === seat ? 'has won' : 'has lost'
-  return seats[seat].choices.length > 0 ? 'is choosing' : 'is waiting'
+  return movesAt(seat) > 0 ? 'is choosing' : 'is waiting'
 }
 
 /** @param {Seat} seat @param {(seat: Seat, choice: Json) => void} choose @returns {Child} */
 function choices(seat, choose) {
   const step = shownStep()
-  const { choices: all, forms: schemas } = split(app.moments[step]?.seats[seat].choices ?? [])
+  const { choices: all, forms: schemas } = offersAt(seat)
   const fields = forms[seat].draw(schemas, value => choose(seat, value))
   if (all.length === 0) return fields
   const found = offered(seat)
@@ -95,6 +94,15 @@ function choices(seat, choose) {
       found.length === 0 && h('span', { class: 'soft small' }, 'No matching choices.'),
     ),
   ]
+}
+
+/** The choices that a player need not make. @param {Seat} seat @param {(seat: Seat, choice: Json) => void} choose */
+function optionalChoices(seat, choose) {
+  const { optional, optionalForms: schemas } = offersAt(seat)
+  const send = (/** @type {Json} */ value) => choose(seat, asOptional(value))
+  const listed = optional.slice(0, CHOICES_MAX).map(choice => h('button', { type: 'button', title: JSON.stringify(choice), onclick: () => send(choice) }, short(label(choice), 140)))
+  const title = h('p', { class: 'soft small' }, 'Optional')
+  return listed.length + schemas.length > 0 && h('div', { key: 'optional', class: 'optional' }, title, optionalForms[seat].draw(schemas, send), h('div', { class: 'offers' }, listed))
 }
 
 /** @param {Seat} seat @param {number} all @param {number} found @param {(seat: Seat, choice: Json) => void} choose */

@@ -1,9 +1,10 @@
 // What all parts of the page know, and the moments of the battle that it has seen.
 
 import { Forms } from '../web/game/form.js'
-import { same } from '../web/game/json.js'
+import { offersOf } from '../web/game/offers.js'
+import { label, same } from '../web/game/json.js'
 
-/** @import { Scene, Seat, Sight, Step } from './types.js' */
+/** @import { Json, Scene, Seat, Sight, Step } from './types.js' */
 
 /**
  * Steps that were given up to play on from `keep`; they can be had back while the scene has this number. `setup` begins
@@ -44,6 +45,33 @@ export const app = {
 /** What has been entered for each seat. */
 export const forms = [0, 1].map(() => new Forms(() => app.redraw()))
 
+/** The same for their optional forms. */
+export const optionalForms = [0, 1].map(() => new Forms(() => app.redraw()))
+
+/** Marks a choice as optional, as the server does. @param {Json} choice */
+export const asOptional = choice => ({ $optional: choice })
+
+/** Returns the choice or form in an entry that is marked as optional; undefined for any other. @param {any} entry @returns {Json | undefined} */
+function unwrapped(entry) {
+  const schema = entry?.$form?.properties?.$optional
+  return schema ? { $form: schema } : entry?.$optional
+}
+
+/** What a seat is offered after a step. @param {Seat} seat */
+export function offersAt(seat, step = shownStep()) {
+  const entries = app.moments[step]?.seats[seat].choices ?? []
+  return offersOf(entries.filter(entry => unwrapped(entry) === undefined), entries.map(unwrapped).filter(entry => entry !== undefined))
+}
+
+/** How many listed choices and forms a seat has for its move. @param {Seat} seat @param {number} [step] */
+export function movesAt(seat, step) {
+  const { choices, forms } = offersAt(seat, step)
+  return choices.length + forms.length
+}
+
+/** The text of a step's choice. @param {Json} choice */
+export const choiceLabel = choice => (unwrapped(choice) === undefined ? label(choice) : `${label(unwrapped(choice) ?? null)} (optional)`)
+
 /** The number of the step that is shown. */
 export const shownStep = () => app.at ?? (app.scene?.steps.length ?? 0) - 1
 
@@ -51,7 +79,7 @@ export const shownStep = () => app.at ?? (app.scene?.steps.length ?? 0) - 1
 export function forgetFilters() {
   app.filters = ['', '']
   app.turn += 1
-  for (const entered of forms) entered.clear()
+  for (const entered of [...forms, ...optionalForms]) entered.clear()
 }
 
 /** @param {Step} one @param {Step} other */

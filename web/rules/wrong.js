@@ -1,8 +1,7 @@
 // What went wrong, with what its author needs to mend it.
 
 import { h } from '../web/dom.js'
-import { label } from '../web/game/json.js'
-import { app, nameOf } from './state.js'
+import { app, choiceLabel, nameOf } from './state.js'
 
 /** @import { Fault } from './types.js' */
 
@@ -17,7 +16,7 @@ export function wrong() {
         'div',
         { class: 'notice card warn' },
         h('h2', null, 'The new rules no longer offer a choice'),
-        h('p', null, `Step ${stopped.step} was ${nameOf(stopped.seat)}: `, h('b', null, stopped.choice === null ? 'timeout' : label(stopped.choice)), '. The replay stopped before that step.'),
+        h('p', null, `Step ${stopped.step} was ${nameOf(stopped.seat)}: `, h('b', null, stopped.choice === null ? 'timeout' : choiceLabel(stopped.choice)), '. The replay stopped before that step.'),
         h('p', { class: 'soft' }, stopped.why),
       ),
     refused !== null && h('div', { class: 'notice card warn' }, h('p', null, refused)),

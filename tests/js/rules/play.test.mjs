@@ -2,7 +2,7 @@
 // SCREENSHOTS names a directory for pictures of the pages.
 
 import assert from 'node:assert/strict'
-import { appendFile, mkdir, readFile, writeFile } from 'node:fs/promises'
+import { appendFile, mkdir, readdir, readFile, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { after, afterEach, before, beforeEach, test } from 'node:test'
 import { fileURLToPath } from 'node:url'
@@ -11,6 +11,7 @@ import { startBrowser } from '../browser.mjs'
 import { temporary } from '../programs.mjs'
 import { Node, PATIENT, serverv2 } from '../server.mjs'
 import { DEADLINE_MS } from '../wait.mjs'
+import { writeTally } from './tally.mjs'
 
 /** @import { Browser, Page } from 'playwright-core' */
 
@@ -337,4 +338,66 @@ test('the new game has a look that is isolated, reloads, and plays against a bot
   await picture(dee, 'built-in-spectator')
   await giveUp(bob)
   await Promise.all([result(host, 'You have won!'), result(dee, 'Ann has won')])
+})
+
+/** Says what it has loaded from its assets. It has one button for a move, and one for an optional choice. */
+const TALLY_LOOK = `const loaded = []
+const load = (element, event, name) => new Promise(resolve => Object.assign(element, { [event]: resolve, src: 'assets/' + name }))
+const loading = Promise.all([
+  load(new Image(), 'onload', 'dot.svg').then(({ target }) => 'picture ' + target.naturalWidth),
+  new FontFace('Icons', 'url(assets/icons.ttf)').load().then(font => 'font ' + font.status),
+  load(new Audio(), 'onloadedmetadata', 'quiet.wav').then(({ target }) => 'sound ' + target.duration),
+])
+export default ({ view, optional, choose, redraw, h }) => {
+  if (loaded.length === 0) loading.then(all => loaded.length === 0 && loaded.push(...all) && redraw())
+  return [
+    h('p', null, loaded.join(', ')),
+    h('p', null, 'Sum ' + view.sum + ', said [' + view.said + '], may [' + optional + ']'),
+    h('button', { onclick: () => choose(2) }, 'Add two'),
+    h('button', { onclick: () => choose('hello') }, 'Greet'),
+  ]
+}`
+
+/** @param {number} width */
+const dot = width => `<svg xmlns="http://www.w3.org/2000/svg" width="${width}" height="1"/>`
+
+async function tallyAssets() {
+  const fonts = new URL('../node_modules/playwright-core/lib/vite/traceViewer/', import.meta.url)
+  const font = (await readdir(fonts)).find(name => name.endsWith('.ttf'))
+  // One second of 8-bit mono at 8 kHz.
+  const header = '52494646641f000057415645666d74201000000001000100401f0000401f00000100080064617461401f0000'
+  const sound = Buffer.concat([Buffer.from(header, 'hex'), Buffer.alloc(8_000, 128)])
+  return { 'art/dot.svg': dot(7), 'art/icons.ttf': await readFile(new URL(font, fonts)), 'art/quiet.wav': sound }
+}
+
+test('a look loads the assets of its own version, and optional choices leave the move open', async () => {
+  const pack = writeTally({ look: 'look.js', assets: 'art' }, { 'look.js': TALLY_LOOK, ...(await tallyAssets()) })
+  await run('serverv2 dev --packs-dir', pack)
+  const ann = await open(`${server.url}/play/`, 'Ann')
+  const bob = await open(await invite(ann), 'Bob', PHONE)
+  await press(bob, 'Join the game')
+  await look(bob).getByText('picture 7, font loaded, sound 1').waitFor()
+  await press(bob, 'wave')
+  await look(bob).getByText('may []').waitFor()
+  await say(bob, 'Chat', 'boo')
+  await bob.locator('#refusal', { hasText: 'Be nice.' }).waitFor()
+  await picture(bob, 'optional-refused')
+  await say(bob, 'Chat', 'hi')
+  await look(ann).getByText('said [hi]').waitFor()
+  await look(ann).getByText('Greet').click()
+  await look(ann).getByText('Add two').click()
+  await look(bob).getByText('Sum 2, said [hi,hello], may []').waitFor()
+
+  const workbench = await open(`${server.url}/rules/`)
+  const waiting = workbench.frameLocator('#look-1 iframe')
+  await waiting.getByText('picture 7').waitFor()
+  await waiting.getByText('Greet').click()
+  await waiting.getByText('said [hello]').waitFor()
+  await workbench.locator('.seat:not(.asked)').getByRole('button', { name: 'wave' }).click()
+  await waiting.getByText('may []').waitFor()
+  await picture(workbench, 'optional-rules')
+  await writeFile(join(pack, 'art/dot.svg'), dot(9))
+  await waiting.getByText('picture 9').waitFor()
+  await bob.reload()
+  await look(bob).getByText('picture 7').waitFor()
 })
