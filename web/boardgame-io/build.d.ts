@@ -1,0 +1,14 @@
+export interface BuildOptions {
+  /** The directory with `pack.json` and `src`. Defaults to the current one. */
+  dir?: string
+  /** Whether to build again whenever a source changes. */
+  watch?: boolean
+  /** Further options for esbuild, such as `alias` or `plugins`. */
+  esbuild?: Record<string, unknown>
+}
+
+/**
+ * Bundles `src/rules` and `src/look` into the files that `pack.json` names, and prints what is wrong with them. Resolves
+ * to whether the first build has succeeded.
+ */
+export function build(options?: BuildOptions): Promise<boolean>
