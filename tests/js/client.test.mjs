@@ -46,7 +46,7 @@ test('the types of REST resources are those that the server describes', async ()
 
 test('the declarations are those of the sources', async () => {
   const made = join(folder, 'declarations')
-  const names = ['client', 'delta', 'error', 'guests', 'index', 'rest', 'status', 'util']
+  const names = ['client', 'correspondence', 'delta', 'error', 'guests', 'index', 'logins', 'rest', 'status', 'util']
   // The compiler would read old declarations instead of their sources.
   if (process.env.UPDATE_GOLDENFILES) for (const name of names) await rm(join(web, 'client', `${name}.d.ts`), { force: true })
   await run(tsc, ['-p', web, '--noEmit', 'false', '--declaration', '--emitDeclarationOnly', '--outDir', made])

@@ -8,9 +8,11 @@ import type { io as Io } from 'socket.io-client';
 import type { BuiltIn, ChoiceOf, ClientEventsOf, Form, Joining, MessageOf, OfferOf, OptionalChoiceOf, Seating, ServerEventsOf, ViewOf } from './game.js';
 import type { PrivateRoom, StateDelta } from './protocol.js';
 import type { Status } from './status.js';
+import { Correspondence } from './correspondence.js';
 import { BattleError } from './error.js';
 export { BattleError };
 export { claimGuest, createGuest, rename } from './guests.js';
+export { bindEmail, logIn, logInByEmail, logOut, sendEmailCode } from './logins.js';
 export { clocksOf } from './status.js';
 export { leaderboard, liveBattles, ratingHistory, ratings, ruleSet, ruleSets } from './rest.js';
 export type Options = {
@@ -94,8 +96,8 @@ export type End = {
      */
     winner?: string | null;
     /**
-     * The reason from `BATTLE_END`, `rules_failed`, `given_up` if the server aborted the battle, or `missed` if
-     * it ended while this client was disconnected and the server no longer has the result.
+     * The reason from `BATTLE_END`, `rules_failed`, `expired` if nobody moved for too long,
+     * `given_up` if the server aborted the battle otherwise, or `missed` if it ended while this client was disconnected and the server no longer has the result.
      */
     reason: string;
 };
@@ -143,6 +145,10 @@ export type OwnEvents<Rules, Messages> = {
     announcement: (announcement: {
         text: string;
     }) => void;
+    /**
+     * The client has fetched the player's correspondence battles.
+     */
+    correspondence: (list: import('./protocol.js').Correspondence) => void;
     /**
      * The player has new tokens. Store them in place of the old ones.
      */
@@ -202,6 +208,8 @@ export declare class BattleClient<Rules = BuiltIn, Messages = Record<string, any
     battle: Battle | undefined;
     /** The private room that the player is in. @type {PrivateRoom | undefined} */
     room: PrivateRoom | undefined;
+    /** The player's correspondence battles. @type {Correspondence<Rules>} */
+    correspondence: Correspondence<Rules>;
     /**
      * @param {typeof Io} io The `io` function of socket.io-client 4.
      * @param {Options} options

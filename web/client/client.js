@@ -4,15 +4,17 @@
 /** @import { Closed, Status } from './status.js' */
 /** @import { Deferred } from './util.js' */
 
+import { Correspondence, CorrespondenceSeat } from './correspondence.js'
 import { patched } from './delta.js'
 import { BattleError, hasCode } from './error.js'
 import { Login, STORE_TOKENS } from './guests.js'
 import { userLanguage } from './rest.js'
 import { clockOf, StatusStore } from './status.js'
-import { deferred, ignore, isObject, pause, randomId } from './util.js'
+import { bareTeam, deferred, ignore, isObject, pause, randomId, wrapped } from './util.js'
 
 export { BattleError }
 export { claimGuest, createGuest, rename } from './guests.js'
+export { bindEmail, logIn, logInByEmail, logOut, sendEmailCode } from './logins.js'
 export { clocksOf } from './status.js'
 export { leaderboard, liveBattles, ratingHistory, ratings, ruleSet, ruleSets } from './rest.js'
 
@@ -58,8 +60,8 @@ export { leaderboard, liveBattles, ratingHistory, ratings, ruleSet, ruleSets } f
 /**
  * @typedef {object} End The result of a battle.
  * @property {string | null} [winner] The winner's ID; null if there is none; absent if this client missed the end.
- * @property {string} reason The reason from `BATTLE_END`, `rules_failed`, `given_up` if the server aborted the battle, or `missed` if
- *   it ended while this client was disconnected and the server no longer has the result.
+ * @property {string} reason The reason from `BATTLE_END`, `rules_failed`, `expired` if nobody moved for too long,
+ *   `given_up` if the server aborted the battle otherwise, or `missed` if it ended while this client was disconnected and the server no longer has the result.
  */
 
 /**
@@ -79,6 +81,7 @@ export { leaderboard, liveBattles, ratingHistory, ratings, ruleSet, ruleSets } f
  * @property {(error: BattleError) => void} claimError The server refused to protect the guest, who connects without a token.
  * @property {(end: End) => void} end The battle is over, and the ratings include it.
  * @property {(announcement: { text: string }) => void} announcement The operator has sent a text to the players.
+ * @property {(list: import('./protocol.js').Correspondence) => void} correspondence The client has fetched the player's correspondence battles.
  * @property {(tokens: Tokens) => void} tokens The player has new tokens. Store them in place of the old ones.
  */
 
@@ -159,6 +162,9 @@ export class BattleClient {
   battle
   /** The private room that the player is in. @type {PrivateRoom | undefined} */
   room
+  /** The player's correspondence battles. @type {Correspondence<Rules>} */
+  correspondence
+  #seat = new CorrespondenceSeat()
   #login
   #store
   #language
@@ -258,6 +264,7 @@ export class BattleClient {
     this.#store = new StatusStore(playerId)
     const isHeard = (/** @type {string} */ name) => Boolean(this.#listeners.get(name)?.size)
     this.#login = new Login(this, { protect, language, isHeard, emit: (name, argument) => this.#tell(name, [argument]) })
+    this.correspondence = new Correspondence(/** @type {any} */ (this), { seat: this.#seat, listed: list => this.#emit('correspondence', list), leave: () => this.#leaveSeat() })
   }
 
   /** All that a user interface shows. It is replaced on each change, and never mutated. @returns {Status<Rules, Messages>} */
@@ -499,7 +506,7 @@ export class BattleClient {
    * @param {Seating<Rules>} given The team, as for `join`. Omit it if the rules have no teams.
    */
   async setReady(...given) {
-    const team = roomTeam(given[0])
+    const team = bareTeam(given[0])
     await this.#ask('togglePrivateRoomReady', { team, ready: true })
     const isIgnored = this.room?.status === 'waiting' && this.room.players.some(it => it.playerId === this.playerId && !it.isReady)
     // If the rules need a team, the server takes a missing one for "not ready". For an empty one it gives the reason.
@@ -516,7 +523,7 @@ export class BattleClient {
    * @param {Seating<Rules> | []} given The host's team. Omit it if the rules have no teams, or if the host is a spectator.
    */
   async startBattle(...given) {
-    await this.#ask('startPrivateRoomBattle', { hostTeam: roomTeam(given[0]) })
+    await this.#ask('startPrivateRoomBattle', { hostTeam: bareTeam(given[0]) })
   }
 
   /**
@@ -524,7 +531,7 @@ export class BattleClient {
    * @param {Seating<Rules>} given The team. Omit it if the rules have no teams.
    */
   async switchToPlayer(...given) {
-    await this.#ask('switchToPlayer', { team: roomTeam(given[0]) })
+    await this.#ask('switchToPlayer', { team: bareTeam(given[0]) })
   }
 
   /**
@@ -532,7 +539,7 @@ export class BattleClient {
    * @param {Seating<Rules>} given The bot's team. Omit it if the rules have no teams.
    */
   async addBot(...given) {
-    await this.#ask('addPrivateRoomBot', { team: roomTeam(given[0]) })
+    await this.#ask('addPrivateRoomBot', { team: bareTeam(given[0]) })
   }
 
   /** Gives up the seat in the room, and stays as a spectator. */
@@ -599,7 +606,8 @@ export class BattleClient {
       await this.#pace()
       if (!wanted()) break
       if (SILENT.includes(name)) return void socket.emit(name, ...args)
-      const answer = await socket.timeout(ANSWER_MS).emitWithAck(name, ...args).catch(() => undefined)
+      // A socket that has just closed would keep the request until it times out.
+      const answer = socket.connected ? await socket.timeout(ANSWER_MS).emitWithAck(name, ...args).catch(() => undefined) : undefined
       if (SUCCEEDED.includes(answer?.status)) return answer
       if (answer && !TEMPORARY.includes(answer.details)) throw new BattleError(name, answer.code, answer.details)
       await pause(RETRY_MS)
@@ -636,6 +644,7 @@ export class BattleClient {
       this.#counts = 0
       this.#hasUsedWebSocket = !isPolling
       this.#login.accepted()
+      this.#seat.connected(this.watching ? undefined : this.battle?.id)
       this.#watch(socket)
       this.#emit('connection', 'online')
       this.#findAnother()
@@ -722,6 +731,7 @@ export class BattleClient {
    * @param {any[]} args
    */
   #told(socket, name, args) {
+    if (!this.#seat.admits(name, args[0])) return
     switch (name) {
       case 'ping':
         socket.emit('pong')
@@ -754,7 +764,10 @@ export class BattleClient {
       case 'battleDetails':
         if (this.#ending && this.battle?.id !== args[0].roomId) this.#end(this.#ending.end)
         this.#store.hear(name, args)
-        if (args[0].players.some((/** @type {{ id: string }} */ { id }) => id === this.playerId) && !this.#toWatch) this.#returnTo(args[0].roomId)
+        if (args[0].roomId === this.#seat.opening) {
+          this.#seat.opening = undefined
+          this.#takeSeat(socket, args[0].roomId)
+        } else if (args[0].players.some((/** @type {{ id: string }} */ { id }) => id === this.playerId) && !this.#toWatch) this.#returnTo(args[0].roomId)
         else this.#watched = args[0].roomId
         break
       case 'battleReconnect':
@@ -777,6 +790,7 @@ export class BattleClient {
       case 'roomClosed':
         if (this.battle?.id && this.battle.id !== args[0].roomId) break
         if (this.#ending) this.#end(this.#ending.end)
+        else if (args[0].reason === 'vacated') this.#fighting && this.#leaveSeat()
         else if (args[0].reason && (this.watching || this.#fighting || this.#matched) && !this.#unheard) this.#end({ winner: null, reason: args[0].reason })
         else if (this.watching) this.#end(this.#recordedEnd() ?? { ...ABORTED })
         else if (this.#unheard) this.#resume(socket, args[0])
@@ -834,6 +848,16 @@ export class BattleClient {
     this.#unheard = undefined
     this.#enter(id, 'player')
     this.#resume(socket)
+  }
+
+  /** Forgets a correspondence battle, which goes on without this client. */
+  #leaveSeat() {
+    this.#forgetBattle()
+    this.state = undefined
+    this.#store.hear('left', [])
+    this.#publish()
+    // The state that is being fetched may be that battle's.
+    if (this.#unheard && this.#socket) this.#resume(this.#socket)
   }
 
   /**
@@ -942,6 +966,12 @@ export class BattleClient {
         await this.#fetchRoom(ask)
         this.#roomSocket = socket
       }
+      await this.#seat.reopen(ask).catch(error => {
+        if (hasCode(error, 'LOST')) return
+        // A new connection shows what the session is in instead.
+        this.#again(socket, error.code)
+        this.#leaveSeat()
+      })
       const heard = unheard.length
       const fetched = await ask('getState').catch(unlessNoBattle)
       await connection()
@@ -1043,13 +1073,17 @@ export class BattleClient {
     return result && result.battleRoomId === this.battle?.id ? endOf(result) : undefined
   }
 
-  /** @param {End} end */
-  #end(end) {
+  #forgetBattle() {
     clearTimeout(this.#ending?.timer)
     this.battle = this.#reading = this.#reconnectedTo = this.#ending = undefined
     this.#fighting = this.#matched = false
     this.#decision += 1
     this.#offer = this.#offered = this.#optional = undefined
+  }
+
+  /** @param {End} end */
+  #end(end) {
+    this.#forgetBattle()
     /** @type {any} */
     const state = this.state
     // Views of the built-in game say it, and this end may have come without a last one.
@@ -1162,12 +1196,6 @@ function unlessNoBattle(error) {
 const unless = code => (/** @type {unknown} */ error) => {
   if (!hasCode(error, code)) throw error
 }
-
-/** Returns a team under the key `team`. In the built-in game it is already there, beside the player's name. @param {any} team */
-const wrapped = team => (isObject(team) && 'team' in team ? team : { team: team ?? null })
-
-/** Returns a team as private rooms take it. @param {unknown} team */
-const roomTeam = team => wrapped(team).team ?? undefined
 
 /** @param {RoomOptions} options */
 const configOf = ({ ruleSetId, password }) => ({ ruleSetId, password, isPrivate: password === undefined ? undefined : password !== '' })

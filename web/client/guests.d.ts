@@ -27,6 +27,21 @@ export declare class Login {
     /** Brings the tokens up to date before a handshake. If that fails, the handshake reports the cause. @param {string} url */
     update(url: string): Promise<void>;
 }
+/** Returns what this package remembers of a player. @param {string} playerId */
+export declare const recall: (playerId: string) => (Partial<Tokens> & {
+    claimKey?: string;
+    isOpen?: boolean;
+}) | undefined;
+/**
+ * @param {string} playerId
+ * @param {NonNullable<ReturnType<typeof recall>>} guest
+ */
+export declare function remember(playerId: string, guest: NonNullable<ReturnType<typeof recall>>): void;
+/** @param {{ accessToken: string, refreshToken: string }} auth @returns {Tokens} */
+export declare const tokensOf: ({ accessToken, refreshToken }: {
+    accessToken: string;
+    refreshToken: string;
+}) => Tokens;
 /**
  * Creates a guest player. Without a name, the server generates one. The guest cannot be used without its token, so
  * store the whole result.
@@ -53,6 +68,15 @@ export declare function createGuest(url: string, name?: string, options?: Langua
  * @returns {Promise<Tokens>}
  */
 export declare function claimGuest(url: string, playerId: string, options?: LanguageOption): Promise<Tokens>;
+/**
+ * Sends a request for tokens, and repeats it while its outcome is unknown.
+ * @param {string} url
+ * @param {string} route
+ * @param {object} body
+ * @param {string | undefined} language
+ * @param {string} [key] The idempotency key.
+ */
+export declare function requestTokens(url: string, route: string, body: object, language: string | undefined, key?: string): Promise<any>;
 /**
  * Renames a player.
  * @param {string} url

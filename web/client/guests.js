@@ -3,7 +3,7 @@
 /** @import { LanguageOption } from './rest.js' */
 
 import { BattleError, hasCode } from './error.js'
-import { request, withTimeout } from './rest.js'
+import { send, withTimeout } from './rest.js'
 import { pause, randomId } from './util.js'
 
 /** @typedef {{ token: string, refreshToken?: string }} Tokens */
@@ -134,14 +134,14 @@ function storedGuests() {
   }
 }
 
-/** @param {string} playerId */
-const recall = playerId => storedGuests().get(playerId) ?? guests.get(playerId)
+/** Returns what this package remembers of a player. @param {string} playerId */
+export const recall = playerId => storedGuests().get(playerId) ?? guests.get(playerId)
 
 /**
  * @param {string} playerId
  * @param {NonNullable<ReturnType<typeof recall>>} guest
  */
-function remember(playerId, guest) {
+export function remember(playerId, guest) {
   /** @param {typeof guests} all @param {number} max */
   const put = (all, max) => {
     all.delete(playerId)
@@ -176,7 +176,7 @@ function claimsOf(token) {
 }
 
 /** @param {{ accessToken: string, refreshToken: string }} auth @returns {Tokens} */
-const tokensOf = ({ accessToken, refreshToken }) => ({ token: accessToken, refreshToken })
+export const tokensOf = ({ accessToken, refreshToken }) => ({ token: accessToken, refreshToken })
 
 /**
  * Creates a guest player. Without a name, the server generates one. The guest cannot be used without its token, so
@@ -191,7 +191,7 @@ const tokensOf = ({ accessToken, refreshToken }) => ({ token: accessToken, refre
 export async function createGuest(url, name, options) {
   const protect = options?.protect ?? true
   const language = options?.language
-  const { playerId, playerName, auth } = await rest(url, 'POST', 'create-guest', protect ? { token: true } : {}, { language })
+  const { playerId, playerName, auth } = await send(url, 'POST', 'auth/create-guest', protect ? { token: true } : {}, { language })
   const tokens = auth ? tokensOf(auth) : undefined
   if (tokens || !protect) remember(playerId, tokens ?? { isOpen: true })
   if (name) await rename(url, { playerId, name }, { language })
@@ -223,11 +223,11 @@ export async function claimGuest(url, playerId, options) {
  * @param {string | undefined} language
  * @param {string} [key] The idempotency key.
  */
-async function requestTokens(url, route, body, language, key) {
+export async function requestTokens(url, route, body, language, key) {
   const headers = key ? { 'idempotency-key': key } : undefined
   for (let attempt = 1; ; attempt += 1) {
     try {
-      return await withTimeout(TOKENS_MS, signal => rest(url, 'POST', route, body, { language, headers, signal }))
+      return await withTimeout(TOKENS_MS, signal => send(url, 'POST', `auth/${route}`, body, { language, headers, signal }))
     } catch (error) {
       if (!isUnknown(error) || attempt === TOKENS_ATTEMPTS) throw error
       await pause(RETRY_MS)
@@ -242,19 +242,5 @@ async function requestTokens(url, route, body, language, key) {
  * @param {LanguageOption} [options]
  */
 export async function rename(url, { playerId, name, token = recall(playerId)?.token }, options) {
-  const headers = token ? { authorization: `Bearer ${token}` } : undefined
-  await rest(url, 'PUT', 'update-player-name', { playerId, name }, { language: options?.language, headers })
-}
-
-/**
- * Sends a request to a route below `/auth`.
- * @param {string} url
- * @param {string} method
- * @param {string} route
- * @param {object} body
- * @param {LanguageOption & { headers?: Record<string, string>, signal?: AbortSignal }} options
- */
-function rest(url, method, route, body, { language, headers, signal }) {
-  const init = { method, headers: { 'content-type': 'application/json', ...headers }, body: JSON.stringify(body), signal }
-  return request(url, `auth/${route}`, { language, init })
+  await send(url, 'PUT', 'auth/update-player-name', { playerId, name }, { language: options?.language, token })
 }

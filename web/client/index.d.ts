@@ -5,6 +5,8 @@
 /** @typedef {import('./protocol.js').PrivateRoom} PrivateRoom */
 /** @typedef {import('./client.js').Battle} Battle */
 /** @typedef {import('./client.js').Clock} Clock */
+/** @typedef {import('./protocol.js').Correspondence} Correspondence */
+/** @typedef {import('./logins.js').Account} Account */
 /** @typedef {import('./client.js').End} End */
 /** @typedef {import('./game.js').Form} Form */
 /** @typedef {import('./resources.js').Leaderboard} Leaderboard */
@@ -23,6 +25,8 @@ export type BattleView = import('./protocol.js').BattleView;
 export type PrivateRoom = import('./protocol.js').PrivateRoom;
 export type Battle = import('./client.js').Battle;
 export type Clock = import('./client.js').Clock;
+export type Correspondence = import('./protocol.js').Correspondence;
+export type Account = import('./logins.js').Account;
 export type End = import('./client.js').End;
 export type Form = import('./game.js').Form;
 export type Leaderboard = import('./resources.js').Leaderboard;
@@ -33,6 +37,7 @@ export type RuleSet = import('./resources.js').RuleSet;
 export type Status<Rules = BuiltIn, Messages = Record<string, any>> = import('./status.js').Status<Rules, Messages>;
 import { BattleClient as Client } from './client.js';
 export { BattleError, claimGuest, clocksOf, createGuest, isForm, rename } from './client.js';
+export { bindEmail, logIn, logInByEmail, logOut, sendEmailCode } from './logins.js';
 export { leaderboard, liveBattles, ratingHistory, ratings, ruleSet, ruleSets } from './rest.js';
 /**
  * A client for one player that connects with the `socket.io-client` package.

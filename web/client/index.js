@@ -4,6 +4,8 @@
 /** @typedef {import('./protocol.js').PrivateRoom} PrivateRoom */
 /** @typedef {import('./client.js').Battle} Battle */
 /** @typedef {import('./client.js').Clock} Clock */
+/** @typedef {import('./protocol.js').Correspondence} Correspondence */
+/** @typedef {import('./logins.js').Account} Account */
 /** @typedef {import('./client.js').End} End */
 /** @typedef {import('./game.js').Form} Form */
 /** @typedef {import('./resources.js').Leaderboard} Leaderboard */
@@ -22,6 +24,7 @@ import { io } from 'socket.io-client'
 import { BattleClient as Client } from './client.js'
 
 export { BattleError, claimGuest, clocksOf, createGuest, isForm, rename } from './client.js'
+export { bindEmail, logIn, logInByEmail, logOut, sendEmailCode } from './logins.js'
 export { leaderboard, liveBattles, ratingHistory, ratings, ruleSet, ruleSets } from './rest.js'
 
 /**

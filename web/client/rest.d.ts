@@ -22,7 +22,7 @@ export declare const userLanguage: () => string;
  */
 export declare function withTimeout<Result>(ms: number, send: (signal: AbortSignal) => Promise<Result>): Promise<Result>;
 /**
- * Sends a request, and resolves to the `data` of its response.
+ * Sends a request, and resolves to the `data` of its response, or to the whole response if it has none.
  * @param {string} url
  * @param {string} path The path below `/api/v1/`.
  * @param {LanguageOption & { query?: Record<string, number | boolean | undefined>, init?: RequestInit }} options
@@ -31,6 +31,19 @@ export declare function withTimeout<Result>(ms: number, send: (signal: AbortSign
 export declare function request(url: string, path: string, { language, query, init }: LanguageOption & {
     query?: Record<string, number | boolean | undefined>;
     init?: RequestInit;
+}): Promise<any>;
+/**
+ * Like `request`, with a JSON body.
+ * @param {string} url
+ * @param {string} method
+ * @param {string} path
+ * @param {object} body
+ * @param {LanguageOption & { token?: string, headers?: Record<string, string>, signal?: AbortSignal }} options
+ */
+export declare function send(url: string, method: string, path: string, body: object, { language, token, headers, signal }: LanguageOption & {
+    token?: string;
+    headers?: Record<string, string>;
+    signal?: AbortSignal;
 }): Promise<any>;
 /**
  * Lists the rule sets of the active pack. Pass the `id` of one to `join` or `createRoom`.

@@ -30,7 +30,7 @@ export async function withTimeout(ms, send) {
 }
 
 /**
- * Sends a request, and resolves to the `data` of its response.
+ * Sends a request, and resolves to the `data` of its response, or to the whole response if it has none.
  * @param {string} url
  * @param {string} path The path below `/api/v1/`.
  * @param {LanguageOption & { query?: Record<string, number | boolean | undefined>, init?: RequestInit }} options
@@ -39,9 +39,23 @@ export async function withTimeout(ms, send) {
 export async function request(url, path, { language = userLanguage(), query, init }) {
   const given = Object.entries({ ...query, lang: language }).filter(([, value]) => value !== undefined)
   const answer = await fetch(`${url.replace(/\/$/, '')}/api/v1/${path}?${new URLSearchParams(given)}`, init)
-  const { success, data, code, message, error } = (await answer.json().catch(() => undefined)) ?? {}
+  const body = (await answer.json().catch(() => undefined)) ?? {}
+  const { success, data = body, code, message, error } = body
   if (!success) throw new BattleError(path.replace(/^auth\//, ''), code ?? `HTTP ${answer.status}`, message ?? error)
   return data
+}
+
+/**
+ * Like `request`, with a JSON body.
+ * @param {string} url
+ * @param {string} method
+ * @param {string} path
+ * @param {object} body
+ * @param {LanguageOption & { token?: string, headers?: Record<string, string>, signal?: AbortSignal }} options
+ */
+export function send(url, method, path, body, { language, token, headers, signal }) {
+  const all = { 'content-type': 'application/json', ...(token && { authorization: `Bearer ${token}` }), ...headers }
+  return request(url, path, { language, init: { method, headers: all, body: JSON.stringify(body), signal } })
 }
 
 /**

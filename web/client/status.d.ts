@@ -1,7 +1,7 @@
 // biome-ignore-all lint: made by tsc of status.js
 import type { Battle, Clock, End } from './client.js';
 import type { BuiltIn, MessageOf, OfferOf, OptionalOfferOf, ViewOf } from './game.js';
-import type { PrivateRoom, SessionClosing, TimerConfig, TimerState } from './protocol.js';
+import type { Correspondence, PrivateRoom, SessionClosing, TimerConfig, TimerState } from './protocol.js';
 export type Player = {
     id: string;
     name: string;
@@ -30,6 +30,10 @@ export type Status<Rules = BuiltIn, Messages = Record<string, any>> = {
      * The battle that is played or watched. It stays after its end, until the next one.
      */
     battle?: Battle;
+    /**
+     * Whether the players of `battle` may leave and come back at any time.
+     */
+    isCorrespondence: boolean;
     /**
      * Absent for a spectator.
      */
@@ -71,6 +75,13 @@ export type Status<Rules = BuiltIn, Messages = Record<string, any>> = {
      * Without `battle`, it is that of a battle that ended before this client connected.
      */
     result?: End;
+    /**
+     * The player's correspondence battles, once they have been
+     * asked for. Each `msLeft` is as of `at`, a `performance.now()`.
+     */
+    correspondence?: Correspondence & {
+        at: number;
+    };
     /**
      * The operator's last announcement.
      */

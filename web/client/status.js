@@ -2,7 +2,7 @@
 
 /** @import { Battle, Clock, End } from './client.js' */
 /** @import { BuiltIn, MessageOf, OfferOf, OptionalOfferOf, ViewOf } from './game.js' */
-/** @import { ClockSnapshot, PrivateRoom, SessionClosing, TimerConfig, TimerState } from './protocol.js' */
+/** @import { ClockSnapshot, Correspondence, PrivateRoom, SessionClosing, TimerConfig, TimerState } from './protocol.js' */
 
 /**
  * @typedef {object} Player A player of the battle.
@@ -22,6 +22,7 @@
  * @property {{ ruleSetId?: string }} [queue] Present while the player looks for an opponent.
  * @property {PrivateRoom} [room]
  * @property {Battle} [battle] The battle that is played or watched. It stays after its end, until the next one.
+ * @property {boolean} isCorrespondence Whether the players of `battle` may leave and come back at any time.
  * @property {0 | 1} [seat] Absent for a spectator.
  * @property {Player[]} players In the order of their seats.
  * @property {ViewOf<Rules>} [view]
@@ -33,6 +34,8 @@
  * @property {Clock[]} clocks In the order of the seats, as of `clocksAt`. `clocksOf` counts them down.
  * @property {number} clocksAt A `performance.now()`.
  * @property {End} [result] Without `battle`, it is that of a battle that ended before this client connected.
+ * @property {Correspondence & { at: number }} [correspondence] The player's correspondence battles, once they have been
+ *   asked for. Each `msLeft` is as of `at`, a `performance.now()`.
  * @property {{ text: string }} [announcement] The operator's last announcement.
  */
 
@@ -44,7 +47,7 @@ const NONE = []
 const NO_BATTLE = { battle: undefined, view: undefined, messages: NONE, result: undefined }
 
 /** The status of a client that has not connected yet. @type {Status<any, any>} */
-export const INITIAL_STATUS = { connection: 'closed', players: NONE, messages: NONE, choices: NONE, optional: NONE, isSending: false, clocks: NONE, clocksAt: 0 }
+export const INITIAL_STATUS = { connection: 'closed', players: NONE, messages: NONE, choices: NONE, optional: NONE, isSending: false, isCorrespondence: false, clocks: NONE, clocksAt: 0 }
 
 /** Builds a client's status from its events, and tells the subscribers of each change. */
 export class StatusStore {
@@ -52,7 +55,7 @@ export class StatusStore {
   /** @type {Set<(status: Status<any, any>) => void>} */
   subscribers = new Set()
   /** What the events have said. @type {Omit<Status<any, any>, keyof Session | 'seat'> & { battle?: Battle }} */
-  #heard = { ...NO_BATTLE, players: NONE, clocks: NONE, clocksAt: 0 }
+  #heard = { ...NO_BATTLE, players: NONE, isCorrespondence: false, clocks: NONE, clocksAt: 0 }
   /** The battle to which the players and the clocks belong. @type {string | undefined} */
   #battleId
   #playerId
@@ -71,9 +74,16 @@ export class StatusStore {
         if (argument.roomId !== this.#battleId) Object.assign(heard, NO_BATTLE, { clocks: NONE })
         this.#battleId = argument.roomId
         heard.players = argument.players
+        heard.isCorrespondence = Boolean(argument.isCorrespondence)
         break
       case 'battle':
-        Object.assign(heard, NO_BATTLE, { battle: argument }, argument.id !== this.#battleId && { players: NONE, clocks: NONE })
+        Object.assign(heard, NO_BATTLE, { battle: argument }, argument.id !== this.#battleId && { players: NONE, isCorrespondence: false, clocks: NONE })
+        break
+      case 'left':
+        Object.assign(heard, NO_BATTLE, { clocks: NONE })
+        break
+      case 'correspondence':
+        heard.correspondence = { ...argument, at: performance.now() }
         break
       case 'state':
         heard.view = argument
@@ -104,7 +114,7 @@ export class StatusStore {
   publish({ choices = NONE, optional = NONE, ...session }) {
     const heard = this.#heard
     const battle = session.battle ?? (heard.result && heard.battle)
-    const shown = battle ? heard : { ...heard, view: undefined, messages: NONE, players: NONE, clocks: NONE }
+    const shown = battle ? heard : { ...heard, view: undefined, messages: NONE, players: NONE, isCorrespondence: false, clocks: NONE }
     const place = battle?.role === 'player' ? heard.players.findIndex(({ id }) => id === this.#playerId) : -1
     /** @type {Status<any, any>} */
     const status = { ...shown, ...session, battle, choices, optional, seat: place === 0 || place === 1 ? place : undefined }

@@ -23,6 +23,10 @@ export declare function deferred<Value>(): Deferred<Value>;
 export declare const ignore: () => void;
 /** @param {any} value */
 export declare const isObject: (value: any) => boolean;
+/** Returns a team under the key `team`. In the built-in game it is already there, beside the player's name. @param {any} team */
+export declare const wrapped: (team: any) => any;
+/** Returns a team as private rooms and correspondence requests take it. @param {unknown} team */
+export declare const bareTeam: (team: unknown) => any;
 /** @param {number} ms */
 export declare const pause: (ms: number) => Promise<any>;
 /** Returns a random ID in the server's format. It comes from Web Crypto where that exists, which excludes Node 18. */

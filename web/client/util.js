@@ -30,6 +30,12 @@ export const ignore = () => {}
 /** @param {any} value */
 export const isObject = value => Object(value) === value && !Array.isArray(value)
 
+/** Returns a team under the key `team`. In the built-in game it is already there, beside the player's name. @param {any} team */
+export const wrapped = team => (isObject(team) && 'team' in team ? team : { team: team ?? null })
+
+/** Returns a team as private rooms and correspondence requests take it. @param {unknown} team */
+export const bareTeam = team => wrapped(team).team ?? undefined
+
 /** @param {number} ms */
 export const pause = ms => new Promise(resolve => setTimeout(resolve, ms))
 

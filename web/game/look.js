@@ -51,7 +51,8 @@ export class Look {
   /**
    * @param {HTMLElement} place
    * @param {{code: string, assetsOf?: string, teams: Json[], title: string}} look `assetsOf` is the digest of its pack, if that has assets.
-   * @param {{choose: (choice: Json, turn: number) => void, changed: () => void}} listeners `changed` follows `about` and `error`.
+   * @param {{choose: (choice: Json, turn: number) => Promise<boolean>, changed: () => void}} listeners `choose` resolves to whether
+   *   the choice was accepted. `changed` follows `about` and `error`.
    */
   constructor(place, { code, assetsOf, teams, title }, { choose, changed }) {
     this.code = code
@@ -64,9 +65,14 @@ export class Look {
       changed()
     }
     this.#timer = setTimeout(report, START_MS, 'The look did not start.')
+    const answer = async (/** @type {any} */ { json, turn, number }) => {
+      const isAccepted = await choose(JSON.parse(String(json)), Number(turn))
+      // The picture with the choice's result goes first.
+      setTimeout(() => this.#channel.port1.postMessage({ number: Number(number), isAccepted }))
+    }
     // The look can send anything here.
     this.#channel.port1.onmessage = ({ data }) => {
-      if (data?.type === 'choose') choose(JSON.parse(String(data.json)), Number(data.turn))
+      if (data?.type === 'choose') answer(data)
       else if (data?.type === 'height') frame.style.height = `${Math.min(Number(data.height), HEIGHT_MAX)}px`
       else if (data?.type === 'open' && /^https?:\/\//i.test(data.link)) open(data.link, '_blank', 'noopener,noreferrer')
       else if (data?.type === 'error') report(text(data.error))

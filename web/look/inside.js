@@ -1,6 +1,8 @@
 // Runs a pack's look inside its frame. This file can import nothing.
 
 const BASE = 'body { display: flow-root; overflow-wrap: anywhere; background: none } input, select, textarea { min-height: 2.5rem; max-width: 100%; padding: .4rem .75rem; border: 1px solid var(--line); border-radius: .6rem; background: var(--card); color: var(--ink); font: inherit }'
+/** For a look that was written for a blank page. */
+const BLANK = ':root { color-scheme: light } body { display: flow-root; margin: 0; padding: 8px }'
 
 /**
  * @param {{dom: string, theme: string, code: string, teams: unknown[]}} files
@@ -35,15 +37,20 @@ export async function start({ dom, theme, code, teams }, port, load) {
   ignoreDoubleClicks(() => hasChosen)
   const look = await load(code, 'look.js')
   if (typeof look.default !== 'function') throw new TypeError('a look must have a function as its default export')
-  document.head.append(h('style', null, theme, BASE), h('style', null, look.css))
+  document.head.append(h('style', null, look.theme === false ? BLANK : [theme, BASE]), h('style', null, look.css))
   const { title, about, cover, offersChoices, offersOptional } = look
   port.postMessage({ type: 'about', title, about, cover, offersChoices, offersOptional, teams: teams.map(team => team !== null && look.teamName?.(team)) })
 
   const measure = () => port.postMessage({ type: 'height', height: Math.ceil(document.body.getBoundingClientRect().height) })
   new ResizeObserver(measure).observe(document.body)
+  /** The choices that the page has not answered yet, by their numbers. @type {Map<number, (isAccepted: boolean) => void>} */
+  const unanswered = new Map()
+  let count = 0
   const choose = (/** @type {unknown} */ choice) => {
     hasChosen = true
-    port.postMessage({ type: 'choose', json: JSON.stringify(choice ?? null), turn: picture?.turn })
+    count += 1
+    port.postMessage({ type: 'choose', json: JSON.stringify(choice ?? null), turn: picture?.turn, number: count })
+    return new Promise(resolve => unanswered.set(count, resolve))
   }
   /** @type {any} */
   let picture
@@ -59,6 +66,10 @@ export async function start({ dom, theme, code, teams }, port, load) {
     hasFailed = false
   }
   port.onmessage = ({ data }) => {
+    if (typeof data !== 'string') {
+      unanswered.get(data.number)?.(data.isAccepted)
+      return void unanswered.delete(data.number)
+    }
     const [before, sent] = [picture, JSON.parse(data)]
     if (Array.isArray(sent)) {
       clocks = sent

@@ -28,7 +28,7 @@ let latest
 /** The look that is loaded. It is kept, because the node that served it may die. @type {Look | undefined} */
 export let look
 /** What the look asks for. */
-export const listeners = { choose: /** @type {(choice: Json, turn: number) => unknown} */ (() => {}), changed: () => {} }
+export const listeners = { choose: /** @type {(choice: Json, turn: number) => Promise<boolean>} */ (async () => false), changed: () => {} }
 
 /** Requests the active game, or that of one battle; undefined if this node cannot tell now. @param {string} [battle] */
 export async function fetchGame(battle) {

@@ -49,7 +49,7 @@ const offered = () => offersOf(/** @type {Json[]} */ (status.choices), /** @type
 export function begin(player) {
   client = player
   battle = fresh()
-  listeners.choose = (choice, drawnTurn) => drawnTurn === turn && (isOptional(offered(), choice) ? sendOptional : send)(choice)
+  listeners.choose = async (choice, drawnTurn) => drawnTurn === turn && (isOptional(offered(), choice) ? sendOptional : send)(choice)
   optionalForms.clear()
   trees.redraw = rewrite
   trees.folds.clear()
@@ -79,16 +79,17 @@ export function update(next) {
   if (before.prompt !== next.prompt && document.activeElement === document.body) field?.focus({ preventScroll: true })
 }
 
-/** @param {Json} choice */
+/** Resolves to whether the choice was accepted. @param {Json} choice */
 async function send(choice) {
   const { prompt, isSending } = status
-  if (isSending || prompt === undefined) return
+  if (isSending || prompt === undefined) return false
   battle.refusal = ''
   try {
-    await client.choose(/** @type {any} */ (choice), prompt)
+    return await client.choose(/** @type {any} */ (choice), prompt)
   } catch (error) {
     if (client.status.prompt === prompt) battle.refusal = refusalOf(error)
     rewrite()
+    return false
   }
 }
 
@@ -96,12 +97,13 @@ async function send(choice) {
 async function sendOptional(choice) {
   const own = battle
   own.refusal = ''
-  try {
-    if (await client.chooseOptional(choice)) optionalForms.clear()
-  } catch (error) {
+  const isAccepted = await client.chooseOptional(choice).catch(error => {
     own.refusal = refusalOf(error)
-  }
+    return false
+  })
+  if (isAccepted) optionalForms.clear()
   rewrite()
+  return isAccepted
 }
 
 /** @param {unknown} error */

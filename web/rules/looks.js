@@ -19,7 +19,7 @@ let digest
 /** @param {string} id */
 const place = id => /** @type {HTMLElement} */ (document.getElementById(id))
 
-/** @param {(seat: Seat, choice: Json) => void} choose */
+/** @param {(seat: Seat, choice: Json) => Promise<boolean>} choose */
 async function load(choose) {
   const wanted = (digest = app.scene?.pack?.digest)
   /** @type {any} */
@@ -34,7 +34,7 @@ async function load(choose) {
   app.redraw()
 }
 
-/** Draws both seats, and loads the look again whenever the pack has changed. @param {(seat: Seat, choice: Json) => void} choose */
+/** Draws both seats, and loads the look again whenever the pack has changed. @param {(seat: Seat, choice: Json) => Promise<boolean>} choose */
 export function drawLooks(choose) {
   const { scene, turn } = app
   if (scene?.pack && scene.pack.digest !== digest) load(choose)

@@ -51,9 +51,9 @@ async function follow() {
   }
 }
 
-/** Tells the server something, one thing at a time; what comes meanwhile was meant for what stood there before. @param {() => Promise<unknown>} what */
+/** Tells the server something, one thing at a time; what comes meanwhile was meant for what stood there before. Resolves to whether it was done. @param {() => Promise<unknown>} what */
 async function act(what) {
-  if (telling) return
+  if (telling) return false
   const doing = async () => {
     waiting?.abort()
     app.refused = null
@@ -72,6 +72,7 @@ async function act(what) {
   redraw()
   // Who plays by keyboard goes on with the player who is asked now.
   if (hadChoice && !document.activeElement?.closest('.choices')) focusChoice()
+  return app.refused === null && app.lost === null
 }
 
 function focusChoice() {

@@ -1,0 +1,76 @@
+// biome-ignore-all lint: made by tsc of correspondence.js
+import type { BattleClient } from './client.js';
+import type { BuiltIn, Joining, Seating } from './game.js';
+import type { Correspondence as List } from './protocol.js';
+/** The client's seat in a correspondence battle. The server vacates it when the connection is lost. */
+export declare class CorrespondenceSeat {
+    #private;
+    /** The battle that the server has announced last, if it is by correspondence. @type {string | undefined} */
+    id: string | undefined;
+    /** The battle that the player has asked to open, until the server announces it. @type {string | undefined} */
+    opening: string | undefined;
+    /** Notes a new connection. @param {string | undefined} battleId The battle that the client is playing. */
+    connected(battleId: string | undefined): void;
+    /** Takes the seat again, unless the server has kept it. @param {(name: string, payload: unknown) => Promise<unknown>} ask */
+    reopen(ask: (name: string, payload: unknown) => Promise<unknown>): Promise<void>;
+    /**
+     * Notes an event of the server, and returns whether the client should handle it. On connecting, the server repeats
+     * the end of the session's last battle, which is not the open one.
+     * @param {string} name
+     * @param {any} argument
+     */
+    admits(name: string, argument: any): boolean;
+}
+/**
+ * A player's correspondence battles. The first call of any method except `open` and `close` fills
+ * `status.correspondence`, which the client then keeps up to date.
+ * @template [Rules=BuiltIn]
+ */
+export declare class Correspondence<Rules = BuiltIn> {
+    #private;
+    /**
+     * @param {Pick<BattleClient<any>, 'ask' | 'battle' | 'on' | 'status' | 'subscribe'>} client
+     * @param {{ seat: CorrespondenceSeat, listed: (list: List) => void, leave: () => void }} host
+     */
+    constructor(client: Pick<BattleClient<any>, 'ask' | 'battle' | 'on' | 'status' | 'subscribe'>, host: {
+        seat: CorrespondenceSeat;
+        listed: (list: List) => void;
+        leave: () => void;
+    });
+    /** Fetches the player's battles and tickets. Those that wait for the player's move come first. @returns {Promise<List>} */
+    list(): Promise<List>;
+    /**
+     * Asks for any opponent. The ticket waits while the player is offline. `roomId` is null unless the battle starts at once.
+     * @param {Joining<Rules>} given The team and options. The rule set defaults to the first one for correspondence.
+     */
+    request(...given: Joining<Rules>): Promise<{
+        ticketId: string;
+        roomId: string | null;
+    }>;
+    /**
+     * Creates an invitation, which a friend can `accept` while the player is offline.
+     * @param {Joining<Rules>} given As for `request`.
+     */
+    invite(...given: Joining<Rules>): Promise<{
+        ticketId: string;
+        invitation: string;
+    }>;
+    /**
+     * Accepts a friend's invitation, which starts the battle.
+     * @param {string} invitation
+     * @param {Seating<Rules>} given The team. Omit it if the rules have no teams.
+     */
+    accept(invitation: string, ...given: Seating<Rules>): Promise<{
+        roomId: string;
+    }>;
+    /** Withdraws a ticket or an invitation. @param {string} ticketId */
+    cancel(ticketId: string): Promise<void>;
+    /**
+     * Opens a battle in place of the one that is open, and resolves once `status` has its view or its result. It is then
+     * played like any other, and stays open across reconnects.
+     * @param {string} roomId
+     */
+    open(roomId: string): Promise<void>;
+    /** Leaves the open battle for now, and removes it from `status`. The battle goes on, and no `end` is emitted. */
+    close(): Promise<void>;
+}
