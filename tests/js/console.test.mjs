@@ -5,6 +5,7 @@ import { after, afterEach, before, test } from 'node:test'
 
 import { startBrowser } from './browser.mjs'
 import { begin, closeAll, Guest, twoPlayers } from './player.mjs'
+import { invite, lettersPack, rest, Writer } from './rules/letters.mjs'
 import { PATIENT, startCluster, startServer, UNLIMITED, writePack } from './server.mjs'
 import { DEADLINE_MS } from './wait.mjs'
 
@@ -83,6 +84,21 @@ test('the console and `room show` assume nothing about the data of a scripted ga
   await page.goto(`${node.url}/console/#/rooms/${ann.room}`)
   await page.getByRole('button', { name: 'Close the room' }).waitFor()
   assert.match(await page.getByRole('list', { name: 'Battle messages' }).innerText(), /null.*good morning.*north/s)
+  await page.close()
+})
+
+test("a player's page has their external id and their correspondence battles, whose players are away", async t => {
+  const token = 's'.repeat(32)
+  const { node, stop } = await startServer({ PACKS_DIR: lettersPack(), EXTERNAL_LOGIN_SECRET: token })
+  t.after(stop)
+  const ann = await Writer.at(node, (await rest(node, '/external-login', { token, json: { externalId: MARKUP, name: 'Ann' } })).data)
+  await invite(ann, await Writer.at(node))
+  const page = await open(node)
+  await page.getByRole('link', { name: 'Players' }).first().click()
+  await page.locator(`a[href$="${ann.id}"]`).click()
+  await page.getByText(`External ID ${MARKUP}`).waitFor()
+  await page.getByRole('table', { name: 'Correspondence battles' }).getByRole('row').filter({ hasText: 'has to move' }).getByRole('link').click()
+  await page.getByText('Ann is away').waitFor()
   await page.close()
 })
 

@@ -54,14 +54,16 @@ const RESULTS = { won: 'good', lost: 'off', draw: 'off', open: 'note', abandoned
 export async function player(id, signal) {
   /** @type {import('./types.js').Player} */
   const found = await ask(`players/${encodeURIComponent(byId(id))}`, { signal })
-  const { playerId, playerName, sessions, stats, ratings, blocked, battles, ban: banned } = found
+  const { playerId, playerName, sessions, stats, ratings, blocked, battles, ban: banned, externalId, correspondence = [] } = found
+  const running = correspondence.filter(battle => battle.msLeft !== null)
   return () => [
     head('#/players', 'Players', h('bdi', null, playerName || playerId)),
     h(
       'ul',
       { class: 'facts' },
       h('li', null, whereabouts(found)),
-      h('li', null, found.isRegistered ? 'Registered' : 'Guest'),
+      h('li', null, found.isRegistered ? 'Registered' : externalId ? 'External login' : 'Guest'),
+      externalId && h('li', null, 'External ID ', h('bdi', null, h('code', null, externalId))),
       stats && h('li', null, `${count(stats.battles, 'battle')}: ${number(stats.wins)} won, ${number(stats.losses)} lost, ${number(stats.draws)} drawn`),
       banned && h('li', null, state('bad', 'Banned'), ` by ${banned.by}`, banned.until && [' until ', time(banned.until)], banned.reason && [': ', h('bdi', null, banned.reason)]),
       blocked.length > 0 && h('li', null, 'Has blocked ', blocked.map((other, at) => [at > 0 && ', ', link(other.playerId, other.playerName)])),
@@ -102,6 +104,20 @@ export async function player(id, signal) {
         ],
         ratings,
         rated => rated.ruleSetId,
+      ),
+    ],
+    running.length > 0 && [
+      h('h2', null, 'Correspondence battles'),
+      table(
+        'Correspondence battles',
+        [
+          { name: 'Opponent', kind: 'first', cell: battle => h('a', { href: `#/rooms/${battle.roomId}` }, h('bdi', null, battle.opponentName)) },
+          { name: 'Turn', kind: 'bare', cell: battle => (battle.isYourTurn ? state('note', 'has to move') : state('off', 'waits')) },
+          { name: 'Time left', kind: 'number', cell: battle => span(battle.msLeft ?? 0) },
+          { name: 'Rule set', kind: 'wide', cell: battle => battle.ruleSetId },
+        ],
+        running,
+        battle => battle.roomId,
       ),
     ],
     h('h2', null, 'Recent battles'),

@@ -25,7 +25,7 @@ const top = chosen => h('header', { class: 'head' }, h('h1', null, 'Battles'), c
 export async function running(_, signal) {
   /** @type {{total: number, rooms: Room[]}} */
   const { total, rooms } = await ask('rooms?state=live', { signal })
-  const inTrouble = rooms.filter(({ players }) => players.some(seat => seat.state !== 'here'))
+  const inTrouble = rooms.filter(({ players }) => players.some(seat => seat.state === 'lost' || seat.state === 'gone'))
   const rest = rooms.filter(room => !inTrouble.includes(room))
   return () => [
     top('#/rooms'),
@@ -121,10 +121,11 @@ export function presence(room) {
   if (away.length === 0) return h('span', { class: 'soft' }, room.state === 'waiting' ? 'About to start' : 'Both players connected')
   return away.map(seat =>
     state(
-      'warn',
+      // Being away from a correspondence battle is normal.
+      seat.state === 'away' ? 'off' : 'warn',
       h('bdi', null, seat.playerName),
-      seat.state === 'gone' ? ' has left' : ' is disconnected',
-      seat.graceMs !== null && `, ${span(seat.graceMs)} left to reconnect`,
+      seat.state === 'gone' ? ' has left' : seat.state === 'away' ? ' is away' : ' is disconnected',
+      seat.state === 'lost' && seat.graceMs !== null && `, ${span(seat.graceMs)} left to reconnect`,
     ),
   )
 }

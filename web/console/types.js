@@ -47,7 +47,7 @@
  * @property {'waiting' | 'suspended'} state
  * @property {string} why
  *
- * @typedef {{playerId: string, playerName: string, state: 'here' | 'lost' | 'gone', node: number | null, graceMs: number | null}} Seat
+ * @typedef {{playerId: string, playerName: string, state: 'here' | 'lost' | 'away' | 'gone', node: number | null, graceMs: number | null}} Seat
  *
  * @typedef {object} Room
  * @property {string} roomId
@@ -82,6 +82,8 @@
  * @property {string} playerId
  * @property {string} playerName
  * @property {boolean} isRegistered
+ * @property {string | null} [externalId]
+ * @property {{roomId: string, ruleSetId: string, opponentName: string, isYourTurn: boolean, msLeft: number | null}[]} [correspondence]
  * @property {{sessionId: string, node: number, address: string, since: string, isProven: boolean}[]} sessions
  * @property {string | null} roomId
  * @property {{waitedMs: number} | null} ticket
