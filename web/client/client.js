@@ -903,10 +903,12 @@ export class BattleClient {
     if (type === 'roomClosed') this.#setRoom(undefined, 'closed')
     if (type === 'playerKicked' && data.playerId === this.playerId) this.#setRoom(undefined, 'kicked')
     if (type !== 'roomUpdate') return
-    this.#setRoom(data)
     const { battleRoomId, players } = data
+    // The player may have closed a correspondence battle that the room has started.
+    const isNew = battleRoomId !== this.room?.battleRoomId
+    this.#setRoom(data)
     const isSeated = players.some(({ playerId }) => playerId === this.playerId)
-    if (isSeated && battleRoomId && battleRoomId !== this.battle?.id) this.#takeSeat(socket, battleRoomId)
+    if (isSeated && isNew && battleRoomId && battleRoomId !== this.battle?.id) this.#takeSeat(socket, battleRoomId)
   }
 
   /**

@@ -20,6 +20,12 @@ export function make(tag, properties, ...parts) {
   return element
 }
 
+/** Copies a field's text, and resolves to whether it did. Without HTTPS there is no clipboard, and the text stays selected. @param {HTMLInputElement} field */
+export async function copy(field) {
+  field.select()
+  return (await navigator.clipboard?.writeText(field.value).then(() => true, () => false)) ?? false
+}
+
 /**
  * Moves an element, unless its user wants calm.
  * @param {HTMLElement | null | undefined} element

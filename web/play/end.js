@@ -9,7 +9,7 @@ import { words } from './words.js'
 /** Says how a battle ended for this viewer. @param {End} how @param {string} me @param {Player[]} [players] */
 export function resultOf({ winner, reason }, me, players = []) {
   const say = words()
-  if (reason === 'missed' || reason === 'rules_failed') return say.over
+  if (['missed', 'rules_failed', 'expired', 'aborted'].includes(reason)) return say.over
   if (winner === null) return say.draw
   const isWatching = players.length > 0 && players.every(({ id }) => id !== me)
   if (isWatching) return say.winner(players.find(({ id }) => id === winner)?.name ?? '')
@@ -27,6 +27,7 @@ export function showEnd(how, me, players, otherwise) {
     ['disconnect', winner && loser ? say.stayedAway(loser.name) : otherwise],
     ['missed', say.missed],
     ['given_up', say.calledOff],
+    ['expired', say.expired],
     ['rules_failed', say.rulesFailed],
   ])
   at('result').textContent = resultOf(how, me, players)

@@ -17,7 +17,8 @@ import { at } from './dom.js'
  * @property {Species[]} [species] Only for the built-in engine.
  * @property {string | null} [look]
  * @property {boolean} [hasAssets]
- * @property {{id: string, name: string, isDefault: boolean, isBuiltIn: boolean}[]} ruleSets
+ * @property {{id: string, name: string, isDefault: boolean, isBuiltIn: boolean, isCorrespondence?: boolean}[]} ruleSets
+ * @property {boolean} [hasGuests]
  * @property {{id: string, players: Player[]}[]} battles
  */
 

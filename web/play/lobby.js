@@ -36,8 +36,15 @@ export function teamOf(game) {
   return schemaOf(creatures)
 }
 
-/** The rule sets on offer. The page's creatures are not enough for the built-in competitive one. @param {Game} game */
-const ruleSetsOf = game => game.ruleSets.filter(({ isBuiltIn, isDefault }) => isDefault || !isBuiltIn || game.wire !== 'battle')
+/**
+ * The rule sets on offer. A pack with a default of its own needs no built-in ones, and the page's creatures are not
+ * enough for the built-in competitive one.
+ * @param {Game} game
+ */
+function ruleSetsOf({ ruleSets, wire }) {
+  const offersBuiltIn = wire !== 'battle' && ruleSets.some(({ isBuiltIn, isDefault }) => isBuiltIn && isDefault)
+  return ruleSets.filter(({ isBuiltIn, isDefault }) => isDefault || !isBuiltIn || offersBuiltIn)
+}
 
 /** @param {Game} game */
 export const ruleSetOf = game => ruleSetsOf(game).find(({ id }) => id === tab.get('ruleSet')) ?? game.ruleSets.find(({ isDefault }) => isDefault) ?? game.ruleSets[0]
@@ -106,7 +113,7 @@ export function drawLobby(game, me, { isInvited, watch, changed }) {
   const teams = game.teams.map((team, value) => ({ value, text: about?.teams[value] || (team === null ? '–' : short(label(team), 60)), selected: value === teamIndex(game) }))
   const ruleSets = ruleSetsOf(game).map(({ id, name, isBuiltIn }) => ({ value: id, text: isBuiltIn ? (id.startsWith('casual') ? say.casual : say.competitive) : name, selected: id === ruleSetOf(game).id }))
   // The host of a room has chosen its mode.
-  show(at('options'), select('teamIndex', say.team, teams, changed), !isInvited && select('ruleSet', say.mode, ruleSets, changed))
+  show(at('options'), select('teamIndex', say.team, teams, changed), !isInvited && [select('ruleSet', say.mode, ruleSets, changed), ruleSetOf(game).isCorrespondence && h('p', { class: 'soft' }, say.waitsForYou)])
 
   const battles = game.battles.filter(({ players }) => players.every(({ id }) => id !== me))
   show(

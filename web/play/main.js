@@ -3,22 +3,26 @@
 /** @import { BattleClient } from '../web/client/client.js' */
 /** @import { Status } from '../web/client/status.js' */
 /** @import { Game } from './game.js' */
+/** @import { Stored } from './guest.js' */
 
-import { BattleError } from '../web/client/client.js'
+import { BattleError, logIn } from '../web/client/client.js'
 import { INITIAL_STATUS } from '../web/client/status.js'
 import { ignore, pause } from '../web/client/util.js'
 import { ignoreDoubleClicks, show } from '../web/dom.js'
+import { drawAccount } from './account.js'
+import { forget, param, pushGame, takeLogin } from './address.js'
 import { hurry } from './battle.js'
-import { at } from './dom.js'
+import { at, copy } from './dom.js'
 import { resultOf } from './end.js'
 import { fetchGame, listeners, wear } from './game.js'
-import { Guest } from './guest.js'
+import { drawBack, drawGames } from './games.js'
+import { Guest, hasLogin, SERVER } from './guest.js'
 import { changeCreatures, drawLobby, loadRatings, ruleSetOf, teamOf } from './lobby.js'
 import { joining, useSpecies } from './pack.js'
 import { advance, drawRoom, isBotRoom, reserveForBot, wantBattle, wantsBattle } from './room.js'
 import { rewrite, stage, tick } from './stage.js'
 import { claimPlayer, PLAYER, profile } from './storage.js'
-import { switchLanguage, translate, words } from './words.js'
+import { language, switchLanguage, translate, words } from './words.js'
 
 /** How often the lobby asks for the active game and the running battles. */
 const REFRESH_MS = 3_000
@@ -26,6 +30,17 @@ const REFRESH_MS = 3_000
 const ROOM_POLL_MS = 1_000
 /** Whether the server is on this computer, as with `serverv2 dev`. */
 const IS_LOCAL = ['localhost', '127.0.0.1', '[::1]'].includes(location.hostname)
+/** What the page says for these codes of the server and of `Guest`. */
+const FAILURES = /** @type {const} */ ({
+  ROOM_NOT_FOUND: 'roomGone',
+  INVITATION_NOT_FOUND: 'roomGone',
+  OWN_INVITATION: 'ownInvitation',
+  JOIN_FAILED: 'cannotWatch',
+  GAMES_FULL: 'gamesFull',
+  GUESTS_DISABLED: 'noGuests',
+  LOGIN_ENDED: 'loginEnded',
+  REFRESH_TOKEN_INVALID: 'loginEnded',
+})
 
 /** The status that is on the screen. @type {Status<any>} */
 let status = INITIAL_STATUS
@@ -41,21 +56,30 @@ let notice = () => ''
 let counts
 /** The result and the announcement that the player has closed. @type {WeakSet<object>} */
 const dismissed = new WeakSet()
-/** The code of the room to which this page's link invites. */
-let invitation = new URLSearchParams(location.search).get('room')
-/** The attempt to enter that room, while it has a battle. @type {object | undefined} */
+/** The attempt to enter the room of an invitation, while it has a battle. @type {object | undefined} */
 let knocking
 /** Whether one of the player's requests is under way. */
 let isBusy = false
+/** How many calls of `followAddress` are under way. */
+let following = 0
+
+/** The code of the room or of the correspondence battle to which this page's link invites. */
+const invitation = () => param('room') ?? param('invitation')
+/** Whether this visitor would have to be a guest, on a server that has none. */
+const needsLogin = () => game?.hasGuests === false && (!guest.stored || status.closed?.code === 'GUESTS_DISABLED')
+/** @param {Status<any>} status */
+const playsByCorrespondence = ({ isCorrespondence, battle }) => isCorrespondence && battle?.role === 'player'
 
 const name = /** @type {HTMLInputElement} */ (at('name'))
 
+/** Each status waits until the game of its battle is loaded. */
+let drawing = Promise.resolve()
+
 const guest = new Guest(client => {
-  // Each status waits until the game of its battle is loaded.
-  let drawing = Promise.resolve()
   client.subscribe(next => {
     const update = async () => {
       await stage(client, next, activeGame)
+      if (client !== guest.client) return
       const before = status
       status = next
       react(client, before)
@@ -74,18 +98,22 @@ function screenOf() {
   const { connection, closed, battle, result, queue, room } = status
   if (obstacle || closed?.reason === 'replaced') return 'pause'
   if (connection === 'closed') return 'lobby'
-  if (battle && !(result && dismissed.has(result))) return 'battle'
+  const isShown = playsByCorrespondence(status) ? battle?.id === param('game') : !(result && dismissed.has(result))
+  if (battle && isShown) return 'battle'
   if (knocking) return 'busy'
-  if (invitation) return 'lobby'
+  if (invitation()) return 'lobby'
   return queue ? 'looking' : room ? 'room' : 'lobby'
 }
 
 /** Takes the steps that need no press of a button. @param {BattleClient<any>} client @param {Status<any>} before */
 function react(client, before) {
   const { connection, room, battle, result } = status
-  if (room && room.config.roomCode === invitation?.toUpperCase()) forgetInvitation()
+  if (room && room.config.roomCode === param('room')?.toUpperCase()) forget('room')
+  // Another client has started this battle from a private room, or has opened the one that was shown.
+  if (playsByCorrespondence(status) && battle?.id && battle.id === room?.battleRoomId && battle.id !== before.battle?.id && !following) pushGame(battle.id)
+  if (!battle && before.battle?.id === param('game') && !following) forget('game')
   if (battle && !result) knocking = undefined
-  if (connection === 'online' && game && room && !invitation) advance(client, game).catch(fail)
+  if (connection === 'online' && game && room && !param('room')) advance(client, game).catch(fail)
   if (before.room && !room && !isBusy && connection !== 'closed') {
     const { config } = before.room
     notice = () => words().roomClosed
@@ -104,7 +132,7 @@ function noticeOf() {
   const reason = closed?.message ? ` ${say.because(closed.message)}` : ''
   if (closed?.reason === 'banned' || closed?.code === 'BANNED') return say.banned(until) + reason
   if (closed?.code === 'DISCONNECTED') return say.ended + reason
-  return notice() || (result && !battle && !dismissed.has(result) ? say.lastBattle(resultOf(result, guest.client?.playerId ?? '')) : '')
+  return notice() || (needsLogin() && say.noGuests) || (result && !battle && !dismissed.has(result) ? say.lastBattle(resultOf(result, guest.client?.playerId ?? '')) : '')
 }
 
 function draw() {
@@ -116,6 +144,7 @@ function draw() {
   at('pause-text').dataset.say = isReplaced ? 'otherTab' : (obstacle ?? 'connecting')
   translate()
   const announcement = status.announcement && !dismissed.has(status.announcement) ? status.announcement.text : ''
+  const isInvited = Boolean(invitation())
   const isShown = {
     pause: screen === 'pause',
     here: isReplaced,
@@ -124,16 +153,25 @@ function draw() {
     looking: screen === 'looking',
     busy: screen === 'busy',
     room: screen === 'room',
-    start: screen === 'lobby',
+    start: screen === 'lobby' && !needsLogin(),
+    games: screen === 'lobby' && !isInvited,
+    account: screen === 'lobby' && (hasLogin(guest.stored) || needsLogin() || param('game') || status.correspondence?.battles.length || game?.ruleSets.some(it => it.isCorrespondence)),
+    back: screen === 'battle' && playsByCorrespondence(status),
+    again: !status.isCorrespondence,
+    invited: isInvited,
+    accept: isInvited,
+    spectate: param('room'),
+    find: !isInvited,
+    invite: !isInvited,
+    bot: !isInvited && !(game && ruleSetOf(game).isCorrespondence),
     others: screen === 'lobby',
-    community: screen === 'lobby' && !invitation,
+    community: screen === 'lobby' && !isInvited,
     notice: noticeOf(),
     announcement,
-    second: IS_LOCAL && !PLAYER,
+    second: IS_LOCAL && !PLAYER && !needsLogin(),
   }
   for (const [id, shown] of Object.entries(isShown)) at(id).hidden = !shown
-  for (const id of ['invited', 'accept', 'spectate']) at(id).hidden = !invitation
-  for (const id of ['find', 'bot', 'invite']) at(id).hidden = Boolean(invitation)
+  name.readOnly = Boolean(guest.stored?.isExternal)
   at('start').setAttribute('aria-busy', String(isBusy))
   const connection = isReplaced || status === INITIAL_STATUS ? '' : status.connection
   show(at('connection'), connection && say[connection])
@@ -141,10 +179,14 @@ function draw() {
   show(at('counts'), counts && say.counts(counts.onlinePlayers, counts.matchmakingQueue))
   show(at('notice'), noticeOf())
   show(at('announced'), announcement)
-  at('second').setAttribute('href', `?player=2${status.room ? `&room=${status.room.config.roomCode}` : ''}`)
+  const ticket = status.correspondence?.tickets.find(({ invitation }) => invitation)
+  at('second').setAttribute('href', `?player=2${status.room ? `&room=${status.room.config.roomCode}` : ticket ? `&invitation=${ticket.invitation}` : ''}`)
   const me = guest.client?.playerId
   drawRoom(status.room, me)
-  if (game) drawLobby(game, me, { isInvited: Boolean(invitation), watch, changed: refreshRatings })
+  if (game) drawLobby(game, me, { isInvited, watch, changed: () => (draw(), refreshRatings()) })
+  if (isShown.games) drawGames(status.correspondence, game, me ?? '', { open: openGame, cancel: id => request(client => client.correspondence.cancel(id)), changed: draw })
+  if (isShown.account) drawAccount(guest, { canBind: status.connection === 'online' && !param('game'), become, changed: draw })
+  drawBack(status)
   tick()
 }
 
@@ -157,9 +199,9 @@ function fail(error) {
   // The status has the reason.
   if (['REPLACED', 'DISCONNECTED', 'BANNED', 'CLOSED'].includes(code)) return
   const message = (error instanceof BattleError && error.details) || (error instanceof Error ? error.message : String(error))
-  const known = /** @type {const} */ ({ ROOM_NOT_FOUND: 'roomGone', JOIN_FAILED: 'cannotWatch' })
-  const key = message === 'Failed to validate player data' ? 'otherPack' : known[/** @type {'JOIN_FAILED'} */ (code)]
-  if (code === 'ROOM_NOT_FOUND') forgetInvitation()
+  const key = message === 'Failed to validate player data' ? 'otherPack' : FAILURES[/** @type {keyof typeof FAILURES} */ (code)]
+  if (key === 'roomGone' || key === 'ownInvitation') forgetInvitation()
+  if (!guest.client) showPlayer()
   notice = () => (key ? words()[key] : words().failed(message))
   // Otherwise the other player would wait in the room for ever.
   if (guest.client?.status.connection === 'online' && !guest.client.fighting) request(leave, ignore)
@@ -167,10 +209,71 @@ function fail(error) {
 }
 
 function forgetInvitation() {
-  invitation = null
-  const url = new URL(location.href)
-  url.searchParams.delete('room')
-  history.replaceState(null, '', url)
+  forget('room')
+  forget('invitation')
+}
+
+/** Opens the correspondence battle that the address names, or else closes the one that is open. */
+async function followAddress() {
+  const id = param('game')
+  following += 1
+  draw()
+  try {
+    if (id) await guest.resume()
+    const { client } = guest
+    if (!id) await client?.correspondence.close()
+    else if (!client) throw new BattleError('openBattle', 'ROOM_NOT_FOUND')
+    // A live battle cannot wait.
+    else if (client.fighting && !client.status.isCorrespondence) forget('game')
+    else {
+      if (client.status.queue) await client.cancel()
+      await client.correspondence.open(id)
+    }
+  } catch (error) {
+    if (codeOf(error) !== 'ROOM_NOT_FOUND') fail(error)
+    else if (!needsLogin()) {
+      notice = () => words().notYourGame
+      at('account').setAttribute('open', '')
+    }
+  }
+  await drawing
+  following -= 1
+  draw()
+}
+
+/** @param {string} id */
+async function openGame(id) {
+  notice = () => ''
+  pushGame(id)
+  await followAddress()
+}
+
+function closeGame() {
+  if (history.state?.followsList) return history.back()
+  forget('game')
+  followAddress()
+}
+
+/** Shows the stored player in place of the one before. */
+function showPlayer() {
+  status = INITIAL_STATUS
+  if (guest.stored) profile.set('name', (name.value = guest.stored.name))
+}
+
+/** Goes on as another player; without one, logs out. @param {Stored | undefined} player */
+async function become(player) {
+  guest.become(player)
+  notice = () => ''
+  showPlayer()
+  await guest.resume().catch(fail)
+  await followAddress()
+  refreshRatings()
+}
+
+/** Uses the login that the game's own site has put into the address, if there is one. */
+async function followLogin() {
+  const token = takeLogin()
+  if (token) await logIn(SERVER, token, { language: language() }).then(player => become({ ...player, isExternal: true }), fail)
 }
 
 /** Asks for the active game, which may have changed. */
@@ -208,6 +311,7 @@ async function request(action, failed = fail) {
   draw()
   const run = async () => {
     const client = await guest.connectAs(name.value)
+    await client.correspondence.close()
     // The player may have left a battle that still runs.
     if (!client.fighting) await action(client, await activeGame())
     // The screen follows a little later.
@@ -221,6 +325,7 @@ async function request(action, failed = fail) {
 function start(action) {
   if (screen === 'lobby' && !name.reportValidity()) return
   notice = () => ''
+  forget('game')
   profile.set('name', name.value)
   request(async (client, game) => {
     const { result } = client.status
@@ -239,7 +344,25 @@ async function leave(client) {
 /** @type {Action} */
 async function findOpponent(client, game) {
   await leave(client)
-  await client.join(...joining(game, name.value, teamOf(game), ruleSetOf(game)))
+  const ruleSet = ruleSetOf(game)
+  const asked = joining(game, name.value, teamOf(game), ruleSet)
+  if (!ruleSet.isCorrespondence) return await client.join(...asked)
+  const { roomId } = await client.correspondence.request(...asked)
+  if (roomId) await openGame(roomId)
+}
+
+/** @type {Action} */
+async function inviteFriend(client, game) {
+  const ruleSet = ruleSetOf(game)
+  if (!ruleSet.isCorrespondence) return await openRoom(false)(client, game)
+  await client.correspondence.invite(...joining(game, name.value, teamOf(game), ruleSet))
+}
+
+/** @type {Action} */
+async function acceptInvitation(client, game) {
+  const { roomId } = await client.correspondence.accept(param('invitation') ?? '', { team: teamOf(game) })
+  forget('invitation')
+  await openGame(roomId)
 }
 
 /** @param {boolean} isForBot @returns {Action} */
@@ -296,14 +419,17 @@ async function knock(client, code) {
 
 at('start').addEventListener('submit', event => {
   event.preventDefault()
-  if (invitation) accept(invitation, false)
-  else start(findOpponent)
+  const room = param('room')
+  if (room) accept(room, false)
+  else start(param('invitation') ? acceptInvitation : findOpponent)
 })
-at('spectate').onclick = () => accept(invitation ?? '', true)
+at('spectate').onclick = () => accept(param('room') ?? '', true)
 at('bot').onclick = at('bot-too').onclick = () => start(openRoom(true))
-at('invite').onclick = () => start(openRoom(false))
+at('invite').onclick = () => start(inviteFriend)
 at('again').onclick = at('ready').onclick = () => start(playAgain)
-at('home').onclick = at('leave').onclick = at('stop').onclick = at('cancel').onclick = () => start(leave)
+at('back').onclick = closeGame
+at('home').onclick = () => (playsByCorrespondence(status) ? closeGame() : start(leave))
+at('leave').onclick = at('stop').onclick = at('cancel').onclick = () => start(leave)
 at('decline').onclick = () => {
   knocking = undefined
   forgetInvitation()
@@ -318,10 +444,7 @@ at('sit').onclick = () =>
     if (client.room) await playAgain(client, game)
   })
 at('copy').onclick = async () => {
-  const link = /** @type {HTMLInputElement} */ (at('link'))
-  link.select()
-  // Without HTTPS there is no clipboard, and the link stays selected.
-  await navigator.clipboard?.writeText(link.value).then(() => (at('copy').textContent = words().copied), ignore)
+  if (await copy(/** @type {HTMLInputElement} */ (at('link')))) at('copy').textContent = words().copied
 }
 at('others').onclick = () => {
   changeCreatures()
@@ -362,9 +485,12 @@ claimPlayer(() => {
   guest.retire()
   draw()
 })
+addEventListener('popstate', () => (location.hash ? followLogin() : followAddress()))
 draw()
+await followLogin()
 await activeGame()
-await guest.resume().catch(ignore)
+await guest.resume().catch(error => codeOf(error) === 'LOGIN_ENDED' && fail(error))
+await followAddress()
 // Nobody is waiting for a rematch against a bot.
 const { client } = guest
 if (client?.room && !client.battle && isBotRoom(client.room) && !wantsBattle(client.room)) await client.leaveRoom().catch(ignore)

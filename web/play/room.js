@@ -6,6 +6,7 @@
 
 import { hasCode } from '../web/client/error.js'
 import { h, show } from '../web/dom.js'
+import { linkTo } from './address.js'
 import { at } from './dom.js'
 import { usesCreatures } from './game.js'
 import { teamOf } from './lobby.js'
@@ -77,7 +78,7 @@ export function drawRoom(room, me) {
   }
   show(at('room-state'), state())
   at('share').hidden = isBotRoom(room)
-  at('link').setAttribute('value', new URL(`?room=${room.config.roomCode}`, location.href).href)
+  at('link').setAttribute('value', linkTo('room', room.config.roomCode))
   show(at('members'), players.map(player => h('li', { class: isAway(player) && 'soft' }, player.playerName)), spectators.map(({ playerName }) => h('li', { class: 'soft' }, say.watcher(playerName))))
   at('sit').hidden = isPlayer || !hasFreeSeat
   at('ready').hidden = !isPlayer || wantsBattle(room)

@@ -34,14 +34,14 @@ export async function stage(client, status, activeGame) {
   if (!battle) return void (shown = undefined)
   const before = shown?.status.battle
   if (!shown || before?.role !== battle.role || (before.id ?? battle.id) !== battle.id) {
-    const own = battle.id === undefined || status.result ? undefined : await fetchGame(battle.id)
+    const own = battle.id === undefined || (status.result && !status.isCorrespondence) ? undefined : await fetchGame(battle.id)
     const game = own ?? (await activeGame())
     wear(game)
     shown = { board: usesArena(game) ? arena : table, status, players: own?.battles[0].players ?? [] }
     Object.assign(at('battle').dataset, { kind: shown.board === arena ? 'arena' : 'table', role: battle.role })
     for (const id of ['log', 'choices', 'refusal']) at(id).replaceChildren()
     at('battle').className = ''
-    at('end').hidden = true
+    at('end').hidden = at('hint').hidden = true
     at('news').hidden = false
     shown.board.begin(client)
   }

@@ -173,6 +173,7 @@ export function tick() {
   const say = words()
   const rival = status.players.find(({ id }) => id !== client.playerId)?.name ?? ''
   const prompt = status.choices.length > 0 ? say.yourTurn : status.battle?.role === 'spectator' ? say.watching : say.wait(rival)
+  at('hint').hidden = !status.isCorrespondence || status.seat === undefined || status.choices.length > 0 || Boolean(status.result)
   show(at('prompt'), !status.result && prompt)
   show(at('said'), absenceOf(status) ?? prompt)
   look?.setClocks(clocksOf(status))

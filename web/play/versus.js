@@ -19,10 +19,10 @@ export function duration(time) {
   return hours > 0 ? words().hours(hours, minutes) : `${minutes}:${String(seconds % 60).padStart(2, '0')}`
 }
 
-/** @param {Clock} clock */
-function timer({ running, turn, total }) {
+/** @param {Clock} clock @param {boolean} isCorrespondence */
+function timer({ running, turn, total }, isCorrespondence) {
   // The time of a turn that is over means nothing.
-  const left = running ? Math.min(turn ?? Number.POSITIVE_INFINITY, total ?? Number.POSITIVE_INFINITY) : (total ?? turn)
+  const left = running ? Math.min(turn ?? Number.POSITIVE_INFINITY, total ?? Number.POSITIVE_INFINITY) : (total ?? (isCorrespondence ? undefined : turn))
   if (left === undefined || !Number.isFinite(left)) return undefined
   const rest = total !== undefined && total > left && h('small', { class: 'soft' }, ` / ${duration(total)}`)
   return h('time', { role: 'timer', class: running && left <= SOON_S && 'soon' }, duration(left), rest)
@@ -34,7 +34,7 @@ export function drawVersus(status, namesSeats) {
   show(at('versus'), status.players.map(({ name }, seat) => {
     const note = [seat === status.seat && say.you, namesSeats && say.seat(seat)].filter(Boolean).join(' · ')
     const who = h('span', null, h('b', null, name), note !== '' && h('small', { class: 'soft' }, note))
-    return h('div', { class: clocks[seat]?.running && 'asked' }, who, clocks[seat] && timer(clocks[seat]))
+    return h('div', { class: clocks[seat]?.running && 'asked' }, who, clocks[seat] && timer(clocks[seat], status.isCorrespondence))
   }))
 }
 

@@ -5,6 +5,7 @@ import { type BattleClient, isForm, ratings } from '../../../web/client/client.j
 const auction = {
   start: (_players: [{ team: null }, { team: null }]) => ({ bids: [] as number[] }),
   choices: (_state: unknown, _seat: number) => [{ $form: { type: 'integer', minimum: 1 } }, { pass: true }],
+  optional: (_state: unknown, _seat: number) => ['wave' as const],
   choose(_state: unknown, _seat: number, _choice: number | { pass: boolean }, _tell: () => void) {},
 }
 
@@ -16,6 +17,10 @@ export async function bid(client: BattleClient<typeof auction>) {
     // @ts-expect-error: a bid is a number.
     await client.choose('all in')
   })
+  for (const choice of client.status.optional) await client.chooseOptional(choice)
+  // @ts-expect-error: a bid is not optional.
+  await client.chooseOptional(1)
+  await client.correspondence.open((await client.correspondence.accept((await client.correspondence.invite()).invitation)).roomId)
   await client.join()
   await client.setReady()
   await client.startBattle()

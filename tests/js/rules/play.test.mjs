@@ -1,5 +1,4 @@
 // Scripted games in /play/, in a real browser. The first test takes its files and commands from docs/rules.md.
-// SCREENSHOTS names a directory for pictures of the pages.
 
 import assert from 'node:assert/strict'
 import { appendFile, mkdir, readdir, readFile, writeFile } from 'node:fs/promises'
@@ -9,17 +8,14 @@ import { fileURLToPath } from 'node:url'
 
 import { startBrowser } from '../browser.mjs'
 import { temporary } from '../programs.mjs'
-import { Node, PATIENT, serverv2 } from '../server.mjs'
-import { DEADLINE_MS } from '../wait.mjs'
+import { devNode, Node, PATIENT, serverv2 } from '../server.mjs'
+import { until } from '../wait.mjs'
+import { DESKTOP, look, newProfile, openTab, PHONE, picture, press, result } from './pages.mjs'
 import { writeTally } from './tally.mjs'
 
 /** @import { Browser, Page } from 'playwright-core' */
 
-/** Time for a look to adapt to the window before a screenshot. */
-const SETTLE_MS = 400
 const MARKUP = '<img src=x onerror=alert(1)>'
-const DESKTOP = { width: 1200, height: 900 }
-const PHONE = { width: 360, height: 740 }
 
 const WORDS = fileURLToPath(new URL('../../../examples/words', import.meta.url))
 
@@ -74,37 +70,8 @@ async function follow(heading) {
 
 /** Opens a page in a browser profile of its own. @param {string} url @param {string} [name] */
 async function open(url, name, viewport = DESKTOP) {
-  const page = await (await browser.newContext({ locale: 'en-US', viewport, reducedMotion: 'reduce' })).newPage()
-  page.setDefaultTimeout(DEADLINE_MS)
-  page.on('pageerror', error => error.message.includes('on purpose') || complaints.push(String(error.stack)))
-  page.on('dialog', dialog => (complaints.push('a name was run as markup'), dialog.dismiss()))
-  await page.goto(url)
-  if (name) await page.locator('#start').getByLabel('Your name').fill(name)
-  return page
+  return await openTab(await newProfile(browser, viewport, complaints), url, name)
 }
-
-/** Checks that the page fits a desktop and a phone. @param {Page} page @param {string} name */
-async function picture(page, name) {
-  const own = page.viewportSize() ?? DESKTOP
-  for (const [device, viewport] of Object.entries({ desktop: DESKTOP, phone: PHONE })) {
-    await page.setViewportSize(viewport)
-    await page.waitForFunction(width => innerWidth === width && document.documentElement.scrollWidth <= width, viewport.width)
-    if (!process.env.SCREENSHOTS) continue
-    // Chromium does not draw a look that is outside the window.
-    await page.waitForTimeout(SETTLE_MS)
-    await page.setViewportSize({ ...viewport, height: await page.evaluate(() => document.documentElement.scrollHeight) })
-    await page.waitForTimeout(SETTLE_MS)
-    await page.screenshot({ path: join(process.env.SCREENSHOTS, `${name}-${device}.png`) })
-  }
-  await page.setViewportSize(own)
-}
-
-/** @param {Page} page @param {string} name */
-const press = (page, name) => page.getByRole('button', { name, exact: true }).click()
-/** @param {Page} page */
-const look = page => page.frameLocator('#look iframe')
-/** @param {Page} page @param {string} text */
-const result = (page, text) => page.locator('#end:not([hidden]) #result', { hasText: text }).waitFor()
 
 /** @param {Page | ReturnType<typeof look>} place @param {string} label @param {string} word */
 async function say(place, label, word) {
@@ -400,4 +367,124 @@ test('a look loads the assets of its own version, and optional choices leave the
   await waiting.getByText('picture 9').waitFor()
   await bob.reload()
   await look(bob).getByText('picture 7').waitFor()
+})
+
+/** Starts a node with the tally game and its own clocks. @param {Record<string, string>} [env] */
+async function serveTally(env) {
+  const { TURN_TIME_LIMIT: _, ...steady } = PATIENT
+  server = await devNode({ ...steady, PACKS_DIR: writeTally(), ...env }).start()
+  return `${server.url}/play/`
+}
+
+/** @param {Page} page @param {string} text */
+const row = (page, text) => page.locator('#games li', { hasText: text })
+
+/** Enters an email address, and then the code that the server has logged. @param {Page} page @param {string} button */
+async function proveAddress(page, button) {
+  const mails = () => server.lines('mail.to="ann@example.com"')
+  const before = mails().length
+  await page.getByLabel('Email address').fill('ann@example.com')
+  await press(page, button)
+  await say(page, 'Code from the email', '000000')
+  await page.locator('#account [role=alert]').waitFor()
+  await picture(page, 'email-code')
+  await say(page, 'Code from the email', /\\n(\d{6})\\n/.exec(await until('the email', () => mails()[before]))[1])
+}
+
+test('a guest keeps several correspondence games, and continues them on another device', async () => {
+  const url = await serveTally()
+  const [ann, bob] = [await open(url, 'Ann', PHONE), await open(url, MARKUP)]
+  await ann.getByLabel('Mode').selectOption('Days')
+  for (const count of [1, 2]) {
+    await press(ann, 'Invite a friend')
+    await ann.locator('#games input').nth(count - 1).waitFor()
+  }
+  const [link, withdrawn] = await Promise.all([0, 1].map(at => ann.locator('#games input').nth(at).inputValue()))
+  await row(ann, 'Send this link').last().getByText('Cancel').click()
+  await ann.locator('#games input').nth(1).waitFor({ state: 'detached' })
+  await ann.getByLabel('Mode').selectOption('Leisure')
+  await press(ann, 'Find an opponent')
+  await row(ann, 'Looking for an opponent').waitFor()
+  await picture(ann, 'games-tickets')
+
+  await bob.getByLabel('Mode').selectOption('Leisure')
+  await press(bob, 'Find an opponent')
+  await bob.locator('#view').waitFor()
+  await picture(bob, 'games-no-clocks')
+  await giveUp(bob)
+  await press(bob, 'Back to the start')
+  await row(bob, 'You have lost').waitFor()
+  await bob.goto(withdrawn)
+  await press(bob, 'Join the game')
+  await bob.getByText('This invitation is no longer valid.').waitFor()
+  await bob.goto(link)
+  await press(bob, 'Join the game')
+  await bob.getByText('You can close this page').waitFor()
+  await picture(bob, 'games-waiting')
+
+  await row(ann, 'Your turn').getByText('2 d 23 h left').waitFor()
+  assert.match(await row(ann, MARKUP).first().innerText(), /Your turn/)
+  await picture(ann, 'games-list')
+  await row(ann, 'Your turn').click()
+  await press(ann, '2')
+  await ann.getByText('You can close this page').waitFor()
+  const game = ann.url()
+  await ann.reload()
+  await ann.locator('#view', { hasText: /sum.?2/ }).waitFor()
+  await ann.goBack()
+  await row(ann, 'Their turn').waitFor()
+  await ann.goForward()
+  await ann.locator('#back').click()
+  // A live battle beside them.
+  await ann.getByLabel('Mode').selectOption('Live')
+  await press(ann, 'Play against a bot')
+  await ann.locator('#versus', { hasText: '(bot)' }).locator('time').first().waitFor()
+  await picture(ann, 'games-live-hours')
+  await giveUp(ann)
+  await press(ann, 'Back to the start')
+  await press(bob, '1')
+  await ann.getByText('Play on another device').click()
+  await proveAddress(ann, 'Add my address')
+  await ann.getByText('Log in with ann@example.com').waitFor()
+  await row(ann, 'Your turn').waitFor()
+
+  const phone = await open(game, undefined, PHONE)
+  await phone.getByText('This game belongs to another player').waitFor()
+  await picture(phone, 'games-other-device')
+  await proveAddress(phone, 'Log in with it')
+  await press(phone, '2')
+  await Promise.all([result(phone, 'You have won!'), result(bob, 'You have lost')])
+  await ann.getByText('You are playing in another tab').waitFor()
+})
+
+test('without guests, the page needs a login, and keeps it out of the address and the history', async () => {
+  const secret = 's'.repeat(32)
+  const url = await serveTally({ GUEST_AUTH: 'off', EXTERNAL_LOGIN_SECRET: secret })
+  const login = async (/** @type {string} */ name) => {
+    const init = { method: 'POST', headers: { authorization: `Bearer ${secret}`, 'content-type': 'application/json' }, body: JSON.stringify({ externalId: name, name }) }
+    return `${url}#login=${(await (await fetch(`${server.url}/api/v1/external-login`, init)).json()).data.auth.refreshToken}`
+  }
+  const ann = await open(url, undefined, PHONE)
+  await ann.getByText('This game needs an account.').waitFor()
+  await picture(ann, 'login-needed')
+  // The page is open already, so this does not load it again.
+  await ann.goto(await login('Ann'))
+  await ann.getByLabel('Mode').selectOption('Days')
+  assert.equal(ann.url(), url)
+  await press(ann, 'Invite a friend')
+  const link = await ann.locator('#games input').inputValue()
+  const bob = await open(link + new URL(await login('Bob')).hash)
+  await press(bob, 'Join the game')
+  await bob.locator('#versus', { hasText: 'Ann' }).waitFor()
+  await bob.goBack()
+  await row(bob, 'Ann').waitFor()
+  assert.equal(bob.url(), url)
+  await ann.reload()
+  await row(ann, 'Bob').waitFor()
+  await ann.getByText('Your account').click()
+  await press(ann, 'Log out')
+  await ann.getByText('This game needs an account.').waitFor()
+  await ann.goto(`${url}#login=spent`)
+  await ann.getByText('This login is no longer valid.').waitFor()
+  assert.equal(await row(ann, 'Bob').count(), 0)
 })

@@ -1,0 +1,59 @@
+// Helpers for the tests of /play/. SCREENSHOTS names a directory for pictures of the pages.
+
+import { join } from 'node:path'
+
+import { DEADLINE_MS } from '../wait.mjs'
+
+/** @import { Browser, BrowserContext, Page } from 'playwright-core' */
+
+/** Time for a look to adapt to the window before a screenshot. */
+const SETTLE_MS = 400
+export const DESKTOP = { width: 1200, height: 900 }
+export const PHONE = { width: 360, height: 740 }
+
+/**
+ * Returns a browser profile of its own.
+ * @param {Browser} browser
+ * @param {typeof PHONE} viewport
+ * @param {string[]} complaints Gets the errors and dialogs of its pages.
+ */
+export async function newProfile(browser, viewport, complaints) {
+  const profile = await browser.newContext({ locale: 'en-US', viewport, reducedMotion: 'reduce' })
+  profile.setDefaultTimeout(DEADLINE_MS)
+  profile.on('page', page => {
+    page.on('pageerror', error => error.message.includes('on purpose') || complaints.push(String(error.stack)))
+    page.on('dialog', dialog => (complaints.push(`a dialog: ${dialog.type()}`), dialog.dismiss()))
+  })
+  return profile
+}
+
+/** @param {BrowserContext} profile @param {string} url @param {string} [name] The player's. */
+export async function openTab(profile, url, name) {
+  const page = await profile.newPage()
+  await page.goto(url)
+  if (name) await page.locator('#start').getByLabel('Your name').fill(name)
+  return page
+}
+
+/** Checks that the page fits a desktop and a phone. @param {Page} page @param {string} name */
+export async function picture(page, name) {
+  const own = page.viewportSize() ?? DESKTOP
+  for (const [device, viewport] of Object.entries({ desktop: DESKTOP, phone: PHONE })) {
+    await page.setViewportSize(viewport)
+    await page.waitForFunction(width => innerWidth === width && document.documentElement.scrollWidth <= width, viewport.width)
+    if (!process.env.SCREENSHOTS) continue
+    // Chromium does not draw a look that is outside the window.
+    await page.waitForTimeout(SETTLE_MS)
+    await page.setViewportSize({ ...viewport, height: await page.evaluate(() => document.documentElement.scrollHeight) })
+    await page.waitForTimeout(SETTLE_MS)
+    await page.screenshot({ path: join(process.env.SCREENSHOTS, `${name}-${device}.png`) })
+  }
+  await page.setViewportSize(own)
+}
+
+/** @param {Page} page @param {string} name */
+export const press = (page, name) => page.getByRole('button', { name, exact: true }).click()
+/** @param {Page} page */
+export const look = page => page.frameLocator('#look iframe')
+/** @param {Page} page @param {string} text */
+export const result = (page, text) => page.locator('#end:not([hidden]) #result', { hasText: text }).waitFor()

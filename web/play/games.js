@@ -1,0 +1,66 @@
+// "Your games": the player's correspondence battles, and their requests for more.
+
+/** @import { Status } from '../web/client/status.js' */
+/** @import { CorrespondenceBattle, CorrespondenceTicket } from '../web/client/protocol.js' */
+/** @import { Game } from './game.js' */
+
+import { h, show } from '../web/dom.js'
+import { linkTo } from './address.js'
+import { at, copy } from './dom.js'
+import { resultOf } from './end.js'
+import { duration } from './versus.js'
+import { words } from './words.js'
+
+/** Further ended battles are folded. */
+const ENDED_SHOWN = 3
+
+/** The link that was copied last. */
+let copied = ''
+
+/**
+ * @param {Status<any>['correspondence']} list
+ * @param {Game | undefined} game
+ * @param {string} me
+ * @param {{open: (roomId: string) => void, cancel: (ticketId: string) => void, changed: () => void}} page
+ */
+export function drawGames(list, game, me, { open, cancel, changed }) {
+  if (!list || list.battles.length + list.tickets.length === 0) return show(at('games'))
+  const say = words()
+  const modeOf = (/** @type {string} */ id) => game?.ruleSets.find(ruleSet => ruleSet.id === id)?.name ?? id
+  const line = (/** @type {string} */ title, /** @type {string} */ ruleSetId) => h('span', null, h('b', null, title), h('small', { class: 'soft' }, modeOf(ruleSetId)))
+
+  /** @param {CorrespondenceBattle} battle */
+  const battleRow = ({ roomId, ruleSetId, opponentName, isYourTurn, deadline, msLeft, result }) => {
+    const state = result ? resultOf({ winner: result.winnerId, reason: result.reason }, me) : isYourTurn ? say.yourTurn : say.theirTurn
+    const seconds = Math.max((msLeft ?? 0) - (performance.now() - list.at), 0) / 1_000
+    const left = deadline && h('time', { class: 'soft', datetime: deadline, title: new Date(deadline).toLocaleString(document.documentElement.lang) }, say.left(duration(seconds)))
+    const button = h('button', { type: 'button', class: isYourTurn && 'asked', onclick: () => open(roomId) }, line(opponentName, ruleSetId), h('span', { class: 'state' }, h('b', null, state), left))
+    return h('li', { key: roomId }, button)
+  }
+
+  /** @param {CorrespondenceTicket} ticket */
+  const ticketRow = ({ ticketId, ruleSetId, invitation }) => {
+    const link = invitation && linkTo('invitation', invitation)
+    const onclick = async (/** @type {any} */ { target }) => {
+      if (link && (await copy(target.parentNode.querySelector('input')))) copied = link
+      changed()
+    }
+    const share = link && h('div', { class: 'share' }, h('input', { class: 'entry', readonly: true, value: link, 'aria-label': say.link }), h('button', { type: 'button', class: 'first', onclick }, link === copied ? say.copied : say.copy))
+    return h('li', { key: ticketId, class: 'ticket' }, line(link ? say.sendLink : say.looking, ruleSetId), h('button', { type: 'button', class: 'quiet danger', onclick: () => cancel(ticketId) }, say.withdraw), share)
+  }
+
+  const ended = list.battles.filter(({ result }) => result).map(battleRow)
+  const older = ended.slice(ENDED_SHOWN)
+  show(
+    at('games'),
+    h('h2', null, say.yourGames),
+    h('ul', null, list.battles.filter(({ result }) => !result).map(battleRow), list.tickets.map(ticketRow), ended.slice(0, ENDED_SHOWN)),
+    older.length > 0 && h('details', null, h('summary', null, say.older(older.length)), h('ul', null, older)),
+  )
+}
+
+/** Labels the button that leads from a battle to the list, with the number of other battles that wait. @param {Status<any>} status */
+export function drawBack({ correspondence, battle }) {
+  const waiting = correspondence?.battles.filter(({ roomId, isYourTurn }) => isYourTurn && roomId !== battle?.id).length
+  show(at('back'), words().yourGames, waiting ? h('b', null, waiting) : null)
+}
