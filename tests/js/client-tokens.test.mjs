@@ -71,7 +71,9 @@ test('a guest is claimed only if its token can be stored', async () => {
   const { playerId } = await createOpenGuest(server.url)
   const { connect } = await newRun()
   assert.equal((await connect({ playerId })).token, undefined)
-  await connect({ playerId, protect: false }, () => assert.fail('the guest was claimed'))
+  const unprotected = await connect({ playerId, protect: false }, () => assert.fail('the guest was claimed'))
+  // After the next client's claim, it would reconnect with that token.
+  unprotected.close()
   let stored
   await connect({ playerId }, tokens => (stored = tokens))
 
