@@ -6,6 +6,9 @@ import { InitializeGame } from 'boardgame.io/internal'
 const TAKES_G = /^(?:[\w$\s]*\(\s*G\d*\s*[,)]|G\d*\s*=>)/
 const TAKES_CONTEXT = /^[\w$\s]*\(\s*\{[^}]*\bG\b/
 
+/** The events that clients may call unless the game turns them off. */
+const EVENTS = ['endTurn', 'pass', 'endPhase', 'setPhase', 'endStage', 'setStage', 'setActivePlayers']
+
 /** Throws an error that says why a game cannot run. @param {any} game */
 export function checkGame(game) {
   if (typeof game !== 'object' || game === null || !(game.moves || game.phases || game.turn)) {
@@ -14,6 +17,8 @@ export function checkGame(game) {
   if (game.minPlayers > 2) throw new Error(`the game needs at least ${game.minPlayers} players, but a battle has exactly 2`)
   if (game.maxPlayers < 2) throw new Error('the game is for a single player, but a battle has exactly 2')
   checkVersion(game)
+  const open = EVENTS.filter(name => game.events?.[name] === undefined)
+  if (open.length > 0) console.warn(`warning: a player can call ${open.join(', ')} at will. Set each to false or true in the game's \`events\`.`)
 }
 
 /** Version 0.50 changed the parameters of every function. With the wrong version, some games run but misbehave. @param {any} game */

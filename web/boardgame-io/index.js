@@ -12,7 +12,7 @@ import { copy, load, save } from './copy.js'
 import { seatOf, winnerOf } from './gameover.js'
 import { Engine, PLAYERS, Refusal } from './match.js'
 
-/** @typedef {{ id: string, match: Match, log: LogEntry[], timedOut: 0 | 1 | null }} State */
+/** @typedef {{ id: string, match: Match, awaited: string[], log: LogEntry[], timedOut: 0 | 1 | null }} State */
 
 /** A log with twice as many entries is cut to this length. Cutting it rarely keeps the views' deltas small. */
 const LOG_KEPT = 200
@@ -39,7 +39,7 @@ export function toRules(game, options = {}) {
   }
 
   /** Returns the players whose clocks run. An active player may have nothing to do but wait. @param {Match} match */
-  function awaited(match) {
+  function awaitedIn(match) {
     const active = PLAYERS.filter(playerID => engine.isActive(match, playerID))
     if (active.length < 2) return active
     const busy = active.filter(playerID => {
@@ -62,9 +62,8 @@ export function toRules(game, options = {}) {
   function attempt(match, seat, choice) {
     const next = engine.play(match, PLAYERS[seat], choice)
     for (const playerID of PLAYERS) engine.view(next.match, [], playerID)
-    awaited(next.match)
     if (choice.action === 'events.endGame') resultOf(next.match)
-    return next
+    return { ...next, awaited: awaitedIn(next.match) }
   }
 
   /** Applies an action. Returns whether the game has accepted it. @param {State} state @param {number} seat @param {Action} choice */
@@ -72,6 +71,7 @@ export function toRules(game, options = {}) {
     const next = orElse(() => attempt(state.match, seat, choice), null)
     if (next === null) return false
     state.match = next.match
+    state.awaited = next.awaited
     state.log.push(...next.entries)
     if (state.log.length > 2 * LOG_KEPT) state.log = state.log.slice(-LOG_KEPT)
     return true
@@ -85,13 +85,16 @@ export function toRules(game, options = {}) {
 
   const rules = {
     /** @param {unknown} _players @param {unknown} _tell @param {{ settings: { setupData?: unknown } }} ruleSet @returns {State} */
-    start: (_players, _tell, { settings }) => ({ id: crypto.randomUUID(), match: engine.start(settings.setupData ?? options.setupData), log: [], timedOut: null }),
+    start(_players, _tell, { settings }) {
+      const match = engine.start(settings.setupData ?? options.setupData)
+      return { id: crypto.randomUUID(), match, awaited: awaitedIn(match), log: [], timedOut: null }
+    },
 
     /** @param {State} state @param {number} seat */
-    choices: ({ match }, seat) => (awaited(match).includes(PLAYERS[seat]) ? [form] : []),
+    choices: ({ awaited }, seat) => (awaited.includes(PLAYERS[seat]) ? [form] : []),
 
     /** @param {State} state @param {number} seat */
-    optional: ({ match }, seat) => (engine.isActive(match, PLAYERS[seat]) && !awaited(match).includes(PLAYERS[seat]) ? [form] : []),
+    optional: ({ match, awaited }, seat) => (engine.isActive(match, PLAYERS[seat]) && !awaited.includes(PLAYERS[seat]) ? [form] : []),
 
     /** @param {State} state @param {number} seat @param {Action} choice */
     validate({ match }, seat, choice) {
@@ -127,8 +130,8 @@ export function toRules(game, options = {}) {
     },
 
     /** A battle hides a move that throws behind a refusal, so the test tries one itself. @param {State} state */
-    invariant({ match }) {
-      for (const seat of awaited(match).map(Number)) {
+    invariant({ match, awaited }) {
+      for (const seat of awaited.map(Number)) {
         const [choice] = sample(match, seat)
         try {
           if (choice) attempt(match, seat, choice)

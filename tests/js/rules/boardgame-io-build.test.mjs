@@ -1,0 +1,86 @@
+// What the package serverv2-boardgame-io accepts and rejects before a battle, and its types once it is packed.
+
+import assert from 'node:assert/strict'
+import { mkdirSync, readdirSync, readFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { test } from 'node:test'
+
+import { copy, load, save } from '../../../web/boardgame-io/copy.js'
+import { winnerOf } from '../../../web/boardgame-io/gameover.js'
+import { run, temporary } from '../programs.mjs'
+import { serverv2, writeFiles } from '../server.mjs'
+import { built, link, pathOf, project, sourceOf } from './boardgame-io/projects.mjs'
+
+const failure = promise => promise.then(({ stdout }) => assert.fail(`it succeeded: ${stdout}`), ({ stdout, stderr }) => stdout + stderr)
+
+test('the usual shapes of gameover name a winner, and no other shape does', () => {
+  const board = (...scores) => ({ scoreboard: scores.map(([playerID, score]) => ({ playerID, score })) })
+  for (const [winner, shapes] of [
+    [0, ['0', 0, { winner: '0' }, { winner: 0, draw: false }, { winners: ['0'] }, { loser: '1' }]],
+    [1, [{ winner: '1' }, { winner: ['1'] }, { loser: 0 }, board(['1', 5], ['0', 2])]],
+    [null, [true, 'draw', { draw: true }, { tie: true }, { winner: 'draw' }, { winner: null }, { winners: ['0', '1'] }, board(['1', 2], ['0', 2])]],
+    [undefined, ['w', 2, {}, { winner: 'red' }, { winners: ['0', '2'] }, { scores: [1, 2] }, board(['1', 2], ['0', 5])]],
+  ]) for (const shape of shapes) assert.equal(winnerOf(shape), winner, JSON.stringify(shape))
+})
+
+test('a checkpoint keeps the values that JSON lacks, and the order of keys', () => {
+  const state = { z: undefined, list: [NaN, -0, null, { far: -Infinity }], a: 'NaN' }
+  const loaded = load(JSON.parse(JSON.stringify(save(state))))
+  assert.deepEqual([loaded, Object.keys(loaded)], [state, Object.keys(state)])
+  assert.throws(() => copy({ cells: Object.assign([], { 1000000: 1 }) }), /more than 50000 values/)
+})
+
+test('the build says why a game cannot run', async () => {
+  for (const [source, message] of [
+    ['export default { minPlayers: 3, moves: {} }', /needs at least 3 players/],
+    ['export default { moves: { take(G, ctx) { G.by = ctx.currentPlayer } } }', /npm install boardgame.io@0.49/],
+    ['export const other = {}', /takes a boardgame.io Game/],
+    ["import { randomInt } from 'node:crypto'; export default { moves: { randomInt } }", /src\/game.js:1: "node:crypto" is part of Node/],
+  ]) assert.match(await failure(run(process.execPath, [join(project(source), 'build.mjs')])), message)
+})
+
+test('the build warns of the events that a game leaves open', async () => {
+  const { stderr } = await run(process.execPath, [join(project('export default { moves: {}, events: { endTurn: true, pass: false } }'), 'build.mjs')])
+  assert.match(stderr, /a player can call endPhase, setPhase, endStage, setStage, setActivePlayers at will/)
+})
+
+test('rules test says why a game cannot run', async () => {
+  const ai = "ai: { enumerate: () => [{ move: 'go' }] }"
+  for (const [game, message] of [
+    ['setup: () => ({ seen: new Set() }), moves: {}', /"seen" is an instance of Set/],
+    ["validateSetupData: () => 'no map', moves: {}", /rejects its setupData: no map/],
+    [`moves: { go: ({ events }) => events.endTurn({ next: '2' }) }, ${ai}`, /moves.go of player 0 fails .* waits for\s+the players \["2"\]/],
+    [`moves: { go: ({ events }) => events.endGame('white') }, ${ai}`, /cannot tell who won from the gameover "white"/],
+  ]) assert.match(await failure(serverv2('rules', 'test', await built(project(`export default { ${game} }`)), '--battles', '1', '--jobs', '1')), message)
+})
+
+test("a board's pictures become the pack's assets", async () => {
+  const dir = await built(project('export default { moves: {} }', {
+    'pack.json': JSON.stringify({ id: 'game', version: '1.0.0', rules: 'rules.js', look: 'look.js', assets: 'assets' }),
+    'src/look.js': "import './board.css'; export default () => null",
+    'src/board.css': 'td { background: url(./felt.png) }',
+    'src/felt.png': 'felt',
+  }))
+  const [name] = readdirSync(join(dir, 'assets/built'))
+  assert.ok(readFileSync(join(dir, 'look.js'), 'utf8').includes(`assets/built/${name}`))
+})
+
+test('the packed packages pass strict TypeScript outside the checkout, with the types of the game', async () => {
+  const dir = writeFiles({
+    'tsconfig.json': JSON.stringify({ compilerOptions: { strict: true, noEmit: true, skipLibCheck: true, jsx: 'react-jsx', module: 'esnext', moduleResolution: 'bundler', types: [] } }),
+    'app.tsx': sourceOf('app.tsx'),
+    'tally.tsx': sourceOf('tally.tsx'),
+    'others.ts': `import { build } from 'serverv2-boardgame-io/build'
+      import { toLook } from 'serverv2-boardgame-io/look'
+      import { Board } from './tally'
+      export const isBuilt: boolean = await build({ watch: false })
+      export default toLook(Board)`,
+  })
+  link(dir, {})
+  for (const [name, source] of [['serverv2-boardgame-io', 'web/boardgame-io'], ['serverv2-client', 'web/client']]) {
+    const [{ filename }] = Object.values(JSON.parse((await run('npm', ['pack', '--json', pathOf(source)], { cwd: dir, env: { ...process.env, npm_config_cache: temporary() } })).stdout))
+    mkdirSync(join(dir, 'node_modules', name))
+    await run('tar', ['-xzf', filename, '--strip-components=1', '-C', `node_modules/${name}`], { cwd: dir })
+  }
+  await run(pathOf('tests/js/node_modules/.bin/tsc'), ['-p', dir]).catch(({ stdout }) => assert.fail(stdout))
+})

@@ -1,0 +1,97 @@
+// boardgame.io boards in a real browser: as a look on /play/, and in a React app with the hooks.
+
+import assert from 'node:assert/strict'
+import { once } from 'node:events'
+import { readFileSync, writeFileSync } from 'node:fs'
+import { createServer } from 'node:http'
+import { join } from 'node:path'
+import { after, afterEach, before, test } from 'node:test'
+
+import { buildSync } from 'esbuild'
+
+import { startBrowser } from '../browser.mjs'
+import { launch, temporary } from '../programs.mjs'
+import { PATIENT, serverv2, startServer, writeFiles } from '../server.mjs'
+import { until } from '../wait.mjs'
+import { built, link, pathOf, sourceOf } from './boardgame-io/projects.mjs'
+import { DESKTOP, look, newProfile, openTab, picture, press, result } from './pages.mjs'
+
+let browser
+const complaints = []
+before(async () => (browser = await startBrowser()))
+after(() => browser?.close())
+afterEach(async () => {
+  await Promise.all(browser.contexts().map(context => context.close()))
+  assert.deepEqual(complaints.splice(0), [])
+})
+
+const open = async (url, name) => await openTab(await newProfile(browser, DESKTOP, complaints), url, name)
+
+/** Starts a battle on /play/, and returns its pages by seat. @param {string} url */
+async function playOn(url) {
+  const pages = [await open(`${url}/play/`, 'Ann'), await open(`${url}/play/`, 'Bob')]
+  for (const page of pages) await press(page, 'Find an opponent')
+  const first = await Promise.any(pages.map(page => look(page).locator('button:enabled').first().waitFor().then(() => page)))
+  return [first, pages.find(page => page !== first)]
+}
+
+test('the template is played to a win with its own board, and reloads when it is saved', async t => {
+  const dir = join(temporary(), 'discs')
+  await serverv2('rules', 'new', dir, '--template', 'boardgame-io')
+  link(dir, { 'serverv2-boardgame-io': join(dir, 'vendor/serverv2-boardgame-io') })
+  const watcher = launch([process.execPath, join(dir, 'build.mjs'), '--watch'])
+  t.after(() => watcher.stop('SIGTERM'))
+  await until('the first build', () => watcher.lines('built ').length === 2)
+  const { url, stop } = await startServer({ ...PATIENT, PACKS_DIR: dir })
+  t.after(stop)
+
+  const [red, yellow] = await playOn(url)
+  for (let disc = 0; disc < 7; disc++) await press(look(disc % 2 ? yellow : red), `Column ${3 + (disc % 2)}`)
+  await Promise.all([result(red, 'You have won'), look(yellow).locator('.won').nth(3).waitFor()])
+  await picture(red, 'four-in-a-row')
+
+  const workbench = await open(`${url}/rules/`)
+  const change = (file, from, to) => writeFileSync(join(dir, file), readFileSync(join(dir, file), 'utf8').replace(from, to))
+  change('src/Game.js', 'COLUMNS = 7', 'COLUMNS = 8')
+  change('src/Board.jsx', 'You play', 'You are')
+  await workbench.frameLocator('#look-0 iframe').getByText('You are red').waitFor()
+  await workbench.frameLocator('#look-0 iframe').getByLabel('Column 8').waitFor()
+  change('src/Game.js', "name: 'four-in-a-row',", 'minPlayers: 3,')
+  await workbench.getByText('needs at least 3 players').first().waitFor()
+})
+
+test('a board makes several moves in one click and hears of a refusal, as a look and with the hooks in strict mode', async t => {
+  const dir = writeFiles({
+    'pack.json': JSON.stringify({ id: 'tally', version: '1.0.0', rules: 'rules.js', look: 'look.js' }),
+    'src/app.tsx': sourceOf('app.tsx'),
+    'src/tally.tsx': sourceOf('tally.tsx'),
+    'src/rules.js': "import { toRules } from 'serverv2-boardgame-io'; import { game } from './tally'; export default toRules(game)",
+    'src/look.js': "import { toLook } from 'serverv2-boardgame-io/look'; import { Board } from './tally'; export default toLook(Board)",
+  })
+  link(dir, { 'serverv2-boardgame-io': pathOf('web/boardgame-io'), 'serverv2-client': pathOf('web/client') })
+  // Strict mode does nothing in React's build for production.
+  const define = { 'process.env.NODE_ENV': '"development"' }
+  const [app] = buildSync({ entryPoints: [join(dir, 'src/app.tsx')], bundle: true, write: false, globalName: 'app', jsx: 'automatic', define, nodePaths: [join(dir, 'node_modules')] }).outputFiles
+  const site = createServer((_, response) => response.end('<!doctype html><title>Studio</title>')).listen(0, '127.0.0.1')
+  t.after(() => site.close())
+  await once(site, 'listening')
+  const origin = `http://127.0.0.1:${site.address().port}`
+  const { url, stop } = await startServer({ ...PATIENT, CORS_ORIGIN: origin, PACKS_DIR: await built(dir) })
+  t.after(stop)
+
+  const page = await open(`${url}/play/`, 'Ann')
+  await press(page, 'Find an opponent')
+  await page.locator('#looking').waitFor()
+  const studio = await open(origin)
+  await studio.addScriptTag({ content: app.text })
+  await studio.evaluate(url => app.start(url), url)
+
+  const sides = [{ board: look(page), refusal: page.locator('#refusal') }, { board: studio, refusal: studio.locator('output') }]
+  const first = await Promise.any(sides.map(side => side.board.locator('button:enabled').first().waitFor().then(() => side)))
+  for (const { board, refusal } of [first, sides.find(side => side !== first)]) {
+    await press(board, 'Nothing')
+    await refusal.getByText('That move is not allowed.').waitFor()
+    await press(board, 'Play')
+  }
+  await Promise.all([studio.getByText('Over at 6').waitFor(), look(page).getByText('Count 6').waitFor()])
+})
