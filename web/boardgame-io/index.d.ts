@@ -18,7 +18,7 @@ export interface View<G = any> {
   /** At least the last 200 entries, without the arguments of other players' redacted moves. */
   log: LogEntry[]
   _stateID: number
-  /** Differs in each battle. It is not the battle's ID. */
+  /** The time at which the battle started. It is not the battle's ID. */
   matchID: string
   /** All that the game allows: `moves.NAME`, `events.NAME`, `plugins.NAME`, `undo` and `redo`. */
   actions: string[]

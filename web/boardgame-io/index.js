@@ -87,7 +87,8 @@ export function toRules(game, options = {}) {
     /** @param {unknown} _players @param {unknown} _tell @param {{ settings: { setupData?: unknown } }} ruleSet @returns {State} */
     start(_players, _tell, { settings }) {
       const match = engine.start(settings.setupData ?? options.setupData)
-      return { id: crypto.randomUUID(), match, awaited: awaitedIn(match), log: [], timedOut: null }
+      // A random ID would reveal the generator that the secret seed came from.
+      return { id: String(Date.now()), match, awaited: awaitedIn(match), log: [], timedOut: null }
     },
 
     /** @param {State} state @param {number} seat */
