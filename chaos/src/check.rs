@@ -25,6 +25,7 @@ mod i16_single_node;
 mod i17_ratings;
 mod i18_private_rooms;
 mod i19_hidden;
+mod i20_webhooks;
 mod linear;
 mod paired;
 mod reported;
@@ -119,6 +120,10 @@ fn with_private_rooms(evidence: &Evidence) -> bool {
     evidence.ops.iter().any(|op| matches!(op.call, Call::PrivateRoom { .. }))
 }
 
+fn with_webhooks(evidence: &Evidence) -> bool {
+    evidence.observations.iter().any(|found| found.kind.starts_with("webhooks-"))
+}
+
 macro_rules! checks {
     ($($id:literal $module:ident $is_expected:ident $invariant:literal [$($fault:literal),*];)*) => {
         /// All checks.
@@ -175,6 +180,8 @@ checks! {
         ["kill-leader", "leader-in-minority", "pause-leader-ten", "kill-all"];
     "I19" i19_hidden with_built_in_rules "no client receives battle information that is hidden from it"
         ["kill-any", "rolling-restart", "isolate"];
+    "I20" i20_webhooks with_webhooks "each battle's webhooks arrive, in order and with stable ids"
+        ["kill-leader", "kill-all", "power-cut-all", "leader-in-minority"];
     "W" witness always "acknowledged operations appear in the Raft log in an order consistent with real time"
         ["kill-leader", "leader-in-minority", "pause-leader-ten"];
 }

@@ -15,6 +15,7 @@ mod mode;
 mod node;
 mod ports;
 mod process;
+mod receiver;
 pub(crate) mod redis;
 
 use std::net::SocketAddr;
@@ -34,6 +35,7 @@ use self::links::{Endpoint, Links};
 pub(crate) use self::mode::NetworkMode;
 use self::node::{LaunchConfig, Node};
 use self::ports::ReservedPort;
+use self::receiver::Receiver;
 use self::redis::Redis;
 use crate::client::HttpRequest;
 use crate::error::{ErrorContext as _, HarnessError};
@@ -89,6 +91,8 @@ pub(crate) struct Cluster {
     pub(crate) links: Links,
     pub(crate) redis: Option<tokio::sync::Mutex<Redis>>,
     pub(crate) redis_address: Option<SocketAddr>,
+    /// Absent if the nodes cannot reach this host's loopback address.
+    pub(crate) receiver: Option<Receiver>,
     pub(crate) history: Arc<History>,
 }
 
@@ -125,11 +129,16 @@ impl Cluster {
         };
         let packs = data.join("packs");
         game::pack(&spec.games, &packs)?;
+        let receiver = match spec.mode == NetworkMode::Proxy && spec.planted.is_none() {
+            true => Some(Receiver::start(history.clone()).await?),
+            false => None,
+        };
         let (mut nodes, mut addresses) = (Vec::new(), Vec::new());
         for (index, (http, peers)) in ports.into_iter().enumerate() {
             let dir = data.join(format!("node-{}", index + 1));
             std::fs::create_dir(&dir).context("create a node's data directory")?;
-            let env = settings(&spec, index, &links, &packs)?;
+            let mut env = settings(&spec, index, &links, &packs)?;
+            env.extend(receiver.iter().flat_map(Receiver::settings));
             let log = NodeLog::create(evidence, index, history.started_at())?;
             let disk = spec.faulty_disks.then(NodeDisk::new);
             let host = links.host(Endpoint::Node(index));
@@ -143,7 +152,8 @@ impl Cluster {
         let redis_address = redis.as_ref().map(Redis::address);
         let redis = redis.map(tokio::sync::Mutex::new);
         let ids = Mutex::new((1..).take(spec.nodes).collect());
-        let cluster = Self { spec, nodes, addresses, ids, links, redis, redis_address, history };
+        let cluster =
+            Self { spec, nodes, addresses, ids, links, redis, redis_address, receiver, history };
         cluster.start_nodes(&cluster.all()).await?;
         Ok(cluster)
     }

@@ -124,6 +124,12 @@ export interface Rules<State, Choice, View = State, Messages = Record<string, un
   /** Returns the player's current choices, or none if it is not their turn. Only these, and valid values of these forms, reach `choose`. */
   choices(state: State, seat: Seat): Offer[];
 
+  /**
+   * Returns the choices and forms that the player may make but need not, in or out of turn, such as offering a draw.
+   * They reach `choose` like any other. They start no clock, and no timeout or bot takes them.
+   */
+  optional?(state: State, seat: Seat): Offer[];
+
   /** Returns what is wrong with a value that matches a form, for the player to read, or nothing if it is valid. Must not mutate the state. */
   validate?(state: State, seat: Seat, value: Choice): string | string[] | boolean | null | undefined;
 

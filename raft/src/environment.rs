@@ -107,6 +107,13 @@ pub(crate) fn now() -> Instant {
 #[cfg(feature = "simulation")]
 thread_local! {
     static WALL: Cell<Option<fn() -> WallTime>> = const { Cell::new(None) };
+    pub(crate) static SKIPPED_MS: Cell<u64> = const { Cell::new(0) };
+}
+
+/// Advances the log time of the next leader on this thread that has a majority.
+#[cfg(feature = "simulation")]
+pub fn skip_log_time(ms: u64) {
+    SKIPPED_MS.set(SKIPPED_MS.get() + ms);
 }
 
 /// Sets the wall clock for the nodes on this thread.

@@ -38,6 +38,19 @@ fn has_request(entry: &Entry, name: Option<&str>) -> bool {
     keys.map(|scoped| scoped.key.as_str()).any(|key| Some(key) == name)
 }
 
+/// Returns the milliseconds by which the leader advances log time: the contents of the configured file, which is then
+/// deleted.
+pub(crate) fn skipped_ms() -> u64 {
+    fail_point!("skip", |path: Option<String>| {
+        let take = |path: String| {
+            let ms = std::fs::read_to_string(&path).ok()?.parse().ok()?;
+            std::fs::remove_file(path).ok().map(|()| ms)
+        };
+        path.and_then(take).unwrap_or(0)
+    });
+    0
+}
+
 /// Returns whether the effect feed should behave as if it were full.
 pub(crate) fn feed_is_full() -> bool {
     fail_point!("feed", |_| true);

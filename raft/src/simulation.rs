@@ -16,7 +16,7 @@ use std::sync::Arc;
 use crate::cluster::Cluster;
 use crate::disk::Disk as AnyDisk;
 pub use crate::disk::simulated::{Crash, Disk, PlantedDefect, plant};
-pub use crate::environment::{Duplex, Listener, Net, Stream, set_wall};
+pub use crate::environment::{Duplex, Listener, Net, Stream, set_wall, skip_log_time};
 use crate::node::{NodeConfig, RaftNode};
 use crate::state::feed::EffectFeed;
 pub use crate::state::observer::{ObservedEntry, observe};

@@ -32,7 +32,7 @@ pub use printer::print_load_error;
 pub use problem::BattleProblem;
 pub use random::{FAILED_BATTLE_FILE, TestOptions, TestResult, test};
 pub use replay::{ReplayOptions, ReplayResult, replay};
-pub use template::{CreateError, create};
+pub use template::{CreateError, Template, create};
 
 /// Maximum number of steps in a battle. The server ends a battle that exceeds it.
 pub const STEPS_MAX: usize = 5_000;

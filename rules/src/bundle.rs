@@ -33,6 +33,9 @@ pub struct Bundle {
     /// The module that draws the game in browsers. Set it with [`Bundle::with_look`].
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub look: Option<Arc<str>>,
+    /// The look's pictures, fonts and sounds in base64, by path. Set them with [`Bundle::with_assets`].
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub assets: BTreeMap<String, Arc<str>>,
 }
 
 /// Error returned for an invalid bundle.
@@ -49,10 +52,21 @@ impl Bundle {
     /// The look's hash is appended to the source as a comment. Builds that know nothing of looks therefore compute the
     /// same digest for the stored bundle, and can run its battles.
     pub fn with_look(self, look: &str) -> Self {
-        let hash: [u8; 32] = Sha256::digest(look.as_bytes()).into();
-        let hash: String = hash.iter().map(|byte| format!("{byte:02x}")).collect();
-        let source = format!("{}\n// look {hash}", self.source);
-        Self { source: source.into(), look: Some(look.into()), ..self }
+        Self { look: Some(look.into()), ..self.with_hash("look", Sha256::new_with_prefix(look)) }
+    }
+
+    /// Adds the look's assets, in the same way.
+    pub fn with_assets(self, assets: BTreeMap<String, Arc<str>>) -> Self {
+        let add = |hash: Sha256, (name, data): (&String, &Arc<str>)| {
+            hash.chain_update(name).chain_update([0]).chain_update(&**data).chain_update([0])
+        };
+        let hash = assets.iter().fold(Sha256::new(), add);
+        Self { assets, ..self.with_hash("assets", hash) }
+    }
+
+    fn with_hash(self, what: &str, hash: Sha256) -> Self {
+        let hash: String = hash.finalize().iter().map(|byte| format!("{byte:02x}")).collect();
+        Self { source: format!("{}\n// {what} {hash}", self.source).into(), ..self }
     }
 
     /// Rejects a bundle that is too large.

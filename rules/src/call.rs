@@ -193,6 +193,8 @@ pub struct BundleInfo {
     pub views: String,
     /// Whether the rules export `save` and `load`.
     pub saves: bool,
+    /// Whether the rules export `optional`, to offer choices that a player need not make.
+    pub optional: bool,
     /// Whether players need no team: the rules have neither `teams` nor `checkTeam`, and their `wire` is `plain`.
     pub teamless: bool,
     /// Probable mistakes in the exports. The bundle is still playable.

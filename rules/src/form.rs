@@ -16,6 +16,20 @@ pub fn is_form(offer: &str) -> bool {
     offer.starts_with(r#"{"$form":"#)
 }
 
+/// The key that wraps an optional choice, both among the offers and as a player's choice.
+pub const OPTIONAL: &str = "$optional";
+
+/// Whether the JSON of an offer or of a choice is optional. The host writes every such offer with one of these prefixes.
+pub fn is_optional(offer: &str) -> bool {
+    offer.starts_with(r#"{"$optional":"#)
+        || offer.starts_with(r#"{"$form":{"type":"object","properties":{"$optional":"#)
+}
+
+/// Whether a player with these offers has to choose.
+pub fn is_prompted(offers: &[Box<RawValue>]) -> bool {
+    offers.iter().any(|offer| !is_optional(offer.get()))
+}
+
 /// Returns the refusal of a value that exceeds [`VALUE_BYTES_MAX`].
 pub fn too_long() -> String {
     format!("The choice is too long: the limit is {VALUE_BYTES_MAX} bytes.")

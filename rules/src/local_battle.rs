@@ -8,7 +8,7 @@ use serde_json::value::{RawValue, to_raw_value};
 
 use crate::battle_handle::{BattleHandle, RulesContext as Wanted};
 use crate::call::{BattleResult, Offers, RulesCommand, RulesError, RulesReply, Viewer};
-use crate::form::{Forms, is_form};
+use crate::form::{Forms, is_form, is_prompted};
 use crate::pool::Pool;
 use crate::record::{Player, RECORD_FORMAT, Record, Step, StepAction, StepTime};
 use crate::rng::input_seed;
@@ -167,6 +167,11 @@ impl LocalBattle {
                     None => self.checked_value(seat, choice)?,
                 };
                 self.execute(&RulesCommand::Choose { seat, choice: &offered }, step.moment)?
+            }
+            StepAction::Timeout(_)
+                if self.offers().get(seat).is_some_and(|it| !it.is_empty() && !is_prompted(it)) =>
+            {
+                return Err(StepRejection::NotOffered { seat, choice: "timeout".into() });
             }
             StepAction::Timeout(_) => self.execute(&RulesCommand::Timeout { seat }, step.moment)?,
             StepAction::Leave(_) => {

@@ -70,17 +70,7 @@ fn parse_duration(text: &str) -> Result<u64, String> {
         let max_days = BAN_DURATION_MAX.as_secs() / 86_400;
         format!("expected a number with a unit, such as 30m, 12h, 7d or 2w, of at most {max_days}d")
     };
-    let unit = text.chars().last().ok_or_else(invalid)?;
-    let seconds = match unit {
-        'm' => 60,
-        'h' => 3_600,
-        'd' => 86_400,
-        'w' => 604_800,
-        _ => return Err(invalid()),
-    };
-    let number: u64 = text[..text.len() - 1].trim().parse().map_err(|_| invalid())?;
-    let duration =
-        number.checked_mul(seconds).filter(|duration| *duration > 0).ok_or_else(invalid)?;
+    let duration = serverv2_base::text::time::parse_seconds(text).ok_or_else(invalid)?;
     if Duration::from_secs(duration) <= BAN_DURATION_MAX { Ok(duration) } else { Err(invalid()) }
 }
 

@@ -98,6 +98,16 @@ pub(super) fn format_player(player: &PlayerDetails) -> String {
             stats.battles, stats.wins, stats.losses, stats.draws
         );
     }
+    if let Some(id) = &player.external_id {
+        text += &format!("\nhas the external id {id:?}");
+    }
+    for battle in player.correspondence.iter().filter(|battle| battle.result.is_none()) {
+        let (room, opponent) = (battle.room_id, battle.opponent_name.escape_debug());
+        let turn = if battle.is_your_turn { "has to move" } else { "waits" };
+        let until = battle.deadline.as_deref().unwrap_or_default();
+        text +=
+            &format!("\n{turn} in correspondence room {room} against {opponent}, until {until}");
+    }
     if let Some(room) = &player.room_id {
         text += &format!("\nis playing in room {room}");
     }

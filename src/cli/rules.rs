@@ -9,7 +9,7 @@ use clap::{Arg, ArgAction, ArgMatches, Command, value_parser};
 use serverv2_base::system::output::print_error;
 use serverv2_battle::scripted::{self, pack};
 use serverv2_rules::author::{
-    self, BattleFile, CheckOptions, CreateError, ReplayOptions, TestOptions,
+    self, BattleFile, CheckOptions, CreateError, ReplayOptions, Template, TestOptions,
 };
 use serverv2_rules::{Limits, Pool};
 
@@ -17,6 +17,8 @@ use super::{BAD_SETTINGS, FAILED};
 
 const DIR: &str = "DIR";
 const FILE: &str = "FILE";
+const TEMPLATE: &str = "TEMPLATE";
+const BOARDGAME_IO: &str = "boardgame-io";
 const BATTLES: &str = "BATTLES";
 const SECONDS: &str = "SECONDS";
 const SEED: &str = "SEED";
@@ -42,7 +44,15 @@ pub(super) fn command() -> Command {
         .subcommand(
             Command::new("new")
                 .about("Create a small starter game in a new directory")
-                .arg(path(DIR, "Directory to create. The game is named after it.").required(true)),
+                .args([
+                    path(DIR, "Directory to create. The game is named after it.").required(true),
+                    Arg::new(TEMPLATE)
+                        .long("template")
+                        .value_name("NAME")
+                        .value_parser(["harbour", BOARDGAME_IO])
+                        .default_value("harbour")
+                        .help("Game to start with: a card game in TypeScript, or a boardgame.io game with a React board."),
+                ]),
         )
         .subcommand(
             Command::new("test")
@@ -181,7 +191,11 @@ fn load(dir: &Path) -> Result<Arc<Pool>, RulesCommandError> {
 }
 
 fn create(flags: &ArgMatches) -> Result<bool, RulesCommandError> {
-    match author::create(path(flags, DIR), colours(), &mut Output) {
+    let template = match flags.get_one::<String>(TEMPLATE).map(String::as_str) {
+        Some(BOARDGAME_IO) => Template::BoardgameIo,
+        _ => Template::Harbour,
+    };
+    match author::create(path(flags, DIR), template, colours(), &mut Output) {
         Ok(()) => Ok(true),
         Err(CreateError::Output(error)) => Err(error.into()),
         Err(error) => Err(RulesCommandError::BadInput(error.to_string())),

@@ -25,6 +25,7 @@ use crate::harness::{Http, Server, guest};
 
 const ADMIN: &str = "admin@game.example";
 const ANN: &str = "ann@game.example";
+const LOGIN_SECRET: &str = "the-secret-of-the-studios-own-backend";
 const PAGE: &str = "docs/protocol/access.md";
 
 /// A kind of caller, and the player that its requests refer to.
@@ -79,6 +80,7 @@ impl AccessFixture {
         let relay = SmtpRelay::start().await;
         let options = relay.configure(options).env("JWT_SECRET", SECRET);
         let options = options.env("CLUSTER_ENABLED", "true").env("SOCKET_EVENTS_BURST", "10000");
+        let options = options.env("EXTERNAL_LOGIN_SECRET", LOGIN_SECRET);
         let server = options.env("ADMIN_EMAILS", ADMIN).start().await;
         let player = async |email| register(&server, &relay, email).await.0;
         let (ann, cat) = (player(ANN).await, player("cat@game.example").await);

@@ -100,6 +100,7 @@ async fn run_checks(server: &Server, checks: LimitChecks) {
 fn files(dir: &Path, found: &mut Vec<PathBuf>) {
     for entry in fs::read_dir(dir).expect("list the directory").flatten() {
         match entry.path() {
+            path if path.ends_with("node_modules") => {}
             path if path.is_dir() => files(&path, found),
             path => found.push(path),
         }
@@ -110,13 +111,13 @@ fn files(dir: &Path, found: &mut Vec<PathBuf>) {
 fn every_documented_limit_has_a_test() {
     let (rows, mut paths) = (rows(), Vec::new());
     assert!(rows.len() > 60, "too few rows found: has the format of limits.md changed?");
-    for dir in ["src", "crates", "raft", "rules/src", "tests/it"] {
+    for dir in ["src", "crates", "raft", "rules/src", "tests/it", "tests/js"] {
         files(&root().join(dir), &mut paths);
     }
     let is_code = |path: &&PathBuf| path.extension().is_some_and(|it| it == "rs");
     let read = |path| fs::read_to_string(path).expect("read a source file");
     let sources: String = paths.iter().filter(is_code).map(read).collect();
-    // A golden script of the state machine also counts as a test.
+    // A golden script of the state machine also counts as a test, and so does a file of JavaScript tests.
     let exists = |test: &str| {
         sources.contains(&format!("fn {test}(")) || paths.iter().any(|path| path.ends_with(test))
     };

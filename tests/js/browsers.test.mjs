@@ -18,7 +18,7 @@ const FILES = ['', 'client/', 'game/', 'look/', 'play/'].flatMap(dir => readdirS
 /** Features whose absence does no harm. */
 const OPTIONAL = ['focus-visible', 'text-wrap', 'balance', 'overscroll-behavior', 'contain', 'autocapitalize', 'color-scheme']
 /** Our own methods, which happen to be named like a newer feature. */
-const OWN = ['changed', 'draw', 'take', 'turn']
+const OWN = ['changed', 'draw', 'subscribe', 'take', 'turn']
 
 /** @param {any} feature @param {boolean} [isToday] Whether to ask about the newest versions instead. */
 function isSupported({ __compat: { support } }, isToday = false) {

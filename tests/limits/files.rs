@@ -3,6 +3,7 @@
 use serverv2_base::certificates;
 use serverv2_battle::pack;
 use serverv2_battle::rulesets::dir;
+use serverv2_battle::scripted::assets;
 use serverv2_config::addresses::postgres::passfile;
 use serverv2_config::{file, secret_files};
 use serverv2_machine::limits::{
@@ -29,8 +30,10 @@ pub(super) fn rows() -> Vec<LimitRow> {
         ("Rule sets of a pack", count(dir::RULE_SETS_MAX), "2 to 5", REJECTED),
         ("Rule set file", bytes(dir::FILE_BYTES_MAX), "1 KB", REJECTED),
         ("Scripted rules, uncompressed", bytes(BUNDLE_BYTES_MAX), "Pokémon Showdown is 8 MB", REJECTED),
-        ("Scripted rules, compressed", bytes(PACK_BYTES_MAX), "a third of the uncompressed size", "no battle can use them, and the reason is logged"),
+        ("Scripted rules, compressed, below feature level 11", bytes(PACK_BYTES_MAX), "a third of the uncompressed size", "no battle can use them, and the reason is logged"),
         ("Look of a pack", bytes(serverv2_battle::scripted::pack::LOOK_BYTES_MAX), "10 KB", REJECTED),
+        ("Assets of a pack", bytes(assets::ASSETS_BYTES_MAX), "a few MB of pictures and sounds", REJECTED),
+        ("Asset files of a pack", count(assets::ASSET_FILES_MAX), "one per card or piece", REJECTED),
         ("One part of scripted rules in the Raft log", bytes(PACK_PART_BYTES_MAX), "all parts but the last are full", "no node creates a larger one"),
         ("Packs stored by a cluster", count(PACKS_STORED_MAX), "the current one and the previous one",
             "the oldest that no battle uses is evicted; `PACKS_FULL` if there is none"),

@@ -26,6 +26,7 @@ const ATTEMPTS_MAX: usize = 10;
 const FIRST_BATTLE_ACTOR: u32 = 900;
 /// Timeout for the mirror to catch up with the Raft log.
 const MIRROR_TIMEOUT: Duration = Duration::from_secs(10);
+const PENDING_WEBHOOKS: &str = "serverv2_cluster_capacity_used{resource=\"webhooks\"} ";
 
 pub(super) async fn run_full(context: &WorkloadContext) -> Result<(), HarnessError> {
     // Use a new context, because the workload's context is stopping.
@@ -47,6 +48,9 @@ pub(super) async fn run_full(context: &WorkloadContext) -> Result<(), HarnessErr
     if !context.cluster.spec.games.is_empty() {
         context.history.phase("reports");
         reports::read(&context).await;
+    }
+    if context.cluster.receiver.is_some() {
+        await_webhooks(&context).await;
     }
     play_battle(&context, FIRST_BATTLE_ACTOR + 10).await;
     context.history.phase("end");
@@ -198,6 +202,25 @@ pub(super) async fn response(
         }
     }
     None
+}
+
+/// Waits until a node has no webhook left in its outbox, and records an index that it had applied before.
+async fn await_webhooks(context: &WorkloadContext) {
+    let started_at = Instant::now();
+    loop {
+        let index = context.cluster.status(0).await.map(|status| status.applied_index);
+        let metrics = response(context, 0, "/metrics").await.map(|it| it.body).unwrap_or_default();
+        let mut lines = metrics.as_str().unwrap_or_default().lines();
+        let pending = lines.find_map(|line| line.strip_prefix(PENDING_WEBHOOKS));
+        if let (Some(index), Some("0")) = (index, pending) {
+            return record_observation(context, "webhooks-sent", 0, "index", &index.to_string());
+        }
+        if started_at.elapsed() > CONVERGE_TIMEOUT {
+            let pending = format!("{pending:?} pending");
+            return record_observation(context, "webhooks-stuck", 0, "outbox", &pending);
+        }
+        tokio::time::sleep(POLL_INTERVAL).await;
+    }
 }
 
 /// Waits until the Redis mirror matches the cluster's queue size and applied index, and records the result.

@@ -69,11 +69,21 @@ pub enum Event {
     LeaveSpectateBattle,
     /// Seats a bot in the private room.
     AddPrivateRoomBot,
+    /// Asks for a correspondence battle.
+    RequestCorrespondence,
+    /// Withdraws such a request.
+    CancelCorrespondence,
+    /// Lists the player's correspondence battles.
+    GetCorrespondence,
+    /// Opens one of them.
+    OpenBattle,
+    /// Leaves it for now.
+    CloseBattle,
 }
 
 impl Event {
     /// All client events, for registering handlers.
-    pub const ALL: [Self; 32] = [
+    pub const ALL: [Self; 37] = [
         Self::GetServerState,
         Self::JoinMatchmaking,
         Self::CancelMatchmaking,
@@ -106,6 +116,11 @@ impl Event {
         Self::JoinSpectateBattle,
         Self::LeaveSpectateBattle,
         Self::AddPrivateRoomBot,
+        Self::RequestCorrespondence,
+        Self::CancelCorrespondence,
+        Self::GetCorrespondence,
+        Self::OpenBattle,
+        Self::CloseBattle,
     ];
 
     /// Returns the event with the given wire name.
@@ -148,6 +163,11 @@ impl Event {
             Self::JoinSpectateBattle => "joinSpectateBattle",
             Self::LeaveSpectateBattle => "leaveSpectateBattle",
             Self::AddPrivateRoomBot => "addPrivateRoomBot",
+            Self::RequestCorrespondence => "requestCorrespondence",
+            Self::CancelCorrespondence => "cancelCorrespondence",
+            Self::GetCorrespondence => "getCorrespondence",
+            Self::OpenBattle => "openBattle",
+            Self::CloseBattle => "closeBattle",
         }
     }
 
@@ -178,12 +198,20 @@ impl Event {
                 | Self::JoinSpectateBattle
                 | Self::LeaveSpectateBattle
                 | Self::AddPrivateRoomBot
+                | Self::RequestCorrespondence
+                | Self::CancelCorrespondence
+                | Self::OpenBattle
         )
     }
 
     /// Returns whether this is a private room event.
     pub fn is_private_room_event(self) -> bool {
         self.error_code() == INTERNAL_ERROR
+    }
+
+    /// Returns whether the event requests, lists, opens or closes correspondence battles.
+    pub fn is_correspondence_event(self) -> bool {
+        self.error_code() == CORRESPONDENCE_ERROR
     }
 
     /// Returns whether the event queries the state of a battle.
@@ -215,11 +243,17 @@ impl Event {
             Self::StartAnimation => "ANIMATION_START_ERROR",
             Self::EndAnimation | Self::ReportAnimationEnd => "ANIMATION_END_ERROR",
             Self::JoinSpectateBattle => "JOIN_FAILED",
+            Self::RequestCorrespondence
+            | Self::CancelCorrespondence
+            | Self::GetCorrespondence
+            | Self::OpenBattle
+            | Self::CloseBattle => CORRESPONDENCE_ERROR,
             _ => INTERNAL_ERROR,
         }
     }
 }
 
+const CORRESPONDENCE_ERROR: &str = "CORRESPONDENCE_ERROR";
 /// The generic error code of private room events.
 const INTERNAL_ERROR: &str = "INTERNAL_ERROR";
 
@@ -258,11 +292,13 @@ pub enum Push {
     SessionClosing,
     /// The players of the battle that such a client enters.
     BattleDetails,
+    /// The list of such a client's correspondence battles has changed.
+    CorrespondenceChanged,
 }
 
 impl Push {
     /// All pushed events.
-    pub const ALL: [Self; 16] = [
+    pub const ALL: [Self; 17] = [
         Self::Ping,
         Self::UpdateState,
         Self::MatchSuccess,
@@ -279,6 +315,7 @@ impl Push {
         Self::SessionOpened,
         Self::SessionClosing,
         Self::BattleDetails,
+        Self::CorrespondenceChanged,
     ];
 
     /// Returns the event's wire name.
@@ -300,6 +337,7 @@ impl Push {
             Self::SessionOpened => "sessionOpened",
             Self::SessionClosing => "sessionClosing",
             Self::BattleDetails => "battleDetails",
+            Self::CorrespondenceChanged => "correspondenceChanged",
         }
     }
 }

@@ -225,6 +225,10 @@ impl Battle for BuiltinBattle {
         (result, self.progress())
     }
 
+    fn set_rule_set(&mut self, rule_set: &crate::rulesets::RuleSet) {
+        self.clocks.rules = rule_set.clock_rules();
+    }
+
     fn tick(&mut self, call: CallContext, sink: &mut dyn Sink) -> Progress {
         if self.status == Status::On {
             self.clocks.settle(call.now);

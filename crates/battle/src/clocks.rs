@@ -25,9 +25,20 @@ const UNLIMITED_MS: i64 = 9_007_199_254_740_991;
 /// Allowed difference between a clock and the client's display, in seconds. Smaller differences are imperceptible.
 const DISPLAY_TOLERANCE_S: f64 = 0.1;
 
+/// What a rule set says about clocks besides their limits.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ClockRules {
+    /// Seconds that each choice adds to the player's total time.
+    pub increment_s: u32,
+    /// Whether a player whose turn time runs out loses. Otherwise the server chooses for them.
+    pub loses_on_timeout: bool,
+}
+
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) struct Clocks {
     limits: Limits,
+    #[serde(default)]
+    pub(crate) rules: ClockRules,
     /// Time to which the fields below have been advanced.
     settled: LogTime,
     seats: [SeatClock; 2],
@@ -61,6 +72,7 @@ impl Clocks {
         let seat = SeatClock { phase: TimerPhase::Stopped, turn_ms, total_ms };
         Self {
             limits,
+            rules: ClockRules::default(),
             settled: now,
             seats: [seat; 2],
             animations: Vec::new(),
@@ -141,6 +153,18 @@ impl Clocks {
         };
     }
 
+    /// Adds the increment for a player's own choice, unless their time has already run out.
+    pub(crate) fn add_increment(&mut self, seat: Seat) {
+        let total_ms = &mut self.seats[seat.index()].total_ms;
+        if *total_ms > 0 {
+            *total_ms = total_ms.saturating_add(i64::from(self.rules.increment_s) * 1000);
+        }
+    }
+
+    pub(crate) fn is_correspondence(&self) -> bool {
+        self.limits.is_correspondence()
+    }
+
     /// Stops all clocks at the end of the battle.
     pub(crate) fn stop(&mut self) {
         self.animations.clear();
@@ -153,14 +177,14 @@ impl Clocks {
     /// Starts an animation. Returns `false` if a limit is reached. Call `settle` first.
     pub(crate) fn start_animation(&mut self, id: NanoId, by: Seat, expected_ms: u32) -> bool {
         let left_ms = PAUSE_PER_TURN_MAX_MS.saturating_sub(self.paused_ms);
-        let animations_started = &mut self.animations_started[by.index()];
         if self.animations.len() >= ANIMATIONS_MAX
-            || *animations_started >= ANIMATIONS_PER_TURN_MAX
+            || self.animations_started[by.index()] >= ANIMATIONS_PER_TURN_MAX
             || left_ms == 0
+            || self.is_correspondence()
         {
             return false;
         }
-        *animations_started += 1;
+        self.animations_started[by.index()] += 1;
         let longest_ms =
             u64::from(expected_ms.min(self.limits.animation_max_ms)) + ANIMATION_GRACE_MS;
         let ends = self.settled.plus_ms(longest_ms.min(left_ms));
@@ -169,8 +193,16 @@ impl Clocks {
     }
 
     /// Pauses the clocks like an animation with this id, but without the limits on client animations. A duration of 0
-    /// ends the pause. Call `settle` first.
+    /// ends the pause. In a correspondence battle, leaves each running clock at least this long instead, even if it has
+    /// run out. Call `settle` first.
     pub(crate) fn pause(&mut self, id: NanoId, ms: u32) {
+        if self.is_correspondence() {
+            for seat in self.seats.iter_mut().filter(|seat| seat.phase == TimerPhase::Running) {
+                seat.turn_ms = seat.turn_ms.max(ms.into());
+                seat.total_ms = seat.total_ms.max(ms.into());
+            }
+            return;
+        }
         if ms == 0 {
             return self.end_animation(id);
         }
@@ -208,12 +240,16 @@ impl Clocks {
         Some(self.settled.plus_ms(u64::try_from(left_ms).unwrap_or(0)))
     }
 
-    /// Returns the seat whose total time ran out first, or A on a tie.
+    /// Returns the seat that has lost on time first, or A on a tie.
     pub(crate) fn loser(&self) -> Option<Seat> {
-        let total_ms = |seat: Seat| self.seats[seat.index()].total_ms;
-        let first = if total_ms(Seat::B) < total_ms(Seat::A) { Seat::B } else { Seat::A };
+        let left_ms = |seat: Seat| {
+            let SeatClock { phase, turn_ms, total_ms } = self.seats[seat.index()];
+            let turn_counts = self.rules.loses_on_timeout && phase == TimerPhase::Running;
+            if turn_counts { total_ms.min(turn_ms) } else { total_ms }
+        };
+        let first = if left_ms(Seat::B) < left_ms(Seat::A) { Seat::B } else { Seat::A };
         let stopped = self.seats[first.index()].phase == TimerPhase::Stopped;
-        (total_ms(first) <= 0 && !stopped).then_some(first)
+        (left_ms(first) <= 0 && !stopped).then_some(first)
     }
 
     /// Whether this player's turn time has run out.

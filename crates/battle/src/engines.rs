@@ -254,6 +254,11 @@ impl Engines {
         self.scripted.lock().get(pack).map(|engine| engine.bundle().clone())
     }
 
+    /// Finds loaded scripted rules by their digest, as it is displayed.
+    pub fn loaded_rules(&self, digest: &str) -> Option<PackRef> {
+        self.scripted.lock().keys().find(|pack| pack.digest.to_string() == digest).cloned()
+    }
+
     /// Returns the pack's engine, if it has scripted rules that are loaded on this node.
     pub fn scripted(&self, pack: &PackRef) -> Option<Arc<ScriptedEngine>> {
         self.scripted.lock().get(pack).cloned()

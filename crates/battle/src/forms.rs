@@ -1,4 +1,5 @@
-//! The interface to a battle's forms: offers of scripted rules that describe a choice instead of listing it.
+//! The interface to the offers that only scripted rules have: forms, which describe a choice instead of listing it, and
+//! optional choices, which a player need not make.
 
 use serde_json::Value as Json;
 use serverv2_machine::Seat;
@@ -17,6 +18,17 @@ pub trait BattleForms {
 
     /// Searches for a random value that this player may choose now.
     fn random_value(&self, seat: Seat, draw: u32) -> Option<Json>;
+
+    /// Returns this player's optional choices and forms, or `None` if the rules never offer any.
+    fn optional(&self, seat: Seat) -> Option<Vec<Json>>;
+
+    /// Checks an optional choice before it is proposed, and returns it in the form for the Raft log. Returns `None` for
+    /// any other choice. The error is a text for the player.
+    fn check_optional(
+        &self,
+        seat: Seat,
+        selection: &Selection,
+    ) -> Option<Result<Selection, String>>;
 
     /// Returns the reason why the last submitted choice was refused, if it was a value for a form.
     fn last_refusal(&self) -> Option<&str>;

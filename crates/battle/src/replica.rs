@@ -16,9 +16,10 @@ use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 use serverv2_machine::{
-    BattleSetup, Digest, Input, LogTime, NumberedInput, Outcome, RULES_FAILED, Records, ReportId,
-    ReportsView, RoomId, RuleSetId, Seat, SocketId, WallTime,
+    BattleSetup, Clocks, Digest, Input, LogTime, NumberedInput, Outcome, RULES_FAILED, Records,
+    ReportId, ReportsView, RoomId, RuleSetId, Seat, SocketId, Turn, WallTime,
 };
+use serverv2_rules::form::is_optional;
 
 use self::fanout::Fanout;
 pub use self::frozen::AfterReady;
@@ -233,6 +234,17 @@ impl Replica {
         self.prompts[seat.index()]
     }
 
+    /// Returns whose turn it is, for the record of a correspondence battle.
+    pub fn turn(&self) -> Turn {
+        let Progress { pending, wake_at, .. } = &self.progress;
+        let Clocks { turn_s, total_s, .. } = self.setup.clocks;
+        Turn {
+            after: self.last_input(),
+            prompts: Seat::BOTH.map(|seat| pending.contains(&seat).then(|| self.prompt(seat))),
+            deadline: wake_at.filter(|_| turn_s > 0 || total_s > 0),
+        }
+    }
+
     /// Whether another repeatable input may be proposed for this seat.
     pub fn admits_optional(&self, seat: Seat) -> bool {
         self.optional[seat.index()] < SEAT_OPTIONAL_INPUTS_MAX
@@ -254,8 +266,9 @@ impl Replica {
             answered = self.timers(input.at, input.wall).map(|it| it.remaining_turn_time <= 0.0);
         }
         let result = self.advance(&input.input, call);
-        if let Input::Select(seat, _) = input.input {
-            answered[seat.index()] = result == InputResult::Choice(ChoiceResult::Accepted);
+        if let Input::Select(seat, text) = &input.input {
+            answered[seat.index()] =
+                result == InputResult::Choice(ChoiceResult::Accepted) && !is_optional(text);
         }
         for waiter in self.waiting.remove(&input.number).unwrap_or_default() {
             waiter(Some(&result));

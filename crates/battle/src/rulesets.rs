@@ -5,6 +5,7 @@
 //! override them (`rulesets/dir.rs`). Pairing and clocks do not depend on a rule set lookup: what they need is in the
 //! Raft log, starting with the ticket of a player who queues.
 
+mod clocks;
 pub mod dir;
 mod file;
 mod numbers;
@@ -17,10 +18,12 @@ use std::sync::{Arc, LazyLock};
 use serde_json::{Value as Json, json};
 use serverv2_machine::{Clocks, Pairing, QueueConfig, RatingWindow, RuleSetChoice, RuleSetId};
 
+pub use self::clocks::TURN_S_MAX;
 pub use self::dir::{RULE_SETS_MAX, RuleSetFiles, paths, read};
 use self::settings::RuleSetSettings;
 use self::team::TeamRules;
 pub use self::team::TeamViolation;
+use super::clocks::ClockRules;
 use super::pack::{Pack, PackError};
 use super::team::Team;
 
@@ -50,6 +53,7 @@ pub struct RuleSet {
     pub tags: Vec<String>,
     queue: QueueConfig,
     clocks: Clocks,
+    clock_rules: ClockRules,
     ready_s: u32,
     team: TeamRules,
     has_team_rules: bool,
@@ -71,6 +75,19 @@ impl RuleSet {
     /// Returns the time limits of its battles.
     pub fn clocks(&self) -> Clocks {
         self.clocks
+    }
+
+    /// Returns its increment, and what a timeout does.
+    pub fn clock_rules(&self) -> ClockRules {
+        self.clock_rules
+    }
+
+    /// Whether it has clocks that builds below feature level 11 cannot run.
+    pub fn needs_newer_clocks(&self) -> bool {
+        let Clocks { turn_s, total_s, .. } = self.clocks;
+        self.clocks.is_correspondence()
+            || turn_s.min(total_s) == 0
+            || self.clock_rules != ClockRules::default()
     }
 
     /// Returns the time within which both players must be ready after a match, in milliseconds.
@@ -105,7 +122,16 @@ impl RuleSet {
     pub fn describe(&self) -> Vec<String> {
         let mut rules = self.team.describe();
         let Clocks { turn_s, total_s, .. } = self.clocks;
-        rules.push(format!("Time: {turn_s} s per choice, {total_s} s in total per battle"));
+        let ClockRules { increment_s, loses_on_timeout } = self.clock_rules;
+        let times = [
+            (turn_s, "per choice"),
+            (total_s, "in total per battle"),
+            (increment_s, "more for each choice"),
+        ];
+        let times = times.iter().filter(|(seconds, _)| *seconds > 0);
+        let times: Vec<_> = times.map(|(seconds, what)| format!("{seconds} s {what}")).collect();
+        rules.extend((!times.is_empty()).then(|| format!("Time: {}", times.join(", "))));
+        rules.extend(loses_on_timeout.then(|| "A player whose time runs out loses".to_owned()));
         if self.queue.battles_at_once > 0 {
             rules.push(format!("Battles at a time: {}", self.queue.battles_at_once));
         }

@@ -5,6 +5,7 @@
 //! `pack.rs` loads scripted rules from directories and encodes them for the Raft log, through which they reach nodes
 //! that lack them.
 
+pub mod assets;
 mod battle;
 mod call_log;
 pub mod pack;

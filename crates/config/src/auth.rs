@@ -19,6 +19,10 @@ pub struct AuthSettings {
     pub refresh_lifetime: Lifetime,
     /// Whether guests must also authenticate with a token.
     pub guests_need_tokens: bool,
+    /// Whether only players with an email address or an external id may play.
+    pub refuses_guests: bool,
+    /// The current and the previous secret with which the studio's backend logs its users in.
+    pub external_login_secrets: [Option<Secret>; 2],
     /// Time without a visit after which a guest is deleted, in milliseconds; `None` to keep all guests.
     pub guest_expiry_ms: Option<u64>,
     /// Email addresses of admins, in lower case.

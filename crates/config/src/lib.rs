@@ -40,6 +40,7 @@ mod setting;
 mod table;
 mod traces;
 mod value;
+mod webhooks;
 
 pub use announce::AnnounceSettings;
 pub use auth::{AuthSettings, Lifetime};
@@ -60,6 +61,7 @@ pub use setting::Setting;
 pub use table::SETTINGS;
 pub use traces::{Sampler, TraceSettings};
 pub use value::LogFormat;
+pub use webhooks::WebhookSettings;
 
 pub use serverv2_base::text::secret::Secret;
 
@@ -201,6 +203,8 @@ pub struct Settings {
 
     /// Tracing settings.
     pub traces: TraceSettings,
+    /// Webhook settings.
+    pub webhooks: WebhookSettings,
 
     /// Format of log lines.
     pub log_format: LogFormat,
@@ -303,6 +307,7 @@ impl Settings {
             reports: ReportSettings::default(),
             pages: PageSettings::default(),
             traces: TraceSettings::default(),
+            webhooks: WebhookSettings::default(),
             log_format: LogFormat::Pretty,
             log_level: String::new(),
             warnings: Vec::new(),
@@ -312,6 +317,10 @@ impl Settings {
 
 /// Checks constraints that involve several settings.
 fn check_constraints(settings: &Settings, problems: &mut Vec<SettingError>) {
+    if settings.webhooks.url.is_some() && settings.webhooks.secret.is_none() {
+        let text = "WEBHOOK_SECRET is not set: WEBHOOK_URL needs it; create one with `echo whsec_$(openssl rand -base64 32)`";
+        problems.push(SettingError::text(text.into()));
+    }
     let loopback = settings.bind_host.is_loopback();
     let host = settings.bind_host;
     match settings.mode {

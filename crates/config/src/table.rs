@@ -15,6 +15,7 @@ use super::setting::{Setting, SettingKind, concat_tables, list, number, row, sec
 use super::value::{event_limits, is_filter, is_label, origins, peers};
 use super::{Lifetime, LogFormat, PeerTlsMode, ProxyProtocol, Secret};
 
+mod backend;
 mod services;
 mod traces;
 
@@ -35,11 +36,12 @@ const EVENTS: &str = "1 to 64 event names that the game does not use";
 const LIFETIME: &str =
     "a number with the unit s, m, h, d, w or y, or a number of milliseconds; 1s to 100y";
 
-const PARTS: [&[Setting]; 3] = [CORE, services::ROWS, traces::ROWS];
+const PARTS: [&[Setting]; 4] = [CORE, services::ROWS, backend::ROWS, traces::ROWS];
 
 /// All settings, in the order in which `--help` lists them.
-pub static SETTINGS: &[Setting] =
-    &concat_tables::<{ CORE.len() + services::ROWS.len() + traces::ROWS.len() }>(&PARTS);
+pub static SETTINGS: &[Setting] = &concat_tables::<
+    { CORE.len() + services::ROWS.len() + backend::ROWS.len() + traces::ROWS.len() },
+>(&PARTS);
 
 /// Settings of the server itself, as opposed to external services.
 #[rustfmt::skip]
@@ -214,16 +216,18 @@ const CORE: &[Setting] = &[
         text(LIFETIME, |s, v| Lifetime::parse(v).map(|v| s.auth.refresh_lifetime = v)),
         "Lifetime of a refresh token."),
     row("GUEST_AUTH", "guest-auth", AUTH, Always("open"),
-        text("open or token", |s, v| {
-            s.auth.guests_need_tokens = match &*v.to_ascii_lowercase() {
-                "open" => false,
-                "token" => true,
+        text("open, token or off", |s, v| {
+            (s.auth.guests_need_tokens, s.auth.refuses_guests) = match &*v.to_ascii_lowercase() {
+                "open" => (false, false),
+                "token" => (true, false),
+                "off" => (true, true),
                 _ => return None,
             };
             Some(())
         }),
         "Guest authentication. With `open`, a guest's id is enough to act as that guest, as on the Node server. \
-         With `token`, guests are issued tokens and must use them. Note that opponents can see a guest's id."),
+         With `token`, guests are issued tokens and must use them. Note that opponents can see a guest's id. \
+         With `off`, guests can neither be created nor connect, until they are linked to the studio's own login."),
     row("GUEST_EXPIRES_IN", "guest-expires-in", AUTH, Unset("never"),
         text("a number with the unit s, h, d, w or y, from 1s to 100y", |s, v| {
             guest_expiry_ms(v).map(|ms| s.auth.guest_expiry_ms = Some(ms))

@@ -11,6 +11,7 @@ mod asyncapi;
 mod battle;
 pub mod bots;
 mod connect;
+mod correspondence;
 pub mod dispatcher;
 #[cfg(test)]
 mod fuzz;
@@ -313,6 +314,7 @@ impl Gateway {
             Event::JoinSpectateBattle => self.watch_battle(req).await,
             Event::LeaveSpectateBattle => self.stop_watching(req).await,
             Event::AddPrivateRoomBot => self.add_private_room_bot(req).await,
+            event if event.is_correspondence_event() => self.handle_correspondence_event(req).await,
             _ => self.handle_private_room_event(req).await,
         }
     }
@@ -323,6 +325,9 @@ impl Gateway {
             return Some(req);
         };
         match reply {
+            _ if req.responder.event().is_correspondence_event() => {
+                correspondence::ack(req.responder, &reply);
+            }
             Reply::InPrivateRoom(_) => self.ack_private_room_event(req.responder, &reply),
             Reply::Done(_) if req.responder.event().is_private_room_event() => {
                 self.ack_private_room_event(req.responder, &reply);

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use serverv2_battle::engines::Engines;
 use serverv2_battle::scripted;
-use serverv2_machine::limits::{PACK_BYTES_MAX, PACK_PART_BYTES_MAX, PACKS_STORED_MAX};
+use serverv2_machine::limits::{PACK_PART_BYTES_MAX, PACKS_STORED_MAX};
 use serverv2_machine::{Blob, PackRef, PacksView, StorePack};
 use serverv2_raft::{Cluster, ProposeError};
 use tokio::time::sleep;
@@ -24,8 +24,8 @@ pub(crate) enum StorePackError {
     #[error("this node has not loaded {0}")]
     NotLoaded(PackRef),
     /// The rules are too large, even when deflated.
-    #[error("the rules are {0} bytes after compression, but the limit is {PACK_BYTES_MAX}")]
-    TooLarge(usize),
+    #[error("the rules are {0} bytes after compression, but the limit is {1}")]
+    TooLarge(usize, usize),
     /// The rules cannot be compressed.
     #[error("cannot compress the rules: {0}")]
     Pack(#[from] std::io::Error),
@@ -50,8 +50,9 @@ pub(crate) async fn store(
     let bundle = engines.bundle(pack).ok_or_else(|| StorePackError::NotLoaded(pack.clone()))?;
     let packing = tokio::task::spawn_blocking(move || scripted::pack::deflate(&bundle));
     let packed = packing.await.map_err(std::io::Error::other)??;
-    if packed.len() > PACK_BYTES_MAX {
-        return Err(StorePackError::TooLarge(packed.len()));
+    let bytes_max = cluster.read(|machine, _| machine.pack_bytes_max()).value;
+    if packed.len() > bytes_max {
+        return Err(StorePackError::TooLarge(packed.len(), bytes_max));
     }
     let parts = packed.chunks(PACK_PART_BYTES_MAX);
     let count = u16::try_from(parts.len()).unwrap_or(u16::MAX);

@@ -1,5 +1,6 @@
 //! Pages for browsers: the operator console, the play page and the workbench for rules authors.
 
+mod assets;
 pub mod console;
 mod files;
 mod game;

@@ -24,10 +24,12 @@ mod bans;
 mod blocks;
 pub mod body;
 mod cluster;
+mod correspondence;
 mod cors;
 mod docs;
 mod email;
 mod error;
+mod external_login;
 #[cfg(test)]
 mod fuzz;
 mod guard;
@@ -91,6 +93,7 @@ fn described_routes(app: &App) -> OpenApiRouter<Arc<App>> {
         .routes(routes!(metrics::metrics))
         .routes(routes!(auth::create_guest))
         .routes(routes!(auth::claim_guest))
+        .routes(routes!(external_login::log_in))
         .routes(routes!(auth::check_player))
         .routes(routes!(auth::update_player_name))
         .routes(routes!(tokens::refresh))
@@ -108,6 +111,7 @@ fn described_routes(app: &App) -> OpenApiRouter<Arc<App>> {
         .merge(ratings::routes())
         .merge(matchmaking::routes())
         .merge(blocks::routes())
+        .routes(routes!(correspondence::list))
         .merge(bans::routes())
         .merge(personal::routes())
         .merge(reports)

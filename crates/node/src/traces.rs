@@ -27,7 +27,6 @@ use tracing::{info, warn};
 use collector::Collector;
 
 mod collector;
-mod tls;
 
 /// Maximum time that a stopping node waits for its last spans to be exported.
 const FLUSH_TIMEOUT: Duration = Duration::from_secs(2);

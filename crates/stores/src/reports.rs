@@ -165,8 +165,10 @@ impl LocalReports {
     pub fn paired(&self, room: RoomId) {
         self.opened(room);
         let lacks_report = self.cluster.read(|machine, records| {
-            // The battle may already have ended and its report been written.
-            let is_live = machine.room(room).is_some_and(|room| room.is_live());
+            // The battle may already have ended and its report been written. A correspondence battle gets it then.
+            let is_live = machine
+                .room(room)
+                .is_some_and(|room| room.is_live() && !room.setup.clocks.is_correspondence());
             let report = || ReportsView::new(records).find(ReportId::for_room(room));
             is_live && machine.reports_enabled() && report().is_none()
         });

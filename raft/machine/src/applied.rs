@@ -6,7 +6,7 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 
 use crate::effect::Effect;
-use crate::ids::{PrivateRoomCode, RequestId, RoomId, Seat, TokenId};
+use crate::ids::{NanoId, PrivateRoomCode, RequestId, RoomId, Seat, TokenId};
 use crate::private_rooms::PrivateRoomRejection;
 use crate::records::Player;
 
@@ -54,6 +54,8 @@ pub enum Reply {
     Swept(Swept),
     /// The private room, and its battle.
     InPrivateRoom(InPrivateRoom),
+    /// The ticket for a correspondence battle.
+    Posted(Posted),
 }
 
 impl fmt::Display for Reply {
@@ -82,6 +84,8 @@ impl fmt::Display for Reply {
             Self::InPrivateRoom(InPrivateRoom { code, battle: Some(room) }) => {
                 write!(f, "in party {code}, fights in {room}")
             }
+            Self::Posted(Posted { room: None, .. }) => f.write_str("posted"),
+            Self::Posted(Posted { room: Some(room), .. }) => write!(f, "paired in {room}"),
         }
     }
 }
@@ -178,6 +182,17 @@ pub struct InPrivateRoom {
     pub code: PrivateRoomCode,
     /// The battle that has just started, if the server runs it.
     pub battle: Option<RoomId>,
+}
+
+/// Reply to leaving a ticket for a correspondence battle.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Posted {
+    /// The ticket's id.
+    pub ticket: NanoId,
+    /// Whether the ticket waits for a friend.
+    pub is_invitation: bool,
+    /// The battle, if the ticket was paired at once.
+    pub room: Option<RoomId>,
 }
 
 /// A rejected command. This is a normal outcome with a stable code, not a failure. The state is unchanged, except after
@@ -304,6 +319,9 @@ pub enum Rejection {
     /// The limit on stored bans has been reached.
     #[error("too many bans")]
     BansFull,
+    /// The player or the cluster has reached the limit on correspondence battles.
+    #[error("too many correspondence battles")]
+    GamesFull,
 }
 
 impl From<PrivateRoomRejection> for Rejection {
@@ -356,6 +374,7 @@ impl Rejection {
             Self::BlocksFull => "BLOCKS_FULL",
             Self::Banned => "BANNED",
             Self::BansFull => "BANS_FULL",
+            Self::GamesFull => "GAMES_FULL",
         }
     }
 }
@@ -398,6 +417,7 @@ replies! {
     Ended,
     Swept,
     InPrivateRoom,
+    Posted,
 }
 
 /// An applied entry, as delivered to subscribers of the effect feed.

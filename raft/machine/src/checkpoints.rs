@@ -4,12 +4,14 @@
 //! the later inputs. The state machine treats it as opaque, and the inputs remain the source of truth. A room has at
 //! most one checkpoint, which is deleted with the room.
 
+use serde::{Deserialize, Serialize};
+
 use crate::ids::RoomId;
 use crate::limits::{CHECKPOINTS_BYTES_MAX, RECORD_BYTES_MAX};
 use crate::records::{Counter, KeyKind, Order, Records, counter_key, number, read_number};
 
 /// A room's newest checkpoint.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Checkpoint {
     /// Number of the last input that it contains.
     pub after: u32,

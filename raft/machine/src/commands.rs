@@ -14,8 +14,8 @@
 use std::fmt;
 
 use crate::applied::{
-    Abandoned, Done, Ended, InPrivateRoom, Issued, Numbered, Opened, Queued, Rejection, Reply,
-    Swept, UnexpectedReply,
+    Abandoned, Done, Ended, InPrivateRoom, Issued, Numbered, Opened, Posted, Queued, Rejection,
+    Reply, Swept, UnexpectedReply,
 };
 use crate::records::Player;
 use crate::state::{ApplyContext, Machine};
@@ -24,11 +24,13 @@ mod bans;
 mod battles;
 mod checks;
 mod codes;
+mod correspondence;
 mod erase;
 mod erasures;
 mod expiry;
 mod external_accounts;
 mod guests;
+mod links;
 mod nodes;
 mod packs;
 mod players;
@@ -42,16 +44,19 @@ mod spectators;
 mod table;
 mod tick;
 mod tokens;
+mod webhooks;
 
 pub use bans::*;
 pub use battles::*;
 pub use checks::*;
 pub use codes::*;
+pub use correspondence::*;
 pub use erase::*;
 pub use erasures::*;
 pub use expiry::*;
 pub use external_accounts::*;
 pub use guests::*;
+pub use links::*;
 pub use nodes::*;
 pub use packs::*;
 pub use players::*;
@@ -64,6 +69,7 @@ pub use sessions::*;
 pub use spectators::*;
 pub use tick::*;
 pub use tokens::*;
+pub use webhooks::*;
 
 table::commands! {
     /// A state machine command. Append-only: never change, move or remove a variant.
@@ -130,6 +136,14 @@ table::commands! {
         RecordVisit => Done,
         ExpireGuests => Swept,
         OpenInvitation => InPrivateRoom,
+        PostTicket => Posted,
+        OpenGame => Done,
+        LeaveGame => Done,
+        RecordTurn => Done,
+        SetWebhooks => Done,
+        RemoveWebhooks => Done,
+        LinkPlayer => Done,
+        LogInLinked => Issued,
     }
 }
 

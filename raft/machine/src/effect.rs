@@ -107,6 +107,20 @@ pub enum Effect {
         /// The opponent's session, which must be notified.
         opponent: SessionKey,
     },
+    /// A session has taken or left its seat in a correspondence battle.
+    GameSeat {
+        /// The room.
+        room: RoomId,
+        /// The session.
+        session: SessionKey,
+        /// Whether it has taken the seat.
+        is_taken: bool,
+    },
+    /// A correspondence battle has started or ended, or it is another player's turn.
+    GamesChanged {
+        /// Its players.
+        players: [PlayerId; 2],
+    },
     /// An input was appended to a battle.
     InputAppended {
         /// The room.
@@ -151,14 +165,14 @@ pub enum Effect {
         /// `Pending`, unless the report will have no messages.
         messages: ReportMessages,
     },
-    /// A room's coordinator has changed.
+    /// A room's coordinator has changed, or an idle room was loaded.
     CoordinatorMoved {
         /// The room.
         room: RoomId,
         /// The new coordinator.
         coordinator: NodeId,
     },
-    /// An ended room was removed and can no longer be queried.
+    /// An ended or idle room was removed from memory.
     RoomRemoved {
         /// The room.
         room: RoomId,
@@ -224,6 +238,10 @@ impl fmt::Display for Effect {
             }
             Self::SeatLost { room, seat, .. } => write!(f, "seat-lost {room} {seat}"),
             Self::SeatReconnected { room, seat, .. } => write!(f, "seat-back {room} {seat}"),
+            Self::GameSeat { room, session, is_taken } => {
+                write!(f, "game-{} {room} {session}", if *is_taken { "opened" } else { "left" })
+            }
+            Self::GamesChanged { players: [a, b] } => write!(f, "games-changed {a} {b}"),
             Self::InputAppended { room, input } => {
                 write!(f, "input {room} #{} {}", input.number, input.input)
             }

@@ -101,6 +101,8 @@ pub enum MentionKind {
     Game,
     /// A report names both players.
     Report,
+    /// An event in the outbox of webhooks.
+    Webhook,
 }
 
 /// A record and the players that it names.
@@ -196,6 +198,7 @@ impl<'a> ErasuresView<'a> {
             MentionKind::Block => KeyKind::BLOCK,
             MentionKind::Game => KeyKind::RATED_GAME,
             MentionKind::Report => KeyKind::REPORT,
+            MentionKind::Webhook => KeyKind::WEBHOOK,
         };
         let mention = |(key, value): KeyValue| {
             let players = match kind {
@@ -207,6 +210,7 @@ impl<'a> ErasuresView<'a> {
                 MentionKind::Block => (0..2).filter_map(|at| player_in(&key, at)).collect(),
                 MentionKind::Game => vec![ratings::read_game(self.0, &value).opponent],
                 MentionKind::Report => self.0.decode_row::<ReportRow>(&value).players.to_vec(),
+                MentionKind::Webhook => crate::webhooks::decode(self.0, &value).players.to_vec(),
             };
             Mention { key, players }
         };
@@ -248,6 +252,8 @@ pub(crate) fn remove_mention(records: &mut dyn Records, player: PlayerId, key: &
         records.set(key.to_vec(), None);
     } else if KeyKind::RATED_GAME.contains(key) {
         ratings::RatingsWriter(records).erase_opponent(key, player);
+    } else if KeyKind::WEBHOOK.contains(key) {
+        crate::webhooks::erase_player(records, key, player);
     }
 }
 

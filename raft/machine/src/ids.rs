@@ -318,10 +318,39 @@ pub struct SessionKey {
     pub session: SessionId,
 }
 
+const AWAY_PREFIX: &str = "#serverv2-away:";
+const INVITATION_PREFIX: &str = "#serverv2-away:invitation:";
+
 impl SessionKey {
     /// Returns a key that sorts before all session keys of the player.
     pub(crate) fn lower_bound(player: PlayerId) -> Self {
         Self { player, session: SessionId("".into()) }
+    }
+
+    /// Returns the away session that holds a player's vacant seats (`state/correspondence.rs`).
+    pub(crate) fn away(player: PlayerId) -> Self {
+        Self { player, session: SessionId(AWAY_PREFIX.into()) }
+    }
+
+    /// Returns the away session that holds a ticket or an invitation for a correspondence battle.
+    pub fn for_ticket(player: PlayerId, id: NanoId, is_invitation: bool) -> Self {
+        let prefix = if is_invitation { INVITATION_PREFIX } else { AWAY_PREFIX };
+        Self { player, session: SessionId(format!("{prefix}{id}").into()) }
+    }
+
+    /// Returns whether this is an away session, which no client can open.
+    pub fn is_away(&self) -> bool {
+        self.session.0.starts_with(AWAY_PREFIX)
+    }
+
+    /// Returns whether this away session holds an invitation.
+    pub fn is_invitation(&self) -> bool {
+        self.session.0.starts_with(INVITATION_PREFIX)
+    }
+
+    /// Returns the id of the ticket that this away session holds.
+    pub fn ticket_id(&self) -> Option<NanoId> {
+        self.session.0.rsplit(':').next().filter(|_| self.is_away())?.parse().ok()
     }
 }
 

@@ -50,7 +50,8 @@ pub enum Input {
     Leave(Seat, LeaveReason),
     /// Time passed: the engine's next deadline (`wake_at`) was reached.
     Tick,
-    /// Pauses the clocks while a player waits for their node to rebuild the battle. Requires feature level 7.
+    /// Pauses the clocks while a player waits for their node to rebuild the battle. Requires feature level 7. In a
+    /// correspondence battle, it instead leaves each running clock at least this much time, after a restore.
     Pause {
         /// The waiting player's seat.
         seat: Seat,
@@ -126,6 +127,15 @@ impl fmt::Display for Outcome {
             None => write!(f, "draw: {:?}", self.reason),
         }
     }
+}
+
+/// How a battle has ended, as players are told later.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct BattleResult {
+    /// `None` if the battle was aborted.
+    pub outcome: Option<Outcome>,
+    /// The reason, if the outcome does not have it: the rules' own, `disconnect`, `expired` or `rules_failed`.
+    pub reason: Option<Arc<str>>,
 }
 
 /// Reason for which a battle ended (docs/protocol §5.6 `BATTLE_END`).
@@ -236,6 +246,17 @@ pub struct Clocks {
     pub turn_s: u32,
     /// Time limit for all selections of a battle, in seconds.
     pub total_s: u32,
-    /// Time after which an animation is treated as finished, in milliseconds.
+    /// Time after which an animation is treated as finished, in milliseconds, or [`Self::CORRESPONDENCE`].
     pub animation_max_ms: u32,
+}
+
+impl Clocks {
+    /// Marks the clocks of a correspondence battle, which no animation pauses. The released encoding of tickets and
+    /// rooms has no other place for that. Requires feature level 11.
+    pub const CORRESPONDENCE: u32 = u32::MAX;
+
+    /// Returns whether these are the clocks of a correspondence battle.
+    pub fn is_correspondence(self) -> bool {
+        self.animation_max_ms == Self::CORRESPONDENCE
+    }
 }

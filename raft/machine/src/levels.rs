@@ -40,6 +40,10 @@
 //! | 10 | 0.4.0 | [`Rendered::Deferred`](crate::Rendered::Deferred): a report is rendered when it is first read ([`DEFERRED_REPORTS_LEVEL`]) |
 //! | 11 | 0.4.0 | [`OpenInvitation`](crate::OpenInvitation): a private room waits for its host, and its rematches swap seats ([`INVITATIONS_LEVEL`]) |
 //! | 11 | 0.4.0 | a battle against a bot is unrated ([`UNRATED_BOTS_LEVEL`]) |
+//! | 11 | 0.4.0 | [`PostTicket`](crate::PostTicket), [`OpenGame`](crate::OpenGame): correspondence battles, and clocks with an increment or a loss on timeout ([`CORRESPONDENCE_LEVEL`]) |
+//! | 11 | 0.4.0 | [`SetWebhooks`](crate::SetWebhooks): events are written to an outbox ([`WEBHOOKS_LEVEL`]) |
+//! | 11 | 0.4.0 | [`LinkPlayer`](crate::LinkPlayer): a player can have an id in the studio's own login ([`LINKS_LEVEL`]) |
+//! | 11 | 0.4.0 | a stored pack has room for the assets of its look ([`ASSETS_LEVEL`]) |
 //!
 //! A new command declares its level next to its struct (the compiler enforces this), as does an existing command that
 //! gains a new value. Below that level the proposal is rejected, and the proposer must do without the feature. Guard a
@@ -109,3 +113,16 @@ pub(crate) const INVITATIONS_LEVEL: u32 = 11;
 
 /// From this level on, bots have no ratings, and their opponents' ratings stay as they are.
 pub(crate) const UNRATED_BOTS_LEVEL: u32 = 11;
+
+/// From this level on, a battle can be played by correspondence. The replicas of older builds also know no optional
+/// choices, increments or losses on timeout.
+pub const CORRESPONDENCE_LEVEL: u32 = 11;
+
+/// From this level on, events can be written to the outbox of webhooks.
+pub const WEBHOOKS_LEVEL: u32 = 11;
+
+/// From this level on, a player can have an external id.
+pub(crate) const LINKS_LEVEL: u32 = 11;
+
+/// From this level on, a stored pack can be larger, for its assets.
+pub const ASSETS_LEVEL: u32 = 11;

@@ -39,14 +39,17 @@
 //! | ban | bars a player, or all clients in a network, from playing |
 //! | private room | a lobby that players join by code; its *host* controls it |
 //! | invitation | a private room that waits for its host while they are away |
+//! | game | a correspondence battle; *idle* while its room is in the records instead of in memory |
+//! | away session | holds the seat or ticket of a game while no client does |
 //! | report | the stored record of a battle; *open* while the battle runs, its messages *pending* until rendered |
 //! | due | an action scheduled for a log time; [`Machine::next_deadline`] returns the earliest such time |
 //!
 //! # Module layering
 //!
 //! Each module uses only those listed before it: `limits`, `ids`, `networks`, `clock`, `input`, `levels`, `queues`,
-//! `codec`, `records`, `checkpoints`, `bans`, `blocks`, `guests`, `ratings`, `packs`, `reports`, `erasures`, `visits`,
-//! `invitations`, `private_rooms`, `effect`, `applied`, `state`, `snapshot`, `view`, `commands`, `entry`, `apply`.
+//! `codec`, `records`, `checkpoints`, `bans`, `blocks`, `guests`, `links`, `ratings`, `packs`, `reports`, `webhooks`, `erasures`,
+//! `visits`, `invitations`, `correspondence`, `private_rooms`, `effect`, `applied`, `state`, `snapshot`, `view`,
+//! `commands`, `entry`, `apply`.
 //!
 //! # Adding a command
 //!
@@ -67,6 +70,7 @@ mod checkpoints;
 mod clock;
 mod codec;
 mod commands;
+mod correspondence;
 mod effect;
 mod entry;
 mod erasures;
@@ -76,6 +80,7 @@ mod input;
 mod invitations;
 mod levels;
 pub mod limits;
+mod links;
 mod networks;
 mod ord_map;
 mod packs;
@@ -88,10 +93,11 @@ mod snapshot;
 mod state;
 mod view;
 mod visits;
+mod webhooks;
 
 pub use applied::{
-    Abandoned, Applied, AppliedEntry, Done, Ended, InPrivateRoom, Issued, Numbered, Opened, Queued,
-    Rejection, Reply, Swept, TokenPair, UnexpectedReply,
+    Abandoned, Applied, AppliedEntry, Done, Ended, InPrivateRoom, Issued, Numbered, Opened, Posted,
+    Queued, Rejection, Reply, Swept, TokenPair, UnexpectedReply,
 };
 pub use bans::{Ban, BanTarget, BansView};
 pub use blocks::BlocksView;
@@ -99,6 +105,7 @@ pub use checkpoints::Checkpoint;
 pub use clock::{LogTime, WallTime};
 pub use codec::CodecError;
 pub use commands::*;
+pub use correspondence::{Game, GamesView, Turn};
 pub use effect::Effect;
 pub use entry::{Entry, Proposal, decode_entry, encode_entry, encoded_len};
 pub use erasures::{ErasedId, ErasuresView, InvalidErasedId, Mention, MentionKind, PendingErasure};
@@ -108,13 +115,15 @@ pub use ids::{
     RequestId, RoomId, RuleSetId, Seat, SessionId, SessionKey, SocketId, TokenId,
 };
 pub use input::{
-    BattleSetup, Clocks, CodeHash, Digest, EndReason, Input, LeaveReason, NumberedInput, Outcome,
-    PackRef, SetupSeat,
+    BattleResult, BattleSetup, Clocks, CodeHash, Digest, EndReason, Input, LeaveReason,
+    NumberedInput, Outcome, PackRef, SetupSeat,
 };
 pub use levels::{
-    COMPLETE_ERASURE_LEVEL, EXPIRY_LEVEL, FIRST_LEVEL, FORMS_LEVEL, LATEST_LEVEL, PRESENCE_LEVEL,
-    PROTECTION_LEVEL, SCRIPTED_LEVEL, SPREAD_LEVEL,
+    ASSETS_LEVEL, COMPLETE_ERASURE_LEVEL, CORRESPONDENCE_LEVEL, EXPIRY_LEVEL, FIRST_LEVEL,
+    FORMS_LEVEL, LATEST_LEVEL, PRESENCE_LEVEL, PROTECTION_LEVEL, SCRIPTED_LEVEL, SPREAD_LEVEL,
+    WEBHOOKS_LEVEL,
 };
+pub use links::{external_id, linked_player};
 pub use networks::{InvalidNetwork, Network};
 pub use packs::{PacksView, StoredPack};
 pub use private_rooms::{
@@ -134,7 +143,9 @@ pub use reports::{
     ERASED_NAME, MissingReason, PendingReport, PlayerStats, RULES_FAILED, ReportDetails, ReportEnd,
     ReportId, ReportMessages, ReportResult, ReportRow, ReportStatistics, ReportsView,
 };
-pub use snapshot::{Snapshot, SnapshotV1, SnapshotV2, SnapshotV3, SnapshotV4, SnapshotV5};
+pub use snapshot::{
+    Snapshot, SnapshotV1, SnapshotV2, SnapshotV3, SnapshotV4, SnapshotV5, SnapshotV6,
+};
 pub use state::accounts::AccountsLocation;
 pub use state::codes::{CodeLimits, Purpose};
 pub use state::dedup::{DedupFloor, KeyScope, ScopedKey};
@@ -146,3 +157,4 @@ pub use view::{
     WaitReason, WaitStatus,
 };
 pub use visits::VisitsView;
+pub use webhooks::{Webhook, WebhookEvent, WebhooksView};

@@ -31,6 +31,8 @@ pub const KEY_LEN_MAX: usize = 64;
 pub const ADDRESS_LEN_MAX: usize = 64;
 /// Maximum length of an email address in bytes (docs/protocol §1.7).
 pub const EMAIL_LEN_MAX: usize = 254;
+/// Maximum length of an id in the studio's own login, in bytes. A longer one is rejected.
+pub const EXTERNAL_ID_BYTES_MAX: usize = 255;
 /// Maximum length of a rule set id in bytes. A longer one is invalid.
 pub const RULE_SET_ID_LEN_MAX: usize = 64;
 /// Maximum length of a player name in characters (docs/protocol §6.2). A longer one is rejected.
@@ -62,7 +64,7 @@ pub const CHECKPOINT_BYTES_MAX: usize = REPORT_BYTES_MAX;
 pub const CHECKPOINTS_BYTES_MAX: u64 = 512 * 1024 * 1024;
 /// Maximum size of an end reason given by the rules. A longer one is truncated in the report.
 pub const END_REASON_BYTES_MAX: usize = 200;
-/// Maximum age of a room in log time. An older room is aborted unconditionally.
+/// Maximum age of a room in log time. An older room is aborted, unless it holds a correspondence battle.
 pub const ROOM_AGE_MAX_MS: u64 = 4 * 3_600_000;
 /// Time for which a room stays readable after its battle ended normally.
 pub const ENDED_ROOM_LINGER_MS: u64 = 5_000;
@@ -101,18 +103,19 @@ pub const NODES_MAX: usize = 64;
 pub const PACKS_PER_NODE_MAX: usize = 16;
 /// Maximum length in bytes of the engine name in a pack reference. A node that announces a longer one is rejected.
 pub const PACK_ENGINE_LEN_MAX: usize = 64;
-/// Maximum number of stored packs, including incomplete ones but not those retained for reports. Another one evicts an
-/// unused pack or is rejected (`PACKS_FULL`).
+/// Maximum number of stored packs, including incomplete ones but not those retained for reports or games. Another one
+/// evicts an unused pack or is rejected (`PACKS_FULL`).
 pub const PACKS_STORED_MAX: usize = 16;
 /// Maximum number of packs that are retained for deferred reports. The reports of further packs are rendered at once.
 pub const PACKS_RETAINED_MAX: usize = 128;
+/// Maximum number of packs that correspondence battles use. Another pack is rejected (`PACKS_FULL`).
+pub const PACKS_PLAYED_MAX: usize = 2_000;
 /// Maximum size of a stored pack as uploaded. The part that exceeds it is rejected.
 pub const PACK_BYTES_MAX: usize = 8 * 1024 * 1024;
+/// Replaces [`PACK_BYTES_MAX`] from feature level 11 on, to make room for assets.
+pub const PACK_BYTES_WIDE_MAX: usize = 36 * 1024 * 1024;
 /// Maximum size of one part of a pack. A larger one is rejected.
 pub const PACK_PART_BYTES_MAX: usize = 48 * 1024;
-/// Maximum number of parts per pack: enough for the largest pack in full-size parts. The first part of a pack with more
-/// is rejected.
-pub const PACK_PARTS_MAX: u16 = PACK_BYTES_MAX.div_ceil(PACK_PART_BYTES_MAX) as u16;
 /// Log time without a new part after which the upload of an incomplete pack may be restarted with different bytes.
 pub const PACK_RESTART_MS: u64 = 600_000;
 /// Maximum number of replies cached for one node's requests. Further in-flight requests are rejected (`WINDOW_FULL`).
@@ -178,6 +181,33 @@ pub const PRIVATE_ROOM_TTL_MS: u64 = 24 * 3_600_000;
 pub const PRIVATE_ROOM_LOCK_BYTES_MAX: usize = 4 * 1024;
 /// Maximum length in bytes of a private room's peer-to-peer transport name. A longer one is rejected.
 pub const PRIVATE_ROOM_TRANSPORT_LEN_MAX: usize = 16;
+
+/// Maximum number of running correspondence battles. A further ticket is rejected (`GAMES_FULL`).
+pub const GAMES_MAX: u64 = 10_000_000;
+/// Maximum number of a player's running correspondence battles and their tickets. Another is rejected (`GAMES_FULL`).
+pub const GAMES_PER_PLAYER_MAX: usize = 100;
+/// Maximum number of ended correspondence battles that are kept per player. The oldest is deleted.
+pub const ENDED_GAMES_PER_PLAYER_MAX: usize = 100;
+/// Time for which an ended correspondence battle can be opened, in log time.
+pub const ENDED_GAME_MS: u64 = 14 * 24 * 3_600_000;
+/// Log time without a move after which a correspondence battle without clocks is aborted.
+pub const GAME_IDLE_MAX_MS: u64 = 30 * 24 * 3_600_000;
+/// Time for which a correspondence battle stays in memory after its last player has left.
+pub const GAME_LINGER_MS: u64 = 10_000;
+/// Maximum number of idle battles that one tick loads, closes or deletes.
+pub const GAMES_WOKEN_MAX: usize = 8;
+/// Delay of the next such tick for each battle that was loaded. It bounds the replays after a long outage.
+pub const WAKE_INTERVAL_MS: u64 = 25;
+/// Log time after a restore during which no correspondence battle times out.
+pub const RESTORE_GRACE_MS: u64 = 24 * 3_600_000;
+/// Time for which a ticket or invitation for a correspondence battle waits, in log time.
+pub const AWAY_TICKET_MS: u64 = 30 * 24 * 3_600_000;
+/// Number of tickets above which those for correspondence battles are rejected (`QUEUE_FULL`).
+pub const AWAY_TICKETS_MAX: usize = TICKETS_MAX / 2;
+/// Maximum number of events in the outbox of webhooks. Further ones are dropped and counted.
+pub const WEBHOOKS_MAX: u64 = 1_000_000;
+/// Maximum number of events that one command removes from the outbox.
+pub const WEBHOOKS_REMOVED_MAX: usize = 1_000;
 
 /// Maximum number of reports. A new one evicts the oldest, or is not written if that report's battle is still running.
 pub const REPORTS_MAX: u64 = 10_000_000;

@@ -14,7 +14,7 @@ use crate::clock::LogTime;
 use crate::codec;
 use crate::input::PackRef;
 use crate::limits::{PACK_PART_BYTES_MAX, RECORD_BYTES_MAX};
-use crate::records::{Counter, KeyKind, Order, Records, counter_key, number, read_number};
+use crate::records::{self, Counter, KeyKind, Order, Records, counter_key, number, read_number};
 
 /// Format version of a pack's row.
 const ROW_FORMAT: u8 = 1;
@@ -56,6 +56,8 @@ pub struct StoredPack {
     pub bytes: u32,
     /// Whether all parts are stored.
     pub complete: bool,
+    /// Whether a correspondence battle uses it.
+    pub has_games: bool,
 }
 
 impl<'a> PacksView<'a> {
@@ -83,8 +85,8 @@ impl<'a> PacksView<'a> {
     /// Returns all packs, oldest first.
     pub fn list(self) -> Vec<StoredPack> {
         let stored = |row: PackRow| {
-            let complete = row.is_complete();
-            StoredPack { pack: row.pack, bytes: row.bytes, complete }
+            let (complete, has_games) = (row.is_complete(), self.has_games(&row));
+            StoredPack { pack: row.pack, bytes: row.bytes, complete, has_games }
         };
         self.rows().into_iter().map(stored).collect()
     }
@@ -108,6 +110,11 @@ impl<'a> PacksView<'a> {
         let read = |key: &[u8]| self.0.get(key).map(|value| read_number(&value));
         read(&report_key(row))
             .is_some_and(|newest| newest >= read(&counter_key(Counter::FirstReport)).unwrap_or(0))
+    }
+
+    /// Returns whether a correspondence battle uses this pack.
+    pub(crate) fn has_games(self, row: &PackRow) -> bool {
+        self.0.get(&games_key(row)).is_some()
     }
 
     /// Returns whether this part of a pack is stored with exactly these bytes.
@@ -152,6 +159,13 @@ impl PacksWriter<'_> {
         }
     }
 
+    /// Adjusts the number of correspondence battles that use a pack.
+    pub(crate) fn count_games(&mut self, pack: &PackRef, delta: i64) {
+        if let Some(row) = PacksView::new(self.0).row(pack) {
+            records::adjust(self.0, games_key(&row), delta);
+        }
+    }
+
     pub(crate) fn remove(&mut self, row: &PackRow) {
         if self.0.get(&report_key(row)).is_some() {
             self.0.set(report_key(row), None);
@@ -173,6 +187,10 @@ fn row_key(pack: &PackRef) -> Vec<u8> {
 
 fn report_key(row: &PackRow) -> Vec<u8> {
     KeyKind::PACK_REPORT.key(&[&row.number.to_be_bytes()])
+}
+
+fn games_key(row: &PackRow) -> Vec<u8> {
+    KeyKind::PACK_GAMES.key(&[&row.number.to_be_bytes()])
 }
 
 fn chunk_key(row: &PackRow, part: u16, at: usize) -> Vec<u8> {

@@ -93,7 +93,7 @@ impl KeyKind {
     /// [`ReportDetails`](crate::ReportDetails), by report number.
     pub(crate) const REPORT_DETAILS: Self = Self::new(b'x', NUMBER_KEY);
     /// Chunks of checkpoints, by room, input number and chunk number.
-    pub(crate) const CHECKPOINT: Self = Self::new(b'y', crate::ids::NANO_ID_LEN + 4 + 1);
+    pub(crate) const CHECKPOINT: Self = Self::new(b'y', ROOM_KEY + 4 + 1);
     /// Erased players, by the hash of their id.
     pub(crate) const ERASED: Self = Self::new(b'E', 32);
     /// Unfinished erasures, by player id.
@@ -114,21 +114,48 @@ impl KeyKind {
     pub(crate) const LOGIN_END: Self = Self::new(b'D', NUMBER_KEY + FAMILY_ID_LEN);
     /// How long an invitation waits for its host, by the code of its private room.
     pub(crate) const INVITATION: Self = Self::new(b'I', crate::ids::PRIVATE_ROOM_CODE_LEN);
+    /// Summaries of correspondence battles, by room.
+    pub(crate) const GAME: Self = Self::new(b'C', ROOM_KEY);
+    /// Each player's correspondence battles, by player and room.
+    pub(crate) const PLAYER_GAME: Self = Self::new(b'B', PLAYER_KEY + ROOM_KEY);
+    /// Idle correspondence battles, by the log time at which they are due and by room.
+    pub(crate) const GAME_DUE: Self = Self::new(b'T', NUMBER_KEY + ROOM_KEY);
+    /// The rooms of idle correspondence battles, as blobs.
+    pub(crate) const GAME_CHUNK: Self = Self::new(b'H', ROOM_KEY + 2);
+    /// The number of correspondence battles that use a stored pack, by the pack's number.
+    pub(crate) const PACK_GAMES: Self = Self::new(b'J', NUMBER_KEY);
+    /// The names of players in an external database who have left a ticket, by id.
+    pub(crate) const AWAY_NAME: Self = Self::new(b'N', PLAYER_KEY);
+    /// The outbox of webhooks, by number.
+    pub(crate) const WEBHOOK: Self = Self::new(b'W', NUMBER_KEY);
+    /// The player who has an external id, by the id's hash.
+    pub(crate) const EXTERNAL_ID: Self = Self::new(b'U', 32);
+    /// External ids, by player id.
+    pub(crate) const PLAYER_LINK: Self = Self::new(b'V', PLAYER_KEY);
 
     /// All kinds, ordered by their first byte.
-    pub(crate) const ALL: [Self; 38] = [
+    pub(crate) const ALL: [Self; 47] = [
+        Self::PLAYER_GAME,
+        Self::GAME,
         Self::LOGIN_END,
         Self::ERASED,
         Self::LOGIN,
         Self::PROTECTED_GUEST,
+        Self::GAME_CHUNK,
         Self::INVITATION,
+        Self::PACK_GAMES,
         Self::PACK_REPORT,
         Self::LAST_VISIT,
+        Self::AWAY_NAME,
         Self::PLAYER_LOGIN,
         Self::PENDING_ERASURE,
         Self::DEFERRED_REPORT,
         Self::REVOCATION,
         Self::SCRUBBED,
+        Self::GAME_DUE,
+        Self::EXTERNAL_ID,
+        Self::PLAYER_LINK,
+        Self::WEBHOOK,
         Self::EXPIRING_GUEST,
         Self::REPORT_CHUNK,
         Self::PLAYER_REPORT,
@@ -197,6 +224,8 @@ const RULE_SET_KEY: usize = 8;
 const NUMBER_KEY: usize = 8;
 /// Length of a chunk's id in a key: the blob's number followed by the chunk's.
 const BLOB_KEY: usize = NUMBER_KEY + 2;
+/// Length of a room id in a key.
+const ROOM_KEY: usize = crate::ids::NANO_ID_LEN;
 /// Length of a player id in a key.
 pub(crate) const PLAYER_KEY: usize = crate::ids::NANO_ID_LEN;
 /// Length of a banned player or network in a key.
@@ -242,6 +271,18 @@ pub(crate) enum Counter {
     Logins = 16,
     /// Number of revocations in the records.
     Revocations = 17,
+    /// Number of running correspondence battles.
+    RunningGames = 18,
+    /// Log time before which no further idle battle is woken.
+    NextWake = 19,
+    /// 1 if events are written to the outbox of webhooks.
+    WebhooksEnabled = 20,
+    /// Number of the next event.
+    NextWebhook = 21,
+    /// Number of events in the outbox.
+    PendingWebhooks = 22,
+    /// Number of events that were dropped.
+    DroppedWebhooks = 23,
 }
 
 /// Direction of a range scan.
@@ -381,6 +422,19 @@ fn email_key(email: &str) -> Vec<u8> {
 
 pub(crate) fn counter_key(counter: Counter) -> Vec<u8> {
     KeyKind::COUNTER.key(&[&[counter as u8]])
+}
+
+pub(crate) fn count(records: &mut dyn Records, counter: Counter, delta: i64) {
+    adjust(records, counter_key(counter), delta);
+}
+
+/// Adjusts a stored number, and removes its record when it reaches 0.
+pub(crate) fn adjust(records: &mut dyn Records, key: Vec<u8>, delta: i64) {
+    let before = records.get(&key).map_or(0, |value| read_number(&value));
+    let after = before.saturating_add_signed(delta);
+    if before != after {
+        records.set(key, (after > 0).then(|| number(after)));
+    }
 }
 
 /// Encodes a number as a record value.

@@ -13,6 +13,7 @@ use imbl::OrdMap;
 use serde::{Deserialize, Serialize};
 use sha2::{Digest as _, Sha256};
 
+use crate::clock::LogTime;
 use crate::codec::{self, CodecError};
 use crate::ids::RoomId;
 use crate::input::Digest;
@@ -35,6 +36,7 @@ const VERSION_2: u8 = 2;
 const VERSION_3: u8 = 3;
 const VERSION_4: u8 = 4;
 const VERSION_5: u8 = 5;
+const VERSION_6: u8 = 6;
 
 /// The replicated state at one Raft log position, with or without the records.
 #[derive(Clone, Debug)]
@@ -50,6 +52,8 @@ pub enum Snapshot {
     V4(SnapshotV4),
     /// Adds absences, spectators, kicks and departures. Likewise written only if there are any.
     V5(SnapshotV5),
+    /// Adds the grace period after a restore. Written only while it lasts.
+    V6(SnapshotV6),
 }
 
 /// Version 1.
@@ -87,6 +91,13 @@ pub struct SnapshotV4 {
 pub struct SnapshotV5 {
     fourth: SnapshotV4,
     presence: PresenceState,
+}
+
+/// Version 6: the contents of version 5 (`fifth`), and the end of the grace period after a restore.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct SnapshotV6 {
+    fifth: SnapshotV5,
+    restored_until: LogTime,
 }
 
 /// The state added by feature level 8.
@@ -161,12 +172,19 @@ impl Snapshot {
         let older_sockets = machine.sessions.older.clone();
         let matchmaking = MatchmakingState::from_machine(machine);
         let presence = PresenceState::from_machine(machine);
-        if presence.is_some() || !machine.queue.checks.is_empty() {
+        if presence.is_some()
+            || machine.restored_until.is_some()
+            || !machine.queue.checks.is_empty()
+        {
             let third = SnapshotV3 { first, older_sockets, matchmaking };
             let fourth = SnapshotV4 { third, checks: machine.queue.checks.clone() };
-            match presence {
-                Some(presence) => Self::V5(SnapshotV5 { fourth, presence }),
-                None => Self::V4(fourth),
+            match (presence, machine.restored_until) {
+                (presence, Some(restored_until)) => {
+                    let fifth = SnapshotV5 { fourth, presence: presence.unwrap_or_default() };
+                    Self::V6(SnapshotV6 { fifth, restored_until })
+                }
+                (Some(presence), None) => Self::V5(SnapshotV5 { fourth, presence }),
+                (None, None) => Self::V4(fourth),
             }
         } else if !matchmaking.is_empty() {
             Self::V3(SnapshotV3 { first, older_sockets, matchmaking })
@@ -185,6 +203,7 @@ impl Snapshot {
             Self::V3(snapshot) => codec::encode(VERSION_3, snapshot),
             Self::V4(snapshot) => codec::encode(VERSION_4, snapshot),
             Self::V5(snapshot) => codec::encode(VERSION_5, snapshot),
+            Self::V6(snapshot) => codec::encode(VERSION_6, snapshot),
         }
     }
 
@@ -195,6 +214,7 @@ impl Snapshot {
             Some(&VERSION_3) => Self::V3(codec::decode_snapshot(VERSION_3, bytes)?),
             Some(&VERSION_4) => Self::V4(codec::decode_snapshot(VERSION_4, bytes)?),
             Some(&VERSION_5) => Self::V5(codec::decode_snapshot(VERSION_5, bytes)?),
+            Some(&VERSION_6) => Self::V6(codec::decode_snapshot(VERSION_6, bytes)?),
             _ => Self::V1(codec::decode_snapshot(VERSION_1, bytes)?),
         };
         let level = snapshot.v1().machine.level;
@@ -210,6 +230,7 @@ impl Snapshot {
             | Self::V2(SnapshotV2 { first, .. })
             | Self::V3(SnapshotV3 { first, .. }) => first,
             Self::V4(fourth) | Self::V5(SnapshotV5 { fourth, .. }) => &fourth.third.first,
+            Self::V6(SnapshotV6 { fifth, .. }) => &fifth.fourth.third.first,
         }
     }
 
@@ -217,6 +238,10 @@ impl Snapshot {
     pub fn restore(self) -> (Machine, Vec<KeyValue>) {
         let (mut checks, mut presence) = (TicketChecks::default(), PresenceState::default());
         let (first, older_sockets, matchmaking) = match self {
+            Self::V6(SnapshotV6 { fifth, restored_until }) => {
+                let (machine, records) = Self::V5(fifth).restore();
+                return (Machine { restored_until: Some(restored_until), ..machine }, records);
+            }
             Self::V1(first) => (first, OlderSockets::default(), MatchmakingState::default()),
             Self::V2(SnapshotV2 { first, older_sockets }) => {
                 (first, older_sockets, MatchmakingState::default())
@@ -278,6 +303,7 @@ impl Machine {
         if let Some(presence) = PresenceState::from_machine(self) {
             codec::write(&presence, &mut hasher);
         }
+        self.restored_until.iter().for_each(|until| codec::write(until, &mut hasher));
         for (key, value) in records.all() {
             codec::write(&(&key[..], &value[..]), &mut hasher);
         }

@@ -22,6 +22,7 @@ pub(crate) mod accounts;
 pub(crate) mod battles;
 pub(crate) mod checks;
 pub(crate) mod codes;
+mod correspondence;
 pub(crate) mod dedup;
 pub(crate) mod departures;
 pub(crate) mod due;
@@ -97,6 +98,9 @@ pub struct Machine {
     pub(crate) kicks: Kicks,
     #[serde(skip)]
     pub(crate) departures: Departures,
+    /// After a restore, the time until which no correspondence battle times out. Serialized separately in snapshots.
+    #[serde(skip)]
+    pub(crate) restored_until: Option<LogTime>,
     /// Scheduled actions and their deadlines, derived from the rest of the state.
     #[serde(skip)]
     pub(crate) due: DueSet,
@@ -165,15 +169,22 @@ impl Machine {
             spectators: Spectators::default(),
             kicks: Kicks::default(),
             departures: Departures::default(),
+            restored_until: None,
             due: DueSet::default(),
         }
     }
 
     /// Returns the time of the next scheduled action, at which the leader proposes a [`Tick`](crate::Tick).
-    pub fn next_deadline(&self) -> Option<LogTime> {
+    pub fn next_deadline(&self, records: &dyn Records) -> Option<LogTime> {
         let search = self.queue.by_rule_set.next_search(self.now);
         let moving = self.has_logins_to_move().then_some(self.now);
-        self.due.first().into_iter().chain(search).chain(moving).min()
+        self.due
+            .first()
+            .into_iter()
+            .chain(search)
+            .chain(moving)
+            .chain(self.next_game_due(records))
+            .min()
     }
 
     /// Returns the latest log time seen. A new leader's log time continues from it.

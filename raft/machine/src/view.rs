@@ -269,8 +269,13 @@ impl Machine {
         self.queue.get_key_value(key).map(|ticket| self.ticket_view(ticket))
     }
 
-    /// Returns all tickets, oldest first.
+    /// Returns the tickets for live battles, oldest first.
     pub fn queue(&self) -> impl Iterator<Item = TicketView<'_>> {
+        self.all_tickets().filter(|ticket| !ticket.session.is_away())
+    }
+
+    /// Returns all tickets, including those for correspondence battles, oldest first.
+    pub fn all_tickets(&self) -> impl Iterator<Item = TicketView<'_>> {
         self.queue.iter().map(|ticket| self.ticket_view(ticket))
     }
 
@@ -302,12 +307,17 @@ impl Machine {
         self.now
     }
 
-    /// Returns a player's tickets.
+    /// Returns a player's tickets for live battles.
     pub fn tickets_of(&self, player: PlayerId) -> impl Iterator<Item = TicketView<'_>> {
+        self.all_tickets_of(player).filter(|ticket| !ticket.session.is_away())
+    }
+
+    /// Returns a player's tickets, including those for correspondence battles.
+    pub fn all_tickets_of(&self, player: PlayerId) -> impl Iterator<Item = TicketView<'_>> {
         self.queue.of_player(player).map(|ticket| self.ticket_view(ticket))
     }
 
-    /// Returns the live rooms in which any session of this player has a seat.
+    /// Returns the live rooms in which any session of this player has a seat, except correspondence battles.
     pub fn live_rooms_of(&self, player: PlayerId) -> impl Iterator<Item = RoomView<'_>> {
         self.rooms.live_of_player(player).map(|(id, room)| self.room_view(id, room))
     }
@@ -357,7 +367,10 @@ impl Machine {
             seats: room.seats.each_ref().map(|seat| SeatView {
                 session: &seat.session,
                 bound: seat.bound,
-                lost_until: seat.lost().filter(|_| room.is_live()).map(|lost| lost.deadline),
+                lost_until: seat
+                    .lost()
+                    .filter(|_| room.is_live() && !room.is_correspondence())
+                    .map(|lost| lost.deadline),
                 gone: matches!(seat.presence, Presence::Gone(_)),
             }),
             end: room.end.as_ref().map(|end| EndView {

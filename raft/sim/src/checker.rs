@@ -8,6 +8,7 @@
 //! | an acknowledged command is lost or has a different reply | comparing replies with the Raft log |
 //! | a command is applied twice | effects and replies by client-chosen request id; inputs by their text |
 //! | a battle's inputs have a gap | the numbers of appended inputs, per room |
+//! | a correspondence battle or one of its inputs is lost on disk | its row and its loaded room, after each entry |
 //! | a session is in two live rooms | scanning all live rooms after each entry |
 //! | a node's vote goes backwards | the votes it reports across restarts, and the vote on its disk after each crash |
 //! | an earlier leader's entry follows a later leader's | (term, leader) along the Raft log |
@@ -16,9 +17,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::hash::{DefaultHasher, Hasher as _};
 
+use serverv2_machine::limits::CLIENT_KEY_MS;
 use serverv2_machine::{
-    Applied, Command, Digest, Effect, Entry, Input, NodeId, Proposal, Rejection, Reply, RoomId,
-    ScopedKey, SessionKey, encode_entry,
+    Applied, Command, Digest, Effect, Entry, GamesView, Input, LogTime, NodeId, Proposal,
+    Rejection, Reply, RoomId, ScopedKey, SessionKey, encode_entry,
 };
 use serverv2_raft_simulated::simulation::ObservedEntry;
 use serverv2_raft_simulated::{CommandOutcome, SavedVote};
@@ -38,6 +40,9 @@ pub(crate) struct Checker {
     /// The room and input number of each selection. Every selection in a run has a unique text.
     selections: BTreeMap<String, (RoomId, u32)>,
     last_input_numbers: BTreeMap<RoomId, u32>,
+    /// The running correspondence battles, and the number of times that one has left memory.
+    games: BTreeSet<RoomId>,
+    unloads: usize,
     /// Index of the last entry that closed each session.
     closed: BTreeMap<SessionKey, u64>,
     votes: BTreeMap<NodeId, SavedVote>,
@@ -59,6 +64,7 @@ struct FirstApplied {
 /// A reply produced by an entry in the Raft log.
 struct LoggedReply {
     index: u64,
+    at: LogTime,
     outcome: Result<Reply, Rejection>,
     /// The joining session, if the command was `JoinQueue`.
     join_of: Option<SessionKey>,
@@ -81,9 +87,10 @@ impl Checker {
         self.log.last_key_value().map_or(0, |(index, _)| *index)
     }
 
-    /// Returns the numbers of entries, acknowledged replies, battle inputs and rooms.
-    pub(crate) fn counts(&self) -> [usize; 4] {
-        [self.log.len(), self.acked.len(), self.selections.len(), self.last_input_numbers.len()]
+    /// Returns the numbers of entries, acknowledged replies, battle inputs, rooms and unloads.
+    pub(crate) fn counts(&self) -> [usize; 5] {
+        let rooms = self.last_input_numbers.len();
+        [self.log.len(), self.acked.len(), self.selections.len(), rooms, self.unloads]
     }
 
     /// Checks an entry that a node has applied.
@@ -134,6 +141,7 @@ impl Checker {
             }
         }
         self.check_rooms(observed);
+        self.check_games(observed);
     }
 
     fn check_proposal(&mut self, index: u64, proposal: &Proposal, applied: &Applied) {
@@ -161,6 +169,13 @@ impl Checker {
                 Effect::SessionClosed { session, .. } => {
                     self.closed.insert(session.clone(), index);
                 }
+                Effect::RoomOpened { room, setup, .. } if setup.clocks.is_correspondence() => {
+                    self.games.insert(*room);
+                }
+                Effect::BattleEnded { room, .. } => drop(self.games.remove(room)),
+                Effect::RoomRemoved { room } => {
+                    self.unloads += usize::from(self.games.contains(room))
+                }
                 _ => {}
             }
         }
@@ -171,10 +186,11 @@ impl Checker {
         };
         let logged = self.keys.entry(key.clone()).or_default();
         let first = logged.iter().find(|logged| logged.outcome.is_ok());
-        // A join that was undone by a disconnect may be applied again.
+        // A join that was undone by a disconnect may be applied again, and so may a request whose key has expired.
         let undone = |first: &LoggedReply| {
             let closed = first.join_of.as_ref().and_then(|session| self.closed.get(session));
             closed.is_some_and(|closed| *closed >= first.index)
+                || proposal.at.ms_since(first.at) >= CLIENT_KEY_MS
         };
         let mut violation = None;
         if let Some(first) = first.filter(|first| !undone(first)) {
@@ -194,7 +210,12 @@ impl Checker {
                 ));
             }
         }
-        logged.push(LoggedReply { index, outcome: applied.outcome.clone(), join_of });
+        logged.push(LoggedReply {
+            index,
+            at: proposal.at,
+            outcome: applied.outcome.clone(),
+            join_of,
+        });
         if let Some(violation) = violation {
             self.report_violation(violation);
         }
@@ -203,7 +224,7 @@ impl Checker {
     fn check_rooms(&mut self, observed: &ObservedEntry<'_>) {
         let mut seated = BTreeSet::new();
         for room in observed.machine.rooms().filter(|room| room.is_live()) {
-            let seats = room.seats.iter().filter(|seat| !seat.gone);
+            let seats = room.seats.iter().filter(|seat| !seat.gone && !seat.session.is_away());
             let duplicates = seats.filter(|seat| !seated.insert(seat.session)).count();
             if duplicates > 0 {
                 self.report_violation(format!(
@@ -211,6 +232,16 @@ impl Checker {
                     room.id
                 ));
             }
+        }
+    }
+
+    fn check_games(&mut self, observed: &ObservedEntry<'_>) {
+        let is_whole = |id: &RoomId| match observed.machine.room(*id) {
+            Some(room) => self.last_input_numbers.get(id) == Some(&room.last_number()),
+            None => GamesView::new(observed.records).get(*id).is_some_and(|it| it.due.is_some()),
+        };
+        if let Some(lost) = self.games.iter().find(|id| !is_whole(id)) {
+            self.report_violation(format!("{lost} or one of its inputs is lost"));
         }
     }
 

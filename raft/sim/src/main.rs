@@ -20,6 +20,7 @@
 
 mod chaos;
 mod checker;
+mod correspondents;
 mod entropy;
 mod logs;
 mod net;

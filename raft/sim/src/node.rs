@@ -59,7 +59,7 @@ async fn watch(cluster: Cluster, shared: Shared) {
     loop {
         let status = cluster.status();
         shared.checker(|checker| checker.check_vote(status.node, status.vote));
-        let due = cluster.read(|machine, _| machine.next_deadline()).value;
+        let due = cluster.read(|machine, records| machine.next_deadline(records)).value;
         let is_due = status.is_leader && due.is_some_and(|due| due <= cluster.log_time());
         if is_due && tick_task.as_ref().is_none_or(tokio::task::JoinHandle::is_finished) {
             let cluster = cluster.clone();

@@ -21,8 +21,8 @@ use crate::trace::note;
 pub(crate) struct SimPlayer {
     number: u64,
     nodes: u64,
-    rng: StdRng,
-    shared: Shared,
+    pub(crate) rng: StdRng,
+    pub(crate) shared: Shared,
     /// Number of ids generated so far.
     ids: u64,
 }
@@ -36,16 +36,16 @@ const READ_TIMEOUT: Duration = Duration::from_secs(3);
 const HOUR_MS: u64 = 3_600_000;
 
 /// A player's id and tokens.
-struct Login {
-    player: PlayerId,
+pub(crate) struct Login {
+    pub(crate) player: PlayerId,
     access: TokenId,
     refresh: TokenId,
 }
 
 /// A player's session and the node that it is connected to.
-struct Connection {
-    session: SessionKey,
-    node: u64,
+pub(crate) struct Connection {
+    pub(crate) session: SessionKey,
+    pub(crate) node: u64,
 }
 
 impl SimPlayer {
@@ -72,7 +72,7 @@ impl SimPlayer {
         }
     }
 
-    async fn log_in(&mut self) -> Option<Login> {
+    pub(crate) async fn log_in(&mut self) -> Option<Login> {
         let player = PlayerId(self.random_id());
         let name = format!("player {}", self.number).into();
         let guest = CreatePlayer { player, name };
@@ -165,7 +165,7 @@ impl SimPlayer {
         }
     }
 
-    async fn connect(&mut self, connection: &mut Connection) -> bool {
+    pub(crate) async fn connect(&mut self, connection: &mut Connection) -> bool {
         for _ in 0..TRIES_MAX {
             let Ok(socket) = socket(connection) else { return false };
             let open = OpenSession {
@@ -242,9 +242,7 @@ impl SimPlayer {
         let session = connection.session.clone();
         let mut inputs = vec![Input::Ready(seat)];
         for _ in 0..self.rng.random_range(1..6) {
-            self.ids += 1;
-            let text = format!("choice {} of player {}", self.ids, self.number);
-            inputs.push(Input::Select(seat, text.into()));
+            inputs.push(self.selection(seat));
         }
         for input in inputs {
             let append = AppendInput { session: session.clone(), room, input };
@@ -268,6 +266,18 @@ impl SimPlayer {
                 self.submit_as(connection, end.into()).await;
             }
         }
+    }
+
+    /// Returns a selection whose text is unique in the run.
+    pub(crate) fn selection(&mut self, seat: Seat) -> Input {
+        self.ids += 1;
+        Input::Select(seat, format!("choice {} of player {}", self.ids, self.number).into())
+    }
+
+    /// Submits a command without retrying it: once days of log time have passed, a retry is a new request.
+    pub(crate) async fn submit_once(&mut self, connection: &Connection, command: Command) {
+        let key = self.key(KeyScope::Player(connection.session.player));
+        self.submit(connection.node, &key, &command).await;
     }
 
     async fn submit_as(
@@ -310,12 +320,12 @@ impl SimPlayer {
     }
 
     /// Sleeps for a random think time.
-    async fn think(&mut self, up_to_ms: u64) {
+    pub(crate) async fn think(&mut self, up_to_ms: u64) {
         let ms = self.rng.random_range(1..=up_to_ms);
         sleep(Duration::from_millis(ms)).await;
     }
 
-    fn any_node(&mut self) -> u64 {
+    pub(crate) fn any_node(&mut self) -> u64 {
         self.rng.random_range(1..=self.nodes)
     }
 
@@ -374,7 +384,7 @@ fn lifetimes() -> TokenLifetimes {
     TokenLifetimes { access_ms: HOUR_MS, refresh_ms: 24 * HOUR_MS }
 }
 
-fn socket(
+pub(crate) fn socket(
     connection: &Connection,
 ) -> Result<serverv2_machine::SocketId, serverv2_machine::InvalidId> {
     format!("k{}-{}", connection.node, connection.session.session).parse()

@@ -23,6 +23,8 @@ use crate::shared::Shared;
 use crate::trace::{self, Verbosity, note_major};
 
 const PLAYERS: RangeInclusive<u64> = 4..=8;
+/// One in this many runs has correspondence battles instead of live ones.
+const CORRESPONDENCE_INTERVAL: u64 = 4;
 /// Probability that a run has five nodes instead of three.
 const FIVE_NODES_PROBABILITY: f64 = 0.2;
 /// Time allowed for the nodes to converge after all faults are healed, in milliseconds.
@@ -128,7 +130,8 @@ pub(crate) fn run(run: RunConfig) -> RunReport {
     let mut world = World::new(run.seed, nodes, shared, &mut rng);
     let players = rng.random_range(PLAYERS);
     note_major!("seed {}: {nodes} nodes, {players} players", run.seed);
-    world.spawn_players(run.seed, players);
+    let is_correspondence = run.seed % CORRESPONDENCE_INTERVAL == 3 && run.planted.is_none();
+    world.spawn_players(run.seed, players, is_correspondence);
     let plan = chaos::plan(&mut rng, nodes);
     world.run_schedule(&plan);
     world.report()
@@ -192,12 +195,16 @@ impl World<'_> {
     }
 
     /// Starts the players and the task that waits for convergence.
-    fn spawn_players(&mut self, seed: u64, players: u64) {
+    fn spawn_players(&mut self, seed: u64, players: u64, is_correspondence: bool) {
         let (shared, nodes) = (self.shared.clone(), self.nodes);
         self.sim.client("players", async move {
             for number in 1..=players {
                 let player = SimPlayer::new(seed, number, nodes, shared.clone());
-                tokio::task::spawn_local(player.play());
+                if is_correspondence {
+                    tokio::task::spawn_local(player.correspond());
+                } else {
+                    tokio::task::spawn_local(player.play());
+                }
             }
             converge(&shared, nodes).await;
             Ok(())
@@ -376,11 +383,11 @@ impl World<'_> {
 
     fn report(self) -> RunReport {
         let (digest, lines) = trace::digest();
-        let [entries, acknowledged, inputs, rooms] =
+        let [entries, acknowledged, inputs, rooms, unloaded] =
             self.shared.checker(|checker| checker.counts());
         let FaultCounts { kills, power_cuts, lost_writes, partitions } = self.counts;
         let summary = format!(
-            "{} nodes, {entries} entries, {acknowledged} replies, {rooms} rooms, {inputs} selections; {kills} \
+            "{} nodes, {entries} entries, {acknowledged} replies, {rooms} rooms, {unloaded} unloads, {inputs} selections; {kills} \
              kills, {power_cuts} power cuts, {lost_writes} lost writes, {partitions} partitions; {} ms",
             self.nodes,
             trace::now_ms(),

@@ -84,7 +84,10 @@ fn fill(
 ) -> Result<(Arc<Stores>, BackupMetadata), OfflineError> {
     let metadata = reader.metadata.clone();
     // A former member continues its incarnation numbers. Otherwise its requests would be treated as stale.
-    let known = snapshot.restore().0.nodes().find(|it| it.id == node).map(|it| it.incarnation);
+    let (mut state, _) = snapshot.restore();
+    let known = state.nodes().find(|it| it.id == node).map(|it| it.incarnation);
+    let machine =
+        if state.mark_restored() { Snapshot::without_records(&state).encode() } else { machine };
     let boots = known.map_or(0, |incarnation| incarnation.0 >> INCARNATION_BITS);
     let (stores, _) = Stores::from_dir(data_dir, boots)?;
     let last = metadata.last();
@@ -127,13 +130,22 @@ fn ingest(
     meta: &[u8],
 ) -> Result<SnapshotFile, OfflineError> {
     let (sender, parts) = mpsc::channel(QUEUED_CHUNKS_MAX);
-    let BackupMetadata { index, machine_bytes, .. } = reader.metadata;
+    let (index, machine_bytes) = (reader.metadata.index, machine.len() as u64);
     let header = SnapshotHeader { generation: 0, from: index, machine_bytes, changes: 0 };
     std::thread::scope(|scope| {
         let reading = scope.spawn(move || -> Result<(), String> {
             let mut next = Some(SnapshotPart::Chunk(machine));
-            // If the receiver is gone, it reports the error.
-            while next.is_some_and(|part| sender.blocking_send(part).is_ok()) {
+            // The reader verifies the file's checksum, which covers the state before it was marked as restored.
+            let mut hash = crc32fast::Hasher::new();
+            while let Some(mut part) = next {
+                match &mut part {
+                    SnapshotPart::Chunk(bytes) => hash.update(bytes),
+                    SnapshotPart::End { crc, .. } => *crc = hash.clone().finalize(),
+                }
+                if sender.blocking_send(part).is_err() {
+                    // The receiver reports the error.
+                    break;
+                }
                 next = reader.records()?;
             }
             Ok(())

@@ -33,6 +33,12 @@ impl LogClockState {
         self.at.plus_ms(self.elapsed_ms(now))
     }
 
+    /// Lets a test pass days of log time.
+    #[cfg(any(feature = "simulation", feature = "failpoints"))]
+    fn skip(&mut self, ms: u64) {
+        self.at = self.at.plus_ms(ms);
+    }
+
     /// Returns the log time elapsed since `at`, in milliseconds.
     fn elapsed_ms(&self, now: Instant) -> u64 {
         let Some(since) = self.since else { return 0 };
@@ -61,6 +67,10 @@ impl LogClock {
         let Some(since) = state.since else { return };
         let passed = state.elapsed_ms(now);
         state.at = state.at.plus_ms(passed);
+        #[cfg(feature = "simulation")]
+        state.skip(crate::environment::SKIPPED_MS.take());
+        #[cfg(feature = "failpoints")]
+        state.skip(crate::failpoints::skipped_ms());
         // Carry the sub-millisecond remainder over to the next tick, but discard a pause.
         let counted = since + Duration::from_millis(passed);
         let paused = now.saturating_duration_since(since) > TICK_ADVANCE_MAX;

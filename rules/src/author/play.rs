@@ -11,6 +11,7 @@ use super::matchups::Matchups;
 use super::problem::{BattleProblem, check_reply};
 use super::strict::strict_check;
 use crate::call::{BundleInfo, Offers};
+use crate::form::is_optional;
 use crate::local_battle::{LocalBattle, StepRejection};
 use crate::pool::Pool;
 use crate::record::{Player, RECORD_FORMAT, Record, Step, StepAction, StepTime};
@@ -24,6 +25,8 @@ const BIASED_STEPS_MAX: usize = 100;
 
 /// A random player leaves at one step in this many, and picks a choice that gives up with the same odds.
 const GIVE_UP_ODDS: u64 = 2_000;
+/// A random player makes an optional choice at one step in this many.
+const OPTIONAL_ODDS: u64 = 30;
 /// Words that identify a choice that gives up. Case and separators are ignored.
 const GIVE_UP_WORDS: [&str; 8] =
     ["surrender", "forfeit", "resign", "concede", "giveup", "quit", "flee", "abandon"];
@@ -81,11 +84,12 @@ pub(super) fn opening(
 fn action(
     offers: &Offers,
     about: &BundleInfo,
-    bias: Option<u64>,
+    (bias, optional): (Option<u64>, bool),
     rng: &mut SeededRng,
 ) -> Option<(usize, StepAction)> {
     let mut offers: [Vec<Json>; 2] = offers.each_ref().map(|offers| {
-        offers.iter().filter_map(|offer| serde_json::from_str(offer.get()).ok()).collect()
+        let wanted = offers.iter().filter(|offer| is_optional(offer.get()) == optional);
+        wanted.filter_map(|offer| serde_json::from_str(offer.get()).ok()).collect()
     });
     let can_continue = offers.iter().flatten().any(|offer| !gives_up(offer));
     let can_give_up = offers.iter().flatten().any(gives_up);
@@ -162,12 +166,20 @@ impl FuzzPolicy {
         Self { bias: rng.next_u64(), rng, searches: [0; 2] }
     }
 
-    /// Returns the next step of the battle, or `None` if neither player has a choice. A player who finds no valid value
-    /// for a form runs out of time.
+    /// Returns the next step of the battle, or `None` if neither player has a choice.
     pub(super) fn step(&mut self, battle: &mut LocalBattle) -> Option<Step> {
+        let tries_optional = battle.pool().info().optional && self.rng.below(OPTIONAL_ODDS) == 0;
+        let optional = tries_optional.then(|| self.step_among(battle, true)).flatten();
+        let optional = optional.filter(|step| matches!(step.action, StepAction::Choose(_)));
+        optional.or_else(|| self.step_among(battle, false))
+    }
+
+    /// Picks among the optional choices or among the others. A player who finds no valid value for a form runs out of
+    /// time.
+    fn step_among(&mut self, battle: &mut LocalBattle, optional: bool) -> Option<Step> {
         let bias = Some(self.bias).filter(|_| battle.record().steps.len() < BIASED_STEPS_MAX);
         let (seat, mut action) =
-            action(battle.offers(), battle.pool().info(), bias, &mut self.rng)?;
+            action(battle.offers(), battle.pool().info(), (bias, optional), &mut self.rng)?;
         if matches!(&action, StepAction::Choose(offer) if offer.get("$form").is_some()) {
             let draw = u32::try_from(self.rng.next_u64() >> 32).unwrap_or_default();
             // A `suggest` that fails has already failed the checks of the previous step.

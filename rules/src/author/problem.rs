@@ -6,7 +6,7 @@ use super::terminal::{abbreviate, abbreviate_value, count, member_path};
 use super::{CHOICE_BYTES_MAX, STEPS_MAX};
 use crate::bundle::Bundle;
 use crate::call::{RulesError, RulesReply, StateChecks, TimedOutCall, Viewer};
-use crate::form::is_form;
+use crate::form::{is_form, is_prompted};
 use crate::record::Player;
 
 /// A problem found in a battle.
@@ -241,7 +241,7 @@ pub(super) fn check_reply(
     {
         return Some(leak);
     }
-    if reply.end.is_none() && !has_left && reply.choices.iter().all(Vec::is_empty) {
+    if reply.end.is_none() && !has_left && !reply.choices.iter().any(|it| is_prompted(it)) {
         return Some(BattleProblem::Stuck);
     }
     reply.choices.iter().enumerate().find_map(|(seat, choices)| {

@@ -9,13 +9,24 @@ use unicode_width::UnicodeWidthStr as _;
 use super::terminal::{Palette, escaped, padded, shell_quote};
 
 macro_rules! files {
-    ($($name:literal),* $(,)?) => {
-        &[$(($name, include_bytes!(concat!("../../../examples/harbour/", $name)))),*]
+    ($from:literal, $to:literal: $($name:literal),* $(,)?) => {
+        &[$((concat!($to, $name), include_bytes!(concat!("../../../", $from, $name)))),*]
     };
 }
 
-/// The files of the template.
-const FILES: &[(&str, &[u8])] = files![
+type Files = &'static [(&'static str, &'static [u8])];
+
+/// The game that a new directory starts with.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Template {
+    /// A card game with rules in TypeScript.
+    Harbour,
+    /// A boardgame.io game with a React board.
+    BoardgameIo,
+}
+
+const HARBOUR: Files = files![
+    "examples/harbour/", "":
     ".gitignore",
     "README.md",
     "build.mjs",
@@ -29,9 +40,39 @@ const FILES: &[(&str, &[u8])] = files![
     "src/rules.ts",
     "tsconfig.json",
 ];
-/// The example's name and title in those files, which are replaced with the new game's.
-const NAME: &str = "\"harbour\"";
-const TITLE: &str = "# Harbour";
+const BOARDGAME_IO: Files = files![
+    "examples/boardgame-io/", "":
+    ".gitignore",
+    "README.md",
+    "build.mjs",
+    "pack.json",
+    "package.json",
+    "src/Board.jsx",
+    "src/Game.js",
+    "src/board.css",
+    "src/look.js",
+    "src/rules.js",
+];
+/// The adapter's package, which that template gets as a copy, so that it matches this server.
+const ADAPTER: Files = files![
+    "web/boardgame-io/", "vendor/serverv2-boardgame-io/":
+    "LICENSE",
+    "README.md",
+    "build.d.ts",
+    "build.js",
+    "check.js",
+    "copy.js",
+    "gameover.js",
+    "index.d.ts",
+    "index.js",
+    "look.d.ts",
+    "look.js",
+    "match.js",
+    "package.json",
+    "props.js",
+    "react.d.ts",
+    "react.js",
+];
 /// Maximum length of a pack id, in characters.
 const NAME_MAX: usize = 64;
 
@@ -50,9 +91,14 @@ pub enum CreateError {
 }
 
 /// Writes the game, names it after its directory, and prints the next steps.
-pub fn create(dir: &Path, colours: bool, out: &mut dyn Write) -> Result<(), CreateError> {
+pub fn create(
+    dir: &Path,
+    template: Template,
+    colours: bool,
+    out: &mut dyn Write,
+) -> Result<(), CreateError> {
     let mut created = CreatedPaths::default();
-    let title = match write(dir, &mut created) {
+    let title = match write(dir, template, &mut created) {
         Ok(title) => title,
         Err(error) => {
             created.undo();
@@ -62,9 +108,14 @@ pub fn create(dir: &Path, colours: bool, out: &mut dyn Write) -> Result<(), Crea
     let palette = Palette { colours };
     let quoted_path = shell_quote(&dir.to_string_lossy());
     let enter = if quoted_path == "." { String::new() } else { format!("cd {quoted_path} && ") };
-    let summary = "now contains a small card game whose rules you can edit.";
+    let summary = match template {
+        Template::Harbour => "now contains a small card game whose rules you can edit.",
+        Template::BoardgameIo => {
+            "now contains a boardgame.io game. Replace src/Game.js and src/Board.jsx with yours."
+        }
+    };
     writeln!(out, "{} {summary}\n", palette.bold(&title))?;
-    let commands = [
+    let mut commands = [
         (format!("serverv2 dev --packs-dir {quoted_path}"), "play it"),
         (format!("serverv2 rules test {quoted_path}"), "test it with random battles"),
         (
@@ -72,6 +123,10 @@ pub fn create(dir: &Path, colours: bool, out: &mut dyn Write) -> Result<(), Crea
             "rebuild rules.js on every save (needs Node)",
         ),
     ];
+    if template == Template::BoardgameIo {
+        // It has to be built first.
+        commands.rotate_right(1);
+    }
     let widest = commands.iter().map(|(command, _)| command.width()).max().unwrap_or_default();
     for (command, description) in commands {
         writeln!(
@@ -123,7 +178,11 @@ impl CreatedPaths {
 }
 
 /// Writes the files and returns the directory's name.
-fn write(dir: &Path, created: &mut CreatedPaths) -> Result<String, CreateError> {
+fn write(
+    dir: &Path,
+    template: Template,
+    created: &mut CreatedPaths,
+) -> Result<String, CreateError> {
     let unwritable = |path: &Path| {
         let path = path.to_owned();
         move |error| CreateError::Unwritable(path, error)
@@ -137,7 +196,11 @@ fn write(dir: &Path, created: &mut CreatedPaths) -> Result<String, CreateError> 
     // Canonicalise to get a name for paths such as `.`.
     let absolute = dir.canonicalize().map_err(unwritable(dir))?;
     let title = absolute.file_name().unwrap_or_default().to_string_lossy().into_owned();
-    for (name, bytes) in FILES {
+    let files: &[Files] = match template {
+        Template::Harbour => &[HARBOUR],
+        Template::BoardgameIo => &[BOARDGAME_IO, ADAPTER],
+    };
+    for (name, bytes) in files.iter().copied().flatten() {
         let path = dir.join(name);
         if let Some(parent) = path.parent() {
             created.dir(parent).map_err(unwritable(parent))?;
@@ -149,12 +212,18 @@ fn write(dir: &Path, created: &mut CreatedPaths) -> Result<String, CreateError> 
 
 /// Returns the file's contents with the example's name replaced by this game's.
 fn personalise(file: &str, bytes: &[u8], title: &str) -> Vec<u8> {
-    let (from, to) = match file {
-        "pack.json" | "package.json" => (NAME, format!("\"{}\"", package_name(title))),
-        "README.md" => (TITLE, format!("# {}", headline(title))),
+    let (name, text) = (format!("\"{}\"", package_name(title)), String::from_utf8_lossy(bytes));
+    let text = match file {
+        "pack.json" | "package.json" => text
+            .replacen("\"harbour\"", &name, 1)
+            .replacen("\"four-in-a-row\"", &name, 1)
+            .replacen("file:../../web/boardgame-io", "file:vendor/serverv2-boardgame-io", 1),
+        "README.md" => {
+            format!("# {}\n{}", headline(title), text.split_once('\n').unwrap_or_default().1)
+        }
         _ => return bytes.to_vec(),
     };
-    String::from_utf8_lossy(bytes).replacen(from, &to, 1).into_bytes()
+    text.into_bytes()
 }
 
 /// Converts a title to a valid npm package name and pack id: lower-case letters, digits and hyphens.
@@ -184,12 +253,19 @@ mod tests {
 
     #[test]
     fn template_has_all_files_of_the_example() {
-        let example = concat!(env!("CARGO_MANIFEST_DIR"), "/../examples/harbour");
-        let listed = Command::new("git").args(["ls-files"]).current_dir(example).output().unwrap();
-        assert!(listed.status.success(), "{listed:?}");
-        let listed = String::from_utf8(listed.stdout).unwrap();
-        let ours: Vec<&str> = FILES.iter().map(|(name, _)| *name).collect();
-        assert_eq!(listed.lines().collect::<Vec<_>>(), ours);
+        for (dir, files) in [
+            ("examples/harbour", HARBOUR),
+            ("examples/boardgame-io", BOARDGAME_IO),
+            ("web/boardgame-io", ADAPTER),
+        ] {
+            let dir = Path::new(env!("CARGO_MANIFEST_DIR")).join("..").join(dir);
+            let listed = Command::new("git").args(["ls-files"]).current_dir(dir).output().unwrap();
+            assert!(listed.status.success(), "{listed:?}");
+            let listed = String::from_utf8(listed.stdout).unwrap();
+            let ours =
+                files.iter().map(|it| it.0.trim_start_matches("vendor/serverv2-boardgame-io/"));
+            assert_eq!(listed.lines().collect::<Vec<_>>(), ours.collect::<Vec<_>>());
+        }
     }
 
     #[test]

@@ -200,6 +200,7 @@
         leave: typeof rules.leave === 'function',
         views: hasChanges || rules.views === 'message' ? 'message' : 'choice',
         saves: typeof rules.save === 'function' && typeof rules.load === 'function',
+        optional: typeof rules.optional === 'function',
         teamless: isNothing(rules.teams) && isNothing(rules.checkTeam) && rules.wire !== 'battle',
       };
       // Reported only once the rules offer a form. Other rules may use such names for anything.

@@ -201,6 +201,17 @@
     return form;
   }
 
+  /** Whether a choice is one of `optional`, which are wrapped outside the rules. @param {any} choice */
+  const isOptional = (choice) => loaded.about.optional && typeof choice === 'object' && choice !== null && Object.hasOwn(choice, '$optional');
+  /** @param {any} choice */
+  const unwrapped = (choice) => (isOptional(choice) ? choice.$optional : choice);
+
+  /** The JSON of an entry of `optional`, as an offer. @param {unknown} entry */
+  function optionalJson(entry) {
+    if (!forms.isForm(entry)) return `{"$optional":${json(entry, 'an optional choice', 'returned')}}`;
+    return stringify({ $form: { type: 'object', properties: { $optional: readForm(entry).$form }, required: ['$optional'], additionalProperties: false } });
+  }
+
   /** Plays the first of these entries of `choices` that has a valid value. @param {number} battle @param {number} seat @param {unknown[]} entries */
   function playFirst(battle, seat, entries) {
     const [entry, ...later] = entries;
@@ -261,7 +272,9 @@
     const state = stateOf(battle);
     const schemas = offered.map((/** @type {any} */ form) => form.$form);
     if (op === 'sample') return `"samples":${stringify(forms.samples(schemas, yield* suggestions(state, seat), draw, check))}`;
-    const refused = forms.check(schemas, choice) ?? (yield* refusalOf(state, seat, choice));
+    const alike = schemas.filter((/** @type {any} */ schema) => isOptional(schema.properties) === isOptional(choice));
+    const value = unwrapped(choice);
+    const refused = forms.check(isOptional(choice) ? alike.map((/** @type {any} */ it) => it.properties.$optional) : alike, value) ?? (yield* refusalOf(state, seat, value));
     return `"refused":${stringify(refused && [...refused.slice(0, 2 * REFUSAL_CHARS_MAX)].slice(0, REFUSAL_CHARS_MAX).join(''))}`;
   }
 
@@ -275,7 +288,7 @@
       if (!loaded.about.saves) throw new Error('the rules do not define save() and load()');
       return create('load', battle, saved, tell);
     },
-    choose: ({ battle, seat, choice }) => mutate('choose', battle, seat, choice, tell),
+    choose: ({ battle, seat, choice }) => mutate('choose', battle, seat, unwrapped(choice), tell),
     timeout: ({ battle, seat }) => {
       if (rules.timeout) return mutate('timeout', battle, seat, tell);
       return andThen(rules.choices(stateOf(battle), seat), (choices) => playFirst(battle, seat, contract.readList(choices, 'choices')));
@@ -294,7 +307,9 @@
     const offers = [];
     for (const seat of [0, 1]) {
       const choices = contract.readList(yield* query('choices', state, seat), 'choices');
-      offers.push(`[${choices.map((choice) => (forms.isForm(choice) ? stringify(readForm(choice, seat)) : json(choice, 'a choice', 'returned'))).join()}]`);
+      const texts = choices.map((choice) => (forms.isForm(choice) ? stringify(readForm(choice, seat)) : json(choice, 'a choice', 'returned')));
+      const optional = loaded.about.optional ? contract.readList(yield* query('optional', state, seat), 'optional') : [];
+      offers.push(`[${texts.concat(optional.map(optionalJson)).join()}]`);
     }
     return { hasEnded: false, text: `"choices":[${offers.join()}],"end":null` };
   }

@@ -13,7 +13,7 @@ use super::scene::{SceneError, SceneStep, StepViews, StoppedStep};
 use super::view_cache::ViewCache;
 use crate::bundle::Bundle;
 use crate::call::RulesError;
-use crate::form::is_form;
+use crate::form::{is_form, is_optional, is_prompted};
 use crate::pool::Pool;
 use crate::record::StepTime;
 
@@ -192,9 +192,10 @@ impl WorkbenchBattle {
             return Err(OVER.into());
         }
         let active_seats =
-            (0..).zip(&live.offers).filter(|(_, offers)| !offers.is_empty()).collect::<Vec<_>>();
+            (0..).zip(&live.offers).filter(|(_, offers)| is_prompted(offers)).collect::<Vec<_>>();
         let (seat, offers) = rng.pick(&active_seats).ok_or("Neither player has a choice now.")?;
-        let (seat, offer) = (*seat, rng.pick(offers).map_or("null", |offer| offer.get()));
+        let moves: Vec<_> = offers.iter().filter(|offer| !is_optional(offer.get())).collect();
+        let (seat, offer) = (*seat, rng.pick(&moves).map_or("null", |offer| offer.get()));
         if !is_form(offer) {
             return Ok((seat, Some(serde_json::from_str(offer).unwrap_or_default())));
         }

@@ -2,7 +2,7 @@
 
 use std::fs;
 
-use serverv2_rules::author::{CreateError, create};
+use serverv2_rules::author::{CreateError, Template, create};
 
 use super::{pool, tested};
 
@@ -11,7 +11,7 @@ fn new_game_is_named_after_its_dir_and_passes_test() {
     let dir = tempfile::tempdir().unwrap();
     let game = dir.path().join("games/Tide Pool");
     let mut out = Vec::new();
-    create(&game, false, &mut out).unwrap();
+    create(&game, Template::Harbour, false, &mut out).unwrap();
     let read = |name: &str| fs::read_to_string(game.join(name)).unwrap();
     assert!(read("pack.json").contains("\"id\": \"tide-pool\""));
     assert!(read("package.json").contains("\"name\": \"tide-pool\""));
@@ -21,7 +21,7 @@ fn new_game_is_named_after_its_dir_and_passes_test() {
     let (tested, out) = tested(&pool(&read("rules.js")), dir.path(), 20);
     assert_eq!((tested.problem, tested.battles), (None, 20), "{out}");
 
-    let refused = create(&game, false, &mut Vec::new()).unwrap_err();
+    let refused = create(&game, Template::Harbour, false, &mut Vec::new()).unwrap_err();
     assert!(matches!(refused, CreateError::NotEmpty(..)), "{refused}");
     assert!(refused.to_string().contains("Tide Pool is not empty: it contains "), "{refused}");
 }
@@ -32,7 +32,7 @@ fn failed_create_leaves_no_files() {
     let file = dir.path().join("file");
     fs::write(&file, "").unwrap();
     for path in [file.join("game"), dir.path().join("a/b").join("x".repeat(300))] {
-        let refused = create(&path, false, &mut Vec::new()).unwrap_err();
+        let refused = create(&path, Template::Harbour, false, &mut Vec::new()).unwrap_err();
         assert!(matches!(refused, CreateError::Unwritable(..)), "{refused}");
     }
     let left: Vec<_> =

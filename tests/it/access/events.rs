@@ -136,7 +136,8 @@ impl RoomFixture {
                 json!({"targetPlayerId": other, "signal": signal})
             }
             "joinSpectateBattle" | "leaveSpectateBattle" => json!({"battleRoomId": self.battle}),
-            "switchToSpectator" => json!({}),
+            "openBattle" => json!({"roomId": self.battle}),
+            "switchToSpectator" | "requestCorrespondence" => json!({}),
             _ => return None,
         })
     }
@@ -206,7 +207,12 @@ async fn event_access_matches_the_docs() {
             any_succeeded |= succeeded;
             is_changed = succeeded && stage(&event) != RoomStage::InBattle;
         }
-        assert!(any_succeeded, "{event} needs a payload or a stage in this test");
+        // These apply to correspondence battles, which need scripted rules: tests/js/rules/correspondence.test.mjs.
+        let is_elsewhere = ["requestCorrespondence", "cancelCorrespondence", "openBattle"];
+        assert!(
+            any_succeeded != is_elsewhere.contains(&&*event),
+            "{event} needs a payload or a stage in this test"
+        );
     }
     table.assert_matches_docs();
 }

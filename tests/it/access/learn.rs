@@ -26,12 +26,14 @@ const IN_THE_SCENE: Allowed = &[
     ("Ann's IP address", ANN_AND_OPERATORS),
     ("Ann's session id", ANN_AND_OPERATORS),
     ("Ann's hidden pet", ANN_AND_OPERATORS),
+    ("Ann's external id", ANN_AND_OPERATORS),
     ("Ann's token", &["registered"]),
     ("a guest's IP address", OPERATORS),
     ("a guest's session id", OPERATORS),
     ("a banned network", OPERATORS),
     ("a room's password", &[]),
     ("the signing secret", &[]),
+    ("the secret of the external login", &[]),
 ];
 
 /// The roles are the members of a private room, and `outsider`. Its spectators see both teams.

@@ -37,6 +37,10 @@ pub(super) const TESTED_BY: &[(&str, &str)] = &[
         "Sockets of one node, until their close is in the Raft log",
         "node_rejects_sockets_while_too_many_session_closes_are_pending",
     ),
+    ("Assets of a pack", "rules/assets.test.mjs"),
+    ("Asset files of a pack", "rules/assets.test.mjs"),
+    ("Correspondence battles of a player, and requests for them", "rules/correspondence.test.mjs"),
+    ("External id of a player", "external-login.test.mjs"),
     ("Binary attachments", "binary_attachments_close_a_websocket"),
     (
         "Sustained events of one socket per second",
@@ -136,7 +140,7 @@ pub(super) const TESTED_BY: &[(&str, &str)] = &[
     ("Rule sets of a pack", "files_in_any_encoding_are_read_and_other_files_ignored"),
     ("Scripted rules, uncompressed", "size_limit_includes_source_map"),
     ("Look of a pack", "look_size_is_limited"),
-    ("Scripted rules, compressed", "pack_size_is_limited"),
+    ("Scripted rules, compressed, below feature level 11", "pack_size_is_limited"),
     ("One part of scripted rules in the Raft log", "pack_size_is_limited"),
     ("Packs stored by a cluster", "pack_over_limit_evicts_oldest_unused_pack"),
     (

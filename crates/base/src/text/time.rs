@@ -1,4 +1,4 @@
-//! Timestamp formatting. The server needs calendar dates only in its responses.
+//! Durations and timestamps as text. The server needs calendar dates only in its responses.
 
 use std::time::{SystemTime, UNIX_EPOCH};
 
@@ -27,6 +27,21 @@ pub fn as_stored(time: WallTime) -> String {
 pub fn wall(time: SystemTime) -> WallTime {
     let ms = time.duration_since(UNIX_EPOCH).unwrap_or_default().as_millis();
     WallTime(u64::try_from(ms).unwrap_or(u64::MAX))
+}
+
+/// Parses a positive duration with a unit, such as `90s`, `30m`, `12h`, `3d` or `2w`, into seconds.
+pub fn parse_seconds(text: &str) -> Option<u64> {
+    let text = text.trim();
+    let (number, unit) = text.split_at(text.find(|it: char| !it.is_ascii_digit())?);
+    let seconds = match &*unit.trim_start().to_ascii_lowercase() {
+        "s" => 1,
+        "m" | "min" => 60,
+        "h" => 3_600,
+        "d" => 86_400,
+        "w" => 604_800,
+        _ => return None,
+    };
+    number.parse::<u64>().ok()?.checked_mul(seconds).filter(|seconds| *seconds > 0)
 }
 
 fn date_and_time(WallTime(ms): WallTime) -> String {

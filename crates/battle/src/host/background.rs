@@ -212,6 +212,7 @@ async fn pause_clocks(cluster: Cluster, room: RoomId, mut finished: oneshot::Rec
 
 fn has_local_player(machine: &Machine, room: RoomId, seat: Seat, me: NodeId) -> bool {
     let room = machine.room(room).filter(|room| room.is_live() && room.setup.pack.is_scripted());
+    let room = room.filter(|room| !room.setup.clocks.is_correspondence());
     // No clock runs before both players are ready.
     let room = room.filter(|room| room.inputs.len() >= Seat::BOTH.len());
     let session = room.and_then(|room| machine.session(room.seat(seat).session));

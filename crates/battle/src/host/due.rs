@@ -3,7 +3,7 @@
 use std::cell::LazyCell;
 use std::time::{Duration, Instant};
 
-use serverv2_machine::{Command, RoomId, SCRIPTED_LEVEL, StateDigest};
+use serverv2_machine::{Command, GamesView, RoomId, SCRIPTED_LEVEL, StateDigest};
 use serverv2_raft::Cluster;
 
 use super::failed;
@@ -51,6 +51,10 @@ impl Worker {
             {
                 room.digest_published = number;
                 due.push(StateDigest { room: id, number, digest, rebuilt: room.rebuilt }.into());
+            }
+            if room.has_new_turn() {
+                let game = cluster.read(|_, records| GamesView::new(records).get(id)).value;
+                room.turn_recorded = game.map_or(u32::MAX, |game| game.turn.after);
             }
             let rank = if room.coordinator == me {
                 0

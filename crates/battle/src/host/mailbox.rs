@@ -183,7 +183,8 @@ impl RoomWork {
                 }
             }
         }
-        self.setup = Some(setup);
+        // A correspondence battle may be loaded again right after it was stored.
+        (self.setup, self.removed) = (Some(setup), false);
         self.coordinator = Some(coordinator);
     }
 

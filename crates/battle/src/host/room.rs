@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 use serverv2_machine::limits::{CHECKPOINT_BYTES_MAX, END_REASON_BYTES_MAX};
 use serverv2_machine::{
     AbortBattle, Blob, Checkpoint, Command, Digest, EndBattle, EndBattleWithReason, FailBattle,
-    LogTime, NodeId, RoomId, SCRIPTED_LEVEL, SaveCheckpoint, SocketId, TickBattle,
+    LogTime, NodeId, RecordTurn, RoomId, SCRIPTED_LEVEL, SaveCheckpoint, SocketId, TickBattle,
 };
 use serverv2_raft::log_limited;
 
@@ -54,6 +54,8 @@ pub(super) struct HostedRoom {
     checkpoint_checked_at: u32,
     /// Input number of the last digest that this node published.
     pub(super) digest_published: u32,
+    /// Number of the last input after which a correspondence battle's turn is known to be recorded.
+    pub(super) turn_recorded: u32,
     /// Time since which the replica has been unused on this node.
     unused_since: Option<Instant>,
     /// Time of the next poll, unless the room changes first.
@@ -75,6 +77,7 @@ impl HostedRoom {
             recorder: None,
             checkpoint_checked_at: 0,
             digest_published: 0,
+            turn_recorded: 0,
             unused_since: None,
             poll_at: Instant::now(),
         }
@@ -90,7 +93,10 @@ impl HostedRoom {
         if self.ended || has_failed && rank > 0 {
             return None;
         }
-        let due = self.replica.is_broken() || self.replica.end().is_some() || has_failed;
+        let due = self.replica.is_broken()
+            || self.replica.end().is_some()
+            || has_failed
+            || self.has_new_turn();
         let wake_at = self.replica.ready_deadline().or_else(|| self.replica.progress().wake_at);
         let until_due = if due { 0 } else { wake_at?.ms_since(now) };
         if until_due > 0 {
@@ -106,6 +112,13 @@ impl HostedRoom {
         Some(until_own_turn.max(last_proposal.map_or(Duration::ZERO, |(_, when)| {
             PROPOSAL_RETRY_INTERVAL.saturating_sub(when.elapsed())
         })))
+    }
+
+    /// Whether this is a correspondence battle whose turn has yet to be recorded.
+    pub(super) fn has_new_turn(&self) -> bool {
+        self.replica.setup().clocks.is_correspondence()
+            && self.replica.ready_deadline().is_none()
+            && self.turn_recorded < self.replica.last_input()
     }
 
     /// Returns the command to propose for the replica's state, or `None` if the replica is broken.
@@ -134,6 +147,9 @@ impl HostedRoom {
             None => match self.replica.error() {
                 Some(why) => FailBattle { room, after, why: why.into() }.into(),
                 None if self.replica.ready_deadline().is_some() => abort(room, after),
+                None if self.has_new_turn() => {
+                    RecordTurn { room, turn: self.replica.turn() }.into()
+                }
                 None => TickBattle { room, after }.into(),
             },
         })

@@ -179,6 +179,7 @@ impl Worker {
                 let mut room = HostedRoom::new(replica, coordinator);
                 let is_needed = |machine: &Machine, records: &dyn Records| {
                     machine.reports_enabled()
+                        && !setup.clocks.is_correspondence()
                         && !self.recordings.defers(machine, records, &setup.pack)
                 };
                 if setup.pack.is_scripted()

@@ -32,6 +32,8 @@ struct SavedReplica {
     /// Number of optional inputs, such as a repeated `ready`, that each seat has used.
     optional: [u32; 2],
     digests: VecDeque<(u32, Digest)>,
+    #[serde(default)]
+    prompts: [u32; 2],
 }
 
 impl Replica {
@@ -43,6 +45,7 @@ impl Replica {
             results: self.results.clone(),
             optional: self.optional,
             digests: self.digests.clone(),
+            prompts: self.prompts,
         };
         let mut encoder = DeflateEncoder::new(vec![FORMAT], Compression::new(3));
         encoder.write_all(&serde_json::to_vec(&saved).ok()?).ok()?;
@@ -78,12 +81,12 @@ impl Replica {
         };
         let text = BufReader::new(DeflateDecoder::new(deflated).take(TEXT_BYTES_MAX));
         let text = std::io::read_to_string(text).map_err(|error| error.to_string())?;
-        let SavedReplica { battle, fanout, results, optional, digests } =
+        let SavedReplica { battle, fanout, results, optional, digests, prompts } =
             serde_json::from_str(&text).map_err(|error| error.to_string())?;
         self.battle.load(&battle)?;
         self.fanout.load(fanout)?;
         (self.ready, self.results, self.optional) = ([true; 2], results, optional);
-        (self.digests, self.progress) = (digests, self.battle.progress());
+        (self.digests, self.prompts, self.progress) = (digests, prompts, self.battle.progress());
         Ok(())
     }
 }

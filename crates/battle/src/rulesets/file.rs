@@ -3,8 +3,9 @@
 
 use serde::Deserialize;
 use serverv2_base::text;
-use serverv2_machine::{Clocks, Pairing, QueueConfig, RatingSystem, RatingWindow, RuleSetId};
+use serverv2_machine::{Pairing, QueueConfig, RatingSystem, RatingWindow, RuleSetId};
 
+use super::clocks::ValidatedClocks;
 use super::numbers::BoundedInt;
 use super::settings::RuleSetSettings;
 use super::team::TeamRules;
@@ -42,7 +43,9 @@ struct RawRuleSet {
     rating: RawRating,
     battles_at_once: Option<BoundedInt<1, 1_000>>,
     #[serde(default)]
-    clocks: ClockLimits,
+    correspondence: bool,
+    #[serde(default)]
+    clocks: ValidatedClocks,
     #[serde(default)]
     pairing: ValidatedPairing,
     team: Option<TeamRules>,
@@ -81,59 +84,6 @@ enum RawRating {
     Glicko2,
     #[serde(rename = "none")]
     None,
-}
-
-/// The `[clocks]` table, in seconds.
-#[derive(Deserialize)]
-#[serde(default, deny_unknown_fields)]
-struct RawClocks {
-    turn: BoundedInt<1, 3_600>,
-    total: BoundedInt<1, 14_400>,
-    longest_animation: BoundedInt<1, 60>,
-    ready: BoundedInt<1, 3_600>,
-}
-
-impl Default for RawClocks {
-    fn default() -> Self {
-        Self {
-            turn: BoundedInt(60),
-            total: BoundedInt(1_800),
-            longest_animation: BoundedInt(20),
-            ready: BoundedInt(90),
-        }
-    }
-}
-
-#[derive(Deserialize)]
-#[serde(try_from = "RawClocks")]
-struct ClockLimits {
-    battle: Clocks,
-    ready_s: u32,
-}
-
-impl Default for ClockLimits {
-    fn default() -> Self {
-        Self::from_raw(&RawClocks::default())
-    }
-}
-
-impl ClockLimits {
-    fn from_raw(raw: &RawClocks) -> Self {
-        let animation_max_ms = raw.longest_animation.0 * 1_000;
-        let battle = Clocks { turn_s: raw.turn.0, total_s: raw.total.0, animation_max_ms };
-        Self { battle, ready_s: raw.ready.0 }
-    }
-}
-
-impl TryFrom<RawClocks> for ClockLimits {
-    type Error = &'static str;
-
-    fn try_from(raw: RawClocks) -> Result<Self, Self::Error> {
-        match raw.turn.0 <= raw.total.0 {
-            true => Ok(Self::from_raw(&raw)),
-            false => Err("`turn` must be at most `total`"),
-        }
-    }
 }
 
 #[derive(Default, Deserialize)]
@@ -213,6 +163,13 @@ pub(super) fn read(text: &str) -> Result<ParsedRuleSet, RuleSetFileError> {
         let reason = "players cannot be paired by rating when `rating` is \"none\"".to_owned();
         return Err(RuleSetFileError { line: None, reason });
     }
+    let invalid = |reason: &str| RuleSetFileError { line: None, reason: reason.to_owned() };
+    if raw.correspondence && raw.battles_at_once.is_some() {
+        return Err(invalid(
+            "`battles_at_once` does not apply to correspondence battles: remove it",
+        ));
+    }
+    let clocks = raw.clocks.limits(raw.correspondence).map_err(invalid)?;
     let rule_set = raw.id.0;
     Ok(ParsedRuleSet {
         is_default: raw.default,
@@ -228,8 +185,9 @@ pub(super) fn read(text: &str) -> Result<ParsedRuleSet, RuleSetFileError> {
                 rating,
                 battles_at_once: raw.battles_at_once.map_or(0, |it| it.0),
             },
-            clocks: raw.clocks.battle,
-            ready_s: raw.clocks.ready_s,
+            clocks,
+            clock_rules: raw.clocks.rules(),
+            ready_s: raw.clocks.ready_s(),
             has_team_rules: raw.team.is_some(),
             team: raw.team.unwrap_or_default(),
             is_built_in: false,

@@ -25,7 +25,7 @@ mod forms;
 mod offers;
 mod views;
 
-use self::forms::RefusalBudget;
+use self::forms::RateBudget;
 use self::views::ViewCache;
 use super::call_log::CallLog;
 use super::describe_error;
@@ -63,10 +63,13 @@ pub(super) struct ScriptedBattle {
     clocks: Clocks,
     status: Lifecycle,
     offers: [Vec<Arc<str>>; 2],
+    /// Number of each seat's choices so far, and of its optional ones.
     chosen: [u32; 2],
+    optional_chosen: [u32; 2],
+    optional_budgets: Mutex<[RateBudget; 2]>,
     /// The reason why the last submitted choice was refused, if it was a value for a form.
     refusal: Option<String>,
-    refusal_budgets: Mutex<[RefusalBudget; 2]>,
+    refusal_budgets: Mutex<[RateBudget; 2]>,
     outcome: Option<Outcome>,
     /// The actual end reason, from the rules or from the server.
     end_reason: Option<String>,
@@ -109,6 +112,8 @@ impl ScriptedBattle {
             status: Lifecycle::Unstarted,
             offers: Default::default(),
             chosen: [0; 2],
+            optional_chosen: [0; 2],
+            optional_budgets: Mutex::default(),
             refusal: None,
             refusal_budgets: Mutex::default(),
             outcome: None,
@@ -133,9 +138,7 @@ impl ScriptedBattle {
     /// Returns the seats that have to choose.
     fn pending(&self) -> impl Iterator<Item = Seat> {
         let is_active = self.status == Lifecycle::On && self.error.is_none();
-        Seat::BOTH
-            .into_iter()
-            .filter(move |seat| is_active && !self.offers[seat.index()].is_empty())
+        Seat::BOTH.into_iter().filter(move |seat| is_active && self.is_prompted(*seat))
     }
 
     /// Ends the battle with a loss for `seat`, for a reason outside the rules. The pair holds the outcome's reason and
@@ -215,10 +218,12 @@ impl Battle for ScriptedBattle {
         };
         let result = match validated {
             Ok(Some(offer)) => {
-                self.chosen[seat.index()] += 1;
+                let is_optional = self.is_optional(&offer);
+                let count = if is_optional { &mut self.optional_chosen } else { &mut self.chosen };
+                count[seat.index()] += 1;
                 if let Ok(choice) = RawValue::from_string(offer.to_string()) {
                     let command = RulesCommand::Choose { seat: seat.index(), choice: &choice };
-                    self.play(&command, call, Some((seat, false)), sink);
+                    self.play(&command, call, (!is_optional).then_some((seat, false)), sink);
                 }
                 ChoiceResult::Accepted
             }
@@ -310,7 +315,7 @@ impl Battle for ScriptedBattle {
     }
 
     fn available(&self, seat: Seat) -> Vec<Selection> {
-        self.offers[seat.index()].iter().cloned().map(Selection::Own).collect()
+        self.offers_of(seat, false).cloned().map(Selection::Own).collect()
     }
 
     fn check(&self, seat: Seat, selection: &Selection) -> ChoiceResult {
@@ -351,6 +356,7 @@ impl Battle for ScriptedBattle {
 
     fn set_rule_set(&mut self, rule_set: &RuleSet) {
         self.rule_set = to_raw_value(&rule_set.for_rules()).unwrap_or_default();
+        self.clocks.rules = rule_set.clock_rules();
     }
 
     fn resolve(&self, seat: Seat, selection: Selection) -> Result<Selection, ChoiceResult> {

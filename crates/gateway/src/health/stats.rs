@@ -93,6 +93,7 @@ impl Stats {
             .queue()
             .map(|ticket| now.0.saturating_sub(ticket.wall.0))
             .fold(0, u64::saturating_add);
+        let queue_size = machine.queue().count();
         Self {
             instances,
             players: Players {
@@ -102,8 +103,8 @@ impl Stats {
             },
             rooms,
             matchmaking: Matchmaking {
-                queue_size: counts.tickets,
-                average_wait_time: waited / (counts.tickets as u64).max(1),
+                queue_size,
+                average_wait_time: waited / (queue_size as u64).max(1),
             },
             coordinated_rooms: coordinator_rooms,
         }

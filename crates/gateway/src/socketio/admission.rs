@@ -12,7 +12,7 @@ use std::time::Duration;
 use axum::extract::Query;
 use serde::Deserialize;
 use serverv2_base::system::random;
-use serverv2_machine::{Machine, Player, PlayerId, Records, SessionKey};
+use serverv2_machine::{Machine, Player, PlayerId, Records, SessionKey, external_id};
 use serverv2_raft::Cluster;
 use socketioxide::extract::SocketRef;
 use tokio::sync::watch;
@@ -84,7 +84,7 @@ fn is_on(flag: Option<&str>) -> bool {
     matches!(flag, Some("true" | "1"))
 }
 
-/// Returns whether a client asks for the extended protocol (docs/protocol §3.12).
+/// Returns whether a client asks for the extended protocol (docs/protocol §3.13).
 pub(super) fn is_extended(socket: &SocketRef) -> bool {
     is_on(Handshake::of(socket).extended.as_deref())
 }
@@ -133,6 +133,10 @@ impl Gateway {
             } else {
                 None
             };
+        let is_linked = || self.cluster.read(|_, it| external_id(it, player).is_some()).value;
+        if self.settings.refuses_guests && !account.is_registered() && !is_linked() {
+            return Err(HandshakeError::GuestsDisabled);
+        }
         let takes_over = is_on(handshake.take_over.as_deref());
         Ok(Identity { account, session: non_empty(handshake.session_id), token, takes_over })
     }

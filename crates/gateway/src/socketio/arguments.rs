@@ -32,7 +32,7 @@ pub(crate) struct Arguments {
     pub(crate) payload: Option<Json>,
     /// The client's request id (docs/protocol §3.3, *New in our server*).
     pub(crate) key: Option<ClientKey>,
-    /// The prompt that a choice answers (docs/protocol §3.12).
+    /// The prompt that a choice answers (docs/protocol §3.13).
     pub(crate) prompt: Option<u64>,
 }
 

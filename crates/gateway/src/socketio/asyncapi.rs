@@ -6,6 +6,7 @@
 //! schemas of server messages are derived from the serialised types. `tests/it/docs.rs` validates all messages of
 //! complete battles against the document.
 
+mod correspondence;
 mod private_rooms;
 mod scripted;
 mod texts;
@@ -105,6 +106,7 @@ fn event_doc(event: Event) -> EventDoc {
             None,
             &[],
         ),
+        _ if event.is_correspondence_event() => return correspondence::event_doc(event),
         _ => return private_rooms::event_doc(event),
     };
     EventDoc { about: texts::for_event(event), payload, data, codes }
@@ -131,6 +133,7 @@ fn push_schema(push: Push) -> Option<Value> {
         Push::SessionOpened => Some(schema_ref::<SessionOpened<'static>>()),
         Push::SessionClosing => Some(schema_ref::<SessionClosing>()),
         Push::BattleDetails => Some(schema_ref::<BattleDetails<'static>>()),
+        Push::CorrespondenceChanged => Some(json!({"type": "object"})),
     }
 }
 
@@ -309,6 +312,7 @@ fn schemas() -> Value {
     collect::<RateLimitWarning>(&mut found);
     collect::<SessionOpened<'static>>(&mut found);
     collect::<SessionClosing>(&mut found);
+    collect::<crate::sockets::correspondence::Correspondence>(&mut found);
     collect::<BattleDetails<'static>>(&mut found);
     collect::<PrivateRoomInfo<'static>>(&mut found);
     collect::<PrivateRoomEvent<'static>>(&mut found);

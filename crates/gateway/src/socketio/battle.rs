@@ -131,6 +131,11 @@ impl Gateway {
             if can_surrender && progress.result.is_none() && battle.is_surrender(seat, &selection) {
                 return Some(Ok(Input::Surrender(seat)));
             }
+            if let Some(checked) = forms::check_optional(battle, seat, &selection, level) {
+                return Some(
+                    checked.map(|selection| Input::Select(seat, selection.to_log().into())),
+                );
+            }
             if prompt.is_some_and(|prompt| prompt < u64::from(replica.prompt(seat))) {
                 return Some(Err(AckError::new(event.error_code(), TOO_LATE)));
             }
@@ -259,7 +264,8 @@ impl Gateway {
                     let choices = replica.available(seat);
                     let choices: Vec<_> = choices.iter().map(|it| it.on_wire(own)).collect();
                     let is_prompted = replica.progress().pending.contains(&seat);
-                    responder.choices(choices, is_prompted.then(|| replica.prompt(seat)));
+                    let optional = replica.battle().forms().and_then(|it| it.optional(seat));
+                    responder.choices(choices, is_prompted.then(|| replica.prompt(seat)), optional);
                 }
                 Event::GetPlayerTimerState => {
                     let wanted = player.unwrap_or_else(|| own.to_string());

@@ -6,6 +6,7 @@
 //! After a gap in the effect feed, sockets are reconciled with the state machine (`dispatcher/reconcile.rs`).
 
 mod acks;
+mod correspondence;
 mod private_rooms;
 mod reconcile;
 mod subscriptions;
@@ -245,7 +246,16 @@ impl Dispatcher {
                 self.accounts.invalidate(*player);
                 self.reports.erased(*player);
             }
-            Effect::TicketAdded { .. } | Effect::TicketRemoved { .. } => {}
+            Effect::TicketAdded { session } | Effect::TicketRemoved { session } => {
+                if session.is_away() {
+                    self.notify_games(session.player);
+                }
+            }
+            Effect::GamesChanged { players } => {
+                players.iter().for_each(|it| self.notify_games(*it))
+            }
+            Effect::GameSeat { session, is_taken: true, .. } => self.take_game_seat(session),
+            Effect::GameSeat { session, is_taken: false, .. } => self.leave_game_seat(session),
             Effect::TicketRechecked { session, rejection } => {
                 rejection.iter().for_each(|reason| self.notify_ticket_rejected(session, reason));
             }

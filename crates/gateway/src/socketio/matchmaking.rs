@@ -39,6 +39,10 @@ impl Gateway {
             Ok(admitted) => admitted,
             Err(error) => return req.responder.error(error.to_string()),
         };
+        if admitted.rule_set.clocks().is_correspondence() {
+            let text = "This rule set is played by correspondence: use requestCorrespondence.";
+            return req.responder.error(text);
+        }
         if !socket.record_queued() && self.is_matched_by_inherited_ticket(socket) {
             return req.responder.success(Status::QUEUED);
         }
@@ -55,17 +59,27 @@ impl Gateway {
     /// Builds the command that queues a team, which was admitted for this pack and choice of rule set.
     pub(super) async fn join_command(
         &self,
-        (session, socket): (SessionKey, SocketId),
+        sender: (SessionKey, SocketId),
         admitted: AdmittedTeam,
         pack: PackRef,
         choice: RuleSetChoice,
     ) -> Command {
+        let checked = self.join_checked(sender, admitted, pack, choice).await;
+        let (join_queue, join) = (checked.join.clone(), checked.join.join.clone());
+        self.newest_supported([checked.into(), join_queue.into()], join.into())
+    }
+
+    pub(super) async fn join_checked(
+        &self,
+        (session, socket): (SessionKey, SocketId),
+        admitted: AdmittedTeam,
+        pack: PackRef,
+        choice: RuleSetChoice,
+    ) -> JoinChecked {
         let (queue, clocks) = (admitted.rule_set.queue(), self.clocks_for(&admitted));
         let known = self.reports.ratings.stored_rating(session.player, &queue.rule_set).await;
         let join = JoinQueue { session, socket, team: admitted.team, clocks };
-        let join_queue = JoinRuleSetQueue { join: join.clone(), queue, known };
-        let checked = JoinChecked { join: join_queue.clone(), pack, choice };
-        self.newest_supported([checked.into(), join_queue.into()], join.into())
+        JoinChecked { join: JoinRuleSetQueue { join, queue, known }, pack, choice }
     }
 
     /// Whether the session was matched and has not responded yet. A client that joins again after reconnecting races

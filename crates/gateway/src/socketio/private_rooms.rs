@@ -214,7 +214,7 @@ impl Gateway {
     }
 
     /// Proposes a command and waits until its effects have been delivered to the local sockets.
-    async fn commit_and_notify(
+    pub(super) async fn commit_and_notify(
         &self,
         req: &EventRequest,
         command: Command,

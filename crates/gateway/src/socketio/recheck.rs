@@ -1,8 +1,8 @@
 //! Validates waiting players' teams again after another pack has been activated.
 //!
 //! The state machine holds every ticket that was validated for another pack. The node that has the ticket's session
-//! validates it again and proposes the result. This depends only on replicated state, so it survives a leader change,
-//! and a lost result is proposed again.
+//! validates it again and proposes the result, or the leader does for a correspondence ticket. This depends only on
+//! replicated state, so it survives a leader change, and a lost result is proposed again.
 //!
 //! A private room needs no hold, because starting its battle validates all teams against the pack in the command. This
 //! module only notifies its players early.
@@ -70,8 +70,9 @@ impl Gateway {
     /// Validates this node's oldest held tickets. Returns whether any result was committed, in which case there may be
     /// more.
     async fn recheck_tickets(self: &Arc<Self>) -> bool {
+        let is_leader = self.cluster.status().is_leader;
         let found = self.cluster.read(|machine, records| {
-            let tickets = self.held_tickets(machine, records);
+            let tickets = self.held_tickets(machine, records, is_leader);
             machine
                 .active_pack()
                 .filter(|_| !tickets.is_empty())
@@ -102,9 +103,17 @@ impl Gateway {
         any
     }
 
-    fn held_tickets(&self, machine: &Machine, records: &dyn Records) -> Vec<HeldTicket> {
+    fn held_tickets(
+        &self,
+        machine: &Machine,
+        records: &dyn Records,
+        is_leader: bool,
+    ) -> Vec<HeldTicket> {
         let me = self.cluster.node();
-        let is_here = |session| machine.session(session).is_some_and(|held| held.node == me);
+        let is_here = |session: &SessionKey| match machine.session(session) {
+            Some(held) => held.node == me,
+            None => is_leader && session.is_away(),
+        };
         let tickets = machine.held_tickets().filter(|ticket| is_here(ticket.session));
         let held = tickets.take(BATCH).map(|ticket| {
             let name = machine.display_name(records, ticket.session);
@@ -126,6 +135,9 @@ impl Gateway {
         let admitted = active.admit(ticket.candidate, &ticket.choice, TeamPurpose::Battle).await;
         let admitted = admitted.map_err(|refused| refused.to_string())?;
         let (queue, clocks) = (admitted.rule_set.queue(), self.clocks_for(&admitted));
+        if clocks.is_correspondence() != ticket.session.is_away() {
+            return Err(TeamRejection::RuleSetGone(queue.rule_set).to_string());
+        }
         let known =
             self.reports.ratings.stored_rating(ticket.session.player, &queue.rule_set).await;
         Ok(Readmission { team: admitted.team, clocks, queue, known })

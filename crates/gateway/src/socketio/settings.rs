@@ -20,7 +20,7 @@ pub struct GatewaySettings {
     /// Clock limits for clients that do not support rule sets. They apply to battles whose older ticket joined on this
     /// node.
     pub clocks: Clocks,
-    /// Whether the operator set these limits, in which case they override those of every rule set.
+    /// Whether the operator set these limits, in which case they override those of every live rule set.
     pub clocks_override: bool,
     /// The spectator delay for matchmaking battles, or `None` if they are not open to spectators.
     pub public_battles: Option<Duration>,
@@ -44,6 +44,8 @@ pub struct GatewaySettings {
     pub payload_bytes_max: usize,
     /// Whether guests must also authenticate with a token.
     pub guests_need_tokens: bool,
+    /// Whether only players with an email address or an external id may connect.
+    pub refuses_guests: bool,
     /// Proxies that are trusted to report the client's IP address.
     pub trusted_proxies: TrustedProxies,
     /// Maximum number of sockets that are open or whose close is not yet in the Raft log, as happens while there is no
@@ -55,7 +57,7 @@ impl GatewaySettings {
     /// Returns a rule set's clocks, with the operator's limits applied if they are set.
     pub(super) fn effective_clocks(&self, rule_set_clocks: Clocks) -> Clocks {
         let Clocks { turn_s, total_s, .. } = self.clocks;
-        if self.clocks_override {
+        if self.clocks_override && !rule_set_clocks.is_correspondence() {
             Clocks { turn_s, total_s, ..rule_set_clocks }
         } else {
             rule_set_clocks

@@ -8,7 +8,7 @@ use serverv2_battle::engine::BattleEngine;
 use serverv2_battle::team::admission::{
     self, AdmittedTeam, SubmittedTeam, TeamPurpose, TeamRejection,
 };
-use serverv2_machine::{Clocks, Command, PackRef, PacksView, RuleSetChoice};
+use serverv2_machine::{CORRESPONDENCE_LEVEL, Clocks, Command, PackRef, PacksView, RuleSetChoice};
 use tokio::task::spawn_blocking;
 use tokio::time::Instant;
 
@@ -18,11 +18,17 @@ use super::Gateway;
 const PACK_UPLOAD_TIMEOUT: Duration = Duration::from_secs(3);
 const PACK_UPLOAD_POLL_INTERVAL: Duration = Duration::from_millis(20);
 
+/// The explanation for a feature that a node of an older build would not know.
+pub(super) const NEEDS_UPGRADE: &str =
+    "The operator has to finish the upgrade with `serverv2 cluster upgrade`.";
+
 /// The pack that was active at one moment, with its engine. Commands include it, so that the state machine knows which
 /// pack a team was validated for.
 pub(super) struct ActivePack {
     pub pack: PackRef,
     pub(super) engine: Arc<dyn BattleEngine>,
+    /// The feature level at that moment.
+    level: u32,
 }
 
 impl ActivePack {
@@ -33,6 +39,16 @@ impl ActivePack {
         choice: &RuleSetChoice,
         purpose: TeamPurpose,
     ) -> Result<AdmittedTeam, TeamRejection> {
+        if let Ok(rule_set) = self.engine.rule_sets().resolve(choice) {
+            if rule_set.needs_newer_clocks() && self.level < CORRESPONDENCE_LEVEL {
+                return Err(TeamRejection::Rules(NEEDS_UPGRADE.to_owned()));
+            }
+            // The cluster does not store a data pack, so it could not keep one for months.
+            if rule_set.clocks().is_correspondence() && !self.pack.is_scripted() {
+                let text = "Correspondence battles need a pack with rules in JavaScript.";
+                return Err(TeamRejection::Rules(text.to_owned()));
+            }
+        }
         let (engine, choice) = (self.engine.clone(), choice.clone());
         let admit =
             move || admission::admit(&*engine, &candidate, &choice, purpose, &mut random::nano_id);
@@ -57,7 +73,8 @@ impl Gateway {
             let (engines, pack) = (self.engines.clone(), pack.clone());
             spawn_blocking(move || engines.get(&pack)).await.ok()?
         };
-        Some(ActivePack { pack, engine: engine? })
+        let level = self.cluster.read(|machine, _| machine.level()).value;
+        Some(ActivePack { pack, engine: engine?, level })
     }
 
     /// Waits briefly until a new cluster's rules are in its Raft log.

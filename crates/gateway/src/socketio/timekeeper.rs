@@ -17,7 +17,7 @@ const TICK_INTERVAL_MIN: Duration = Duration::from_millis(10);
 pub(crate) async fn run_ticks(cluster: Cluster, mut delivered: watch::Receiver<u64>) {
     loop {
         let delay = if cluster.status().is_leader {
-            match cluster.read(|machine, _| machine.next_deadline()).value {
+            match cluster.read(|machine, records| machine.next_deadline(records)).value {
                 Some(deadline) => {
                     Duration::from_millis(deadline.ms_since(cluster.log_time())).min(SLEEP_MAX)
                 }

@@ -81,10 +81,19 @@ impl DisconnectReason {
     }
 }
 
+/// One counter per event. Arrays of this length have no `Default`.
+struct PerEvent([AtomicU64; Event::ALL.len()]);
+
+impl Default for PerEvent {
+    fn default() -> Self {
+        Self(std::array::from_fn(|_| AtomicU64::new(0)))
+    }
+}
+
 /// This node's socket counters.
 #[derive(Default)]
 pub struct SocketCounters {
-    received: [AtomicU64; Event::ALL.len()],
+    received: PerEvent,
     disconnected: [AtomicU64; DisconnectReason::ALL.len()],
     rejected: AtomicU64,
     handshake_rejected: [AtomicU64; HandshakeError::ALL.len()],
@@ -96,7 +105,7 @@ pub struct SocketCounters {
 impl SocketCounters {
     /// Counts a received event.
     pub(crate) fn received(&self, event: Event) {
-        add(&self.received[event as usize]);
+        add(&self.received.0[event as usize]);
     }
 
     /// Counts an event rejected by the rate limit.
@@ -137,7 +146,7 @@ impl SocketCounters {
 
     /// Returns the received events by name, including rejected ones.
     pub fn events(&self) -> impl Iterator<Item = (&'static str, u64)> {
-        Event::ALL.into_iter().map(|event| (event.name(), get(&self.received[event as usize])))
+        Event::ALL.into_iter().map(|event| (event.name(), get(&self.received.0[event as usize])))
     }
 
     /// Returns the number of events rejected by the rate limit.

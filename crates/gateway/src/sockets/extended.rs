@@ -1,4 +1,4 @@
-//! The wire types of the extended protocol (docs/protocol §3.12), which a client asks for in its handshake.
+//! The wire types of the extended protocol (docs/protocol §3.13), which a client asks for in its handshake.
 
 use serde::Serialize;
 use serverv2_base::text::time::iso_timestamp;
@@ -71,11 +71,13 @@ pub(crate) struct BattleDetails<'a> {
     /// In the order of their seats.
     #[schema(value_type = Vec<Opponent>, min_items = 2, max_items = 2)]
     players: [Opponent<'a>; 2],
+    /// Whether players may leave and come back at any time.
+    is_correspondence: bool,
 }
 
 impl<'a> BattleDetails<'a> {
     pub(crate) fn new(room_id: RoomId, setup: &'a BattleSetup) -> Self {
         let players = setup.players.each_ref().map(|it| Opponent { id: it.player, name: &it.name });
-        Self { room_id, players }
+        Self { room_id, players, is_correspondence: setup.clocks.is_correspondence() }
     }
 }

@@ -203,6 +203,11 @@ impl LocalSessions {
         self.rooms.lock().get(session).map(|seated| (seated.room, seated.seat))
     }
 
+    /// Forgets the session's room and seat, and returns them.
+    pub(crate) fn unseat(&self, session: &SessionKey) -> Option<(RoomId, Seat)> {
+        self.rooms.lock().remove(session).map(|seated| (seated.room, seated.seat))
+    }
+
     /// Returns whether this node has sent the session the match notification for this room.
     pub(crate) fn is_match_notified(&self, session: &SessionKey, room: RoomId) -> bool {
         self.rooms

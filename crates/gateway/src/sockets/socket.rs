@@ -341,10 +341,16 @@ impl Responder {
         }
     }
 
-    /// Sends a list of choices, and to a client of the extended protocol the number of the prompt.
-    pub(crate) fn choices<T: Serialize>(self, data: T, prompt: Option<u32>) {
-        match self.socket.is_extended {
-            true => self.respond(&Envelope::Prompt { data, prompt }),
+    /// Sends a list of choices, and to a client of the extended protocol the number of the prompt. Rules with optional
+    /// choices have clients that expect both.
+    pub(crate) fn choices<T: Serialize>(
+        self,
+        data: T,
+        prompt: Option<u32>,
+        optional: Option<Vec<serde_json::Value>>,
+    ) {
+        match self.socket.is_extended || optional.is_some() {
+            true => self.respond(&Envelope::Prompt { data, prompt, optional }),
             false => self.success(data),
         }
     }

@@ -18,7 +18,7 @@ pub(crate) fn unavailable_error(event: Event) -> AckError {
             AckError::new("VALIDATION_ERROR", "Failed to add to matchmaking queue")
         }
         Event::CancelMatchmaking => AckError::new("CANCEL_FAILED", "CLUSTER_UNAVAILABLE"),
-        other if other.is_private_room_event() => {
+        other if other.is_private_room_event() || other.is_correspondence_event() => {
             AckError::new(other.error_code(), "CLUSTER_UNAVAILABLE")
         }
         other => AckError::new(other.error_code(), "BATTLE_OWNER_TEMP_UNAVAILABLE"),
@@ -37,8 +37,14 @@ pub(crate) enum Envelope<T> {
         data: Option<T>,
     },
     /// Success, with the number of the prompt to which the choices in `data` belong, if the player must choose.
+    /// `optional` is absent if the rules never offer optional choices.
     #[serde(rename = "SUCCESS")]
-    Prompt { data: T, prompt: Option<u32> },
+    Prompt {
+        data: T,
+        prompt: Option<u32>,
+        #[serde(skip_serializing_if = "Option::is_none")]
+        optional: Option<Vec<serde_json::Value>>,
+    },
     /// Failure.
     #[serde(rename = "ERROR")]
     Error(AckError),
@@ -118,7 +124,8 @@ pub(crate) struct Opponent<'a> {
 pub(crate) struct RoomClosed {
     #[schema(value_type = NanoIdText)]
     pub(crate) room_id: RoomId,
-    /// `rules_failed` if an error in the scripted rules aborted the battle.
+    /// `rules_failed` if an error in the scripted rules aborted the battle. `vacated` if this session has left a
+    /// correspondence battle, which goes on.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub(crate) reason: Option<&'static str>,
@@ -272,11 +279,13 @@ pub(crate) enum HandshakeError {
     AuthenticationError,
     /// The player or their network is banned.
     Banned,
+    /// The player is a guest, and the operator has disabled those.
+    GuestsDisabled,
 }
 
 impl HandshakeError {
     /// All variants.
-    pub(crate) const ALL: [Self; 8] = [
+    pub(crate) const ALL: [Self; 9] = [
         Self::PlayerIdRequired,
         Self::PlayerNotFound,
         Self::TokenRequired,
@@ -285,6 +294,7 @@ impl HandshakeError {
         Self::TokenMismatch,
         Self::AuthenticationError,
         Self::Banned,
+        Self::GuestsDisabled,
     ];
 
     /// Returns the error code sent to the client.
@@ -298,6 +308,7 @@ impl HandshakeError {
             Self::TokenMismatch => "PLAYER_ID_TOKEN_MISMATCH",
             Self::AuthenticationError => "AUTHENTICATION_ERROR",
             Self::Banned => "BANNED",
+            Self::GuestsDisabled => "GUESTS_DISABLED",
         }
     }
 }

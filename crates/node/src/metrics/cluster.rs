@@ -4,7 +4,8 @@ use std::collections::BTreeSet;
 use std::fmt;
 
 use serverv2_machine::{
-    BansView, Checkpoint, Machine, PacksView, Records, ReportsView, WaitReason, limits,
+    BansView, Checkpoint, GamesView, Machine, PacksView, Records, ReportsView, StoredPack,
+    WaitReason, WebhooksView, limits,
 };
 
 use super::names;
@@ -24,6 +25,8 @@ pub(super) struct StateSample {
     has_pack: bool,
     stalled_ms: u64,
     reports_pending: u64,
+    /// Age of the oldest undelivered webhook, and the number of dropped ones.
+    webhooks: (u64, u64),
 }
 
 impl StateSample {
@@ -34,7 +37,10 @@ impl StateSample {
         members: usize,
         now_ms: u64,
     ) -> Self {
+        let webhooks = WebhooksView::new(records);
+        let oldest = webhooks.list(0, 1).pop().map(|(_, it)| now_ms.saturating_sub(it.wall.0));
         Self {
+            webhooks: (oldest.unwrap_or(0), webhooks.dropped()),
             capacities: capacities(machine, records, members),
             has_pack: machine.playable_pack(records).is_some(),
             stalled_ms: stalled_since(machine, records).map_or(0, |at| now_ms.saturating_sub(at)),
@@ -49,6 +55,8 @@ impl StateSample {
         page.gauges(names::CAPACITY_MAX, "resource", all().map(|(name, _, max)| (name, max)))?;
         page.gauge(names::HAS_PACK, u64::from(self.has_pack))?;
         page.gauge(names::QUEUE_STALLED, self.stalled_ms as f64 / 1_000.0)?;
+        page.gauge(names::WEBHOOK_DELAY, self.webhooks.0 as f64 / 1_000.0)?;
+        page.counter(names::WEBHOOKS_DROPPED, self.webhooks.1)?;
         page.gauge(names::REPORTS_PENDING, self.reports_pending)
     }
 }
@@ -63,6 +71,8 @@ fn capacities(machine: &Machine, records: &dyn Records, members: usize) -> Vec<C
     let (stored, unwritten) =
         if machine.uses_external_database() { (0, pending) } else { (reports.count(), 0) };
     let capacity = |name: &'static str, used: usize, max: usize| (name, used as u64, max as u64);
+    let (played, stored_packs): (Vec<_>, Vec<_>) =
+        PacksView::new(records).list().into_iter().partition(|it| it.has_games);
     vec![
         ("players", records.player_count(), limits::PLAYERS_MAX),
         capacity("sessions", machine.session_count(), limits::SESSIONS_MAX),
@@ -78,15 +88,17 @@ fn capacities(machine: &Machine, records: &dyn Records, members: usize) -> Vec<C
         capacity("revocations", machine.token_counts(records).1, limits::REVOCATIONS_MAX),
         capacity("codes", codes, limits::CODES_MAX),
         capacity("code_windows", code_windows, limits::CODE_WINDOWS_MAX),
-        capacity("packs", packs_in_use(machine, records), limits::PACKS_STORED_MAX),
+        capacity("packs", packs_in_use(machine, &stored_packs), limits::PACKS_STORED_MAX),
+        capacity("correspondence_packs", played.len(), limits::PACKS_PLAYED_MAX),
+        ("correspondence_battles", GamesView::new(records).running(), limits::GAMES_MAX),
+        ("webhooks", WebhooksView::new(records).pending(), limits::WEBHOOKS_MAX),
         // Count only members: the entries of removed nodes are evicted before the limit rejects a new one.
         capacity("nodes", members, limits::NODES_MAX),
     ]
 }
 
 /// Counts the stored packs that are active or that a room uses. A new pack evicts one of the others.
-fn packs_in_use(machine: &Machine, records: &dyn Records) -> usize {
-    let stored = PacksView::new(records).list();
+fn packs_in_use(machine: &Machine, stored: &[StoredPack]) -> usize {
     let mut unused: BTreeSet<_> = stored.iter().map(|it| &it.pack).collect();
     unused.retain(|pack| machine.active_pack() != Some(*pack));
     for room in machine.rooms() {

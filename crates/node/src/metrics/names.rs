@@ -102,6 +102,14 @@ pub(super) const REPORTS: MetricName = (
     "Battles coordinated by this node, by whether their messages were stored or why not; no_report: there was no \
      space for a report",
 );
+pub(super) const WEBHOOK_DELAY: MetricName = (
+    "serverv2_cluster_webhook_delay_seconds",
+    "Age of the oldest webhook that has yet to be delivered, or 0",
+);
+pub(super) const WEBHOOKS_DROPPED: MetricName = (
+    "serverv2_cluster_webhooks_dropped_total",
+    "Webhooks that were never delivered: the backlog was full, or the receiver failed for a day",
+);
 pub(super) const REPORTS_PENDING: MetricName = (
     "serverv2_cluster_battle_reports_pending",
     "Ended battles in the cluster whose report has yet to be rendered or written to the database",

@@ -6,6 +6,7 @@ use serde::{Deserialize, Serialize};
 use serverv2_base::system::random;
 use serverv2_base::text::time::iso_timestamp;
 use serverv2_gateway::auth::bans::BanRow;
+use serverv2_gateway::sockets::correspondence::{Correspondence, CorrespondenceBattle};
 use serverv2_machine::{BanTarget, BansView, BlocksView, PlayerId, WallTime};
 use serverv2_stores::reports::{PlayerReport, RankedRating};
 
@@ -68,6 +69,12 @@ pub struct PlayerDetails {
     /// The active ban, if any.
     #[serde(default)]
     pub ban: Option<BanRow>,
+    /// The player's id in the studio's own login.
+    #[serde(default)]
+    pub external_id: Option<String>,
+    /// The player's correspondence battles.
+    #[serde(default)]
+    pub correspondence: Vec<CorrespondenceBattle>,
 }
 
 /// A session of the player.
@@ -194,7 +201,16 @@ pub(super) async fn details(app: &App, id_or_name: &str) -> Result<PlayerDetails
     let battles = app.reports.store.page_of(id.as_str(), 0, BATTLES_SHOWN).await?;
     let ratings = app.reports.ratings.of_player(id).await?;
     let names = app.accounts.names(blocked.clone()).await?;
+    let (external_id, correspondence) = app
+        .cluster
+        .read(|machine, records| {
+            let list = Correspondence::of(machine, records, id, app.cluster.log_time());
+            (serverv2_machine::external_id(records, id).as_deref().map(str::to_owned), list.battles)
+        })
+        .value;
     Ok(PlayerDetails {
+        external_id,
+        correspondence,
         player_id: id.as_str().to_owned(),
         player_name: player.name.to_string(),
         is_registered: player.is_registered(),

@@ -44,7 +44,7 @@ pub(super) async fn list(app: &App) -> QueueList {
         .cluster
         .read(|machine, _| {
             let oldest = machine.queue().take(ROWS_MAX).map(|ticket| ticket.session.clone());
-            (machine.counts().tickets, oldest.collect::<Vec<_>>())
+            (machine.queue().count(), oldest.collect::<Vec<_>>())
         })
         .value;
     // Read each ticket separately, because finding the reason can be slow and a read blocks the applying of entries.

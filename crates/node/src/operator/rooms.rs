@@ -52,7 +52,7 @@ pub struct RoomRow {
 pub struct SeatRow {
     pub player_id: String,
     pub player_name: String,
-    /// `here`, `lost` during the grace period, or `gone`.
+    /// `here`, `lost` during the grace period, `away` from a correspondence battle, or `gone`.
     pub state: String,
     pub(crate) node: Option<u64>,
     /// Remaining grace period.
@@ -109,6 +109,7 @@ pub(super) fn list(app: &App, params: &ListQuery) -> Result<RoomList, OperatorEr
 pub(super) async fn details(app: &App, id: &str, from: u64) -> Result<RoomDetails, OperatorError> {
     let unknown = || OperatorError::not_found("ROOM_UNKNOWN", format!("there is no room {id}"));
     let id: RoomId = id.parse().map_err(|_| unknown())?;
+    app.gateway.load_idle_battle(id).await;
     let found = app.cluster.read(|machine, records| {
         let room = machine.room(id)?;
         let (setup, inputs) = (Arc::clone(room.setup), room.inputs.to_vec());
@@ -168,6 +169,7 @@ fn seat_row(machine: &Machine, room: &RoomView<'_>, seat: Seat) -> SeatRow {
     let state = match (gone, lost_until) {
         (true, _) => "gone",
         (false, Some(_)) => "lost",
+        (false, None) if session.is_away() => "away",
         (false, None) => "here",
     };
     SeatRow {

@@ -64,6 +64,14 @@ pub(crate) fn file(path: &str) -> Option<Response> {
     Some((headers, bytes).into_response())
 }
 
+/// Returns the frame for a look that has assets. It may also load pictures, fonts and sounds from this server.
+pub(super) fn frame_with_assets() -> Option<Response> {
+    let mut response = file(LOOK_FRAME)?;
+    let policy = LOOK_CSP.replace("-src data:", "-src 'self' data:");
+    response.headers_mut().insert(CONTENT_SECURITY_POLICY, policy.parse().ok()?);
+    Some(response)
+}
+
 /// `GET /web/…`: assets shared by the pages. Each page has its own route.
 pub(crate) async fn shared(Path(path): Path<String>) -> Response {
     let is_page = ["play/", "console/", "rules/"].iter().any(|page| path.starts_with(page));

@@ -1,6 +1,7 @@
 //! `/play/api/game`: what the play page needs to know about the active game, or about the game of one battle.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use axum::Json;
 use axum::extract::{Query, State};
@@ -23,8 +24,9 @@ const BATTLES_MAX: usize = 20;
 /// Maximum number of a data pack's species in the response.
 const SPECIES_MAX: usize = 64;
 
-/// Anyone can call this route, so it loads one pack at a time.
+/// Anyone can call these routes, so they load one pack at a time.
 static LOADING: Semaphore = Semaphore::const_new(1);
+const LOADING_TIMEOUT: Duration = Duration::from_secs(5);
 
 #[derive(Deserialize)]
 pub(super) struct GameQuery {
@@ -64,6 +66,7 @@ pub(super) async fn describe(
             let rules = app.engines.scripted(&pack).ok_or(StatusCode::SERVICE_UNAVAILABLE)?;
             let (bundle, info) = (rules.bundle(), rules.info());
             let mut game = json!({"id": bundle.id, "wire": info.wire, "teams": info.teams});
+            game["hasAssets"] = (!bundle.assets.is_empty()).into();
             if query.known.as_ref() != Some(&digest) {
                 game["look"] = json!(bundle.look.as_deref());
             }
@@ -73,16 +76,17 @@ pub(super) async fn describe(
     let default = engine.rule_sets().get_or_default(None).id();
     let rule_sets = engine.rule_sets().iter().map(|rule_set| rule_set_row(rule_set, default));
     game["ruleSets"] = Value::Array(rule_sets.collect());
+    game["hasGuests"] = (!app.settings.auth.refuses_guests).into();
     game["digest"] = digest.into();
     game["battles"] = Value::Array(battles);
     Ok(([(CACHE_CONTROL, "no-store")], Json(game)).into_response())
 }
 
-async fn load(app: &App, pack: &PackRef) -> Option<Arc<dyn BattleEngine>> {
+pub(super) async fn load(app: &App, pack: &PackRef) -> Option<Arc<dyn BattleEngine>> {
     if app.engines.is_loaded(pack) {
         return app.engines.get(pack);
     }
-    let permit = LOADING.try_acquire().ok()?;
+    let permit = tokio::time::timeout(LOADING_TIMEOUT, LOADING.acquire()).await.ok()?.ok()?;
     let (engines, pack) = (app.engines.clone(), pack.clone());
     let loading = tokio::task::spawn_blocking(move || {
         let _permit = permit;
@@ -110,6 +114,7 @@ fn rule_set_row(rule_set: &RuleSet, default: &str) -> Value {
         "name": rule_set.name,
         "isDefault": rule_set.id() == default,
         "isBuiltIn": rule_set.is_built_in(),
+        "isCorrespondence": rule_set.clocks().is_correspondence(),
     })
 }
 

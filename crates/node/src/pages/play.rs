@@ -9,7 +9,7 @@ use axum::http::StatusCode;
 use axum::response::{IntoResponse, Redirect, Response};
 use axum::routing::get;
 
-use super::{files, game};
+use super::{assets, files, game};
 use crate::rest::App;
 
 /// Paths of the page routes, for path normalisation.
@@ -28,7 +28,9 @@ pub(crate) fn routes(app: &App) -> Router<Arc<App>> {
             .route("/play/{*file}", get(async |Path(file): Path<String>| page(&file)));
     }
     if pages.play || pages.console {
-        routes = routes.route("/web/{*file}", get(files::shared));
+        routes = routes
+            .route("/web/packs/{digest}/{*file}", get(assets::serve))
+            .route("/web/{*file}", get(files::shared));
     }
     routes
 }

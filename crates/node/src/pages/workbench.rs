@@ -38,8 +38,8 @@ const POLL_INTERVAL: Duration = Duration::from_millis(100);
 struct WorkbenchState {
     workbench: Mutex<Workbench>,
     changed: watch::Sender<u64>,
-    /// The look that was read last.
-    look: Mutex<Option<Arc<str>>>,
+    /// The look that was read last, as the page gets it.
+    look: Mutex<Value>,
 }
 
 /// Returns the routes of the page and its API, or `None` if no pack has rules.
@@ -48,7 +48,9 @@ pub fn router(app: &Arc<App>) -> Option<Router> {
     // Take the fingerprint before reading, so that a save in between is detected as a change.
     let known = fingerprint(&dir);
     let first = read(&dir);
-    let look = Mutex::new(first.as_ref().ok().and_then(|bundle| bundle.look.clone()));
+    let look = Mutex::new(
+        first.as_ref().map_or_else(|_| json!({"look": null}), |bundle| describe_look(bundle)),
+    );
     let (launch, limits, now) = (scripted::launch(), Limits::default(), random::wall_ms());
     let workbench = Workbench::with_rule_sets(launch, first, limits, now, scripted::rule_sets);
     let changed = watch::Sender::new(workbench.revision());
@@ -123,7 +125,7 @@ async fn watch_rules(
         known.clone_from(&seen);
         let bundle = read(&dir);
         if let Ok(bundle) = &bundle {
-            state.look.lock().clone_from(&bundle.look);
+            *state.look.lock() = describe_look(bundle);
         }
         let captured = (state.clone(), bundle.clone());
         let reloading = tokio::task::spawn_blocking(move || {
@@ -200,8 +202,12 @@ async fn scene(
 }
 
 async fn current_look(State(state): State<Arc<WorkbenchState>>) -> Json<Value> {
-    let look = state.look.lock().clone();
-    Json(json!({ "look": look.as_deref() }))
+    Json(state.look.lock().clone())
+}
+
+fn describe_look(bundle: &Bundle) -> Value {
+    let digest = || serverv2_battle::scripted::reference(bundle).digest.to_string();
+    json!({"look": bundle.look.as_deref(), "assetsOf": (!bundle.assets.is_empty()).then(digest)})
 }
 
 #[derive(Deserialize)]

@@ -90,6 +90,10 @@ struct GuestForm {
             description = "The header or the body is invalid: `INVALID_IDEMPOTENCY_KEY`, `MALFORMED_BODY`."
         ),
         (
+            status = 403, body = ErrorBody<'static>,
+            description = "`GUESTS_DISABLED`: the operator has turned guests off. `BANNED`: the network is banned."
+        ),
+        (
             status = 500, body = ErrorBody<'static>,
             description = "`CREATE_GUEST_ERROR`: no account was created; see the server logs."
         ),
@@ -105,6 +109,10 @@ pub(super) async fn create_guest(
     State(app): State<Arc<App>>,
     request: Request,
 ) -> Result<Response, ApiError> {
+    if app.settings.auth.refuses_guests {
+        let text = "This server has no guests. Log in with your account";
+        return Err(ApiError::new(StatusCode::FORBIDDEN, text, "GUESTS_DISABLED"));
+    }
     let (parts, body) = request.into_parts();
     let key = idempotency::key(&parts.headers, KeyScope::Address(address(&app, &parts)))?;
     let body = body::fields(&app, Request::from_parts(parts, body), &["token"]).await?;
@@ -360,7 +368,7 @@ fn requested_name(body: &BodyFields) -> Result<Arc<str>, ApiError> {
 }
 
 /// Generates a player ID from the OS random number generator, because the ID is all that protects a guest account.
-fn new_player_id() -> Result<PlayerId, ApiError> {
+pub(super) fn new_player_id() -> Result<PlayerId, ApiError> {
     let mut bytes = [0; 32];
     OsRng.try_fill_bytes(&mut bytes).map_err(|error| {
         log_limited!(error, error; %error, "the OS random number generator failed");

@@ -174,7 +174,7 @@ pub(super) fn signed_claims(app: &App, headers: &HeaderMap) -> Result<Claims, Ap
     app.tokens.access(text, random::wall_ms()).map_err(|_| token_invalid())
 }
 
-async fn verify_token(app: &App, text: &str) -> Result<Claims, ApiError> {
+pub(super) async fn verify_token(app: &App, text: &str) -> Result<Claims, ApiError> {
     let blacklist = app.blacklist.as_deref();
     let verified = access::accept_shared(&app.tokens, &app.cluster, blacklist, text).await;
     let claims = verified.map_err(|error| match error {
@@ -260,7 +260,7 @@ pub(super) fn requested_player_id(uri: &Uri, body: &BodyFields) -> Result<String
 }
 
 /// Returns the second space-separated word of `Authorization`, as the Node server does.
-fn bearer(headers: &HeaderMap) -> Option<&str> {
+pub(super) fn bearer(headers: &HeaderMap) -> Option<&str> {
     let value = headers.get(AUTHORIZATION)?.to_str().ok()?;
     value.split(' ').nth(1).filter(|token| !token.is_empty())
 }

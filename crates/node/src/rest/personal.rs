@@ -20,10 +20,11 @@ use serde_json::value::RawValue;
 use serverv2_base::system::random;
 use serverv2_base::text::time::iso_timestamp;
 use serverv2_gateway::auth::bans::BanRow;
+use serverv2_gateway::sockets::correspondence::Correspondence;
 use serverv2_machine::limits::RATING_HISTORY_MAX;
 use serverv2_machine::{
     BanTarget, BansView, BlocksView, Player, PlayerId, RatedGame, RatingsView, Rejection,
-    RuleSetId, Score, WallTime,
+    RuleSetId, Score, WallTime, external_id,
 };
 use serverv2_stores::accounts::StoreError;
 use utoipa::ToSchema;
@@ -53,6 +54,10 @@ struct PersonalData {
     is_registered: bool,
     #[schema(required = true)]
     email: Option<Arc<str>>,
+    /// The player's id in the studio's own login.
+    #[schema(required = true)]
+    external_id: Option<Arc<str>>,
+    correspondence: Correspondence,
     created_at: String,
     last_login_at: String,
     /// The metadata in the account's row, if it is stored in a database.
@@ -312,7 +317,18 @@ async fn data_without_battles(
             app.cluster.read(|_, records| RatingsView::new(records).games(id, rule_set, limit));
         games.value.iter().map(OwnRatedGame::new).collect()
     };
+    let (external_id, correspondence) = app
+        .cluster
+        .read(|machine, records| {
+            (
+                external_id(records, id),
+                Correspondence::of(machine, records, id, app.cluster.log_time()),
+            )
+        })
+        .value;
     Ok(PersonalData {
+        external_id,
+        correspondence,
         exported_at: iso_timestamp(now),
         player_id: id.to_string(),
         player_name: player.name.clone(),

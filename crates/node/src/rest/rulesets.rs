@@ -41,6 +41,10 @@ struct Row<'a> {
     #[schema(schema_with = always_true)]
     enabled: bool,
     rule_count: usize,
+    /// Present only if its battles are played by correspondence.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    is_correspondence: Option<bool>,
     matching_config: Matching,
     /// Present only if players are paired by rating. The same as in `matchingConfig`.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -114,6 +118,7 @@ impl<'a> Row<'a> {
             tags: &rule_set.tags,
             enabled: true,
             rule_count: rule_set.describe().len(),
+            is_correspondence: rule_set.clocks().is_correspondence().then_some(true),
             matching_config: Matching { strategy, elo_config },
             elo_config,
             is_elo_enabled: None,

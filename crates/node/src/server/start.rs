@@ -27,8 +27,8 @@ use tokio::time::sleep;
 use crate::balance::Balance;
 use crate::balance::registry::{InstanceMetadata, Registration};
 use crate::mail::{MailSetupError, Mailer};
-use crate::packs;
 use crate::rest::{App, BodyBudget, Components, RateLimits, erasure};
+use crate::{packs, webhooks};
 
 /// Interval between readiness checks.
 const READINESS_CHECK_INTERVAL: Duration = Duration::from_millis(100);
@@ -170,6 +170,10 @@ pub async fn start(
     }
     // This must happen before the first battle.
     reports::sync_reports_enabled(&cluster, settings.reports.enabled).await;
+    if settings.webhooks.url.is_some() {
+        webhooks::sync_enabled(&cluster, true).await;
+    }
+    tokio::spawn(webhooks::run(cluster.clone(), settings.webhooks.clone()));
     let database = reports.database.clone();
     tokio::spawn(reports::run(cluster.clone(), database, settings.reports.retention()));
     let rates = RateLimits::new(&settings.auth);
@@ -281,6 +285,7 @@ fn gateway_settings(settings: &Settings, connections: &LocalConnections) -> Gate
             .collect(),
         payload_bytes_max: settings.socket_payload_bytes_max,
         guests_need_tokens: settings.auth.guests_need_tokens,
+        refuses_guests: settings.auth.refuses_guests,
         trusted_proxies: settings.auth.trusted_proxies.clone(),
         sockets_max: 2 * connections.max(),
     }

@@ -1,33 +1,26 @@
 //! The HTTP client through which the OTLP exporter reaches the collector.
 
 use std::io::Write as _;
-use std::pin::pin;
 use std::time::Instant;
 
 use bytes::Bytes;
 use flate2::Compression;
 use flate2::write::GzEncoder;
-use futures::future::{Either, select};
-use http_body_util::{BodyExt as _, Full, Limited};
-use hyper::client::conn::http1;
-use hyper::header::{CONTENT_ENCODING, CONTENT_TYPE, HOST, HeaderValue, USER_AGENT};
+use http_body_util::Full;
+use hyper::header::{CONTENT_ENCODING, CONTENT_TYPE, HeaderValue, USER_AGENT};
 use hyper::{Request, Response, Uri};
-use hyper_util::rt::TokioIo;
 use opentelemetry_http::{HttpClient, HttpError};
 use opentelemetry_proto::tonic::collector::trace::v1::ExportTraceServiceResponse;
 use parking_lot::Mutex;
 use prost::Message as _;
-use rustls_pki_types::ServerName;
 use serde_json::Value as Json;
 use serverv2_config::TraceSettings;
 use serverv2_raft::log_limited;
-use tokio::io::{AsyncRead, AsyncWrite};
-use tokio::net::TcpStream;
 use tokio::runtime::Handle;
 use tokio_rustls::TlsConnector;
 
-/// Maximum size of a response body, in bytes. A larger one is ignored.
-const RESPONSE_BYTES_MAX: usize = 64 * 1024;
+use crate::outbound;
+
 /// Maximum number of characters of a response that are logged.
 const EXCERPT_CHARS_MAX: usize = 200;
 
@@ -53,8 +46,7 @@ impl Collector {
 
     /// Returns the URL without its credentials and query, which may be secret.
     pub(super) fn redacted_url(&self) -> String {
-        let scheme = self.url.scheme_str().unwrap_or_default();
-        format!("{scheme}://{}{}", self.host_and_port(), self.url.path())
+        outbound::redacted(&self.url)
     }
 
     /// Starts the timeout that all attempts to send the next batch share.
@@ -71,20 +63,14 @@ impl Collector {
     /// Returns a TLS connector if the URL requires one.
     pub(super) fn connector(&self) -> Result<Option<TlsConnector>, String> {
         let is_tls = self.url.scheme_str() == Some("https");
-        is_tls.then(|| super::tls::connector(&self.options)).transpose()
-    }
-
-    fn host_and_port(&self) -> &str {
-        let authority = self.url.authority().map(|it| it.as_str()).unwrap_or_default();
-        authority.rsplit('@').next().unwrap_or_default()
+        is_tls.then(|| outbound::tls::connector(&self.options)).transpose()
     }
 
     /// Builds the request for the exporter's message. The headers come from the settings, because the exporter takes
     /// its own from the environment even if a flag overrides them.
     fn request(&self, message: &Request<Bytes>) -> Result<Request<Full<Bytes>>, HttpError> {
         let mut body = message.body().clone();
-        let path = self.url.path_and_query().map_or("/", |it| it.as_str());
-        let mut request = Request::post(path).header(HOST, self.host_and_port());
+        let mut request = outbound::post(&self.url);
         if let Some(agent) = message.headers().get(USER_AGENT) {
             request = request.header(USER_AGENT, agent);
         }
@@ -104,18 +90,7 @@ impl Collector {
 
     async fn exchange(&self, message: &Request<Bytes>) -> Result<Response<Bytes>, HttpError> {
         let (request, connector) = (self.request(message)?, self.connector()?);
-        let host = self.url.host().unwrap_or_default().trim_matches(['[', ']']);
-        let default_port = if connector.is_some() { 443 } else { 80 };
-        let port = self.url.port_u16().unwrap_or(default_port);
-        let stream = TcpStream::connect((host, port)).await?;
-        stream.set_nodelay(true)?;
-        match connector {
-            Some(connector) => {
-                let name = ServerName::try_from(host.to_owned())?;
-                Box::pin(post(connector.connect(name, stream).await?, request)).await
-            }
-            None => Box::pin(post(stream, request)).await,
-        }
+        outbound::send(&self.url, connector, request).await
     }
 
     /// Makes one attempt, within the rest of the batch's timeout. Blocks the calling thread.
@@ -163,26 +138,6 @@ impl HttpClient for Collector {
             Err(error) => *self.last_error.lock() = Some(error.to_string()),
         }
         result
-    }
-}
-
-async fn post<S>(stream: S, request: Request<Full<Bytes>>) -> Result<Response<Bytes>, HttpError>
-where
-    S: AsyncRead + AsyncWrite + Unpin + Send + 'static,
-{
-    let (mut sender, connection) = http1::handshake::<_, Full<Bytes>>(TokioIo::new(stream)).await?;
-    let response = pin!(async move {
-        let (head, body) = sender.send_request(request).await?.into_parts();
-        // The status alone decides whether to retry.
-        let body = Limited::new(body, RESPONSE_BYTES_MAX).collect().await;
-        let body = body.map(|body| body.to_bytes()).unwrap_or_default();
-        Ok::<_, HttpError>(Response::from_parts(head, body))
-    });
-    // Connection errors surface through the response, once the connection has been dropped.
-    let connection = pin!(async move { connection.await.is_ok() });
-    match select(response, connection).await {
-        Either::Left((response, _)) => response,
-        Either::Right((_, response)) => response.await,
     }
 }
 

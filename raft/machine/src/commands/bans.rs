@@ -17,7 +17,7 @@ use crate::state::sessions::Session;
 use crate::state::{ApplyContext, Machine};
 
 /// Bans a player or a network, replacing any earlier ban of the same target. Affected players are disconnected and lose
-/// their battles, since they cannot reconnect.
+/// their battles, since they cannot reconnect. Correspondence battles are lost only with a player's permanent ban.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PutBan {
     /// The player or network to ban.
@@ -46,7 +46,13 @@ impl CommandHandler for PutBan {
             return Err(Rejection::BansFull);
         }
         let sessions = match self.target {
-            BanTarget::Player(player) => expel(machine, ctx, player),
+            BanTarget::Player(player) => {
+                let sessions = expel(machine, ctx, player);
+                if self.until.is_none() {
+                    machine.forfeit_games(ctx, player);
+                }
+                sessions
+            }
             BanTarget::Network(network) => {
                 let is_in_network = |socket: &Session| {
                     socket.address.parse().is_ok_and(|address| network.contains(address))

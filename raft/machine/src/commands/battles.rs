@@ -19,7 +19,7 @@ use crate::ids::{RoomId, Seat, SessionKey, SocketId};
 use crate::input::{Digest, EndReason, Input, LeaveReason, Outcome};
 use crate::levels::{PACKS_LEVEL, PRESENCE_LEVEL};
 use crate::limits::{ANIMATION_TEXT_MAX, FAILURE_BYTES_MAX, SELECTION_BYTES_MAX, truncated};
-use crate::reports::{ReportId, ReportReader as _, ReportsWriter};
+use crate::reports::{RULES_FAILED, ReportId, ReportReader as _, ReportsWriter};
 use crate::state::rooms::Room;
 use crate::state::{ApplyContext, Machine};
 
@@ -140,10 +140,18 @@ impl CommandHandler for TickBattle {
     const LEVEL: u32 = 1;
 
     fn apply(&self, machine: &mut Machine, ctx: &mut ApplyContext<'_>) -> Result<Done, Rejection> {
-        if battle_after(machine, self.room, self.after)?.is_forfeited() {
+        let room = battle_after(machine, self.room, self.after)?;
+        if room.is_forfeited() {
             return Err(Rejection::BattleOver);
         }
-        machine.append(ctx, self.room, Input::Tick)?;
+        let input = match machine.restored_until.filter(|_| room.is_correspondence()) {
+            Some(until) => {
+                let ms = u32::try_from(until.ms_since(ctx.now)).unwrap_or(u32::MAX);
+                Input::Pause { seat: Seat::A, ms }
+            }
+            None => Input::Tick,
+        };
+        machine.append(ctx, self.room, input)?;
         Ok(Done)
     }
 }
@@ -239,7 +247,7 @@ impl CommandHandler for FailBattle {
 
     fn apply(&self, machine: &mut Machine, ctx: &mut ApplyContext<'_>) -> Result<Done, Rejection> {
         battle_after(machine, self.room, self.after)?;
-        machine.finish(ctx, self.room, None);
+        machine.record_end(ctx, self.room, None, Some(RULES_FAILED.into()));
         if let Some(report) = ctx.records.report_number(ReportId::for_room(self.room)) {
             ReportsWriter(ctx.records)
                 .put_failure(report, &truncated(&self.why, FAILURE_BYTES_MAX));
@@ -302,7 +310,7 @@ pub(super) fn live_battle(machine: &Machine, id: RoomId) -> Result<&Room, Reject
 }
 
 /// Returns the battle, if `after` is still its last input.
-fn battle_after(machine: &Machine, id: RoomId, after: u32) -> Result<&Room, Rejection> {
+pub(super) fn battle_after(machine: &Machine, id: RoomId, after: u32) -> Result<&Room, Rejection> {
     let room = live_battle(machine, id)?;
     if room.last_number() == after { Ok(room) } else { Err(Rejection::StaleInput) }
 }

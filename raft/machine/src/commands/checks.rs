@@ -121,6 +121,9 @@ impl CommandHandler for RecheckTicket {
             Ok(Readmission { team, .. }) if team.len() > TEAM_BYTES_MAX => {
                 return Err(Rejection::TeamTooLarge);
             }
+            Ok(Readmission { clocks, .. }) if clocks.is_correspondence() != session.is_away() => {
+                return Err(Rejection::InputInvalid);
+            }
             Ok(Readmission { team, clocks, queue, known }) => {
                 let choice = machine.rule_set_choice(session);
                 machine.queue.checks.put(session, *position, choice, false);

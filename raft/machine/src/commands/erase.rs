@@ -8,13 +8,14 @@ use super::CommandHandler;
 use super::sessions::expel;
 use crate::applied::{Rejection, Swept};
 use crate::blocks;
+use crate::correspondence::{GamesView, GamesWriter};
 use crate::effect::Effect;
 use crate::ids::PlayerId;
 use crate::levels::ERASURE_LEVEL;
 use crate::limits::REPORTS_SWEPT_MAX;
-use crate::ratings;
 use crate::reports::ReportsWriter;
 use crate::state::{ApplyContext, Machine};
+use crate::{links, ratings};
 
 /// Erases a player incrementally. The caller repeats it until the reply's `next` is `None`.
 ///
@@ -38,8 +39,11 @@ impl CommandHandler for ErasePlayer {
     fn apply(&self, machine: &mut Machine, ctx: &mut ApplyContext<'_>) -> Result<Swept, Rejection> {
         let player = self.player;
         expel(machine, ctx, player);
+        machine.forfeit_games(ctx, player);
         // Wait for the battle to end, because that writes data about the player again.
-        if machine.live_rooms_of(player).next().is_some() {
+        if machine.live_rooms_of(player).next().is_some()
+            || !GamesView::new(ctx.records).running_of(player).is_empty()
+        {
             return Ok(Swept { reports: 0, next: Some(0) });
         }
         let reports = ReportsWriter(ctx.records).erase_player(player, REPORTS_SWEPT_MAX);
@@ -47,6 +51,8 @@ impl CommandHandler for ErasePlayer {
             return Ok(Swept { reports, next: Some(0) });
         }
         ratings::RatingsWriter(ctx.records).erase_player(player);
+        GamesWriter(ctx.records).erase_player(player);
+        links::remove(ctx.records, player);
         blocks::remove_all(ctx.records, player);
         let logins: Vec<_> = machine.logins_of(ctx.records, player).collect();
         for login in logins {

@@ -14,6 +14,7 @@ use super::CommandHandler;
 use crate::applied::{Done, Rejection, Swept};
 use crate::bans::{BanTarget, BansView};
 use crate::clock::{LogTime, WallTime};
+use crate::correspondence::{GamesView, GamesWriter};
 use crate::effect::Effect;
 use crate::erasures::ErasuresView;
 use crate::ids::PlayerId;
@@ -24,7 +25,7 @@ use crate::records::Records;
 use crate::reports::{ReportsView, ReportsWriter};
 use crate::state::{ApplyContext, Machine};
 use crate::visits::{self, VisitsView};
-use crate::{blocks, guests};
+use crate::{blocks, guests, links};
 
 /// Sets the time without a visit after which guests expire. Enabling expiry or shortening the period counts as a visit
 /// of every player.
@@ -171,11 +172,13 @@ impl Machine {
         };
         view.is_inactive(player, now)
             && is_guest()
+            && links::external_id(records, player).is_none()
             && !player.is_erased()
             && !view.is_expiring(player)
             && self.sessions.of_player(player).next().is_none()
             && self.queue.of_player(player).next().is_none()
             && self.rooms.ids_of_player(player).is_empty()
+            && GamesView::new(records).index(player).next().is_none()
             && self.private_rooms.of_player(player).next().is_none()
             && ReportsView::new(records).count_of(player) == 0
             && BansView::new(records).get(BanTarget::Player(player), wall).is_none()
@@ -192,6 +195,7 @@ fn delete(machine: &mut Machine, ctx: &mut ApplyContext<'_>, player: PlayerId) -
     // No report is left, so this only removes the statistics.
     ReportsWriter(ctx.records).erase_player(player, 1);
     RatingsWriter(ctx.records).erase_player(player);
+    GamesWriter(ctx.records).erase_player(player);
     blocks::remove_all(ctx.records, player);
     // Revoking the logins would fill the revocation table, which logouts need. It is also unnecessary: the tokens now
     // belong to no account.

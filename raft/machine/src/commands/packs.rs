@@ -10,9 +10,7 @@ use super::reports::Blob;
 use crate::applied::{Done, Rejection};
 use crate::input::PackRef;
 use crate::levels::PACKS_LEVEL;
-use crate::limits::{
-    PACK_BYTES_MAX, PACK_ENGINE_LEN_MAX, PACK_PART_BYTES_MAX, PACK_PARTS_MAX, PACK_RESTART_MS,
-};
+use crate::limits::{PACK_ENGINE_LEN_MAX, PACK_PART_BYTES_MAX, PACK_RESTART_MS};
 use crate::packs::{PacksView, PacksWriter};
 use crate::state::{ApplyContext, Machine};
 
@@ -25,7 +23,7 @@ pub struct StorePack {
     pub pack: PackRef,
     /// The part's index, starting at 0.
     pub part: u16,
-    /// The number of parts, at most [`PACK_PARTS_MAX`].
+    /// The number of parts: at most enough for the largest pack in full-size parts.
     pub parts: u16,
     /// The part's contents: from 1 to [`PACK_PART_BYTES_MAX`] bytes.
     pub bytes: Blob,
@@ -38,9 +36,10 @@ impl CommandHandler for StorePack {
 
     fn apply(&self, machine: &mut Machine, ctx: &mut ApplyContext<'_>) -> Result<Done, Rejection> {
         let bytes = &*self.bytes.0;
+        let bytes_max = machine.pack_bytes_max();
         let is_valid = self.pack.is_scripted()
             && self.pack.engine.len() <= PACK_ENGINE_LEN_MAX
-            && (1..=PACK_PARTS_MAX).contains(&self.parts)
+            && (1..=bytes_max.div_ceil(PACK_PART_BYTES_MAX)).contains(&self.parts.into())
             && (1..=PACK_PART_BYTES_MAX).contains(&bytes.len());
         if !is_valid {
             return Err(Rejection::InputInvalid);
@@ -74,7 +73,7 @@ impl CommandHandler for StorePack {
             }
             None => return Err(Rejection::InputInvalid),
         };
-        if row.bytes as usize + bytes.len() > PACK_BYTES_MAX {
+        if row.bytes as usize + bytes.len() > bytes_max {
             return Err(Rejection::InputInvalid);
         }
         PacksWriter(ctx.records).add(row, bytes, ctx.now);

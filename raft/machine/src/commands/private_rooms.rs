@@ -11,7 +11,7 @@ use crate::applied::{Done, InPrivateRoom, Rejection};
 use crate::ids::{PlayerId, PrivateRoomCode, RoomId, RuleSetId, SessionKey};
 use crate::input::{Clocks, CodeHash};
 use crate::invitations;
-use crate::levels::{INVITATIONS_LEVEL, QUEUES_LEVEL};
+use crate::levels::{CORRESPONDENCE_LEVEL, INVITATIONS_LEVEL, QUEUES_LEVEL};
 use crate::limits::{
     INVITATION_MAX_MS, PRIVATE_ROOM_LOCK_BYTES_MAX, PRIVATE_ROOM_SPECTATORS_MAX,
     PRIVATE_ROOM_TRANSPORT_LEN_MAX, ROOMS_MAX, TEAM_BYTES_MAX,
@@ -468,6 +468,13 @@ impl StartPrivateRoom {
         }
         if sides.iter().any(|side| machine.rooms.live_seat(&side.session).is_some()) {
             return Err(PrivateRoomRejection::InBattle.into());
+        }
+        for side in sides.iter().filter(|_| self.clocks.is_correspondence()) {
+            if machine.level < CORRESPONDENCE_LEVEL {
+                return Err(Rejection::UnsupportedByNode);
+            }
+            super::correspondence::check_authenticated(machine, &side.session)?;
+            machine.check_game_limit(ctx.records, side.session.player)?;
         }
         let last = machine.private_rooms.get(code).and_then(|it| it.last_result);
         let keeps_seat = |last: [PlayerId; 2]| {

@@ -70,10 +70,14 @@ impl JoinQueue {
         if machine.private_rooms.of_session(&self.session).is_some() {
             return Err(PrivateRoomRejection::InAnotherRoom.into());
         }
+        if self.clocks.is_correspondence() {
+            return Err(Rejection::InputInvalid);
+        }
         let before = machine.take_ticket(&self.session);
         if before.is_none() && machine.queue.len() >= TICKETS_MAX {
             return Err(Rejection::QueueFull);
         }
+        machine.leave_game(ctx, &self.session);
         let again = before.is_some();
         let (position, at, wall) = match before {
             Some(Ticket { position, at, wall, suspended, .. })

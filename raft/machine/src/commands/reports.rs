@@ -10,8 +10,8 @@ use super::CommandHandler;
 use crate::applied::{Done, Rejection, Swept};
 use crate::clock::WallTime;
 use crate::ids::RoomId;
-use crate::levels::DEFERRED_REPORTS_LEVEL;
-use crate::limits::{REPORT_BYTES_MAX, REPORTS_SWEPT_MAX};
+use crate::levels::{CORRESPONDENCE_LEVEL, DEFERRED_REPORTS_LEVEL};
+use crate::limits::{REPORT_BYTES_MAX, REPORTS_SWEPT_MAX, ROOM_AGE_MAX_MS};
 use crate::packs::{PacksView, PacksWriter};
 use crate::records::{Counter, KeyKind, Order, read_number};
 use crate::reports::{
@@ -212,14 +212,15 @@ impl CommandHandler for ExpireReports {
     const KIND: u8 = 27;
     const LEVEL: u32 = 1;
 
-    fn apply(
-        &self,
-        _machine: &mut Machine,
-        ctx: &mut ApplyContext<'_>,
-    ) -> Result<Swept, Rejection> {
+    fn apply(&self, machine: &mut Machine, ctx: &mut ApplyContext<'_>) -> Result<Swept, Rejection> {
         let (now, mut reports) = (ctx.now, 0);
         let is_old = |row: &ReportRow| {
-            row.started < self.before || now.ms_since(row.opened) >= self.older_than_ms
+            // The report of a correspondence battle counts from its end.
+            let lasted = row.end.map(|end| u64::from(end.seconds) * 1_000);
+            let is_long = |ms: &u64| machine.level >= CORRESPONDENCE_LEVEL && *ms > ROOM_AGE_MAX_MS;
+            let later = lasted.filter(is_long).unwrap_or(0);
+            row.started.0.saturating_add(later) < self.before.0
+                || now.ms_since(row.opened.plus_ms(later)) >= self.older_than_ms
         };
         let at_most = self.at_most.min(REPORTS_SWEPT_MAX);
         while reports < at_most

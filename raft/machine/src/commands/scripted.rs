@@ -7,7 +7,7 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 
 use super::CommandHandler;
-use super::battles::{EndBattle, live_battle};
+use super::battles::{EndBattle, battle_after, live_battle};
 use super::reports::Blob;
 use crate::applied::{Done, Rejection};
 use crate::checkpoints;
@@ -33,10 +33,13 @@ impl CommandHandler for EndBattleWithReason {
     const LEVEL: u32 = SCRIPTED_LEVEL;
 
     fn apply(&self, machine: &mut Machine, ctx: &mut ApplyContext<'_>) -> Result<Done, Rejection> {
-        self.end.apply(machine, ctx)?;
+        let EndBattle { room, after, outcome, digest } = self.end;
+        battle_after(machine, room, after)?;
+        let reason = truncated(&self.reason, END_REASON_BYTES_MAX);
+        machine.record_end(ctx, room, Some((outcome, digest)), Some(Arc::clone(&reason)));
         if let Some(report) = ctx.records.report_number(ReportId::for_room(self.end.room)) {
             let mut details = ctx.records.details(report);
-            details.reason = Some(truncated(&self.reason, END_REASON_BYTES_MAX));
+            details.reason = Some(reason);
             ReportsWriter(ctx.records).put_details(report, &details);
         }
         Ok(Done)
@@ -119,7 +122,7 @@ impl CommandHandler for PauseClocks {
             0 => earlier.last().is_some_and(|last| *last > 0),
             _ => earlier.len() < PAUSES_MAX,
         };
-        if !is_allowed || !room.setup.pack.is_scripted() {
+        if !is_allowed || !room.setup.pack.is_scripted() || room.is_correspondence() {
             return Err(Rejection::InputInvalid);
         }
         machine.append(ctx, id, Input::Pause { seat, ms })?;

@@ -13,6 +13,7 @@ use crate::effect::Effect;
 use crate::guests::is_protected;
 use crate::ids::{PlayerId, Seat, SessionId, SessionKey, SocketId};
 use crate::input::LeaveReason;
+use crate::levels::CORRESPONDENCE_LEVEL;
 use crate::limits::{ADDRESS_LEN_MAX, GRACE_MAX_MS, truncated};
 use crate::state::absences::CloseCause;
 use crate::state::sessions::Session;
@@ -63,6 +64,9 @@ impl OpenSession {
         name: Option<Arc<str>>,
     ) -> Result<Opened, Rejection> {
         super::check_not_erased(ctx, self.session.player)?;
+        if self.session.is_away() && machine.level >= CORRESPONDENCE_LEVEL {
+            return Err(Rejection::InputInvalid);
+        }
         let address = self.address.parse().ok();
         if BansView::new(ctx.records).find(self.session.player, address, ctx.wall).is_some() {
             return Err(Rejection::Banned);
@@ -206,7 +210,7 @@ pub(super) fn end_all(
     sessions
 }
 
-/// Removes a player from all sessions, queues, battles and private rooms, including places held for their reconnect.
+/// Removes a player from all sessions, queues, live battles and private rooms, including places held for their reconnect.
 /// Returns the number of sessions closed.
 pub(super) fn expel(machine: &mut Machine, ctx: &mut ApplyContext<'_>, player: PlayerId) -> u32 {
     let keys = machine.sessions.of_player(player).collect();

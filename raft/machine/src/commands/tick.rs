@@ -20,6 +20,7 @@ impl CommandHandler for Tick {
     /// Due deadlines fire before every command, so only background work is left.
     fn apply(&self, machine: &mut Machine, ctx: &mut ApplyContext<'_>) -> Result<Done, Rejection> {
         machine.maintain_logins(ctx);
+        machine.wake_games(ctx);
         Ok(Done)
     }
 }

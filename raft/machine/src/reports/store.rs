@@ -16,7 +16,7 @@ use crate::limits::{
     PENDING_BYTES_MAX, PENDING_BYTES_WIDE_MAX, PENDING_REPORT_BYTES_MAX, PENDING_REPORTS_MAX,
     PENDING_REPORTS_WIDE_MAX, RECORD_BYTES_MAX,
 };
-use crate::records::{Counter, KeyKind, Records, counter_key, number, read_number};
+use crate::records::{self, Counter, KeyKind, Records, counter_key, number, read_number};
 
 /// Format version of a pending report's set-up and inputs.
 pub(super) const PENDING_FORMAT: u8 = 1;
@@ -390,7 +390,7 @@ impl ReportsWriter<'_> {
         self.count(Counter::ReportsEnded, delta);
         self.count(Counter::ReportSeconds, delta * i64::from(end.seconds));
         let day = KeyKind::REPORT_DAY.key(&[&day_of(row.started).to_be_bytes()]);
-        self.adjust(day, delta);
+        records::adjust(self.0, day, delta);
         self.count_players(row, delta);
     }
 
@@ -412,16 +412,7 @@ impl ReportsWriter<'_> {
     }
 
     fn count(&mut self, counter: Counter, delta: i64) {
-        self.adjust(counter_key(counter), delta);
-    }
-
-    /// Adjusts a counter, and removes its record when it reaches 0.
-    fn adjust(&mut self, key: Vec<u8>, delta: i64) {
-        let before = self.0.get(&key).map_or(0, |value| read_number(&value));
-        let after = before.saturating_add_signed(delta);
-        if before != after {
-            self.0.set(key, (after > 0).then(|| number(after)));
-        }
+        records::count(self.0, counter, delta);
     }
 
     fn encode(&mut self, key: Vec<u8>, value: &impl Serialize) {

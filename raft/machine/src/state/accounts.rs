@@ -11,6 +11,7 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 
 use super::Machine;
+use crate::correspondence::GamesView;
 use crate::ids::SessionKey;
 use crate::records::Records;
 
@@ -47,7 +48,8 @@ impl Machine {
     /// (docs/protocol §3.6).
     pub fn display_name(&self, records: &dyn Records, key: &SessionKey) -> Arc<str> {
         let external_name = self.sessions.get(key).and_then(|session| session.name.clone());
-        match external_name.or_else(|| records.player(key.player).map(|player| player.name)) {
+        let name = external_name.or_else(|| records.player(key.player).map(|player| player.name));
+        match name.or_else(|| GamesView::new(records).away_name(key.player)) {
             Some(name) => name,
             None => format!("Player {}", &key.player.as_str()[..8]).into(),
         }

@@ -1,20 +1,27 @@
 //! The replicated part of a battle: its inputs, numbered consecutively from 1, and one recorded end. A `Leave` or a
 //! `Surrender` is always the last input, because engines end the battle there.
 
+use std::sync::Arc;
+
 use super::due::Due;
 use super::rooms::{Room, RoomEnd};
 use super::seats::Presence;
 use super::{ApplyContext, Machine};
 use crate::applied::Rejection;
 use crate::clock::LogTime;
+use crate::correspondence::GamesWriter;
 use crate::effect::Effect;
 use crate::ids::{RoomId, Seat};
-use crate::input::{Digest, Input, LeaveReason, NumberedInput, Outcome};
-use crate::levels::PRESENCE_LEVEL;
+use crate::input::{BattleResult, Digest, Input, LeaveReason, NumberedInput, Outcome};
+use crate::levels::{PRESENCE_LEVEL, WEBHOOKS_LEVEL};
 use crate::limits::{ENDED_ROOM_LINGER_MS, INPUTS_MAX, LEFT_ROOM_LINGER_MS, ROOM_AGE_MAX_MS};
 use crate::private_rooms::PrivateRoomChanged;
 use crate::queues::BattleMode;
 use crate::ratings::{self, EndedBattle};
+use crate::webhooks::{self, Webhook, WebhookEvent, WebhooksView};
+
+/// End reason of a battle that has lasted too long, or has had no move for too long.
+const EXPIRED: &str = "expired";
 
 impl Room {
     fn has_player_left(&self) -> bool {
@@ -73,12 +80,12 @@ impl Machine {
         id: RoomId,
         result: Option<(Outcome, Digest)>,
     ) {
-        self.record_end(ctx, id, result, false);
+        self.record_end(ctx, id, result, None);
     }
 
     /// Aborts a battle that has exceeded the maximum age.
     pub(crate) fn abort_expired(&mut self, ctx: &mut ApplyContext<'_>, id: RoomId) {
-        self.record_end(ctx, id, None, true);
+        self.record_end(ctx, id, None, Some(EXPIRED.into()));
     }
 
     /// Postpones the removal of an ended room, so that a disconnected player can still learn the result.
@@ -93,12 +100,13 @@ impl Machine {
         }
     }
 
-    fn record_end(
+    /// Like `finish`, with the reason that players are told later if the outcome does not have it.
+    pub(crate) fn record_end(
         &mut self,
         ctx: &mut ApplyContext<'_>,
         id: RoomId,
         result: Option<(Outcome, Digest)>,
-        too_old: bool,
+        reason: Option<Arc<str>>,
     ) {
         let Some(room) = self.rooms.get(id).filter(|room| room.is_live()) else { return };
         for seat in Seat::BOTH {
@@ -111,13 +119,25 @@ impl Machine {
         let linger_ms = if ended_early { LEFT_ROOM_LINGER_MS } else { ENDED_ROOM_LINGER_MS };
         let remove_at = ctx.now.plus_ms(linger_ms);
         let last_grace = room.seats.iter().filter_map(|seat| Some(seat.lost()?.deadline)).max();
+        let outcome = result.map(|(outcome, _)| outcome);
+        let too_old = outcome.is_none() && reason.as_deref() == Some(EXPIRED);
+        let has_left = outcome.is_some_and(|outcome| outcome.is_disconnect(&room.inputs));
+        let reason = reason.or_else(|| has_left.then(|| "disconnect".into()));
+        let (setup, told) = (Arc::clone(&room.setup), BattleResult { outcome, reason });
         let sessions = [room.seats[0].session.clone(), room.seats[1].session.clone()];
         self.rooms.end(id, RoomEnd { result, at: ctx.now, remove_at });
         self.due.add(remove_at, Due::RoomRemoval(id));
-        if let Some(until) = last_grace {
+        self.push_webhook(ctx, id, WebhookEvent::Ended(told.clone()));
+        if setup.clocks.is_correspondence() {
+            // Reports are deleted in order, so an open one would keep all later ones for months.
+            self.open_report(ctx, id, &setup);
+            GamesWriter(ctx.records).end(id, (told, ctx.wall), ctx.now);
+            ctx.emit(Effect::GamesChanged {
+                players: setup.players.each_ref().map(|it| it.player),
+            });
+        } else if let Some(until) = last_grace {
             self.keep_ended_room(id, until);
         }
-        let outcome = result.map(|(outcome, _)| outcome);
         let private_room = self.apply_result(ctx, id, outcome);
         for session in &sessions {
             self.renew_tickets_of(ctx.records, session.player);
@@ -160,6 +180,25 @@ impl Machine {
             ratings::RatingsWriter(ctx.records).rate(&ended);
         }
         None
+    }
+
+    /// Writes an event about a battle to the outbox, if webhooks are enabled.
+    pub(crate) fn push_webhook(&self, ctx: &mut ApplyContext<'_>, id: RoomId, event: WebhookEvent) {
+        if self.level >= WEBHOOKS_LEVEL
+            && WebhooksView::new(ctx.records).is_enabled()
+            && let Some(room) = self.rooms.get(id)
+        {
+            let webhook = Webhook {
+                room: id,
+                players: room.setup.players.each_ref().map(|seat| seat.player),
+                rule_set: self.rooms.modes.get(&id).map(|mode| mode.rule_set.clone()),
+                is_correspondence: room.is_correspondence(),
+                at: ctx.now,
+                wall: ctx.wall,
+                event,
+            };
+            webhooks::push(ctx.records, &webhook);
+        }
     }
 
     /// Appends an input and returns its number. Exceeding the input limit aborts the battle.

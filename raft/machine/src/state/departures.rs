@@ -83,7 +83,7 @@ impl Machine {
 
     /// Records the removal of a ticket, if its session cannot know about it.
     pub(crate) fn record_queue_departure(&mut self, key: &SessionKey) {
-        if self.sessions.get(key).is_none() {
+        if self.sessions.get(key).is_none() && !key.is_away() {
             self.record_departure(key, Departure::Queue);
         }
     }

@@ -11,10 +11,13 @@ use crate::clock::LogTime;
 use crate::ids::{FamilyId, PrivateRoomCode, RoomId, Seat, SessionKey};
 use crate::limits::ROOM_AGE_MAX_MS;
 
+/// The deadline of a vacant seat whose opponent keeps the room in memory.
+pub(super) const NEVER: LogTime = LogTime(u64::MAX);
+
 /// A scheduled action.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Due {
-    /// The grace period of a lost seat expires.
+    /// The grace period of a lost seat expires, or the room of a vacant seat may be idle.
     Grace(RoomId, Seat),
     /// A live room reaches the maximum age.
     RoomAge(RoomId),
@@ -41,8 +44,11 @@ impl DueSet {
         self.0.get_min().map(|(at, _)| *at)
     }
 
+    /// Schedules an action. A vacant seat without a deadline has none.
     pub(crate) fn add(&mut self, at: LogTime, due: Due) {
-        self.0.insert((at, due));
+        if at != NEVER || !matches!(due, Due::Grace(..)) {
+            self.0.insert((at, due));
+        }
     }
 
     pub(crate) fn cancel(&mut self, at: LogTime, due: Due) {
@@ -73,6 +79,7 @@ impl Machine {
             }
         }
         self.departures.evict(ctx.now);
+        self.restored_until.take_if(|until| *until <= ctx.now);
         self.pair(ctx);
     }
 
@@ -99,7 +106,9 @@ impl Machine {
                 self.due.add(end.remove_at, Due::RoomRemoval(id));
                 continue;
             }
-            self.due.add(room.setup.at.plus_ms(ROOM_AGE_MAX_MS), Due::RoomAge(id));
+            if !room.is_correspondence() {
+                self.due.add(room.setup.at.plus_ms(ROOM_AGE_MAX_MS), Due::RoomAge(id));
+            }
             for seat in Seat::BOTH {
                 if let Some(lost) = room.seat(seat).lost() {
                     self.due.add(lost.deadline, Due::Grace(id, seat));

@@ -6,8 +6,10 @@ use std::collections::BTreeSet;
 use super::{ApplyContext, Machine};
 use crate::applied::Rejection;
 use crate::input::PackRef;
-use crate::levels::{DEFERRED_REPORTS_LEVEL, PACKS_LEVEL};
-use crate::limits::{PACKS_RETAINED_MAX, PACKS_STORED_MAX};
+use crate::levels::{ASSETS_LEVEL, DEFERRED_REPORTS_LEVEL, PACKS_LEVEL};
+use crate::limits::{
+    PACK_BYTES_MAX, PACK_BYTES_WIDE_MAX, PACKS_PLAYED_MAX, PACKS_RETAINED_MAX, PACKS_STORED_MAX,
+};
 use crate::packs::{PackRow, PacksView, PacksWriter};
 use crate::records::Records;
 use crate::reports::ReportsView;
@@ -16,6 +18,11 @@ impl Machine {
     /// Returns whether this pack's availability is determined by the records rather than by the nodes' announcements.
     pub(crate) fn stores_pack(&self, pack: &PackRef) -> bool {
         self.level >= PACKS_LEVEL && pack.is_scripted()
+    }
+
+    /// Returns the maximum size of a stored pack.
+    pub fn pack_bytes_max(&self) -> usize {
+        if self.level >= ASSETS_LEVEL { PACK_BYTES_WIDE_MAX } else { PACK_BYTES_MAX }
     }
 
     /// Returns the pack for new battles, if one is available.
@@ -40,7 +47,10 @@ impl Machine {
     pub(crate) fn evict_pack_if_full(&self, ctx: &mut ApplyContext<'_>) -> Result<(), Rejection> {
         let view = PacksView::new(ctx.records);
         let mut rows = view.rows();
-        rows.retain(|row| !view.is_retained(row));
+        if rows.iter().filter(|row| view.has_games(row)).count() >= PACKS_PLAYED_MAX {
+            return Err(Rejection::PacksFull);
+        }
+        rows.retain(|row| !view.is_retained(row) && !view.has_games(row));
         if rows.len() < PACKS_STORED_MAX {
             return Ok(());
         }

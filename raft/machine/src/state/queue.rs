@@ -9,6 +9,7 @@
 //!
 //! The ticket of a session that may reconnect is suspended, and keeps its position (`state/absences.rs`). Reconnecting
 //! resumes it. Below feature level 8, only the loss of a node suspends a ticket, and the session must join again.
+//! The ticket of an away session is always suspended, and yet pairable (`state/correspondence.rs`).
 
 use std::ops::Bound;
 use std::sync::Arc;
@@ -270,8 +271,11 @@ impl Machine {
         let Some(ticket) = self.queue.get(session) else { return };
         let (position, suspended) = (ticket.position, ticket.suspended.is_some());
         let connected = self.sessions.get(session).is_some();
-        let is_excluded = suspended || self.queue.checks.is_held(position);
-        let is_free = connected && !is_excluded && self.rooms.live_seat(session).is_none();
+        let is_present = match session.is_away() {
+            true => !session.is_invitation(),
+            false => connected && !suspended && self.rooms.live_seat(session).is_none(),
+        };
+        let is_free = is_present && !self.queue.checks.is_held(position);
         if self.has_rule_set_queues() {
             self.refresh_pairable(session, is_free, search_now);
         } else if is_free {

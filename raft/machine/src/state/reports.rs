@@ -22,7 +22,7 @@ pub(crate) struct Reports {
 }
 
 impl Machine {
-    /// Opens the report of a new room and updates both players' last login time.
+    /// Opens the report of a room and updates both players' last login time.
     pub(crate) fn open_report(
         &self,
         ctx: &mut ApplyContext<'_>,
@@ -42,8 +42,8 @@ impl Machine {
             room,
             players: setup.players.each_ref().map(|seat| seat.player),
             names: setup.players.each_ref().map(|seat| Arc::clone(&seat.name)),
-            started: ctx.wall,
-            opened: ctx.now,
+            started: setup.wall,
+            opened: setup.at,
             numbers: [0; 2],
             end: None,
             messages: ReportMessages::None,

@@ -23,6 +23,7 @@ use crate::input::{BattleSetup, Clocks, Digest, NumberedInput, Outcome, PackRef,
 use crate::levels::SPREAD_LEVEL;
 use crate::limits::ROOM_AGE_MAX_MS;
 use crate::queues::BattleMode;
+use crate::webhooks::WebhookEvent;
 
 /// All rooms.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -78,6 +79,10 @@ pub(crate) struct RoomEnd {
 impl Room {
     pub(crate) fn is_live(&self) -> bool {
         self.end.is_none()
+    }
+
+    pub(crate) fn is_correspondence(&self) -> bool {
+        self.setup.clocks.is_correspondence()
     }
 
     pub(crate) fn seat(&self, seat: Seat) -> &SeatState {
@@ -144,10 +149,11 @@ impl Rooms {
         rooms.find(|(_, _, room)| room.is_live()).map(|(id, seat, _)| (id, seat))
     }
 
-    /// Returns the live rooms in which any session of this player has a seat.
+    /// Returns the live rooms in which any session of this player has a seat, except correspondence battles.
     pub(crate) fn live_of_player(&self, player: PlayerId) -> impl Iterator<Item = (RoomId, &Room)> {
         let ids = self.by_player.get(&player).into_iter().flat_map(BTreeMap::values).flatten();
-        ids.filter_map(|id| Some((*id, self.get(*id)?))).filter(|(_, room)| room.is_live())
+        let rooms = ids.filter_map(|id| Some((*id, self.get(*id)?)));
+        rooms.filter(|(_, room)| room.is_live() && !room.is_correspondence())
     }
 
     /// Returns the rooms in which any session of this player has a seat, including ended ones.
@@ -182,9 +188,20 @@ impl Rooms {
         }
     }
 
-    fn insert(&mut self, id: RoomId, room: Room) {
-        self.by_id.insert(id, Arc::new(room));
+    /// Adds a room as the newest one.
+    pub(crate) fn insert(&mut self, id: RoomId, room: Room, mode: Option<BattleMode>) {
+        self.opened = self.opened.saturating_add(1);
+        self.by_id.insert(id, Arc::new(Room { order: self.opened, ..room }));
+        self.modes.extend(mode.map(|mode| (id, mode)));
         self.index(id);
+    }
+
+    /// Makes a room the newest of all.
+    pub(crate) fn make_newest(&mut self, id: RoomId) {
+        let mode = self.modes.get(&id).cloned();
+        if let Some(room) = self.remove(id) {
+            self.insert(id, Arc::unwrap_or_clone(room), mode);
+        }
     }
 
     fn remove(&mut self, id: RoomId) -> Option<Arc<Room>> {
@@ -288,24 +305,27 @@ impl Machine {
         let is_matched = mode.as_ref().is_none_or(|mode| mode.private_room.is_none());
         let coordinator = self.choose_coordinator(&keys, &setup.pack).unwrap_or(ctx.request.node);
         ctx.rooms_opened += 1;
-        self.rooms.opened = self.rooms.opened.saturating_add(1);
         let room = Room {
-            order: self.rooms.opened,
+            order: 0,
             setup: Arc::clone(&setup),
             inputs: Vec::new(),
             coordinator,
             seats: keys.clone().map(SeatState::new),
             end: None,
         };
-        self.rooms.insert(id, room);
-        self.rooms.modes.extend(mode.map(|mode| (id, mode)));
+        self.rooms.insert(id, room, mode);
         for key in &keys {
             self.refresh_tickets_of(key.player);
             self.spectators.remove(key);
         }
+        self.push_webhook(ctx, id, WebhookEvent::Started);
+        ctx.emit(Effect::RoomOpened { room: id, setup: Arc::clone(&setup), coordinator });
+        if clocks.is_correspondence() {
+            self.start_game(ctx, id);
+            return id;
+        }
         self.due.add(ctx.now.plus_ms(ROOM_AGE_MAX_MS), Due::RoomAge(id));
         self.open_report(ctx, id, &setup);
-        ctx.emit(Effect::RoomOpened { room: id, setup: Arc::clone(&setup), coordinator });
         for (seat, session) in Seat::BOTH.into_iter().zip(keys).filter(|_| is_matched) {
             let opponent = &setup.players[seat.opponent().index()];
             ctx.emit(Effect::MatchFound {
@@ -320,6 +340,9 @@ impl Machine {
     }
 
     pub(crate) fn remove_room(&mut self, ctx: &mut ApplyContext<'_>, id: RoomId) {
+        if self.rooms.get(id).is_some_and(Room::is_correspondence) {
+            self.store_room(ctx, id);
+        }
         if let Some(room) = self.rooms.remove(id) {
             if room.setup.pack.is_scripted() {
                 checkpoints::remove(ctx.records, id);
@@ -353,6 +376,15 @@ impl Machine {
                 ctx.emit(Effect::CoordinatorMoved { room: id, coordinator });
             }
         }
+    }
+
+    /// Chooses the coordinator of a live room that has just been loaded.
+    pub(crate) fn assign_coordinator(&mut self, id: RoomId) -> Option<NodeId> {
+        let room = self.rooms.get(id).filter(|room| room.is_live())?;
+        let keys = room.seats.each_ref().map(|seat| seat.session.clone());
+        let chosen = self.choose_coordinator(&keys, &room.setup.pack).unwrap_or(room.coordinator);
+        self.rooms.set_coordinator(id, chosen);
+        Some(chosen)
     }
 
     /// Chooses a coordinator. Prefers a node that runs a replica anyway (that of A's socket, then B's), and otherwise

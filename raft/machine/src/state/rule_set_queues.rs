@@ -11,6 +11,7 @@ use super::rooms::RoomSide;
 use super::{ApplyContext, Machine};
 use crate::blocks::BlocksView;
 use crate::clock::LogTime;
+use crate::effect::Effect;
 use crate::ids::{PlayerId, RuleSetId, SessionKey};
 use crate::input::PackRef;
 use crate::levels::{QUEUES_LEVEL, UNRATED_BOTS_LEVEL};
@@ -231,7 +232,7 @@ impl Machine {
 
     /// Opens a room for two matched tickets. The older ticket gets seat A, and its queue configuration and clocks
     /// apply.
-    fn open_matched_room(
+    pub(crate) fn open_matched_room(
         &mut self,
         ctx: &mut ApplyContext<'_>,
         pack: PackRef,
@@ -243,11 +244,14 @@ impl Machine {
         let config = self.queue.by_rule_set.get(&keys[0]).map(|entry| entry.config.clone());
         let config = config.unwrap_or_else(QueueConfig::casual);
         let has_bot = self.level >= UNRATED_BOTS_LEVEL && keys.iter().any(|it| it.player.is_bot());
-        let rating = config.rating.filter(|_| !has_bot);
+        let rating = config.rating.filter(|_| !has_bot && !keys[0].is_invitation());
         let mode = BattleMode { rule_set: config.rule_set, rating, private_room: None };
         let [a, b] = keys;
         if let (Some(first), Some(second)) = (self.take_ticket(&a), self.take_ticket(&b)) {
-            let clocks = first.clocks;
+            let clocks = if b.is_away() && !a.is_away() { second.clocks } else { first.clocks };
+            for session in [&a, &b].into_iter().filter(|session| session.is_away()) {
+                ctx.emit(Effect::TicketRemoved { session: session.clone() });
+            }
             let sides = [
                 RoomSide { session: a, team: first.team },
                 RoomSide { session: b, team: second.team },

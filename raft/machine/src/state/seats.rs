@@ -58,6 +58,13 @@ pub(crate) struct LostSeat {
     siblings: BTreeSet<SessionId>,
 }
 
+impl Presence {
+    /// Returns the presence of a correspondence battle's vacant seat, which no session can reclaim by itself.
+    pub(crate) fn vacant(deadline: LogTime) -> Self {
+        Self::LostSeat(LostSeat { deadline, address: "".into(), siblings: BTreeSet::new() })
+    }
+}
+
 impl SeatState {
     pub(crate) fn new(session: SessionKey) -> Self {
         Self { session, bound: false, presence: Presence::Here }
@@ -96,6 +103,7 @@ impl Machine {
         siblings: BTreeSet<SessionId>,
         grace_ms: u64,
     ) {
+        self.leave_game(ctx, key);
         let Some((id, seat)) = self.rooms.live_seat(key) else { return };
         if grace_ms == 0 {
             self.leave_battle(ctx, id, seat, LeaveReason::Disconnected);
@@ -116,6 +124,9 @@ impl Machine {
     /// Handles the end of a seat's grace period.
     pub(crate) fn expire_grace(&mut self, ctx: &mut ApplyContext<'_>, id: RoomId, seat: Seat) {
         let Some(room) = self.rooms.edit(id) else { return };
+        if room.is_correspondence() {
+            return self.expire_vacancy(ctx, id, seat);
+        }
         let opponent = room.seat(seat.opponent()).lost().map(|lost| lost.deadline);
         match opponent.filter(|_| self.level >= PRESENCE_LEVEL && !room.is_forfeited()) {
             None => self.leave_battle(ctx, id, seat, LeaveReason::GraceExpired),

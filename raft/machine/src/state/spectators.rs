@@ -29,6 +29,11 @@ impl Spectators {
         Ok(())
     }
 
+    /// Returns whether any session watches this battle.
+    pub(crate) fn watch(&self, room: RoomId) -> bool {
+        self.0.values().any(|watched| *watched == room)
+    }
+
     pub(crate) fn forget(&mut self, player: PlayerId) {
         self.0.retain(|key, _| key.player != player);
     }

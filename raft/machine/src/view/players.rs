@@ -21,7 +21,9 @@ impl Machine {
         seated
             .or_else(|| is_waiting.then(|| own.clone()))
             .or_else(|| self.private_rooms.sessions_of(player).into_iter().next())
-            .or_else(|| self.queue.of_player(player).next().map(|(key, _)| key.clone()))
+            .or_else(|| {
+                self.queue.of_player(player).map(|(key, _)| key).find(|it| !it.is_away()).cloned()
+            })
     }
 
     /// Returns the sessions of bots that are connected, or have a live seat or a place in a private room.

@@ -92,11 +92,11 @@ fn logins_move_to_the_records_in_steps_and_read_the_same_meanwhile() {
     assert_eq!((before.0.len(), before.1.len()), (2 * LOGINS_TICK_MAX, 2 * LOGINS_TICK_MAX));
     world.ok(RaiseLevel { level: LATEST_LEVEL });
     for _ in 0..4 {
-        assert_eq!(world.machine.next_deadline(), Some(LogTime(world.now)));
+        assert_eq!(world.machine.next_deadline(&world.records), Some(LogTime(world.now)));
         world.ok(Tick);
         assert_eq!(read(&world), before);
     }
-    assert_eq!(world.machine.next_deadline(), None);
+    assert_eq!(world.machine.next_deadline(&world.records), None);
     assert_eq!(world.machine.token_counts(&MemoryRecords::default()), (0, 0), "none is in memory");
 
     world.now += 2_000_000;

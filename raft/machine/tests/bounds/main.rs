@@ -10,7 +10,7 @@ use std::sync::Arc;
 
 use serverv2_machine::limits::{
     CODE_RESEND_MS, CODE_TTL_MS, CODE_WINDOW_MS, CODE_WINDOWS_MAX, CODES_MAX, ENDED_ROOM_LINGER_MS,
-    FAILURE_BYTES_MAX, INPUTS_MAX, NODES_MAX, PACK_BYTES_MAX, PACK_PART_BYTES_MAX, PACK_PARTS_MAX,
+    FAILURE_BYTES_MAX, INPUTS_MAX, NODES_MAX, PACK_BYTES_MAX, PACK_PART_BYTES_MAX,
     PACKS_PER_NODE_MAX, PACKS_RETAINED_MAX, PACKS_STORED_MAX, PENDING_REPORTS_MAX,
     REPLIES_PER_NODE_MAX, ROOMS_MAX, SESSIONS_PER_PLAYER_MAX, TICKETS_MAX,
 };
@@ -396,12 +396,13 @@ fn deferred_reports_retain_their_packs_up_to_the_limit() {
 #[test]
 fn pack_size_is_limited() {
     let mut world = Fixture::new();
-    world.ok(RaiseLevel { level: LATEST_LEVEL });
+    world.ok(RaiseLevel { level: 10 });
+    let parts = u16::try_from(PACK_BYTES_MAX.div_ceil(PACK_PART_BYTES_MAX)).unwrap();
     let part = |part: u16, bytes: usize| {
         let bytes = Blob(vec![u8::try_from(part).unwrap(); bytes].into());
-        StorePack { pack: scripted_pack(1), part, parts: PACK_PARTS_MAX, bytes }
+        StorePack { pack: scripted_pack(1), part, parts, bytes }
     };
-    let last = PACK_PARTS_MAX - 1;
+    let last = parts - 1;
     (0..last).for_each(|number| drop(world.ok(part(number, PACK_PART_BYTES_MAX))));
     let left = PACK_BYTES_MAX - usize::from(last) * PACK_PART_BYTES_MAX;
     world.assert_rejected(part(last, left + 1), &Rejection::InputInvalid);

@@ -86,7 +86,7 @@ fn every_command_has_golden_entry() {
         .map(|kind| format!("{kind:?}"))
         .collect();
     // Update this number when adding a command. It appears nowhere else.
-    assert_eq!(kinds.len(), 62);
+    assert_eq!(kinds.len(), 70);
 }
 
 #[test]
@@ -112,7 +112,7 @@ fn released_snapshots_decode_to_equal_state() {
 }
 
 /// Returns a state for each snapshot version, and states with records added by later feature levels.
-fn snapshots() -> [(&'static str, (Machine, MemoryRecords)); 9] {
+fn snapshots() -> [(&'static str, (Machine, MemoryRecords)); 10] {
     [
         ("snapshot-1.txt", populated_state()),
         ("snapshot-2.txt", state_with_two_sockets()),
@@ -123,6 +123,7 @@ fn snapshots() -> [(&'static str, (Machine, MemoryRecords)); 9] {
         ("snapshot-4.txt", state_with_held_ticket()),
         ("snapshot-5.txt", state_with_absent_spectator()),
         ("snapshot-1-level-10.txt", state_with_stored_logins()),
+        ("snapshot-6.txt", people::state_with_idle_game()),
     ]
 }
 
@@ -249,7 +250,7 @@ fn player_encoding_matches_golden_file_and_round_trips() {
 #[test]
 fn invalid_encodings_are_rejected_with_specific_errors() {
     assert_eq!(decode_entry(&[9, 0, 0]), Err(CodecError::UnknownVersion(9)));
-    assert_eq!(Snapshot::decode(&[6, 0]).unwrap_err(), CodecError::UnknownVersion(6));
+    assert_eq!(Snapshot::decode(&[7, 0]).unwrap_err(), CodecError::UnknownVersion(7));
     assert!(matches!(decode_entry(&[]), Err(CodecError::Malformed(_))));
     let (_, entry) = entries().swap_remove(0);
     let mut bytes = encode_entry(&entry).unwrap();

@@ -1,16 +1,88 @@
 //! Fixtures for feature level 11.
 
-use serverv2_machine::{Command, Entry, OpenInvitation, OpenPrivateRoom};
+use serverv2_machine::{
+    ActivatePack, Clocks, Command, CreatePlayer, Effect, Entry, GamesView, JoinChecked, JoinQueue,
+    JoinRuleSetQueue, LeaveGame, LinkPlayer, LogInLinked, LogTime, Machine, MemoryRecords, NodeUp,
+    OpenGame, OpenInvitation, OpenPrivateRoom, OpenSession, PostTicket, QueueConfig, RaiseLevel,
+    RecordTurn, RemoveWebhooks, RoomId, RuleSetChoice, SetWebhooks, Tick, Turn, WantedOpponent,
+};
 
 use crate::matchmaking::config;
-use crate::{proposal, session};
+use crate::{LIFETIMES, pack, player, proposal, registered, session};
+
+const TURN: Turn =
+    Turn { after: 2, prompts: [Some(1), None], deadline: Some(LogTime(259_200_000)) };
 
 pub(crate) fn entries_of_level_11() -> Vec<(&'static str, Entry)> {
     let open = OpenPrivateRoom { session: session("ann", "1"), config: config("casual") };
-    let commands: [(&str, Command); 1] =
-        [("open-invitation", OpenInvitation { open, wait_ms: 86_400_000 }.into())];
+    let room: RoomId = "room-________________".parse().unwrap();
+    let commands: [(&str, Command); 11] = [
+        ("open-invitation", OpenInvitation { open, wait_ms: 86_400_000 }.into()),
+        ("post-ticket", post("ann", WantedOpponent::Anyone)),
+        ("post-invitation", post("ann", WantedOpponent::Invited)),
+        ("accept-invitation", post("ann", WantedOpponent::Inviter(session("bob", "1")))),
+        ("open-game", OpenGame { room, session: Some(session("ann", "1")) }.into()),
+        ("leave-game", LeaveGame { session: session("ann", "1") }.into()),
+        ("record-turn", RecordTurn { room, turn: TURN }.into()),
+        ("set-webhooks", SetWebhooks { enabled: true }.into()),
+        ("remove-webhooks", RemoveWebhooks { events: vec![(3, true), (300, false)] }.into()),
+        ("link-player", link()),
+        ("log-in-linked", LogInLinked { player: registered(), lifetimes: LIFETIMES }.into()),
+    ];
     let to_named_entry = |(number, (name, command))| {
         (name, Entry { floors: Vec::new(), proposals: vec![proposal(number, None, command)] })
     };
     (1100..).zip(commands).map(to_named_entry).collect()
+}
+
+/// Returns a restored state with an idle correspondence battle, its webhooks, an invitation and a link.
+pub(crate) fn state_with_idle_game() -> (Machine, MemoryRecords) {
+    let (mut machine, mut records) = (Machine::new(), MemoryRecords::default());
+    let mut apply = |sequence: u64, command: Command| {
+        let entry =
+            Entry { floors: Vec::new(), proposals: vec![proposal(sequence, None, command)] };
+        let applied = machine.apply_entry(&mut records, sequence, &entry).remove(0);
+        assert!(applied.outcome.is_ok(), "{applied}");
+        applied.effects.iter().find_map(|effect| match effect {
+            Effect::RoomOpened { room, .. } => Some(*room),
+            _ => None,
+        })
+    };
+    let mut commands: Vec<Command> = vec![
+        NodeUp { packs: vec![pack()], level: 11, grace_ms: 0 }.into(),
+        RaiseLevel { level: 11 }.into(),
+        ActivatePack { pack: pack() }.into(),
+        SetWebhooks { enabled: true }.into(),
+    ];
+    for name in ["ann", "bob"] {
+        let open = OpenSession {
+            session: session(name, "1"),
+            socket: name.parse().unwrap(),
+            address: "192.0.2.7".into(),
+            client_chose_id: true,
+            authenticated: true,
+        };
+        let create = CreatePlayer { player: player(name), name: name.into() };
+        commands.extend([create.into(), open.into(), post(name, WantedOpponent::Anyone)]);
+    }
+    commands.extend([post("ann", WantedOpponent::Invited), link()]);
+    let rooms: Vec<_> = (1..).zip(commands).filter_map(|(at, it)| apply(at, it)).collect();
+    apply(20, RecordTurn { room: rooms[0], turn: TURN }.into());
+    apply(60, Tick.into());
+    assert!(GamesView::new(&records).get(rooms[0]).unwrap().due.is_some());
+    assert!(machine.mark_restored());
+    (machine, records)
+}
+
+fn link() -> Command {
+    LinkPlayer { player: player("ann"), external_id: "üser-7".into() }.into()
+}
+
+fn post(name: &str, opponent: WantedOpponent) -> Command {
+    let (session, socket) = (session(name, "1"), name.parse().unwrap());
+    let clocks = Clocks { turn_s: 259_200, total_s: 0, animation_max_ms: Clocks::CORRESPONDENCE };
+    let join = JoinQueue { session, socket, team: "[1]".into(), clocks };
+    let join = JoinRuleSetQueue { join, queue: QueueConfig::casual(), known: None };
+    let join = JoinChecked { join, pack: pack(), choice: RuleSetChoice::Default };
+    PostTicket { join, opponent }.into()
 }

@@ -40,7 +40,8 @@ pub(crate) fn run(
     apply(reference, advance(ErasureStep::Begin(player)), 0)?;
     let aborts: Vec<_> = reference
         .machine
-        .live_rooms_of(player)
+        .rooms()
+        .filter(|room| room.is_live() && room.seats.iter().any(|it| it.session.player == player))
         .map(|room| AbortBattle { room: room.id, after: room.last_number() })
         .collect();
     for abort in aborts {
@@ -79,9 +80,9 @@ fn command(reference: &Reference, player: PlayerId, selector: u8) -> Command {
 
 /// Returns the keys of all records that name the player.
 fn mentions(reference: &Reference, player: PlayerId) -> Vec<Vec<u8>> {
-    use MentionKind::{Account, Block, Game, Login, Protection, Rating, Report, Visit};
+    use MentionKind::{Account, Block, Game, Login, Protection, Rating, Report, Visit, Webhook};
     let view = ErasuresView::new(&reference.records);
-    let kinds = [Account, Protection, Login, Visit, Rating, Block, Game, Report];
+    let kinds = [Account, Protection, Login, Visit, Rating, Block, Game, Report, Webhook];
     let all = kinds.into_iter().flat_map(|kind| view.mentions(kind, None, usize::MAX));
     all.filter(|found| found.players.contains(&player)).map(|found| found.key).collect()
 }

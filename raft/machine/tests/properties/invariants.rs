@@ -56,10 +56,14 @@ fn session_is_in_at_most_one_live_room(machine: &Machine) -> CheckResult {
     let mut seated = BTreeSet::new();
     for room in machine.rooms().filter(|room| room.is_live()) {
         for (seat, view) in Seat::BOTH.into_iter().zip(&room.seats) {
+            if view.session.is_away() {
+                continue;
+            }
             prop_assert!(seated.insert(view.session), "in two live rooms: {}", view.session);
             prop_assert_eq!(machine.live_seat_of(view.session), Some((room.id, seat)));
             prop_assert_eq!(machine.seat_of(view.session), Some((room.id, seat)));
-            prop_assert!(machine.has_live_seat(view.session.player));
+            let is_game = room.setup.clocks.is_correspondence();
+            prop_assert!(is_game || machine.has_live_seat(view.session.player));
         }
     }
     Ok(())
@@ -68,7 +72,7 @@ fn session_is_in_at_most_one_live_room(machine: &Machine) -> CheckResult {
 fn session_has_at_most_one_ticket(machine: &Machine) -> CheckResult {
     let mut queued = BTreeSet::new();
     let mut newest = None;
-    for ticket in machine.queue() {
+    for ticket in machine.all_tickets() {
         prop_assert!(queued.insert(ticket.session), "two tickets: {}", ticket.session);
         prop_assert_eq!(machine.ticket(ticket.session), Some(ticket));
         prop_assert!(newest <= Some(ticket.at), "the queue is not in join order");
@@ -111,7 +115,7 @@ fn seat_is_lost_iff_session_is_disconnected(machine: &Machine) -> CheckResult {
     for room in machine.rooms().filter(|room| room.is_live()) {
         for seat in room.seats {
             let connected = machine.session(seat.session).is_some();
-            let here = seat.lost_until.is_none();
+            let here = seat.lost_until.is_none() && !seat.session.is_away();
             prop_assert!(seat.gone || here == connected, "{} here={here}", seat.session);
             prop_assert!(
                 !(seat.gone && seat.lost_until.is_some()),
@@ -162,7 +166,7 @@ fn no_ticket_has_available_opponent(
     records: &MemoryRecords,
     handling: Handling,
 ) -> CheckResult {
-    for ticket in machine.queue() {
+    for ticket in machine.all_tickets() {
         let wait = machine.wait_status(records, ticket.session);
         prop_assert!(wait.is_some(), "{} is not in a rule set's queue", ticket.session);
         // The passage of time alone can make two tickets compatible. The next applied proposal then pairs them.
@@ -181,7 +185,7 @@ fn counts_and_indexes_are_consistent(machine: &Machine) -> CheckResult {
     let live = machine.rooms().filter(|room| room.is_live()).count();
     prop_assert_eq!(counts.rooms, machine.rooms().count());
     prop_assert_eq!(counts.players_in_rooms, 2 * live);
-    prop_assert_eq!(counts.tickets, machine.queue().count());
+    prop_assert_eq!(counts.tickets, machine.all_tickets().count());
     let players: BTreeSet<PlayerId> = machine.sessions().map(|(key, _)| key.player).collect();
     prop_assert_eq!(counts.online_players, players.len());
     let mut by_node: BTreeMap<_, BTreeSet<SessionKey>> = BTreeMap::new();
@@ -226,7 +230,11 @@ fn revocation_holds_until_expiry(machine: &Machine, records: &MemoryRecords) -> 
     prop_assert!(revocations.iter().all(|(token, _)| machine.is_revoked(records, *token)));
     // Those in memory expire at a deadline. Those in the records are swept.
     for (_, until) in machine.revocations_after(&MemoryRecords::default(), None, usize::MAX) {
-        prop_assert!(machine.next_deadline().is_some_and(|deadline| deadline <= until));
+        prop_assert!(
+            machine
+                .next_deadline(&MemoryRecords::default())
+                .is_some_and(|deadline| deadline <= until)
+        );
     }
     Ok(())
 }
@@ -245,7 +253,7 @@ fn every_limit_holds(machine: &Machine, records: &MemoryRecords) -> CheckResult 
     prop_assert!(of_player.values().sum::<usize>() <= SESSIONS_MAX);
     prop_assert!(of_player.values().all(|count| *count <= SESSIONS_PER_PLAYER_MAX));
     prop_assert!(machine.counts().tickets <= TICKETS_MAX);
-    prop_assert!(machine.queue().all(|ticket| ticket.team.len() <= TEAM_BYTES_MAX));
+    prop_assert!(machine.all_tickets().all(|ticket| ticket.team.len() <= TEAM_BYTES_MAX));
     prop_assert!(machine.counts().rooms <= ROOMS_MAX);
     for room in machine.rooms() {
         prop_assert!(room.inputs.len() <= INPUTS_MAX as usize);
@@ -254,6 +262,7 @@ fn every_limit_holds(machine: &Machine, records: &MemoryRecords) -> CheckResult 
         let latest = now.plus_ms(GRACE_MAX_MS);
         prop_assert!(room.seats.iter().filter_map(|seat| seat.lost_until).all(|at| at <= latest));
         match room.end {
+            _ if room.setup.clocks.is_correspondence() => {}
             None => {
                 prop_assert!(
                     room.setup.at.plus_ms(ROOM_AGE_MAX_MS) > now || !nothing_is_overdue(machine)
@@ -295,7 +304,7 @@ fn fits(input: &Input) -> bool {
 
 /// Returns whether no scheduled action is overdue. A proposal that is not applied runs none, however late it is.
 fn nothing_is_overdue(machine: &Machine) -> bool {
-    machine.next_deadline().is_none_or(|next| next > machine.last_at())
+    machine.next_deadline(&MemoryRecords::default()).is_none_or(|next| next > machine.last_at())
 }
 
 fn tick_runs_all_due_actions(machine: &Machine, handling: Handling) -> CheckResult {

@@ -10,6 +10,7 @@ mod bans;
 mod codes;
 mod damage;
 mod erasures;
+mod games;
 mod hostile;
 mod invariants;
 mod model;
@@ -27,7 +28,7 @@ use serverv2_machine::{
 };
 
 use reference::Reference;
-use steps::{matchmaking_steps, steps};
+use steps::{correspondence_steps, matchmaking_steps, steps};
 
 /// Applies the log, restoring from a snapshot before each entry that `points` selects.
 fn replay(log: &[Entry], points: &[usize]) -> (Vec<Applied>, Machine, MemoryRecords) {
@@ -70,7 +71,7 @@ proptest! {
 
     #[test]
     fn erasure_finishes_from_any_state(
-        steps in matchmaking_steps(),
+        steps in prop_oneof![matchmaking_steps(), correspondence_steps()],
         erasure_steps in erasures::steps(),
         points in vec(any::<usize>(), 0..12),
     ) {
@@ -82,8 +83,8 @@ proptest! {
     }
 
     #[test]
-    fn invariants_hold_under_matchmaking_and_private_room_load(
-        steps in matchmaking_steps(),
+    fn invariants_hold_under_matchmaking_private_room_and_correspondence_load(
+        steps in prop_oneof![matchmaking_steps(), correspondence_steps()],
         points in vec(any::<usize>(), 0..12),
     ) {
         let reference = Reference::run(&steps)?;

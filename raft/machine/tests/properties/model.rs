@@ -5,8 +5,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use proptest::prelude::*;
 use proptest::test_runner::TestCaseError;
 use serverv2_machine::{
-    Applied, Effect, FamilyId, Issued, Machine, PlayerId, Records, Reply, RoomId, Seat, SessionKey,
-    TokenId, TokenPair,
+    Applied, Effect, FamilyId, GamesView, Issued, Machine, PlayerId, Records, Reply, RoomId, Seat,
+    SessionKey, TokenId, TokenPair,
 };
 
 /// Model built only from the effects.
@@ -16,6 +16,8 @@ pub(crate) struct EffectModel {
     tickets: BTreeSet<SessionKey>,
     inputs: BTreeMap<RoomId, u32>,
     live: BTreeSet<RoomId>,
+    /// Correspondence battles, which keep their inputs while they are not in memory.
+    games: BTreeSet<RoomId>,
     lost: BTreeSet<(RoomId, Seat)>,
     revoked: BTreeSet<FamilyId>,
     issued_tokens: BTreeMap<TokenId, (PlayerId, TokenPair)>,
@@ -50,6 +52,13 @@ impl EffectModel {
                 prop_assert!(setup.players[0].player != setup.players[1].player);
                 prop_assert!(self.live.insert(*room), "opened twice");
                 self.inputs.insert(*room, 0);
+                if setup.clocks.is_correspondence() {
+                    self.games.insert(*room);
+                    for seat in &setup.players {
+                        let (player, session) = (seat.player, seat.session.clone());
+                        self.tickets.remove(&SessionKey { player, session });
+                    }
+                }
             }
             Effect::InputAppended { room, input } => {
                 prop_assert!(self.live.contains(room), "an input after the end");
@@ -69,6 +78,7 @@ impl EffectModel {
             Effect::BattleEnded { room, .. } => {
                 prop_assert!(self.live.remove(room), "ended twice");
             }
+            Effect::RoomRemoved { room } if self.games.contains(room) => {}
             Effect::RoomRemoved { room } => {
                 prop_assert!(!self.live.contains(room), "removed while live");
                 prop_assert!(self.inputs.remove(room).is_some(), "removed twice");
@@ -80,6 +90,8 @@ impl EffectModel {
                 self.revoked.insert(token.family());
             }
             Effect::SeatBound { .. }
+            | Effect::GameSeat { .. }
+            | Effect::GamesChanged { .. }
             | Effect::CoordinatorMoved { .. }
             | Effect::NodeMarkedDead { .. }
             | Effect::PlayerVerified { .. }
@@ -111,11 +123,18 @@ impl EffectModel {
     ) -> Result<(), TestCaseError> {
         let sessions: BTreeSet<_> = machine.sessions().map(|(key, _)| key).collect();
         prop_assert_eq!(&sessions, &self.sessions);
-        let tickets: BTreeSet<_> = machine.queue().map(|ticket| ticket.session.clone()).collect();
+        let tickets: BTreeSet<_> =
+            machine.all_tickets().map(|ticket| ticket.session.clone()).collect();
         prop_assert_eq!(&tickets, &self.tickets);
         let rooms: BTreeMap<_, _> =
             machine.rooms().map(|room| (room.id, room.last_number())).collect();
-        prop_assert_eq!(&rooms, &self.inputs);
+        let is_loaded = |room: &RoomId| !self.games.contains(room) || rooms.contains_key(room);
+        let mut expected = self.inputs.clone();
+        expected.retain(|room, _| is_loaded(room));
+        prop_assert_eq!(&rooms, &expected);
+        for room in self.games.intersection(&self.live) {
+            prop_assert!(GamesView::new(records).get(*room).is_some(), "{room} is lost");
+        }
         for (token, _) in machine.revocations_after(records, None, usize::MAX) {
             prop_assert!(
                 self.revoked.contains(&token.family()),
@@ -123,7 +142,10 @@ impl EffectModel {
             );
         }
         let counts = machine.counts();
-        prop_assert_eq!(counts.players_in_rooms, 2 * self.live.len());
+        prop_assert_eq!(
+            counts.players_in_rooms,
+            2 * self.live.iter().filter(|it| is_loaded(it)).count()
+        );
         prop_assert_eq!(counts.rooms, rooms.len());
         prop_assert_eq!(counts.tickets, tickets.len());
         let online: BTreeSet<_> = sessions.iter().map(|key| key.player).collect();

@@ -100,7 +100,7 @@ pub(crate) fn command(
 }
 
 /// Returns one of three queue configurations. The first is also the default for legacy clients.
-fn queue_config(queue_index: u8) -> QueueConfig {
+pub(crate) fn queue_config(queue_index: u8) -> QueueConfig {
     // The window is narrow enough for one win to matter, and its timeout short enough for some pauses to exceed it.
     let window = RatingWindow { initial: 20, per_second: 5, max: 60, timeout_s: 30 };
     let pairing = Pairing::ByRating(window);
@@ -117,6 +117,8 @@ fn queue_config(queue_index: u8) -> QueueConfig {
 #[derive(Default)]
 pub(crate) struct QueueModel {
     live: BTreeMap<RoomId, ([PlayerId; 2], Option<BattleMode>)>,
+    /// Correspondence battles, which do not count towards a limit on battles at once.
+    games: BTreeSet<RoomId>,
     /// Wins, losses and draws.
     scores: BTreeMap<(RuleSetId, PlayerId), [u32; 3]>,
     /// Blocks before the proposal.
@@ -137,9 +139,17 @@ impl QueueModel {
                 Effect::RoomOpened { room, setup, .. } => {
                     let players = setup.players.each_ref().map(|seat| seat.player);
                     let mode = machine.room(*room).and_then(|view| view.mode).cloned();
-                    if let Some(mode) = mode.as_ref().filter(|mode| mode.private_room.is_none()) {
+                    if let Some(mode) = mode.as_ref().filter(|mode| mode.private_room.is_none())
+                        && !setup
+                            .players
+                            .iter()
+                            .any(|seat| seat.session.as_str().contains("invitation"))
+                    {
                         self.blocked_players_are_never_paired(players, records)?;
                         self.concurrent_battle_limit_holds(players, mode)?;
+                    }
+                    if setup.clocks.is_correspondence() {
+                        self.games.insert(*room);
                     }
                     self.live.insert(*room, (players, mode));
                 }
@@ -192,7 +202,8 @@ impl QueueModel {
         mode: &BattleMode,
     ) -> Result<(), TestCaseError> {
         if mode.rule_set == queue_config(1).rule_set {
-            let mut playing = self.live.values().flat_map(|(players, _)| players);
+            let live = self.live.iter().filter(|(room, _)| !self.games.contains(room));
+            let mut playing = live.flat_map(|(_, (players, _))| players);
             prop_assert!(
                 !playing.any(|player| players.contains(player)),
                 "a player is in two battles at once"
@@ -207,7 +218,7 @@ impl QueueModel {
         records: &MemoryRecords,
     ) -> Result<(), TestCaseError> {
         let view = RatingsView::new(records);
-        for ticket in machine.queue() {
+        for ticket in machine.all_tickets() {
             let Some((queue, rating)) = ticket.queue else { continue };
             let known = view.rating(ticket.session.player, &queue.rule_set);
             prop_assert_eq!(rating, known.map_or(RATING_START, |known| known.value));

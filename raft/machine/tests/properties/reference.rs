@@ -19,7 +19,7 @@ use crate::invariants::Handling;
 use crate::model::EffectModel;
 use crate::packs::PackStep;
 use crate::steps::{Actor, NODES, RequestIdKind, Step, TimedStep};
-use crate::{bans, codes, hostile, invariants, packs, private_rooms, queues, reports};
+use crate::{bans, codes, games, hostile, invariants, packs, private_rooms, queues, reports};
 
 /// Builds a log from steps by inspecting the reference state machine, and checks that state machine.
 pub(crate) struct Reference {
@@ -203,6 +203,10 @@ impl Reference {
                 let (node, session, _) = self.route(step.actor);
                 (node, private_rooms::command(step, session, player_id(step.target), &self.machine))
             }
+            Step::Game(step) => {
+                let (node, session, _) = self.route(step.actor);
+                (node, games::command(step, session, self.room(step.choice), &self.machine))
+            }
             Step::Ban(player, step) => {
                 (self.live(1), bans::command(step, player_id(player), self.now))
             }
@@ -334,6 +338,7 @@ impl Reference {
         self.queue_model.compare(&self.machine, &self.records)?;
         self.private_rooms.observe(applied, &self.machine);
         self.private_rooms.compare(&self.machine)?;
+        games::check(&self.rooms, &self.machine, &self.records)?;
         bans::check_no_banned_sessions(&self.machine, &self.records)?;
         invariants::check_all(&self.machine, &self.records, applied, handling)
     }

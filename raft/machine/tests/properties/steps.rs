@@ -5,6 +5,7 @@ use proptest::prelude::*;
 
 use crate::bans::{self, BanStep};
 use crate::codes::{self, CodeStep};
+use crate::games::{self, DAY_MS, GameStep};
 use crate::packs::{self, PackStep};
 use crate::private_rooms::{self, PrivateRoomStep};
 use crate::queues::{self, QueueStep};
@@ -97,6 +98,8 @@ pub(crate) enum Step {
     Queue(QueueStep),
     /// Private rooms.
     PrivateRoom(PrivateRoomStep),
+    /// Correspondence battles, webhooks and links.
+    Game(GameStep),
     /// Bans, player erasure and guest expiry.
     Ban(u8, BanStep),
     Tick,
@@ -222,13 +225,7 @@ pub(crate) fn steps() -> impl Strategy<Value = Vec<TimedStep>> {
 
 /// Generates steps in which most players are connected and most activity is in queues and private rooms.
 pub(crate) fn matchmaking_steps() -> impl Strategy<Value = Vec<TimedStep>> {
-    let open = |actor| Step::Open {
-        actor,
-        socket: 0,
-        address: 0,
-        client_chose_id: true,
-        authenticated: false,
-    };
+    let open = |actor| open(actor, false);
     let step = prop_oneof![
         6 => step(),
         6 => actor().prop_map(open),
@@ -240,12 +237,41 @@ pub(crate) fn matchmaking_steps() -> impl Strategy<Value = Vec<TimedStep>> {
             .prop_map(|(room, winner)| Step::End { room, wrong_after: false, winner }),
         1 => Just(Step::Tick),
     ];
-    vec((step, pause(), any::<bool>()), 1..150).prop_map(move |steps| {
+    connected(vec((step, pause(), any::<bool>()), 1..150), false)
+}
+
+/// Generates steps in which most activity is in correspondence battles, and days pass.
+pub(crate) fn correspondence_steps() -> impl Strategy<Value = Vec<TimedStep>> {
+    let step = prop_oneof![
+        8 => step(),
+        3 => actor().prop_map(|actor| open(actor, true)),
+        24 => games::step().prop_map(Step::Game),
+        4 => (actor(), any::<usize>()).prop_map(|(actor, room)| Step::Input { actor, room, kind: 0 }),
+        1 => (0..4u8, bans::step()).prop_map(|(player, step)| Step::Ban(player, step)),
+        2 => (any::<usize>(), 0..3u8)
+            .prop_map(|(room, winner)| Step::End { room, wrong_after: false, winner }),
+        3 => Just(Step::Tick),
+    ];
+    let pause =
+        prop_oneof![20 => pause(), 8 => Just(10_000), 2 => 0..4 * DAY_MS, 1 => 0..40 * DAY_MS];
+    connected(vec((step, pause, any::<bool>()), 1..150), true)
+}
+
+fn open(actor: Actor, authenticated: bool) -> Step {
+    Step::Open { actor, socket: 0, address: 0, client_chose_id: true, authenticated }
+}
+
+/// Connects two sessions of each player before the steps.
+fn connected(
+    steps: impl Strategy<Value = Vec<TimedStep>>,
+    authenticated: bool,
+) -> impl Strategy<Value = Vec<TimedStep>> {
+    steps.prop_map(move |steps| {
         let all_sessions =
             (0..4u8).flat_map(|player| (0..2u8).map(move |session| (player, session)));
         let connect = |(player, session)| {
             let node = 1 + u64::from(player) % NODES;
-            (open(Actor { player, session, node, is_misrouted: false }), 0, false)
+            (open(Actor { player, session, node, is_misrouted: false }, authenticated), 0, false)
         };
         // An even number of steps selects the latest feature level.
         let last = (!steps.len().is_multiple_of(2)).then_some((Step::Tick, 0, false));

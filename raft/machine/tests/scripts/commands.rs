@@ -90,6 +90,8 @@ impl World {
             "tick-battle" | "end" | "abort" | "fail" | "state-digest" | "checkpoint" | "pause" => {
                 self.battle_command(name, args)?
             }
+            "post" | "open-game" | "leave-game" | "turn" | "webhooks" | "deliver" | "give-up"
+            | "link" | "log-in" => self.correspondence_command(name, args)?,
             "store-pack" => store_pack(args)?,
             "line" | "block" | "unblock" | "keep-ratings" | "found-rating" | "open-party"
             | "join-party" | "start-party" | "party" | "recheck" => {

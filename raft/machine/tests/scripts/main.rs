@@ -10,7 +10,8 @@
 //! * Tokens are t1, t2, … in order of issue, with the access token of a pair first.
 //! * Packs are named by a word. Names of scripted packs start with `own-`.
 //! * A prefix such as `n2:` names the proposing node; the default is n1.
-//! * `(start ann bob)` starts n1 and n2 with the pack `starter` and connects these players to n1.
+//! * `(start ann bob)` starts n1 and n2 with the pack `starter` and connects these players to n1,
+//!   with tokens if `auth=token` is given.
 //!
 //! Words in scripts and in their expected output:
 //!
@@ -35,6 +36,7 @@
 
 mod codes;
 mod commands;
+mod correspondence;
 mod external;
 mod matchmaking;
 mod packs;
@@ -55,7 +57,7 @@ macro_rules! areas {
     )*};
 }
 
-areas! { absences bans checks codes erasing queues nodes external packs private_rooms players ratings reports sessions matchmaking rooms battles dedup snapshot tokens }
+areas! { absences bans checks codes correspondence erasing queues nodes external packs private_rooms players ratings reports sessions matchmaking rooms battles dedup snapshot tokens }
 
 fn run_area(area: &str) {
     let dir = Path::new(env!("CARGO_MANIFEST_DIR")).join("testscripts").join(area);

@@ -21,7 +21,7 @@ use crate::world::{ScriptError, World, number, positional};
 
 const CLOCKS: Clocks = Clocks { turn_s: 30, total_s: 900, animation_max_ms: 10_000 };
 
-fn queue_config(name: &str) -> Result<QueueConfig, ScriptError> {
+pub(crate) fn queue_config(name: &str) -> Result<QueueConfig, ScriptError> {
     let window = RatingWindow { initial: 100, per_second: 15, max: 400, timeout_s: 180 };
     let (pairing, battles_at_once) = match name {
         "casual" => (Pairing::FirstCome, 0),

@@ -14,6 +14,7 @@ impl World {
             what @ ("wait" | "departure" | "party" | "ratings" | "unkept" | "board") => {
                 out = self.show_matchmaking(what, args)?;
             }
+            what @ ("games" | "webhooks" | "link") => out = self.show_correspondence(what, args)?,
             "counts" => {
                 let counts = self.machine.counts();
                 let (online, tickets) = (counts.online_players, counts.tickets);
@@ -21,7 +22,7 @@ impl World {
                 writeln!(out, "online={online} tickets={tickets} rooms={rooms} playing={playing}")?;
             }
             "queue" => {
-                for ticket in self.machine.queue() {
+                for ticket in self.machine.all_tickets() {
                     let suspended = if ticket.suspended { " suspended" } else { "" };
                     writeln!(out, "{} since {}{suspended}", ticket.session, ticket.at)?;
                 }
@@ -44,7 +45,7 @@ impl World {
                 let pack = pack.unwrap_or_else(|| "none".into());
                 writeln!(out, "pack {pack} level {}", self.machine.level())?;
             }
-            "deadline" => match self.machine.next_deadline() {
+            "deadline" => match self.machine.next_deadline(&self.records) {
                 Some(at) => writeln!(out, "{at}")?,
                 None => writeln!(out, "none")?,
             },

@@ -46,6 +46,10 @@ impl Runner for World {
                 self.now += number::<u64>(positional(&mut args)?)?;
                 String::new()
             }
+            "restore" => {
+                self.machine.mark_restored();
+                String::new()
+            }
             "floor" => self.floor(node, &mut args)?,
             "show" => self.show(&mut args)?,
             name => {
@@ -139,9 +143,10 @@ impl World {
         if let Some(level) = level {
             run(self, format!("raise {level}"))?;
         }
+        let auth = args.take_key("auth").unwrap_or_default();
         while let Some(player) = args.next_pos() {
             run(self, format!("create {player}"))?;
-            run(self, format!("open {player}/1"))?;
+            run(self, format!("open {player}/1 {auth}").trim_end().into())?;
         }
         Ok(output)
     }

@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 use super::findings::Findings;
 use super::options;
 use crate::access::events::{RoomFixture, events};
-use crate::access::{ANN, AccessFixture, Caller, Credential};
+use crate::access::{ANN, AccessFixture, Caller, Credential, LOGIN_SECRET};
 use crate::control::{run_cli, success_output};
 use crate::harness::relay::SmtpRelay;
 use crate::harness::{
@@ -19,6 +19,7 @@ use crate::reports::surrender;
 pub(super) const BANNED_NETWORK: &str = "192.0.2.177";
 const ANN_ADDRESS: &str = "203.0.113.177";
 const ANN_SESSION: &str = "planted-session-of-ann";
+const ANN_EXTERNAL_ID: &str = "planted-external-id";
 const ANN_PET: &str = "planted hidden pet";
 const GUEST_ADDRESS: &str = "198.51.100.177";
 const GUEST_SESSION: &str = "planted-session-of-a-guest";
@@ -57,6 +58,8 @@ impl Scene {
             ("Ann's IP address", ANN_ADDRESS),
             ("Ann's session id", ANN_SESSION),
             ("Ann's hidden pet", ANN_PET),
+            ("Ann's external id", ANN_EXTERNAL_ID),
+            ("the secret of the external login", LOGIN_SECRET),
             ("a guest's IP address", GUEST_ADDRESS),
             ("a guest's session id", GUEST_SESSION),
             ("a banned network", BANNED_NETWORK),
@@ -65,6 +68,11 @@ impl Scene {
         ] {
             findings.plant(kind, value);
         }
+        let token = jwt::access(&ann, &"l".repeat(21));
+        let login = Http::post(&server, "/api/v1/external-login")
+            .header("authorization", &format!("Bearer {LOGIN_SECRET}"))
+            .json(&json!({"externalId": ANN_EXTERNAL_ID, "guestToken": token}));
+        assert_eq!(login.send().await.json()["data"]["playerId"], ann);
         success_output(&run_cli(&server, &["ban", "network", BANNED_NETWORK]).await);
 
         // A report shows both teams, so the hidden pet is only in the running battle.

@@ -65,15 +65,7 @@ impl ScriptedBattle {
         let viewers: Vec<RulesViewer> = sink.viewers().into_iter().map(rules_viewer).collect();
         let per_message = self.pool.info().views == "message";
         match self.call_rules(command, if per_message { &viewers } else { &[] }) {
-            Ok(reply) => {
-                self.apply_reply(
-                    reply,
-                    matches!(command, RulesCommand::Start { .. }),
-                    actor,
-                    &viewers,
-                    sink,
-                );
-            }
+            Ok(reply) => self.apply_reply(reply, command, actor, &viewers, sink),
             Err(error) => self.fail(&error, command, call),
         }
     }
@@ -115,12 +107,13 @@ impl ScriptedBattle {
     fn apply_reply(
         &mut self,
         reply: RulesReply,
-        is_start: bool,
+        command: &RulesCommand<'_>,
         actor: Option<(Seat, bool)>,
         viewers: &[RulesViewer],
         sink: &mut dyn Sink,
     ) {
         let RulesReply { messages, choices, end, log, views, warnings, .. } = reply;
+        let is_start = matches!(command, RulesCommand::Start { .. });
         for warning in warnings {
             log_limited!(warn, ""; battle.id = %self.battle_id, warning, "the rules probably contain a mistake");
         }
@@ -128,7 +121,7 @@ impl ScriptedBattle {
             tracing::debug!(battle.id = %self.battle_id, line, "console output from the rules");
         }
         self.views.get_mut().advance(views);
-        let was_prompted = Seat::BOTH.map(|seat| !self.offers[seat.index()].is_empty());
+        let was_prompted = Seat::BOTH.map(|seat| self.is_prompted(seat));
         self.offers = choices.map(|offers| offers.iter().map(|offer| offer.get().into()).collect());
         let is_long = |offer: &&Arc<str>| offer.len() > SELECTION_BYTES_MAX && !is_form(offer);
         if let Some(long) = self.offers.iter().flatten().find(is_long) {
@@ -145,7 +138,7 @@ impl ScriptedBattle {
             let winner = end.winner.map(|seat| Seat::BOTH[seat.min(1)]);
             self.outcome = Some(Outcome { winner, reason: parse_end_reason(&end.reason) });
             self.end_reason = Some(end.reason.clone());
-        } else if self.offers.iter().all(Vec::is_empty) {
+        } else if !Seat::BOTH.into_iter().any(|seat| self.is_prompted(seat)) {
             self.error = Some("no player has a choice, but the battle has not ended".into());
             return;
         } else {
@@ -154,8 +147,9 @@ impl ScriptedBattle {
         let emits_end = messages.iter().any(|message| message.kind == "BATTLE_END");
         let end = end.filter(|_| !emits_end);
         // Leaving ends the battle, so it prompts no player.
-        let prompts =
-            self.outcome.is_none() && !self.has_battle_wire() && (is_start || actor.is_some());
+        let prompts = self.outcome.is_none()
+            && !self.has_battle_wire()
+            && !matches!(command, RulesCommand::Leave { .. });
         let has_server_message = end.is_some() || prompts;
         if has_server_message || !messages.is_empty() {
             self.fetch_views(viewers);
@@ -186,7 +180,10 @@ impl ScriptedBattle {
     fn update_clocks(&mut self, was_prompted: [bool; 2], actor: Option<(Seat, bool)>) {
         for seat in Seat::BOTH {
             let acted = actor.filter(|(by, _)| *by == seat);
-            let is_prompted = !self.offers[seat.index()].is_empty();
+            if acted.is_some_and(|(_, by_timeout)| !by_timeout) {
+                self.clocks.add_increment(seat);
+            }
+            let is_prompted = self.is_prompted(seat);
             if is_prompted && (!was_prompted[seat.index()] || acted.is_some()) {
                 self.clocks.new_turn();
                 self.clocks.reset_seat(seat);

@@ -27,6 +27,8 @@ struct SavedBattle {
     clocks: Clocks,
     offers: [Vec<Arc<str>>; 2],
     chosen: [u32; 2],
+    #[serde(default)]
+    optional_chosen: [u32; 2],
     next_sequence: u64,
     #[serde(rename = "unheard")]
     hidden_counts: [u64; 2],
@@ -42,10 +44,12 @@ impl ScriptedBattle {
         let is_running = self.status == Lifecycle::On && self.error.is_none();
         let battle_handle = self.battle_handle.get_mut();
         let before = battle_handle.cpu();
-        if !is_running
-            || !self.pool.info().saves
-            || before < self.saved_at + INTERVAL.max(self.save_cost * INTERVAL_PER_SAVE)
-        {
+        // A correspondence battle is rebuilt for almost every move, which costs more than saving it.
+        let interval = match self.clocks.is_correspondence() {
+            true => self.save_cost,
+            false => INTERVAL.max(self.save_cost * INTERVAL_PER_SAVE),
+        };
+        if !is_running || !self.pool.info().saves || before < self.saved_at + interval {
             return None;
         }
         let saved = battle_handle.save(&call_context(
@@ -66,6 +70,7 @@ impl ScriptedBattle {
             clocks: self.clocks.clone(),
             offers: self.offers.clone(),
             chosen: self.chosen,
+            optional_chosen: self.optional_chosen,
             next_sequence: self.next_sequence,
             hidden_counts: self.hidden_counts,
             last: self.last,
@@ -81,6 +86,7 @@ impl ScriptedBattle {
             clocks,
             offers,
             chosen,
+            optional_chosen,
             next_sequence,
             hidden_counts,
             last,
@@ -103,7 +109,7 @@ impl ScriptedBattle {
         self.status = Lifecycle::On;
         (self.clocks, self.offers, self.chosen) = (clocks, offers, chosen);
         (self.next_sequence, self.hidden_counts) = (next_sequence, hidden_counts);
-        (self.last, self.call_log) = (last, call_log);
+        (self.last, self.call_log, self.optional_chosen) = (last, call_log, optional_chosen);
         Ok(())
     }
 }

@@ -6,17 +6,17 @@
 
 use std::time::{Duration, Instant};
 
-use serde_json::Value as Json;
+use serde_json::{Value as Json, json};
 use serverv2_machine::Seat;
 use serverv2_raft::log_limited;
-use serverv2_rules::form::Forms;
+use serverv2_rules::form::{Forms, OPTIONAL};
 use serverv2_rules::rng::input_seed;
 use serverv2_rules::{BattleHandle, RulesContext, RulesError};
 
 use super::super::describe_error;
 use super::ScriptedBattle;
 use super::calls::call_context;
-use super::offers::CHOICES_MAX;
+use super::offers::{OPTIONAL_CHOICES_MAX, find};
 use crate::engine::Selection;
 use crate::forms::BattleForms;
 
@@ -26,15 +26,17 @@ const CHECK_MAX: Duration = Duration::from_millis(250);
 const REFUSAL_SHARE: u32 = 20;
 /// How far a player may be ahead of that share.
 const REFUSAL_BURST: Duration = Duration::from_secs(2);
+/// The charge for an optional choice, which allows two per second after a burst of five.
+const OPTIONAL_CHARGE: Duration = Duration::from_millis(25);
 
-/// Limits the CPU time that one player's refused values use on this node. It does not affect the battle's state.
+/// Limits a player's refused values, or their optional choices, on this node. It does not affect the battle's state.
 #[derive(Default)]
-pub(super) struct RefusalBudget {
+pub(super) struct RateBudget {
     /// The time from which the values so far are within the player's share.
     repaid_at: Option<Instant>,
 }
 
-impl RefusalBudget {
+impl RateBudget {
     fn is_exhausted(&self, now: Instant) -> bool {
         self.repaid_at.is_some_and(|at| at > now + REFUSAL_BURST)
     }
@@ -46,11 +48,10 @@ impl RefusalBudget {
 }
 
 impl ScriptedBattle {
-    /// Returns the forms that this player may fill in now.
-    fn open_forms(&self, seat: Seat) -> Option<Forms> {
-        let may_choose = self.pending().any(|pending| pending == seat)
-            && self.chosen[seat.index()] < CHOICES_MAX;
-        let offers = self.offers[seat.index()].iter().map(|offer| &**offer);
+    /// Returns the optional forms that this player may fill in now, or the others.
+    fn open_forms(&self, seat: Seat, optional: bool) -> Option<Forms> {
+        let may_choose = self.pending().next().is_some() && self.is_within_limit(seat, optional);
+        let offers = self.offers_of(seat, optional).map(|offer| &**offer);
         may_choose.then(|| Forms::among(seat.index(), offers)).flatten()
     }
 
@@ -62,7 +63,7 @@ impl ScriptedBattle {
         selection: &'a Selection,
     ) -> Option<(Forms, &'a str)> {
         let Selection::Own(value) = selection else { return None };
-        let forms = self.open_forms(seat)?;
+        let forms = self.open_forms(seat, self.is_optional(value))?;
         self.validate_choice(seat, selection).is_err().then_some((forms, &**value))
     }
 
@@ -137,7 +138,7 @@ impl ScriptedBattle {
 
 impl BattleForms for ScriptedBattle {
     fn is_offered(&self, seat: Seat) -> bool {
-        self.open_forms(seat).is_some()
+        self.open_forms(seat, false).is_some()
     }
 
     fn check_value(&self, seat: Seat, selection: &Selection) -> Option<Result<(), String>> {
@@ -148,10 +149,55 @@ impl BattleForms for ScriptedBattle {
     }
 
     fn random_value(&self, seat: Seat, draw: u32) -> Option<Json> {
-        let forms = self.open_forms(seat)?;
+        let forms = self.open_forms(seat, false)?;
         let (found, _) =
             self.query_forms(CHECK_MAX, |rules, context| rules.random_value(&forms, draw, context));
         found.inspect_err(|error| self.log_form_error(error)).ok()?
+    }
+
+    fn optional(&self, seat: Seat) -> Option<Vec<Json>> {
+        let may_choose = self.pending().next().is_some() && self.is_within_limit(seat, true);
+        let offers = self.offers_of(seat, true).filter(|_| may_choose);
+        let unwrapped = offers.filter_map(|offer| {
+            let mut offer: Json = serde_json::from_str(offer).ok()?;
+            Some(match offer.get_mut("$form") {
+                Some(form) => json!({"$form": form["properties"][OPTIONAL].take()}),
+                None => offer[OPTIONAL].take(),
+            })
+        });
+        self.pool.info().optional.then(|| unwrapped.collect())
+    }
+
+    fn check_optional(
+        &self,
+        seat: Seat,
+        selection: &Selection,
+    ) -> Option<Result<Selection, String>> {
+        let Selection::Own(text) = selection else { return None };
+        let offers = &self.offers[seat.index()];
+        let listed = match self.is_optional(text) {
+            true => find(offers, text),
+            // A listed choice needs no wrapper, unless it is also a move.
+            false if self.pool.info().optional && find(offers, text).is_none() => {
+                Some(find(offers, &format!(r#"{{"{OPTIONAL}":{text}}}"#))?)
+            }
+            false => return None,
+        };
+        let (now, mut budgets) = (Instant::now(), self.optional_budgets.lock());
+        if !self.is_within_limit(seat, true) {
+            return Some(Err(format!("A battle allows only {OPTIONAL_CHOICES_MAX} such choices.")));
+        }
+        if budgets[seat.index()].is_exhausted(now) {
+            return Some(Err("That was too fast. Wait a moment and try again.".to_owned()));
+        }
+        budgets[seat.index()].charge(OPTIONAL_CHARGE, now);
+        Some(match (listed, self.open_forms(seat, true)) {
+            (Some(offer), _) => Ok(Selection::Own(offer)),
+            (None, Some(forms)) => {
+                self.check_proposed_value(seat, &forms, text).map(|()| selection.clone())
+            }
+            (None, None) => Err("This choice is no longer offered.".to_owned()),
+        })
     }
 
     fn last_refusal(&self) -> Option<&str> {
@@ -165,7 +211,7 @@ mod tests {
 
     #[test]
     fn refused_values_use_a_bounded_share_of_the_time() {
-        let (start, mut budget) = (Instant::now(), RefusalBudget::default());
+        let (start, mut budget) = (Instant::now(), RateBudget::default());
         let mut used = Duration::ZERO;
         for ms in 0..100_000 {
             let now = start + Duration::from_millis(ms);

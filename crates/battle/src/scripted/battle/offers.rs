@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use serde_json::{Value as Json, json};
 use serverv2_machine::Seat;
-use serverv2_rules::form::is_form;
+use serverv2_rules::form::{is_form, is_optional};
 
 use super::{Lifecycle, SURRENDER, ScriptedBattle};
 use crate::engine::{ChoiceResult, Selection, Viewer, Visible};
@@ -13,9 +13,34 @@ use crate::view::View;
 
 /// Maximum number of choices per player and battle. After that, the player's choices are rejected and their time runs
 /// out. This stops a player from exhausting the battle's inputs to avoid a defeat.
-pub(super) const CHOICES_MAX: u32 = 2_000;
+const CHOICES_MAX: u32 = 2_000;
+
+/// Maximum number of optional choices per player and battle, for the same reason.
+pub(super) const OPTIONAL_CHOICES_MAX: u32 = 400;
 
 impl ScriptedBattle {
+    /// Whether an offer or a choice is one that the player need not make.
+    pub(super) fn is_optional(&self, text: &str) -> bool {
+        self.pool.info().optional && is_optional(text)
+    }
+
+    /// Returns a player's optional offers, or the others.
+    pub(super) fn offers_of(&self, seat: Seat, optional: bool) -> impl Iterator<Item = &Arc<str>> {
+        self.offers[seat.index()].iter().filter(move |offer| self.is_optional(offer) == optional)
+    }
+
+    pub(super) fn is_prompted(&self, seat: Seat) -> bool {
+        self.offers_of(seat, false).next().is_some()
+    }
+
+    /// Whether a player is within the limit on optional choices, or on the others.
+    pub(super) fn is_within_limit(&self, seat: Seat, optional: bool) -> bool {
+        match optional {
+            true => self.optional_chosen[seat.index()] < OPTIONAL_CHOICES_MAX,
+            false => self.chosen[seat.index()] < CHOICES_MAX,
+        }
+    }
+
     /// Validates a choice without applying it. Returns the matching offer, or `None` for a surrender.
     pub(super) fn validate_choice(
         &self,
@@ -27,7 +52,7 @@ impl ScriptedBattle {
             return Err(ChoiceResult::NotLegal);
         }
         if let Some(offer) = find(&self.offers[seat.index()], choice) {
-            let is_within_limit = self.chosen[seat.index()] < CHOICES_MAX;
+            let is_within_limit = self.is_within_limit(seat, self.is_optional(&offer));
             return if is_within_limit { Ok(Some(offer)) } else { Err(ChoiceResult::NotLegal) };
         }
         if has_surrender_type(choice) { Ok(None) } else { Err(ChoiceResult::NotLegal) }
@@ -107,7 +132,7 @@ fn has_surrender_type(choice: &str) -> bool {
 }
 
 /// Finds the listed offer that equals this choice. Key order is ignored, and numbers compare as in JavaScript.
-fn find(offers: &[Arc<str>], choice: &str) -> Option<Arc<str>> {
+pub(super) fn find(offers: &[Arc<str>], choice: &str) -> Option<Arc<str>> {
     let listed = || offers.iter().filter(|offer| !is_form(offer));
     if let Some(offer) = listed().find(|offer| ***offer == *choice) {
         return Some(offer.clone());

@@ -173,6 +173,10 @@ pub(super) fn for_push(push: Push) -> EventText {
             "Only in the extended protocol. A replaced socket stays open, but gets no more events of its session. If \
              this event is sent twice, the first one has the details.",
         ),
+        Push::CorrespondenceChanged => (
+            "The player's correspondence battles have changed.",
+            "Only in the extended protocol. `getCorrespondence` returns the new list.",
+        ),
         Push::BattleDetails => (
             "The players of the battle that this client enters.",
             "Only in the extended protocol. It precedes the battle's other events, for players and spectators, and \

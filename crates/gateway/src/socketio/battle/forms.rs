@@ -1,10 +1,11 @@
-//! Handles the values of forms (docs/rules) and their refusals.
+//! Handles the values of forms and optional choices (docs/rules), and their refusals.
 
 use serverv2_battle::engine::{Battle, Selection};
-use serverv2_machine::{FORMS_LEVEL, RoomId, Seat};
+use serverv2_machine::{CORRESPONDENCE_LEVEL, FORMS_LEVEL, RoomId, Seat};
 
 use super::queries::worker_deadline;
 use crate::socketio::Gateway;
+use crate::socketio::teams::NEEDS_UPGRADE;
 use crate::sockets::wire::AckError;
 
 /// Returns the error for a refused value. `reason` is meant for the player.
@@ -20,12 +21,23 @@ pub(super) fn check(
     level: u32,
 ) -> Option<Result<(), AckError>> {
     let checked = battle.forms()?.check_value(seat, selection)?;
-    if level < FORMS_LEVEL {
-        // An older node would ignore the value, and its replica would diverge.
-        let reason = "The operator has to finish the upgrade with `serverv2 cluster upgrade`.";
-        return Some(Err(refused(reason)));
-    }
-    Some(checked.map_err(refused))
+    // An older node would ignore the value, and its replica would diverge.
+    Some(if level < FORMS_LEVEL { Err(refused(NEEDS_UPGRADE)) } else { checked.map_err(refused) })
+}
+
+/// Checks an optional choice, and returns it in the form for the Raft log. Returns `None` for any other choice.
+pub(super) fn check_optional(
+    battle: &dyn Battle,
+    seat: Seat,
+    selection: &Selection,
+    level: u32,
+) -> Option<Result<Selection, AckError>> {
+    let checked = battle.forms()?.check_optional(seat, selection)?;
+    Some(if level < CORRESPONDENCE_LEVEL {
+        Err(refused(NEEDS_UPGRADE))
+    } else {
+        checked.map_err(refused)
+    })
 }
 
 impl Gateway {

@@ -56,6 +56,7 @@ impl Dispatcher {
                 self.sessions.opened(&socket.session, &socket.id);
                 let attachment =
                     if was_current { Attachment::Stayed } else { Attachment::Returned };
+                self.reconcile_games(&socket.session);
                 self.subscribe_to(&socket, seat_info, attachment);
             }
         }

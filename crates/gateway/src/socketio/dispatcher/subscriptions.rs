@@ -78,7 +78,12 @@ impl Dispatcher {
     }
 
     /// Sends a socket the current state of its battle and then all messages, or the end of a battle that is over.
-    fn attach_to_seat(&self, local: &Arc<LocalSocket>, info: &SeatInfo, attachment: Attachment) {
+    pub(super) fn attach_to_seat(
+        &self,
+        local: &Arc<LocalSocket>,
+        info: &SeatInfo,
+        attachment: Attachment,
+    ) {
         let SeatInfo { room, seat, ended, .. } = *info;
         let SetupSeat { player: opponent, ref name, .. } =
             info.setup.players[seat.opponent().index()];

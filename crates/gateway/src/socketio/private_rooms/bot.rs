@@ -42,7 +42,11 @@ impl Gateway {
                 _ => break private_room,
             }
         };
-        if !self.settings.has_room_bots || private_room.config.is_among_peers {
+        let is_correspondence = self.active_pack().await.is_some_and(|active| {
+            let rule_set = active.engine.rule_sets().get(private_room.config.rule_set.as_str());
+            rule_set.is_some_and(|it| it.clocks().is_correspondence())
+        });
+        if !self.settings.has_room_bots || private_room.config.is_among_peers || is_correspondence {
             return Err(errors::no_bot());
         }
         let bot = self.hire_bot().await.ok_or_else(errors::no_bot)?;

@@ -72,6 +72,9 @@ fn other(event: Event, rejection: &Rejection) -> AckError {
     match rejection {
         Rejection::NotConnected => AckError::new("AUTHENTICATION_REQUIRED", "需要认证"),
         Rejection::NoPack => no_engine(),
+        Rejection::TokenRequired => {
+            AckError::new("INVALID_STATE", crate::socketio::correspondence::NEEDS_TOKEN)
+        }
         Rejection::TeamTooLarge => AckError::new("INVALID_TEAM", "队伍数据过大"),
         // A node in the cluster runs an older build.
         Rejection::UnsupportedByNode => {

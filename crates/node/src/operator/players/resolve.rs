@@ -65,7 +65,11 @@ pub(in crate::operator) async fn player(
     allow_without_account: impl Fn(PlayerId) -> bool,
 ) -> Result<Resolved, OperatorError> {
     catch_up(app).await;
-    let Reference { id, name } = Reference::parse(text);
+    let linked = text.strip_prefix("external:").and_then(|external_id| {
+        app.cluster.read(|_, records| serverv2_machine::linked_player(records, external_id)).value
+    });
+    let Reference { id, name } =
+        linked.map_or_else(|| Reference::parse(text), |id| Reference { id: Some(id), name: None });
     let mut found = Vec::new();
     if let Some(id) = id {
         let account = app.accounts.player(id).await?;

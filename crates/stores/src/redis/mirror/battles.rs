@@ -46,7 +46,12 @@ pub(super) async fn run(mirror: Arc<Mirror>, host: Arc<BattleHost>) {
     let (mut projection, mut last_check): (Option<String>, _) = (None, Instant::now());
     loop {
         sleep(POLL_INTERVAL).await;
-        pending.extend(mirror.dirty.take_battles());
+        for (room, has_moved) in mirror.dirty.take_battles() {
+            pending.insert(room);
+            if has_moved {
+                written.remove(&room);
+            }
+        }
         if !mirror.redis.status().up {
             pending.clear();
             projection = None;

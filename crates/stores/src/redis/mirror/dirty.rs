@@ -1,7 +1,7 @@
 //! The set of entities that have changed since the mirror was last written. It holds only their IDs; the writer reads
 //! their current state, so an entity that changes often is written once.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Instant;
 
 use parking_lot::Mutex;
@@ -46,7 +46,7 @@ pub struct DirtySet {
     /// `None` while this node is not the writer. The lock is held only for a few insertions.
     pending: Mutex<Option<DirtyBatch>>,
     /// Battles that have advanced, for their coordinator to write. Has the same size limit as the dirty set.
-    battles: Mutex<BTreeSet<RoomId>>,
+    battles: Mutex<BTreeMap<RoomId, bool>>,
     marked: Notify,
 }
 
@@ -54,10 +54,14 @@ impl DirtySet {
     /// Marks the entities that a delivered effect changed.
     pub fn mark_effect(&self, effect: &Effect) {
         let (first, second) = entities(effect);
-        if let Effect::InputAppended { room, .. } | Effect::BattleEnded { room, .. } = effect {
+        if let Effect::InputAppended { room, .. }
+        | Effect::BattleEnded { room, .. }
+        | Effect::CoordinatorMoved { room, .. } = effect
+        {
             let mut battles = self.battles.lock();
             if battles.len() < DIRTY_MAX {
-                battles.insert(*room);
+                *battles.entry(*room).or_default() |=
+                    matches!(effect, Effect::CoordinatorMoved { .. });
             }
         }
         self.mark(first.into_iter().chain(second));
@@ -105,8 +109,8 @@ impl DirtySet {
         self.pending.lock().as_mut().map(std::mem::take).unwrap_or_default()
     }
 
-    /// Takes the battles that have advanced.
-    pub(super) fn take_battles(&self) -> BTreeSet<RoomId> {
+    /// Takes the battles that have advanced, each with whether it was loaded or has moved to another coordinator.
+    pub(super) fn take_battles(&self) -> BTreeMap<RoomId, bool> {
         std::mem::take(&mut *self.battles.lock())
     }
 
@@ -141,6 +145,7 @@ fn entities(effect: &Effect) -> (Option<MirrorEntity>, Option<MirrorEntity>) {
         Effect::RoomOpened { room, .. }
         | Effect::InputAppended { room, .. }
         | Effect::CoordinatorMoved { room, .. }
+        | Effect::GameSeat { room, .. }
         | Effect::RoomRemoved { room } => (Some(MirrorEntity::Room(*room)), None),
         Effect::SeatBound { room, .. }
         | Effect::SeatLost { room, .. }
@@ -156,6 +161,7 @@ fn entities(effect: &Effect) -> (Option<MirrorEntity>, Option<MirrorEntity>) {
             (Some(MirrorEntity::Player(*player)), Some(MirrorEntity::Logins(*player)))
         }
         Effect::ReportClosed { .. }
+        | Effect::GamesChanged { .. }
         | Effect::DigestReported { .. }
         | Effect::NodeMarkedDead { .. }
         | Effect::PrivateRoomChanged(_)

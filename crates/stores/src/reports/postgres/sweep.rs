@@ -23,7 +23,8 @@ pub(super) async fn close_abandoned(
     run_in_batches(database, sql, open_ms, unwritten).await
 }
 
-/// Deletes the rows of battles that started more than `reports_ms` ago.
+/// Deletes the rows of battles that started more than `reports_ms` ago. A battle that lasted longer than a live one
+/// can counts from its end.
 pub(super) async fn delete_old(
     database: &Database,
     reports_ms: u64,
@@ -31,6 +32,8 @@ pub(super) async fn delete_old(
 ) -> Result<u64, StoreError> {
     let sql = "delete from battle_records where id in (select id from battle_records \
                    where started_at < now() - $1 * interval '1 millisecond' \
+                   and (ended_at is null or ended_at < started_at + interval '4 hours' \
+                        or ended_at < now() - $1 * interval '1 millisecond') \
                    and id <> all($2) limit $3 for update skip locked)";
     run_in_batches(database, sql, reports_ms, unwritten).await
 }

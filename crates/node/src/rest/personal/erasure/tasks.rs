@@ -119,6 +119,7 @@ async fn advance(app: &App, batch: &[(PlayerId, PendingErasure)]) -> Result<(), 
     }
     let wanted: Arc<BTreeSet<_>> = Arc::new(due.iter().copied().map(ErasedId::from).collect());
     let mut mentions = list::scan(app, MentionKind::Block, Arc::clone(&wanted)).await?;
+    mentions.extend(list::scan(app, MentionKind::Webhook, Arc::clone(&wanted)).await?);
     if has_old_games {
         mentions.extend(list::scan(app, MentionKind::Game, wanted).await?);
     }

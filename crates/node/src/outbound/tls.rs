@@ -1,4 +1,4 @@
-//! TLS configuration for connections to the collector.
+//! TLS configuration for outbound requests.
 
 use std::path::Path;
 use std::sync::{Arc, LazyLock};
@@ -17,7 +17,7 @@ static DEFAULT_ROOTS: LazyLock<Arc<RootCertStore>> = LazyLock::new(|| {
 });
 
 /// Builds a connector. It reads the configured files on every call, so renewed certificates need no restart.
-pub(super) fn connector(options: &TraceSettings) -> Result<TlsConnector, String> {
+pub(crate) fn connector(options: &TraceSettings) -> Result<TlsConnector, String> {
     let roots = match &options.certificate {
         Some(path) => {
             let mut roots = RootCertStore::empty();

@@ -1,0 +1,55 @@
+//! The settings that connect the server to a studio's own backend: webhooks and its login.
+
+use crate::setting::SettingDefault::Unset;
+use crate::setting::{Setting, row, secret};
+use crate::{Secret, webhooks};
+
+const BACKEND: &str = "The studio's backend";
+const SIGNING_KEY: &str =
+    "whsec_ and 24 to 64 bytes in base64, as from `echo whsec_$(openssl rand -base64 32)`";
+const LOGIN_KEY: &str = "at least 32 visible ASCII characters, as from `openssl rand -hex 32`";
+
+fn signing_key(text: &str) -> Option<Secret> {
+    webhooks::key(text).map(|_| Secret::new(text))
+}
+
+fn login_key(text: &str) -> Option<Secret> {
+    (text.len() >= 32 && text.bytes().all(|it| it.is_ascii_graphic())).then(|| Secret::new(text))
+}
+
+#[rustfmt::skip]
+pub(super) const ROWS: &[Setting] = &[
+    Setting {
+        secret: true,
+        ..row("WEBHOOK_URL", "webhook-url", BACKEND, Unset("none: no webhooks are sent"),
+            secret("an http or https URL without a user name", |s, v| {
+                webhooks::is_url(v).then(|| s.webhooks.url = Some(Secret::new(v)))
+            }),
+            "Receives `battle.started`, `battle.ended` and `turn.started`. Needs WEBHOOK_SECRET. Use the same value on \
+             all nodes; the leader's value decides.")
+    },
+    Setting {
+        secret: true,
+        ..row("WEBHOOK_SECRET", "webhook-secret", BACKEND, Unset("none"),
+            secret(SIGNING_KEY, |s, v| signing_key(v).map(|v| s.webhooks.secret = Some(v))),
+            "Key for signing webhooks.")
+    },
+    Setting {
+        secret: true,
+        ..row("WEBHOOK_SECRET_PREVIOUS", "webhook-secret-previous", BACKEND, Unset("none"),
+            secret(SIGNING_KEY, |s, v| signing_key(v).map(|v| s.webhooks.previous_secret = Some(v))),
+            "A second key, for rotating WEBHOOK_SECRET. Each webhook then has both signatures.")
+    },
+    Setting {
+        secret: true,
+        ..row("EXTERNAL_LOGIN_SECRET", "external-login-secret", BACKEND, Unset("none: the route is disabled"),
+            secret(LOGIN_KEY, |s, v| login_key(v).map(|v| s.auth.external_login_secrets[0] = Some(v))),
+            "Lets the studio's backend log its own users in at /api/v1/external-login.")
+    },
+    Setting {
+        secret: true,
+        ..row("EXTERNAL_LOGIN_SECRET_PREVIOUS", "external-login-secret-previous", BACKEND, Unset("none"),
+            secret(LOGIN_KEY, |s, v| login_key(v).map(|v| s.auth.external_login_secrets[1] = Some(v))),
+            "A second secret that the route accepts, for rotating EXTERNAL_LOGIN_SECRET.")
+    },
+];

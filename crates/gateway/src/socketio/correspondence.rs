@@ -1,0 +1,201 @@
+//! Handlers for the events that request, list, open and close correspondence battles (docs/protocol §3.14). Once a
+//! battle is open, it is played like any other.
+
+use serde::Deserialize as _;
+use serde_json::json;
+use serverv2_base::events::Event;
+use serverv2_battle::team::admission::{SubmittedTeam, TeamPurpose};
+use serverv2_machine::limits::GAMES_PER_PLAYER_MAX;
+use serverv2_machine::{
+    Command, GamesView, LeaveGame, LeaveQueue, Machine, NanoId, OpenGame, PostTicket, Posted,
+    PrivateRoomRejection, Rejection, Reply, RoomId, RuleSetChoice, SessionKey, WantedOpponent,
+};
+use serverv2_raft::ProposeError;
+use tokio::sync::oneshot;
+use tokio::time::timeout;
+
+use super::{ACK_TIMEOUT, EventRequest, Gateway};
+use crate::sockets::correspondence::{Correspondence, invitation_code, parse_invitation};
+use crate::sockets::socket::Responder;
+use crate::sockets::wire::{AckError, Status, unavailable_error};
+
+impl Gateway {
+    pub(super) async fn handle_correspondence_event(&self, req: EventRequest) {
+        let (event, player) = (req.responder.event(), req.socket.session.player);
+        if req.socket.token.is_none() {
+            return req
+                .responder
+                .reject(refusal(event, &ProposeError::Rejected(Rejection::TokenRequired)));
+        }
+        let command = match event {
+            Event::RequestCorrespondence => self.ticket_command(&req).await,
+            Event::CancelCorrespondence => self.cancel_command(&req),
+            Event::OpenBattle => self.open_command(&req).await,
+            Event::CloseBattle => {
+                return match self.close_battle(&req.socket.session).await {
+                    Ok(()) => req.responder.success(Status::new("CLOSED")),
+                    Err(error) => req.responder.reject(refusal(event, &error)),
+                };
+            }
+            _ => {
+                let list = self.cluster.read_linearizable(|machine, records| {
+                    Correspondence::of(machine, records, player, self.cluster.log_time())
+                });
+                return match list.await {
+                    Ok(list) => req.responder.success(list.value),
+                    Err(error) => req.responder.reject(refusal(event, &error)),
+                };
+            }
+        };
+        match command {
+            Err(error) => self.reject(req, error).await,
+            Ok(command) => match self.commit_and_notify(&req, command).await {
+                Ok(reply) => ack(req.responder, &reply),
+                Err(error) => req.responder.reject(refusal(event, &error)),
+            },
+        }
+    }
+
+    async fn ticket_command(&self, req: &EventRequest) -> Result<Command, AckError> {
+        let (event, payload, session) = (req.responder.event(), req.payload(), &req.socket.session);
+        let active = self.active_pack().await.ok_or_else(|| unavailable_error(event))?;
+        let (opponent, choice) = match payload["invitation"].as_str() {
+            Some(code) => self.invitation(event, code).await?,
+            None => {
+                let is_invitation = payload["invite"] == true;
+                let id = payload["ruleSetId"].as_str();
+                let is_wanted = |it: &&serverv2_battle::rulesets::RuleSet| {
+                    it.clocks().is_correspondence() && id.is_none_or(|id| id == it.id())
+                };
+                let rule_set =
+                    active.engine.rule_sets().iter().find(is_wanted).ok_or_else(|| {
+                        AckError::new(
+                            "INVALID_RULESET",
+                            "No rule set with this id has `correspondence = true`.",
+                        )
+                    })?;
+                (
+                    if is_invitation { WantedOpponent::Invited } else { WantedOpponent::Anyone },
+                    RuleSetChoice::Named(rule_set.queue().rule_set),
+                )
+            }
+        };
+        let name = self.cluster.read(|it, records| it.display_name(records, session)).value;
+        let candidate = SubmittedTeam::named(session.player, &name, payload["team"].clone());
+        let admitted = active.admit(candidate, &choice, TeamPurpose::Battle).await;
+        let admitted =
+            admitted.map_err(|it| AckError::new("TEAM_VALIDATION_FAILED", it.to_string()))?;
+        let sender = (session.clone(), req.socket.id.clone());
+        let join = self.join_checked(sender, admitted, active.pack, choice).await;
+        Ok(PostTicket { join, opponent }.into())
+    }
+
+    /// Looks up an invitation, which may just have been created through another node.
+    async fn invitation(
+        &self,
+        event: Event,
+        code: &str,
+    ) -> Result<(WantedOpponent, RuleSetChoice), AckError> {
+        let unknown =
+            || refusal(event, &ProposeError::Rejected(PrivateRoomRejection::Unknown.into()));
+        let inviter = parse_invitation(code).ok_or_else(unknown)?;
+        let found = self.cluster.read_linearizable(|machine, _| {
+            Some(machine.ticket(&inviter)?.queue?.0.rule_set.clone())
+        });
+        let found = found.await.map_err(|error| refusal(event, &error))?;
+        let rule_set = found.value.ok_or_else(unknown)?;
+        Ok((WantedOpponent::Inviter(inviter), RuleSetChoice::Named(rule_set)))
+    }
+
+    fn cancel_command(&self, req: &EventRequest) -> Result<Command, AckError> {
+        let id = NanoId::deserialize(&req.payload()["ticketId"]);
+        let id =
+            id.map_err(|_| AckError::new(req.responder.event().error_code(), "INVALID_PAYLOAD"))?;
+        let key =
+            |is_invitation| SessionKey::for_ticket(req.socket.session.player, id, is_invitation);
+        let is_invitation = self.cluster.read(|machine, _| machine.ticket(&key(true)).is_some());
+        Ok(LeaveQueue { session: key(is_invitation.value) }.into())
+    }
+
+    async fn open_command(&self, req: &EventRequest) -> Result<Command, AckError> {
+        let (event, session) = (req.responder.event(), &req.socket.session);
+        let room = RoomId::deserialize(&req.payload()["roomId"]);
+        let room =
+            room.map_err(|_| refusal(event, &ProposeError::Rejected(Rejection::RoomUnknown)))?;
+        self.close_battle(session).await.map_err(|error| refusal(event, &error))?;
+        Ok(OpenGame { room, session: Some(session.clone()) }.into())
+    }
+
+    /// Leaves the correspondence battle that a session has open, and waits until its last message has been sent.
+    async fn close_battle(&self, session: &SessionKey) -> Result<(), ProposeError> {
+        let open_game = |machine: &Machine| {
+            let room = machine.room(machine.seat_of(session)?.0)?;
+            room.setup.clocks.is_correspondence().then_some((room.id, room.is_live()))
+        };
+        let Some((room, is_live)) = self.cluster.read(|machine, _| open_game(machine)).value else {
+            return Ok(());
+        };
+        if is_live {
+            self.commit_and_deliver(LeaveGame { session: session.clone() }.into()).await?;
+        }
+        let (done, sent) = oneshot::channel();
+        self.host.after(room, move || _ = done.send(()));
+        let _ = timeout(ACK_TIMEOUT, sent).await;
+        Ok(())
+    }
+
+    /// Loads a correspondence battle if it is idle, so that it can be read like any other room.
+    pub async fn load_idle_battle(&self, room: RoomId) {
+        let game = self.cluster.read(|_, records| GamesView::new(records).get(room)).value;
+        if game.is_some_and(|game| game.due.is_some()) {
+            // After a failure, the caller finds no room.
+            let _ = self.commit_and_deliver(OpenGame { room, session: None }.into()).await;
+        }
+    }
+}
+
+/// Sends the ack for a command or its retry.
+pub(super) fn ack(responder: Responder, reply: &Reply) {
+    match (responder.event(), reply) {
+        (Event::RequestCorrespondence, Reply::Posted(Posted { ticket, is_invitation, room })) => {
+            let code = is_invitation.then(|| invitation_code(responder.session().player, *ticket));
+            responder.success(json!({"ticketId": ticket, "invitation": code, "roomId": room}));
+        }
+        (Event::CancelCorrespondence, Reply::Done(_)) => responder.success(Status::CANCELED),
+        (Event::OpenBattle, Reply::Done(_)) => responder.success(Status::new("OPENED")),
+        _ => responder.error("INVALID_REQUEST_ID"),
+    }
+}
+
+/// The explanation for a guest who has connected without a token.
+pub(super) const NEEDS_TOKEN: &str = "Correspondence battles need a player with a token. A guest gets one from /api/v1/auth/claim-guest.";
+
+fn refusal(event: Event, error: &ProposeError) -> AckError {
+    let ProposeError::Rejected(rejection) = error else { return unavailable_error(event) };
+    let (code, details) = match rejection {
+        Rejection::TokenRequired => ("AUTHENTICATION_REQUIRED", NEEDS_TOKEN),
+        Rejection::RoomUnknown => ("ROOM_NOT_FOUND", "You have no such battle."),
+        Rejection::GamesFull => {
+            let details =
+                format!("You can have {GAMES_PER_PLAYER_MAX} battles and requests at once.");
+            return AckError::new("GAMES_FULL", details);
+        }
+        Rejection::PrivateRoom(PrivateRoomRejection::Unknown) => {
+            ("INVITATION_NOT_FOUND", "This invitation was accepted or withdrawn, or has expired.")
+        }
+        Rejection::PrivateRoom(PrivateRoomRejection::TargetIsSelf) => {
+            ("OWN_INVITATION", "This is your own invitation. Send it to a friend.")
+        }
+        Rejection::PrivateRoom(PrivateRoomRejection::InBattle) => {
+            ("INVALID_STATE", "Finish your live battle first.")
+        }
+        Rejection::PrivateRoom(PrivateRoomRejection::Queued) => {
+            ("INVALID_STATE", "Leave the queue first.")
+        }
+        Rejection::PrivateRoom(PrivateRoomRejection::RulesChanged) => {
+            ("INVALID_STATE", "The rules have just changed. Try again.")
+        }
+        other => (event.error_code(), other.code()),
+    };
+    AckError::new(code, details)
+}

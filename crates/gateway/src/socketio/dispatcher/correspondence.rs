@@ -1,0 +1,61 @@
+//! Connects a session's socket to the correspondence battle that it opens, and tells players when their list changes.
+
+use serde_json::Map;
+use serverv2_base::events::Push;
+use serverv2_battle::host::BattleSubscriber as _;
+use serverv2_machine::{PlayerId, SessionKey};
+
+use super::Dispatcher;
+use super::subscriptions::{Attachment, seat_info};
+
+/// The reason in `roomClosed` when the battle goes on without this session.
+const VACATED: &str = "vacated";
+
+impl Dispatcher {
+    /// Attaches a session's socket to the battle whose seat it has taken.
+    pub(super) fn take_game_seat(&self, session: &SessionKey) {
+        let Some(local) = self.sessions.current(session) else { return };
+        self.sessions.unseat(session);
+        self.update_spectator(session);
+        if let Some(info) = self.cluster.read(|machine, _| seat_info(machine, session)).value {
+            self.attach_to_seat(&local, &info, Attachment::Returned);
+        }
+    }
+
+    /// Detaches a session's socket from the battle whose seat it has left.
+    pub(super) fn leave_game_seat(&self, session: &SessionKey) {
+        let Some(local) = self.sessions.current(session) else { return };
+        if let Some((room, seat)) = self.sessions.unseat(session) {
+            self.host.detach(room, seat, local.id.clone());
+            self.host.after(room, move || local.room_closed_for(room, Some(VACATED)));
+        }
+    }
+
+    /// Catches up on the effects above after a gap in the effect feed.
+    pub(super) fn reconcile_games(&self, session: &SessionKey) {
+        let has_left = self.sessions.room(session).is_some_and(|(room, seat)| {
+            let read = self.cluster.read(|machine, _| {
+                let room = machine.room(room).filter(|it| it.setup.clocks.is_correspondence());
+                room.is_some_and(|room| room.seat(seat).session != session)
+            });
+            read.value
+        });
+        if has_left {
+            self.leave_game_seat(session);
+        }
+        self.notify_games_of_session(session);
+    }
+
+    pub(super) fn notify_games(&self, player: PlayerId) {
+        let sessions = self
+            .cluster
+            .read(|machine, _| machine.sessions_of(player).map(|(key, _)| key).collect::<Vec<_>>());
+        sessions.value.iter().for_each(|session| self.notify_games_of_session(session));
+    }
+
+    fn notify_games_of_session(&self, session: &SessionKey) {
+        if let Some(local) = self.sessions.current(session).filter(|it| it.token.is_some()) {
+            local.push_extended(Push::CorrespondenceChanged, &Map::new());
+        }
+    }
+}

@@ -1,0 +1,149 @@
+//! The list of a player's correspondence battles, as the socket, REST, the export and operators get it.
+
+use std::cmp::Reverse;
+use std::sync::Arc;
+
+use serde::{Deserialize, Serialize};
+use serverv2_base::text::time::iso_timestamp;
+use serverv2_battle::engine::reason_on_wire;
+use serverv2_battle::schema::NanoIdText;
+use serverv2_machine::limits::GAMES_PER_PLAYER_MAX;
+use serverv2_machine::{
+    BattleResult, Game, GamesView, LogTime, Machine, NanoId, PlayerId, Records, RoomId, Seat,
+    SessionKey, WallTime,
+};
+use utoipa::ToSchema;
+
+/// A player's correspondence battles, and their requests for more.
+#[derive(Clone, Debug, Default, Serialize, Deserialize, ToSchema)]
+pub struct Correspondence {
+    /// First those that wait for the player, then the other running ones, each by deadline. Then the ended ones of the
+    /// last 14 days, newest first.
+    pub battles: Vec<CorrespondenceBattle>,
+    /// Tickets and invitations that wait for an opponent.
+    pub tickets: Vec<CorrespondenceTicket>,
+    /// Maximum number of running battles and tickets together.
+    pub max: usize,
+}
+
+/// A correspondence battle, for one of its players.
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct CorrespondenceBattle {
+    /// The battle, for `openBattle`.
+    #[schema(value_type = NanoIdText)]
+    pub room_id: RoomId,
+    /// The battle's rule set.
+    pub rule_set_id: String,
+    /// The other player.
+    #[schema(value_type = NanoIdText)]
+    pub opponent_id: PlayerId,
+    /// The other player's name.
+    #[schema(value_type = String)]
+    pub opponent_name: Arc<str>,
+    /// ISO 8601.
+    pub started_at: String,
+    /// Whether the battle waits for this player.
+    pub is_your_turn: bool,
+    /// When the turn times out, or a battle without clocks is closed, as an ISO 8601 time. Null after the end.
+    #[schema(required = true)]
+    pub deadline: Option<String>,
+    /// Milliseconds until then.
+    #[schema(required = true)]
+    pub ms_left: Option<u64>,
+    /// Null while the battle is running.
+    #[schema(required = true)]
+    pub result: Option<CorrespondenceResult>,
+}
+
+/// The end of a battle.
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct CorrespondenceResult {
+    /// Null for a draw, or if the battle was aborted.
+    #[schema(value_type = Option<NanoIdText>, required = true)]
+    pub winner_id: Option<PlayerId>,
+    /// As in `BATTLE_END`. An aborted battle has `aborted`, `expired` or `rules_failed`.
+    pub reason: String,
+    /// Whether the battle ended without a result.
+    pub is_aborted: bool,
+    /// ISO 8601.
+    pub ended_at: String,
+}
+
+/// A request for a correspondence battle.
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct CorrespondenceTicket {
+    /// The ticket, for `cancelCorrespondence`.
+    #[schema(value_type = NanoIdText)]
+    pub ticket_id: NanoId,
+    /// The requested rule set.
+    pub rule_set_id: String,
+    /// The code for the friend, or null if the ticket waits for any opponent.
+    #[schema(required = true)]
+    pub invitation: Option<String>,
+}
+
+/// Returns the code with which a friend accepts an invitation.
+pub(crate) fn invitation_code(host: PlayerId, ticket: NanoId) -> String {
+    format!("{host}{ticket}")
+}
+
+/// Returns the away session that holds the invitation with this code.
+pub(crate) fn parse_invitation(code: &str) -> Option<SessionKey> {
+    let code = code.trim();
+    let (host, ticket) = code.split_at_checked(code.len() / 2)?;
+    Some(SessionKey::for_ticket(host.parse().ok()?, ticket.parse().ok()?, true))
+}
+
+impl CorrespondenceResult {
+    /// Describes the end of a battle between these players.
+    pub fn new(players: [PlayerId; 2], result: &BattleResult, at: WallTime) -> Self {
+        let BattleResult { outcome, reason } = result;
+        let fallback = outcome.map_or("aborted", |it| reason_on_wire(it.reason));
+        Self {
+            winner_id: outcome.and_then(|it| it.winner).map(|seat| players[seat.index()]),
+            reason: reason.as_deref().unwrap_or(fallback).to_owned(),
+            is_aborted: outcome.is_none(),
+            ended_at: iso_timestamp(at),
+        }
+    }
+}
+
+impl Correspondence {
+    /// Reads a player's list. `now` is the current log time, which may be well after the last entry's.
+    pub fn of(machine: &Machine, records: &dyn Records, player: PlayerId, now: LogTime) -> Self {
+        let wall = serverv2_base::system::random::wall_ms();
+        let battle = |(room_id, game): (RoomId, Game)| {
+            let seat = if game.players[0] == player { Seat::A } else { Seat::B };
+            let ms_left = game.end.is_none().then(|| machine.game_deadline(&game).ms_since(now));
+            let result = game.end.as_ref();
+            CorrespondenceBattle {
+                room_id,
+                rule_set_id: game.rule_set.to_string(),
+                opponent_id: game.players[seat.opponent().index()],
+                opponent_name: game.names[seat.opponent().index()].clone(),
+                started_at: iso_timestamp(game.started),
+                is_your_turn: result.is_none() && game.turn.prompts[seat.index()].is_some(),
+                deadline: ms_left.map(|ms| iso_timestamp(WallTime(wall.saturating_add(ms)))),
+                ms_left,
+                result: result.map(|(it, at)| CorrespondenceResult::new(game.players, it, *at)),
+            }
+        };
+        let games = GamesView::new(records).of_player(player);
+        let mut battles: Vec<_> = games.into_iter().map(battle).collect();
+        battles.sort_by_cached_key(|it| {
+            let ended_at = it.result.as_ref().map(|result| Reverse(result.ended_at.clone()));
+            (ended_at, !it.is_your_turn, it.ms_left)
+        });
+        let tickets = machine.all_tickets_of(player).filter_map(|ticket| {
+            let ticket_id = ticket.session.ticket_id()?;
+            let invitation =
+                ticket.session.is_invitation().then(|| invitation_code(player, ticket_id));
+            let rule_set_id = ticket.queue?.0.rule_set.to_string();
+            Some(CorrespondenceTicket { ticket_id, rule_set_id, invitation })
+        });
+        Self { battles, tickets: tickets.collect(), max: GAMES_PER_PLAYER_MAX }
+    }
+}

@@ -1,0 +1,190 @@
+//! `/api/v1/external-login`: the studio's backend logs in one of its own users (docs/accounts.md).
+
+use std::sync::Arc;
+
+use axum::extract::{Request, State};
+use axum::http::{HeaderMap, StatusCode};
+use axum::response::Response;
+use serde::Serialize;
+use serverv2_machine::limits::EXTERNAL_ID_BYTES_MAX;
+use serverv2_machine::{
+    CreatePlayer, LinkPlayer, LogInLinked, Player, PlayerId, Rejection, RenamePlayer, linked_player,
+};
+use serverv2_raft::ProposeError;
+use sha2::{Digest as _, Sha256};
+use utoipa::ToSchema;
+
+use super::auth::{CHOSEN_NAME_UNITS_MAX, new_player_id};
+use super::body::{self, BodyFields, FieldValue};
+use super::error::{ApiError, ErrorBody, Success};
+use super::tokens::AuthResult;
+use super::{App, guard, responses};
+
+const FAILED: (&str, &str) = ("The login has failed", "EXTERNAL_LOGIN_ERROR");
+
+/// A user of the studio's own system.
+#[derive(ToSchema)]
+#[serde(rename_all = "camelCase")]
+#[expect(dead_code, reason = "describes a form that is parsed manually")]
+struct ExternalLoginForm {
+    /// The user's permanent id: 1 to 255 bytes, compared exactly.
+    #[schema(min_length = 1, max_length = 255)]
+    external_id: String,
+    /// The name that other players see. It replaces the current one, and is cut to 30 UTF-16 code units.
+    #[schema(nullable = false)]
+    name: Option<String>,
+    /// The access token of a guest. On the first login, the user becomes that guest instead of a new player.
+    #[schema(nullable = false)]
+    guest_token: Option<String>,
+}
+
+/// The user's player and new tokens.
+#[derive(Serialize, ToSchema)]
+#[serde(rename_all = "camelCase")]
+struct ExternalLogin<'a> {
+    player_id: &'a str,
+    player_name: &'a str,
+    auth: AuthResult,
+}
+
+/// Log in a user of the studio's own system.
+///
+/// Only for the studio's backend, which sends `EXTERNAL_LOGIN_SECRET` as its bearer token. The first call creates the
+/// player, and every later one returns the same player. It is safe to repeat.
+#[utoipa::path(
+    post, path = "/api/v1/external-login", operation_id = "external_login", tag = "Players",
+    request_body(content((ExternalLoginForm = "application/json"), (ExternalLoginForm = "application/x-www-form-urlencoded"))),
+    responses(
+        (status = 200, description = "The player and their tokens.", body = Success<ExternalLogin<'static>>),
+        (status = 400, description = "`VALIDATION_ERROR`, `MALFORMED_BODY`: the body is invalid.", body = ErrorBody<'static>),
+        (
+            status = 401, body = ErrorBody<'static>,
+            description = "`SECRET_INVALID`: the secret is missing or wrong. `TOKEN_INVALID`: `guestToken` is not valid."
+        ),
+        (status = 403, description = "`BANNED`: the player is banned.", body = ErrorBody<'static>),
+        (status = 404, description = "`EXTERNAL_LOGIN_DISABLED`: the operator has set no secret.", body = ErrorBody<'static>),
+        (
+            status = 409, body = ErrorBody<'static>,
+            description = "`ALREADY_LINKED`: the guest has another external id. `BEING_ERASED`: the player is being erased; \
+             afterwards the id gets a new player. `NOT_EVERYWHERE`: the cluster's upgrade is not complete."
+        ),
+        (status = 500, description = "`EXTERNAL_LOGIN_ERROR`: no tokens were issued.", body = ErrorBody<'static>),
+        (status = 507, description = "`PLAYERS_FULL`: the cluster cannot store any more accounts.", body = ErrorBody<'static>),
+        responses::BodyRejected, responses::RateLimited, responses::Unavailable,
+    ),
+    security(("bearer" = [])),
+)]
+pub(super) async fn log_in(
+    State(app): State<Arc<App>>,
+    request: Request,
+) -> Result<Response, ApiError> {
+    check_secret(&app, request.headers())?;
+    let body = body::fields(&app, request, &["externalId", "name", "guestToken"]).await?;
+    let external_id = body.text("externalId", "externalId must not be empty")?;
+    if external_id.len() > EXTERNAL_ID_BYTES_MAX || external_id.contains(char::is_control) {
+        let text = format!(
+            "externalId must have at most {EXTERNAL_ID_BYTES_MAX} bytes, and no control characters"
+        );
+        return Err(ApiError::validation(text));
+    }
+    let name = optional_text(&body, "name")?.map(shortened).filter(|name| !name.is_empty());
+    let id = link(&app, external_id, optional_text(&body, "guestToken")?).await?;
+    guard::check_limit_and_ban(&app, id)?;
+    let (player, lifetimes) = (account(&app, id, name).await?, app.settings.auth.lifetimes());
+    let issued = app.cluster.propose(LogInLinked { player, lifetimes }, None).await;
+    let issued = issued.map_err(refusal)?.reply;
+    let (player_name, auth) = (&*issued.player.name, AuthResult::sign(&app, &issued));
+    Ok(Success::response(None, ExternalLogin { player_id: id.as_str(), player_name, auth }))
+}
+
+fn check_secret(app: &App, headers: &HeaderMap) -> Result<(), ApiError> {
+    let secrets = &app.settings.auth.external_login_secrets;
+    if secrets[0].is_none() {
+        let text = "This route is disabled: set EXTERNAL_LOGIN_SECRET";
+        return Err(ApiError::new(StatusCode::NOT_FOUND, text, "EXTERNAL_LOGIN_DISABLED"));
+    }
+    // Compares hashes, so that the time does not depend on the secret's length either.
+    let given = Sha256::digest(guard::bearer(headers).unwrap_or_default());
+    let matches = secrets.iter().flatten().map(|secret| {
+        let pairs = Sha256::digest(secret.reveal()).into_iter().zip(given);
+        pairs.fold(0, |differing, (a, b)| differing | (a ^ b)) == 0
+    });
+    if matches.filter(|is_equal| *is_equal).count() > 0 {
+        return Ok(());
+    }
+    let text = "Send EXTERNAL_LOGIN_SECRET as `Authorization: Bearer <secret>`";
+    Err(ApiError::new(StatusCode::UNAUTHORIZED, text, "SECRET_INVALID"))
+}
+
+fn optional_text<'a>(body: &'a BodyFields, name: &str) -> Result<Option<&'a str>, ApiError> {
+    match body.get(name) {
+        FieldValue::Text(text) => Ok(Some(&**text).filter(|text| !text.is_empty())),
+        FieldValue::Absent | FieldValue::Other(_, false) => Ok(None),
+        FieldValue::Other(..) => Err(ApiError::validation(format!("{name} must be a string"))),
+    }
+}
+
+/// Cuts a name to the limit. A login must not fail because of the studio's longer names.
+fn shortened(name: &str) -> Arc<str> {
+    let mut units = 0;
+    let kept = name.trim().chars().take_while(|it| {
+        units += it.len_utf16();
+        units <= CHOSEN_NAME_UNITS_MAX
+    });
+    kept.collect::<String>().into()
+}
+
+/// Returns the player with this external id, after linking the guest or a new player if there is none.
+async fn link(app: &App, external_id: &str, guest: Option<&str>) -> Result<PlayerId, ApiError> {
+    let found = app.cluster.read_linearizable(|_, records| linked_player(records, external_id));
+    if let Some(id) = found.await.map_err(refusal)?.value {
+        return Ok(id);
+    }
+    let player = match guest {
+        Some(token) => guard::verify_token(app, token).await?.player,
+        None => new_player_id()?,
+    };
+    let command = LinkPlayer { player, external_id: external_id.into() };
+    app.cluster.propose(command, None).await.map_err(refusal)?;
+    // A concurrent call may have linked another player.
+    let linked = app.cluster.read_linearizable(|_, records| linked_player(records, external_id));
+    linked.await.map_err(refusal)?.value.ok_or_else(ApiError::unavailable)
+}
+
+/// Returns the account with this name, and creates it if it does not exist.
+async fn account(app: &App, id: PlayerId, name: Option<Arc<str>>) -> Result<Player, ApiError> {
+    let failed = |error| ApiError::from_proposal(error, FAILED);
+    if app.cluster.read(|_, it| serverv2_machine::ErasuresView::new(it).contains(id)).value {
+        return Err(refusal(ProposeError::Rejected(Rejection::PlayerUnknown)));
+    }
+    let Some(player) = app.accounts.player(id).await.map_err(failed)? else {
+        let name = name.unwrap_or_else(|| format!("Player {}", &id.as_str()[..8]).into());
+        return match app.accounts.create_guest(CreatePlayer { player: id, name }, None).await {
+            Ok(created) => Ok(created),
+            // A concurrent call may have created it.
+            Err(error) => app.accounts.player(id).await.ok().flatten().ok_or_else(|| failed(error)),
+        };
+    };
+    match name.filter(|name| *name != player.name) {
+        Some(name) => {
+            app.accounts.rename(RenamePlayer { player: id, name }, None).await.map_err(failed)
+        }
+        None => Ok(player),
+    }
+}
+
+fn refusal(error: ProposeError) -> ApiError {
+    let (text, code) = match error {
+        ProposeError::Rejected(Rejection::PlayerExists) => {
+            ("This guest is already linked to another user", "ALREADY_LINKED")
+        }
+        ProposeError::Rejected(Rejection::PlayerUnknown) => {
+            ("This player is being erased. Try again in a few minutes", "BEING_ERASED")
+        }
+        ProposeError::Rejected(Rejection::UnsupportedByNode) => {
+            ("集群升级尚未完成，请稍后重试", "NOT_EVERYWHERE")
+        }
+        other => return ApiError::from_proposal(other, FAILED),
+    };
+    ApiError::new(StatusCode::CONFLICT, text, code)
+}

@@ -1,0 +1,88 @@
+//! The body and headers of a webhook, as the Standard Webhooks specification defines them.
+
+use std::time::Duration;
+
+use base64::prelude::{BASE64_STANDARD, Engine as _};
+use hmac::{Hmac, KeyInit as _, Mac as _};
+use http_body_util::Full;
+use hyper::Uri;
+use hyper::header::{CONTENT_TYPE, USER_AGENT};
+use serde_json::json;
+use serverv2_base::system::random::wall_ms;
+use serverv2_base::text::time::iso_timestamp;
+use serverv2_config::{TraceSettings, WebhookSettings};
+use serverv2_gateway::sockets::correspondence::CorrespondenceResult;
+use serverv2_machine::{PlayerId, Records, Webhook, WebhookEvent, external_id};
+use sha2::Sha256;
+
+use crate::outbound::{self, SendError};
+
+/// Time that the receiver has for its response.
+const RESPONSE_TIMEOUT: Duration = Duration::from_secs(15);
+
+/// Returns an event's JSON. It holds only what every spectator may know, and the players' external ids.
+pub(super) fn body(records: &dyn Records, webhook: &Webhook) -> String {
+    let player = |id: PlayerId| json!({"id": id, "externalId": external_id(records, id)});
+    let mut data = json!({
+        "roomId": webhook.room,
+        "ruleSetId": webhook.rule_set,
+        "isCorrespondence": webhook.is_correspondence,
+        "players": webhook.players.map(player),
+    });
+    let kind = match &webhook.event {
+        WebhookEvent::Started => "battle.started",
+        WebhookEvent::Turn(seat, deadline) => {
+            data["player"] = player(webhook.players[seat.index()]);
+            data["deadline"] = json!(deadline.map(iso_timestamp));
+            "turn.started"
+        }
+        WebhookEvent::Ended(result) => {
+            let result = CorrespondenceResult::new(webhook.players, result, webhook.wall);
+            data["winner"] = json!(result.winner_id.map(player));
+            data["reason"] = result.reason.into();
+            data["isAborted"] = result.is_aborted.into();
+            "battle.ended"
+        }
+    };
+    json!({"type": kind, "timestamp": iso_timestamp(webhook.wall), "data": data}).to_string()
+}
+
+/// The operator's endpoint.
+pub(super) struct Receiver {
+    url: Uri,
+    keys: Vec<Hmac<Sha256>>,
+}
+
+impl Receiver {
+    pub(super) fn new(settings: &WebhookSettings) -> Option<Self> {
+        let keys = settings.keys().filter_map(|key| Hmac::new_from_slice(&key).ok()).collect();
+        Some(Self { url: settings.url.as_ref()?.reveal().parse().ok()?, keys })
+    }
+
+    pub(super) fn redacted_url(&self) -> String {
+        outbound::redacted(&self.url)
+    }
+
+    pub(super) async fn send(&self, id: &str, body: String) -> Result<(), SendError> {
+        let timestamp = wall_ms() / 1_000;
+        let signed = format!("{id}.{timestamp}.{body}");
+        let sign = |key: &Hmac<Sha256>| {
+            let signature = key.clone().chain_update(&signed).finalize().into_bytes();
+            format!("v1,{}", BASE64_STANDARD.encode(signature))
+        };
+        let request = outbound::post(&self.url)
+            .header(CONTENT_TYPE, "application/json")
+            .header(USER_AGENT, concat!("ServerV2/", env!("CARGO_PKG_VERSION")))
+            .header("webhook-id", id)
+            .header("webhook-timestamp", timestamp)
+            .header("webhook-signature", self.keys.iter().map(sign).collect::<Vec<_>>().join(" "))
+            .body(Full::from(body))?;
+        let is_tls = self.url.scheme_str() == Some("https");
+        let connector = is_tls.then(|| outbound::tls::connector(&TraceSettings::default()));
+        let sent = outbound::send(&self.url, connector.transpose()?, request);
+        let response = tokio::time::timeout(RESPONSE_TIMEOUT, sent).await;
+        let seconds = RESPONSE_TIMEOUT.as_secs();
+        let status = response.map_err(|_| format!("no response within {seconds} s"))??.status();
+        if status.is_success() { Ok(()) } else { Err(format!("the response was {status}").into()) }
+    }
+}

@@ -1,0 +1,243 @@
+//! Commands that request, open and leave correspondence battles. See [`crate::state::correspondence`].
+
+use std::fmt;
+use std::sync::Arc;
+
+use serde::{Deserialize, Serialize};
+
+use super::battles::battle_after;
+use super::{CommandHandler, JoinChecked, JoinQueue, JoinRuleSetQueue};
+use crate::applied::{Done, Posted, Rejection};
+use crate::correspondence::{GamesView, GamesWriter, Turn};
+use crate::effect::Effect;
+use crate::ids::{NanoId, RoomId, Seat, SessionKey};
+use crate::levels::CORRESPONDENCE_LEVEL;
+use crate::limits::{AWAY_TICKET_MS, AWAY_TICKETS_MAX, ROOMS_MAX, TEAM_BYTES_MAX};
+use crate::private_rooms::PrivateRoomRejection;
+use crate::state::queue::Ticket;
+use crate::state::{ApplyContext, Machine};
+
+/// Leaves a ticket for a correspondence battle. It is withdrawn with [`LeaveQueue`](crate::LeaveQueue).
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct PostTicket {
+    /// The player's session, their team and the queue.
+    pub join: JoinChecked,
+    /// How the opponent is found.
+    pub opponent: WantedOpponent,
+}
+
+/// The opponent that a player asks for. Append-only.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum WantedOpponent {
+    /// Any player in the queue. A player has one such ticket per rule set.
+    Anyone,
+    /// The player who accepts this ticket as an invitation.
+    Invited,
+    /// The author of this invitation.
+    Inviter(SessionKey),
+}
+
+impl CommandHandler for PostTicket {
+    const POSITION: u32 = 62;
+    const KIND: u8 = 75;
+    const LEVEL: u32 = CORRESPONDENCE_LEVEL;
+
+    fn apply(
+        &self,
+        machine: &mut Machine,
+        ctx: &mut ApplyContext<'_>,
+    ) -> Result<Posted, Rejection> {
+        let JoinChecked { join: JoinRuleSetQueue { join, queue, known }, pack, choice } =
+            &self.join;
+        let JoinQueue { session, team, clocks, .. } = join;
+        if let Some(ticket) = self.existing_ticket(machine) {
+            return Ok(Posted { ticket, is_invitation: false, room: None });
+        }
+        self.check(machine, ctx)?;
+        let (player, ticket) = (session.player, NanoId::from_entropy(&ctx.derive_bytes(b"ticket")));
+        if let Some(name) = machine.sessions.get(session).and_then(|it| it.name.as_ref()) {
+            GamesWriter(ctx.records).set_away_name(player, name);
+        }
+        let key = SessionKey::for_ticket(player, ticket, self.opponent != WantedOpponent::Anyone);
+        let (position, at, wall) = (machine.queue.next_position(), ctx.now, ctx.wall);
+        let (team, clocks) = (Arc::clone(team), *clocks);
+        let posted = Ticket { position, at, wall, team, clocks, key: None, suspended: None };
+        machine.queue.put(&key, posted);
+        machine.queue.checks.put(&key, position, choice.clone(), false);
+        let known = known.as_ref().filter(|_| machine.uses_external_database());
+        super::queue::import_rating(ctx.records, player, queue, known);
+        let rating = machine.rating_in(ctx.records, player, queue);
+        machine.enqueue(&key, queue.clone(), rating);
+        machine.suspend_ticket(at.plus_ms(AWAY_TICKET_MS), &key);
+        ctx.emit(Effect::TicketAdded { session: key.clone() });
+        if let WantedOpponent::Inviter(inviter) = &self.opponent {
+            machine.open_matched_room(ctx, pack.clone(), inviter.clone(), key.clone());
+        }
+        machine.pair(ctx);
+        let room = ctx.effects.iter().find_map(|effect| match effect {
+            Effect::RoomOpened { room, setup, .. } => {
+                setup.players.iter().any(|it| it.session == key.session).then_some(*room)
+            }
+            _ => None,
+        });
+        Ok(Posted { ticket, is_invitation: self.opponent == WantedOpponent::Invited, room })
+    }
+}
+
+impl PostTicket {
+    /// Returns the ticket that the player already has in this queue.
+    fn existing_ticket(&self, machine: &Machine) -> Option<NanoId> {
+        let JoinRuleSetQueue { join, queue, .. } = &self.join.join;
+        let is_wanted = |key: &&SessionKey| {
+            let entry = machine.queue.by_rule_set.get(key);
+            self.opponent == WantedOpponent::Anyone
+                && !key.is_invitation()
+                && entry.is_some_and(|entry| entry.config.rule_set == queue.rule_set)
+        };
+        let keys = machine.queue.of_player(join.session.player).map(|(key, _)| key);
+        keys.filter(is_wanted).find_map(SessionKey::ticket_id)
+    }
+
+    fn check(&self, machine: &Machine, ctx: &ApplyContext<'_>) -> Result<(), Rejection> {
+        let JoinRuleSetQueue { join, queue, .. } = &self.join.join;
+        check_authenticated(machine, &join.session)?;
+        if machine.playable_pack(ctx.records) != Some(&self.join.pack) {
+            return Err(PrivateRoomRejection::RulesChanged.into());
+        }
+        if !join.clocks.is_correspondence() || join.team.len() > TEAM_BYTES_MAX {
+            return Err(Rejection::InputInvalid);
+        }
+        machine.check_game_limit(ctx.records, join.session.player)?;
+        let WantedOpponent::Inviter(inviter) = &self.opponent else {
+            let has_room = machine.queue.len() < AWAY_TICKETS_MAX;
+            return if has_room { Ok(()) } else { Err(Rejection::QueueFull) };
+        };
+        let invitation = machine.ticket(inviter).filter(|_| inviter.is_invitation());
+        let invitation = invitation.ok_or(PrivateRoomRejection::Unknown)?;
+        if inviter.player == join.session.player {
+            Err(PrivateRoomRejection::TargetIsSelf.into())
+        } else if machine.queue.checks.is_held(invitation.position)
+            || invitation.queue.is_none_or(|(it, _)| it.rule_set != queue.rule_set)
+        {
+            Err(PrivateRoomRejection::RulesChanged.into())
+        } else if machine.rooms.len() >= ROOMS_MAX {
+            Err(PrivateRoomRejection::TooManyRooms.into())
+        } else {
+            Ok(())
+        }
+    }
+}
+
+/// Opponents learn a guest's id, which must not be enough to play that guest's moves while they are away.
+pub(super) fn check_authenticated(machine: &Machine, key: &SessionKey) -> Result<(), Rejection> {
+    let session = machine.sessions.get(key).ok_or(Rejection::NotConnected)?;
+    if session.authenticated { Ok(()) } else { Err(Rejection::TokenRequired) }
+}
+
+impl fmt::Display for PostTicket {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "post-ticket {} ", self.join.join.join.session)?;
+        match &self.opponent {
+            WantedOpponent::Anyone => f.write_str("anyone"),
+            WantedOpponent::Invited => f.write_str("invite"),
+            WantedOpponent::Inviter(inviter) => write!(f, "accept={}", inviter.player),
+        }
+    }
+}
+
+/// Loads a correspondence battle, running or ended, and seats one of its players.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct OpenGame {
+    /// The battle's room.
+    pub room: RoomId,
+    /// The player's session. `None` only loads the battle, for a spectator or an operator.
+    pub session: Option<SessionKey>,
+}
+
+impl CommandHandler for OpenGame {
+    const POSITION: u32 = 63;
+    const KIND: u8 = 76;
+    const LEVEL: u32 = CORRESPONDENCE_LEVEL;
+
+    fn apply(&self, machine: &mut Machine, ctx: &mut ApplyContext<'_>) -> Result<Done, Rejection> {
+        let game = GamesView::new(ctx.records).get(self.room).ok_or(Rejection::RoomUnknown)?;
+        let mut taker = None;
+        if let Some(session) = &self.session {
+            let is_own = |seat: &Seat| game.players[seat.index()] == session.player;
+            let seat = Seat::BOTH.into_iter().find(is_own).ok_or(Rejection::RoomUnknown)?;
+            check_authenticated(machine, session)?;
+            if machine.rooms.live_seat(session).is_some() {
+                return Err(PrivateRoomRejection::InBattle.into());
+            }
+            if machine.queue.get(session).is_some() {
+                return Err(PrivateRoomRejection::Queued.into());
+            }
+            taker = Some((session, seat));
+        }
+        if game.due.is_some() && machine.rooms.len() >= ROOMS_MAX {
+            return Err(PrivateRoomRejection::TooManyRooms.into());
+        }
+        machine.open_game(ctx, self.room, taker);
+        Ok(Done)
+    }
+}
+
+impl fmt::Display for OpenGame {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "open-game {}", self.room)?;
+        self.session.iter().try_for_each(|session| write!(f, " {session}"))
+    }
+}
+
+/// Vacates a session's seat in a correspondence battle. Succeeds even if it has none.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct LeaveGame {
+    /// The session.
+    pub session: SessionKey,
+}
+
+impl CommandHandler for LeaveGame {
+    const POSITION: u32 = 64;
+    const KIND: u8 = 77;
+    const LEVEL: u32 = CORRESPONDENCE_LEVEL;
+
+    fn apply(&self, machine: &mut Machine, ctx: &mut ApplyContext<'_>) -> Result<Done, Rejection> {
+        machine.leave_game(ctx, &self.session);
+        Ok(Done)
+    }
+}
+
+impl fmt::Display for LeaveGame {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "leave-game {}", self.session)
+    }
+}
+
+/// Records whose turn it is in a correspondence battle. Applied only if the turn follows the last input.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct RecordTurn {
+    /// The battle's room.
+    pub room: RoomId,
+    /// The turn, as a replica has computed it.
+    pub turn: Turn,
+}
+
+impl CommandHandler for RecordTurn {
+    const POSITION: u32 = 65;
+    const KIND: u8 = 78;
+    const LEVEL: u32 = CORRESPONDENCE_LEVEL;
+
+    fn apply(&self, machine: &mut Machine, ctx: &mut ApplyContext<'_>) -> Result<Done, Rejection> {
+        if battle_after(machine, self.room, self.turn.after)?.is_forfeited() {
+            return Err(Rejection::BattleOver);
+        }
+        machine.record_turn(ctx, self.room, self.turn);
+        Ok(Done)
+    }
+}
+
+impl fmt::Display for RecordTurn {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "record-turn {} after={}", self.room, self.turn.after)
+    }
+}

@@ -1,0 +1,91 @@
+//! Commands for a studio's own login. Storage is in [`crate::links`].
+//!
+//! The link is committed before the account is created, so concurrent first logins agree on the player, and a crash in
+//! between leaves no account that works without a token.
+
+use std::fmt;
+use std::sync::Arc;
+
+use serde::{Deserialize, Serialize};
+
+use super::CommandHandler;
+use super::external_accounts::check_size;
+use crate::applied::{Done, Issued, Rejection};
+use crate::effect::Effect;
+use crate::ids::PlayerId;
+use crate::levels::LINKS_LEVEL;
+use crate::limits::EXTERNAL_ID_BYTES_MAX;
+use crate::records::Player;
+use crate::state::tokens::TokenLifetimes;
+use crate::state::{ApplyContext, Machine};
+use crate::{guests, links};
+
+/// Links an external id to a player, who needs a token from then on. Does nothing if the id is already linked.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct LinkPlayer {
+    /// The player, whose account need not exist yet.
+    pub player: PlayerId,
+    /// The user's id in the studio's system: 1 to [`EXTERNAL_ID_BYTES_MAX`] bytes.
+    pub external_id: Arc<str>,
+}
+
+impl CommandHandler for LinkPlayer {
+    const POSITION: u32 = 68;
+    const KIND: u8 = 81;
+    const LEVEL: u32 = LINKS_LEVEL;
+
+    fn apply(&self, _machine: &mut Machine, ctx: &mut ApplyContext<'_>) -> Result<Done, Rejection> {
+        if !(1..=EXTERNAL_ID_BYTES_MAX).contains(&self.external_id.len()) {
+            return Err(Rejection::InputInvalid);
+        }
+        if links::linked_player(ctx.records, &self.external_id).is_some() {
+            return Ok(Done);
+        }
+        super::check_not_erased(ctx, self.player)?;
+        if links::external_id(ctx.records, self.player).is_some() {
+            return Err(Rejection::PlayerExists);
+        }
+        links::put(ctx.records, self.player, &self.external_id);
+        guests::set_protected(ctx.records, self.player, true);
+        ctx.emit(Effect::PlayerVerified { player: self.player });
+        Ok(Done)
+    }
+}
+
+impl fmt::Display for LinkPlayer {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "link-player {}", self.player)
+    }
+}
+
+/// Issues a token pair to a linked player.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct LogInLinked {
+    /// The account, as the proposer found it.
+    pub player: Player,
+    /// Lifetimes of the pair.
+    pub lifetimes: TokenLifetimes,
+}
+
+impl CommandHandler for LogInLinked {
+    const POSITION: u32 = 69;
+    const KIND: u8 = 82;
+    const LEVEL: u32 = LINKS_LEVEL;
+
+    fn apply(
+        &self,
+        machine: &mut Machine,
+        ctx: &mut ApplyContext<'_>,
+    ) -> Result<Issued, Rejection> {
+        check_size(&self.player)?;
+        super::check_not_erased(ctx, self.player.id)?;
+        links::external_id(ctx.records, self.player.id).ok_or(Rejection::PlayerUnknown)?;
+        Ok(machine.issue(ctx, self.player.clone(), self.lifetimes))
+    }
+}
+
+impl fmt::Display for LogInLinked {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "log-in-linked {} {}", self.player.id, self.lifetimes)
+    }
+}

@@ -1,0 +1,219 @@
+//! Storage of correspondence battles in the records. Their transitions are in `state/correspondence.rs`.
+//!
+//! Each battle has a row that summarises it, from its start until two weeks after its end, and an entry in the index of
+//! each player. While it is *idle*, its room is stored too, and it is in an index by the time at which it is next due.
+
+use std::sync::Arc;
+
+use serde::{Deserialize, Serialize};
+
+use crate::checkpoints::Checkpoint;
+use crate::clock::{LogTime, WallTime};
+use crate::codec;
+use crate::ids::{NANO_ID_LEN, PlayerId, RoomId, RuleSetId};
+use crate::input::{BattleResult, BattleSetup, Digest, NumberedInput, Outcome, PackRef};
+use crate::limits::{ENDED_GAMES_PER_PLAYER_MAX, RECORD_BYTES_MAX};
+use crate::packs::PacksWriter;
+use crate::queues::BattleMode;
+use crate::records::{self, Counter, KeyKind, Order, Records, number, read_number};
+use crate::reports::ReportReader as _;
+
+/// Format version of a row and of a stored room.
+const FORMAT: u8 = 1;
+
+/// The summary of a correspondence battle. Fields never change once released.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Game {
+    /// Seat A, then seat B.
+    pub players: [PlayerId; 2],
+    /// Their names at the start.
+    pub names: [Arc<str>; 2],
+    /// The rule set.
+    pub rule_set: RuleSetId,
+    /// The rules, which are stored for as long as this row exists.
+    pub pack: PackRef,
+    /// Wall time of the start, for display.
+    pub started: WallTime,
+    /// The turn that a replica has last recorded.
+    pub turn: Turn,
+    /// Log time at which that turn began.
+    pub moved_at: LogTime,
+    /// The result and its wall time, once the battle has ended.
+    pub end: Option<(BattleResult, WallTime)>,
+    /// Log time at which the battle has to be loaded or deleted. `None` while its room is in memory.
+    pub due: Option<LogTime>,
+}
+
+/// Whose turn it is after an input. Only a replica can tell.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Turn {
+    /// Number of the input.
+    pub after: u32,
+    /// For each seat that has to choose, the number of its prompt.
+    pub prompts: [Option<u32>; 2],
+    /// Log time at which a clock runs out; `None` without clocks.
+    pub deadline: Option<LogTime>,
+}
+
+/// The room of an idle battle.
+#[derive(Serialize, Deserialize)]
+pub(crate) struct StoredRoom {
+    pub(crate) setup: Arc<BattleSetup>,
+    pub(crate) inputs: Vec<NumberedInput>,
+    pub(crate) mode: Option<BattleMode>,
+    /// The result and the log time of the end.
+    pub(crate) end: Option<(Option<(Outcome, Digest)>, LogTime)>,
+    pub(crate) checkpoint: Option<Checkpoint>,
+}
+
+fn row_key(room: RoomId) -> Vec<u8> {
+    KeyKind::GAME.key(&[room.as_str().as_bytes()])
+}
+
+fn player_key(player: PlayerId, room: RoomId) -> Vec<u8> {
+    KeyKind::PLAYER_GAME.key(&[player.as_str().as_bytes(), room.as_str().as_bytes()])
+}
+
+fn due_key(at: LogTime, room: RoomId) -> Vec<u8> {
+    KeyKind::GAME_DUE.key(&[&at.0.to_be_bytes(), room.as_str().as_bytes()])
+}
+
+fn name_key(player: PlayerId) -> Vec<u8> {
+    KeyKind::AWAY_NAME.key(&[player.as_str().as_bytes()])
+}
+
+fn room_at_end_of(key: &[u8]) -> Option<RoomId> {
+    std::str::from_utf8(key.last_chunk::<NANO_ID_LEN>()?).ok()?.parse().ok()
+}
+
+/// A read-only view of the correspondence battles.
+#[derive(Clone, Copy)]
+pub struct GamesView<'a>(&'a dyn Records);
+
+impl<'a> GamesView<'a> {
+    /// Creates a view of these records.
+    pub fn new(records: &'a dyn Records) -> Self {
+        Self(records)
+    }
+
+    /// Returns a battle's summary.
+    pub fn get(self, room: RoomId) -> Option<Game> {
+        let decoded = codec::decode_record(FORMAT, &self.0.get(&row_key(room))?);
+        Some(decoded.unwrap_or_else(|error| self.0.unreadable(&error)))
+    }
+
+    /// Returns a player's battles, running or ended.
+    pub fn of_player(self, player: PlayerId) -> Vec<(RoomId, Game)> {
+        self.index(player).filter_map(|(room, _)| Some((room, self.get(room)?))).collect()
+    }
+
+    /// Returns the number of running battles in the cluster.
+    pub fn running(self) -> u64 {
+        self.0.counter(Counter::RunningGames)
+    }
+
+    pub(crate) fn running_of(self, player: PlayerId) -> Vec<RoomId> {
+        self.index(player).filter(|(_, ended)| *ended == 0).map(|(room, _)| room).collect()
+    }
+
+    /// Returns a player's battles, each with a number that orders the ended ones and is 0 for the others.
+    pub(crate) fn index(self, player: PlayerId) -> impl Iterator<Item = (RoomId, u64)> + use<'a> {
+        let (from, to) = KeyKind::PLAYER_GAME.span(&[player.as_str().as_bytes()]);
+        let found = self.0.range(&from, &to, Order::Ascending);
+        found.filter_map(|(key, value)| Some((room_at_end_of(&key)?, read_number(&value))))
+    }
+
+    /// Returns the idle battles, the one that is due first at the front.
+    pub(crate) fn by_due(self) -> impl Iterator<Item = (LogTime, RoomId)> + use<'a> {
+        let (from, to) = KeyKind::GAME_DUE.span(&[]);
+        let found = self.0.range(&from, &to, Order::Ascending);
+        found.filter_map(|(key, value)| Some((LogTime(read_number(&value)), room_at_end_of(&key)?)))
+    }
+
+    /// Returns the name of a player in an external database who has left a ticket.
+    pub(crate) fn away_name(self, player: PlayerId) -> Option<Arc<str>> {
+        self.0.get(&name_key(player)).map(|value| String::from_utf8_lossy(&value).into())
+    }
+}
+
+/// Writes correspondence battles.
+pub(crate) struct GamesWriter<'a>(pub(crate) &'a mut dyn Records);
+
+impl GamesWriter<'_> {
+    pub(crate) fn insert(&mut self, room: RoomId, game: &Game) {
+        game.players.iter().for_each(|it| self.0.set(player_key(*it, room), Some(number(0))));
+        PacksWriter(self.0).count_games(&game.pack, 1);
+        records::count(self.0, Counter::RunningGames, 1);
+        self.put(room, game);
+    }
+
+    pub(crate) fn put(&mut self, room: RoomId, game: &Game) {
+        self.0.set(row_key(room), Some(codec::encode(FORMAT, game).into()));
+    }
+
+    /// Records the end of a loaded battle, and deletes its players' oldest ended battles beyond the limit.
+    pub(crate) fn end(&mut self, room: RoomId, end: (BattleResult, WallTime), now: LogTime) {
+        let Some(game) = GamesView(self.0).get(room) else { return };
+        records::count(self.0, Counter::RunningGames, -1);
+        for player in game.players {
+            let index = GamesView(self.0).index(player);
+            let ended: Vec<_> = index.filter(|(_, ended)| *ended > 0).collect();
+            if ended.len() >= ENDED_GAMES_PER_PLAYER_MAX
+                && let Some((oldest, _)) = ended.iter().min_by_key(|(_, ended)| ended)
+            {
+                self.remove_ended(*oldest);
+            }
+            self.0.set(player_key(player, room), Some(number(now.0.max(1))));
+        }
+        self.put(room, &Game { end: Some(end), ..game });
+    }
+
+    /// Stores the room of a loaded battle.
+    pub(crate) fn store(&mut self, room: RoomId, game: Game, stored: &StoredRoom, due: LogTime) {
+        for (at, chunk) in
+            (0..=u16::MAX).zip(codec::encode(FORMAT, stored).chunks(RECORD_BYTES_MAX))
+        {
+            let key = KeyKind::GAME_CHUNK.key(&[room.as_str().as_bytes(), &at.to_be_bytes()]);
+            self.0.set(key, Some(chunk.into()));
+        }
+        self.0.set(due_key(due, room), Some(number(due.0)));
+        self.put(room, &Game { due: Some(due), ..game });
+    }
+
+    /// Removes and returns the room of an idle battle.
+    pub(crate) fn take(&mut self, room: RoomId) -> Option<StoredRoom> {
+        let mut game = GamesView(self.0).get(room)?;
+        self.0.set(due_key(game.due.take()?, room), None);
+        self.put(room, &game);
+        let (from, to) = KeyKind::GAME_CHUNK.span(&[room.as_str().as_bytes()]);
+        let mut bytes = Vec::new();
+        for (key, chunk) in self.0.range(&from, &to, Order::Ascending).collect::<Vec<_>>() {
+            bytes.extend_from_slice(&chunk);
+            self.0.set(key, None);
+        }
+        let decoded = codec::decode_snapshot(FORMAT, &bytes);
+        Some(decoded.unwrap_or_else(|error| self.0.unreadable(&error)))
+    }
+
+    pub(crate) fn remove_ended(&mut self, room: RoomId) {
+        let Some(game) = GamesView(self.0).get(room).filter(|it| it.end.is_some()) else { return };
+        self.take(room);
+        game.players.iter().for_each(|player| self.0.set(player_key(*player, room), None));
+        PacksWriter(self.0).count_games(&game.pack, -1);
+        self.0.set(row_key(room), None);
+    }
+
+    pub(crate) fn set_away_name(&mut self, player: PlayerId, name: &str) {
+        self.0.set(name_key(player), Some(name.as_bytes().into()));
+    }
+
+    /// Deletes the data of a player who has no running battle.
+    pub(crate) fn erase_player(&mut self, player: PlayerId) {
+        for (room, _) in GamesView(self.0).index(player).collect::<Vec<_>>() {
+            self.remove_ended(room);
+        }
+        if GamesView(self.0).away_name(player).is_some() {
+            self.0.set(name_key(player), None);
+        }
+    }
+}

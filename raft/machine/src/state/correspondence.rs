@@ -1,0 +1,281 @@
+//! Correspondence battles, from feature level 11 on. Such a battle is an ordinary room with two differences:
+//!
+//! * **A seat can be vacant** for any length of time. It then belongs to an *away session*, an id of its player that no
+//!   client can open. Closing a session vacates its seat, and any authenticated session of the player may take it.
+//! * **An idle room leaves memory.** Once both seats are vacant and a replica has recorded whose turn it is, the room
+//!   moves to the records (`correspondence.rs`). It is loaded when a player opens it or its deadline passes.
+//!
+//! A ticket for such a battle belongs to an away session too, so it waits while its player is offline. An invitation is
+//! a ticket that is never paired by a search, but only with the player who names it.
+
+use std::sync::Arc;
+
+use super::due::{Due, NEVER};
+use super::rooms::{Room, RoomEnd};
+use super::seats::{Presence, SeatState};
+use super::{ApplyContext, Machine};
+use crate::applied::Rejection;
+use crate::checkpoints::{self, Checkpoint};
+use crate::clock::{LogTime, WallTime};
+use crate::correspondence::{Game, GamesView, GamesWriter, StoredRoom, Turn};
+use crate::effect::Effect;
+use crate::ids::{PlayerId, RoomId, Seat, SessionKey};
+use crate::input::{Input, LeaveReason};
+use crate::levels::CORRESPONDENCE_LEVEL;
+use crate::limits::{
+    ENDED_GAME_MS, ENDED_ROOM_LINGER_MS, GAME_IDLE_MAX_MS, GAME_LINGER_MS, GAMES_MAX,
+    GAMES_PER_PLAYER_MAX, GAMES_WOKEN_MAX, RESTORE_GRACE_MS, ROOMS_MAX, WAKE_INTERVAL_MS,
+};
+use crate::queues::QueueConfig;
+use crate::records::{Counter, Records, counter_key, number};
+use crate::reports::ReportReader as _;
+use crate::webhooks::WebhookEvent;
+
+impl Machine {
+    /// Checks that a player may have one more battle or ticket.
+    pub(crate) fn check_game_limit(
+        &self,
+        records: &dyn Records,
+        player: PlayerId,
+    ) -> Result<(), Rejection> {
+        let view = GamesView::new(records);
+        let tickets = self.queue.of_player(player).filter(|(key, _)| key.is_away()).count();
+        let is_full = view.running_of(player).len() + tickets >= GAMES_PER_PLAYER_MAX
+            || view.running() >= GAMES_MAX;
+        if is_full { Err(Rejection::GamesFull) } else { Ok(()) }
+    }
+
+    /// Starts the battle of a new room, without waiting for its players.
+    pub(crate) fn start_game(&mut self, ctx: &mut ApplyContext<'_>, id: RoomId) {
+        let Some(room) = self.rooms.get(id) else { return };
+        let (setup, mode) = (&room.setup, self.rooms.modes.get(&id));
+        let game = Game {
+            players: setup.players.each_ref().map(|seat| seat.player),
+            names: setup.players.each_ref().map(|seat| Arc::clone(&seat.name)),
+            rule_set: mode.map_or_else(|| QueueConfig::casual().rule_set, |it| it.rule_set.clone()),
+            pack: setup.pack.clone(),
+            started: ctx.wall,
+            turn: Turn::default(),
+            moved_at: ctx.now,
+            end: None,
+            due: None,
+        };
+        GamesWriter(ctx.records).insert(id, &game);
+        for seat in Seat::BOTH {
+            if self.rooms.get(id).is_some_and(|room| room.seat(seat).session.is_away()) {
+                self.vacate(ctx, id, seat);
+            }
+            let _ = self.append(ctx, id, Input::Ready(seat));
+        }
+        ctx.emit(Effect::GamesChanged { players: game.players });
+    }
+
+    /// Returns a seat to its player's away session.
+    pub(crate) fn vacate(&mut self, ctx: &mut ApplyContext<'_>, id: RoomId, seat: Seat) {
+        let Some(session) = self.rooms.get(id).map(|room| room.seat(seat).session.clone()) else {
+            return;
+        };
+        self.rooms.reseat(id, seat, &SessionKey::away(session.player));
+        self.keep_loaded(id, seat, ctx.now.plus_ms(GAME_LINGER_MS));
+        if !session.is_away() {
+            self.refresh_ticket(&session);
+            ctx.emit(Effect::GameSeat { room: id, session, is_taken: false });
+        }
+    }
+
+    /// Sets the time at which a vacant seat next tries to store its room.
+    fn keep_loaded(&mut self, id: RoomId, seat: Seat, until: LogTime) {
+        if self.set_presence(id, seat, Presence::vacant(until)) {
+            self.due.add(until, Due::Grace(id, seat));
+        }
+    }
+
+    /// Changes the presence of a live room's seat, unless its player has left. Returns whether it was changed.
+    fn set_presence(&mut self, id: RoomId, seat: Seat, presence: Presence) -> bool {
+        let room = self.rooms.edit(id).filter(|room| room.is_live() && !room.seat(seat).is_gone());
+        let Some(room) = room else { return false };
+        let before = std::mem::replace(&mut room.seat_mut(seat).presence, presence);
+        if let Presence::LostSeat(lost) = before {
+            self.due.cancel(lost.deadline, Due::Grace(id, seat));
+        }
+        true
+    }
+
+    /// Vacates a session's seat if it is in a running correspondence battle.
+    pub(crate) fn leave_game(&mut self, ctx: &mut ApplyContext<'_>, session: &SessionKey) {
+        if let Some((id, seat)) = self.rooms.live_seat(session)
+            && self.rooms.get(id).is_some_and(Room::is_correspondence)
+        {
+            self.vacate(ctx, id, seat);
+        }
+    }
+
+    /// Loads a battle if it is idle. `taker` takes the given seat, from whichever session has it.
+    pub(crate) fn open_game(
+        &mut self,
+        ctx: &mut ApplyContext<'_>,
+        id: RoomId,
+        taker: Option<(&SessionKey, Seat)>,
+    ) {
+        let was_idle = self.load_room(ctx, id);
+        if let Some((session, seat)) = taker {
+            if self.rooms.get(id).is_some_and(|room| room.seat(seat).session != *session) {
+                self.vacate(ctx, id, seat);
+            }
+            self.rooms.make_newest(id);
+            self.rooms.reseat(id, seat, session);
+            self.set_presence(id, seat, Presence::Here);
+            self.keep_ended_room(id, ctx.now.plus_ms(ENDED_ROOM_LINGER_MS));
+            self.spectators.remove(session);
+        }
+        if was_idle && let Some(coordinator) = self.assign_coordinator(id) {
+            ctx.emit(Effect::CoordinatorMoved { room: id, coordinator });
+        }
+        if let Some((session, _)) = taker {
+            ctx.emit(Effect::GameSeat { room: id, session: session.clone(), is_taken: true });
+        }
+    }
+
+    /// Moves an idle room into memory, with both seats vacant. Returns whether it was idle.
+    fn load_room(&mut self, ctx: &mut ApplyContext<'_>, id: RoomId) -> bool {
+        let Some(stored) = GamesWriter(ctx.records).take(id) else { return false };
+        let StoredRoom { setup, inputs, mode, end, checkpoint } = stored;
+        if let Some(Checkpoint { after, bytes }) = checkpoint {
+            checkpoints::put(ctx.records, id, after, &bytes);
+        }
+        let seats = setup.players.each_ref().map(|it| SeatState::new(SessionKey::away(it.player)));
+        let remove_at = ctx.now.plus_ms(ENDED_ROOM_LINGER_MS);
+        let end = end.map(|(result, at)| RoomEnd { result, at, remove_at });
+        if end.is_some() {
+            self.due.add(remove_at, Due::RoomRemoval(id));
+        }
+        let room = Room { order: 0, setup, inputs, coordinator: ctx.request.node, seats, end };
+        self.rooms.insert(id, room, mode);
+        for seat in Seat::BOTH {
+            self.keep_loaded(id, seat, ctx.now.plus_ms(GAME_LINGER_MS));
+        }
+        true
+    }
+
+    /// Handles the deadline of a vacant seat: removes the room from memory, unless something still needs it there.
+    pub(crate) fn expire_vacancy(&mut self, ctx: &mut ApplyContext<'_>, id: RoomId, seat: Seat) {
+        let Some(room) = self.rooms.get(id) else { return };
+        let (other, later) = (room.seat(seat.opponent()), ctx.now.plus_ms(GAME_LINGER_MS));
+        let other_deadline = other.lost().map(|lost| lost.deadline);
+        if other_deadline.is_none_or(|it| it > ctx.now && it != NEVER) {
+            // The other seat decides: it is occupied, or has a later deadline.
+            return self.keep_loaded(id, seat, NEVER);
+        }
+        let turn = GamesView::new(ctx.records).get(id).map(|game| game.turn).unwrap_or_default();
+        if turn.after != room.last_number()
+            || turn.deadline.is_some_and(|deadline| deadline <= later)
+            || self.spectators.watch(id)
+        {
+            return self.keep_loaded(id, seat, later);
+        }
+        other_deadline
+            .into_iter()
+            .for_each(|at| self.due.cancel(at, Due::Grace(id, seat.opponent())));
+        self.remove_room(ctx, id);
+    }
+
+    /// Writes a room that is leaving memory to the records.
+    pub(crate) fn store_room(&self, ctx: &mut ApplyContext<'_>, id: RoomId) {
+        let (Some(room), Some(game)) = (self.rooms.get(id), GamesView::new(ctx.records).get(id))
+        else {
+            return;
+        };
+        let due = match &room.end {
+            Some(end) => end.at.plus_ms(ENDED_GAME_MS),
+            None => game.turn.deadline.unwrap_or_else(|| self.closes_at(&game)),
+        };
+        let stored = StoredRoom {
+            setup: Arc::clone(&room.setup),
+            inputs: room.inputs.clone(),
+            mode: self.rooms.modes.get(&id).cloned(),
+            end: room.end.as_ref().map(|end| (end.result, end.at)),
+            checkpoint: Checkpoint::load(ctx.records, id),
+        };
+        GamesWriter(ctx.records).store(id, game, &stored, due);
+    }
+
+    /// Returns the time at which a battle without clocks is closed unless a player moves.
+    fn closes_at(&self, game: &Game) -> LogTime {
+        game.moved_at.plus_ms(GAME_IDLE_MAX_MS).max(self.restored_until.unwrap_or_default())
+    }
+
+    /// Returns the time by which a player of this battle has to move, or else times out or has the battle closed.
+    pub fn game_deadline(&self, game: &Game) -> LogTime {
+        let deadline = game.turn.deadline.unwrap_or_else(|| self.closes_at(game));
+        deadline.max(self.restored_until.unwrap_or_default())
+    }
+
+    /// Returns the time at which [`Self::wake_games`] has work.
+    pub(crate) fn next_game_due(&self, records: &dyn Records) -> Option<LogTime> {
+        let (due, _) = GamesView::new(records).by_due().next()?;
+        (self.rooms.len() < ROOMS_MAX).then(|| due.max(LogTime(records.counter(Counter::NextWake))))
+    }
+
+    /// Loads, closes or deletes a few idle battles that are due. The replica of a loaded one then handles its timeout.
+    pub(crate) fn wake_games(&mut self, ctx: &mut ApplyContext<'_>) {
+        if self.next_game_due(ctx.records).is_none_or(|at| at > ctx.now) {
+            return;
+        }
+        let mut loaded = 0;
+        let due = GamesView::new(ctx.records).by_due().take_while(|(at, _)| *at <= ctx.now);
+        for (_, id) in due.take(GAMES_WOKEN_MAX).collect::<Vec<_>>() {
+            let Some(game) = GamesView::new(ctx.records).get(id) else { continue };
+            if game.end.is_some() {
+                GamesWriter(ctx.records).remove_ended(id);
+            } else if game.turn.deadline.is_none() && self.closes_at(&game) <= ctx.now {
+                self.load_room(ctx, id);
+                self.abort_expired(ctx, id);
+            } else {
+                self.open_game(ctx, id, None);
+                loaded += 1;
+            }
+        }
+        let next = ctx.now.plus_ms(loaded * WAKE_INTERVAL_MS);
+        ctx.records.set(counter_key(Counter::NextWake), Some(number(next.0)));
+    }
+
+    /// Stores whose turn it is, and notifies the players who have a new prompt.
+    pub(crate) fn record_turn(&self, ctx: &mut ApplyContext<'_>, id: RoomId, turn: Turn) {
+        let Some(mut game) = GamesView::new(ctx.records).get(id) else { return };
+        let before = std::mem::replace(&mut game.turn, turn);
+        if before.prompts != turn.prompts {
+            game.moved_at = ctx.now;
+        }
+        GamesWriter(ctx.records).put(id, &game);
+        let to_wall = |at: LogTime| WallTime(ctx.wall.0.saturating_add(at.ms_since(ctx.now)));
+        let deadline = turn.deadline.map(to_wall);
+        for seat in Seat::BOTH {
+            let prompt = turn.prompts[seat.index()];
+            if prompt.is_some() && prompt != before.prompts[seat.index()] {
+                self.push_webhook(ctx, id, WebhookEvent::Turn(seat, deadline));
+            }
+        }
+        if before.prompts != turn.prompts {
+            ctx.emit(Effect::GamesChanged { players: game.players });
+        }
+    }
+
+    /// Makes a player lose all their running correspondence battles.
+    pub(crate) fn forfeit_games(&mut self, ctx: &mut ApplyContext<'_>, player: PlayerId) {
+        for id in GamesView::new(ctx.records).running_of(player) {
+            self.open_game(ctx, id, None);
+            let room = self.rooms.get(id);
+            if let Some(seat) = room.and_then(|room| room.seat_of(&SessionKey::away(player))) {
+                self.leave_battle(ctx, id, seat, LeaveReason::Disconnected);
+            }
+        }
+    }
+
+    /// Marks this state as restored from a backup. Players may have moved since the backup was taken, and get a day to
+    /// notice that it is their turn again. Returns whether the state has changed.
+    pub fn mark_restored(&mut self) -> bool {
+        let has_games = self.level >= CORRESPONDENCE_LEVEL;
+        self.restored_until = has_games.then(|| self.now.plus_ms(RESTORE_GRACE_MS));
+        has_games
+    }
+}
