@@ -97,7 +97,7 @@ export class Correspondence {
    */
   async invite(...given) {
     const { ticketId, invitation } = await this.#post(given[0], { ...given[1], invite: true })
-    return { ticketId, invitation }
+    return { ticketId, invitation: /** @type {string} */ (invitation) }
   }
 
   /**

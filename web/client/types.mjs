@@ -104,7 +104,7 @@ function type(schema, depth = 0) {
     case 'object':
       return schema.properties ? members(schema, depth) : 'Record<string, unknown>'
     default:
-      return schema.type
+      return schema.type ?? 'unknown'
   }
 }
 
