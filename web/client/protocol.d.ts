@@ -2,6 +2,8 @@
 
 /** The battle that a client plays or watches. */
 export type BattleDetails = {
+  /** Whether players may leave and come back at any time. */
+  isCorrespondence: boolean
   /** In the order of their seats. */
   players: [Opponent, Opponent]
   roomId: NanoIdText
@@ -293,6 +295,58 @@ export type ClockSnapshot = {
   state: TimerPhase
   /** Wall-clock time of this reading, in milliseconds. */
   timestamp: number
+}
+
+/** A player's correspondence battles, and their requests for more. */
+export type Correspondence = {
+  /** First those that wait for the player, then the other running ones, each by deadline. Then the ended ones of the last 14 days, newest first. */
+  battles: Array<CorrespondenceBattle>
+  /** Maximum number of running battles and tickets together. */
+  max: number
+  /** Tickets and invitations that wait for an opponent. */
+  tickets: Array<CorrespondenceTicket>
+}
+
+/** A correspondence battle, for one of its players. */
+export type CorrespondenceBattle = {
+  /** When the turn times out, or a battle without clocks is closed, as an ISO 8601 time. Null after the end. */
+  deadline: string | null
+  /** Whether the battle waits for this player. */
+  isYourTurn: boolean
+  /** Milliseconds until then. */
+  msLeft: number | null
+  /** The other player. */
+  opponentId: NanoIdText
+  /** The other player's name. */
+  opponentName: string
+  result: CorrespondenceResult | null
+  /** The battle, for `openBattle`. */
+  roomId: NanoIdText
+  /** The battle's rule set. */
+  ruleSetId: string
+  /** ISO 8601. */
+  startedAt: string
+}
+
+/** The end of a battle. */
+export type CorrespondenceResult = {
+  /** ISO 8601. */
+  endedAt: string
+  /** Whether the battle ended without a result. */
+  isAborted: boolean
+  /** As in `BATTLE_END`. An aborted battle has `aborted`, `expired` or `rules_failed`. */
+  reason: string
+  winnerId: NanoIdText | null
+}
+
+/** A request for a correspondence battle. */
+export type CorrespondenceTicket = {
+  /** The code for the friend, or null if the ticket waits for any opponent. */
+  invitation: string | null
+  /** The requested rule set. */
+  ruleSetId: string
+  /** The ticket, for `cancelCorrespondence`. */
+  ticketId: NanoIdText
 }
 
 /** Type of damage, which selects the stats used to calculate it. */
@@ -678,7 +732,7 @@ export type ReconnectTest = {
 
 /** Notification that a room was closed. */
 export type RoomClosed = {
-  /** `rules_failed` if an error in the scripted rules aborted the battle. */
+  /** `rules_failed` if an error in the scripted rules aborted the battle. `vacated` if this session has left a correspondence battle, which goes on. */
   reason?: string
   roomId: NanoIdText
 }
@@ -826,8 +880,10 @@ export interface ServerEvents {
   /** The connection was refused. */
   connect_error: (argument: {
     /** Why. */
-    message: "PLAYER_ID_REQUIRED" | "PLAYER_NOT_FOUND" | "TOKEN_REQUIRED_FOR_REGISTERED_USER" | "INVALID_TOKEN" | "TOKEN_BLACKLISTED" | "PLAYER_ID_TOKEN_MISMATCH" | "AUTHENTICATION_ERROR" | "BANNED"
+    message: "PLAYER_ID_REQUIRED" | "PLAYER_NOT_FOUND" | "TOKEN_REQUIRED_FOR_REGISTERED_USER" | "INVALID_TOKEN" | "TOKEN_BLACKLISTED" | "PLAYER_ID_TOKEN_MISMATCH" | "AUTHENTICATION_ERROR" | "BANNED" | "GUESTS_DISABLED"
   }) => void
+  /** The player's correspondence battles have changed. */
+  correspondenceChanged: (argument: Record<string, unknown>) => void
   /** An opponent was found. */
   matchSuccess: (argument: {
     data?: MatchSuccess
@@ -873,9 +929,19 @@ export interface ClientEvents {
   }, data: {
     status: "JOINED"
   } }
+  /** Withdraw a request for a correspondence battle. */
+  cancelCorrespondence: { payload: {
+    ticketId: NanoIdText
+  }, data: {
+    status: "CANCELED"
+  } }
   /** Leave the queue. */
   cancelMatchmaking: { payload: undefined, data: {
     status: "CANCELED"
+  } }
+  /** Leave the open correspondence battle for now. */
+  closeBattle: { payload: undefined, data: {
+    status: "CLOSED"
   } }
   /** Create a private room. */
   createPrivateRoom: { payload: {
@@ -903,6 +969,8 @@ export interface ClientEvents {
   getAllPlayerTimerStates: { payload: undefined, data: Array<TimerState> }
   /** List the choices that are currently legal. */
   getAvailableSelection: { payload: undefined, data: Array<PlayerSelection> }
+  /** List the player's correspondence battles. */
+  getCorrespondence: { payload: undefined, data: Correspondence }
   /** Get the private room that this session is in. */
   getCurrentPrivateRoom: { payload: undefined, data: PrivateRoom | null }
   /** Get one player's clocks. */
@@ -970,6 +1038,12 @@ export interface ClientEvents {
   leaveSpectateBattle: { payload: Record<string, unknown>, data: {
     status: "LEFT_SPECTATE"
   } }
+  /** Open one of the player's correspondence battles. */
+  openBattle: { payload: {
+    roomId: NanoIdText
+  }, data: {
+    status: "OPENED"
+  } }
   /** Reply to a heartbeat. */
   pong: { payload: undefined, data: never }
   /** Mark this player as ready for the battle. */
@@ -983,6 +1057,23 @@ export interface ClientEvents {
     /** The id returned by `startAnimation`. */
     animationId: string
   }, data: never }
+  /** Ask for a correspondence battle. */
+  requestCorrespondence: { payload: {
+    /** The code of an invitation to accept. */
+    invitation?: string
+    /** Waits for a friend instead of for any opponent. */
+    invite?: boolean
+    /** Defaults to the first correspondence rule set. */
+    ruleSetId?: string
+    /** The team, if the game has teams. */
+    team?: unknown
+  }, data: {
+    /** With `invite`, the code for the friend. */
+    invitation: string
+    /** The battle, if it has started at once. */
+    roomId: NanoIdText | null
+    ticketId: NanoIdText
+  } }
   /** Relay a signal from one browser to another. */
   sendPrivateRoomPeerSignal: { payload: {
     signal: Record<string, unknown>

@@ -18,6 +18,8 @@ export type RuleSet = {
   enabled: true
   /** The value to use as `ruleSetId`. */
   id: string
+  /** Present only if its battles are played by correspondence. */
+  isCorrespondence?: boolean
   /** Whether players are paired by rating. Present only when a single rule set is requested. */
   isEloEnabled?: boolean
   /** How players are paired. */
