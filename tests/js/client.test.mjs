@@ -49,7 +49,7 @@ test('the declarations are those of the sources', async () => {
   const names = ['client', 'correspondence', 'delta', 'error', 'guests', 'index', 'logins', 'rest', 'status', 'util']
   // The compiler would read old declarations instead of their sources.
   if (process.env.UPDATE_GOLDENFILES) for (const name of names) await rm(join(web, 'client', `${name}.d.ts`), { force: true })
-  const config = join(folder, 'tsconfig.json')
+  const config = join(folder, 'declarations.json')
   const files = names.map(name => join(web, 'client', `${name}.js`))
   await writeFile(config, JSON.stringify({ extends: join(web, 'tsconfig.json'), files, include: [], compilerOptions: { rootDir: web } }))
   await run(tsc, ['-p', config, '--noEmit', 'false', '--declaration', '--emitDeclarationOnly', '--outDir', made])
