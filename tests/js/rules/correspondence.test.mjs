@@ -25,8 +25,9 @@ const refusal = async (player, event, payload) => (await player.ask(event, paylo
 
 test('a ticket is paired while its author is offline, and the battle is rated and reported', async () => {
   const [first, bob] = await writers(one, two)
-  const { ticketId, roomId: none } = await first.ok('requestCorrespondence', { ruleSetId: 'days' })
-  assert.equal(none, null)
+  const { ticketId, ...others } = await first.ok('requestCorrespondence', { ruleSetId: 'days' })
+  assert.deepEqual(others, { invitation: null, roomId: null })
+  assert.ok(!(await one.cli('queue', 'list')).includes(first.id))
   assert.equal((await first.ok('requestCorrespondence', { ruleSetId: 'days' })).ticketId, ticketId)
   assert.deepEqual((await first.ok('getCorrespondence')).tickets, [{ ticketId, ruleSetId: 'days', invitation: null }])
   first.close()
@@ -49,6 +50,7 @@ test('a ticket is paired while its author is offline, and the battle is rated an
   await bob.listed(roomId, it => it.isYourTurn)
   assert.deepEqual((await bob.open(roomId)).words, ['one'])
   assert.equal((await bob.hears('battleDetails')).isCorrespondence, true)
+  assert.equal((await bob.ok('getTimerConfig')).animationPauseEnabled, false)
   await bob.choose('win')
   assert.deepEqual(await ann.result(roomId), [bob.id, 'said so'])
   await ann.ok('openBattle', { roomId })
