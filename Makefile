@@ -172,9 +172,9 @@ alerts: server ## Produce the cause of each alert under a real Prometheus. SCENA
 	@bash tests/setup/node.sh
 	$(WITH_SERVER) node tests/js/alerts/run.mjs $(SCENARIOS)
 
-journey: server ## Random players and an operator on three nodes for FOR=90s, from SEED=N on; shrinks a failure. SCRIPT=… replays one. BROWSERS=1 plays on /play/.
+journey: server ## Random players and an operator on three nodes for FOR=90s, from SEED=N on; shrinks a failure. SCRIPT=… replays one. BROWSERS=1 plays on /play/, and CORRESPONDENCE=1 for days.
 	@bash tests/setup/node.sh
-	$(WITH_SERVER) node tests/js/journey/run.mjs $(if $(BROWSERS),--browsers) \
+	$(WITH_SERVER) node tests/js/journey/run.mjs $(if $(BROWSERS),--browsers) $(if $(CORRESPONDENCE),--correspondence) \
 		$(if $(SCRIPT),--replay "$(SCRIPT)",--for $(FOR) $(if $(SEED),--seed $(SEED)))
 
 test-damage: server ## Damage a large data directory, and check that the node serves nothing from the damaged part.

@@ -227,6 +227,17 @@ tests:
         eval_time: 25m
         exp_samples: [{ labels: "{}", value: 1 }]
 
+  - name: the receiver of webhooks stops answering
+    interval: 15s
+    input_series:
+      - { series: 'serverv2_cluster_webhook_delay_seconds{job="serverv2", instance_id="game1"}', values: "0+15x80" }
+    promql_expr_test:
+      - expr: count(ALERTS{alertname="WebhooksAreLate", alertstate="firing"})
+        eval_time: 10m
+      - expr: count(ALERTS{alertname="WebhooksAreLate", alertstate="firing"})
+        eval_time: 20m
+        exp_samples: [{ labels: "{}", value: 1 }]
+
   - name: Redis is unreachable from one node and rejects writes from another
     interval: 15s
     input_series:

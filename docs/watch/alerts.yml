@@ -211,6 +211,15 @@ groups:
           description: "Players cannot see their recent battles. Once 50,000 are pending, new reports are stored without messages. Check the database."
           look: docs/troubleshooting.md#reportspileup
 
+      - alert: WebhooksAreLate
+        expr: max(serverv2_cluster_webhook_delay_seconds{job="serverv2"}) > 600
+        for: 5m
+        labels: { severity: ticket, job: serverv2 }
+        annotations:
+          summary: "A webhook has not been delivered for {{ $value | humanizeDuration }}"
+          description: "Players may not learn that it is their turn. An event is dropped after a day. Check the receiver at WEBHOOK_URL."
+          look: docs/troubleshooting.md#webhooksarelate
+
       - alert: RedisIsAway
         expr: serverv2_redis_away{job="serverv2"} == 1 or serverv2_redis_refuses_writes{job="serverv2"} == 1
         for: 5m

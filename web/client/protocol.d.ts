@@ -1069,7 +1069,7 @@ export interface ClientEvents {
     team?: unknown
   }, data: {
     /** With `invite`, the code for the friend. */
-    invitation: string
+    invitation: string | null
     /** The battle, if it has started at once. */
     roomId: NanoIdText | null
     ticketId: NanoIdText

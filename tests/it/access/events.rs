@@ -123,7 +123,9 @@ impl RoomFixture {
             "joinPrivateRoom" | "joinPrivateRoomAsSpectator" | "getPrivateRoomInfo" => {
                 self.code.clone()
             }
-            "togglePrivateRoomReady" | "switchToPlayer" => json!({"team": player.team["team"]}),
+            "togglePrivateRoomReady" | "switchToPlayer" | "addPrivateRoomBot" => {
+                json!({"team": player.team["team"]})
+            }
             "startPrivateRoomBattle" => json!({"hostTeam": host.team["team"]}),
             "updatePrivateRoomConfig" | "updatePrivateRoomRuleSet" => {
                 json!({"ruleSetId": "competitive_ruleset"})

@@ -2,7 +2,9 @@
 
 import assert from 'node:assert/strict'
 import { randomBytes } from 'node:crypto'
+import { once } from 'node:events'
 import { mkdir, readdir, rename } from 'node:fs/promises'
+import { createServer } from 'node:http'
 import { connect } from 'node:net'
 import { join } from 'node:path'
 
@@ -157,6 +159,21 @@ export const FAULTS = [
       await prometheus.fires('PlayersAreNotLetIn', 'ReportsPileUp')
       stop()
       server.launch()
+    },
+  },
+  {
+    name: 'receiver-dies',
+    fires: ['WebhooksAreLate'],
+    async run(cluster) {
+      let status = 500
+      const receiver = createServer((_, response) => response.writeHead(status).end())
+      await once(receiver.listen(0, '127.0.0.1'), 'listening')
+      cluster.cleanups.push(() => receiver.close().closeAllConnections())
+      const env = { WEBHOOK_URL: `http://127.0.0.1:${receiver.address().port}/`, WEBHOOK_SECRET: `whsec_${btoa('a'.repeat(32))}` }
+      const { prometheus } = await cluster.form({ env, thresholds: { WebhooksAreLate: ['> 600', '> 2'] } })
+      await cluster.shortBattle(await cluster.pair())
+      await prometheus.fires('WebhooksAreLate')
+      status = 204
     },
   },
   {

@@ -5,6 +5,7 @@
 //   node run.mjs --replay FILE         a script, with everything that the clients send and receive
 //
 //   --browsers     people who use /play/ and the npm client, instead of the existing game's clients
+//   --correspondence   correspondence players, while days pass; needs a server with failpoints
 //   --shrink 5m    time for shrinking a failure; with --replay the default is 0
 //   --keep-going   continue after a finding, and shrink only the first of each kind; with --browsers, ignore the others
 //   --trace        print what the clients send and receive
@@ -13,6 +14,7 @@ import { randomInt } from 'node:crypto'
 import { readFileSync } from 'node:fs'
 import { parseArgs } from 'node:util'
 
+import { startCorrespondents } from './correspondents.mjs'
 import { startPeople } from './people/journeys.mjs'
 import { report } from './report.mjs'
 import { parse } from './script.mjs'
@@ -37,7 +39,7 @@ function printTrace(who, what, data) {
 }
 
 const [text, flag] = [{ type: 'string' }, { type: 'boolean' }]
-const options = { for: text, seed: text, replay: text, shrink: text, 'keep-going': flag, trace: flag, browsers: flag }
+const options = { for: text, seed: text, replay: text, shrink: text, 'keep-going': flag, trace: flag, browsers: flag, correspondence: flag }
 const { values } = parseArgs({ options })
 const first = values.seed === undefined ? randomInt(1_000_000) : Number(values.seed)
 if (!Number.isInteger(first) || first < 0) throw new Error(`the seed must be a natural number, not ${values.seed}`)
@@ -46,7 +48,7 @@ const shrinkMs = milliseconds(values.shrink ?? (values.replay ? '0' : '5m'))
 const source = values.replay && readFileSync(values.replay, 'utf8')
 const trace = values.trace || source ? printTrace : undefined
 
-const journeys = await (values.browsers ? startPeople() : startClients())
+const journeys = await (values.browsers ? startPeople() : values.correspondence ? startCorrespondents() : startClients())
 for (const signal of ['SIGINT', 'SIGTERM']) process.once(signal, () => journeys.stop().finally(() => process.exit(130)))
 const kinds = new Set()
 const total = { journeys: 0, steps: 0, battles: 0, findings: 0 }

@@ -73,6 +73,7 @@ function commands(seed, isShare) {
     conformance('slow', 1, 'builtin'),
     make('release', `journey SEED=${seed}`),
     make('slow', `journey BROWSERS=1 FOR=30s SEED=${seed}`, { name: 'journey-browsers', weight: 4 }),
+    make('slow', `journey CORRESPONDENCE=1 FOR=20s SEED=${seed}`, { name: 'journey-correspondence' }),
     make('slow', 'test-damage'),
     make('slow', `sim SEEDS=${seed}..${seed + 100} SEED=`, { compiles: true, weight: 3 }),
     make('slow', 'bugs', { compiles: true, weight: 4, env: { BUGS: isShare ? `--rotate ${seed}` : '' } }),

@@ -6,11 +6,11 @@ use proptest::test_runner::TestCaseError;
 use serverv2_machine::limits::LEFT_ROOM_LINGER_MS;
 use serverv2_machine::{
     AbortBattle, AdvanceErasure, COMPLETE_ERASURE_LEVEL, Command, Entry, ErasePlayer, ErasureStep,
-    ErasuresView, MentionKind, PlayerId, Proposal, Records, RequestId, WallTime,
+    ErasuresView, MentionKind, PlayerId, Proposal, Records, RequestId,
 };
 
 use crate::invariants::{self, Handling};
-use crate::reference::{Reference, player_id};
+use crate::reference::{Reference, player_id, wall};
 
 /// A player, a number that selects a step, and the delay before it.
 pub(crate) type TimedErasureStep = (u8, u8, u64);
@@ -94,7 +94,7 @@ fn apply(reference: &mut Reference, command: Command, delay_ms: u64) -> Result<(
     let sequence = FIRST_SEQUENCE + index;
     let request = RequestId { node: node.id, incarnation: node.incarnation, sequence };
     let at = reference.machine.last_at().plus_ms(delay_ms);
-    let wall = WallTime(at.0);
+    let wall = wall(at.0);
     let proposal = Proposal { request, client_key: None, at, wall, seed: [5; 16], command };
     let entry = Entry { floors: Vec::new(), proposals: vec![proposal] };
     let applied = reference.machine.apply_entry(&mut reference.records, index, &entry).remove(0);

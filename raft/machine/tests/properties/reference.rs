@@ -208,7 +208,7 @@ impl Reference {
                 (node, games::command(step, session, self.room(step.choice), &self.machine))
             }
             Step::Ban(player, step) => {
-                (self.live(1), bans::command(step, player_id(player), self.now))
+                (self.live(1), bans::command(step, player_id(player), wall(self.now).0))
             }
             Step::Tick => (self.live(1), Tick.into()),
             Step::Repeat { which } => {
@@ -244,7 +244,7 @@ impl Reference {
     ) -> Result<(), TestCaseError> {
         // Timestamps may go back slightly; the state machine's clock must not.
         let skew_ms = 10 * (self.proposals.len() as u64 % 4);
-        let (at, wall) = (LogTime(self.now.saturating_sub(skew_ms)), WallTime(self.now));
+        let (at, wall) = (LogTime(self.now.saturating_sub(skew_ms)), wall(self.now));
         let proposal = Proposal { request, client_key, at, wall, seed: [5; 16], command };
         let is_new = self.machine.cached_reply(request).is_none();
         self.proposals.push(proposal.clone());
@@ -407,6 +407,11 @@ impl Reference {
         let last = self.machine.room(room).map_or(0, |view| view.last_number());
         (room, last + u32::from(wrong_after))
     }
+}
+
+/// Returns the wall time for a log time. It stays within the first day, as the model of reports assumes.
+pub(crate) fn wall(now: u64) -> WallTime {
+    WallTime(now.min(games::DAY_MS - 1))
 }
 
 fn lifetimes() -> TokenLifetimes {

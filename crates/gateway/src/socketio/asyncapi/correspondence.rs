@@ -26,7 +26,7 @@ pub(super) fn event_doc(event: Event) -> EventDoc {
             }})),
             json!({"type": "object", "required": ["ticketId", "invitation", "roomId"], "properties": {
                 "ticketId": id(),
-                "invitation": {"type": "string", "description": "With `invite`, the code for the friend."},
+                "invitation": {"type": ["string", "null"], "description": "With `invite`, the code for the friend."},
                 "roomId": {"oneOf": [id(), {"type": "null"}], "description": "The battle, if it has started at once."},
             }}),
             &[
