@@ -37,7 +37,7 @@ fn every_released_name_is_still_offered() {
     let openapi: Value = serde_json::from_str(&read("docs/protocol/openapi.json")).expect("JSON");
     let [asyncapi, metrics, rules] =
         ["docs/protocol/asyncapi.json", "docs/monitoring.md", "rules/rules.d.ts"].map(read);
-    let client = ["index", "client", "game", "delta", "error", "rest"];
+    let client = ["index", "client", "game", "delta", "error", "rest", "guests", "util"];
     let client = client.map(|name| read(&format!("web/client/{name}.d.ts"))).concat();
     let mut helps = BTreeMap::new();
     let mut help_has = |command: &str, word: &str| {

@@ -47,6 +47,8 @@ pub(super) const BOUNDS: &[(&str, &str)] = &[
     ("REMATCH_MS", "derived from battles"),
     ("DEPARTURE_MS", "a retention period"),
     ("DEPARTURES_MAX", "a list of recent departures that evicts the oldest"),
+    ("INVITATIONS_MAX", "a share of the limit on private rooms"),
+    ("INVITATION_MAX_MS", "the setting has the same maximum"),
     ("KICK_MS", "a game duration"),
     ("KICKS_MAX", "a list of recent kicks that evicts the oldest"),
     ("PRIVATE_ROOM_TTL_MS", "a game duration"),

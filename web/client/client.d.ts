@@ -162,6 +162,7 @@ export type Message = {
     data: any;
 };
 export type Offer = {
+    hasForm: boolean;
     entries: any[];
     /**
      * The same as JSON.

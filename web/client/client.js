@@ -94,6 +94,7 @@ export { leaderboard, liveBattles, ratingHistory, ratings, ruleSet, ruleSets } f
 
 /**
  * @typedef {object} Offer The choices of a `choose` event.
+ * @property {boolean} hasForm
  * @property {any[]} entries
  * @property {string[]} choices The same as JSON.
  * @property {number} at When they were emitted.
@@ -383,7 +384,7 @@ export class BattleClient {
     if ((!offer || offer.isAnswered) && /** @type {any} */ (choice)?.type !== 'surrender') return false
     if (offer) offer.isAnswered = offer.isSending = true
     this.#publish()
-    const hasForm = Boolean(offer?.entries.some(isForm))
+    const hasForm = Boolean(offer?.hasForm)
     const decision = this.#decision
     // What is being asked for is from before this choice.
     this.#offered = decision
@@ -1005,7 +1006,8 @@ export class BattleClient {
         // A repeated end is followed by `roomClosed`, which supersedes this call.
         if (!last && !closed && !this.#ending) await pause(REPEATED_END_MS)
         await connection()
-        if (state !== undefined) this.#tell('state', [(this.state = state)])
+        // A battle can end before its rules have started.
+        if (state !== undefined && !isBlank(state)) this.#tell('state', [(this.state = state)])
         const isAborted = closed && state === undefined
         const failure = closed?.reason ? { winner: null, reason: closed.reason } : undefined
         this.#end(last?.data ?? this.#ending?.end ?? failure ?? this.#recordedEnd() ?? (isAborted ? { ...ABORTED } : { reason: 'missed' }))
@@ -1122,7 +1124,7 @@ export class BattleClient {
     this.#offered = decision
     if (isSamePrompt && before && !before.isAnswered && String(before.choices) === String(choices)) return this.#publish()
     if (!isSamePrompt) this.#prompts += 1
-    this.#offer = { entries, choices, at: performance.now(), prompt: this.#prompts, serverPrompt: serverPrompt ?? undefined }
+    this.#offer = { entries, choices, hasForm: entries.some(isForm), at: performance.now(), prompt: this.#prompts, serverPrompt: serverPrompt ?? undefined }
     for (const choice of choices) this.#known.add(choice)
     this.#tell('choose', [[...entries]])
   }
@@ -1203,7 +1205,7 @@ const unless = code => (/** @type {unknown} */ error) => {
 const configOf = ({ ruleSetId, password }) => ({ ruleSetId, password, isPrivate: password === undefined ? undefined : password !== '' })
 
 /** Whether a view is the empty one that scripted rules show before the start. @param {any} view */
-const isBlank = view => isObject(view) && Object.keys(view).length === 0
+const isBlank = view => isObject(view) && Object.keys(view).every(key => key === 'sequenceId')
 
 /** Converts a result in which the server has its own word for an aborted battle. @param {End} result @returns {End} */
 const endOf = ({ winner = null, reason }) => ({ winner, reason: ['aborted', 'abandoned'].includes(reason) && !winner ? 'given_up' : reason })

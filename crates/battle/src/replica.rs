@@ -281,7 +281,7 @@ impl Replica {
             }
         }
         if self.is_watched() {
-            self.fanout.finish_input(input, self.battle.clocks(input.at, input.wall));
+            self.fanout.finish_input(input, &self.battle.clocks(input.at, input.wall));
             self.publish_offers();
         }
         if input.number.is_multiple_of(DIGEST_EVERY) {

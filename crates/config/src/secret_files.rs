@@ -38,6 +38,23 @@ pub const SECRET_FILES: &[SecretFile] = &[
     file_variant("CLUSTER_SECRET", "CLUSTER_SECRET_FILE", "cluster-secret-file"),
     file_variant("JWT_SECRET", "JWT_SECRET_FILE", "jwt-secret-file"),
     file_variant("JWT_SECRET_PREVIOUS", "JWT_SECRET_PREVIOUS_FILE", "jwt-secret-previous-file"),
+    file_variant("WEBHOOK_URL", "WEBHOOK_URL_FILE", "webhook-url-file"),
+    file_variant("WEBHOOK_SECRET", "WEBHOOK_SECRET_FILE", "webhook-secret-file"),
+    file_variant(
+        "WEBHOOK_SECRET_PREVIOUS",
+        "WEBHOOK_SECRET_PREVIOUS_FILE",
+        "webhook-secret-previous-file",
+    ),
+    file_variant(
+        "EXTERNAL_LOGIN_SECRET",
+        "EXTERNAL_LOGIN_SECRET_FILE",
+        "external-login-secret-file",
+    ),
+    file_variant(
+        "EXTERNAL_LOGIN_SECRET_PREVIOUS",
+        "EXTERNAL_LOGIN_SECRET_PREVIOUS_FILE",
+        "external-login-secret-previous-file",
+    ),
     file_variant("DATABASE_URL", "DATABASE_URL_FILE", "database-url-file"),
     file_variant("SUPABASE_DB_URL", "SUPABASE_DB_URL_FILE", "supabase-db-url-file"),
     file_variant("REDIS_URL", "REDIS_URL_FILE", "redis-url-file"),

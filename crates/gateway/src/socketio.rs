@@ -22,6 +22,7 @@ pub mod interceptor;
 mod matchmaking;
 mod polling_utf8;
 pub mod private_rooms;
+mod receive;
 mod recheck;
 mod replay_stream;
 mod revoked;

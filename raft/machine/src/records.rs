@@ -6,16 +6,17 @@
 //! interpreted by the module for its subject. This module defines the key space, its counters, and the keys of *blobs*:
 //! values too large for one record, which are split into chunks.
 
-use std::collections::BTreeMap;
+mod memory;
+
 use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 use sha2::{Digest as _, Sha256};
 
+pub use self::memory::MemoryRecords;
 use crate::clock::WallTime;
 use crate::codec::{self, CodecError};
 use crate::ids::{Email, FAMILY_ID_LEN, PlayerId};
-use crate::limits::RECORD_BYTES_MAX;
 
 /// Format version of a stored account.
 const PLAYER_FORMAT: u8 = 1;
@@ -445,35 +446,4 @@ pub(crate) fn number(number: u64) -> Value {
 /// Decodes a stored number. Malformed bytes decode as 0; only numbers are ever stored under such keys.
 pub(crate) fn read_number(value: &[u8]) -> u64 {
     value.try_into().map_or(0, u64::from_be_bytes)
-}
-
-/// In-memory, non-persistent records.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct MemoryRecords(BTreeMap<Vec<u8>, Value>);
-
-impl Records for MemoryRecords {
-    fn get(&self, key: &[u8]) -> Option<Value> {
-        self.0.get(key).cloned()
-    }
-
-    fn set(&mut self, key: Vec<u8>, value: Option<Value>) {
-        debug_assert!(value.as_ref().is_none_or(|value| value.len() <= RECORD_BYTES_MAX));
-        match value {
-            Some(value) => self.0.insert(key, value),
-            None => self.0.remove(&key),
-        };
-    }
-
-    fn range(&self, from: &[u8], to: &[u8], order: Order) -> RecordIter<'_> {
-        let found = self.0.range(from.to_vec()..=to.to_vec());
-        let found = found.map(|(key, value)| (key.clone(), Arc::clone(value)));
-        match order {
-            Order::Ascending => Box::new(found),
-            Order::Descending => Box::new(found.rev()),
-        }
-    }
-
-    fn unreadable(&self, error: &CodecError) -> ! {
-        panic!("cannot decode a record: {error}")
-    }
 }

@@ -174,7 +174,7 @@ impl Checker {
                 }
                 Effect::BattleEnded { room, .. } => drop(self.games.remove(room)),
                 Effect::RoomRemoved { room } => {
-                    self.unloads += usize::from(self.games.contains(room))
+                    self.unloads += usize::from(self.games.contains(room));
                 }
                 _ => {}
             }

@@ -12,7 +12,8 @@ impl RouteTester<'_> {
         let (ann, bob) = (&self.ann, &self.bob);
         let blocks_path = format!("/api/v1/players/{}/blocks", ann.id);
         let explain = format!("/api/v1/matchmaking/explain?playerId={}", ann.id);
-        for path in [&blocks_path, &explain] {
+        let games = format!("/api/v1/players/{}/correspondence", ann.id);
+        for path in [&blocks_path, &explain, &games] {
             self.expect_status(200, GET, path, with_token(&ann.access)).await;
             self.expect_status(401, GET, path, bare()).await;
             self.expect_status(403, GET, path, with_token(&bob.access)).await;

@@ -39,7 +39,7 @@ impl Replica {
     ) {
         let is_running = self.ready == [true; 2] && self.progress.result.is_none();
         let clocks = is_running.then(|| self.battle.clocks(now, wall));
-        self.fanout.loaded(seat, client, clocks, (after_ready, now));
+        self.fanout.loaded(seat, client, clocks.as_ref(), (after_ready, now));
         self.resend_end(seat, client);
     }
 

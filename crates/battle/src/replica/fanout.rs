@@ -202,7 +202,7 @@ impl Fanout {
     }
 
     /// Called after all messages of an input have been sent, with the resulting clocks.
-    pub(super) fn finish_input(&mut self, input: &NumberedInput, clocks: [ClockSnapshot; 2]) {
+    pub(super) fn finish_input(&mut self, input: &NumberedInput, clocks: &[ClockSnapshot; 2]) {
         for (subscription, seat) in self.subscriptions.iter_mut().zip(Seat::BOTH) {
             // Skip sockets that already got this input from the replica that this one replaces.
             let Some(subscription) =
@@ -211,7 +211,7 @@ impl Fanout {
                 continue;
             };
             subscription.last_input = input.number;
-            subscription.send_clocks(seat, &clocks);
+            subscription.send_clocks(seat, clocks);
         }
     }
 
@@ -220,10 +220,10 @@ impl Fanout {
         &mut self,
         seat: Seat,
         client: &dyn BattleSubscriber,
-        clocks: Option<[ClockSnapshot; 2]>,
+        clocks: Option<&[ClockSnapshot; 2]>,
         (after_ready, now): (AfterReady, LogTime),
     ) {
-        let clocks = clocks.as_ref().map(|clocks| shown(client, seat, clocks));
+        let clocks = clocks.map(|clocks| shown(client, seat, clocks));
         clocks.iter().for_each(|clocks| client.clocks(clocks));
         let subscription = self.subscriptions[seat.index()].as_mut();
         if let Some(subscription) = subscription.filter(|it| it.subscriber.id() == client.id()) {

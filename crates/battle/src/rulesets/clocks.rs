@@ -61,7 +61,7 @@ enum OnTimeout {
 
 #[derive(Default, Deserialize)]
 #[serde(default, deny_unknown_fields)]
-struct RawClocks {
+pub(super) struct RawClocks {
     turn: Option<Seconds<TURN_S_MAX, true>>,
     total: Option<Seconds<TOTAL_S_MAX, true>>,
     increment: Option<Seconds<TURN_S_MAX, true>>,
@@ -70,28 +70,10 @@ struct RawClocks {
     ready: Option<Seconds<3_600, false>>,
 }
 
-/// The table, with the errors that belong to its own lines ruled out.
-#[derive(Default, Deserialize)]
-#[serde(try_from = "RawClocks")]
-pub(super) struct ValidatedClocks(RawClocks);
-
-const TURN_EXCEEDS_TOTAL: &str = "`turn` must be at most `total`";
-
-impl TryFrom<RawClocks> for ValidatedClocks {
-    type Error = &'static str;
-
-    fn try_from(raw: RawClocks) -> Result<Self, Self::Error> {
-        match (raw.turn, raw.total) {
-            (Some(turn), Some(total)) if total.0 > 0 && turn.0 > total.0 => Err(TURN_EXCEEDS_TOTAL),
-            _ => Ok(Self(raw)),
-        }
-    }
-}
-
-impl ValidatedClocks {
+impl RawClocks {
     /// Returns the limits. Those that the table omits depend on the kind of battle.
     pub(super) fn limits(&self, is_correspondence: bool) -> Result<Clocks, &'static str> {
-        let RawClocks { turn, total, longest_animation, .. } = &self.0;
+        let RawClocks { turn, total, longest_animation, .. } = self;
         let (turn_s, total_s, animation_max_ms) = match is_correspondence {
             true => (3 * DAY_S, 0, Clocks::CORRESPONDENCE),
             false => (60, 1_800, longest_animation.map_or(20, |it| it.0) * 1_000),
@@ -103,7 +85,7 @@ impl ValidatedClocks {
                  put `correspondence = true` above the first table",
             )
         } else if total_s > 0 && turn_s > total_s {
-            Err(TURN_EXCEEDS_TOTAL)
+            Err("`turn` must be at most `total`")
         } else if total_s == 0 && self.rules().increment_s > 0 {
             Err("`increment` is added to the total time, so it needs a `total`")
         } else {
@@ -112,11 +94,11 @@ impl ValidatedClocks {
     }
 
     pub(super) fn rules(&self) -> ClockRules {
-        let increment_s = self.0.increment.map_or(0, |it| it.0);
-        ClockRules { increment_s, loses_on_timeout: self.0.timeout == OnTimeout::Lose }
+        let increment_s = self.increment.map_or(0, |it| it.0);
+        ClockRules { increment_s, loses_on_timeout: self.timeout == OnTimeout::Lose }
     }
 
     pub(super) fn ready_s(&self) -> u32 {
-        self.0.ready.map_or(90, |it| it.0)
+        self.ready.map_or(90, |it| it.0)
     }
 }

@@ -5,7 +5,7 @@ use serde::Deserialize;
 use serverv2_base::text;
 use serverv2_machine::{Pairing, QueueConfig, RatingSystem, RatingWindow, RuleSetId};
 
-use super::clocks::ValidatedClocks;
+use super::clocks::RawClocks;
 use super::numbers::BoundedInt;
 use super::settings::RuleSetSettings;
 use super::team::TeamRules;
@@ -45,7 +45,7 @@ struct RawRuleSet {
     #[serde(default)]
     correspondence: bool,
     #[serde(default)]
-    clocks: ValidatedClocks,
+    clocks: RawClocks,
     #[serde(default)]
     pairing: ValidatedPairing,
     team: Option<TeamRules>,
@@ -163,13 +163,20 @@ pub(super) fn read(text: &str) -> Result<ParsedRuleSet, RuleSetFileError> {
         let reason = "players cannot be paired by rating when `rating` is \"none\"".to_owned();
         return Err(RuleSetFileError { line: None, reason });
     }
-    let invalid = |reason: &str| RuleSetFileError { line: None, reason: reason.to_owned() };
+    let invalid = |key: &str, reason: &str| {
+        let is_key = |line: &str| line.trim_start_matches([' ', '\t', '[']).starts_with(key);
+        RuleSetFileError {
+            line: (1..).zip(text.lines()).find(|(_, line)| is_key(line)).map(|(at, _)| at),
+            reason: reason.to_owned(),
+        }
+    };
     if raw.correspondence && raw.battles_at_once.is_some() {
         return Err(invalid(
+            "battles_at_once",
             "`battles_at_once` does not apply to correspondence battles: remove it",
         ));
     }
-    let clocks = raw.clocks.limits(raw.correspondence).map_err(invalid)?;
+    let clocks = raw.clocks.limits(raw.correspondence).map_err(|it| invalid("clocks", it))?;
     let rule_set = raw.id.0;
     Ok(ParsedRuleSet {
         is_default: raw.default,

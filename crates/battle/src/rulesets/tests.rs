@@ -114,11 +114,11 @@ fn invalid_file_is_rejected_with_line_reason_and_suggestion() {
         ("id = \"x\"\nzzzzzzzzz = 1", "2: unknown field `zzzzzzzzz`, expected one of `id`, "),
         (
             "id = \"x\"\n[clocks]\nturn = \"60\"",
-            "3: invalid type: string \"60\", expected a whole number from 1 to 3600",
+            "3: invalid value: string \"60\", expected a whole number from 1 to 1209600 seconds",
         ),
         (
             "id = \"x\"\n[clocks]\nturn = 0",
-            "3: invalid value: integer `0`, expected a whole number from 1 to 3600",
+            "3: invalid value: integer `0`, expected a whole number from 1 to 1209600",
         ),
         ("id = \"x\"\n[clocks]\ntotal = 30", "2: `turn` must be at most `total`"),
         (

@@ -25,6 +25,7 @@ const LABELS: &[&str] = &["a", "az.AZ_09-"];
 const DIRS: &[&str] = &["x", "/a folder/with a blank"];
 const ADDRESSES: &[&str] = &["0.0.0.0:1", "[::1]:65535"];
 const SECRETS: &[&str] = &["0123456789abcdef", "\"a secret in quotes\""];
+const WEBHOOK_SECRET: (&str, &str) = ("WEBHOOK_SECRET", "whsec_YWFhYWFhYWFhYWFhYWFhYWFhYWFhYWFh");
 const DATABASES: &[&str] = &[
     "postgres://ann:secret@db:5432/game",
     "postgres://ann@db/game?sslmode=disable",
@@ -59,7 +60,14 @@ fn boundary_values(setting: &Setting) -> Vec<String> {
         ("CLIENT_IP_HEADER", _) => &["X-Forwarded-For", "forwarded", "CF-Connecting-IP"],
         ("PROXY_PROTOCOL", _) => &["detect", "require", "off"],
         ("GUEST_EXPIRES_IN", _) => &["1s", "1h", "90d", "1w", "100y"],
-        ("GUEST_AUTH", _) => &["open", "token"],
+        ("GUEST_AUTH", _) => &["open", "token", "off"],
+        ("WEBHOOK_URL", _) => &["http://hooks", "https://game.example:8443/hooks?key=1"],
+        ("WEBHOOK_SECRET" | "WEBHOOK_SECRET_PREVIOUS", _) => {
+            return vec![WEBHOOK_SECRET.1.into(), format!("whsec_{}YQ==", "YWFh".repeat(21))];
+        }
+        ("EXTERNAL_LOGIN_SECRET" | "EXTERNAL_LOGIN_SECRET_PREVIOUS", _) => {
+            return vec!["x".repeat(32)];
+        }
         ("REDIS_SENTINEL_MASTER", _) => &["mymaster"],
         ("SMTP_CA_FILE", _) => DIRS,
         ("SMTP_HELO_NAME", _) => &["mail", "mail.example.com", "[10.0.0.1]"],
@@ -109,6 +117,11 @@ fn allowed(setting: &Setting) -> Vec<String> {
     match setting.kind {
         SettingKind::Number { min, max, .. } => vec![min.to_string(), max.to_string()],
         SettingKind::Switch { .. } => vec!["true".into(), "false".into()],
+        SettingKind::Secret { .. }
+            if ["WEBHOOK_", "EXTERNAL_"].iter().any(|it| setting.name.starts_with(it)) =>
+        {
+            boundary_values(setting)
+        }
         SettingKind::Secret { .. } => SECRETS.iter().map(|text| (*text).to_owned()).collect(),
         SettingKind::Text { .. } | SettingKind::List { .. } => boundary_values(setting),
     }
@@ -116,7 +129,11 @@ fn allowed(setting: &Setting) -> Vec<String> {
 
 #[test]
 fn boundary_values_are_accepted_from_every_source() {
-    let secrets = [("JWT_SECRET", "tell nobody"), ("CLUSTER_SECRET", "a shared secret of nodes")];
+    let secrets = [
+        ("JWT_SECRET", "tell nobody"),
+        ("CLUSTER_SECRET", "a shared secret of nodes"),
+        WEBHOOK_SECRET,
+    ];
     for setting in SETTINGS {
         let needed =
             PREREQUISITES.iter().find(|(name, _)| *name == setting.name).map_or(&[][..], |it| it.1);

@@ -105,7 +105,7 @@ fn owner(machine: &Machine, bot: &SessionKey) -> Option<NodeId> {
     let first_live = || machine.nodes().find(|node| node.live).map(|node| node.id);
     battle
         .map(|room| room.coordinator)
-        .or(machine.session(bot).map(|it| it.node))
+        .or_else(|| machine.session(bot).map(|it| it.node))
         .or_else(first_live)
 }
 

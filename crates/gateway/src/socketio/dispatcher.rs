@@ -252,7 +252,7 @@ impl Dispatcher {
                 }
             }
             Effect::GamesChanged { players } => {
-                players.iter().for_each(|it| self.notify_games(*it))
+                players.iter().for_each(|it| self.notify_games(*it));
             }
             Effect::GameSeat { session, is_taken: true, .. } => self.take_game_seat(session),
             Effect::GameSeat { session, is_taken: false, .. } => self.leave_game_seat(session),

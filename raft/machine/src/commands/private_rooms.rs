@@ -1,4 +1,4 @@
-//! Commands that create, join, change and start private rooms. The state that they act on is in
+//! Commands that create, join and change private rooms. The state that they act on is in
 //! [`crate::state::private_rooms`].
 
 use std::fmt;
@@ -8,21 +8,19 @@ use serde::{Deserialize, Serialize};
 
 use super::CommandHandler;
 use crate::applied::{Done, InPrivateRoom, Rejection};
-use crate::ids::{PlayerId, PrivateRoomCode, RoomId, RuleSetId, SessionKey};
-use crate::input::{Clocks, CodeHash};
+use crate::ids::{PlayerId, PrivateRoomCode, RuleSetId, SessionKey};
+use crate::input::CodeHash;
 use crate::invitations;
-use crate::levels::{CORRESPONDENCE_LEVEL, INVITATIONS_LEVEL, QUEUES_LEVEL};
+use crate::levels::{INVITATIONS_LEVEL, QUEUES_LEVEL};
 use crate::limits::{
     INVITATION_MAX_MS, PRIVATE_ROOM_LOCK_BYTES_MAX, PRIVATE_ROOM_SPECTATORS_MAX,
-    PRIVATE_ROOM_TRANSPORT_LEN_MAX, ROOMS_MAX, TEAM_BYTES_MAX,
+    PRIVATE_ROOM_TRANSPORT_LEN_MAX, TEAM_BYTES_MAX,
 };
 use crate::private_rooms::{
     HashedPassword, Member, PRIVATE_ROOM_PLAYERS, PrivateRoom, PrivateRoomConfig,
-    PrivateRoomNotice, PrivateRoomRejection, PrivateRoomStage,
+    PrivateRoomNotice, PrivateRoomRejection,
 };
-use crate::queues::BattleMode;
 use crate::state::private_rooms::EditResult;
-use crate::state::rooms::RoomSide;
 use crate::state::{ApplyContext, Machine};
 
 /// Creates a private room with this session as its host.
@@ -347,11 +345,14 @@ impl ChangePrivateRoom {
     }
 }
 
-fn check_host(private_room: &PrivateRoom, player: PlayerId) -> Result<(), PrivateRoomRejection> {
+pub(super) fn check_host(
+    private_room: &PrivateRoom,
+    player: PlayerId,
+) -> Result<(), PrivateRoomRejection> {
     if private_room.host == player { Ok(()) } else { Err(PrivateRoomRejection::NotHost) }
 }
 
-fn check_waiting(private_room: &PrivateRoom) -> Result<(), PrivateRoomRejection> {
+pub(super) fn check_waiting(private_room: &PrivateRoom) -> Result<(), PrivateRoomRejection> {
     if private_room.is_waiting() { Ok(()) } else { Err(PrivateRoomRejection::NotWaiting) }
 }
 
@@ -369,130 +370,5 @@ impl fmt::Display for ChangePrivateRoom {
             PrivateRoomChange::Return => f.write_str("return"),
             PrivateRoomChange::SetRules { rule_set } => write!(f, "set-rules={rule_set}"),
         }
-    }
-}
-
-/// Starts a private room's battle.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct StartPrivateRoom {
-    /// The host's session.
-    pub session: SessionKey,
-    /// The host's normalised team as JSON text, if the host plays.
-    pub team: Option<Arc<str>>,
-    /// The rule set that all teams were validated against.
-    pub rule_set: RuleSetId,
-    /// The time limits of that rule set.
-    pub clocks: Clocks,
-}
-
-impl CommandHandler for StartPrivateRoom {
-    const POSITION: u32 = 44;
-    const KIND: u8 = 45;
-    const LEVEL: u32 = QUEUES_LEVEL;
-
-    fn apply(
-        &self,
-        machine: &mut Machine,
-        ctx: &mut ApplyContext<'_>,
-    ) -> Result<InPrivateRoom, Rejection> {
-        self.start(machine, ctx, |_, stored| Some(Arc::clone(stored)))
-    }
-}
-
-impl StartPrivateRoom {
-    /// Starts the battle. `validated_team` maps a member's stored team to the team to use in the battle, or to `None`
-    /// if that team was not validated.
-    pub(super) fn start(
-        &self,
-        machine: &mut Machine,
-        ctx: &mut ApplyContext<'_>,
-        validated_team: impl Fn(&Member, &Arc<str>) -> Option<Arc<str>>,
-    ) -> Result<InPrivateRoom, Rejection> {
-        if self.team.as_ref().is_some_and(|team| team.len() > TEAM_BYTES_MAX) {
-            return Err(Rejection::TeamTooLarge);
-        }
-        let private_room = machine.private_rooms.of_session(&self.session);
-        let private_room = private_room.ok_or(PrivateRoomRejection::NotMember)?;
-        let (code, host) = (private_room.code.clone(), self.session.player);
-        check_host(private_room, host)?;
-        check_waiting(private_room)?;
-        if private_room.players.len() < PRIVATE_ROOM_PLAYERS {
-            return Err(PrivateRoomRejection::TooFewPlayers.into());
-        }
-        if private_room.config.rule_set != self.rule_set {
-            return Err(PrivateRoomRejection::RulesChanged.into());
-        }
-        let side = |member: &Member| {
-            let host_team = self.team.as_ref().filter(|_| member.session.player == host);
-            let is_ready =
-                member.is_connected() && (member.is_ready || member.session.player == host);
-            let team = host_team.or(member.team.as_ref()).filter(|_| is_ready);
-            let team = team.ok_or(PrivateRoomRejection::NotReady)?;
-            let team = host_team.cloned().or_else(|| validated_team(member, team));
-            Ok(RoomSide {
-                session: member.session.clone(),
-                team: team.ok_or(PrivateRoomRejection::RulesChanged)?,
-            })
-        };
-        let sides = private_room
-            .players
-            .iter()
-            .map(side)
-            .collect::<Result<Vec<_>, PrivateRoomRejection>>()?;
-        let sides: [RoomSide; 2] = sides.try_into().map_err(|_| PrivateRoomRejection::NotReady)?;
-        let battle = match private_room.config.is_among_peers {
-            true => None,
-            false => Some(self.open_battle(machine, ctx, &code, sides.clone())?),
-        };
-        let stage = battle.map_or(PrivateRoomStage::FightsAmongPeers, PrivateRoomStage::Fights);
-        machine.change_private_room(ctx, &code, None, |private_room| {
-            private_room.stage = stage;
-            for (member, side) in private_room.players.iter_mut().zip(sides) {
-                member.team = Some(side.team);
-            }
-            Ok(EditResult::Changed(vec![PrivateRoomNotice::Started]))
-        })?;
-        Ok(InPrivateRoom { code, battle })
-    }
-
-    fn open_battle(
-        &self,
-        machine: &mut Machine,
-        ctx: &mut ApplyContext<'_>,
-        code: &PrivateRoomCode,
-        mut sides: [RoomSide; 2],
-    ) -> Result<RoomId, Rejection> {
-        let pack = machine.playable_pack(ctx.records).cloned().ok_or(Rejection::NoPack)?;
-        if machine.rooms.len() >= ROOMS_MAX {
-            return Err(PrivateRoomRejection::TooManyRooms.into());
-        }
-        if sides.iter().any(|side| machine.rooms.live_seat(&side.session).is_some()) {
-            return Err(PrivateRoomRejection::InBattle.into());
-        }
-        for side in sides.iter().filter(|_| self.clocks.is_correspondence()) {
-            if machine.level < CORRESPONDENCE_LEVEL {
-                return Err(Rejection::UnsupportedByNode);
-            }
-            super::correspondence::check_authenticated(machine, &side.session)?;
-            machine.check_game_limit(ctx.records, side.session.player)?;
-        }
-        let last = machine.private_rooms.get(code).and_then(|it| it.last_result);
-        let keeps_seat = |last: [PlayerId; 2]| {
-            sides.iter().zip(last).any(|(side, player)| side.session.player == player)
-        };
-        if last.is_some_and(|last| keeps_seat(last.players))
-            && invitations::wait_ms(ctx.records, code).is_some()
-        {
-            sides.reverse();
-        }
-        let rule_set = self.rule_set.clone();
-        let mode = BattleMode { rule_set, rating: None, private_room: Some(code.clone()) };
-        Ok(machine.open_room(ctx, pack, sides, self.clocks, Some(mode)))
-    }
-}
-
-impl fmt::Display for StartPrivateRoom {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "start-party {} rules={}", self.session, self.rule_set)
     }
 }

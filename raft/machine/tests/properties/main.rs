@@ -14,6 +14,7 @@ mod games;
 mod hostile;
 mod invariants;
 mod model;
+mod no_records;
 mod packs;
 mod private_rooms;
 mod queues;

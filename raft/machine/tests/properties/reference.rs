@@ -6,17 +6,17 @@ use proptest::prelude::*;
 use proptest::test_runner::TestCaseError;
 use serverv2_machine::{
     AbandonBattle, AbortBattle, ActivatePack, AppendInput, Applied, ClientKey, Clocks,
-    CloseSession, CodecError, Command, CreateGuestWithTokens, CreatePlayer, DedupFloor, Digest,
-    Effect, EndBattle, EndReason, EndSessions, Entry, FailBattle, Incarnation, Input, Issued,
-    JoinQueue, KeyScope, LATEST_LEVEL, LeaveQueue, LogTime, Machine, MemoryRecords, NodeGone,
-    NodeId, NodeUp, OpenSession, Order, Outcome, PackRef, PlayerId, Position, Proposal, RaiseLevel,
-    RecordIter, Records, RefreshTokens, Rejection, Reply, RequestId, RevokeToken, RoomId,
-    ScopedKey, Seat, SessionKey, SetReports, SocketId, Tick, TickBattle, TokenId, TokenLifetimes,
-    Value, WallTime,
+    CloseSession, Command, CreateGuestWithTokens, CreatePlayer, DedupFloor, Digest, Effect,
+    EndBattle, EndReason, EndSessions, Entry, FailBattle, Incarnation, Input, Issued, JoinQueue,
+    KeyScope, LATEST_LEVEL, LeaveQueue, LogTime, Machine, MemoryRecords, NodeGone, NodeId, NodeUp,
+    OpenSession, Outcome, PackRef, PlayerId, Position, Proposal, RaiseLevel, RefreshTokens,
+    Rejection, Reply, RequestId, RevokeToken, RoomId, ScopedKey, Seat, SessionKey, SetReports,
+    SocketId, Tick, TickBattle, TokenId, TokenLifetimes, WallTime,
 };
 
 use crate::invariants::Handling;
 use crate::model::EffectModel;
+use crate::no_records::NoRecords;
 use crate::packs::PackStep;
 use crate::steps::{Actor, NODES, RequestIdKind, Step, TimedStep};
 use crate::{bans, codes, games, hostile, invariants, packs, private_rooms, queues, reports};
@@ -433,25 +433,4 @@ fn session(actor: Actor) -> SessionKey {
 
 fn socket_id(socket: u8) -> SocketId {
     format!("k{socket}").parse().unwrap()
-}
-
-/// Records that must not be accessed.
-struct NoRecords;
-
-impl Records for NoRecords {
-    fn get(&self, key: &[u8]) -> Option<Value> {
-        panic!("read {key:?}")
-    }
-
-    fn set(&mut self, key: Vec<u8>, _: Option<Value>) {
-        panic!("wrote {key:?}")
-    }
-
-    fn range(&self, from: &[u8], _: &[u8], _: Order) -> RecordIter<'_> {
-        panic!("scanned from {from:?}")
-    }
-
-    fn unreadable(&self, error: &CodecError) -> ! {
-        panic!("{error}")
-    }
 }

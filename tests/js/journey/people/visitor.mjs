@@ -26,6 +26,7 @@ function readPage() {
   const isInSight = element => element.checkVisibility() && element.getBoundingClientRect().top >= 0 && element.getBoundingClientRect().bottom <= innerHeight
   return {
     name: Object.keys(names).find(name => isShown(names[name])),
+    // biome-ignore lint/performance/useDomNodeTextContent: only the visible text counts
     text: document.body.innerText,
     buttons: [...document.querySelectorAll('main button')].filter(it => it.checkVisibility()).map(it => it.textContent),
     isAsked: isShown('#choices .form'),
