@@ -18,6 +18,8 @@ const { Chess } = createRequire(new URL('../js/', import.meta.url))('chess.js')
 
 const BATTLES = Number(process.argv[2] ?? 200_000)
 const [BATTLES_PER_PAIR, CHESS_BATTLES, CHESS_MOVES, STARTS, LIVE_MOVES] = [100, 100, 80, 5, 1_500]
+/** A new battle stays in memory for 10 s, so filling is paced. */
+const LOADED_MAX = 4_000
 const ENV = { ...UNLIMITED, RATE_LIMIT_AUTH: '0', PLAYER_EVENTS_PER_SECOND: '0', LOG_LEVEL: 'warn' }
 /** Memory is measured after this time, so that it includes the verification of the records in the background. */
 const SETTLE_MS = 15_000
@@ -33,9 +35,10 @@ function cpuMs({ pid }) {
   return 10 * (user + system)
 }
 
-/** Waits until no battle is in memory. @param {Node} node */
-async function settle({ url }) {
-  while (!/capacity_used\{resource="rooms"\} 0\n/.test(await (await fetch(`${url}/metrics`)).text())) await sleep(200)
+/** Waits until at most this many battles are in memory. @param {Node} node */
+async function settle({ url }, most = 0) {
+  const loaded = async () => Number(/capacity_used\{.*resource="rooms"\} (\d+)/.exec(await (await fetch(`${url}/metrics`)).text())[1])
+  while ((await loaded()) > most) await sleep(100)
 }
 
 /** Starts a node on a copy of a killed node's directory. @param {Node} node @param {string} pack */
@@ -50,7 +53,8 @@ async function startCopy({ dir }, pack) {
 async function prepare(battles) {
   const pack = lettersPack()
   const filled = await devNode({ ...ENV, PACKS_DIR: pack }).start()
-  await repeat(Math.ceil(battles / BATTLES_PER_PAIR), 16, async () => {
+  await repeat(Math.ceil(battles / BATTLES_PER_PAIR), 12, async () => {
+    await settle(filled, LOADED_MAX)
     const pair = await writers(filled, filled)
     for (let count = 0; count < BATTLES_PER_PAIR; count++) await invite(...pair)
     for (const player of pair) player.close()

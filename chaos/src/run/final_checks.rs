@@ -26,7 +26,7 @@ const ATTEMPTS_MAX: usize = 10;
 const FIRST_BATTLE_ACTOR: u32 = 900;
 /// Timeout for the mirror to catch up with the Raft log.
 const MIRROR_TIMEOUT: Duration = Duration::from_secs(10);
-const PENDING_WEBHOOKS: &str = "serverv2_cluster_capacity_used{resource=\"webhooks\"} ";
+const CAPACITY_USED: &str = "serverv2_cluster_capacity_used";
 
 pub(super) async fn run_full(context: &WorkloadContext) -> Result<(), HarnessError> {
     // Use a new context, because the workload's context is stopping.
@@ -211,7 +211,9 @@ async fn await_webhooks(context: &WorkloadContext) {
         let index = context.cluster.status(0).await.map(|status| status.applied_index);
         let metrics = response(context, 0, "/metrics").await.map(|it| it.body).unwrap_or_default();
         let mut lines = metrics.as_str().unwrap_or_default().lines();
-        let pending = lines.find_map(|line| line.strip_prefix(PENDING_WEBHOOKS));
+        let pending = lines.find_map(|line| {
+            Some(line.strip_prefix(CAPACITY_USED)?.split_once("resource=\"webhooks\"} ")?.1)
+        });
         if let (Some(index), Some("0")) = (index, pending) {
             return record_observation(context, "webhooks-sent", 0, "index", &index.to_string());
         }

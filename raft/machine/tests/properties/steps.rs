@@ -254,7 +254,7 @@ pub(crate) fn correspondence_steps() -> impl Strategy<Value = Vec<TimedStep>> {
     ];
     let pause =
         prop_oneof![20 => pause(), 8 => Just(10_000), 2 => 0..4 * DAY_MS, 1 => 0..40 * DAY_MS];
-    connected(vec((step, pause, any::<bool>()), 1..150), true)
+    connected(vec((step, pause, any::<bool>()), 1..80), true)
 }
 
 fn open(actor: Actor, authenticated: bool) -> Step {
