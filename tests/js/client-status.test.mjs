@@ -6,6 +6,7 @@ import { fileURLToPath } from 'node:url'
 
 import { ratings } from '../../web/client/client.js'
 import { Client, closeClients } from './npm-client.mjs'
+import { Writer } from './rules/letters.mjs'
 import { PATIENT, startServer } from './server.mjs'
 import { until } from './wait.mjs'
 
@@ -86,4 +87,15 @@ test('a bot joins a private room for one battle, and a new client leaves that ro
   assert.equal(next.room.id, ann.room.id)
   await next.join()
   assert.equal(next.room, undefined)
+})
+
+test('a battle that ends before its rules have started has a result and no view', async t => {
+  const [ann, bob] = [await Client.create(server.url), await Writer.at(server)]
+  t.after(() => bob.close())
+  await ann.join()
+  await bob.ok('joinMatchmaking', { team: null })
+  await holds(() => ann.status.battle)
+  await server.node.cli('ban', 'player', bob.account.playerId)
+  await holds(() => ann.status.result)
+  assert.deepEqual([ann.status.result.winner, ann.status.view], [ann.playerId, undefined])
 })

@@ -1067,7 +1067,8 @@ export class BattleClient {
     const { sequenceId, stateDelta } = message
     /** @type {any} */
     const state = stateDelta ? patched(this.state ?? {}, stateDelta) : this.state
-    this.state = isObject(state) ? { ...state, sequenceId } : state
+    const hasStarted = this.state !== undefined || message.type !== 'BATTLE_END' || !isBlank(state)
+    this.state = !hasStarted ? undefined : isObject(state) ? { ...state, sequenceId } : state
     this.#tell('state', [this.state, message])
   }
 
