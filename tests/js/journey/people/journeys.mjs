@@ -68,8 +68,10 @@ export async function startPeople() {
       const found = [...scene.findings]
       for (const person of [...scene.people.values()].filter(it => it.device.isThere)) {
         found.push(...(await disagreements(person, truth)))
-        const { name, link } = await person.device.screen()
-        if (name !== 'battle' && name !== 'end') person.link = link
+        const { name, link, text } = await person.device.screen()
+        // While it connects, a page still shows the room that it was in.
+        const isCurrent = !person.device.context || text.includes('Connected')
+        if (name !== 'battle' && name !== 'end') person.link = isCurrent ? link : undefined
       }
       return found.find(({ kind }) => !known.has(kind))
     }
