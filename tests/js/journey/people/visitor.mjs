@@ -126,7 +126,8 @@ export class Visitor {
     const place = isInLook ? this.tab.frameLocator('#look iframe') : this.tab
     const button = place.getByRole(label === 'Help' ? 'link' : 'button', { name: label, exact: true }).first()
     if (!(await button.isVisible())) return false
-    if (await this.tab.isVisible('#name')) await this.tab.fill('#name', this.name)
+    // The screen can change at any moment.
+    if (await this.tab.isVisible('#name')) await this.tab.fill('#name', this.name, { timeout: CLICK_MS }).catch(() => {})
     return await button.click({ clickCount, delay: clickCount > 1 ? 150 : 0, timeout: CLICK_MS }).then(() => true, () => false)
   }
 
