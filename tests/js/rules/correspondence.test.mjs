@@ -127,6 +127,21 @@ test('the newest session takes the seat, and a spectator follows the battle', as
   assert.deepEqual(bob.heard('opponentDisconnected'), [])
 })
 
+test('a node that lags admits a spectator to a battle that it has not heard of yet', async () => {
+  const leader = await one.leader()
+  const [follower, other] = cluster.nodes.filter((_, at) => at + 1 !== leader)
+  const [ann, bob, cy] = await writers(other, other, follower)
+  follower.child.kill('SIGSTOP')
+  let answer
+  try {
+    answer = cy.ask('joinSpectateBattle', { battleRoomId: await invite(ann, bob) })
+    await ann.ok('getCorrespondence')
+  } finally {
+    follower.child.kill('SIGCONT')
+  }
+  assert.equal((await answer).status, 'SUCCESS')
+})
+
 test('a timeout chooses for an absent player', async () => {
   const [ann, bob] = await writers(one, two)
   await bob.open(await invite(ann, bob, 'chooses'))

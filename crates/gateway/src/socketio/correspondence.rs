@@ -144,8 +144,13 @@ impl Gateway {
         Ok(())
     }
 
-    /// Loads a correspondence battle if it is idle, so that it can be read like any other room.
-    pub async fn load_idle_battle(&self, room: RoomId) {
+    /// Makes a battle readable on this node: waits for one that another node has just created, and loads one that is
+    /// idle.
+    pub async fn load_battle(&self, room: RoomId) {
+        if self.cluster.read(|machine, _| machine.room(room).is_none()).value {
+            // Without a leader, the local state is used.
+            let _ = self.cluster.read_linearizable(|_, _| ()).await;
+        }
         let game = self.cluster.read(|_, records| GamesView::new(records).get(room)).value;
         if game.is_some_and(|game| game.due.is_some()) {
             // After a failure, the caller finds no room.

@@ -189,7 +189,7 @@ impl Gateway {
         const REFUSED: &str = "加入观战失败";
         let room = req.payload().get("battleRoomId").and_then(|id| RoomId::deserialize(id).ok());
         if let Some(room) = room.filter(|_| self.spectators.public.is_some()) {
-            self.load_idle_battle(room).await;
+            self.load_battle(room).await;
         }
         let allowed = self.cluster.read(|machine, _| {
             Some((room?, self.spectators.allowed_view(machine, room?, &req.socket.session)?))

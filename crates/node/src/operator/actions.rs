@@ -260,7 +260,7 @@ pub(super) async fn close(
     let unknown = || OperatorError::not_found("ROOM_UNKNOWN", format!("there is no room {id}"));
     let room: RoomId = id.parse().map_err(|_| unknown())?;
     for _ in 0..CLOSE_ATTEMPTS {
-        state.app.gateway.load_idle_battle(room).await;
+        state.app.gateway.load_battle(room).await;
         let last = state
             .app
             .cluster
