@@ -1,6 +1,8 @@
 //! Forms: offers that describe a choice with a schema. `js/forms.js` checks values against the schema before the rules'
 //! `validate` sees them. Neither a check nor a search for a value changes the battle.
 
+use std::time::Duration;
+
 use serde::{Deserialize, Serialize};
 use serde_json::Value as Json;
 use serde_json::value::RawValue;
@@ -10,6 +12,8 @@ use crate::call::RulesError;
 
 /// Maximum size of a form's value, in bytes of JSON. It is the same as for a listed choice.
 pub const VALUE_BYTES_MAX: usize = 1024;
+/// CPU limit for checking a new value. It is well below the limit of the replicas' own check, which fails the battle.
+pub const CHECK_MAX: Duration = Duration::from_millis(250);
 
 /// Whether the JSON of an offer is a form. The host writes every form with this prefix.
 pub fn is_form(offer: &str) -> bool {

@@ -8,7 +8,7 @@ use serde_json::value::{RawValue, to_raw_value};
 
 use crate::battle_handle::{BattleHandle, RulesContext as Wanted};
 use crate::call::{BattleResult, Offers, RulesCommand, RulesError, RulesReply, Viewer};
-use crate::form::{Forms, is_form, is_prompted};
+use crate::form::{CHECK_MAX, Forms, is_form, is_prompted};
 use crate::pool::Pool;
 use crate::record::{Player, RECORD_FORMAT, Record, Step, StepAction, StepTime};
 use crate::rng::input_seed;
@@ -218,7 +218,13 @@ impl LocalBattle {
         let not_offered = || StepRejection::NotOffered { seat, choice: value.clone() };
         let raw = to_raw_value(value).map_err(|_| not_offered())?;
         let checked = self.query_forms(seat, |rules, forms, context| {
-            rules.check_value(forms, raw.get(), context)
+            // A replay in a new process needs the usual limit.
+            rules.warm_up()?;
+            let usual = rules.time_limit();
+            rules.set_time_limit(CHECK_MAX);
+            let checked = rules.check_value(forms, raw.get(), context);
+            rules.set_time_limit(usual);
+            checked
         });
         match checked.ok_or_else(not_offered)?? {
             Some(reason) => Err(StepRejection::Refused(reason)),

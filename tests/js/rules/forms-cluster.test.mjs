@@ -156,6 +156,17 @@ test('rules test finds hidden values in forms and refusals, unless the player en
   await run('quote', 'Word', "word === 'sesame' ? 'Not ' + word : null")
 })
 
+test('rules test gives validate the time that a battle gives it', async () => {
+  const path = writePack('slow', `export default {
+    start: () => ({}),
+    choices: () => [{ $form: { type: 'boolean' } }],
+    validate() { for (;;); },
+    choose() {},
+    end: () => null,
+  }`)
+  await assert.rejects(rules('test', path, '--battles', '1', '--seed', '1'), { stdout: /250 ms/ })
+})
+
 test('rules test shrinks a failing value', async () => {
   const path = writePack('bids', `export default {
     start: () => ({}),

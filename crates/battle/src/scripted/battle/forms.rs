@@ -9,7 +9,7 @@ use std::time::{Duration, Instant};
 use serde_json::{Value as Json, json};
 use serverv2_machine::Seat;
 use serverv2_raft::log_limited;
-use serverv2_rules::form::{Forms, OPTIONAL};
+use serverv2_rules::form::{CHECK_MAX, Forms, OPTIONAL};
 use serverv2_rules::rng::input_seed;
 use serverv2_rules::{BattleHandle, RulesContext, RulesError};
 
@@ -20,8 +20,6 @@ use super::offers::{OPTIONAL_CHOICES_MAX, find};
 use crate::engine::Selection;
 use crate::forms::BattleForms;
 
-/// CPU limit of the check before a proposal. It is well below the limit of the second check, which fails the battle.
-const CHECK_MAX: Duration = Duration::from_millis(250);
 /// A player's refused values may use one part in this many of a worker's time.
 const REFUSAL_SHARE: u32 = 20;
 /// How far a player may be ahead of that share.
