@@ -182,7 +182,8 @@ impl Pool {
 
     fn acquire_running(&self) -> Option<Arc<WorkerSlot>> {
         let mut slots = self.slots.lock();
-        slots.active.retain(|slot| !slot.is_gone());
+        // Only runners with room are checked, because each check is a system call.
+        slots.active.retain(|slot| slot.free_capacity() == 0 || !slot.is_gone());
         let newest = slots.active.iter().rfind(|slot| !slot.is_exclusive()).cloned();
         slots.active.retain(|slot| {
             slot.has_battles() || newest.as_ref().is_some_and(|newest| Arc::ptr_eq(newest, slot))
