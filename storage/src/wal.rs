@@ -12,6 +12,7 @@
 //! segments whose entries are all purged are no longer needed. One of them is kept for reuse, unless it was sealed.
 
 use std::fs::{self, File};
+use std::io::Read as _;
 use std::os::unix::fs::FileExt as _;
 use std::sync::Arc;
 use std::time::Instant;
@@ -312,9 +313,13 @@ impl RecoveredWal {
         // Segments are removed in order, so those before a gap were already being removed.
         let gap = numbers.windows(2).rposition(|pair| pair[0] + 1 != pair[1]);
         let mut recovered: Option<Self> = None;
+        // One buffer for all segments, because mapping fresh memory costs more than reading.
+        let mut bytes = Vec::new();
         for number in numbers.iter().skip(gap.map_or(0, |at| at + 1)) {
             let path = segments.path(*number);
-            let bytes = fs::read(&path).map_err(StorageError::io("read", &path))?;
+            bytes.clear();
+            let read = File::open(&path).and_then(|mut file| file.read_to_end(&mut bytes));
+            read.map_err(StorageError::io("read", &path))?;
             let first_frame = Frame::decode(seed(dir, *number), &bytes);
             let unreadable = || StorageError::Corrupt(format!("{} is unreadable", path.display()));
             let Some((Frame::SegmentHeader(state), ..)) = first_frame else {
@@ -325,11 +330,11 @@ impl RecoveredWal {
                 }
                 return Err(unreadable());
             };
-            let (state, locations, link) = WalState::decode(state).ok_or_else(unreadable)?;
+            let (state, earlier, link) = WalState::decode(state).ok_or_else(unreadable)?;
             let recovered = match &mut recovered {
                 None => recovered.insert(Self {
                     state,
-                    locations,
+                    locations: EntryLocations::removed(earlier),
                     first: *number,
                     segment: 0,
                     end: 0,
@@ -338,7 +343,7 @@ impl RecoveredWal {
                 }),
                 Some(recovered)
                     if (&recovered.state, recovered.link, recovered.locations.range())
-                        == (&state, link, locations.range()) =>
+                        == (&state, link, earlier) =>
                 {
                     recovered
                 }

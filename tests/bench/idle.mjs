@@ -23,6 +23,8 @@ const LOADED_MAX = 4_000
 const ENV = { ...UNLIMITED, RATE_LIMIT_AUTH: '0', PLAYER_EVENTS_PER_SECOND: '0', LOG_LEVEL: 'warn' }
 /** Memory is measured after this time, so that it includes the verification of the records in the background. */
 const SETTLE_MS = 15_000
+/** Time between the last battle becoming idle and the kill. Until the next snapshot, a start would load it again. */
+const QUIET_MS = 10_000
 
 /** @typedef {import('../js/server.mjs').Node} Node */
 
@@ -60,6 +62,7 @@ async function prepare(battles) {
     for (const player of pair) player.close()
   })
   await settle(filled)
+  await sleep(QUIET_MS)
   await filled.kill()
   const starts = []
   for (;;) {

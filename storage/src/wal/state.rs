@@ -34,6 +34,11 @@ impl EntryLocations {
         Self { start, locations: VecDeque::new() }
     }
 
+    /// Creates a log whose entries are all in segments that were removed.
+    pub(crate) fn removed(range: Range<u64>) -> Self {
+        Self { start: range.start, locations: range.map(|_| None).collect() }
+    }
+
     /// Returns the readable indexes.
     pub(crate) fn range(&self) -> Range<u64> {
         self.start..self.start + self.locations.len() as u64
@@ -134,18 +139,17 @@ impl WalState {
         bytes
     }
 
-    /// Decodes a segment's header. Its entries are in earlier segments. `None` means corruption, because only
-    /// [`Self::encode`] writes it.
-    pub(crate) fn decode(mut bytes: &[u8]) -> Option<(Self, EntryLocations, u32)> {
+    /// Decodes a segment's header. The range is that of the entries in earlier segments. `None` means corruption,
+    /// because only [`Self::encode`] writes it.
+    pub(crate) fn decode(mut bytes: &[u8]) -> Option<(Self, Range<u64>, u32)> {
         let from = &mut bytes;
         let (number, boots) = (read_u64(from)?, read_u64(from)?);
         let (start, end, link) = (read_u64(from)?, read_u64(from)?, read_u32(from)?);
         let (vote, committed, purged) = values::decode_metadata(from)?;
-        let count = end.checked_sub(start).filter(|count| *count <= ENTRIES_MAX)?;
+        end.checked_sub(start).filter(|count| *count <= ENTRIES_MAX)?;
         let is_valid = purged.as_ref().is_none_or(|purged| purged.index < start);
         let state = Self { number, boots, vote, committed, purged };
-        let locations = std::iter::repeat_n(None, usize::try_from(count).ok()?).collect();
-        is_valid.then_some((state, EntryLocations { start, locations }, link))
+        is_valid.then_some((state, start..end, link))
     }
 }
 
@@ -196,9 +200,8 @@ mod tests {
     fn segment_header_round_trips_and_truncation_is_rejected() {
         let (state, locations) = filled();
         let bytes = state.encode(&locations, 77);
-        let (found, found_locations, link) = WalState::decode(&bytes).unwrap();
-        assert_eq!((found, found_locations.range(), link), (state, 6..7, 77));
-        assert_eq!(found_locations.first_missing(), Some(6), "the entry is in another segment");
+        assert_eq!(WalState::decode(&bytes), Some((state, 6..7, 77)));
+        assert_eq!(EntryLocations::removed(6..7).first_missing(), Some(6));
         assert!((0..bytes.len()).all(|length| WalState::decode(&bytes[..length]).is_none()));
     }
 }
