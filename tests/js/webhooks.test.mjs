@@ -1,16 +1,20 @@
 // Webhooks of three nodes, verified with the official library of Standard Webhooks.
 
 import assert from 'node:assert/strict'
+import { execFileSync } from 'node:child_process'
 import { once } from 'node:events'
+import { readFileSync } from 'node:fs'
 import { createServer } from 'node:http'
+import { createServer as createTlsServer } from 'node:https'
 import { text } from 'node:stream/consumers'
 import { after, afterEach, before, test } from 'node:test'
 
 import { Webhook } from 'standardwebhooks'
 
 import { closeAll } from './player.mjs'
+import { temporary } from './programs.mjs'
 import { HIDDEN, invite, lettersPack, meet, rest, STEADY, Writer, writers } from './rules/letters.mjs'
-import { startCluster } from './server.mjs'
+import { devNode, startCluster } from './server.mjs'
 import { eventually, until } from './wait.mjs'
 
 const [SECRET, PREVIOUS, OTHER] = ['a', 'b', 'c'].map(letter => `whsec_${btoa(letter.repeat(32))}`)
@@ -20,14 +24,16 @@ const LOGIN_SECRET = 'l'.repeat(32)
 const requests = []
 /** @type {(request: any) => number | undefined} */
 let respond = () => 204
-const receiver = createServer(async (incoming, response) => {
+/** @type {import('node:http').RequestListener} */
+async function receive(incoming, response) {
   const body = await text(incoming).catch(() => undefined)
   if (!body) return
   const request = { ...JSON.parse(body), body, headers: incoming.headers, id: incoming.headers['webhook-id'], url: incoming.url }
   request.status = respond(request)
   requests.push(request)
   if (request.status) response.writeHead(request.status).end()
-})
+}
+const receiver = createServer(receive)
 
 let cluster
 before(async () => {
@@ -107,6 +113,25 @@ test('a refused event is sent again with its id, and holds back only its own bat
   assert.equal(new Set(attempts(held).map(({ id, body }) => id + body)).size, 1)
   respond = () => 204
   assert.deepEqual((await delivered(held)).map(({ type }) => type), TYPES)
+})
+
+test('an HTTPS receiver gets its events once the node trusts its certificate', async t => {
+  const cwd = temporary()
+  const make = `req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -keyout key -out cert -subj /CN=studio
+    -addext subjectAltName=IP:127.0.0.1 -addext basicConstraints=CA:FALSE`
+  execFileSync('openssl', make.split(/\s+/), { cwd, stdio: 'pipe' })
+  const secure = createTlsServer({ key: readFileSync(`${cwd}/key`), cert: readFileSync(`${cwd}/cert`) }, receive)
+  await once(secure.listen(0, '127.0.0.1'), 'listening')
+  const WEBHOOK_URL = `https://127.0.0.1:${secure.address().port}/`
+  const node = await devNode({ PACKS_DIR: lettersPack(), WEBHOOK_URL, WEBHOOK_SECRET: SECRET }).start()
+  t.after(() => (secure.close(), node.kill()))
+  const roomId = await play(...(await writers(node, node)))
+  await until('a warning', () => node.lines('invalid peer certificate').length > 0)
+  assert.deepEqual(attempts(roomId), [])
+  await node.kill()
+  node.env.SSL_CERT_FILE = `${cwd}/cert`
+  await node.start()
+  assert.deepEqual((await delivered(roomId)).map(({ type }) => type), TYPES)
 })
 
 for (const victims of ['the leader', 'all nodes']) {
