@@ -21,7 +21,10 @@ fn read(path: &str) -> String {
 }
 
 fn has_word(text: &str, word: &str) -> bool {
-    text.split(|c: char| !c.is_alphanumeric() && !"_-".contains(c)).any(|it| it == word)
+    let is_in_word = |c: char| c.is_alphanumeric() || "_-".contains(c);
+    text.match_indices(word).any(|(at, _)| {
+        !text[..at].ends_with(is_in_word) && !text[at + word.len()..].starts_with(is_in_word)
+    })
 }
 
 /// Returns the output of `COMMAND --help`; `None` if there is no such command.

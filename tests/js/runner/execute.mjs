@@ -107,6 +107,20 @@ function withBinary(suite, binary) {
 }
 
 /**
+ * Returns a JavaScript suite whose command selects its tests.
+ * @param {Suite} suite
+ * @returns {Suite}
+ */
+function withSelection(suite) {
+  const { file, only, skip, command } = suite
+  if (!file || !(only ?? skip)) return suite
+  const names = (only ?? skip).map(name => name.replace(/[^\w ]/g, '\\$&')).join('|')
+  // Node 20 has no --test-skip-pattern, and runs every test if the pattern matches their parent `<root>`.
+  const pattern = only ? `^(${names})$` : `^(?!(${names})$)`
+  return { ...suite, command: [...command.slice(0, -1), `--test-name-pattern=${pattern}`, file] }
+}
+
+/**
  * Runs all of the suites, whether or not some fail.
  * @param {Suite[]} suites
  * @param {string} logs The directory for their output.
@@ -119,7 +133,7 @@ export async function execute(suites, logs, onOutcome) {
       return onOutcome({ name: suite.name, status: 'NOT RUN', seconds: 0, output: 'error: it needs root' })
     }
     const release = await slots.take(suite.weight)
-    onOutcome(await run(suite, logs).finally(release))
+    onOutcome(await run(withSelection(suite), logs).finally(release))
   }
   // One suite at a time waits for slots, so that the queues take turns.
   const inOrder = async queue => {

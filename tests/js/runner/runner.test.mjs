@@ -1,13 +1,13 @@
 // Every test belongs to a group, and the runner reports every failure.
 
 import assert from 'node:assert/strict'
-import { mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs'
+import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { test } from 'node:test'
 
 import { execute } from './execute.mjs'
 import { allSuites, packages, ROOT, SHARES, share, withSlow } from './suites.mjs'
-import { summary, times } from './summary.mjs'
+import { summary, testsOf, times } from './summary.mjs'
 
 /** Targets of the Makefile that are no suites. */
 const OTHER_TARGETS = {
@@ -68,8 +68,20 @@ test('the shares together contain each slow suite and test once', () => {
   assert.deepEqual(names(shares.flat()), names(suites.filter(suite => suite.group === 'slow')))
 })
 
-test('the list of slow tests cannot name an unknown suite', () => {
+test('the list of slow tests cannot name an unknown suite or test', () => {
+  assert.throws(() => withSlow(suites, 'js/play.test.mjs no such test'), /no such test/)
   assert.throws(() => withSlow(suites, 'js/gone.test.mjs\r\n'), /js\/gone\.test\.mjs/)
+})
+
+test('a JavaScript file runs either its slow tests or the others', async t => {
+  const logs = mkdtempSync(`${tmpdir()}/serverv2-runner-`)
+  t.after(() => rmSync(logs, { recursive: true }))
+  const file = `${logs}/a.mjs`
+  writeFileSync(file, "import { test } from 'node:test'; for (const name of ['a (b)', 'a (b) c', 'a b']) test(name, () => {})")
+  const suite = { weight: 100, file, command: ['node', '--test-reporter=spec', file], env: { NODE_TEST_CONTEXT: undefined } }
+  const outcomes = []
+  await execute([{ ...suite, name: 'slow', only: ['a (b)'] }, { ...suite, name: 'fast', skip: ['a (b)'] }], logs, it => outcomes.push(it))
+  assert.deepEqual(outcomes.flatMap(testsOf).map(({ name }) => name), ['slow a (b)', 'fast a (b) c', 'fast a b'])
 })
 
 test('a failed suite stops no other, and the summary ends with the failures', async t => {

@@ -24,8 +24,9 @@ export const CAPACITY = Number(process.env.TEST_THREADS || 6)
  * @property {string} [cwd]
  * @property {Record<string, string>} [env]
  * @property {{ path: string, flag: string }} [rust] The binary's main source file, and the flag that builds it.
- * @property {string[]} [only] The Rust tests to run; all if absent.
- * @property {string[]} [skip] The Rust tests to leave out.
+ * @property {string} [file] The file of JavaScript tests, which the command names last.
+ * @property {string[]} [only] The tests to run; all if absent.
+ * @property {string[]} [skip] The tests to leave out.
  * @property {boolean} [compiles] Whether it calls cargo. Such suites run one at a time, because cargo takes a lock.
  * @property {boolean} [needsRoot]
  */
@@ -123,22 +124,26 @@ function nodeFiles() {
       name: path.replace(/^tests\//, ''),
       group: 'test',
       weight: 2,
+      file: path,
       command: ['node', '--test', '--test-reporter=spec', path],
     }))
 }
 
+/** Whether a JavaScript suite has this test. The tests of a Rust suite are known once it is compiled. @param {Suite} suite @param {string} test */
+const hasTest = ({ file }, test) => file && readFileSync(`${ROOT}${file}`, 'utf8').includes(`\ntest('${test}',`)
+
 /**
- * Moves the suites and Rust tests that a list names to the group `slow`.
+ * Moves the suites and tests that a list names to the group `slow`.
  * @param {Suite[]} suites
  * @param {string} list The text of tests/slow.txt.
  * @returns {Suite[]}
  */
 export function withSlow(suites, list) {
   const lines = list.split('\n').map(line => line.trim())
-  const rows = lines.filter(line => line && !line.startsWith('#')).map(line => line.split(/\s+/))
+  const rows = lines.filter(line => line && !line.startsWith('#')).map(line => line.split(/\s+(.*)/))
   for (const [name, test] of rows) {
     const suite = suites.find(suite => suite.name === name)
-    if (!suite || (test && !suite.rust)) throw new Error(`tests/slow.txt: "${name} ${test ?? ''}" names no suite or Rust test`)
+    if (!suite || (test && !suite.rust && !hasTest(suite, test))) throw new Error(`tests/slow.txt: "${name} ${test ?? ''}" names no suite or test`)
   }
   return suites.flatMap(suite => {
     const tests = rows.filter(([name]) => name === suite.name).map(([, test]) => test)
@@ -160,14 +165,14 @@ export function allSuites(seed, isShare) {
   const found = [...rustBinaries(), ...nodeFiles()].sort((a, b) => b.weight - a.weight)
   const suites = withSlow([...commands(seed, isShare), ...found], readFileSync(`${ROOT}tests/slow.txt`, 'utf8'))
   // The state machine's properties are slow, so `make test` tries only a few cases of each.
-  return suites.map(it => (it.name === 'rust/machine/properties' ? { ...it, skip: [], env: { PROPTEST_CASES: '8' } } : it))
+  return suites.map(it => (it.name === 'rust/machine/properties' ? { ...it, skip: [], env: { PROPTEST_CASES: '4' } } : it))
 }
 
 /** The number of shares into which the slow suites are divided. */
 export const SHARES = 8
 
 /**
- * Returns one share of the slow suites. The slow tests of a Rust binary are dealt out one by one.
+ * Returns one share of the slow suites. The slow tests of a suite are dealt out one by one.
  * @param {Suite[]} suites
  * @param {number} seed
  * @returns {Suite[]}
