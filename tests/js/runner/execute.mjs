@@ -116,7 +116,7 @@ function withSelection(suite) {
   if (!file || !(only ?? skip)) return suite
   const names = (only ?? skip).map(name => name.replace(/[^\w ]/g, '\\$&')).join('|')
   // Node 20 has no --test-skip-pattern, and runs every test if the pattern matches their parent `<root>`.
-  const pattern = only ? `^(${names})$` : `^(?!(${names})$)`
+  const pattern = only ? `^(${names})$` : `^(?!(<root>|${names})$)`
   return { ...suite, command: [...command.slice(0, -1), `--test-name-pattern=${pattern}`, file] }
 }
 
