@@ -22,7 +22,7 @@ import { DEADLINE_MS, within } from '../js/wait.mjs'
 
 /** Moves per second that leave a 2-core host some idle time. */
 export const RATES = { builtin: 240, pets: 160, harbour: 200, words: 240, decisions: 200, showdown: 36 }
-const OWN_PACK_RATE = 24
+const OWN_PACK_RATE = 12
 /** A multiple of each cluster size, so that all nodes get as many players. */
 const PAIRS = 24
 /** A player surrenders after this many moves. */
