@@ -50,6 +50,8 @@ async function exported() {
 
 test('Prometheus takes its configuration and the rules', () => promtool('check', 'config', 'docs/watch/prometheus.yml'))
 
+test('no metric repeats the suffix that a counter gets', async () => assert.doesNotMatch(await read('docs/monitoring.md'), /_total_total/))
+
 test('alerts fire when they should', () => promtool('test', 'rules', ...TRIALS))
 
 test('Prometheus understands what the board asks', async () => {

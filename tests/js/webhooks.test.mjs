@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict'
 import { execFileSync } from 'node:child_process'
 import { once } from 'node:events'
-import { readFileSync } from 'node:fs'
+import { readFileSync, renameSync, writeFileSync } from 'node:fs'
 import { createServer } from 'node:http'
 import { createServer as createTlsServer } from 'node:https'
 import { text } from 'node:stream/consumers'
@@ -132,6 +132,19 @@ test('an HTTPS receiver gets its events once the node trusts its certificate', a
   node.env.SSL_CERT_FILE = `${cwd}/cert`
   await node.start()
   assert.deepEqual((await delivered(roomId)).map(({ type }) => type), TYPES)
+})
+
+test('an event that is refused for a day is dropped and counted, and later ones are sent', async t => {
+  const skip = `${temporary()}/skip`
+  const { WEBHOOK_URL } = cluster.nodes[0].env
+  const node = await devNode({ PACKS_DIR: lettersPack(), WEBHOOK_URL, WEBHOOK_SECRET: SECRET, FAILPOINTS: `skip=return(${skip})` }).start()
+  t.after(() => node.kill())
+  respond = ({ type }) => (type === 'battle.started' ? 500 : 204)
+  const roomId = await play(...(await writers(node, node)))
+  writeFileSync(`${skip}.new`, String(25 * 3_600_000))
+  renameSync(`${skip}.new`, skip)
+  assert.deepEqual((await delivered(roomId)).map(({ type }) => type), TYPES.slice(1))
+  assert.match(await node.freshMetrics(), /^serverv2_cluster_webhooks_dropped_total\b\S* 1$/m)
 })
 
 for (const victims of ['the leader', 'all nodes']) {

@@ -107,7 +107,7 @@ pub(super) const WEBHOOK_DELAY: MetricName = (
     "Age of the oldest webhook that has yet to be delivered, or 0",
 );
 pub(super) const WEBHOOKS_DROPPED: MetricName = (
-    "serverv2_cluster_webhooks_dropped_total",
+    "serverv2_cluster_webhooks_dropped",
     "Webhooks that were never delivered: the backlog was full, or the receiver failed for a day",
 );
 pub(super) const REPORTS_PENDING: MetricName = (
