@@ -119,7 +119,22 @@ fn push_schema(push: Push) -> Option<Value> {
         Push::UpdateState => Some(schema_ref::<ServerState>()),
         Push::MatchSuccess => Some(success(Some(&schema_ref::<MatchSuccess<'static>>()))),
         Push::BattleEvent => {
-            Some(scripted::or_message(&json!({"$ref": "#/components/schemas/BattleMessage"})))
+            let unnumbered = json!({
+                "description": "The whole state with which a spectator starts, or the result for a spectator who missed the end.",
+                "type": "object",
+                "required": ["type", "data"],
+                "additionalProperties": false,
+                "properties": {
+                    "type": {"enum": ["BATTLE_START", "BATTLE_END"]},
+                    "data": true,
+                    "stateDelta": {"$ref": "#/components/schemas/StateDelta"},
+                },
+            });
+            Some(json!({"anyOf": [
+                {"$ref": "#/components/schemas/BattleMessage"},
+                {"$ref": "#/components/schemas/ScriptedMessage"},
+                unnumbered,
+            ]}))
         }
         Push::RoomClosed => Some(schema_ref::<RoomClosed>()),
         Push::TimerSnapshot => Some(schema_ref::<TimerSnapshot<'static>>()),

@@ -15,11 +15,6 @@ pub(super) fn or_offer(builtin: &Value) -> Value {
     json!({"anyOf": [builtin, named("ScriptedForm"), named("ScriptedValue")]})
 }
 
-/// Allows a message of scripted rules in place of `builtin`.
-pub(super) fn or_message(builtin: &Value) -> Value {
-    json!({"anyOf": [builtin, named("ScriptedMessage")]})
-}
-
 /// Adds the schemas of scripted rules, and allows their values in the schemas that are derived from types.
 pub(super) fn add_schemas(schemas: &mut Value) {
     for (name, key) in [("BattleReconnect", "fullBattleState"), ("PrivateRoomMember", "team")] {
