@@ -203,8 +203,8 @@ export const FAULTS = [
     name: 'rules-cannot-be-stored',
     fires: ['PlayersAreNotPaired'],
     async run(cluster) {
-      // They load, but are too large for the Raft log after compression.
-      const env = pack('', randomBytes(9 << 20).toString('base64'))
+      // They load, but below feature level 11 they are too large for the Raft log after compression.
+      const env = { ...pack('', randomBytes(9 << 20).toString('base64')), SERVERV2_PRETEND_LEVEL: '10' }
       const { nodes: [node], prometheus } = await cluster.form({ env })
       await prometheus.fires('PlayersAreNotPaired')
       await node.cli('cluster', 'activate-pack', 'starter')
