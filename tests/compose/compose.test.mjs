@@ -9,11 +9,14 @@ import { Containers } from './containers.mjs'
 import { Processes } from './processes.mjs'
 
 const GAMES = ['game1', 'game2', 'game3']
+/** HAProxy's 30 s, and time for its retries. Processes find each other only through /etc/hosts. */
+const DNS_HOLD_MS = 40_000
 
 const kind = { containers: Containers, processes: Processes }[process.env.COMPOSE_STAGE]
-let stage
+let stage, started
 before(async () => {
   stage = await kind.up()
+  started = performance.now()
   try {
     await until('a ready cluster', async () => (await ready()) === 3)
   } catch (error) {
@@ -95,6 +98,11 @@ test('a node that is stopped goes in order', async () => {
   await battleOver(async () => assert.equal(await stage.stop('game2'), 0, 'exit code'))
   await stage.start('game2')
   await until('its return', async () => (await ready()) === 3)
+})
+
+test('the balancer keeps its nodes although no DNS server answers', async () => {
+  await until("the end of HAProxy's default hold time", () => performance.now() - started > DNS_HOLD_MS)
+  assert.equal((await fetch(`${stage.url}/ready`)).status, 200)
 })
 
 test('nodes run without root and write only where they may', async () => {
