@@ -74,6 +74,7 @@ export class Guest {
     connected.add(guest)
     socket.onAny((...event) => guest.#record(...event))
     for (const name of ['connect', 'disconnect']) socket.on(name, reason => guest.#record(name, reason))
+    socket.on('connect_error', error => guest.#record('connect_error', error.message))
     socket.io.on('reconnect_attempt', () => (socket.io.uri = next()))
     // The client itself does not try again after the server has refused or closed the connection.
     const moveOn = async () => {
@@ -114,14 +115,18 @@ export class Guest {
     let look
     const found = new Promise(resolve => this.#waiters.add((look = () => find() && resolve(find()))))
     look()
+    return await this.#within(what, found).finally(() => this.#waiters.delete(look))
+  }
+
+  /** Like `within`, but a failure lists the last events. @param {string} what @param {Promise<any>} promise */
+  async #within(what, promise) {
     try {
-      return await within(what, found)
+      return await within(what, promise)
     } catch (error) {
       const last = this.events.filter(([name]) => name !== 'ping' && name !== 'updateState').slice(-8)
-      error.message += `; the last events of ${this.id}: ${last.map(([name, argument]) => argument?.type ?? name).join(', ')}`
+      const named = last.map(([name, argument]) => argument?.type ?? (typeof argument === 'string' ? `${name} (${argument})` : name))
+      error.message += `; the last events of ${this.id}: ${named.join(', ')}`
       throw error
-    } finally {
-      this.#waiters.delete(look)
     }
   }
 
@@ -149,7 +154,7 @@ export class Guest {
         await pause(PACE_MS)
       }
     }
-    return within(`ack of ${name}`, asking())
+    return this.#within(`ack of ${name}`, asking())
   }
 
   /** Like `ask`, but requires a success, and returns its data. @param {string} name @param {...unknown} args */

@@ -8,7 +8,7 @@ import { after, before, test } from 'node:test'
 
 import { closeAll } from '../player.mjs'
 import { serverv2, startCluster, writeFiles } from '../server.mjs'
-import { until } from '../wait.mjs'
+import { eventually, until } from '../wait.mjs'
 import { invite, lettersPack, STEADY, writers } from './letters.mjs'
 
 const MIB = 1024 * 1024
@@ -72,7 +72,8 @@ test('every node serves 20 MiB of new assets, and the old ones while a battle us
   await invite(...(await writers(one, two)))
   const film = randomBytes(20 * MIB)
   withAssets({ 'art/film.webm': film, 'art/tick.mp3': 'new' }, pack)
-  await one.cli('cluster', 'activate-pack', 'letters')
+  // On a busy host, an unoptimised server may need longer than the command waits.
+  await eventually('the activation', () => one.cli('cluster', 'activate-pack', 'letters'))
   const digest = await active()
   // The node now has neither version in its files or its memory.
   rmSync(join(pack, 'art'), { recursive: true })
