@@ -151,8 +151,9 @@ async fn all_battle_traffic_matches_the_asyncapi_document() {
     }
     let mut described = document.names("send");
     described.remove("connect_error");
-    // This event needs a different pack. `tests/js/rules/teams.test.mjs` covers it.
+    // These events need other packs. `teams.test.mjs` and `correspondence.test.mjs` in `tests/js/rules` cover them.
     described.remove("matchmakingError");
+    described.remove("correspondenceChanged");
     assert_eq!(received.iter().map(String::as_str).collect::<BTreeSet<_>>(), described);
 }
 
