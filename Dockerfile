@@ -12,6 +12,7 @@ WORKDIR /build
 ENV CARGO_PROFILE_RELEASE_LTO=thin
 # Build the dependencies first, from the manifests alone, so that this layer is cached until a manifest changes.
 COPY Cargo.toml Cargo.lock ./
+COPY .cargo .cargo/
 COPY raft/Cargo.toml raft/
 COPY raft/machine/Cargo.toml raft/machine/
 COPY raft/sim/Cargo.toml raft/sim/
