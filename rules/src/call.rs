@@ -7,6 +7,7 @@ use serde_json::Value as Json;
 use serde_json::value::RawValue;
 
 use crate::change::ViewChange;
+use crate::lazy_json::LazyJson;
 
 /// A viewer of a battle, from the perspective of the rules.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -94,9 +95,9 @@ pub struct RulesReply {
     /// The result, once the battle is over.
     #[serde(default)]
     pub end: Option<BattleResult>,
-    /// The requested views, by [`Viewer::name`].
-    #[serde(default, deserialize_with = "by_viewer")]
-    pub views: BTreeMap<String, Json>,
+    /// The requested views.
+    #[serde(default, deserialize_with = "views")]
+    pub views: Views,
     /// The reason why the team was rejected, in reply to a team validation.
     #[serde(default)]
     pub refused: Option<String>,
@@ -113,6 +114,9 @@ pub struct RulesReply {
     pub broken: Option<StateChecks>,
 }
 
+/// Views, by [`Viewer::name`].
+pub type Views = BTreeMap<String, LazyJson>;
+
 /// The choices offered to each player.
 pub type Offers = [Vec<Box<RawValue>>; 2];
 
@@ -127,27 +131,30 @@ pub struct RulesMessage {
     /// The payload.
     pub data: Box<RawValue>,
     /// The views at the time of the message, for the viewers to whom the rules send a full view.
-    #[serde(default, deserialize_with = "some_by_viewer")]
-    pub views: Option<BTreeMap<String, Json>>,
+    #[serde(default, deserialize_with = "views")]
+    pub views: Views,
     /// The changes to the other viewers' views, as computed by the rules.
-    #[serde(default, deserialize_with = "by_viewer")]
+    #[serde(default, deserialize_with = "changes")]
     pub changes: BTreeMap<String, Vec<ViewChange>>,
 }
 
 /// Omits a viewer whose value is nested too deeply to parse, so that it does not fail the whole reply.
-fn by_viewer<'de, D: Deserializer<'de>, T: Deserialize<'de>>(
+fn by_viewer<'de, D: Deserializer<'de>, T>(
     from: D,
+    parse: impl Fn(&RawValue) -> Option<T>,
 ) -> Result<BTreeMap<String, T>, D::Error> {
     let texts = BTreeMap::<String, &RawValue>::deserialize(from)?.into_iter();
-    Ok(texts
-        .filter_map(|(name, text)| Some((name, serde_json::from_str(text.get()).ok()?)))
-        .collect())
+    Ok(texts.filter_map(|(name, text)| Some((name, parse(text)?))).collect())
 }
 
-fn some_by_viewer<'de, D: Deserializer<'de>>(
+fn views<'de, D: Deserializer<'de>>(from: D) -> Result<Views, D::Error> {
+    by_viewer(from, LazyJson::new)
+}
+
+fn changes<'de, D: Deserializer<'de>>(
     from: D,
-) -> Result<Option<BTreeMap<String, Json>>, D::Error> {
-    by_viewer(from).map(Some)
+) -> Result<BTreeMap<String, Vec<ViewChange>>, D::Error> {
+    by_viewer(from, |text| serde_json::from_str(text.get()).ok())
 }
 
 impl RulesMessage {

@@ -1,12 +1,9 @@
 //! An edit of a view, as the `changes` function of the rules describes it.
 
-use std::collections::BTreeMap;
-
 use serde::{Deserialize, Deserializer};
 use serde_json::Value as Json;
 
-/// Depth below which [`ChangedPaths`] treats everything as changed. It bounds the recursion.
-const PATH_DEPTH_MAX: usize = 32;
+use crate::lazy_json::{DEPTH_MAX, JsonParts, LazyJson};
 
 /// Sets or removes one value in a view.
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
@@ -15,36 +12,40 @@ pub struct ViewChange {
     pub path: Vec<Json>,
     /// The new value. `None` removes the member, or the array item, after which later items move up.
     #[serde(default, deserialize_with = "present")]
-    pub value: Option<Json>,
+    pub value: Option<LazyJson>,
 }
 
 /// Distinguishes `null` from a missing value.
-fn present<'de, D: Deserializer<'de>>(from: D) -> Result<Option<Json>, D::Error> {
-    Json::deserialize(from).map(Some)
+fn present<'de, D: Deserializer<'de>>(from: D) -> Result<Option<LazyJson>, D::Error> {
+    LazyJson::deserialize(from).map(Some)
 }
 
 impl ViewChange {
     /// Applies the change. Returns false, and leaves the view unchanged, if the path is invalid.
     ///
     /// Everything but the last part of the path must exist. An index equal to an array's length appends.
-    pub fn apply(&self, view: &mut Json) -> bool {
+    pub fn apply(&self, view: &mut LazyJson) -> bool {
         let Some((last, parents)) = self.path.split_last() else {
             return self.value.as_ref().map(|value| view.clone_from(value)).is_some();
         };
-        let parent = parents.iter().try_fold(view, |parent, part| match parent {
-            Json::Object(members) => members.get_mut(&key(part)?),
-            Json::Array(items) => items.get_mut(index(part)?),
-            _ => None,
+        // Otherwise a series of changes could nest a view without limit.
+        if self.path.len() > DEPTH_MAX {
+            return false;
+        }
+        let parent = parents.iter().try_fold(view, |parent, part| match parent.parts_mut()? {
+            JsonParts::Object(members) => members.get_mut(&*key(part)?),
+            JsonParts::Array(items) => items.get_mut(index(part)?),
+            JsonParts::Scalar(_) => None,
         });
-        match (parent, self.value.clone()) {
-            (Some(Json::Object(members)), value) => {
+        match (parent.and_then(LazyJson::parts_mut), self.value.clone()) {
+            (Some(JsonParts::Object(members)), value) => {
                 let Some(key) = key(last) else { return false };
                 match value {
-                    Some(value) => members.insert(key, value),
-                    None => members.remove(&key),
+                    Some(value) => members.insert(key.into(), value),
+                    None => members.remove(&*key),
                 };
             }
-            (Some(Json::Array(items)), value) => match (index(last), value) {
+            (Some(JsonParts::Array(items)), value) => match (index(last), value) {
                 (Some(at), Some(value)) if at < items.len() => items[at] = value,
                 (Some(at), Some(value)) if at == items.len() => items.push(value),
                 (Some(at), None) if at < items.len() => drop(items.remove(at)),
@@ -53,53 +54,6 @@ impl ViewChange {
             _ => return false,
         }
         true
-    }
-}
-
-/// The parts of a view that some changes can have affected.
-#[derive(Debug)]
-pub enum ChangedPaths {
-    /// Any part.
-    All,
-    /// Only parts of these members or items.
-    Only(BTreeMap<String, Self>),
-}
-
-impl ChangedPaths {
-    /// Collects the paths of these changes.
-    pub fn of(changes: &[ViewChange]) -> Self {
-        let mut paths = Self::Only(BTreeMap::new());
-        for ViewChange { path, value } in changes {
-            let moves_items = value.is_none() && path.last().is_some_and(Json::is_number);
-            paths.add(&path[..(path.len() - usize::from(moves_items)).min(PATH_DEPTH_MAX)]);
-        }
-        paths
-    }
-
-    fn add(&mut self, path: &[Json]) {
-        match (&mut *self, path.first().and_then(key)) {
-            (Self::Only(parts), Some(key)) => {
-                parts.entry(key).or_insert_with(|| Self::Only(BTreeMap::new())).add(&path[1..]);
-            }
-            _ => *self = Self::All,
-        }
-    }
-
-    /// Returns the paths within a member or an item, or `None` if it is unchanged.
-    pub fn below(&self, key: &str) -> Option<&Self> {
-        match self {
-            Self::All => Some(self),
-            Self::Only(parts) => parts.get(key),
-        }
-    }
-
-    /// Returns whether two values differ at these paths.
-    pub fn differ<'a>(&self, old: Option<&'a Json>, new: Option<&'a Json>) -> bool {
-        let (Self::Only(parts), Some(old), Some(new)) = (self, old, new) else { return old != new };
-        parts.iter().any(|(key, paths)| {
-            let part = |of: &'a Json| of.get(key).or_else(|| of.get(key.parse::<usize>().ok()?));
-            paths.differ(part(old), part(new))
-        })
     }
 }
 
@@ -120,10 +74,11 @@ mod tests {
 
     fn applied(change: &str) -> Option<Json> {
         let before = json!({"a": [1, 2], "7": 0});
-        let mut view = before.clone();
+        let held = LazyJson::from(&before);
+        let mut view = held.clone();
         let fits = serde_json::from_str::<ViewChange>(change).unwrap().apply(&mut view);
-        assert!(fits || view == before);
-        fits.then_some(view)
+        assert!(held == before && (fits || view == before));
+        fits.then(|| view.to_value())
     }
 
     #[test]
@@ -146,5 +101,14 @@ mod tests {
         }
         assert_eq!(applied(r#"{"path":[]}"#), None);
         assert_eq!(applied(r#"{"path":["a",2]}"#), None);
+    }
+
+    #[test]
+    fn changes_cannot_nest_a_view_without_limit() {
+        let mut view = LazyJson::from(&json!([]));
+        let value = Some(view.clone());
+        let nest = |length| ViewChange { path: vec![json!(0); length], value: value.clone() };
+        let applied = (1..2 * DEPTH_MAX).take_while(|length| nest(*length).apply(&mut view));
+        assert_eq!(applied.count(), DEPTH_MAX);
     }
 }

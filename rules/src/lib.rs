@@ -15,6 +15,7 @@ mod change;
 pub mod form;
 mod frames;
 mod interpreter;
+mod lazy_json;
 mod local_battle;
 mod memory;
 mod pool;
@@ -30,10 +31,11 @@ pub use battle_handle::{BattleHandle, RulesContext};
 pub use bundle::{Bundle, BundleError};
 pub use call::{
     BattleResult, BundleInfo, Offers, RulesCommand, RulesError, RulesMessage, RulesReply,
-    TimedOutCall, Viewer,
+    TimedOutCall, Viewer, Views,
 };
-pub use change::{ChangedPaths, ViewChange};
+pub use change::ViewChange;
 pub use interpreter::Limits;
+pub use lazy_json::{JsonParts, LazyJson};
 pub use local_battle::{LocalBattle, ReplayStop, StepRejection};
 pub use pool::Pool;
 pub use runner::{Launch, serve};

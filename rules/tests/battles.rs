@@ -118,7 +118,7 @@ fn battle_is_identical_in_used_and_fresh_interpreter() {
 fn clock_shows_time_of_each_call() {
     let pool = pool(COUNTING);
     let mut battle = Battle::new(&pool);
-    assert_eq!(battle.start().unwrap().views["0"]["at"], 1_000);
+    assert_eq!(battle.start().unwrap().views["0"].to_value()["at"], 1_000);
     let answer = battle.choose(0, &json!("one")).unwrap();
     assert_eq!(answer.messages[0].data.get(), r#"{"n":1,"at":"1970-01-01T00:00:02.000Z"}"#);
     assert_eq!(answer.messages[0].recipient(), Some(0));

@@ -36,7 +36,10 @@ fn changes_decides_what_each_recipient_gets_with_a_message() {
     );
     let answer = battle.choose("go").unwrap();
     let [open, secret] = &answer.messages[..] else { panic!("{answer:?}") };
-    let change = |key: &str, value| ViewChange { path: vec![key.into()], value };
+    let change = |key: &str, value: Option<_>| ViewChange {
+        path: vec![key.into()],
+        value: value.as_ref().map(Into::into),
+    };
     assert_eq!(open.changes["0"], [change("n", Some(json!(5))), change("x", None)]);
     assert_eq!(json!(open.views), json!({"1": {"n": 1}, "report": {"n": 1}}));
     assert_eq!((open.changes.len(), secret.changes.len(), &secret.views), (1, 0, &open.views));
@@ -69,14 +72,14 @@ fn failing_view_fails_only_explicit_view_requests() {
             "views: 'message', view: (state, viewer) => (viewer === 1 ? {failing} : state)"
         ));
         let answer = battle.choose("go").unwrap();
-        for views in [&answer.views, answer.messages[0].views.as_ref().unwrap()] {
+        for views in [&answer.views, &answer.messages[0].views] {
             assert_eq!(views.keys().collect::<Vec<_>>(), ["0", "report", "spectator"], "{failing}");
         }
         battle.execute(&RulesCommand::View).unwrap_err();
         battle.choose("go").unwrap();
     }
     let answer = started("changes() { throw new Error('no'); }").choose("go").unwrap();
-    assert!(answer.messages[0].views.is_none() && answer.warnings[0].contains("changes()"));
+    assert!(answer.messages[0].views.is_empty() && answer.warnings[0].contains("changes()"));
 }
 
 #[test]
@@ -84,9 +87,9 @@ fn lazy_calls_skip_unneeded_views_and_choices() {
     let mut battle = started("wire: 'battle', choose(state) { state.n += 1; }");
     assert!(battle.choose("go").unwrap().views.is_empty());
     let viewed = battle.execute(&RulesCommand::View).unwrap();
-    assert!(viewed.choices[0].is_empty() && viewed.views["0"]["n"] == 1);
+    assert!(viewed.choices[0].is_empty() && viewed.views["0"].to_value()["n"] == 1);
     battle.choose("go").unwrap();
-    assert_eq!(battle.choose("go").unwrap().views["0"]["n"], 3);
+    assert_eq!(battle.choose("go").unwrap().views["0"].to_value()["n"], 3);
 }
 
 #[test]
@@ -129,8 +132,8 @@ fn every_function_may_be_async() {
     let mut battle = started(&members.join(","));
     let answer = battle.execute(&RulesCommand::Timeout { seat: 0 }).unwrap();
     assert_eq!((answer.choices[0][0].get(), &answer.end), ("\"go\"", &None));
-    assert_eq!(answer.messages[0].views.as_ref().unwrap()["0"], json!([1]));
-    assert_eq!(answer.messages[0].changes["1"][0].value, Some(json!(1)));
+    assert_eq!(answer.messages[0].views["0"], json!([1]));
+    assert_eq!(answer.messages[0].changes["1"][0].value, Some((&json!(1)).into()));
     let saved = battle.with_context(BattleHandle::save).unwrap().unwrap();
     battle.with_context(|battle_handle, context| battle_handle.load(&saved, context)).unwrap();
     assert_eq!(battle.choose("go").unwrap().end.unwrap().winner, Some(1));
@@ -177,7 +180,7 @@ fn a_misspelt_view_does_not_reveal_the_state() {
     for name in ["veiw", "View", "views", "vew"] {
         let pool = pool(&counting(&format!("{name}: () => 'masked'")));
         assert!(pool.info().warnings[0].contains(name), "{name}");
-        assert_eq!(Battle::new(&pool).start().unwrap().views["spectator"], "masked");
+        assert_eq!(Battle::new(&pool).start().unwrap().views["spectator"], json!("masked"));
     }
     assert!(
         pool(&counting("round() {}, preview() {}, name: 'x', turns: 3")).info().warnings.is_empty()
@@ -233,5 +236,5 @@ fn recursion_goes_as_deep_as_in_node() {
     let rules = counting(
         "start() { const depth = n => n && 1 + depth(n - 1); return { depth: depth(14000) } }",
     );
-    assert_eq!(Battle::new(&pool(&rules)).start().unwrap().views["0"]["depth"], 14_000);
+    assert_eq!(Battle::new(&pool(&rules)).start().unwrap().views["0"].to_value()["depth"], 14_000);
 }

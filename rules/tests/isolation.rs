@@ -66,7 +66,7 @@ fn battles_sharing_runner() -> (Arc<Pool>, [Battle; 2], u32) {
 }
 
 fn count(battle: &mut Battle, choice: &str) -> u64 {
-    battle.choose(choice).unwrap().views["0"]["n"].as_u64().unwrap()
+    battle.choose(choice).unwrap().views["0"].to_value()["n"].as_u64().unwrap()
 }
 
 fn send(process: u32, signal: Signal) {

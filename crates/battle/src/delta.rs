@@ -14,7 +14,6 @@ use std::sync::Arc;
 use serde::ser::{SerializeMap, SerializeSeq};
 use serde::{Serialize, Serializer};
 use serverv2_machine::{NanoId, PlayerId};
-use serverv2_rules::ChangedPaths;
 
 use super::engine::Target;
 use super::view::{
@@ -50,14 +49,10 @@ impl<'a> Delta<'a> {
         match (old, new) {
             (Some(View::Pets(old)), View::Pets(new)) => Self::between(Some(old), new),
             (_, View::Pets(new)) => Self::between(None, new),
-            (Some(View::Own(old)), View::Own(new)) if Arc::ptr_eq(&old.state, &new.state) => None,
             (Some(View::Own(old)), View::Own(new)) => {
-                json::JsonDelta::between(Some(&old.state), &new.state, new.paths_since(old))
-                    .map(Self::Scripted)
+                json::JsonDelta::between(Some(&old.state), &new.state).map(Self::Scripted)
             }
-            (_, View::Own(new)) => {
-                json::JsonDelta::between(None, &new.state, &ChangedPaths::All).map(Self::Scripted)
-            }
+            (_, View::Own(new)) => json::JsonDelta::between(None, &new.state).map(Self::Scripted),
         }
     }
 }

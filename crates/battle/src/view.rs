@@ -6,13 +6,13 @@
 //!
 //! A serialised view is exactly the reply to `getState`. [`super::delta`] compares two views.
 
-use std::sync::{Arc, Weak};
+use std::sync::Arc;
 
 use serde::ser::SerializeMap as _;
 use serde::{Deserialize, Serialize, Serializer};
 use serde_json::{Map, Value};
 use serverv2_machine::{NanoId, PlayerId};
-use serverv2_rules::ChangedPaths;
+use serverv2_rules::LazyJson;
 use utoipa::ToSchema;
 
 use super::schema::NanoIdText;
@@ -47,42 +47,19 @@ impl View {
 }
 
 /// A view computed by scripted rules. If it is a JSON object, it is serialised with the last message's sequence id.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ScriptedView {
     /// The state that the rules returned.
-    pub state: Arc<Value>,
+    pub state: LazyJson,
     /// Sequence id of the last message reflected in this state. Never part of a delta.
     pub sequence_id: Option<u64>,
-    /// The edit that produced the state, if the rules' `changes` did.
-    pub(crate) edit: Option<Arc<ViewEdit>>,
-}
-
-/// The paths at which a state differs from an earlier one.
-#[derive(Debug)]
-pub(crate) struct ViewEdit {
-    /// Identifies the earlier state. While this exists, no other state can have its address.
-    pub(crate) base: Weak<Value>,
-    pub(crate) paths: ChangedPaths,
-}
-
-impl ScriptedView {
-    /// Returns the paths at which this view can differ from `old`.
-    pub(crate) fn paths_since(&self, old: &Self) -> &ChangedPaths {
-        let edit = self.edit.as_ref().filter(|edit| edit.base.as_ptr() == Arc::as_ptr(&old.state));
-        edit.map_or(&ChangedPaths::All, |edit| &edit.paths)
-    }
-}
-
-impl PartialEq for ScriptedView {
-    fn eq(&self, other: &Self) -> bool {
-        self.state == other.state && self.sequence_id == other.sequence_id
-    }
 }
 
 impl Serialize for ScriptedView {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        let (Some(state), Some(number)) = (self.state.as_object(), self.sequence_id) else {
-            return self.state.serialize(serializer);
+        let state = self.state.to_value();
+        let (Some(state), Some(number)) = (state.as_object(), self.sequence_id) else {
+            return state.serialize(serializer);
         };
         let mut map = serializer.serialize_map(None)?;
         for (key, value) in state.iter().filter(|(key, _)| *key != "sequenceId") {

@@ -14,6 +14,7 @@ use super::problem::{BattleProblem, check_reply};
 use super::replay::{ReplayResult, run_extra_checks};
 use super::terminal::{WIDTH, abbreviate, pretty, truncate};
 use crate::form::is_form;
+use crate::lazy_json::LazyJson;
 use crate::local_battle::{LocalBattle, ReplayStop, StepRejection};
 use crate::pool::Pool;
 use crate::record::{Record, Step, StepAction};
@@ -200,8 +201,8 @@ impl InteractiveReplay<'_, '_> {
         let state = || serde_json::from_str::<Json>(reply.state.as_ref()?.get()).ok();
         let value = match name {
             "state" => state(),
-            "" => reply.views.get("0").cloned(),
-            name => reply.views.get(name).cloned(),
+            "" => reply.views.get("0").map(LazyJson::to_value),
+            name => reply.views.get(name).map(LazyJson::to_value),
         };
         match value {
             Some(value) => writeln!(self.printer.out, "  {}", pretty(&value, 2)),

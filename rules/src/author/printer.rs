@@ -1,7 +1,6 @@
 //! Prints a battle in the terminal: choices, messages, changes to each player's view, and problems with their source
 //! locations.
 
-use std::collections::BTreeMap;
 use std::io::{self, Write};
 
 use serde_json::Value as Json;
@@ -15,7 +14,8 @@ use super::terminal::{
     Palette, WIDTH, abbreviate, abbreviate_value, member_path, padded, truncate, wrapped,
 };
 use crate::bundle::Bundle;
-use crate::call::{BattleResult, RulesError, RulesReply};
+use crate::call::{BattleResult, RulesError, RulesReply, Views};
+use crate::lazy_json::LazyJson;
 use crate::record::{Record, Step, StepAction};
 use crate::trace::SourcePosition;
 
@@ -30,9 +30,6 @@ const TEXT_WIDTH: usize = WIDTH - INDENT - LABEL_WIDTH;
 /// Maximum number of stack frames of an exception, and of console lines before it.
 const FRAMES_MAX: usize = 8;
 const CONSOLE_LINES_MAX: usize = 10;
-
-/// Each viewer's view, by viewer name.
-pub(super) type Views = BTreeMap<String, Json>;
 
 /// Prints the parts of a battle.
 pub(super) struct BattlePrinter<'a> {
@@ -132,7 +129,7 @@ impl BattlePrinter<'_> {
 
     /// Prints the changes to each player's view. If `before` is `None`, prints the full views.
     pub(super) fn view_changes(&mut self, before: Option<&Views>, now: &Views) -> io::Result<()> {
-        let view = |views: &Views, name| views.get(name).cloned().unwrap_or_default();
+        let view = |views: &Views, name| views.get(name).map_or(Json::Null, LazyJson::to_value);
         let [first, second] = ["0", "1"].map(|name| match before {
             Some(before) => {
                 let changes = changes(&view(before, name), &view(now, name));

@@ -7,6 +7,7 @@ use super::{CHOICE_BYTES_MAX, STEPS_MAX};
 use crate::bundle::Bundle;
 use crate::call::{RulesError, RulesReply, StateChecks, TimedOutCall, Viewer};
 use crate::form::{is_form, is_prompted};
+use crate::lazy_json::LazyJson;
 use crate::record::Player;
 
 /// A problem found in a battle.
@@ -311,7 +312,7 @@ pub(super) fn find_leak(
     };
     let name = viewer.name();
     let view_label = "their view";
-    if let Some(leak) = reply.views.get(name).and_then(|view| found(view, view_label)) {
+    if let Some(leak) = reply.views.get(name).and_then(|view| found(&view.to_value(), view_label)) {
         return Some(leak);
     }
     let mut message = reply
@@ -321,15 +322,16 @@ pub(super) fn find_leak(
     message.find_map(|message| {
         let data: Json = serde_json::from_str(message.data.get()).ok()?;
         let kind = abbreviate(&Json::from(&*message.kind).to_string(), 40);
-        let view = message.views.as_ref().and_then(|views| views.get(name));
+        let view = message.views.get(name);
         let changes = message.changes.get(name).into_iter().flatten();
         let mut changed = changes.flat_map(|change| {
-            change.path.iter().filter(|part| part.is_string()).chain(&change.value)
+            let keys = change.path.iter().filter(|part| part.is_string()).cloned();
+            keys.chain(change.value.as_ref().map(LazyJson::to_value))
         });
         found(&data, &format!("the message {kind}"))
-            .or_else(|| found(view?, &format!("{view_label} with the message {kind}")))
+            .or_else(|| found(&view?.to_value(), &format!("{view_label} with the message {kind}")))
             .or_else(|| {
-                changed.find_map(|value| found(value, &format!("the changes() for {kind}")))
+                changed.find_map(|value| found(&value, &format!("the changes() for {kind}")))
             })
     })
 }

@@ -1,18 +1,16 @@
 //! Checks that `rules test` runs in addition to those of a replay. They find mistakes that a cluster would tolerate.
 
-use std::collections::BTreeMap;
-
 use serde_json::Value as Json;
 
 use super::problem::{BattleProblem, find_leak, secrets};
 use super::terminal::{abbreviate, abbreviate_value};
-use crate::call::{RulesReply, Viewer};
+use crate::call::{RulesReply, Viewer, Views};
 use crate::record::Player;
 
 /// Returns the first mistake in a reply. `before` holds the views after the previous call, and is empty at the start.
 pub(super) fn strict_check(
     reply: &RulesReply,
-    before: BTreeMap<String, Json>,
+    before: Views,
     players: &[Player; 2],
 ) -> Option<BattleProblem> {
     if !reply.warnings.is_empty() {
@@ -30,12 +28,9 @@ fn check_spectator_leak(reply: &RulesReply, players: &[Player; 2]) -> Option<Bat
 }
 
 /// Reports the first change whose path does not exist in the view that it is applied to.
-fn check_change_paths(
-    reply: &RulesReply,
-    mut views: BTreeMap<String, Json>,
-) -> Option<BattleProblem> {
+fn check_change_paths(reply: &RulesReply, mut views: Views) -> Option<BattleProblem> {
     for message in &reply.messages {
-        views.extend(message.views.clone().unwrap_or_default());
+        views.extend(message.views.clone());
         for (viewer, changes) in &message.changes {
             let Some(view) = views.get_mut(viewer) else { continue };
             if let Some(change) = changes.iter().find(|change| !change.apply(view)) {

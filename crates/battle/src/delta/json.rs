@@ -3,72 +3,68 @@
 //! Arrays are matched by index. Values other than arrays and objects are replaced whole. An initial state that is not
 //! an object replaces the client's empty object.
 
+use std::collections::BTreeMap;
+use std::fmt::Display;
+
 use serde::ser::SerializeMap;
 use serde::{Serialize, Serializer};
-use serde_json::{Map, Value};
-use serverv2_rules::ChangedPaths;
+use serverv2_rules::{JsonParts, LazyJson};
 
 /// The difference between two JSON values.
 #[derive(Clone, Copy, Debug)]
 pub struct JsonDelta<'a> {
-    old: Option<&'a Value>,
-    new: &'a Value,
-    /// The only paths at which the values can differ.
-    paths: &'a ChangedPaths,
+    old: Option<&'a LazyJson>,
+    new: &'a LazyJson,
 }
 
 impl<'a> JsonDelta<'a> {
     /// Returns `None` if the values are equal. A missing `old` stands for the empty object.
-    pub(super) fn between(
-        old: Option<&'a Value>,
-        new: &'a Value,
-        paths: &'a ChangedPaths,
-    ) -> Option<Self> {
-        paths.differ(old, Some(new)).then_some(Self { old, new, paths })
+    pub(super) fn between(old: Option<&'a LazyJson>, new: &'a LazyJson) -> Option<Self> {
+        (old != Some(new)).then_some(Self { old, new })
     }
+}
 
-    /// Writes the entry of a member or an item, unless it is unchanged.
-    fn entry<M: SerializeMap>(
-        &self,
-        map: &mut M,
-        key: &str,
-        old: Option<&'a Value>,
-        new: &'a Value,
-    ) -> Result<(), M::Error> {
-        if old.is_none() {
-            return map.serialize_entry(key, &[new]);
-        }
-        let delta = self.paths.below(key).and_then(|paths| Self::between(old, new, paths));
-        delta.map_or(Ok(()), |delta| map.serialize_entry(key, &delta))
+/// Writes the entry of a member or an item, unless it is unchanged.
+fn entry<M: SerializeMap>(
+    map: &mut M,
+    key: impl Display,
+    old: Option<&LazyJson>,
+    new: &LazyJson,
+) -> Result<(), M::Error> {
+    match JsonDelta::between(old, new) {
+        None => Ok(()),
+        Some(_) if old.is_none() => map.serialize_entry(&key.to_string(), &[new]),
+        Some(delta) => map.serialize_entry(&key.to_string(), &delta),
     }
 }
 
 impl Serialize for JsonDelta<'_> {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        let empty = Value::Object(Map::new());
-        match (self.old.unwrap_or(&empty), self.new) {
-            (Value::Object(old), Value::Object(new)) => {
+        let empty = JsonParts::Object(BTreeMap::new());
+        match (self.old.map_or(&empty, LazyJson::parts), self.new.parts()) {
+            (JsonParts::Object(old), JsonParts::Object(new)) => {
                 let mut map = serializer.serialize_map(None)?;
                 for (key, new) in new {
-                    self.entry(&mut map, key, old.get(key), new)?;
+                    entry(&mut map, key, old.get(key), new)?;
                 }
                 for (key, old) in old.iter().filter(|(key, _)| !new.contains_key(*key)) {
                     map.serialize_entry(key, &(old, 0, 0))?;
                 }
                 map.end()
             }
-            (Value::Array(old), Value::Array(new)) => {
+            (JsonParts::Array(old), JsonParts::Array(new)) => {
                 let mut map = serializer.serialize_map(None)?;
                 map.serialize_entry("_t", "a")?;
                 for (index, new) in new.iter().enumerate() {
-                    self.entry(&mut map, &index.to_string(), old.get(index), new)?;
+                    entry(&mut map, index, old.get(index), new)?;
                 }
                 for (index, old) in old.iter().enumerate().skip(new.len()) {
                     map.serialize_entry(&format!("_{index}"), &(old, 0, 0))?;
                 }
                 map.end()
             }
-            replaced => replaced.serialize(serializer),
+            _ if self.old.is_none() => (serde_json::Map::new(), self.new).serialize(serializer),
+            _ => (self.old, self.new).serialize(serializer),
         }
     }
 }
@@ -76,7 +72,7 @@ impl Serialize for JsonDelta<'_> {
 #[cfg(test)]
 mod tests {
     use proptest::prelude::*;
-    use serde_json::json;
+    use serde_json::{Value, json};
     use serverv2_rules::ViewChange;
 
     use super::*;
@@ -100,7 +96,7 @@ mod tests {
     }
 
     /// Builds a change whose path mostly exists in the view.
-    fn change(mut view: &Value, picks: &[usize], value: Option<Value>) -> ViewChange {
+    fn change(mut view: &Value, picks: &[usize], value: Option<&Value>) -> ViewChange {
         let mut path = Vec::new();
         for &pick in picks {
             let key = ["a", "b", "c"][pick];
@@ -112,30 +108,29 @@ mod tests {
             path.push(part);
             view = next;
         }
-        ViewChange { path, value }
+        ViewChange { path, value: value.map(LazyJson::from) }
     }
 
     proptest! {
         #[test]
-        fn changed_paths_give_the_same_delta_as_a_full_comparison(
+        fn edited_view_gives_the_same_delta_as_its_text(
             old in state(),
             edits in prop::collection::vec((prop::collection::vec(0..3_usize, 1..4), state()), 0..4),
         ) {
-            let (mut new, mut changes) = (old.clone(), Vec::new());
+            let old = LazyJson::from(&old);
+            let mut new = old.clone();
             for (picks, values) in edits {
-                let change = change(&new, &picks, values.get("a").cloned());
-                change.apply(&mut new);
-                changes.push(change);
+                change(&new.to_value(), &picks, values.get("a")).apply(&mut new);
             }
-            let delta = |paths| json!(JsonDelta::between(Some(&old), &new, &paths));
-            prop_assert_eq!(delta(ChangedPaths::of(&changes)), delta(ChangedPaths::All));
+            let delta = |new| json!(JsonDelta::between(Some(&old), &new));
+            prop_assert_eq!(delta(LazyJson::from(&new.to_value())), delta(new));
         }
 
         #[test]
         fn applying_delta_yields_new_state(old in state(), new in state()) {
             let mut client = json!({});
             for (old, new) in [(None, &old), (Some(&old), &new)] {
-                match JsonDelta::between(old, new, &ChangedPaths::All) {
+                match JsonDelta::between(old.map(LazyJson::from).as_ref(), &new.into()) {
                     Some(delta) => patch(&mut client, &serde_json::to_value(delta).unwrap()),
                     None => prop_assert_eq!(old, Some(new)),
                 }

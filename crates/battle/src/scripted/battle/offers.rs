@@ -5,6 +5,7 @@ use std::sync::Arc;
 use serde_json::{Value as Json, json};
 use serverv2_machine::Seat;
 use serverv2_rules::form::{is_form, is_optional};
+use serverv2_rules::{JsonParts, LazyJson};
 
 use super::{Lifecycle, SURRENDER, ScriptedBattle};
 use crate::engine::{ChoiceResult, Selection, Viewer, Visible};
@@ -107,19 +108,24 @@ impl ScriptedBattle {
 
     /// Returns the result for a choice that names a skill or pet missing from the player's view.
     fn unknown_id_result(&self, seat: Seat, selection: &Selection) -> Option<ChoiceResult> {
-        fn items<'a>(parent: &'a Json, key: &str) -> impl Iterator<Item = &'a Json> + use<'a> {
-            parent[key].as_array().into_iter().flatten()
+        fn items<'a>(parent: &'a LazyJson, key: &str) -> &'a [LazyJson] {
+            match parent.member(key).map(LazyJson::parts) {
+                Some(JsonParts::Array(items)) => items,
+                _ => &[],
+            }
         }
+        let has_id =
+            |it: &LazyJson, id: &str| it.member("id").is_some_and(|it| it.to_value() == id);
         let View::Own(view) = self.view(Viewer::Player(seat)) else { return None };
-        let pets: Vec<&Json> =
-            items(&view.state, "players").flat_map(|player| items(player, "team")).collect();
+        let pets: Vec<&LazyJson> =
+            items(&view.state, "players").iter().flat_map(|player| items(player, "team")).collect();
         let mut skills = pets.iter().flat_map(|pet| items(pet, "skills"));
         match selection {
             _ if pets.is_empty() => None,
-            Selection::UseSkill { skill, .. } if !skills.any(|it| it["id"] == **skill) => {
+            Selection::UseSkill { skill, .. } if !skills.any(|it| has_id(it, skill)) => {
                 Some(ChoiceResult::UnknownSkill)
             }
-            Selection::SwitchPet { pet } if !pets.iter().any(|it| it["id"] == **pet) => {
+            Selection::SwitchPet { pet } if !pets.iter().any(|it| has_id(it, pet)) => {
                 Some(ChoiceResult::UnknownPet)
             }
             _ => None,

@@ -1,21 +1,19 @@
 //! Views of a scripted battle. The rules compute each view on demand, at most once per state.
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
 
 use serde_json::{Value as Json, json};
 use serverv2_raft::log_limited;
 use serverv2_rules::rng::input_seed;
 use serverv2_rules::{
-    BattleHandle, ChangedPaths, RulesCommand, RulesError, RulesMessage, ViewChange,
-    Viewer as RulesViewer,
+    BattleHandle, LazyJson, RulesCommand, RulesError, RulesMessage, Viewer as RulesViewer, Views,
 };
 
 use super::super::describe_error;
 use super::calls::call_context;
 use super::{Lifecycle, ScriptedBattle};
 use crate::engine::{Viewer, Visible};
-use crate::view::{ScriptedView, View, ViewEdit};
+use crate::view::{ScriptedView, View};
 
 /// Number of the input that usually starts a battle: the second `ready`. The preview uses its seed.
 const START_INPUT_NUMBER: u32 = 2;
@@ -33,64 +31,34 @@ pub(super) fn rules_viewer(viewer: Viewer) -> RulesViewer {
 #[derive(Default)]
 pub(super) struct ViewCache {
     /// Views of the current state.
-    current: BTreeMap<String, Arc<Json>>,
+    current: Views,
     /// Each viewer's latest view of an earlier state, to which the rules' `changes` are applied.
-    earlier: BTreeMap<String, Arc<Json>>,
+    earlier: Views,
     /// A throwaway copy of the battle, started only to compute views before the real start.
     preview: Option<BattleHandle>,
 }
 
 impl ViewCache {
     /// Moves to a new state, with the views that the rules returned for it.
-    pub(super) fn advance(&mut self, views: BTreeMap<String, Json>) {
+    pub(super) fn advance(&mut self, views: Views) {
         self.earlier.append(&mut self.current);
         self.preview = None;
-        self.add(views);
-    }
-
-    fn add(&mut self, views: BTreeMap<String, Json>) {
-        self.current.extend(views.into_iter().map(|(name, view)| (name, Arc::new(view))));
+        self.current = views;
     }
 }
 
 /// Each viewer's intermediate view between the messages of one call. A viewer without an entry sees the state after the
 /// call.
 pub(super) struct IntermediateViews {
-    views: BTreeMap<RulesViewer, DoubleBuffer>,
+    views: BTreeMap<RulesViewer, LazyJson>,
     /// For each viewer, the index of the first message at which they see the state after the call.
     last: Vec<(RulesViewer, usize)>,
-}
-
-/// A view that is edited message by message. The previous version stays in use until the next delta is computed, so
-/// edits alternate between two copies instead of cloning the view each time.
-struct DoubleBuffer {
-    front: Arc<Json>,
-    /// The previous version, and the changes that turn it into `front`.
-    back: Option<(Arc<Json>, Vec<ViewChange>)>,
-    edit: Option<Arc<ViewEdit>>,
-}
-
-impl DoubleBuffer {
-    fn new(front: Arc<Json>) -> Self {
-        Self { front, back: None, edit: None }
-    }
-
-    /// A path that does not fit is skipped: the last message of the call corrects the view.
-    fn apply(&mut self, changes: Vec<ViewChange>) {
-        let (mut next, missed) = self.back.take().unwrap_or_else(|| (self.front.clone(), vec![]));
-        for change in missed.iter().chain(&changes) {
-            change.apply(Arc::make_mut(&mut next));
-        }
-        let (base, paths) = (Arc::downgrade(&self.front), ChangedPaths::of(&changes));
-        self.edit = Some(Arc::new(ViewEdit { base, paths }));
-        self.back = Some((std::mem::replace(&mut self.front, next), changes));
-    }
 }
 
 impl IntermediateViews {
     /// `server_follows` means that a server-generated message follows these and carries the remaining delta.
     pub(super) fn new(
-        views: &mut ViewCache,
+        views: &ViewCache,
         viewers: &[RulesViewer],
         messages: &[RulesMessage],
         server_follows: bool,
@@ -105,13 +73,7 @@ impl IntermediateViews {
             (*rules_viewer, last.unwrap_or(messages.len()))
         };
         let earlier = |rules_viewer: &RulesViewer| {
-            let name = rules_viewer.name();
-            // A view that has a successor is taken, which saves a copy when it is edited.
-            let view = match views.current.contains_key(name) {
-                true => views.earlier.remove(name),
-                false => views.earlier.get(name).cloned(),
-            };
-            Some((*rules_viewer, DoubleBuffer::new(view?)))
+            Some((*rules_viewer, views.earlier.get(rules_viewer.name())?.clone()))
         };
         Self {
             views: viewers.iter().filter_map(earlier).collect(),
@@ -122,16 +84,18 @@ impl IntermediateViews {
     /// Advances to the message at this index, and takes its views.
     pub(super) fn step(&mut self, at: usize, message: &mut RulesMessage) {
         for (rules_viewer, last) in &self.last {
-            let whole = message.views.as_mut().and_then(|views| views.remove(rules_viewer.name()));
+            let whole = message.views.remove(rules_viewer.name());
             if at >= *last {
                 self.views.remove(rules_viewer);
             } else if let Some(view) = whole {
-                self.views.insert(*rules_viewer, DoubleBuffer::new(Arc::new(view)));
+                self.views.insert(*rules_viewer, view);
             } else if let Some(view) = self.views.get_mut(rules_viewer)
                 && let Some(changes) = message.changes.remove(rules_viewer.name())
-                && !changes.is_empty()
             {
-                view.apply(changes);
+                // A path that does not fit is skipped: the last message of the call corrects the view.
+                for change in changes {
+                    change.apply(view);
+                }
             }
         }
     }
@@ -146,14 +110,14 @@ pub(super) struct BattleAtMessage<'a> {
 impl Visible for BattleAtMessage<'_> {
     fn view(&self, viewer: Viewer) -> View {
         match self.intermediate.views.get(&rules_viewer(viewer)) {
-            Some(state) => self.battle.wrap_view(viewer, state.front.clone(), state.edit.clone()),
+            Some(state) => self.battle.wrap_view(viewer, state.clone()),
             None => self.battle.view(viewer),
         }
     }
 }
 
 impl ScriptedBattle {
-    fn wrap_view(&self, viewer: Viewer, state: Arc<Json>, edit: Option<Arc<ViewEdit>>) -> View {
+    fn wrap_view(&self, viewer: Viewer, state: LazyJson) -> View {
         let hidden_count = match viewer {
             Viewer::Player(seat) => self.hidden_counts[seat.index()],
             Viewer::Spectator => self.hidden_counts.iter().sum(),
@@ -161,7 +125,6 @@ impl ScriptedBattle {
         };
         View::Own(ScriptedView {
             state,
-            edit,
             sequence_id: (self.next_sequence - hidden_count).checked_sub(1),
         })
     }
@@ -177,13 +140,13 @@ impl ScriptedBattle {
         if missing.len() > 1
             && let Ok(reply) = self.call_rules(&RulesCommand::View, &missing)
         {
-            self.views.get_mut().add(reply.views);
+            self.views.get_mut().current.extend(reply.views);
         }
     }
 
     /// Returns the view before the start. Legacy clients look themselves up in it before they send `ready`, and only
     /// the rules can compute it. A copy of the battle is therefore started, and dropped when the real one starts.
-    fn preview(&self, rules_viewer: RulesViewer) -> Result<Option<Json>, RulesError> {
+    fn preview(&self, rules_viewer: RulesViewer) -> Result<Option<LazyJson>, RulesError> {
         let (seed, now) = (input_seed(&self.seed, START_INPUT_NUMBER), self.started_at.1.0);
         let cached = self.views.lock().preview.take();
         let mut battle_handle = match cached {
@@ -198,7 +161,8 @@ impl ScriptedBattle {
         let mut view = battle_handle
             .execute(&RulesCommand::View, &call_context(&seed, now, &[rules_viewer]))?
             .views
-            .remove(rules_viewer.name());
+            .get(rules_viewer.name())
+            .map(LazyJson::to_value);
         if let Some(Json::Object(view)) = &mut view {
             let status = if self.status == Lifecycle::Ended { "Ended" } else { "Unstarted" };
             view.insert("status".into(), status.into());
@@ -208,7 +172,7 @@ impl ScriptedBattle {
             }
         }
         self.views.lock().preview = Some(battle_handle);
-        Ok(view)
+        Ok(view.as_ref().map(LazyJson::from))
     }
 
     /// Clears the cached previews. Called when the battle ends before it starts, which changes their `status`.
@@ -221,12 +185,12 @@ impl Visible for ScriptedBattle {
     fn view(&self, viewer: Viewer) -> View {
         let rules_viewer = rules_viewer(viewer);
         if let Some(state) = self.views.lock().current.get(rules_viewer.name()) {
-            return self.wrap_view(viewer, state.clone(), None);
+            return self.wrap_view(viewer, state.clone());
         }
-        let empty_view = || Arc::new(json!({}));
+        let empty_view = || LazyJson::from(&json!({}));
         let has_started = self.last != (0, 0);
         if self.error.is_some() || !(has_started || self.has_battle_wire()) {
-            return self.wrap_view(viewer, empty_view(), None);
+            return self.wrap_view(viewer, empty_view());
         }
         let state = match has_started {
             true => self
@@ -239,28 +203,8 @@ impl Visible for ScriptedBattle {
             log_limited!(warn, rules_viewer.name(); fault = error, viewer = rules_viewer.name(), "the rules' view() failed");
             None
         });
-        let state = state.map_or_else(empty_view, Arc::new);
+        let state = state.unwrap_or_else(empty_view);
         self.views.lock().current.insert(rules_viewer.name().to_owned(), state.clone());
-        self.wrap_view(viewer, state, None)
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn double_buffer_edits_in_place_and_leaves_held_views_unchanged() {
-        let set = |key: &str| vec![ViewChange { path: vec![key.into()], value: Some(1.into()) }];
-        let mut buffer = DoubleBuffer::new(Arc::new(json!({"text": "x"})));
-        let address = |buffer: &DoubleBuffer| buffer.front["text"].as_str().map(str::as_ptr);
-        let first = address(&buffer);
-        buffer.apply(set("a"));
-        let held = buffer.front.clone();
-        buffer.apply(set("b"));
-        assert_eq!(address(&buffer), first);
-        buffer.apply(set("c"));
-        assert_eq!(*held, json!({"text": "x", "a": 1}));
-        assert_eq!(*buffer.front, json!({"text": "x", "a": 1, "b": 1, "c": 1}));
+        self.wrap_view(viewer, state)
     }
 }

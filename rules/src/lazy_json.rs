@@ -1,0 +1,205 @@
+//! JSON that is parsed one level at a time, and only where it is read or edited.
+//!
+//! A view can have tens of kilobytes, of which a turn changes little. Equal parts of two views are recognised by their
+//! text, and an edit copies only the values on its path.
+
+use std::collections::BTreeMap;
+use std::fmt;
+use std::ops::Range;
+use std::sync::{Arc, OnceLock};
+
+use serde::de::Error as _;
+use serde::{Deserialize, Deserializer, Serialize, Serializer};
+use serde_json::Value as Json;
+use serde_json::value::RawValue;
+
+/// Maximum nesting of arrays and objects. It is that of `serde_json`'s parser.
+pub(crate) const DEPTH_MAX: usize = 127;
+
+/// A JSON value. Clones share it. It compares and serialises as a [`serde_json::Value`] does.
+#[derive(Clone)]
+pub struct LazyJson(Arc<Node>);
+
+#[derive(Clone)]
+struct Node {
+    /// The text that contains this value, and its place in it. `None` after an edit.
+    text: Option<(Arc<str>, Range<usize>)>,
+    parts: OnceLock<JsonParts>,
+}
+
+/// The outermost level of a [`LazyJson`].
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum JsonParts {
+    /// The members of an object.
+    Object(BTreeMap<Arc<str>, LazyJson>),
+    /// The items of an array.
+    Array(Vec<LazyJson>),
+    /// Any other value.
+    Scalar(Json),
+}
+
+impl LazyJson {
+    /// Returns `None` if the value is nested too deeply.
+    pub(crate) fn new(raw: &RawValue) -> Option<Self> {
+        (depth(raw.get()) <= DEPTH_MAX).then(|| Self::whole(raw.get().into()))
+    }
+
+    fn whole(source: Arc<str>) -> Self {
+        let range = 0..source.len();
+        Self::within(source, range)
+    }
+
+    fn within(source: Arc<str>, range: Range<usize>) -> Self {
+        Self(Arc::new(Node { text: Some((source, range)), parts: OnceLock::new() }))
+    }
+
+    fn text(&self) -> Option<&str> {
+        self.0.text.as_ref().map(|(source, range)| &source[range.clone()])
+    }
+
+    /// Returns the outermost level, which is parsed on first use.
+    pub fn parts(&self) -> &JsonParts {
+        self.0.parts.get_or_init(|| self.parse().unwrap_or(JsonParts::Scalar(Json::Null)))
+    }
+
+    /// Like [`Self::parts`], for an edit that clones do not see.
+    pub(crate) fn parts_mut(&mut self) -> Option<&mut JsonParts> {
+        self.parts();
+        let node = Arc::make_mut(&mut self.0);
+        node.text = None;
+        node.parts.get_mut()
+    }
+
+    fn parse(&self) -> Option<JsonParts> {
+        let (text, (source, _)) = self.text().zip(self.0.text.as_ref())?;
+        let part = |raw: &RawValue| {
+            let start = raw.get().as_ptr().addr() - source.as_ptr().addr();
+            Self::within(source.clone(), start..start + raw.get().len())
+        };
+        Some(match text.as_bytes().first()? {
+            b'{' => {
+                let members: BTreeMap<Arc<str>, &RawValue> = serde_json::from_str(text).ok()?;
+                JsonParts::Object(members.into_iter().map(|(key, raw)| (key, part(raw))).collect())
+            }
+            b'[' => {
+                let items: Vec<&RawValue> = serde_json::from_str(text).ok()?;
+                JsonParts::Array(items.into_iter().map(part).collect())
+            }
+            _ => JsonParts::Scalar(serde_json::from_str(text).ok()?),
+        })
+    }
+
+    /// Returns a member, if this is an object that has it.
+    pub fn member(&self, key: &str) -> Option<&Self> {
+        let JsonParts::Object(members) = self.parts() else { return None };
+        members.get(key)
+    }
+
+    /// Parses the whole value.
+    pub fn to_value(&self) -> Json {
+        let parsed = self.text().and_then(|text| serde_json::from_str(text).ok());
+        parsed.unwrap_or_else(|| match self.parts() {
+            JsonParts::Object(members) => {
+                members.iter().map(|(key, value)| (&**key, value.to_value())).collect()
+            }
+            JsonParts::Array(items) => items.iter().map(Self::to_value).collect(),
+            JsonParts::Scalar(value) => value.clone(),
+        })
+    }
+}
+
+/// Returns the deepest nesting in valid JSON.
+fn depth(text: &str) -> usize {
+    let (mut bytes, mut depth, mut deepest) = (text.bytes(), 0, 0);
+    while let Some(byte) = bytes.next() {
+        match byte {
+            b'[' | b'{' => (depth, deepest) = (depth + 1, deepest.max(depth + 1)),
+            b']' | b'}' => depth -= 1,
+            b'"' => {
+                while bytes.find(|byte| matches!(byte, b'"' | b'\\')) == Some(b'\\') {
+                    bytes.next();
+                }
+            }
+            _ => {}
+        }
+    }
+    deepest
+}
+
+impl From<&Json> for LazyJson {
+    fn from(value: &Json) -> Self {
+        Self::whole(value.to_string().into())
+    }
+}
+
+impl PartialEq for LazyJson {
+    fn eq(&self, other: &Self) -> bool {
+        // Different texts can still be equal objects, with their members in another order.
+        Arc::ptr_eq(&self.0, &other.0)
+            || self.text().is_some_and(|text| other.text() == Some(text))
+            || self.parts() == other.parts()
+    }
+}
+
+impl Eq for LazyJson {}
+
+impl PartialEq<Json> for LazyJson {
+    fn eq(&self, other: &Json) -> bool {
+        self.to_value() == *other
+    }
+}
+
+impl fmt::Debug for LazyJson {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.to_value().fmt(formatter)
+    }
+}
+
+impl Serialize for LazyJson {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        self.to_value().serialize(serializer)
+    }
+}
+
+impl<'de> Deserialize<'de> for LazyJson {
+    fn deserialize<D: Deserializer<'de>>(from: D) -> Result<Self, D::Error> {
+        Self::new(Deserialize::deserialize(from)?)
+            .ok_or_else(|| D::Error::custom("nested too deeply"))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn lazy(text: &str) -> LazyJson {
+        serde_json::from_str(text).unwrap()
+    }
+
+    #[test]
+    fn compares_and_serialises_as_a_parsed_value() {
+        let text = r#"{"b": [1e+21, {"y":"é\"", "x":null}], "a\n":-0.5}"#;
+        let (mut value, parsed) = (lazy(text), serde_json::from_str::<Json>(text).unwrap());
+        assert_eq!(value, LazyJson::from(&parsed));
+        assert_ne!(value, lazy(&text.replace("null", "0")));
+        assert_eq!(serde_json::to_string(&value).unwrap(), parsed.to_string());
+        value.parts_mut();
+        assert_eq!(serde_json::to_string(&value).unwrap(), parsed.to_string());
+    }
+
+    #[test]
+    fn comparison_does_not_parse_equal_parts() {
+        let [old, new] = [1, 2].map(|turn| lazy(&format!(r#"{{"board":[[1]],"turn":{turn}}}"#)));
+        assert_ne!(old, new);
+        assert!([old, new].iter().all(|it| it.member("board").unwrap().0.parts.get().is_none()));
+    }
+
+    #[test]
+    fn nesting_is_limited_as_in_the_parser() {
+        for levels in [DEPTH_MAX, DEPTH_MAX + 1] {
+            let text = format!(r#"{}"\\","\"[{{"{}"#, "[".repeat(levels), "]".repeat(levels));
+            let (lazy, parsed) = (serde_json::from_str::<LazyJson>, serde_json::from_str::<Json>);
+            assert_eq!([lazy(&text).is_ok(), parsed(&text).is_ok()], [levels == DEPTH_MAX; 2]);
+        }
+    }
+}
