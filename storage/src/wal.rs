@@ -12,7 +12,6 @@
 //! segments whose entries are all purged are no longer needed. One of them is kept for reuse, unless it was sealed.
 
 use std::fs::{self, File};
-use std::io::Read as _;
 use std::os::unix::fs::FileExt as _;
 use std::sync::Arc;
 use std::time::Instant;
@@ -25,13 +24,17 @@ use crate::histogram::DurationHistogram;
 use crate::log_store::PurgedPosition;
 
 mod frame;
+mod index;
 mod reader;
+mod recovery;
 mod segments;
 mod state;
 
 use self::frame::{ENTRY_BYTES_MAX, Frame};
+use self::index::SegmentIndex;
 pub(crate) use self::reader::{WalReader, missing};
-use self::segments::Segments;
+use self::recovery::RecoveredWal;
+use self::segments::{Segments, seed};
 use self::state::EntryLocation;
 pub(crate) use self::state::{EntryLocations, WalState};
 
@@ -61,15 +64,6 @@ pub(crate) struct Wal {
     link: u32,
     /// Frames that have not been written yet.
     buffer: Vec<u8>,
-}
-
-/// Returns the initial checksum for a segment, so that frames from another segment or data directory are not valid in
-/// it.
-fn seed(dir: DataDirId, segment: u32) -> u32 {
-    let mut hash = crc32fast::Hasher::new();
-    hash.update(&dir.0);
-    hash.update(&segment.to_be_bytes());
-    hash.finalize()
 }
 
 impl Wal {
@@ -104,7 +98,7 @@ impl Wal {
         Ok(wal)
     }
 
-    /// Opens a data directory's WAL and reads all of it.
+    /// Opens a data directory's WAL, and reads the segments that have no index file.
     pub(crate) fn open(dir: &DataDir) -> Result<Self, StorageError> {
         let path = dir.wal_path();
         if !path.is_dir() {
@@ -267,6 +261,8 @@ impl Wal {
         // Sync first, so that only the last segment can have an incomplete end.
         self.write()?;
         self.sync_file()?;
+        let index = SegmentIndex::of(&self.reader.locations.lock(), self.segment);
+        self.reader.segments.write_index(self.segment, &index.encode(self.link));
         self.segment += 1;
         (self.file, self.length) = self.reader.segments.create(self.segment)?;
         self.at = 0;
@@ -291,96 +287,6 @@ impl Wal {
     fn sync_file(&self) -> Result<(), StorageError> {
         let path = || self.reader.segments.path(self.segment);
         self.file.sync_data().map_err(|error| StorageError::io("sync", &path())(error))
-    }
-}
-
-/// The state recovered from the segment files.
-struct RecoveredWal {
-    state: WalState,
-    locations: EntryLocations,
-    /// The first segment that was read. `segment` is the last.
-    first: u32,
-    segment: u32,
-    /// Offset after the last frame of the last segment. `length` is that file's length.
-    end: u64,
-    length: u64,
-    link: u32,
-}
-
-impl RecoveredWal {
-    fn read(segments: &Segments, dir: DataDirId) -> Result<Self, StorageError> {
-        let numbers = segments.numbers()?;
-        // Segments are removed in order, so those before a gap were already being removed.
-        let gap = numbers.windows(2).rposition(|pair| pair[0] + 1 != pair[1]);
-        let mut recovered: Option<Self> = None;
-        // One buffer for all segments, because mapping fresh memory costs more than reading.
-        let mut bytes = Vec::new();
-        for number in numbers.iter().skip(gap.map_or(0, |at| at + 1)) {
-            let path = segments.path(*number);
-            bytes.clear();
-            let read = File::open(&path).and_then(|mut file| file.read_to_end(&mut bytes));
-            read.map_err(StorageError::io("read", &path))?;
-            let first_frame = Frame::decode(seed(dir, *number), &bytes);
-            let unreadable = || StorageError::Corrupt(format!("{} is unreadable", path.display()));
-            let Some((Frame::SegmentHeader(state), ..)) = first_frame else {
-                if recovered.is_none() || Some(number) == numbers.last() {
-                    // The segment was only just created, so nothing in it was acknowledged. Otherwise the high-water
-                    // mark detects the loss.
-                    break;
-                }
-                return Err(unreadable());
-            };
-            let (state, earlier, link) = WalState::decode(state).ok_or_else(unreadable)?;
-            let recovered = match &mut recovered {
-                None => recovered.insert(Self {
-                    state,
-                    locations: EntryLocations::removed(earlier),
-                    first: *number,
-                    segment: 0,
-                    end: 0,
-                    length: 0,
-                    link: 0,
-                }),
-                Some(recovered)
-                    if (&recovered.state, recovered.link, recovered.locations.range())
-                        == (&state, link, earlier) =>
-                {
-                    recovered
-                }
-                Some(recovered) => {
-                    let path = segments.path(recovered.segment);
-                    let reason = format!("{} is truncated", path.display());
-                    return Err(StorageError::Corrupt(reason));
-                }
-            };
-            (recovered.segment, recovered.length) = (*number, bytes.len() as u64);
-            recovered.replay_segment(seed(dir, *number), &bytes)?;
-        }
-        recovered.ok_or_else(|| {
-            let path = segments.dir().display();
-            StorageError::Corrupt(format!(
-                "{path} is truncated or belongs to another data directory"
-            ))
-        })
-    }
-
-    /// Replays all frames of a segment.
-    fn replay_segment(&mut self, seed: u32, bytes: &[u8]) -> Result<(), StorageError> {
-        let (mut offset, mut link) = (0, seed);
-        while let Some((frame, length, next)) = Frame::decode(link, &bytes[offset..]) {
-            let to_u32 = |number| u32::try_from(number).ok();
-            let location = to_u32(offset).zip(to_u32(length)).map(|(offset, length)| {
-                EntryLocation { segment: self.segment, offset, length, previous_link: link }
-            });
-            let follows = location
-                .is_some_and(|location| self.state.apply(&mut self.locations, &frame, location));
-            if !follows {
-                return Err(StorageError::Corrupt("the Raft log has a gap".into()));
-            }
-            (offset, link) = (offset + length, next);
-        }
-        (self.end, self.link) = (offset as u64, link);
-        Ok(())
     }
 }
 

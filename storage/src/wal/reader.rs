@@ -43,7 +43,10 @@ impl WalReader {
         // A frame's checksum is seeded with that of the frame before it, `previous_link`.
         match Frame::decode(location.previous_link, &bytes) {
             Some((Frame::Entry(found, entry), ..)) if found == index => Ok(entry.to_vec()),
-            _ => Err(StorageError::Corrupt(format!("entry {index} is corrupt"))),
+            _ => {
+                self.segments.remove_index(location.segment);
+                Err(StorageError::Corrupt(format!("entry {index} is corrupt")))
+            }
         }
     }
 

@@ -1,4 +1,5 @@
-//! The WAL's segment files: consecutively numbered `<number>.wal` files, and `spare`, a file kept for reuse.
+//! The WAL's segment files: consecutively numbered `<number>.wal` files, the `<number>.index` files of the full ones,
+//! and `spare`, a file kept for reuse.
 
 use std::fs::{self, File};
 use std::io;
@@ -6,9 +7,19 @@ use std::path::{Path, PathBuf};
 
 use crate::error::StorageError;
 use crate::files;
+use crate::header::DataDirId;
 
 const EXTENSION: &str = ".wal";
 const SPARE: &str = "spare";
+
+/// Returns the initial checksum for a segment, so that frames from another segment or data directory are not valid in
+/// it.
+pub(super) fn seed(dir: DataDirId, segment: u32) -> u32 {
+    let mut hash = crc32fast::Hasher::new();
+    hash.update(&dir.0);
+    hash.update(&segment.to_be_bytes());
+    hash.finalize()
+}
 
 /// The segment files of a WAL.
 #[derive(Clone, Debug)]
@@ -27,6 +38,24 @@ impl Segments {
 
     pub(crate) fn path(&self, number: u32) -> PathBuf {
         self.dir.join(format!("{number}{EXTENSION}"))
+    }
+
+    fn index_path(&self, number: u32) -> PathBuf {
+        self.dir.join(format!("{number}.index"))
+    }
+
+    pub(super) fn read_index(&self, number: u32) -> Option<Vec<u8>> {
+        fs::read(self.index_path(number)).ok()
+    }
+
+    /// A failure only makes the next start slower.
+    pub(super) fn write_index(&self, number: u32, bytes: &[u8]) {
+        _ = fs::write(self.index_path(number), bytes);
+    }
+
+    /// Removes a segment's index file, if it has one. The next start then reads the segment, if that still exists.
+    pub(super) fn remove_index(&self, number: u32) {
+        _ = fs::remove_file(self.index_path(number));
     }
 
     /// Returns the segment numbers, in order.
@@ -60,6 +89,7 @@ impl Segments {
 
     /// Durably removes a segment.
     pub(crate) fn remove(&self, number: u32) -> Result<(), StorageError> {
+        self.remove_index(number);
         let path = self.path(number);
         fs::remove_file(&path).map_err(StorageError::io("remove", &path))?;
         files::sync_dir(&self.dir)
@@ -76,6 +106,7 @@ impl Segments {
 
     /// Removes a segment that is no longer needed, or keeps it as the spare.
     pub(crate) fn discard(&self, number: u32) -> Result<(), StorageError> {
+        self.remove_index(number);
         let (path, spare) = (self.path(number), self.dir.join(SPARE));
         if spare.exists() {
             fs::remove_file(&path).map_err(StorageError::io("remove", &path))

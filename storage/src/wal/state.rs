@@ -61,6 +61,33 @@ impl EntryLocations {
         self.locations.iter().flatten().map(|location| location.segment).next()
     }
 
+    /// Moves to a later state of the log, which has this range and ends with these entries, from `first` on. Returns
+    /// false, and changes nothing, if the entries before them are not in the log.
+    pub(super) fn end_with(
+        &mut self,
+        range: Range<u64>,
+        first: u64,
+        last: &[EntryLocation],
+    ) -> bool {
+        let is_known =
+            self.start <= range.start && range.start < first && first <= self.range().end;
+        if first.checked_add(last.len() as u64) != Some(range.end) {
+            return false;
+        }
+        if first == range.start {
+            *self = Self::starting_at(first);
+        } else if is_known {
+            self.truncate_from(first);
+            if let Some(purged) = range.start.checked_sub(1) {
+                self.purge(purged);
+            }
+        } else {
+            return false;
+        }
+        self.locations.extend(last.iter().copied().map(Some));
+        true
+    }
+
     /// Appends a location. Returns false if that would leave a gap.
     fn push(&mut self, index: u64, location: Option<EntryLocation>) -> bool {
         if self.locations.is_empty() {

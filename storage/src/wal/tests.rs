@@ -1,4 +1,6 @@
-//! Tests of truncating segment files at any offset, and of reusing them.
+//! Tests of truncating segment files at any offset, of reusing them, and of their index files.
+
+use proptest::prelude::*;
 
 use super::*;
 
@@ -71,6 +73,62 @@ fn segments_are_reused_and_stale_bytes_are_ignored() {
         assert!(kept.clone().all(|index| wal.reader.entry(index).unwrap() == entry(index)));
     }
     let files = fs::read_dir(wal.reader.segments.dir()).unwrap().count();
-    assert!(files <= 7, "{files} files for 900 kB, at 256 kB per file");
+    assert!(files <= 7 + 5, "{files} files for 900 kB, at 256 kB per segment");
     assert!(wal.reader.segments.dir().join("spare").exists());
+}
+
+#[test]
+fn indexed_segment_is_read_at_startup_only_after_damage_was_found() {
+    let dir = tempfile::tempdir().unwrap();
+    let mut ready = data_dir(&dir);
+    let mut wal = Wal::create(&ready, WalState::default(), EntryLocations::default()).unwrap();
+    (0..20).for_each(|index| wal.append(index, &[1; 16_000]).unwrap());
+    wal.sync().unwrap();
+    ready.set_ready().unwrap();
+    let first = File::options().write(true).open(wal.reader.segments.path(1)).unwrap();
+    first.write_all_at(&[2], 20_000).unwrap();
+    let reader = Wal::open(&ready).unwrap().reader;
+    assert!(reader.entry(0).is_ok() && reader.entry(1).is_err());
+    assert!(matches!(Wal::open(&ready), Err(StorageError::Corrupt(_))));
+}
+
+proptest! {
+    #![proptest_config(ProptestConfig::with_cases(32))]
+
+    #[test]
+    fn recovery_is_the_same_with_valid_damaged_and_missing_index_files(
+        steps in prop::collection::vec((0..10_u8, 0..6_u64), 0..40),
+        damaged in any::<prop::sample::Index>(),
+    ) {
+        let dir = tempfile::tempdir().unwrap();
+        let dir = data_dir(&dir);
+        let mut wal = Wal::create(&dir, WalState::default(), EntryLocations::default()).unwrap();
+        for (step, count) in steps {
+            let range = wal.reader.range();
+            match step {
+                0 => wal.truncate_from(range.end.saturating_sub(count).max(range.start)),
+                1 => wal.purge(&PurgedPosition { index: range.start + count, meta: Vec::new() }),
+                2 | 3 => wal.next_segment(),
+                4 => wal.sync().and_then(|()| wal.drop_purged()),
+                _ => (0..count).try_for_each(|at| wal.append(range.end + at, &[step; 9])),
+            }
+            .unwrap();
+        }
+        wal.sync().unwrap();
+        let (segments, expected) = (&wal.reader.segments, wal.reader.locations.lock().clone());
+        let recover = || {
+            let found = RecoveredWal::read(segments, dir.id()).unwrap();
+            assert_eq!((&found.state, &found.locations, found.link), (&wal.state, &expected, wal.link));
+        };
+        recover();
+        for number in segments.numbers().unwrap() {
+            let Some(mut bytes) = segments.read_index(number) else { continue };
+            *damaged.get_mut(&mut bytes) ^= 1;
+            segments.write_index(number, &bytes);
+            recover();
+            prop_assert_ne!(segments.read_index(number), Some(bytes), "it is rewritten");
+            segments.remove_index(number);
+            recover();
+        }
+    }
 }
