@@ -13,6 +13,10 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use serde_json::Value as Json;
 use serde_json::value::RawValue;
 
+use self::source::Source;
+
+mod source;
+
 /// Maximum nesting of arrays and objects. It is that of `serde_json`'s parser.
 pub(crate) const DEPTH_MAX: usize = 127;
 
@@ -23,7 +27,7 @@ pub struct LazyJson(Arc<Node>);
 #[derive(Clone)]
 struct Node {
     /// The text that contains this value, and its place in it. `None` after an edit.
-    text: Option<(Arc<str>, Range<usize>)>,
+    text: Option<(Arc<Source>, Range<usize>)>,
     parts: OnceLock<JsonParts>,
 }
 
@@ -41,20 +45,20 @@ pub enum JsonParts {
 impl LazyJson {
     /// Returns `None` if the value is nested too deeply.
     pub(crate) fn new(raw: &RawValue) -> Option<Self> {
-        (depth(raw.get()) <= DEPTH_MAX).then(|| Self::whole(raw.get().into()))
+        Some(Source::new(raw.get().into())).filter(|it| it.depth <= DEPTH_MAX).map(Self::whole)
     }
 
-    fn whole(source: Arc<str>) -> Self {
-        let range = 0..source.len();
-        Self::within(source, range)
+    fn whole(source: Source) -> Self {
+        let range = 0..source.text.len();
+        Self::within(Arc::new(source), range)
     }
 
-    fn within(source: Arc<str>, range: Range<usize>) -> Self {
+    fn within(source: Arc<Source>, range: Range<usize>) -> Self {
         Self(Arc::new(Node { text: Some((source, range)), parts: OnceLock::new() }))
     }
 
     fn text(&self) -> Option<&str> {
-        self.0.text.as_ref().map(|(source, range)| &source[range.clone()])
+        self.0.text.as_ref().map(|(source, range)| &source.text[range.clone()])
     }
 
     /// Returns the outermost level, which is parsed on first use.
@@ -71,20 +75,18 @@ impl LazyJson {
     }
 
     fn parse(&self) -> Option<JsonParts> {
-        let (text, (source, _)) = self.text().zip(self.0.text.as_ref())?;
-        let part = |raw: &RawValue| {
-            let start = raw.get().as_ptr().addr() - source.as_ptr().addr();
-            Self::within(source.clone(), start..start + raw.get().len())
-        };
+        let (text, (source, range)) = self.text().zip(self.0.text.as_ref())?;
+        let part = |range| Self::within(source.clone(), range);
+        let mut values = source.values_in(range.start);
         Some(match text.as_bytes().first()? {
             b'{' => {
-                let members: BTreeMap<Arc<str>, &RawValue> = serde_json::from_str(text).ok()?;
-                JsonParts::Object(members.into_iter().map(|(key, raw)| (key, part(raw))).collect())
+                let mut members = BTreeMap::new();
+                while let Some((key, value)) = values.next().zip(values.next()) {
+                    members.insert(serde_json::from_str(&source.text[key]).ok()?, part(value));
+                }
+                JsonParts::Object(members)
             }
-            b'[' => {
-                let items: Vec<&RawValue> = serde_json::from_str(text).ok()?;
-                JsonParts::Array(items.into_iter().map(part).collect())
-            }
+            b'[' => JsonParts::Array(values.map(part).collect()),
             _ => JsonParts::Scalar(serde_json::from_str(text).ok()?),
         })
     }
@@ -108,27 +110,9 @@ impl LazyJson {
     }
 }
 
-/// Returns the deepest nesting in valid JSON.
-fn depth(text: &str) -> usize {
-    let (mut bytes, mut depth, mut deepest) = (text.bytes(), 0, 0);
-    while let Some(byte) = bytes.next() {
-        match byte {
-            b'[' | b'{' => (depth, deepest) = (depth + 1, deepest.max(depth + 1)),
-            b']' | b'}' => depth -= 1,
-            b'"' => {
-                while bytes.find(|byte| matches!(byte, b'"' | b'\\')) == Some(b'\\') {
-                    bytes.next();
-                }
-            }
-            _ => {}
-        }
-    }
-    deepest
-}
-
 impl From<&Json> for LazyJson {
     fn from(value: &Json) -> Self {
-        Self::whole(value.to_string().into())
+        Self::whole(Source::new(value.to_string()))
     }
 }
 
@@ -185,6 +169,29 @@ mod tests {
         assert_eq!(serde_json::to_string(&value).unwrap(), parsed.to_string());
         value.parts_mut();
         assert_eq!(serde_json::to_string(&value).unwrap(), parsed.to_string());
+    }
+
+    #[test]
+    fn every_level_has_the_parts_that_the_parser_finds() {
+        fn check(lazy: &LazyJson, parsed: &Json) {
+            let parts: Vec<(&LazyJson, &Json)> = match lazy.parts() {
+                JsonParts::Object(all) => {
+                    all.iter().map(|(key, it)| (it, &parsed[&**key])).collect()
+                }
+                JsonParts::Array(all) => {
+                    all.iter().zip(0..).map(|(it, at)| (it, &parsed[at])).collect()
+                }
+                JsonParts::Scalar(value) => return assert_eq!(value, parsed),
+            };
+            let count =
+                parsed.as_object().map(|it| it.len()).or_else(|| parsed.as_array().map(Vec::len));
+            assert_eq!(Some(parts.len()), count);
+            parts.into_iter().for_each(|(lazy, parsed)| check(lazy, parsed));
+        }
+        let text = r#"{"":[],"]\\":{},"é\"}":[[true],",",-1.5e-7,{"a":"\\\"","b":0}],"z":null}"#;
+        let parsed: Json = serde_json::from_str(text).unwrap();
+        check(&lazy(text), &parsed);
+        check(&lazy(&format!(" {parsed:#}\r\n")), &parsed);
     }
 
     #[test]
