@@ -197,3 +197,33 @@ fn chunk_key(row: &PackRow, part: u16, at: usize) -> Vec<u8> {
     let chunk = u16::try_from(usize::from(part) * CHUNKS_PER_PART + at).unwrap_or(u16::MAX);
     KeyKind::PACK_CHUNK.key(&[&row.number.to_be_bytes(), &chunk.to_be_bytes()])
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::applied::Rejection;
+    use crate::input::Digest;
+    use crate::limits::PACKS_PLAYED_MAX;
+    use crate::records::MemoryRecords;
+    use crate::state::{Machine, test_context};
+
+    #[test]
+    fn packs_with_games_are_kept_up_to_their_limit() {
+        let mut records = MemoryRecords::default();
+        let pack =
+            |number| PackRef { engine: format!("js/{number}").into(), digest: Digest([0; 32]) };
+        for number in 0..PACKS_PLAYED_MAX as u64 {
+            let (mut writer, at) = (PacksWriter(&mut records), LogTime(0));
+            let row = PackRow { number, pack: pack(number), parts: 1, stored: 0, bytes: 0, at };
+            writer.add(row, &[7], at);
+            writer.count_games(&pack(number), 1);
+        }
+        let make_room = |records: &mut MemoryRecords| {
+            Machine::new().evict_pack_if_full(&mut test_context(records, 0))
+        };
+        assert_eq!(make_room(&mut records), Err(Rejection::PacksFull));
+        PacksWriter(&mut records).count_games(&pack(5), -1);
+        assert_eq!(make_room(&mut records), Ok(()));
+        assert_eq!(PacksView::new(&records).rows().len(), PACKS_PLAYED_MAX);
+    }
+}

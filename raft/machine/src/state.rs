@@ -129,6 +129,23 @@ pub(crate) struct ApplyContext<'a> {
     pub(crate) effects: Vec<Effect>,
 }
 
+#[cfg(test)]
+pub(crate) fn test_context(records: &mut dyn Records, now: u64) -> ApplyContext<'_> {
+    use crate::ids::{Incarnation, NodeId};
+
+    ApplyContext {
+        records,
+        request: RequestId { node: NodeId(1), incarnation: Incarnation(1), sequence: 1 },
+        client_key: None,
+        now: LogTime(now),
+        wall: WallTime(now),
+        seed: [0; 16],
+        position: Position { index: 1, offset: 0 },
+        rooms_opened: 0,
+        effects: Vec::new(),
+    }
+}
+
 impl ApplyContext<'_> {
     pub(crate) fn emit(&mut self, effect: Effect) {
         self.effects.push(effect);

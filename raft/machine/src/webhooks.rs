@@ -110,3 +110,30 @@ pub(crate) fn erase_player(records: &mut dyn Records, key: &[u8], player: Player
         records.set(key.to_vec(), Some(codec::encode(FORMAT, &webhook).into()));
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::records::MemoryRecords;
+
+    #[test]
+    fn full_outbox_drops_new_events_until_one_is_removed() {
+        let mut records = MemoryRecords::default();
+        let webhook = Webhook {
+            room: "r".repeat(21).parse().unwrap(),
+            players: Seat::BOTH.map(PlayerId::erased),
+            rule_set: None,
+            is_correspondence: false,
+            at: LogTime(0),
+            wall: WallTime(0),
+            event: WebhookEvent::Started,
+        };
+        records::count(&mut records, Counter::PendingWebhooks, WEBHOOKS_MAX.cast_signed() - 1);
+        (0..2).for_each(|_| push(&mut records, &webhook));
+        remove(&mut records, 0, true);
+        push(&mut records, &webhook);
+        let view = WebhooksView(&records);
+        assert_eq!((view.pending(), view.dropped()), (WEBHOOKS_MAX, 1));
+        assert_eq!(view.list(0, 9), [(1, webhook)]);
+    }
+}

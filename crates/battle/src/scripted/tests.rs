@@ -290,3 +290,18 @@ fn player_loses_by_surrendering_or_leaving_in_any_game() {
     game.input(Input::Leave(Seat::A, LeaveReason::GraceExpired));
     assert_eq!(game.replica.end().unwrap().0.winner, Some(Seat::B));
 }
+
+#[test]
+fn optional_choices_past_their_limit_are_refused_and_moves_are_not() {
+    let rules = COUNTING.replace("start:", "optional: () => [{ add: 0 }], start:");
+    let (mut game, wave) = (TestBattle::started(&rules), json!({"$optional": {"add": 0}}));
+    let mut choose = |seat, choice: &Value| {
+        // No time passes, so no turn times out.
+        game.now -= 1_000;
+        game.choose(seat, choice)
+    };
+    assert!((0..400).all(|_| choose(Seat::A, &wave) == ChoiceResult::Accepted));
+    assert_eq!(choose(Seat::A, &wave), ChoiceResult::NotLegal);
+    assert_eq!(choose(Seat::B, &wave), ChoiceResult::Accepted);
+    assert_eq!(choose(Seat::A, &json!({"add": 1, "of": "a"})), ChoiceResult::Accepted);
+}

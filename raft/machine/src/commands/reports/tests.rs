@@ -3,29 +3,14 @@
 use super::*;
 use crate::clock::LogTime;
 use crate::commands::SetAccountsLocation;
-use crate::ids::{Incarnation, NodeId, RequestId};
 use crate::input::{BattleSetup, Clocks, Digest, PackRef, SetupSeat};
 use crate::limits::REPORTS_WAITING_MAX;
 use crate::records::{MemoryRecords, Records, counter_key, number};
 use crate::reports::ReportsView;
-use crate::state::Position;
 use crate::state::accounts::AccountsLocation;
+use crate::state::test_context as ctx;
 
 const DAY_MS: u64 = 86_400_000;
-
-fn ctx(records: &mut MemoryRecords, now: u64) -> ApplyContext<'_> {
-    ApplyContext {
-        records,
-        request: RequestId { node: NodeId(1), incarnation: Incarnation(1), sequence: 1 },
-        client_key: None,
-        now: LogTime(now),
-        wall: WallTime(now),
-        seed: [0; 16],
-        position: Position { index: 1, offset: 0 },
-        rooms_opened: 0,
-        effects: Vec::new(),
-    }
-}
 
 /// Inserts an open report without a room, as a bug could leave it.
 fn insert_orphaned_report(records: &mut MemoryRecords, number: usize, opened: u64) {
