@@ -169,7 +169,7 @@ export function allSuites(seed, isShare) {
 }
 
 /** The number of shares into which the slow suites are divided. */
-export const SHARES = 8
+export const SHARES = 12
 
 /**
  * Returns one share of the slow suites. The slow tests of a suite are dealt out one by one.
