@@ -164,8 +164,12 @@ export function withSlow(suites, list) {
 export function allSuites(seed, isShare) {
   const found = [...rustBinaries(), ...nodeFiles()].sort((a, b) => b.weight - a.weight)
   const suites = withSlow([...commands(seed, isShare), ...found], readFileSync(`${ROOT}tests/slow.txt`, 'utf8'))
-  // The state machine's properties are slow, so `make test` tries only a few cases of each.
-  return suites.map(it => (it.name === 'rust/machine/properties' ? { ...it, skip: [], env: { PROPTEST_CASES: '4' } } : it))
+  // The state machine's properties take minutes each, so only `make test-all` tries all of their cases.
+  const changes = {
+    'rust/machine/properties': { skip: [], env: { PROPTEST_CASES: '4' } },
+    'rust/machine/properties-slow': isShare ? { env: { PROPTEST_CASES: '32' } } : {},
+  }
+  return suites.map(it => ({ ...it, ...changes[it.name] }))
 }
 
 /** The number of shares into which the slow suites are divided. */
