@@ -82,7 +82,7 @@ pub struct LogStore<R> {
 }
 
 impl<R: Record> LogStore<R> {
-    /// Opens and verifies a data directory's Raft log, and durably increments its boot count.
+    /// Opens a data directory's Raft log, and durably increments its boot count.
     pub fn open(dir: &mut DataDir) -> Result<Self, StorageError> {
         Self::open_after(dir, 0)
     }
