@@ -54,24 +54,31 @@ pub(crate) struct Exception {
 #[derive(Default)]
 struct CpuBudget {
     deadline: Cell<Duration>,
+    /// The earliest monotonic time at which the deadline can pass. Unlike CPU time, it is read without a system call.
+    check_at: Cell<Duration>,
     is_exhausted: Cell<bool>,
 }
 
 impl CpuBudget {
     fn start(&self, time_limit: Duration) {
-        self.deadline.set(cpu_time(ClockId::ThreadCPUTime) + time_limit);
+        self.deadline.set(read_clock(ClockId::ThreadCPUTime) + time_limit);
+        self.check_at.set(Duration::ZERO);
         self.is_exhausted.set(false);
     }
 
     fn is_exhausted(&self) -> bool {
-        let is_exhausted = cpu_time(ClockId::ThreadCPUTime) > self.deadline.get();
-        self.is_exhausted.set(self.is_exhausted.get() || is_exhausted);
-        is_exhausted
+        let now = read_clock(ClockId::Monotonic);
+        if now >= self.check_at.get() {
+            let left = self.deadline.get().saturating_sub(read_clock(ClockId::ThreadCPUTime));
+            self.check_at.set(now + left);
+            self.is_exhausted.set(left.is_zero());
+        }
+        self.is_exhausted.get()
     }
 }
 
-/// Returns the CPU time used by this thread or process.
-pub(crate) fn cpu_time(clock: ClockId) -> Duration {
+/// Returns a clock's value, such as the CPU time used by this thread or process.
+pub(crate) fn read_clock(clock: ClockId) -> Duration {
     let time = clock_gettime(clock);
     Duration::new(time.tv_sec.unsigned_abs(), u32::try_from(time.tv_nsec).unwrap_or(0))
 }

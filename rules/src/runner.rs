@@ -19,7 +19,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::bundle::Bundle;
 use crate::call::{BundleInfo, RulesError, TimedOutCall};
-use crate::interpreter::{self, Exception, Limits, cpu_time};
+use crate::interpreter::{self, Exception, Limits, read_clock};
 use crate::memory::MemoryMeter;
 use crate::process::{Pipe, Process};
 use crate::{frames, usage};
@@ -104,7 +104,7 @@ fn serve_bundle(
         thread::Builder::new().name("watch".into()).spawn(move || watchdog(&deadline))?;
     }
     let arm_watchdog = |time_limit: Duration| {
-        let until = cpu_time(ClockId::ProcessCPUTime) + 2 * time_limit + WATCHDOG_INTERVAL;
+        let until = read_clock(ClockId::ProcessCPUTime) + 2 * time_limit + WATCHDOG_INTERVAL;
         deadline.store(until.as_millis().try_into().unwrap_or(u64::MAX), Ordering::Relaxed);
     };
     arm_watchdog(init.limits.load);
@@ -127,10 +127,10 @@ fn serve_bundle(
             let time_limit = Duration::from_millis(ms);
             arm_watchdog(time_limit);
             dropped.into_iter().for_each(|battle| loaded.forget(battle));
-            let cpu_before = cpu_time(ClockId::ThreadCPUTime);
+            let cpu_before = read_clock(ClockId::ThreadCPUTime);
             let payload = loaded.call(request, time_limit).unwrap_or_else(|stack| stack);
             deadline.store(0, Ordering::Relaxed);
-            let cpu = cpu_time(ClockId::ThreadCPUTime).saturating_sub(cpu_before);
+            let cpu = read_clock(ClockId::ThreadCPUTime).saturating_sub(cpu_before);
             let used_before = std::mem::replace(&mut used, meter.used());
             let heap_growth = used.wrapping_sub(used_before).cast_signed();
             let cost =
@@ -147,7 +147,7 @@ fn watchdog(deadline: &AtomicU64) {
     loop {
         thread::sleep(WATCHDOG_INTERVAL);
         let until = deadline.load(Ordering::Relaxed);
-        if until > 0 && cpu_time(ClockId::ProcessCPUTime) > Duration::from_millis(until) {
+        if until > 0 && read_clock(ClockId::ProcessCPUTime) > Duration::from_millis(until) {
             std::process::exit(HUNG_EXIT_CODE.into());
         }
     }
