@@ -152,11 +152,12 @@ proxy-test: server ## Restart three nodes in turn behind each documented configu
 	@bash tests/setup/node.sh
 	$(WITH_SERVER) node --test --test-reporter=spec tests/js/deploy/proxies.test.mjs
 
-kubernetes-test: server ## Schedule docs/kubernetes.yaml on a real control plane, and follow the documented procedures.
+kubernetes-test: server ## Schedule docs/kubernetes.yaml on a real control plane, and follow the documented procedures. Needs root on Debian.
+	@bash tests/setup/debian.sh ip:iproute2 iptables
 	@bash tests/setup/node.sh
 	$(WITH_SERVER) bash tests/setup/conda.sh "$(TARGET_DIR)/kubernetes" \
-		etcd kubectl:kubernetes-client kube-apiserver:kubernetes-server -- \
-		node --test --test-reporter=spec tests/js/deploy/kubernetes.test.mjs
+		etcd kubectl:kubernetes-client kube-apiserver:kubernetes-server kube-proxy:kubernetes-node -- \
+		unshare --net node --test --test-reporter=spec tests/js/deploy/kubernetes.test.mjs
 
 valkey-test: server ## Run the Redis tests against Valkey.
 	@bash tests/setup/node.sh

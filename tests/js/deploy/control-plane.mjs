@@ -97,5 +97,5 @@ export async function startControlPlane() {
     await stop()
     throw error
   }
-  return { cwd, api, shell, stop }
+  return { cwd, config, api, shell, stop }
 }

@@ -1,24 +1,33 @@
 // docs/kubernetes.yaml on a real control plane, and the procedures of docs/deploy.md with their commands as written.
+// kube-proxy changes the firewall, so this file runs only in a new network namespace.
 
 import assert from 'node:assert/strict'
 import { rm, writeFile } from 'node:fs/promises'
+import { networkInterfaces } from 'node:os'
 import { join } from 'node:path'
 import { after, before, test } from 'node:test'
 
-import { createGuest, } from '../server.mjs'
+import { startProxy } from '../balancer.mjs'
+import { run as runProgram } from '../programs.mjs'
+import { createGuest, PATIENT, startCluster } from '../server.mjs'
 import { eventually } from '../wait.mjs'
 import { NAMESPACE, startControlPlane } from './control-plane.mjs'
 import { Kubelet } from './kubelet.mjs'
 import { blocks, doc, replace } from './manual.mjs'
+import { pollAndUpgrade } from './polling.mjs'
 
 const SET = '/apis/apps/v1/namespaces/default/statefulsets/serverv2'
 const CONTROL_PLANE = { taints: [{ key: 'node-role.kubernetes.io/control-plane', effect: 'NoSchedule' }] }
 const PARTITION = 'updateStrategy: { type: RollingUpdate, rollingUpdate: { partition: 3 } }'
+/** Kubernetes rejects endpoints with a loopback address. */
+const POD_ADDRESS = '10.244.0.1'
 
 let plane
 let volumes = 0
 
 before(async () => {
+  assert.deepEqual(networkInterfaces(), {}, 'this is not a new network namespace: run make kubernetes-test')
+  await runProgram('bash', ['-ec', `ip link set lo up; ip address add ${POD_ADDRESS} dev lo; ip route add 10.96.0.0/24 dev lo src ${POD_ADDRESS}`])
   plane = await startControlPlane()
   await plane.api('POST', '/apis/storage.k8s.io/v1/storageclasses', {
     metadata: { name: 'disks', annotations: { 'storageclass.kubernetes.io/is-default-class': 'true' } },
@@ -51,7 +60,8 @@ async function addHost(name, { cpu = '8', zone, ...spec } = {}) {
   // Unique, so that the volumes of an earlier host with this name stay unused.
   const hostname = `${name}-${volumes}`
   const labels = { 'kubernetes.io/hostname': hostname, 'topology.kubernetes.io/zone': zone }
-  await plane.api('POST', '/api/v1/nodes', { metadata: { name, labels }, spec, status: { capacity, allocatable: capacity } })
+  const status = { capacity, allocatable: capacity, addresses: [{ type: 'InternalIP', address: POD_ADDRESS }] }
+  await plane.api('POST', '/api/v1/nodes', { metadata: { name, labels }, spec, status })
   const here = { matchExpressions: [{ key: 'kubernetes.io/hostname', operator: 'In', values: [hostname] }] }
   for (let count = 0; count < 4; count += 1) {
     await plane.api('POST', '/api/v1/persistentvolumes', {
@@ -123,6 +133,28 @@ test('pods return to their volumes although an emptier host has been added', asy
   await addHost('c')
   await plane.api('DELETE', `${NAMESPACE}/pods`, { gracePeriodSeconds: 0 })
   assert.deepEqual(await placed(3), [1, 2])
+})
+
+test('clients without cookies poll and then upgrade behind the Service', async t => {
+  await reset({ a: {} })
+  await apply([1, 2, 3])
+  const { nodes, stop } = await startCluster({ ...PATIENT, BIND_HOST: POD_ADDRESS })
+  t.after(stop)
+  for (const [at, { url }] of nodes.entries()) {
+    await plane.api('POST', '/apis/discovery.k8s.io/v1/namespaces/default/endpointslices', {
+      metadata: { name: `pod-${at}`, labels: { 'kubernetes.io/service-name': 'serverv2' } },
+      addressType: 'IPv4',
+      endpoints: [{ addresses: [POD_ADDRESS] }],
+      ports: [{ name: 'http', port: Number(new URL(url).port) }],
+    })
+  }
+  const { clusterIP, ports } = (await plane.api('GET', `${NAMESPACE}/services/serverv2`)).spec
+  const url = `http://${clusterIP}:${ports[0].port}`
+  // The last two flags leave settings alone that are not per namespace.
+  const flags = [`--kubeconfig=${plane.config}`, '--hostname-override=a', '--conntrack-max-per-core=0', '--oom-score-adj=0']
+  const proxy = await startProxy(['kube-proxy', ...flags], url)
+  t.after(() => proxy.stop())
+  await pollAndUpgrade(t, url)
 })
 
 /**

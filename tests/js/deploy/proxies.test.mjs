@@ -8,11 +8,11 @@ import { test } from 'node:test'
 import { setTimeout as pause } from 'node:timers/promises'
 
 import { startBalancer, startProxy } from '../balancer.mjs'
-import { closeAll, Guest } from '../player.mjs'
 import { freePorts, temporary } from '../programs.mjs'
-import { createGuest, PATIENT, startCluster } from '../server.mjs'
+import { PATIENT, startCluster } from '../server.mjs'
 import { eventually } from '../wait.mjs'
 import { blocks, replace, section } from './manual.mjs'
+import { pollAndUpgrade } from './polling.mjs'
 
 /** Each has an address of its own, so that nginx's hash gives every node some. */
 const CLIENTS = 18
@@ -117,16 +117,7 @@ for (const [name, start] of Object.entries(PROXIES)) {
     t.after(cluster.stop)
     const proxy = await start(cluster.nodes)
     t.after(proxy.stop)
-    t.after(closeAll)
-    const { origin, pathname: path } = new URL(`${proxy.url}/socket.io/`)
-    // A browser sends cookies with a WebSocket even to another origin.
-    const transportOptions = { websocket: { extraHeaders: { cookie: 'NODE=node-1' } } }
-    for (let at = 0; at < 6; at += 1) {
-      const query = { playerId: (await createGuest(proxy.url)).playerId, ...(at % 2 === 0 && { sessionId: 'tab' }) }
-      const guest = await Guest.create(origin, { query, path, transports: ['polling', 'websocket'], transportOptions, reconnection: false })
-      await eventually('the upgrade', () => guest.socket.io.engine.transport.name === 'websocket')
-      await guest.ok('getServerState')
-    }
+    await pollAndUpgrade(t, proxy.url)
   })
 
   test(`a rolling restart behind ${name} refuses no request`, async t => {

@@ -67,7 +67,7 @@ function commands(seed, isShare) {
     conformance('test', 1, 'pets'),
     { name: 'python', group: 'test', weight: 1, cwd: 'tests/py', command: [python, '-B', '-m', 'unittest', '-v'] },
     make('release', 'alerts', { weight: 4 }),
-    make('release', 'kubernetes-test'),
+    make('release', 'kubernetes-test', { needsRoot: true }),
     make('release', 'proxy-test'),
     make('release', 'package-test', { needsRoot: true, env: { PACKAGE_BINARY: process.env.SERVERV2_BIN } }),
     conformance('slow', 3, 'pets'),
