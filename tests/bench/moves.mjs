@@ -17,7 +17,7 @@ import { DEADLINE_MS, within } from '../js/wait.mjs'
  * @typedef {import('../js/server.mjs').Node} Node
  * @typedef {{ id: string, url: string, socket: import('socket.io-client').Socket }} Player
  * @typedef {{ all: number, rules: number, workers: number, log: number }} Cpu CPU time in milliseconds, and three parts of it.
- * @typedef {{ rate: number, cpu: Cpu[] }} Measurement Moves, and each node's CPU time, both per second.
+ * @typedef {{ rate: number, entries: number, cpu: Cpu[] }} Measurement Moves, Raft log entries and each node's CPU time, per second.
  */
 
 /** Moves per second that leave a 2-core host some idle time. */
@@ -78,6 +78,9 @@ function cpu(nodes) {
   })
 }
 
+/** @param {Node[]} nodes */
+const entriesApplied = async ([node]) => Number(/^serverv2_raft_entries_applied\S* (\S+)/m.exec(await node.metrics())[1])
+
 /** Picks a listed choice other than surrendering, or else a form's lowest number. @param {any[]} offers @param {number} draw */
 function pick(offers, draw) {
   const skills = offers.filter(it => it.type === 'use-skill')
@@ -128,11 +131,11 @@ export class Load {
     this.#intervalMs = (1_000 * PAIRS) / rate
     this.#playing ??= Promise.all(this.pairs.map((pair, at) => this.#play(pair, at)))
     await Promise.race([this.#playing, sleep(warmUpMs)])
-    const [before, moves, started] = [cpu(nodes), this.#moves, performance.now()]
+    const [entries, before, moves, started] = [await entriesApplied(nodes), cpu(nodes), this.#moves, performance.now()]
     await Promise.race([this.#playing, sleep(ms)])
     const seconds = (performance.now() - started) / 1_000
     const perSecond = (after, at) => Object.fromEntries(Object.keys(after).map(part => [part, (after[part] - before[at][part]) / seconds]))
-    const measurement = { rate: (this.#moves - moves) / seconds, cpu: cpu(nodes).map(perSecond) }
+    const measurement = { rate: (this.#moves - moves) / seconds, cpu: cpu(nodes).map(perSecond), entries: ((await entriesApplied(nodes)) - entries) / seconds }
     if (measurement.rate < 0.9 * rate) console.error(`only ${measurement.rate.toFixed(0)} of ${rate} moves per second: the host is saturated`)
     return measurement
   }
@@ -146,6 +149,8 @@ export class Load {
   /** @param {Player[]} pair @param {number} at */
   async #play(pair, at) {
     let due = performance.now() + (this.#intervalMs * at) / PAIRS
+    // Choices do not depend on timing, so rules with a fixed seed play the same battles in every run.
+    let draw = at
     // The first battles differ in length, so that battles start and end at an even rate.
     for (let moves = Math.ceil((MOVES_MAX * (at + 1)) / PAIRS); !this.#isStopped; moves = MOVES_MAX) {
       let isOver = false
@@ -154,9 +159,9 @@ export class Load {
       for (let seat = 0; moves > 0 && !isOver && !this.#isStopped; seat = 1 - seat) {
         await sleep(due - performance.now())
         const { data = [] } = await ask(pair[seat], 'getAvailableSelection')
-        const choice = pick(data, this.#moves)
+        const choice = pick(data, draw)
         if (choice === undefined || (await ask(pair[seat], 'submitPlayerSelection', choice)).status !== 'SUCCESS') continue
-        ;[due, moves, this.#moves] = [due + this.#intervalMs, moves - 1, this.#moves + 1]
+        ;[due, moves, draw, this.#moves] = [due + this.#intervalMs, moves - 1, (75 * draw + 74) % 65_537, this.#moves + 1]
       }
       if (!isOver) await ask(pair[0], 'submitPlayerSelection', { type: 'surrender', player: pair[0].id })
       await within('the end of the battle', closed)
