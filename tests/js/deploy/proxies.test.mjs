@@ -8,6 +8,7 @@ import { test } from 'node:test'
 import { setTimeout as pause } from 'node:timers/promises'
 
 import { startBalancer, startProxy } from '../balancer.mjs'
+import { closeAll, Guest } from '../player.mjs'
 import { freePorts, temporary } from '../programs.mjs'
 import { PATIENT, startCluster } from '../server.mjs'
 import { eventually } from '../wait.mjs'
