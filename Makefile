@@ -23,7 +23,7 @@ SUITES ?=
 RUNNER = $(WITH_SERVER) node tests/js/runner/main.mjs
 
 # The release from which `make mixed` upgrades.
-PREVIOUS ?= e186398
+PREVIOUS ?= beca73e
 
 # Scenarios or alerts for `make alerts`; all if empty.
 SCENARIOS ?=

@@ -54,7 +54,7 @@
 pub const FIRST_LEVEL: u32 = 1;
 
 /// Highest feature level that this build supports. A node announces it in [`NodeUp`](crate::NodeUp).
-pub const LATEST_LEVEL: u32 = 11;
+pub const LATEST_LEVEL: u32 = 12;
 
 /// From this level on, a session lasts as long as any of its sockets is open.
 pub(crate) const SOCKETS_LEVEL: u32 = 3;

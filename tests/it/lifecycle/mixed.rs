@@ -81,7 +81,7 @@ fn feature_levels(binary: &Path) -> Option<String> {
 /// Raises the feature level, then checks that an old node is rejected and the others keep working without it.
 async fn raise_level_and_reject_old_node(cluster: &mut TestCluster) {
     let text = success_output(&run_cli(&cluster.nodes[0], &["cluster", "upgrade"]).await);
-    assert!(text.contains("raised the feature level") && text.contains(" to 11:"), "{text}");
+    assert!(text.contains("raised the feature level") && text.contains(" to 12:"), "{text}");
     // A node that supports less than its own data directory needs would stop without contacting the others.
     let former =
         text.split(' ').find_map(|word| word.parse::<u32>().ok()).expect("the former level");
