@@ -36,15 +36,18 @@ impl Machine {
             .collect()
     }
 
-    /// Returns whether these proposals only append battle inputs: no battle ends, and nothing else becomes due. Applying
+    /// Returns whether these proposals only append or confirm battle inputs: no battle ends, and nothing else becomes due. Applying
     /// them next then takes little time, and does not access the records.
     pub fn only_appends_inputs(&self, proposals: &[Proposal]) -> bool {
         let at = proposals.iter().fold(self.now, |at, proposal| at.max(proposal.at));
         let only_appends = |proposal: &Proposal| {
-            let Command::AppendInput(append) = &proposal.command else { return false };
-            let inputs = self.rooms.get(append.room).map_or(0, |room| room.inputs.len());
-            !matches!(append.input, Input::Surrender(_))
-                && inputs + proposals.len() <= INPUTS_MAX as usize
+            let (room, input) = match &proposal.command {
+                Command::AppendInput(append) => (append.room, &append.input),
+                Command::AppendStep(append) => (append.room, &append.input),
+                other => return matches!(other, Command::ConfirmStep(_)),
+            };
+            let inputs = self.rooms.get(room).map_or(0, |room| room.inputs.len());
+            !matches!(input, Input::Surrender(_)) && inputs + proposals.len() <= INPUTS_MAX as usize
         };
         proposals.iter().all(only_appends)
             && self.due.first().is_none_or(|due| due > at)

@@ -3,6 +3,12 @@
 //! Every encoded value starts with a format byte, so that the encoding can be replaced later. Decoding is safe for
 //! arbitrary bytes: it checks the length first, limits allocation, and rejects trailing bytes. The caller decides what
 //! an error means: a peer's frame is rejected, while a Raft log on disk is corrupt.
+//!
+//! A released struct gains a field as an [`Added`]. A value that uses such a field has the top bit of its format byte
+//! set, followed by a byte with its layout.
+
+mod added;
+mod blob;
 
 use bincode::config;
 use bincode::enc::write::Writer;
@@ -10,6 +16,10 @@ use bincode::error::EncodeError;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
+pub use self::added::Added;
+use self::added::{Layout, with_layout};
+pub use self::blob::Blob;
+use crate::levels::LATEST_LEVEL;
 use crate::limits::{
     ENTRY_BYTES_MAX, PENDING_REPORT_BYTES_MAX, RECORD_BYTES_MAX, SNAPSHOT_BYTES_MAX,
 };
@@ -17,6 +27,9 @@ use crate::limits::{
 /// Ratio of the decoder's memory limit to the byte limit. The decoder counts in-memory sizes, which for small integers
 /// are up to eight times the encoded size. The encoded length is checked first.
 const MEMORY_FACTOR: usize = 16;
+
+/// The bit of the format byte that announces a layout.
+const HAS_LAYOUT: u8 = 0x80;
 
 /// Error returned when bytes cannot be decoded. It is deterministic: the same bytes give the same error.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -47,15 +60,25 @@ pub enum CodecError {
 
 /// Encodes a value, prefixed with its format byte.
 pub(crate) fn encode(format: u8, value: &impl Serialize) -> Vec<u8> {
-    let mut bytes = VecWriter(vec![format]);
-    write(value, &mut bytes);
-    bytes.0
+    let (mut bytes, mut level) = (VecWriter(vec![format]), 0);
+    loop {
+        match with_layout(Layout::Level(level), || try_write(value, &mut bytes)) {
+            (Err(_), Layout::Level(needed)) if needed > level => level = needed,
+            (written, _) => return written.map(|()| bytes.0).expect(CANNOT_FAIL),
+        }
+        bytes.0 = vec![format | HAS_LAYOUT, u8::try_from(level).expect("a level fits in a byte")];
+    }
 }
 
-/// Returns a value's encoded size, without the format byte.
+/// Returns the format of an encoded value.
+pub(crate) fn format_of(bytes: &[u8]) -> Option<u8> {
+    bytes.first().map(|first| first & !HAS_LAYOUT)
+}
+
+/// Returns a value's encoded size in the latest layout, without the format byte.
 pub(crate) fn encoded_len(value: &impl Serialize) -> usize {
     let mut len = CountingWriter(0);
-    write(value, &mut len);
+    with_layout(Layout::Level(LATEST_LEVEL), || try_write(value, &mut len)).0.expect(CANNOT_FAIL);
     len.0
 }
 
@@ -88,10 +111,15 @@ pub(crate) fn decode_pending<T: DeserializeOwned>(
     decode::<T, { PENDING_REPORT_BYTES_MAX * MEMORY_FACTOR }>(format, bytes)
 }
 
-/// Encodes a value without a format byte. The writer must not fail.
+/// Encodes a value for a hash, without a format byte. The writer must not fail.
 pub(crate) fn write(value: &impl Serialize, to: &mut impl Writer) {
+    with_layout(Layout::Sparse, || try_write(value, to)).0.expect(CANNOT_FAIL);
+}
+
+const CANNOT_FAIL: &str = "our types have known lengths, and our writers never fail";
+
+fn try_write(value: &impl Serialize, to: &mut impl Writer) -> Result<(), EncodeError> {
     bincode::serde::encode_into_writer(value, to, config::standard())
-        .expect("our types have known lengths, and our writers never fail");
 }
 
 fn decode<T: DeserializeOwned, const LIMIT: usize>(
@@ -99,13 +127,21 @@ fn decode<T: DeserializeOwned, const LIMIT: usize>(
     bytes: &[u8],
 ) -> Result<T, CodecError> {
     let malformed = |error: String| CodecError::Malformed(error);
-    let (first, rest) = bytes.split_first().ok_or_else(|| malformed("empty input".into()))?;
-    if *first != format {
-        return Err(CodecError::UnknownVersion(*first));
+    let (level, rest) = match bytes {
+        [first, ..] if format_of(bytes) != Some(format) => {
+            return Err(CodecError::UnknownVersion(*first));
+        }
+        [first, rest @ ..] if *first == format => (0, rest),
+        [_, level, rest @ ..] => (u32::from(*level), rest),
+        _ => return Err(malformed("empty input".into())),
+    };
+    if level > LATEST_LEVEL {
+        return Err(CodecError::UnknownLevel { level, known: LATEST_LEVEL });
     }
     let config = config::standard().with_limit::<LIMIT>();
-    let (value, read) = bincode::serde::decode_from_slice(rest, config)
-        .map_err(|error| malformed(error.to_string()))?;
+    let (decoded, _) =
+        with_layout(Layout::Level(level), || bincode::serde::decode_from_slice(rest, config));
+    let (value, read) = decoded.map_err(|error| malformed(error.to_string()))?;
     if read != rest.len() {
         return Err(malformed(format!("{} trailing bytes", rest.len() - read)));
     }

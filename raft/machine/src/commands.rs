@@ -42,6 +42,7 @@ mod reports;
 mod scripted;
 mod sessions;
 mod spectators;
+mod steps;
 mod table;
 mod tick;
 mod tokens;
@@ -69,6 +70,7 @@ pub use reports::*;
 pub use scripted::*;
 pub use sessions::*;
 pub use spectators::*;
+pub use steps::*;
 pub use tick::*;
 pub use tokens::*;
 pub use webhooks::*;
@@ -146,6 +148,8 @@ table::commands! {
         RemoveWebhooks => Done,
         LinkPlayer => Done,
         LogInLinked => Issued,
+        ConfirmStep => Done,
+        AppendStep => Numbered,
     }
 }
 

@@ -6,7 +6,10 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 
 use crate::clock::{LogTime, WallTime};
+use crate::codec::Added;
 use crate::ids::{NanoId, PlayerId, Seat, SessionId};
+use crate::levels::STEPS_LEVEL;
+use crate::steps::{Fingerprint, StepRecord};
 
 /// One input of a battle. Numbers are consecutive per battle and start at 1 (0 is the set-up).
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -19,6 +22,31 @@ pub struct NumberedInput {
     pub wall: WallTime,
     /// The input itself.
     pub input: Input,
+    /// What is stored with it, if it is a step of scripted rules.
+    pub step: Added<Option<Arc<StepRecord>>, STEPS_LEVEL>,
+}
+
+impl NumberedInput {
+    /// Creates an input with which nothing else is stored.
+    pub fn new(number: u32, at: LogTime, wall: WallTime, input: Input) -> Self {
+        Self { number, at, wall, input, step: Added(None) }
+    }
+
+    /// Returns the parts of this step's fingerprint that replicas have confirmed.
+    pub fn fingerprint(&self) -> Fingerprint {
+        match self.step.as_deref() {
+            Some(StepRecord::Fingerprint(fingerprint)) => *fingerprint,
+            _ => Fingerprint::default(),
+        }
+    }
+
+    /// Returns this step's result, if one node has computed it for all.
+    pub fn result(&self) -> Option<&[u8]> {
+        match self.step.as_deref()? {
+            StepRecord::Result(result) => Some(&result.0),
+            StepRecord::Fingerprint(_) => None,
+        }
+    }
 }
 
 /// An event that advances a battle. Append-only: variants and their fields never change.
@@ -60,6 +88,9 @@ pub enum Input {
     },
     /// A player gave up, which ends the battle immediately. Requires feature level 8.
     Surrender(Seat),
+    /// Starts a battle whose steps are stored with their results, once both players are ready. Requires feature level
+    /// 12.
+    Start,
 }
 
 impl fmt::Display for Input {
@@ -76,6 +107,7 @@ impl fmt::Display for Input {
             Self::EndAnimation { by, id } => write!(f, "end-animation {by} {id}"),
             Self::Leave(seat, reason) => write!(f, "leave {seat} {reason}"),
             Self::Tick => f.write_str("tick"),
+            Self::Start => f.write_str("start"),
             Self::Pause { seat, ms } => write!(f, "pause {seat} {ms}ms"),
             Self::Surrender(seat) => write!(f, "surrender {seat}"),
         }
@@ -224,6 +256,8 @@ pub struct BattleSetup {
     pub at: LogTime,
     /// Wall time of creation, for display.
     pub wall: WallTime,
+    /// For scripted rules, the cluster's feature level at creation. It decides how they are run for the whole battle.
+    pub level: Added<u32, STEPS_LEVEL>,
 }
 
 /// One side of a [`BattleSetup`].

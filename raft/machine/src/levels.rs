@@ -44,6 +44,8 @@
 //! | 11 | 0.4.0 | [`SetWebhooks`](crate::SetWebhooks): events are written to an outbox ([`WEBHOOKS_LEVEL`]) |
 //! | 11 | 0.4.0 | [`LinkPlayer`](crate::LinkPlayer): a player can have an id in the studio's own login ([`LINKS_LEVEL`]) |
 //! | 11 | 0.4.0 | a stored pack has room for the assets of its look ([`ASSETS_LEVEL`]) |
+//! | 12 | 0.5.0 | [`ConfirmStep`](crate::ConfirmStep), [`AppendStep`](crate::AppendStep): the steps of scripted battles are stored with a fingerprint or their result ([`STEPS_LEVEL`]) |
+//! | 12 | 0.5.0 | a scripted battle's set-up has the level at which it began, which selects its random generator ([`STEPS_LEVEL`]) |
 //!
 //! A new command declares its level next to its struct (the compiler enforces this), as does an existing command that
 //! gains a new value. Below that level the proposal is rejected, and the proposer must do without the feature. Guard a
@@ -126,3 +128,7 @@ pub(crate) const LINKS_LEVEL: u32 = 11;
 
 /// From this level on, a stored pack can be larger, for its assets.
 pub const ASSETS_LEVEL: u32 = 11;
+
+/// From this level on, the steps of scripted battles are stored with a fingerprint or their result, and a new battle
+/// draws from a cryptographic generator.
+pub const STEPS_LEVEL: u32 = 12;

@@ -27,6 +27,7 @@
 //! | room | two seats, a battle's set-up and its inputs; *live* until an end is recorded |
 //! | seat | one side of a room; A is the older ticket. *Lost* during the grace period, *gone* after it |
 //! | bound | describes a seat whose session replaced a lost one |
+//! | step | an input of a scripted battle that calls its rules; it is stored with a fingerprint or with its result |
 //! | coordinator | the node that is first to propose a battle's ticks and its end |
 //! | family | all tokens derived from one login; they are revoked together |
 //! | process | one run of a node, identified by its incarnation |
@@ -46,8 +47,8 @@
 //!
 //! # Module layering
 //!
-//! Each module uses only those listed before it: `limits`, `ids`, `networks`, `clock`, `input`, `levels`, `queues`,
-//! `codec`, `records`, `checkpoints`, `bans`, `blocks`, `guests`, `links`, `ratings`, `packs`, `reports`, `webhooks`, `erasures`,
+//! Each module uses only those listed before it: `limits`, `ids`, `networks`, `clock`, `levels`, `codec`, `steps`,
+//! `input`, `queues`, `records`, `checkpoints`, `bans`, `blocks`, `guests`, `links`, `ratings`, `packs`, `reports`, `webhooks`, `erasures`,
 //! `visits`, `invitations`, `correspondence`, `private_rooms`, `effect`, `applied`, `state`, `snapshot`, `view`,
 //! `commands`, `entry`, `apply`.
 //!
@@ -91,6 +92,7 @@ mod records;
 mod reports;
 mod snapshot;
 mod state;
+mod steps;
 mod view;
 mod visits;
 mod webhooks;
@@ -103,7 +105,7 @@ pub use bans::{Ban, BanTarget, BansView};
 pub use blocks::BlocksView;
 pub use checkpoints::Checkpoint;
 pub use clock::{LogTime, WallTime};
-pub use codec::CodecError;
+pub use codec::{Added, Blob, CodecError};
 pub use commands::*;
 pub use correspondence::{Game, GamesView, Turn};
 pub use effect::Effect;
@@ -121,7 +123,7 @@ pub use input::{
 pub use levels::{
     ASSETS_LEVEL, COMPLETE_ERASURE_LEVEL, CORRESPONDENCE_LEVEL, EXPIRY_LEVEL, FIRST_LEVEL,
     FORMS_LEVEL, LATEST_LEVEL, PRESENCE_LEVEL, PROTECTION_LEVEL, SCRIPTED_LEVEL, SPREAD_LEVEL,
-    WEBHOOKS_LEVEL,
+    STEPS_LEVEL, WEBHOOKS_LEVEL,
 };
 pub use links::{external_id, linked_player};
 pub use networks::{InvalidNetwork, Network};
@@ -152,6 +154,7 @@ pub use state::dedup::{DedupFloor, KeyScope, ScopedKey};
 pub use state::departures::Departure;
 pub use state::tokens::{Login, TokenLifetimes};
 pub use state::{Machine, Position};
+pub use steps::{Fingerprint, StepRecord};
 pub use view::{
     ClusterCounts, EndView, NodeTable, NodeView, RoomView, SeatView, SessionView, TicketView,
     WaitReason, WaitStatus,

@@ -209,12 +209,12 @@ impl Snapshot {
 
     /// Decodes a snapshot from untrusted bytes.
     pub fn decode(bytes: &[u8]) -> Result<Self, CodecError> {
-        let snapshot = match bytes.first() {
-            Some(&VERSION_2) => Self::V2(codec::decode_snapshot(VERSION_2, bytes)?),
-            Some(&VERSION_3) => Self::V3(codec::decode_snapshot(VERSION_3, bytes)?),
-            Some(&VERSION_4) => Self::V4(codec::decode_snapshot(VERSION_4, bytes)?),
-            Some(&VERSION_5) => Self::V5(codec::decode_snapshot(VERSION_5, bytes)?),
-            Some(&VERSION_6) => Self::V6(codec::decode_snapshot(VERSION_6, bytes)?),
+        let snapshot = match codec::format_of(bytes) {
+            Some(VERSION_2) => Self::V2(codec::decode_snapshot(VERSION_2, bytes)?),
+            Some(VERSION_3) => Self::V3(codec::decode_snapshot(VERSION_3, bytes)?),
+            Some(VERSION_4) => Self::V4(codec::decode_snapshot(VERSION_4, bytes)?),
+            Some(VERSION_5) => Self::V5(codec::decode_snapshot(VERSION_5, bytes)?),
+            Some(VERSION_6) => Self::V6(codec::decode_snapshot(VERSION_6, bytes)?),
             _ => Self::V1(codec::decode_snapshot(VERSION_1, bytes)?),
         };
         let level = snapshot.v1().machine.level;

@@ -14,6 +14,7 @@ use serde::{Deserialize, Serialize};
 
 use super::CommandHandler;
 use crate::applied::{Abandoned, Done, Numbered, Rejection};
+use crate::clock::LogTime;
 use crate::effect::Effect;
 use crate::ids::{RoomId, Seat, SessionKey, SocketId};
 use crate::input::{Digest, EndReason, Input, LeaveReason, Outcome};
@@ -89,10 +90,7 @@ impl CommandHandler for AppendInput {
         ctx: &mut ApplyContext<'_>,
     ) -> Result<Numbered, Rejection> {
         let room = live_battle(machine, self.room)?;
-        let seat = room.seat_of(&self.session).ok_or(Rejection::NotSeated)?;
-        if sender(&self.input)? != seat {
-            return Err(Rejection::NotSeated);
-        }
+        let seat = seat_of_sender(room, &self.session, &self.input)?;
         if room.is_forfeited() {
             return Err(Rejection::BattleOver);
         }
@@ -112,6 +110,16 @@ impl fmt::Display for AppendInput {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "append-input {} room={} {}", self.session, self.room, self.input)
     }
+}
+
+/// Returns the session's seat, if it may send this input.
+pub(super) fn seat_of_sender(
+    room: &Room,
+    session: &SessionKey,
+    input: &Input,
+) -> Result<Seat, Rejection> {
+    let seat = room.seat_of(session).ok_or(Rejection::NotSeated)?;
+    if sender(input)? == seat { Ok(seat) } else { Err(Rejection::NotSeated) }
 }
 
 /// Returns the sender's seat, or rejects an input that a player may not send.
@@ -144,16 +152,17 @@ impl CommandHandler for TickBattle {
         if room.is_forfeited() {
             return Err(Rejection::BattleOver);
         }
-        let input = match machine.restored_until.filter(|_| room.is_correspondence()) {
-            Some(until) => {
-                let ms = u32::try_from(until.ms_since(ctx.now)).unwrap_or(u32::MAX);
-                Input::Pause { seat: Seat::A, ms }
-            }
-            None => Input::Tick,
-        };
+        let input = pause_after_restore(machine, room, ctx.now).unwrap_or(Input::Tick);
         machine.append(ctx, self.room, input)?;
         Ok(Done)
     }
+}
+
+/// Returns the input that replaces a timeout while a restore has suspended them.
+pub(super) fn pause_after_restore(machine: &Machine, room: &Room, now: LogTime) -> Option<Input> {
+    let until = machine.restored_until.filter(|_| room.is_correspondence())?;
+    let ms = u32::try_from(until.ms_since(now)).unwrap_or(u32::MAX);
+    Some(Input::Pause { seat: Seat::A, ms })
 }
 
 impl fmt::Display for TickBattle {

@@ -6,8 +6,8 @@ use std::fmt;
 use serde::{Deserialize, Serialize};
 
 use super::CommandHandler;
-use super::reports::Blob;
 use crate::applied::{Done, Rejection};
+use crate::codec::Blob;
 use crate::input::PackRef;
 use crate::levels::PACKS_LEVEL;
 use crate::limits::{PACK_ENGINE_LEN_MAX, PACK_PART_BYTES_MAX, PACK_RESTART_MS};

@@ -8,9 +8,9 @@ use serde::{Deserialize, Serialize};
 
 use super::CommandHandler;
 use super::battles::{EndBattle, battle_after, live_battle};
-use super::reports::Blob;
 use crate::applied::{Done, Rejection};
 use crate::checkpoints;
+use crate::codec::Blob;
 use crate::ids::{RoomId, Seat};
 use crate::input::Input;
 use crate::levels::SCRIPTED_LEVEL;

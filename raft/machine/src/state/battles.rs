@@ -9,6 +9,7 @@ use super::seats::Presence;
 use super::{ApplyContext, Machine};
 use crate::applied::Rejection;
 use crate::clock::LogTime;
+use crate::codec::{Added, Blob};
 use crate::correspondence::GamesWriter;
 use crate::effect::Effect;
 use crate::ids::{RoomId, Seat};
@@ -18,6 +19,7 @@ use crate::limits::{ENDED_ROOM_LINGER_MS, INPUTS_MAX, LEFT_ROOM_LINGER_MS, ROOM_
 use crate::private_rooms::PrivateRoomChanged;
 use crate::queues::BattleMode;
 use crate::ratings::{self, EndedBattle};
+use crate::steps::StepRecord;
 use crate::webhooks::{self, Webhook, WebhookEvent, WebhooksView};
 
 /// End reason of a battle that has lasted too long, or has had no move for too long.
@@ -208,13 +210,25 @@ impl Machine {
         id: RoomId,
         input: Input,
     ) -> Result<u32, Rejection> {
+        self.append_step(ctx, id, input, None)
+    }
+
+    /// Like `append`, with the input's result.
+    pub(crate) fn append_step(
+        &mut self,
+        ctx: &mut ApplyContext<'_>,
+        id: RoomId,
+        input: Input,
+        result: Option<Blob>,
+    ) -> Result<u32, Rejection> {
         let room = self.rooms.edit(id).ok_or(Rejection::RoomUnknown)?;
         if room.last_number() >= INPUTS_MAX {
             self.finish(ctx, id, None);
             return Err(Rejection::InputsFull);
         }
         let number = room.last_number() + 1;
-        let input = NumberedInput { number, at: ctx.now, wall: ctx.wall, input };
+        let step = Added(result.map(|result| Arc::new(StepRecord::Result(result))));
+        let input = NumberedInput { number, at: ctx.now, wall: ctx.wall, input, step };
         room.inputs.push(input.clone());
         ctx.emit(Effect::InputAppended { room: id, input });
         Ok(number)

@@ -17,10 +17,11 @@ use super::seats::SeatState;
 use super::{ApplyContext, Machine};
 use crate::checkpoints;
 use crate::clock::LogTime;
+use crate::codec::Added;
 use crate::effect::Effect;
 use crate::ids::{NanoId, NodeId, PlayerId, RoomId, Seat, SessionId, SessionKey};
 use crate::input::{BattleSetup, Clocks, Digest, NumberedInput, Outcome, PackRef, SetupSeat};
-use crate::levels::SPREAD_LEVEL;
+use crate::levels::{SPREAD_LEVEL, STEPS_LEVEL};
 use crate::limits::ROOM_AGE_MAX_MS;
 use crate::queues::BattleMode;
 use crate::webhooks::WebhookEvent;
@@ -293,6 +294,7 @@ impl Machine {
             name: self.display_name(ctx.records, session),
             team: Arc::clone(team),
         });
+        let has_level = pack.is_scripted() && self.level >= STEPS_LEVEL;
         let setup = Arc::new(BattleSetup {
             pack,
             seed: battle_seed(ctx),
@@ -300,6 +302,7 @@ impl Machine {
             clocks,
             at: ctx.now,
             wall: ctx.wall,
+            level: Added(if has_level { self.level } else { 0 }),
         });
         let keys = sides.map(|side| side.session);
         let is_matched = mode.as_ref().is_none_or(|mode| mode.private_room.is_none());

@@ -29,6 +29,7 @@ mod matchmaking;
 mod people;
 mod presence;
 mod scripted;
+mod steps;
 
 use bans::{entries_of_level_6, state_with_bans};
 use checks::{entries_with_checks, state_with_held_ticket};
@@ -62,7 +63,7 @@ fn released_commands_decode_to_equal_values() {
 }
 
 /// Each later feature level has its own file, so that older files never change.
-fn files() -> [(&'static str, Vec<(&'static str, Entry)>); 9] {
+fn files() -> [(&'static str, Vec<(&'static str, Entry)>); 10] {
     [
         ("entries-1.txt", entries()),
         ("entries-1-level-4.txt", entries_of_level_4()),
@@ -73,6 +74,7 @@ fn files() -> [(&'static str, Vec<(&'static str, Entry)>); 9] {
         ("entries-1-level-8.txt", entries_of_level_8()),
         ("entries-1-level-10.txt", entries_of_level_10()),
         ("entries-1-level-11.txt", people::entries_of_level_11()),
+        ("entries-1-level-12-steps.txt", steps::entries()),
     ]
 }
 
@@ -86,7 +88,7 @@ fn every_command_has_golden_entry() {
         .map(|kind| format!("{kind:?}"))
         .collect();
     // Update this number when adding a command. It appears nowhere else.
-    assert_eq!(kinds.len(), 70);
+    assert_eq!(kinds.len(), 72);
 }
 
 #[test]
@@ -112,7 +114,7 @@ fn released_snapshots_decode_to_equal_state() {
 }
 
 /// Returns a state for each snapshot version, and states with records added by later feature levels.
-fn snapshots() -> [(&'static str, (Machine, MemoryRecords)); 10] {
+fn snapshots() -> [(&'static str, (Machine, MemoryRecords)); 11] {
     [
         ("snapshot-1.txt", populated_state()),
         ("snapshot-2.txt", state_with_two_sockets()),
@@ -124,6 +126,7 @@ fn snapshots() -> [(&'static str, (Machine, MemoryRecords)); 10] {
         ("snapshot-5.txt", state_with_absent_spectator()),
         ("snapshot-1-level-10.txt", state_with_stored_logins()),
         ("snapshot-6.txt", people::state_with_idle_game()),
+        ("snapshot-level-12-steps.txt", steps::state()),
     ]
 }
 

@@ -5,13 +5,14 @@ use serverv2_machine::limits::{
     PACKS_PER_NODE_MAX, RATINGS_SYNCED_MAX, SELECTION_BYTES_MAX, TEAM_BYTES_MAX,
 };
 use serverv2_machine::{
-    AbandonBattle, AbortBattle, AccountsLocation, ActivatePack, AppendInput, Blob, BlockPlayer,
-    Clocks, CloseSession, Command, CreatePlayer, Digest, DrainNode, EndBattle, EndReason,
-    FailBattle, ForgetNode, GlickoState, Incarnation, Input, JoinQueue, JoinRuleSetQueue,
-    LeaveReason, MarkRatingsStored, NanoId, NodeGone, NodeId, NodeUp, OpenExternalSession,
-    OpenSession, Outcome, PackRef, Pairing, PauseClocks, PlayerId, QueueConfig, RaiseLevel, Rating,
-    RatingSystem, RatingWindow, RenamePlayer, RoomId, SaveCheckpoint, Seat, SessionKey,
-    SetAccountsLocation, SocketId, StartPrivateRoom, StateDigest, StorePack, TickBattle, WallTime,
+    AbandonBattle, AbortBattle, AccountsLocation, ActivatePack, AppendInput, AppendStep, Blob,
+    BlockPlayer, Clocks, CloseSession, Command, ConfirmStep, CreatePlayer, Digest, DrainNode,
+    EndBattle, EndReason, FailBattle, Fingerprint, ForgetNode, GlickoState, Incarnation, Input,
+    JoinQueue, JoinRuleSetQueue, LeaveReason, MarkRatingsStored, NanoId, NodeGone, NodeId, NodeUp,
+    OpenExternalSession, OpenSession, Outcome, PackRef, Pairing, PauseClocks, PlayerId,
+    QueueConfig, RaiseLevel, Rating, RatingSystem, RatingWindow, RenamePlayer, RoomId,
+    SaveCheckpoint, Seat, SessionKey, SetAccountsLocation, SocketId, StartPrivateRoom, StateDigest,
+    StorePack, TickBattle, WallTime,
 };
 
 /// Builds one such command for this session, socket and room.
@@ -118,6 +119,14 @@ pub(crate) fn command(
         }
         37 => PauseClocks { room, seat: by, ms: u32::MAX }.into(),
         38 => SaveCheckpoint { room, after: u32::MAX, bytes: Blob([selector].into()) }.into(),
+        39 if selector / 40 % 3 == 1 => {
+            let fingerprint = Fingerprint { events: Some(selector.into()), views: [None; 2] };
+            ConfirmStep { room, number: u32::from(selector / 80), fingerprint }.into()
+        }
+        39 if selector / 40 % 3 == 2 => {
+            let (input, result) = (Input::Select(by, "x".into()), Blob([selector].into()));
+            AppendStep { session: Some(session), room, after: u32::MAX, input, result }.into()
+        }
         _ => {
             let outcome = Outcome { winner: Some(by), reason: EndReason::AllPetFainted };
             EndBattle { room, after: u32::MAX, outcome, digest: Digest([9; 32]) }.into()

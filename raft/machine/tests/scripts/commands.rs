@@ -92,6 +92,7 @@ impl World {
             }
             "post" | "open-game" | "leave-game" | "turn" | "webhooks" | "deliver" | "give-up"
             | "link" | "log-in" => self.correspondence_command(name, args)?,
+            "confirm" | "step" => self.step_command(name, args)?,
             "store-pack" => store_pack(args)?,
             "line" | "block" | "unblock" | "keep-ratings" | "found-rating" | "open-party"
             | "join-party" | "start-party" | "party" | "recheck" => {

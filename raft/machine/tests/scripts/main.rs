@@ -42,6 +42,7 @@ mod matchmaking;
 mod packs;
 mod reports;
 mod show;
+mod steps;
 mod world;
 
 use std::path::Path;

@@ -107,6 +107,7 @@ fn setup() -> BattleSetup {
         clocks: Clocks { turn_s: 0, total_s: 0, animation_max_ms: 0 },
         at: LogTime(0),
         wall: WallTime(0),
+        level: Default::default(),
     }
 }
 

@@ -1,0 +1,108 @@
+//! Fields that a feature level adds to a released struct.
+//!
+//! bincode writes a struct's fields without names or a count, so a decoder has to know which ones are present. Each
+//! encoded value therefore has a *layout*: the feature level whose fields it contains, or 0 for none. The encoder takes
+//! the lowest layout that loses nothing, so a value that uses no added field keeps its released bytes.
+//!
+//! serde passes no context to a field, so the layout is in a thread-local that only this module sets.
+
+use std::cell::Cell;
+use std::ops::{Deref, DerefMut};
+
+use serde::ser::Error as _;
+use serde::{Deserialize, Deserializer, Serialize, Serializer};
+
+/// A field that exists from feature level `LEVEL` on. It has its default value in older data.
+///
+/// Leave it at that value while the cluster is below that level, because older builds could not decode it.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Added<T, const LEVEL: u32>(pub T);
+
+/// Decides which added fields are written or read.
+#[derive(Clone, Copy)]
+pub(super) enum Layout {
+    /// All fields up to this feature level.
+    Level(u32),
+    /// The fields that differ from their default. The result can be hashed, but not decoded.
+    Sparse,
+}
+
+thread_local! {
+    static LAYOUT: Cell<Layout> = const { Cell::new(Layout::Level(u32::MAX)) };
+}
+
+/// Runs an encoder or a decoder with this layout. Also returns the layout afterwards, which is a higher one if the
+/// encoder has failed because it needs that.
+pub(super) fn with_layout<T>(layout: Layout, run: impl FnOnce() -> T) -> (T, Layout) {
+    let outer = LAYOUT.replace(layout);
+    let result = run();
+    (result, LAYOUT.replace(outer))
+}
+
+impl<T: Default + PartialEq + Serialize, const LEVEL: u32> Serialize for Added<T, LEVEL> {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        match LAYOUT.get() {
+            Layout::Level(level) if level >= LEVEL => self.0.serialize(serializer),
+            _ if self.0 == T::default() => serializer.serialize_unit(),
+            Layout::Sparse => self.0.serialize(serializer),
+            Layout::Level(_) => {
+                LAYOUT.set(Layout::Level(LEVEL));
+                Err(S::Error::custom("the value needs a later layout"))
+            }
+        }
+    }
+}
+
+impl<'de, T: Default + Deserialize<'de>, const LEVEL: u32> Deserialize<'de> for Added<T, LEVEL> {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        match LAYOUT.get() {
+            Layout::Level(level) if level >= LEVEL => T::deserialize(deserializer).map(Self),
+            _ => Ok(Self::default()),
+        }
+    }
+}
+
+impl<T, const LEVEL: u32> Deref for Added<T, LEVEL> {
+    type Target = T;
+
+    fn deref(&self) -> &T {
+        &self.0
+    }
+}
+
+impl<T, const LEVEL: u32> DerefMut for Added<T, LEVEL> {
+    fn deref_mut(&mut self) -> &mut T {
+        &mut self.0
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::codec::{CodecError, decode_record, encode};
+    use crate::levels::LATEST_LEVEL;
+
+    type Grown = (u8, Added<u8, 11>, Added<u8, 12>, u8);
+
+    #[test]
+    fn value_gets_the_lowest_layout_that_holds_it() {
+        for (first, second, expected) in [
+            (0, 0, vec![1, 7, 9]),
+            (5, 0, vec![0x81, 11, 7, 5, 9]),
+            (0, 6, vec![0x81, 12, 7, 0, 6, 9]),
+            (5, 6, vec![0x81, 12, 7, 5, 6, 9]),
+        ] {
+            let value: Grown = (7, Added(first), Added(second), 9);
+            assert_eq!(encode(1, &value), expected);
+            assert_eq!(decode_record(1, &expected), Ok(value));
+        }
+    }
+
+    #[test]
+    fn layout_of_a_newer_build_is_rejected() {
+        let level = LATEST_LEVEL + 1;
+        let decoded = decode_record::<Grown>(1, &[0x81, level.try_into().unwrap(), 7, 5, 6, 9]);
+        assert_eq!(decoded, Err(CodecError::UnknownLevel { level, known: LATEST_LEVEL }));
+        assert!(matches!(decode_record::<Grown>(1, &[0x81]), Err(CodecError::Malformed(_))));
+    }
+}

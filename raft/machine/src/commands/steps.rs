@@ -1,0 +1,120 @@
+//! Commands that store the [steps](crate::steps) of scripted battles.
+
+use std::fmt;
+use std::sync::Arc;
+
+use serde::{Deserialize, Serialize};
+
+use super::CommandHandler;
+use super::battles::{battle_after, live_battle, pause_after_restore, seat_of_sender};
+use crate::applied::{Done, Numbered, Rejection};
+use crate::codec::Blob;
+use crate::ids::{RoomId, SessionKey};
+use crate::input::{Input, NumberedInput};
+use crate::levels::STEPS_LEVEL;
+use crate::limits::{STEP_RESULT_BYTES_MAX, STEP_RESULTS_BYTES_MAX};
+use crate::state::{ApplyContext, Machine};
+use crate::steps::{Fingerprint, StepRecord};
+
+/// Stores what a replica is about to show its players after a step. The first value of each part stays, and a
+/// fingerprint that differs from it is rejected (`StaleInput`).
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ConfirmStep {
+    /// The battle's room. Its battle may have ended.
+    pub room: RoomId,
+    /// Number of the step's input.
+    pub number: u32,
+    /// The parts that the replica has computed.
+    pub fingerprint: Fingerprint,
+}
+
+impl CommandHandler for ConfirmStep {
+    const POSITION: u32 = 70;
+    const KIND: u8 = 90;
+    const LEVEL: u32 = STEPS_LEVEL;
+
+    fn apply(&self, machine: &mut Machine, _: &mut ApplyContext<'_>) -> Result<Done, Rejection> {
+        let room = machine.rooms.edit(self.room).ok_or(Rejection::RoomUnknown)?;
+        let input = self.number.checked_sub(1).and_then(|at| room.inputs.get_mut(at as usize));
+        let input = input.filter(|it| room.setup.pack.is_scripted() && it.result().is_none());
+        let input = input.ok_or(Rejection::InputInvalid)?;
+        let merged = input.fingerprint().merged(self.fingerprint).ok_or(Rejection::StaleInput)?;
+        *input.step = Some(Arc::new(StepRecord::Fingerprint(merged)));
+        Ok(Done)
+    }
+}
+
+impl fmt::Display for ConfirmStep {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "confirm-step {} #{} {}", self.room, self.number, self.fingerprint)
+    }
+}
+
+/// Appends an input together with the result that one replica has computed for it. A choice is rejected (`StaleInput`)
+/// if another result has been appended since `after`, and any other step if any input has.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct AppendStep {
+    /// The sender of a choice.
+    pub session: Option<SessionKey>,
+    /// The battle's room.
+    pub room: RoomId,
+    /// Number of the last input that the replica had applied.
+    pub after: u32,
+    /// `Select` with a session. Otherwise `Start`, or `Tick` for a timeout.
+    pub input: Input,
+    /// The result: 1 to [`STEP_RESULT_BYTES_MAX`] bytes.
+    pub result: Blob,
+}
+
+impl CommandHandler for AppendStep {
+    const POSITION: u32 = 71;
+    const KIND: u8 = 91;
+    const LEVEL: u32 = STEPS_LEVEL;
+
+    fn apply(
+        &self,
+        machine: &mut Machine,
+        ctx: &mut ApplyContext<'_>,
+    ) -> Result<Numbered, Rejection> {
+        let Self { session, room: id, after, input, result } = self;
+        let (room, seat) = match (session, input) {
+            (Some(session), Input::Select(..)) => {
+                let room = live_battle(machine, *id)?;
+                (room, Some(seat_of_sender(room, session, input)?))
+            }
+            (None, Input::Start | Input::Tick) => (battle_after(machine, *id, *after)?, None),
+            _ => return Err(Rejection::InputInvalid),
+        };
+        if room.is_forfeited() {
+            return Err(Rejection::BattleOver);
+        }
+        let is_valid =
+            room.setup.pack.is_scripted() && (1..=STEP_RESULT_BYTES_MAX).contains(&result.0.len());
+        let since = room.inputs.get(*after as usize..).filter(|_| is_valid);
+        if since.ok_or(Rejection::InputInvalid)?.iter().any(|it| it.result().is_some()) {
+            return Err(Rejection::StaleInput);
+        }
+        let stored = room.inputs.iter().filter_map(NumberedInput::result).map(<[u8]>::len);
+        if stored.sum::<usize>() + result.0.len() > STEP_RESULTS_BYTES_MAX {
+            return Err(Rejection::InputsFull);
+        }
+        let pause = pause_after_restore(machine, room, ctx.now).filter(|_| *input == Input::Tick);
+        if let Some((room, seat)) = machine.rooms.edit(*id).zip(seat) {
+            room.seat_mut(seat).bound = false;
+        }
+        let number = match pause {
+            Some(pause) => machine.append(ctx, *id, pause)?,
+            None => machine.append_step(ctx, *id, input.clone(), Some(result.clone()))?,
+        };
+        Ok(Numbered { room: *id, number })
+    }
+}
+
+impl fmt::Display for AppendStep {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Self { session, room, after, input, result } = self;
+        f.write_str("append-step ")?;
+        session.iter().try_for_each(|session| write!(f, "{session} "))?;
+        write!(f, "room={room} after={after} {input} bytes={}", result.0.len())
+    }
+}

@@ -1,0 +1,34 @@
+//! Parses the commands about the steps of scripted battles.
+
+use goldenscript::ArgumentConsumer;
+use serverv2_machine::{AppendStep, Blob, Command, ConfirmStep, Fingerprint, Input, Seat};
+
+use crate::world::{ScriptError, World, number, positional};
+
+impl World {
+    /// Parses `confirm ROOM NUMBER [events=N] [A=N] [B=N]` and `step ROOM start|tick|SESSION after=N [bytes=N]`.
+    pub(crate) fn step_command(
+        &mut self,
+        name: &str,
+        args: &mut ArgumentConsumer<'_>,
+    ) -> Result<Command, ScriptError> {
+        let (room, what) = (self.room(positional(args)?)?, positional(args)?);
+        let mut key = |key| args.take_key(key).map(number::<u32>).transpose();
+        if name == "confirm" {
+            let [events, a, b] = [key("events")?, key("A")?, key("B")?].map(|it| it.map(u64::from));
+            let fingerprint = Fingerprint { events, views: [a, b] };
+            return Ok(ConfirmStep { room, number: number(what)?, fingerprint }.into());
+        }
+        let (session, input) = match what {
+            "start" => (None, Input::Start),
+            "tick" => (None, Input::Tick),
+            _ => {
+                let seat = if what.starts_with("ann") { Seat::A } else { Seat::B };
+                (Some(self.session(what)?), Input::Select(seat, "go".into()))
+            }
+        };
+        let result = Blob(vec![7; key("bytes")?.unwrap_or(9) as usize].into());
+        let after = key("after")?.ok_or("after= is missing")?;
+        Ok(AppendStep { session, room, after, input, result }.into())
+    }
+}
