@@ -7,12 +7,12 @@ import vm from 'node:vm';
 const file = (name) => readFileSync(new URL(`src/js/${name}`, import.meta.url), 'utf8');
 
 /** From which seed a call draws: every input of a battle has its own. Rust has the same in `rules/src/rng.rs`. */
-export function seedOf(battleSeed, input) {
+export function seedOf(battleSeed, input, recordFormat = 2) {
   const number = Buffer.alloc(4);
   number.writeUInt32LE(input);
   const hash = createHash('sha256');
-  hash.update('serverv2 rules stream 1').update(Buffer.from(battleSeed, 'hex')).update(number);
-  return hash.digest('hex').slice(0, 32);
+  hash.update(`serverv2 rules stream ${recordFormat}`).update(Buffer.from(battleSeed, 'hex')).update(number);
+  return hash.digest('hex').slice(0, 32 * recordFormat);
 }
 
 /** A bundle that is loaded, by its text. */

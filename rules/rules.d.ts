@@ -183,6 +183,12 @@ export interface Rules<State, Choice, View = State, Messages = Record<string, un
 
   /** `message`: clients receive the state with every message instead of once per choice. Costs one view per message. */
   views?: 'choice' | 'message';
+
+  /**
+   * `state`: one node runs each step, and the others get the state after it as JSON, so the rules need not be
+   * deterministic. By default every node runs every choice, and a battle fails if two runs differ.
+   */
+  replicate?: 'choices' | 'state';
 }
 
 /** Like `Rules`, but any function may be `async`. */

@@ -19,7 +19,7 @@ use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use serde_json::json;
 use serde_json::value::to_raw_value;
-use serverv2_rules::rng::input_seed;
+use serverv2_rules::rng::{BattleSeed, input_seed};
 use serverv2_rules::{
     BattleHandle, Bundle, Launch, Limits, Pool, RulesCommand, RulesContext, RulesError, RulesReply,
     Viewer,
@@ -223,7 +223,7 @@ fn call(
     command: &RulesCommand<'_>,
     views: &[Viewer],
 ) -> Result<RulesReply, RulesError> {
-    let seed = input_seed(seed, input);
+    let seed = input_seed(&BattleSeed::new(*seed), input);
     battle_handle.execute(
         command,
         &RulesContext { seed: &seed, now: 0, views, state: false, check: false, lazy: true },

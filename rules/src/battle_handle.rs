@@ -1,14 +1,16 @@
-//! A handle to one battle in a runner. If the runner is lost, the handle replays the battle's commands in another one.
+//! A handle to one battle in a runner. If the runner is lost, the handle replays the battle's commands in another one,
+//! and checks that they show the players the same.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use serde::de::{DeserializeOwned, IgnoredAny};
+use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
 
 use crate::call::{RulesCommand, RulesError, RulesReply, Viewer};
+use crate::history::{Expected, History};
 use crate::pool::{Pool, WorkerSlot};
 use crate::runner::RunnerLoss;
 
@@ -55,7 +57,11 @@ struct Request<'a, O> {
 #[serde(tag = "op", rename_all = "lowercase")]
 enum Checkpoint<'a> {
     Save,
-    Load { saved: &'a RawValue },
+    Load {
+        saved: &'a RawValue,
+    },
+    /// Like `Load`, for rules that replicate their state. It computes no choices.
+    Restore,
 }
 
 /// A handle to one battle in a pool of runners.
@@ -63,8 +69,9 @@ pub struct BattleHandle {
     pool: Arc<Pool>,
     battle: u64,
     slot: Option<Arc<WorkerSlot>>,
-    /// The requests since the last checkpoint that may have changed the state.
-    history: Vec<Box<str>>,
+    history: History,
+    /// Whether the runner has another state than the history leads to.
+    is_stale: bool,
     time_limit: Duration,
     cpu: Duration,
     query_cpu: Duration,
@@ -81,7 +88,8 @@ impl BattleHandle {
             pool,
             battle,
             slot: None,
-            history: Vec::new(),
+            history: History::default(),
+            is_stale: false,
             time_limit,
             cpu,
             query_cpu: cpu,
@@ -141,7 +149,19 @@ impl BattleHandle {
         command: &RulesCommand<'_>,
         context: &RulesContext<'_>,
     ) -> Result<RulesReply, RulesError> {
-        let reply: RulesReply = self.execute_as(command, context)?;
+        let reply: RulesReply = self.send(command, command.may_load(), context)?;
+        let is_verified = context.lazy && !self.pool.info().replicates_state;
+        let expected =
+            if is_verified { Expected::Events(reply.fingerprint()) } else { Expected::Anything };
+        self.remember(command, context, expected)?;
+        for viewer in context.views.iter().filter(|it| is_verified && matches!(it, Viewer::Seat(_)))
+        {
+            if let Some(view) = reply.views.get(viewer.name()) {
+                let alone = RulesContext { views: &[*viewer], ..*context };
+                let request = self.request(&RulesCommand::View, &alone)?;
+                self.history.push_view(request.into(), *viewer, view.fingerprint());
+            }
+        }
         let needs_views = !self.history.is_empty()
             && !matches!(command, RulesCommand::Team { .. })
             && (!context.lazy || matches!(command, RulesCommand::View));
@@ -161,17 +181,59 @@ impl BattleHandle {
         command: &RulesCommand<'_>,
         context: &RulesContext<'_>,
     ) -> Result<A, RulesError> {
-        let request = self.request(command, context)?;
-        // Engines load their data on first use, which is slow and must not be interrupted.
-        let may_load = matches!(command, RulesCommand::Start { .. } | RulesCommand::Team { .. });
-        let reply = match context.lazy && !may_load {
-            true => self.call_in_time_slice(&request)?,
-            false => self.call_with_retries(&request)?,
-        };
-        if !matches!(command, RulesCommand::View | RulesCommand::Team { .. }) {
-            self.history.push(self.request_for_replay(command, context)?);
-        }
+        let reply = self.send(command, command.may_load(), context)?;
+        self.remember(command, context, Expected::Anything)?;
         Ok(reply)
+    }
+
+    fn send<A: DeserializeOwned>(
+        &mut self,
+        command: &impl Serialize,
+        may_load: bool,
+        context: &RulesContext<'_>,
+    ) -> Result<A, RulesError> {
+        let request = self.request(command, context)?;
+        match context.lazy && !may_load {
+            true => self.call_in_time_slice(&request),
+            false => self.call_with_retries(&request),
+        }
+    }
+
+    /// Adds a command to the history, if it may have changed the state.
+    fn remember(
+        &mut self,
+        command: &RulesCommand<'_>,
+        context: &RulesContext<'_>,
+        expected: Expected,
+    ) -> Result<(), RulesError> {
+        if !matches!(command, RulesCommand::View | RulesCommand::Team { .. }) {
+            self.history.push_step(self.request_for_replay(command, context)?, expected);
+        }
+        Ok(())
+    }
+
+    /// Sends a command whose changes to the state are undone before the next call.
+    pub(crate) fn send_tentatively<A: DeserializeOwned>(
+        &mut self,
+        command: &impl Serialize,
+        may_load: bool,
+        context: &RulesContext<'_>,
+    ) -> Result<A, RulesError> {
+        let reply = self.send(command, may_load, context);
+        self.is_stale = true;
+        reply
+    }
+
+    /// Continues the battle from the `state` of a [`StepResult`](crate::StepResult). A runner gets it only when a call
+    /// needs it.
+    pub fn set_state(&mut self, state: &str, context: &RulesContext<'_>) -> Result<(), RulesError> {
+        // Appended as text, because parsing a large state would take most of the time of a replay.
+        let request = self.request_for_replay(&Checkpoint::Restore, context)?;
+        let members = request.strip_suffix('}').unwrap_or_default();
+        self.history = History::default();
+        self.history.compact(format!(r#"{members},"saved":{state}}}"#).into());
+        self.is_stale = true;
+        Ok(())
     }
 
     /// Takes a checkpoint, which this handle uses for recovery from now on. Returns `None` if the rules have no `save`
@@ -189,7 +251,7 @@ impl BattleHandle {
         }
         let Saved { saved } = self.call_with_retries(&self.request(&Checkpoint::Save, context)?)?;
         if let Some(saved) = &saved {
-            self.history = vec![self.request_for_replay(&Checkpoint::Load { saved }, context)?];
+            self.history.compact(self.request_for_replay(&Checkpoint::Load { saved }, context)?);
         }
         Ok(saved)
     }
@@ -201,9 +263,9 @@ impl BattleHandle {
         context: &RulesContext<'_>,
     ) -> Result<RulesReply, RulesError> {
         let command = Checkpoint::Load { saved };
-        self.history.clear();
+        self.history = History::default();
         let reply = self.call_with_retries(&self.request(&command, context)?)?;
-        self.history.push(self.request_for_replay(&command, context)?);
+        self.history.compact(self.request_for_replay(&command, context)?);
         Ok(reply)
     }
 
@@ -317,8 +379,8 @@ impl BattleHandle {
 
     /// Returns the battle's worker slot. If it needs a new one, replays the battle there first.
     fn slot(&mut self, is_retry: bool) -> Result<Result<Arc<WorkerSlot>, RulesError>, RunnerLoss> {
-        if let Some(slot) = self.slot.as_ref().filter(|slot| !slot.is_gone()) {
-            return Ok(Ok(slot.clone()));
+        if let Some(slot) = self.slot.clone().filter(|slot| !slot.is_gone()) {
+            return if self.is_stale { self.replay_in(slot) } else { Ok(Ok(slot)) };
         }
         self.release_slot();
         let is_exclusive = is_retry || self.is_large() && self.pool.has_room_for_exclusive();
@@ -332,17 +394,25 @@ impl BattleHandle {
                 Err(error) => return Ok(Err(error)),
             };
         (self.slot, self.heap) = (Some(slot.clone()), 0);
+        self.replay_in(slot)
+    }
+
+    fn replay_in(
+        &mut self,
+        slot: Arc<WorkerSlot>,
+    ) -> Result<Result<Arc<WorkerSlot>, RulesError>, RunnerLoss> {
         let history = std::mem::take(&mut self.history);
         let failure = history
-            .iter()
-            .map(|request| {
-                self.call::<IgnoredAny>(&slot, request, self.time_limit * REPLAY_TIME_FACTOR)
+            .requests()
+            .map(|(request, expected)| {
+                let reply = self.call(&slot, request, self.time_limit * REPLAY_TIME_FACTOR)?;
+                Ok(reply.and_then(|reply| expected.check(&reply)))
             })
-            .find(|result| !matches!(result, Ok(Ok(_))));
-        self.history = history;
+            .find(|result| !matches!(result, Ok(Ok(()))));
+        (self.history, self.is_stale) = (history, false);
         let Some(failure) = failure else { return Ok(Ok(slot)) };
         self.release_slot();
-        failure.map(|result| result.map(|_| slot))
+        failure.map(|result| result.map(|()| slot))
     }
 
     fn call<A: DeserializeOwned>(

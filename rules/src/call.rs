@@ -7,6 +7,7 @@ use serde_json::Value as Json;
 use serde_json::value::RawValue;
 
 use crate::change::ViewChange;
+use crate::fingerprint::{chain, of_json, of_text};
 use crate::lazy_json::LazyJson;
 
 /// A viewer of a battle, from the perspective of the rules.
@@ -83,6 +84,14 @@ pub enum RulesCommand<'a> {
     },
 }
 
+impl RulesCommand<'_> {
+    /// Whether the rules may load their data in this call. Engines do so on first use, which is slow and must not be
+    /// interrupted.
+    pub(crate) fn may_load(&self) -> bool {
+        matches!(self, Self::Start { .. } | Self::Team { .. })
+    }
+}
+
 /// The rules' reply to a command.
 #[derive(Debug, Deserialize)]
 pub struct RulesReply {
@@ -112,6 +121,22 @@ pub struct RulesReply {
     /// The results of the author's checks, if requested.
     #[serde(default)]
     pub broken: Option<StateChecks>,
+}
+
+impl RulesReply {
+    /// Returns the [fingerprint](crate::fingerprint) of the messages, the choices and the result. It leaves out the
+    /// views, because each node requests other ones.
+    pub fn fingerprint(&self) -> u64 {
+        let seat = |seat: Option<usize>| seat.map_or(u64::MAX, |seat| seat as u64);
+        let messages = self.messages.iter().flat_map(|message| {
+            [seat(message.recipient()), of_text(&message.kind), of_json(message.data.get())]
+        });
+        let choices = self.choices.iter();
+        let choices =
+            choices.map(|offers| offers.iter().map(|it| of_json(it.get())).fold(0, chain));
+        let end = self.end.iter().flat_map(|end| [seat(end.winner), of_text(&end.reason)]);
+        messages.chain(choices).chain(end).fold(0, chain)
+    }
 }
 
 /// Views, by [`Viewer::name`].
@@ -200,6 +225,8 @@ pub struct BundleInfo {
     pub views: String,
     /// Whether the rules export `save` and `load`.
     pub saves: bool,
+    /// Whether the rules set `replicate: 'state'`: one node computes each step, and the others load the state after it.
+    pub replicates_state: bool,
     /// Whether the rules export `optional`, to offer choices that a player need not make.
     pub optional: bool,
     /// Whether players need no team: the rules have neither `teams` nor `checkTeam`, and their `wire` is `plain`.
@@ -230,6 +257,19 @@ pub enum RulesError {
     /// The interpreter's process was lost, and retrying in a new one failed too.
     #[error("the rules' interpreter {0}")]
     RunnerLost(String),
+    /// The battle was replayed in a new process, and this part came out differently than before.
+    #[error(
+        "the battle cannot be rebuilt as its players saw it, because the rules computed {0} differently. They keep \
+         data outside their state, such as a counter: move it into the state, or set `replicate: 'state'`"
+    )]
+    Diverged(&'static str),
+}
+
+impl RulesError {
+    /// A step's messages, choices or result differ.
+    pub const EVENTS_DIVERGED: Self = Self::Diverged("the messages, choices or result of a step");
+    /// A player's view differs.
+    pub const VIEW_DIVERGED: Self = Self::Diverged("a player's view");
 }
 
 /// Details of a call that exceeded its time limit.

@@ -44,7 +44,7 @@ pub fn too_long() -> String {
 pub struct Forms {
     seat: usize,
     /// A JSON array of at least one form.
-    list: Box<RawValue>,
+    pub(crate) list: Box<RawValue>,
 }
 
 impl Forms {

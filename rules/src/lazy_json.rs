@@ -14,8 +14,9 @@ use serde_json::Value as Json;
 use serde_json::value::RawValue;
 
 use self::source::Source;
+use crate::fingerprint;
 
-mod source;
+pub(crate) mod source;
 
 /// Maximum nesting of arrays and objects. It is that of `serde_json`'s parser.
 pub(crate) const DEPTH_MAX: usize = 127;
@@ -95,6 +96,16 @@ impl LazyJson {
     pub fn member(&self, key: &str) -> Option<&Self> {
         let JsonParts::Object(members) = self.parts() else { return None };
         members.get(key)
+    }
+
+    /// Returns the value's [fingerprint](crate::fingerprint).
+    pub fn fingerprint(&self) -> u64 {
+        match &self.0.text {
+            Some((source, range)) if range.len() == source.text.len() => {
+                *source.fingerprint.get_or_init(|| fingerprint::of_json(&source.text))
+            }
+            _ => fingerprint::of_json(&self.to_value().to_string()),
+        }
     }
 
     /// Parses the whole value.

@@ -5,15 +5,18 @@
 //! survives the loss of its runner. Commands and replies are JSON, with the types in [`call`]. The JavaScript side is
 //! `js/host.js`.
 //!
-//! Calls are deterministic: each one supplies the time and the RNG seed. [`rng`] derives the seeds.
+//! Each call supplies the time and the RNG seed, which [`rng`] derives. Rules that keep nothing outside their state are
+//! therefore deterministic, which a [`fingerprint`] verifies. Other rules have each [step](ComputedStep) computed once.
 
 pub mod author;
 mod battle_handle;
 mod bundle;
 pub mod call;
 mod change;
+pub mod fingerprint;
 pub mod form;
 mod frames;
+mod history;
 mod interpreter;
 mod lazy_json;
 mod local_battle;
@@ -23,6 +26,7 @@ mod process;
 pub mod record;
 pub mod rng;
 mod runner;
+mod step;
 mod trace;
 mod usage;
 pub mod workbench;
@@ -39,6 +43,7 @@ pub use lazy_json::{JsonParts, LazyJson};
 pub use local_battle::{LocalBattle, ReplayStop, StepRejection};
 pub use pool::Pool;
 pub use runner::{Launch, serve};
+pub use step::{ComputedStep, StepResult};
 pub use trace::{SourceMapper, SourcePosition};
 pub use usage::{Usage, usage};
 

@@ -11,7 +11,7 @@ use crate::call::{BattleResult, Offers, RulesCommand, RulesError, RulesReply, Vi
 use crate::form::{CHECK_MAX, Forms, is_form, is_prompted};
 use crate::pool::Pool;
 use crate::record::{Player, RECORD_FORMAT, Record, Step, StepAction, StepTime};
-use crate::rng::input_seed;
+use crate::rng::{BattleSeed, input_seed};
 
 /// Every viewer.
 const ALL_VIEWERS: [Viewer; 4] =
@@ -21,7 +21,7 @@ const ALL_VIEWERS: [Viewer; 4] =
 pub struct LocalBattle {
     pool: Arc<Pool>,
     battle_handle: BattleHandle,
-    seed: [u8; 16],
+    seed: BattleSeed,
     record: Record,
     /// The replies to the start and to each step.
     replies: Vec<RulesReply>,
@@ -120,11 +120,7 @@ impl LocalBattle {
     }
 
     fn open(pool: Arc<Pool>, record: Record, is_observed: bool) -> Result<Self, RulesError> {
-        let mut seed = [0; 16];
-        for (index, byte) in seed.iter_mut().enumerate() {
-            let digits = record.seed.get(2 * index..2 * index + 2);
-            *byte = digits.and_then(|it| u8::from_str_radix(it, 16).ok()).unwrap_or_default();
-        }
+        let seed = record.battle_seed();
         let unwritable = |error: serde_json::Error| RulesError::RunnerLost(error.to_string());
         let players = to_raw_value(&record.players).map_err(unwritable)?;
         let rule_set = record.rule_set.as_ref().or_else(|| pool.rule_sets().first());
@@ -217,11 +213,12 @@ impl LocalBattle {
     fn checked_value(&mut self, seat: usize, value: &Json) -> Result<Box<RawValue>, StepRejection> {
         let not_offered = || StepRejection::NotOffered { seat, choice: value.clone() };
         let raw = to_raw_value(value).map_err(|_| not_offered())?;
+        let has_own_limit = !self.pool.info().replicates_state;
         let checked = self.query_forms(seat, |rules, forms, context| {
             // A replay in a new process needs the usual limit.
             rules.warm_up()?;
             let usual = rules.time_limit();
-            rules.set_time_limit(CHECK_MAX);
+            rules.set_time_limit(if has_own_limit { CHECK_MAX } else { usual });
             let checked = rules.check_value(forms, raw.get(), context);
             rules.set_time_limit(usual);
             checked

@@ -6,14 +6,15 @@ use serde_json::Value as Json;
 
 use crate::ENGINE;
 use crate::bundle::Bundle;
+use crate::rng::{BattleSeed, Generator};
 
-/// Version of the record format.
-pub const RECORD_FORMAT: u32 = 1;
+/// Version of the record format. It differs from format 1 only in the battle's random generator.
+pub const RECORD_FORMAT: u32 = 2;
 
 /// The inputs of a battle.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Record {
-    /// [`RECORD_FORMAT`].
+    /// [`RECORD_FORMAT`], or an earlier one.
     pub format: u32,
     /// The rules that the battle was played with.
     pub rules: RulesVersion,
@@ -31,6 +32,23 @@ pub struct Record {
     /// Description of the failure, if the battle failed at its last step.
     #[serde(rename = "fault", default, skip_serializing_if = "Option::is_none")]
     pub error: Option<String>,
+}
+
+impl Record {
+    /// Returns the format for a battle with this generator.
+    pub fn format_for(generator: Generator) -> u32 {
+        if generator == Generator::Xoshiro { 1 } else { RECORD_FORMAT }
+    }
+
+    /// Returns the battle's seed. Invalid digits count as zero.
+    pub(crate) fn battle_seed(&self) -> BattleSeed {
+        let bytes = std::array::from_fn(|index| {
+            let digits = self.seed.get(2 * index..2 * index + 2);
+            digits.and_then(|it| u8::from_str_radix(it, 16).ok()).unwrap_or_default()
+        });
+        let generator = if self.format <= 1 { Generator::Xoshiro } else { Generator::ChaCha };
+        BattleSeed { bytes, generator }
+    }
 }
 
 /// Identifies a version of the rules.

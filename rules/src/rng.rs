@@ -2,16 +2,43 @@
 
 use sha2::{Digest, Sha256};
 
-/// Domain separator that distinguishes these seeds from anything else derived from a battle's seed.
-const DOMAIN: &[u8] = b"serverv2 rules stream 1";
+/// The generator behind `Math.random` and `crypto`. A battle keeps its generator, or it would replay differently.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Generator {
+    /// xoshiro128**, for battles that began before 0.5.0. A few outputs reveal all others of the same call.
+    Xoshiro,
+    /// `ChaCha20`, whose outputs reveal nothing about each other.
+    ChaCha,
+}
 
-/// Returns the seed for one input's call, as the 32 hexadecimal digits that the host expects. Must match `node.mjs`.
-pub fn input_seed(battle_seed: &[u8; 16], input: u32) -> String {
+/// The secret from which all of a battle's randomness derives.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct BattleSeed {
+    /// The secret.
+    pub bytes: [u8; 16],
+    /// The generator that it seeds.
+    pub generator: Generator,
+}
+
+impl BattleSeed {
+    /// Returns the seed of a new battle.
+    pub fn new(bytes: [u8; 16]) -> Self {
+        Self { bytes, generator: Generator::ChaCha }
+    }
+}
+
+/// Returns the seed for one input's call, in hexadecimal. The host recognises the generator by the length of its key.
+/// Must match `node.mjs`.
+pub fn input_seed(battle_seed: &BattleSeed, input: u32) -> String {
+    let (domain, bytes) = match battle_seed.generator {
+        Generator::Xoshiro => (b"serverv2 rules stream 1", 16),
+        Generator::ChaCha => (b"serverv2 rules stream 2", 32),
+    };
     let mut hash = Sha256::new();
-    hash.update(DOMAIN);
-    hash.update(battle_seed);
+    hash.update(domain);
+    hash.update(battle_seed.bytes);
     hash.update(input.to_le_bytes());
-    hash.finalize()[..16].iter().map(|byte| format!("{byte:02x}")).collect()
+    hash.finalize()[..bytes].iter().map(|byte| format!("{byte:02x}")).collect()
 }
 
 #[cfg(test)]
@@ -21,8 +48,14 @@ mod tests {
     #[test]
     fn seeds_never_change() {
         // Must match `node.mjs`. Different seeds would change the replay of every recorded battle.
-        assert_eq!(input_seed(&[0; 16], 1), "af19dffb4166f92db530c232cba6aecb");
-        assert_ne!(input_seed(&[0; 16], 2), input_seed(&[0; 16], 1));
-        assert_ne!(input_seed(&[1; 16], 1), input_seed(&[0; 16], 1));
+        let seed = BattleSeed::new([0; 16]);
+        let released = BattleSeed { generator: Generator::Xoshiro, ..seed };
+        assert_eq!(input_seed(&released, 1), "af19dffb4166f92db530c232cba6aecb");
+        assert_eq!(
+            input_seed(&seed, 1),
+            "7d3b439c171fe715d84174f3e778d2561a964efa9a7834b59be1b990dbd0b76c"
+        );
+        assert_ne!(input_seed(&seed, 2), input_seed(&seed, 1));
+        assert_ne!(input_seed(&BattleSeed::new([1; 16]), 1), input_seed(&seed, 1));
     }
 }

@@ -354,7 +354,7 @@ fn check_replays_dir_of_battles_with_new_rules() {
     write("4 without outcome.json", known.text().unwrap().as_bytes());
     known.record.error = Some("It was wrong.".into());
     write("5 with a fault.json", known.text().unwrap().as_bytes());
-    write("6 newer.json", text.replace("\"format\": 1", "\"format\": 2").as_bytes());
+    write("6 newer.json", text.replace("\"format\": 2", "\"format\": 3").as_bytes());
     write("7 cut.json", &text.as_bytes()[..300]);
     write("8 seat.json", text.replace("\"seat\":1", "\"seat\":7").as_bytes());
     write("9 other.json", b"[1, 2]");

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use serde_json::value::to_raw_value;
 use serde_json::{Value as Json, json};
-use serverv2_rules::rng::input_seed;
+use serverv2_rules::rng::{BattleSeed, input_seed};
 use serverv2_rules::{
     BattleHandle, Bundle, Launch, Limits, Pool, RulesCommand, RulesContext, RulesError, RulesReply,
     Viewer,
@@ -39,7 +39,7 @@ impl Battle {
 
     fn execute(&mut self, command: &RulesCommand<'_>) -> Result<RulesReply, RulesError> {
         self.input += 1;
-        let seed = input_seed(&[7; 16], self.input);
+        let seed = input_seed(&BattleSeed::new([7; 16]), self.input);
         let views = [Viewer::Seat(0), Viewer::Seat(1), Viewer::Report];
         let now = 1_000 * u64::from(self.input);
         self.battle_handle.execute(

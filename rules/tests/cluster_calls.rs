@@ -6,7 +6,7 @@
 mod support;
 
 use serde_json::{Value as Json, json};
-use serverv2_rules::{BattleHandle, RulesCommand, ViewChange, Viewer};
+use serverv2_rules::{BattleHandle, RulesCommand, RulesContext, ViewChange, Viewer};
 
 use support::{Battle, counting, pool};
 
@@ -62,6 +62,41 @@ fn views_changes_and_saves_do_not_advance_the_rng() {
         format!("{} {:?}", answer.messages[1].data, answer.choices)
     };
     assert_eq!(played(&support::ALL_VIEWERS), played(&[]));
+}
+
+/// Returns the first bytes that `choose` and `view` draw with this seed.
+fn draws(seed: &str) -> [Json; 2] {
+    let mut battle = started(
+        "choose(state, seat, choice, tell) { tell('all', 'drawn', [...crypto.getRandomValues(new Uint8Array(18))]); },
+         view: () => [...crypto.getRandomValues(new Uint8Array(18))]",
+    );
+    let command = RulesCommand::Choose { seat: 0, choice: &support::raw(&"go".into()) };
+    let reply =
+        battle.with_context(|it, context| it.execute(&command, &RulesContext { seed, ..*context }));
+    let reply = reply.unwrap();
+    [serde_json::from_str(reply.messages[0].data.get()).unwrap(), reply.views["0"].to_value()]
+}
+
+#[test]
+fn generator_is_chacha20_and_views_draw_from_another_stream() {
+    let [chosen, viewed] = draws(&"0".repeat(64));
+    // The high byte of each word of the first two blocks in RFC 8439, appendix A.1.
+    let expected = [
+        0xad, 0x90, 0xe5, 0x28, 0xb8, 0x1a, 0xcc, 0xc7, 0x7c, 0x8d, 0x3f, 0x37, 0xf4, 0x1c, 0x69,
+        0x86, 0xbe, 0x7a,
+    ];
+    assert_eq!(chosen, json!(expected));
+    assert_ne!(viewed, chosen);
+}
+
+#[test]
+fn older_battles_keep_their_generator() {
+    let [chosen, viewed] = draws("af19dffb4166f92db530c232cba6aecb");
+    assert_eq!(
+        chosen,
+        json!([140, 133, 72, 107, 7, 115, 6, 134, 187, 247, 181, 207, 176, 23, 99, 219, 114, 56])
+    );
+    assert_eq!(viewed, chosen);
 }
 
 #[test]

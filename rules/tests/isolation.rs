@@ -18,13 +18,14 @@ use support::{Battle, bundle, counting};
 const MEMORY: usize = 64 * 1024 * 1024;
 const RULES: &str = "
   start: () => ({ n: 0, kept: [] }),
-  view: ({ n, caught }) => ({ n, caught }),
+  view: ({ n, caught, id }) => ({ n, caught, id }),
   end: () => null,
-  save: ({ n, kept }) => (kept.length === 0 ? { n: n + 100, kept } : null),
+  save: ({ n, kept }) => (kept.length === 0 ? { n, kept, isLoaded: true } : null),
   load: (saved) => saved,
   choose(state, seat, choice) {
     const megabytes = (count) => new Uint8Array(count << 20).fill(1);
-    state.n += 1;
+    state.n += state.isLoaded ? 101 : 1;
+    if (choice === 'id') state.id = globalThis.ids = (globalThis.ids ?? 0) + 1;
     if (choice === 'slow') for (let at = 0; at < 5e6; at += 1);
     if (choice === 'leak') state.kept.push(megabytes(10));
     if (choice === 'hold') state.kept.push(megabytes(30));
@@ -146,13 +147,21 @@ fn battle_fails_when_fresh_processes_fail_too() {
 #[test]
 fn a_lost_battle_is_rebuilt_from_its_last_checkpoint() {
     let (_pool, [mut saved, mut other], process) = battles_sharing_runner();
-    saved.with_context(BattleHandle::save).unwrap().unwrap();
     assert_eq!(count(&mut saved, "go"), 2);
+    saved.with_context(BattleHandle::save).unwrap().unwrap();
     assert!(saved.battle_handle.cpu() > Duration::ZERO && usage().resident_bytes > 0);
     send(process, Signal::KILL);
     wait_until(|| saved.battle_handle.is_cold());
-    // These rules add 100 when they save.
+    // These rules add 100 more once they have been loaded.
     assert_eq!((count(&mut saved, "go"), count(&mut other, "go")), (103, 2));
+}
+
+#[test]
+fn lost_battle_that_replays_differently_does_not_continue() {
+    let (_pool, [mut first, mut second], process) = battles_sharing_runner();
+    assert_eq!((count(&mut first, "id"), count(&mut second, "id")), (2, 2));
+    send(process, Signal::KILL);
+    assert_eq!(second.choose("go").unwrap_err(), RulesError::VIEW_DIVERGED);
 }
 
 #[test]

@@ -7,20 +7,21 @@
 //! All values passed through these traits can be serialised as JSON, and both traits are object-safe, so engines in
 //! other languages can implement the same interface.
 
+mod timers;
+
 use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 use serde_json::Value as Json;
 use serde_json::value::RawValue;
-use serverv2_machine::{
-    BattleSetup, Clocks, EndReason, LeaveReason, LogTime, Outcome, PlayerId, Seat, WallTime,
-};
+use serverv2_machine::{BattleSetup, EndReason, LeaveReason, LogTime, Outcome, Seat, WallTime};
 use utoipa::ToSchema;
 
+pub use self::timers::{ClockSnapshot, PauseReason, TimerConfig, TimerPhase, TimerState};
 use super::forms::BattleForms;
 use super::message::Message;
 use super::rulesets::{RuleSet, RuleSets};
-use super::schema::NanoIdText;
+use super::steps::BattleSteps;
 use super::team::admission::TeamFormat;
 use super::view::View;
 
@@ -34,41 +35,6 @@ pub struct CallContext {
     /// Number of the input in this battle, where `init` is 0. Together with the battle's seed, it seeds the call's
     /// random stream.
     pub input: u32,
-}
-
-/// Time limits of a battle. Newer clients show a clock for each limit that is present.
-// docs/protocol §5.8. Derived from the clocks in the battle's setup.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
-#[serde(rename_all = "camelCase")]
-pub struct TimerConfig {
-    /// Whether the clocks are enabled.
-    pub enabled: bool,
-    /// Time limit for one choice, in seconds; absent if there is no limit.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    #[schema(nullable = false)]
-    pub turn_time_limit: Option<u32>,
-    /// Time limit for all choices of a battle, in seconds; absent if there is no limit.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    #[schema(nullable = false)]
-    pub total_time_limit: Option<u32>,
-    /// Whether animations pause the clocks.
-    pub animation_pause_enabled: bool,
-    /// Maximum duration of an animation, in milliseconds, regardless of what the client reports.
-    pub max_animation_duration: u32,
-}
-
-impl From<Clocks> for TimerConfig {
-    fn from(clocks: Clocks) -> Self {
-        let limit = |seconds: u32| (seconds > 0).then_some(seconds);
-        let pauses = !clocks.is_correspondence();
-        Self {
-            enabled: true,
-            turn_time_limit: limit(clocks.turn_s),
-            total_time_limit: limit(clocks.total_s),
-            animation_pause_enabled: pauses,
-            max_animation_duration: if pauses { clocks.animation_max_ms } else { 0 },
-        }
-    }
 }
 
 /// A player's choice (docs/protocol §5.2). The player is identified separately, by seat.
@@ -174,88 +140,6 @@ pub trait Sink {
     fn viewers(&self) -> Vec<Viewer> {
         vec![Viewer::Player(Seat::A), Viewer::Player(Seat::B), Viewer::Unrestricted]
     }
-}
-
-/// A player's clocks, in fractional seconds.
-// docs/protocol §5.8.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, ToSchema)]
-#[serde(rename_all = "camelCase")]
-pub struct TimerState {
-    /// The player to whom the clocks belong.
-    #[schema(value_type = NanoIdText)]
-    pub player_id: PlayerId,
-    /// State of the clocks.
-    pub state: TimerPhase,
-    /// Seconds left for this choice.
-    pub remaining_turn_time: f64,
-    /// Seconds left for the whole battle.
-    pub remaining_total_time: f64,
-    /// Wall-clock time of this reading, in milliseconds.
-    pub last_update_time: u64,
-}
-
-/// A player's clocks as pushed to their client, which then counts down locally.
-// docs/protocol §5.8. `lastUpdateTime` is the name of `timestamp` for clients that request a [`TimerState`].
-#[derive(Clone, Debug, PartialEq, Serialize, ToSchema)]
-#[serde(rename_all = "camelCase")]
-pub struct ClockSnapshot {
-    /// Wall-clock time of this reading, in milliseconds.
-    pub timestamp: u64,
-    /// The player to whom the clocks belong.
-    #[schema(value_type = NanoIdText)]
-    pub player_id: PlayerId,
-    /// State of the clocks.
-    pub state: TimerPhase,
-    /// Seconds left for this choice.
-    pub remaining_turn_time: f64,
-    /// Seconds left for the whole battle.
-    pub remaining_total_time: f64,
-    /// Time limits.
-    pub config: TimerConfig,
-    /// Whether an animation is playing, which pauses all clocks.
-    pub has_active_animations: bool,
-    /// Reason why this player's clocks are `paused`.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    #[schema(nullable = false)]
-    pub pause_reason: Option<PauseReason>,
-    /// The same as `timestamp`.
-    pub last_update_time: u64,
-}
-
-impl From<ClockSnapshot> for TimerState {
-    fn from(clock: ClockSnapshot) -> Self {
-        Self {
-            player_id: clock.player_id,
-            state: clock.state,
-            remaining_turn_time: clock.remaining_turn_time,
-            remaining_total_time: clock.remaining_total_time,
-            last_update_time: clock.last_update_time,
-        }
-    }
-}
-
-/// Reason why a player's clocks are paused.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, ToSchema)]
-#[serde(rename_all = "lowercase")]
-pub enum PauseReason {
-    /// The player has nothing to choose, or has already chosen.
-    System,
-    /// The player's time starts when the last animation ends.
-    Animation,
-}
-
-/// State of a player's clocks.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
-#[serde(rename_all = "lowercase")]
-pub enum TimerPhase {
-    /// The first turn has not started, or the battle has ended.
-    Stopped,
-    /// The player is choosing.
-    Running,
-    /// The player has chosen, or a turn is waiting for animations.
-    Paused,
-    /// The turn clock ran out and the server chose for the player.
-    Timeout,
 }
 
 /// Reply to `startAnimation`.
@@ -407,6 +291,21 @@ pub trait Battle: Visible + Send {
     /// Returns the battle's forms, if its engine supports them.
     fn forms(&self) -> Option<&dyn BattleForms> {
         None
+    }
+
+    /// Returns the battle's steps, if it has scripted rules.
+    fn steps(&mut self) -> Option<&mut dyn BattleSteps> {
+        None
+    }
+
+    /// Whether the rules have not reached what the players saw. The battle has then failed, and its views are empty.
+    fn has_diverged(&self) -> bool {
+        false
+    }
+
+    /// Whether each step is computed by one node, and stored with its result.
+    fn stores_results(&self) -> bool {
+        false
     }
 
     /// Pauses the clocks for up to `ms` while this player waits for a rebuild. 0 ends the pause. Only called for

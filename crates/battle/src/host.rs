@@ -10,9 +10,11 @@
 //! joins. A node thus has at most one replica per room, and the cluster has at most
 //! [`ROOMS_MAX`](serverv2_machine::limits::ROOMS_MAX) rooms. There is no separate limit, because a node that refused to
 //! open a replica for a socket would stall the battle. A replica that fails or diverges is repaired (`host/repair.rs`).
-//! Replays run on a background thread (`host/background.rs`).
+//! Replays run on a background thread (`host/background.rs`), and scripted steps are confirmed before players see them
+//! (`host/confirm.rs`).
 
 mod background;
+mod confirm;
 mod due;
 mod failed;
 mod mailbox;
@@ -185,7 +187,7 @@ impl BattleHost {
         self.mailbox(room).write(room, |work| work.callbacks.push(Box::new(callback)));
     }
 
-    /// Whether the room is being replayed or is in a slow call. Its pending work is held until that finishes.
+    /// Whether the room is being replayed, is in a slow call or waits for a confirmation. Its pending work is held until that finishes.
     pub fn is_replaying(&self, room: RoomId) -> bool {
         self.mailbox(room).holds(room)
     }

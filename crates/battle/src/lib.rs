@@ -27,6 +27,7 @@ pub mod schema;
 pub mod scripted;
 pub mod selection;
 pub mod starter;
+pub mod steps;
 pub mod team;
 pub mod view;
 

@@ -9,24 +9,29 @@ mod checkpoint;
 mod clients;
 mod fanout;
 mod frozen;
+mod held;
+mod inputs;
 mod offer;
+mod steps;
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 use serverv2_machine::{
-    BattleSetup, Clocks, Digest, Input, LogTime, NumberedInput, Outcome, RULES_FAILED, Records,
-    ReportId, ReportsView, RoomId, RuleSetId, Seat, SocketId, Turn, WallTime,
+    BattleSetup, Clocks, Digest, LogTime, Outcome, RULES_FAILED, Records, ReportId, ReportsView,
+    RoomId, RuleSetId, Seat, SocketId, Turn, WallTime,
 };
-use serverv2_rules::form::is_optional;
 
 use self::fanout::Fanout;
 pub use self::frozen::AfterReady;
+use self::inputs::Computed;
+pub use self::inputs::InputGap;
 pub use self::offer::Offer;
+use self::steps::LastStep;
 use super::engine::{
-    AnimationRequest, AnimationStart, Battle, BattleEngine, CallContext, ChoiceResult,
-    ClockSnapshot, Progress, Selection, SetupError, TimerState, Viewer,
+    AnimationStart, Battle, BattleEngine, ChoiceResult, ClockSnapshot, Progress, Selection,
+    SetupError, TimerState, Viewer,
 };
 use super::message::WireMessage;
 use super::view::View;
@@ -109,6 +114,9 @@ pub struct Replica {
     digests: VecDeque<(u32, Digest)>,
     progress: Progress,
     fanout: Fanout,
+    /// The next input, if the battle has taken it but nothing has been sent yet.
+    computed: Option<Computed>,
+    last_step: LastStep,
     broken: bool,
     /// Whether the coordinator has recorded that the rules failed.
     has_recorded_failure: bool,
@@ -140,6 +148,8 @@ impl Replica {
             digests: VecDeque::new(),
             progress,
             fanout: Fanout::default(),
+            computed: None,
+            last_step: LastStep::default(),
             broken: false,
             has_recorded_failure: false,
         })
@@ -250,110 +260,11 @@ impl Replica {
         self.optional[seat.index()] < SEAT_OPTIONAL_INPUTS_MAX
     }
 
-    /// Consumes the next input. Duplicates are ignored. A gap is an error, and the caller must fetch the missing
-    /// inputs.
-    pub fn consume(&mut self, input: &NumberedInput) -> Result<(), InputGap> {
-        let next = self.last_input() + 1;
-        if input.number < next {
-            return Ok(());
-        }
-        if input.number > next {
-            return Err(InputGap);
-        }
-        let call = CallContext { now: input.at, wall: input.wall, input: input.number };
-        let mut answered = [false; 2];
-        if input.input == Input::Tick {
-            answered = self.timers(input.at, input.wall).map(|it| it.remaining_turn_time <= 0.0);
-        }
-        let result = self.advance(&input.input, call);
-        if let Input::Select(seat, text) = &input.input {
-            answered[seat.index()] =
-                result == InputResult::Choice(ChoiceResult::Accepted) && !is_optional(text);
-        }
-        for waiter in self.waiting.remove(&input.number).unwrap_or_default() {
-            waiter(Some(&result));
-        }
-        self.results.push(result);
-        let before = std::mem::replace(&mut self.progress, self.battle.progress());
-        for seat in before.pending {
-            if answered[seat.index()] || !self.progress.pending.contains(&seat) {
-                self.prompts[seat.index()] = input.number;
-            }
-        }
-        if self.is_watched() {
-            self.fanout.finish_input(input, &self.battle.clocks(input.at, input.wall));
-            self.publish_offers();
-        }
-        if input.number.is_multiple_of(DIGEST_EVERY) {
-            if self.digests.len() == DIGESTS_KEPT {
-                self.digests.pop_front();
-            }
-            self.digests.push_back((input.number, self.fanout.digest()));
-        }
-        Ok(())
-    }
-
-    fn advance(&mut self, input: &Input, call: CallContext) -> InputResult {
-        let fanout = &mut self.fanout;
-        match input {
-            Input::Ready(seat) => {
-                let repeated = std::mem::replace(&mut self.ready[seat.index()], true);
-                if repeated {
-                    self.optional[seat.index()] += 1;
-                } else if self.ready == [true; 2] {
-                    self.battle.start(call, fanout);
-                }
-                InputResult::Ready
-            }
-            Input::Select(seat, text) => {
-                if !self.progress.pending.contains(seat) {
-                    self.optional[seat.index()] += 1;
-                }
-                let result = match self.battle.parse_selection(text) {
-                    Some(selection) => self.battle.submit(*seat, &selection, call, fanout).0,
-                    None => ChoiceResult::NotLegal,
-                };
-                match self.battle.forms().and_then(|forms| forms.last_refusal()) {
-                    Some(reason) => InputResult::Refused(reason.into()),
-                    None => InputResult::Choice(result),
-                }
-            }
-            Input::StartAnimation { by, source, expected_ms, owner } => {
-                self.optional[by.index()] += 1;
-                let animation =
-                    AnimationRequest { by: *by, owner: *owner, source, expected_ms: *expected_ms };
-                let (start, _) = self.battle.start_animation(&animation, call, fanout);
-                InputResult::Animation(start)
-            }
-            Input::EndAnimation { by, id } => {
-                self.optional[by.index()] += 1;
-                self.battle.end_animation(id.as_str(), call, fanout);
-                InputResult::Done
-            }
-            Input::Leave(seat, reason) => {
-                self.battle.leave(*seat, *reason, call, fanout);
-                InputResult::Done
-            }
-            Input::Surrender(seat) => {
-                self.battle.surrender(*seat, call, fanout);
-                InputResult::Choice(ChoiceResult::Accepted)
-            }
-            Input::Pause { seat, ms } => {
-                self.battle.pause(*seat, *ms, call);
-                InputResult::Done
-            }
-            Input::Tick => {
-                self.battle.tick(call, fanout);
-                InputResult::Done
-            }
-        }
-    }
-
     /// Calls `waiter` with an input's result: immediately if the input has been consumed, and otherwise when it is.
     pub fn on_input(&mut self, number: u32, waiter: OnInput) {
         match number.checked_sub(1).and_then(|index| self.results.get(index as usize)) {
-            Some(result) => waiter(Some(result)),
-            None => self.waiting.entry(number).or_default().push(waiter),
+            Some(result) if !self.has_diverged() => waiter(Some(result)),
+            _ => self.waiting.entry(number).or_default().push(waiter),
         }
     }
 
@@ -406,10 +317,6 @@ impl Replica {
         self.battle.timers(now, wall)
     }
 }
-
-/// Error returned when inputs are missing between the last one consumed and the given one.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct InputGap;
 
 #[cfg(test)]
 mod tests;

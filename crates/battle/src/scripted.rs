@@ -9,6 +9,7 @@ pub mod assets;
 mod battle;
 mod call_log;
 pub mod pack;
+mod result_codec;
 
 use std::path::PathBuf;
 use std::sync::{Arc, OnceLock};
@@ -107,7 +108,7 @@ pub fn describe_error(error: &RulesError, bundle: &Bundle) -> String {
     let stack = match error {
         RulesError::Thrown { stack, .. } => stack.as_str(),
         RulesError::TimedOut(hang) => hang.stack.as_str(),
-        RulesError::RunnerLost(_) => "",
+        RulesError::RunnerLost(_) | RulesError::Diverged(_) => "",
     };
     let frames = bundle.trace().frames(stack);
     let frames = frames.iter().map(|frame| format!("\n    at {frame}"));

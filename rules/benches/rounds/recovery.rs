@@ -10,7 +10,7 @@ use std::time::{Duration, Instant};
 use rustix::process::{Pid, Signal, kill_process};
 use serde::Deserialize;
 use serde_json::value::{RawValue, to_raw_value};
-use serverv2_rules::rng::input_seed;
+use serverv2_rules::rng::{BattleSeed, input_seed};
 use serverv2_rules::{BattleHandle, Pool, RulesCommand, RulesContext, RulesError, Viewer};
 
 use super::{call, load_pool, run_node};
@@ -60,7 +60,7 @@ pub(super) fn run(rebuilt: usize) -> Result<(), Box<dyn Error>> {
     print(&format!("longest wait beside {rebuilt} rebuilds"), "wait", wait);
     print("rebuild of 40 turns by replay", "replay", played(&plain, &[], TURNS)?);
 
-    let seed = input_seed(&node.seed(), 1);
+    let seed = input_seed(&BattleSeed::new(node.seed()), 1);
     let context =
         RulesContext { seed: &seed, now: 0, views: &[], state: false, check: false, lazy: true };
     let mut battle_handle = node.play(&plain, &[], TURNS)?;

@@ -21,12 +21,15 @@ use crate::record::Record;
 const WIDTH: usize = 70;
 
 /// Plays a battle twice: on `alone`, and on `shared` with other battles interleaved between its steps. Returns `None`
-/// if the two runs match for as long as both continue.
+/// if the two runs match for as long as both continue, or if a cluster would run each step only once.
 pub(super) fn check_isolation(
     alone: &Arc<Pool>,
     shared: &Arc<Pool>,
     record: &Record,
 ) -> Option<FailedBattle> {
+    if shared.info().replicates_state {
+        return None;
+    }
     let mut others = BackgroundBattles::new(shared, record);
     // One other battle runs before this one starts. A second starts after it and advances between its steps.
     others.advance();

@@ -261,7 +261,10 @@ impl BattlePrinter<'_> {
             self.out,
             "  The usual cause is data kept outside the state: a top-level variable is shared by all"
         )?;
-        writeln!(self.out, "  battles. Keep the data in the state that start() returns.")?;
+        writeln!(
+            self.out,
+            "  battles. Keep the data in the state that start() returns, or set `replicate: 'state'`."
+        )?;
         let suspects = global_state_lines(bundle);
         if !suspects.is_empty() {
             writeln!(self.out, "  Possible causes:")?;

@@ -77,6 +77,7 @@ impl BattleProblem {
             Self::RulesFailed(RulesError::Thrown { .. }) => "The rules throw an exception".into(),
             Self::RulesFailed(RulesError::TimedOut(_)) => "The rules run for too long".into(),
             Self::RulesFailed(RulesError::RunnerLost(_)) => "The rules' interpreter fails".into(),
+            Self::RulesFailed(RulesError::Diverged(_)) => "The rules are not deterministic".into(),
             Self::Invariant(_) => "The state violates an invariant".into(),
             Self::LeakToPlayer { seat, .. } => {
                 format!("Player {seat} sees what is hidden from them")

@@ -12,8 +12,11 @@ use crate::pool::Pool;
 use crate::record::Record;
 
 /// Plays a battle twice: normally, and without views but saved and loaded after each step. Returns `None` if both
-/// agree.
+/// agree, or if a cluster would run each step only once.
 pub(super) fn check_restore(pool: &Arc<Pool>, record: &Record) -> Option<FailedBattle> {
+    if pool.info().replicates_state {
+        return None;
+    }
     let opening = Record { steps: Vec::new(), ..record.clone() };
     let (mut usual, _) = LocalBattle::replay(pool.clone(), &opening).ok()?;
     let mut twin = LocalBattle::unobserved(pool.clone(), &opening).ok()?;

@@ -16,7 +16,7 @@
 
   const REQUIRED = ['start', 'choices', 'choose', 'end'];
   const OPTIONAL = ['view', 'changes', 'timeout', 'leave', 'checkTeam', 'save', 'load', 'invariant', 'hidden'];
-  const SETTINGS = { wire: ['plain', 'battle'], views: ['choice', 'message'] };
+  const SETTINGS = { wire: ['plain', 'battle'], views: ['choice', 'message'], replicate: ['choices', 'state'] };
   const EXPORTS = [...REQUIRED, ...OPTIONAL, ...Object.keys(SETTINGS), 'teams'];
 
   /** @type {string[]} */
@@ -200,6 +200,7 @@
         leave: typeof rules.leave === 'function',
         views: hasChanges || rules.views === 'message' ? 'message' : 'choice',
         saves: typeof rules.save === 'function' && typeof rules.load === 'function',
+        replicates_state: rules.replicate === 'state',
         optional: typeof rules.optional === 'function',
         teamless: isNothing(rules.teams) && isNothing(rules.checkTeam) && rules.wire !== 'battle',
       };

@@ -26,21 +26,60 @@
   globalThis.Date = Date;
   globalThis.performance = { now: () => now, timeOrigin: 0 };
 
-  // The generator is xoshiro128**, seeded again for each call.
-  let seedWords = [1, 2, 3, 4];
-  let words = [1, 2, 3, 4];
+  /** @param {number} word @param {number} by */
   const turned = (word, by) => (word << by) | (word >>> (32 - by));
-  function draw() {
-    const drawn = imul(turned(imul(words[1], 5), 7), 9) >>> 0;
-    const kept = words[1] << 9;
-    words[2] ^= words[0];
-    words[3] ^= words[1];
-    words[1] ^= words[2];
-    words[0] ^= words[3];
-    words[2] ^= kept;
-    words[3] = turned(words[3], 11);
-    return drawn;
+
+  /** xoshiro128**, for older battles and while the rules load. @param {number[]} key @returns {() => number} */
+  function xoshiro([a, b, c, d]) {
+    return () => {
+      const drawn = imul(turned(imul(b, 5), 7), 9) >>> 0;
+      const kept = b << 9;
+      c ^= a;
+      d ^= b;
+      b ^= c;
+      a ^= d;
+      c ^= kept;
+      d = turned(d, 11);
+      return drawn;
+    };
   }
+
+  /** The words of ChaCha20's eight quarter rounds. */
+  const QUARTERS = [0, 4, 8, 12, 1, 5, 9, 13, 2, 6, 10, 14, 3, 7, 11, 15, 0, 5, 10, 15, 1, 6, 11, 12, 2, 7, 8, 13, 3, 4, 9, 14];
+
+  /** The key stream of ChaCha20 (RFC 8439). @param {number[]} key @param {number} nonce @returns {() => number} */
+  function chacha(key, nonce) {
+    const input = [0x61707865, 0x3320646e, 0x79622d32, 0x6b206574, ...key, -1, 0, nonce, 0];
+    let block = input;
+    let used = 16;
+    return () => {
+      if (used === 16) {
+        used = 0;
+        input[12] += 1;
+        block = input.slice();
+        for (let step = 0; step < 320; step += 4) {
+          const i = QUARTERS[step & 31], j = QUARTERS[(step + 1) & 31], k = QUARTERS[(step + 2) & 31], l = QUARTERS[(step + 3) & 31];
+          let a = block[i], b = block[j], c = block[k], d = block[l];
+          // Written out, because a call costs the interpreter more than the arithmetic.
+          a = (a + b) | 0; d ^= a; d = (d << 16) | (d >>> 16);
+          c = (c + d) | 0; b ^= c; b = (b << 12) | (b >>> 20);
+          a = (a + b) | 0; d ^= a; d = (d << 8) | (d >>> 24);
+          c = (c + d) | 0; b ^= c; b = (b << 7) | (b >>> 25);
+          block[i] = a; block[j] = b; block[k] = c; block[l] = d;
+        }
+      }
+      used += 1;
+      return (block[used - 1] + input[used - 1]) >>> 0;
+    };
+  }
+
+  /** The functions that have a random stream of their own, so that what they show reveals nothing that the battle draws. */
+  const OBSERVERS = ['view', 'changes', 'validate', 'suggest', 'save'];
+  /** The key of the current call. Its length selects the generator. */
+  let key = [1, 2, 3, 4];
+  /** @param {number} nonce */
+  const stream = (nonce) => (key.length === 8 ? chacha(key, nonce) : xoshiro(key));
+  let draw = stream(0);
   Math.random = () => ((draw() >>> 5) * 67_108_864 + (draw() >>> 6)) / 9_007_199_254_740_992;
   const crypto = {
     getRandomValues(array) {
@@ -111,22 +150,23 @@
     /** Sets the generator and the clock for a call, and empties the console. @param {string} seed @param {number} time */
     reset(seed, time) {
       now = time;
-      seedWords = [0, 8, 16, 24].map((at) => Number.parseInt(seed.slice(at, at + 8), 16) | 0);
-      words = seedWords.slice();
+      key = [];
+      for (let at = 0; at < seed.length; at += 8) key.push(Number.parseInt(seed.slice(at, at + 8), 16) | 0);
+      draw = stream(0);
       lines = [];
       counts.clear();
     },
 
-    /** Switches to a scratch random stream that starts at the call's seed. @returns {number[]} The stream to restore. */
-    forkRandom() {
-      const saved = words;
-      words = seedWords.slice();
+    /** Switches to a scratch random stream for a function of the rules. @param {string} name @returns {() => number} The stream to restore. */
+    forkRandom(name) {
+      const saved = draw;
+      draw = stream(OBSERVERS.indexOf(name) + 2);
       return saved;
     },
 
-    /** @param {number[]} saved */
+    /** @param {() => number} saved */
     restoreRandom(saved) {
-      words = saved;
+      draw = saved;
     },
 
     /** @returns {string[]} The console output since the last reset. */

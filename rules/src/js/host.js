@@ -83,7 +83,7 @@
 
   /** Like `query`, for a function that not every node calls: it must not advance the random stream. @returns {Steps} */
   function* observe(/** @type {string} */ name, /** @type {unknown[]} */ ...given) {
-    const stream = environment.forkRandom();
+    const stream = environment.forkRandom(name);
     try {
       return yield* query(name, ...given);
     } finally {
@@ -137,7 +137,7 @@
   /** The synchronous part of `observe`, for use while the rules are acting. @param {string} name @param {unknown[]} given */
   function unobtrusively(name, ...given) {
     const { mutedIn } = call;
-    const stream = environment.forkRandom();
+    const stream = environment.forkRandom(name);
     call.mutedIn = name;
     try {
       return rules[name](...given);
@@ -264,18 +264,28 @@
 
   /** @param {unknown} state @param {number} seat @param {unknown} value @returns {Steps} The text from `validate`, or null. */
   function* refusalOf(state, seat, value) {
-    return rules.validate ? contract.readRefusal(yield* inspect('validate', state, seat, value), 'validate') : null;
+    // A tentative step runs once, and is undone after a refusal.
+    const ask = call.request.tentative ? query : inspect;
+    return rules.validate ? contract.readRefusal(yield* ask('validate', state, seat, value), 'validate') : null;
+  }
+
+  /** @param {any} request @returns {any[]} */
+  const schemasOf = (request) => request.forms.map((/** @type {any} */ form) => form.$form);
+
+  /** Checks the value of a request against its forms. @param {any} request @returns {Steps} The refusal, or null. */
+  function* checkValue(request) {
+    const { battle, seat, choice } = request;
+    const alike = schemasOf(request).filter((schema) => isOptional(schema.properties) === isOptional(choice));
+    const value = unwrapped(choice);
+    const refused = forms.check(isOptional(choice) ? alike.map((it) => it.properties.$optional) : alike, value) ?? (yield* refusalOf(stateOf(battle), seat, value));
+    return refused && [...refused.slice(0, 2 * REFUSAL_CHARS_MAX)].slice(0, REFUSAL_CHARS_MAX).join('');
   }
 
   /** Handles `validate` or `sample`, which only read the state. @param {any} request @returns {Steps} A member of the answer. */
-  function* queryForms({ op, battle, seat, forms: offered, choice, draw, check }) {
-    const state = stateOf(battle);
-    const schemas = offered.map((/** @type {any} */ form) => form.$form);
-    if (op === 'sample') return `"samples":${stringify(forms.samples(schemas, yield* suggestions(state, seat), draw, check))}`;
-    const alike = schemas.filter((/** @type {any} */ schema) => isOptional(schema.properties) === isOptional(choice));
-    const value = unwrapped(choice);
-    const refused = forms.check(isOptional(choice) ? alike.map((/** @type {any} */ it) => it.properties.$optional) : alike, value) ?? (yield* refusalOf(state, seat, value));
-    return `"refused":${stringify(refused && [...refused.slice(0, 2 * REFUSAL_CHARS_MAX)].slice(0, REFUSAL_CHARS_MAX).join(''))}`;
+  function* queryForms(request) {
+    const { op, battle, seat, draw, check } = request;
+    if (op === 'validate') return `"refused":${stringify(yield* checkValue(request))}`;
+    return `"samples":${stringify(forms.samples(schemasOf(request), yield* suggestions(stateOf(battle), seat), draw, check))}`;
   }
 
   /** @param {{ rule_set?: object }} request */
@@ -365,11 +375,50 @@
     }
   }
 
+  /** The JSON of a state that is replicated. @param {number} battle @returns {Steps} */
+  function* stateJson(battle) {
+    const what = loaded.about.saves ? 'the result of save()' : 'the state';
+    const saved = loaded.about.saves ? yield* observe('save', stateOf(battle)) : stateOf(battle);
+    if (saved === undefined || saved === null) throw new TypeError("save() returned nothing, but `replicate: 'state'` needs the state after every step");
+    return json(saved, what, 'returned');
+  }
+
+  /** Continues a battle from a replicated state. @param {number} battle @param {unknown} saved @returns {Steps} */
+  function* restore(battle, saved) {
+    const { timedOut } = call.request.op === 'restore' ? {} : battles.get(battle);
+    // The state may keep `tell` for later steps, but what `load` itself sends is dropped.
+    const value = loaded.about.saves ? yield* query('load', saved, (/** @type {any[]} */ ...given) => call?.mutedIn === 'load' || tell(...given)) : saved;
+    contract.checkState(value, 'load');
+    battles.set(battle, { value, timedOut });
+  }
+
+  /** Computes a step that the server stores with its result. @param {any} request @returns {Steps} The answer. */
+  function* tentatively(request) {
+    let refused = null;
+    try {
+      if (request.forms) refused = yield* checkValue(request);
+    } catch (error) {
+      contract.warn(`validate() failed: ${messageOf(error)}`);
+      refused = 'The rules cannot check this choice. Try another one.';
+    }
+    if (refused !== null) return wellFormed(`{"refused":${stringify(refused)},${outputJson()}}`);
+    call.mutedIn = null;
+    yield* act(request);
+    const { text } = yield* outcome(stateOf(request.battle));
+    const reply = wellFormed(`{"messages":[${call.messages.map(messageJson).join()}],${text},"log":[]}`);
+    return `{"result":{"reply":${reply},"state":${yield* stateJson(request.battle)}},${wellFormed(outputJson())}}`;
+  }
+
+  /** The members that end every answer. */
+  const outputJson = () => `"log":${stringify(environment.lines())},"warnings":${stringify(contract.takeWarnings())}`;
+
   /** Handles a request about a battle. @param {any} request @returns {Steps} The members of the answer. */
   function* play(request) {
     const { op, lazy } = request;
     if (op !== 'look') yield* act(request);
     if (op === 'look' && !battles.has(request.battle)) return [];
+    // The author's tools continue from the state's JSON, as a cluster does.
+    if (op !== 'look' && !lazy && loaded.about.replicates_state) yield* restore(request.battle, parse(yield* stateJson(request.battle)));
     const state = stateOf(request.battle);
     const members = [`"messages":[${call.messages.map(messageJson).join()}]`];
     let needsViews = !lazy || op === 'look' || op === 'load' || call.messages.length > 0 || loaded.about.wire === 'plain';
@@ -396,8 +445,11 @@
       // Not passed through `wellFormed`: `load` must get back exactly this.
       return `{"saved":${contract.json(saved ?? null, 'the result of save()', null)}}`;
     }
-    let members;
-    if (request.op === 'team') {
+    if (request.tentative) return yield* tentatively(request);
+    let members = [];
+    if (request.op === 'restore') {
+      yield* restore(request.battle, request.saved);
+    } else if (request.op === 'team') {
       const result = rules.checkTeam === undefined || rules.checkTeam === null ? null : yield* query('checkTeam', request.team, ruleSetOf(request));
       members = [`"refused":${stringify(contract.readRefusal(result, 'checkTeam'))}`];
     } else if (request.op === 'validate' || request.op === 'sample') {
@@ -405,7 +457,7 @@
     } else {
       members = yield* play(request);
     }
-    members.push(`"log":${stringify(environment.lines())}`, `"warnings":${stringify(contract.takeWarnings())}`);
+    members.push(outputJson());
     return wellFormed(`{${members.join()}}`);
   }
 

@@ -5,6 +5,7 @@
 
 use std::iter;
 use std::ops::Range;
+use std::sync::OnceLock;
 
 /// Valid JSON, and the places of its arrays and objects.
 pub(super) struct Source {
@@ -13,6 +14,8 @@ pub(super) struct Source {
     pub(super) depth: usize,
     /// In order of their starts.
     containers: Vec<Range<usize>>,
+    /// The fingerprint of the whole text.
+    pub(super) fingerprint: OnceLock<u64>,
 }
 
 impl Source {
@@ -32,7 +35,7 @@ impl Source {
                 _ => {}
             }
         }
-        Self { text, depth, containers }
+        Self { text, depth, containers, fingerprint: OnceLock::new() }
     }
 
     /// Returns the items of the array, or the keys and values of the object, that starts at this offset.
@@ -56,7 +59,7 @@ impl Source {
 }
 
 /// Returns the offset after the closing quote of the string whose content starts at `at`.
-fn string_end(bytes: &[u8], mut at: usize) -> usize {
+pub(crate) fn string_end(bytes: &[u8], mut at: usize) -> usize {
     while let Some(byte) = bytes.get(at).filter(|byte| **byte != b'"') {
         at += if *byte == b'\\' { 2 } else { 1 };
     }

@@ -14,7 +14,7 @@ use crate::call::{BattleResult, Offers, RulesCommand, RulesError, Viewer};
 use crate::form::{Forms, is_form};
 use crate::pool::Pool;
 use crate::record::{Player, StepTime};
-use crate::rng::input_seed;
+use crate::rng::{BattleSeed, input_seed};
 
 /// The players' ids and names.
 const PLAYERS: [(&str, &str); 2] = [("ann", "Ann"), ("bob", "Bob")];
@@ -74,7 +74,7 @@ pub(super) struct Move {
 /// A battle in a runner, with the steps played so far.
 pub(super) struct LiveBattle {
     battle_handle: BattleHandle,
-    seed: [u8; 16],
+    seed: BattleSeed,
     /// The RNG draw and time of the last step. Computing views changes neither.
     last: StepTime,
     pub(super) steps: Vec<Arc<Shown>>,
@@ -117,7 +117,7 @@ impl LiveBattle {
         battle_handle.set_time_limit(CALL_TIME_LIMIT);
         let mut live = Self {
             battle_handle,
-            seed: setup.seed,
+            seed: BattleSeed::new(setup.seed),
             last: setup.start,
             steps: Vec::new(),
             output_bytes: 0,

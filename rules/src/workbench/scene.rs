@@ -177,7 +177,9 @@ impl SceneError {
         let (message, stack, log) = match error {
             RulesError::Thrown { message, stack, log } => (message, stack, log),
             RulesError::TimedOut(hang) => (sentence, hang.stack, Vec::new()),
-            RulesError::RunnerLost(_) => return Self::from_message(sentence, step),
+            RulesError::RunnerLost(_) | RulesError::Diverged(_) => {
+                return Self::from_message(sentence, step);
+            }
         };
         let trace = bundle.trace();
         let frames = trace.frames(&stack);

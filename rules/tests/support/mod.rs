@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use serde_json::value::{RawValue, to_raw_value};
 use serde_json::{Value as Json, json};
-use serverv2_rules::rng::input_seed;
+use serverv2_rules::rng::{BattleSeed, input_seed};
 use serverv2_rules::{
     BattleHandle, Bundle, Launch, Limits, Pool, RulesCommand, RulesContext, RulesError, RulesReply,
     Viewer,
@@ -63,7 +63,7 @@ impl Battle {
         &mut self,
         work: impl FnOnce(&mut BattleHandle, &RulesContext<'_>) -> T,
     ) -> T {
-        let (seed, views) = (input_seed(&[7; 16], self.input), &self.views);
+        let (seed, views) = (input_seed(&BattleSeed::new([7; 16]), self.input), &self.views);
         let context =
             RulesContext { seed: &seed, now: 0, views, state: false, check: false, lazy: true };
         work(&mut self.battle_handle, &context)

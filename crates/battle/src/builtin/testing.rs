@@ -53,6 +53,7 @@ pub(crate) fn setup(
         clocks,
         at: LogTime(0),
         wall: WallTime(1_750_000_000_000),
+        level: Default::default(),
     }
 }
 

@@ -21,7 +21,7 @@ use tokio::time::{Instant, timeout};
 use tracing::{debug, error};
 
 use super::mailbox::{Replayed, RoomWork};
-use super::repair::{ReplicaErrorCounts, build, count, play};
+use super::repair::{ReplicaErrorCounts, build, count, inject_divergence};
 use super::room::{HostedRoom, abort};
 use super::worker::Worker;
 use crate::engine::Viewer;
@@ -37,7 +37,7 @@ const RENEW_PAUSE: Duration = Duration::from_secs(20);
 
 pub(super) type Job = Box<dyn FnOnce() + Send>;
 
-/// Placeholder for a room that is being replayed, or is with a helper (`host/offload.rs`).
+/// Placeholder for a room that is being replayed, is with a helper (`host/offload.rs`) or waits for a confirmation.
 #[derive(Default)]
 pub(super) struct ReplayInProgress {
     /// Whether the worker reconciled its replicas with the replicated state during the replay.
@@ -58,8 +58,7 @@ impl Worker {
             (self.cluster.clone(), self.engines.clone(), self.errors.clone());
         let (history, rule_set) = (pending.history().to_vec(), self.rule_set(id));
         self.spawn_replay(id, pending, move || {
-            let checkpoint = cluster.read(|_, records| Checkpoint::load(records, id)).value;
-            let checkpoint = checkpoint.filter(|it| it.after as usize <= history.len());
+            let checkpoint = checkpoint_within(&cluster, id, &history);
             let replica = build(&engines, id, &setup, rule_set.as_ref(), checkpoint.as_ref())?;
             let from = replica.last_input();
             debug!(room.id = %id, from, to = history.len(), "replaying a battle");
@@ -68,17 +67,35 @@ impl Worker {
     }
 
     /// Replays a room's inputs after a repair, or into a new rules process.
-    pub(super) fn replay_in_background(&mut self, id: RoomId, pending: RoomWork) {
-        let missed = self.missed(id).map(|state| state.inputs);
+    pub(super) fn replay_in_background(&mut self, id: RoomId, mut pending: RoomWork) {
+        let (missed, rule_set) = (self.missed(id).map(|state| state.inputs), self.rule_set(id));
         let Some(mut room) = self.rooms.remove(&id) else { return };
         let mut inputs = missed.filter(|_| room.needs_replay).unwrap_or_default();
+        // Steps that sockets have yet to see go the usual way, which confirms them.
+        if let Some(until) = room.replay_until.take() {
+            let later = inputs.split_off(inputs.partition_point(|input| input.number <= until));
+            let queued = std::mem::replace(&mut pending.inputs, later);
+            queued.into_iter().for_each(|input| pending.input(input));
+        }
         inputs
             .retain(|input| pending.first_input_to_send().is_none_or(|first| input.number < first));
-        let errors = self.errors.clone();
+        let (cluster, engines, errors) =
+            (self.cluster.clone(), self.engines.clone(), self.errors.clone());
         self.spawn_replay(id, pending, move || {
             room.needs_replay = false;
             room.replica.warm_up();
-            Ok(replay(room, &inputs, &errors))
+            room = replay(room, &inputs, &errors);
+            // The checkpoint may have what a replay from the start cannot reach.
+            if room.replica.has_diverged()
+                && let Some(checkpoint) = checkpoint_within(&cluster, id, &inputs)
+            {
+                let setup = room.replica.setup();
+                let mut replica = build(&engines, id, setup, rule_set.as_ref(), Some(&checkpoint))?;
+                replica.take_over_from(&mut room.replica);
+                room.replica = replica;
+                room = replay(room, &inputs, &errors);
+            }
+            Ok(room)
         });
     }
 
@@ -118,7 +135,7 @@ impl Worker {
         match room {
             Ok(room) => {
                 self.rooms.insert(id, room);
-                if !self.needs_replay(id) {
+                if !self.is_interrupted(id) {
                     self.recheck_divergence(id);
                 }
             }
@@ -132,6 +149,16 @@ impl Worker {
             self.mailbox.release(id);
         }
     }
+}
+
+/// Returns a room's checkpoint, unless it is beyond these inputs.
+fn checkpoint_within(
+    cluster: &Cluster,
+    id: RoomId,
+    inputs: &[NumberedInput],
+) -> Option<Checkpoint> {
+    let checkpoint = cluster.read(|_, records| Checkpoint::load(records, id)).value;
+    checkpoint.filter(|it| it.after as usize <= inputs.len())
 }
 
 /// Gives sockets and Raft priority over the calling thread.
@@ -166,7 +193,9 @@ fn replay(
     let replica = &mut room.replica;
     replica.set_time_limit_factor(REPLAY_CPU_FACTOR);
     let replay_all = || {
-        inputs.iter().all(|input| play(replica, input));
+        inputs.iter().skip(replica.last_input() as usize).for_each(|_| inject_divergence(replica));
+        // The inputs begin with the first and have no gap.
+        _ = replica.replay(inputs);
         // Fills the view cache here: the players are about to ask, and a view can take as long as a turn.
         for seat in Seat::BOTH.into_iter().filter(|_| !replica.is_broken()) {
             replica.battle().view(Viewer::Player(seat));

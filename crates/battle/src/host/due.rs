@@ -3,14 +3,16 @@
 use std::cell::LazyCell;
 use std::time::{Duration, Instant};
 
-use serverv2_machine::{Command, GamesView, RoomId, SCRIPTED_LEVEL, StateDigest};
+use serverv2_base::system::random::wall_ms;
+use serverv2_machine::{Command, GamesView, RoomId, SCRIPTED_LEVEL, StateDigest, WallTime};
 use serverv2_raft::Cluster;
 
 use super::failed;
 use super::mailbox::RoomWork;
 use super::repair::count;
 use super::room::{PROPOSAL_RETRY_INTERVAL, abort};
-use super::worker::Worker;
+use super::worker::{Worker, propose};
+use crate::replica::Replica;
 
 /// Interval between periodic polls of a room. Log time may drift from the local clock, and the coordinator may change.
 const POLL_PERIOD: Duration = Duration::from_secs(1);
@@ -25,10 +27,11 @@ impl Worker {
         let level = LazyCell::new(|| cluster.read(|machine, _| machine.level()).value);
         let is_single_node = !self.cluster.has_peers();
         let (mut due, mut broken, mut rank) = (Vec::new(), Vec::new(), None);
+        let mut computed = Vec::new();
         for id in rooms {
             let Some(room) = self.rooms.get_mut(&id) else { continue };
-            if room.needs_replay {
-                self.replay_in_background(id, RoomWork::default());
+            if room.is_interrupted() {
+                self.resume_in_background(id, RoomWork::default());
                 continue;
             }
             if room.is_idle(me) {
@@ -67,6 +70,9 @@ impl Worker {
                     let previous =
                         room.proposed.replace((room.replica.last_input(), Instant::now()));
                     match room.due(id, *level) {
+                        Some(Command::TickBattle(_)) if room.replica.battle().stores_results() => {
+                            computed.push((id, room.replica.last_input()));
+                        }
                         Some(command) => {
                             if let Command::FailBattle(failed) = &command {
                                 let record = room.replica.battle().record();
@@ -101,6 +107,21 @@ impl Worker {
         for command in due {
             self.propose(command);
         }
+        computed.into_iter().for_each(|(id, after)| self.propose_deadline(id, after));
+    }
+
+    /// Has a battle that stores results compute and propose what is due after this input. The rules may be slow, so they
+    /// run as a query.
+    fn propose_deadline(&self, id: RoomId, after: u32) {
+        let (cluster, runtime) = (self.cluster.clone(), self.runtime.clone());
+        let query = move |replica: Option<&mut Replica>| {
+            if let Some(replica) = replica.filter(|it| it.last_input() == after) {
+                let command = replica.command_for_deadline(cluster.log_time(), WallTime(wall_ms()));
+                runtime.spawn(propose(cluster, command));
+            }
+        };
+        // A rejected query is repeated like a proposal that has failed.
+        let _rejected = self.mailbox.write(id, |work| work.add_query(Box::new(query)));
     }
 
     /// Returns the time at which the next poll timer expires.

@@ -6,6 +6,9 @@
 //! The coordinator publishes its digest through the Raft log. A node with a different digest rebuilds its replica. If
 //! it still differs, that node publishes its own digest, and the coordinator rebuilds in turn. Two rebuilt replicas
 //! that differ cannot be reconciled, because no third node could decide which is right for the players on both.
+//!
+//! A scripted battle is also compared with the fingerprint of each step (`host/confirm.rs`), which says what is right. If
+//! neither its inputs nor its checkpoint lead there, the battle fails as if its rules had thrown.
 
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
@@ -89,7 +92,9 @@ impl Worker {
         causes: &[(u32, InputCause)],
     ) {
         let me = self.cluster.node();
-        let Some(room) = self.rooms.get_mut(&id).filter(|room| !room.needs_replay) else { return };
+        let Some(room) = self.rooms.get_mut(&id).filter(|room| !room.is_interrupted()) else {
+            return;
+        };
         // The coordinator uses the normal limit. Other nodes allow more, but not so much that their other battles
         // stall: the decision reaches them through the Raft log anyway.
         let cpu_factor = match (room.coordinator == me, room.rebuilt) {
@@ -108,8 +113,13 @@ impl Worker {
             return self.rebuild(id);
         }
         for input in inputs {
-            if room.replica.is_broken() {
+            let room = self.rooms.get_mut(&id);
+            let Some(room) = room.filter(|it| !it.replica.is_broken() && !it.is_interrupted())
+            else {
                 return;
+            };
+            if input.number <= room.replica.last_input() {
+                continue;
             }
             let cause = causes.iter().find(|(number, _)| *number == input.number);
             // Past inputs already passed the limit when they were first applied. A slower node must not end the battle
@@ -122,13 +132,20 @@ impl Worker {
             let span = cause.map_or_else(Span::none, |(_, cause)| cause.span());
             let _cause = span.record("room.id", display(id)).clone().entered();
             let trace = cause
-                .filter(|_| !matches!(input.input, Input::Tick | Input::Pause { .. }))
+                .filter(|_| {
+                    !matches!(input.input, Input::Tick | Input::Start | Input::Pause { .. })
+                })
                 .and_then(|(_, cause)| {
                     // `told` is the released name of the delivery span (docs/monitoring.md).
                     traces::start_span(TraceStage::Delivered, "told", cause.request)
                 });
-            let replica = &mut room.replica;
-            match catch_unwind(AssertUnwindSafe(|| play(replica, input))) {
+            inject_divergence(&mut room.replica);
+            let play = || {
+                let computed = self.rooms.get_mut(&id).map(|room| room.replica.compute(input));
+                self.settle(id);
+                computed.is_none_or(|computed| computed.is_ok())
+            };
+            match catch_unwind(AssertUnwindSafe(play)) {
                 Ok(true) => {
                     if let Some(trace) = trace {
                         trace.end(&[("room.id", &id)]);
@@ -166,10 +183,12 @@ impl Worker {
         let Some(room) = self.rooms.get_mut(&id) else { return };
         match fresh {
             Ok(mut fresh) => {
+                let is_waited_for = room.replica.is_watched() && setup.pack.is_scripted();
+                room.replay_until = is_waited_for.then(|| room.replica.last_published());
                 fresh.take_over_from(&mut room.replica);
                 room.replica = fresh;
                 count(&self.errors.rebuilt);
-                (room.needs_replay, room.recorder) = (true, None);
+                (room.needs_replay, room.confirming, room.recorder) = (true, None, None);
                 warn!(room.id = %id, inputs = self.last_number(id), "rebuilding a replica");
             }
             Err(reason) => {
@@ -177,6 +196,23 @@ impl Worker {
                 count(&self.errors.given_up);
                 room.replica.mark_broken();
             }
+        }
+    }
+
+    /// Rebuilds a replica that has not reached what the players saw. If it was already rebuilt, it keeps its error, which
+    /// fails the battle.
+    pub(super) fn repair_divergence(&mut self, id: RoomId) {
+        let room = self.rooms.get_mut(&id);
+        let Some(room) = room.filter(|it| it.replica.has_diverged() && !it.is_given_up) else {
+            return;
+        };
+        count(&self.errors.differed);
+        error!(room.id = %id, fault = room.replica.error(), "a replica differs from what the players saw");
+        if room.rebuilt {
+            room.is_given_up = true;
+            count(&self.errors.given_up);
+        } else {
+            self.rebuild(id);
         }
     }
 
@@ -224,16 +260,8 @@ impl Worker {
     }
 }
 
-/// Feeds one input to a replica. Returns `false` if there is a gap before it.
-pub(super) fn play(replica: &mut Replica, input: &NumberedInput) -> bool {
+/// Corrupts a replica's digest before an input, if a test asks for that.
+pub(super) fn inject_divergence(_replica: &mut Replica) {
     #[cfg(feature = "failpoints")]
-    if input.number > replica.last_input() {
-        inject_divergence(replica);
-    }
-    replica.consume(input).is_ok()
-}
-
-#[cfg(feature = "failpoints")]
-fn inject_divergence(replica: &mut Replica) {
-    fail::fail_point!("diverge", |_| replica.corrupt_digest());
+    fail::fail_point!("diverge", |_| _replica.corrupt_digest());
 }

@@ -4,8 +4,9 @@ use std::time::{Duration, Instant};
 
 use serverv2_machine::limits::{CHECKPOINT_BYTES_MAX, END_REASON_BYTES_MAX};
 use serverv2_machine::{
-    AbortBattle, Blob, Checkpoint, Command, Digest, EndBattle, EndBattleWithReason, FailBattle,
-    LogTime, NodeId, RecordTurn, RoomId, SCRIPTED_LEVEL, SaveCheckpoint, SocketId, TickBattle,
+    AbortBattle, Blob, Checkpoint, Command, ConfirmStep, Digest, EndBattle, EndBattleWithReason,
+    FailBattle, LogTime, NodeId, RecordTurn, RoomId, SCRIPTED_LEVEL, SaveCheckpoint, SocketId,
+    TickBattle,
 };
 use serverv2_raft::log_limited;
 
@@ -46,6 +47,12 @@ pub(super) struct HostedRoom {
     pub(super) rebuilt: bool,
     /// The replica was replaced by a repair and has not replayed the inputs yet.
     pub(super) needs_replay: bool,
+    /// Number of the last input that this replay covers, if sockets wait for the later ones.
+    pub(super) replay_until: Option<u32>,
+    /// The step that has to be confirmed before the replica continues.
+    pub(super) confirming: Option<ConfirmStep>,
+    /// Whether it has been logged that the rebuilt replica has diverged too.
+    pub(super) is_given_up: bool,
     /// The digest that triggered the repair. It is compared again after the replay.
     pub(super) divergent_digest: Option<PeerDigest>,
     /// Records the battle for its report.
@@ -73,6 +80,9 @@ impl HostedRoom {
             notified: Vec::new(),
             rebuilt: false,
             needs_replay: false,
+            replay_until: None,
+            confirming: None,
+            is_given_up: false,
             divergent_digest: None,
             recorder: None,
             checkpoint_checked_at: 0,
@@ -83,13 +93,19 @@ impl HostedRoom {
         }
     }
 
+    /// Whether the room has to leave its worker before it can continue, for a replay or a confirmation.
+    pub(super) fn is_interrupted(&self) -> bool {
+        self.needs_replay || self.confirming.is_some()
+    }
+
     /// Returns the time until a proposal is due, or `None` if none is expected. `rank` is 0 on the coordinator,
     /// and otherwise this node's position among the live nodes.
     pub(super) fn time_until_due(&mut self, now: LogTime, rank: u32) -> Option<Duration> {
         let after = self.replica.last_input();
         let has_failed = self.replica.end().is_none() && self.replica.error().is_some();
         // Only the coordinator decides that scripted rules have failed. On this node they may merely have been too
-        // slow.
+        // slow. A node whose replica has diverged does not wait for it, because its players could not go on.
+        let rank = if self.replica.has_diverged() { 0 } else { rank };
         if self.ended || has_failed && rank > 0 {
             return None;
         }
@@ -117,7 +133,7 @@ impl HostedRoom {
     /// Whether this is a correspondence battle whose turn has yet to be recorded.
     pub(super) fn has_new_turn(&self) -> bool {
         self.replica.setup().clocks.is_correspondence()
-            && self.replica.ready_deadline().is_none()
+            && !self.replica.progress().pending.is_empty()
             && self.turn_recorded < self.replica.last_input()
     }
 

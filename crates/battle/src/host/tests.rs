@@ -51,8 +51,7 @@ fn surrender(seat: Seat) -> Input {
 
 /// Numbers inputs as the state machine does.
 fn numbered(inputs: impl IntoIterator<Item = Input>) -> Vec<NumberedInput> {
-    let numbered =
-        |(number, input)| NumberedInput { number, at: LogTime(0), wall: WallTime(0), input };
+    let numbered = |(number, input)| NumberedInput::new(number, LogTime(0), WallTime(0), input);
     (1..).zip(inputs).map(numbered).collect()
 }
 

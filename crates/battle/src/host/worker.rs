@@ -18,6 +18,7 @@ use super::room::{HostedRoom, abort};
 use super::{EmitBatcher, repeat_close};
 use crate::engines::Engines;
 use crate::recording::{LIVE_BYTES_MAX, Recorder, Recordings};
+use crate::steps::ViewEffort;
 
 pub(super) struct Worker {
     pub(super) cluster: Cluster,
@@ -108,7 +109,7 @@ impl Worker {
     }
 
     /// Processes a work item. With `reconcile`, the replica catches up before any callbacks run. If a repair
-    /// interrupts the work, the rest waits for the replay.
+    /// or a confirmation interrupts the work, the rest waits for it.
     pub(super) fn deliver(&mut self, id: RoomId, work: RoomWork, reconcile: bool) {
         let rest = if work.calls_rules()
             && self.is_scripted(id, &work)
@@ -119,13 +120,13 @@ impl Worker {
             Some(self.apply(id, work, reconcile))
         };
         match rest {
-            Some(rest) if self.needs_replay(id) => self.replay_in_background(id, rest),
+            Some(rest) if self.is_interrupted(id) => self.resume_in_background(id, rest),
             Some(rest) if rest.removed => self.remove(id),
             _ => {}
         }
     }
 
-    /// Applies a work item to its room, up to a repair or the room's removal. Returns the rest.
+    /// Applies a work item to its room, up to an interruption or the room's removal. Returns the rest.
     pub(super) fn apply(&mut self, id: RoomId, mut work: RoomWork, reconcile: bool) -> RoomWork {
         let waiters = std::mem::take(&mut work.waiters);
         match self.rooms.get_mut(&id) {
@@ -137,6 +138,7 @@ impl Worker {
             }
             None => waiters.into_iter().for_each(|(_, waiter)| waiter(None)),
         }
+        self.settle(id);
         self.attach(id, &mut work);
         for (seat, left) in Seat::BOTH.into_iter().zip(&work.left) {
             if let Some(room) = self.rooms.get_mut(&id) {
@@ -144,13 +146,19 @@ impl Worker {
             }
         }
         self.consume(id, &work.inputs, &work.causes);
-        while !work.peer_digests.is_empty() && !self.needs_replay(id) {
+        while !work.peer_digests.is_empty() && !self.is_interrupted(id) {
             self.compare_with(id, work.peer_digests.remove(0));
         }
         if reconcile && self.rooms.contains_key(&id) {
             self.catch_up(id);
         }
-        if self.needs_replay(id) {
+        // The effect feed may have skipped inputs just before the end. Send their messages before closing the room.
+        if work.committed_end.is_some()
+            && let Some(state) = self.missed(id)
+        {
+            self.consume(id, &state.inputs, &[]);
+        }
+        if self.is_interrupted(id) {
             return work;
         }
         if let Some(committed_end) = work.committed_end {
@@ -163,8 +171,16 @@ impl Worker {
         RoomWork { removed: work.removed, ..RoomWork::default() }
     }
 
-    pub(super) fn needs_replay(&self, id: RoomId) -> bool {
-        self.rooms.get(&id).is_some_and(|room| room.needs_replay)
+    pub(super) fn is_interrupted(&self, id: RoomId) -> bool {
+        self.rooms.get(&id).is_some_and(HostedRoom::is_interrupted)
+    }
+
+    /// Starts the replay or the confirmation that has interrupted a room's work.
+    pub(super) fn resume_in_background(&mut self, id: RoomId, rest: RoomWork) {
+        match self.rooms.get(&id).and_then(|room| room.confirming) {
+            Some(step) => self.confirm_in_background(id, step, rest),
+            None => self.replay_in_background(id, rest),
+        }
     }
 
     fn open(
@@ -215,7 +231,11 @@ impl Worker {
             }
             let before = inputs.partition_point(|input| input.number <= after);
             self.consume(id, &inputs[..before], causes);
-            if self.needs_replay(id) {
+            if let Some(room) = self.rooms.get_mut(&id).filter(|room| !room.is_interrupted()) {
+                room.replica.add_view(seat, ViewEffort::Always);
+                self.settle(id);
+            }
+            if self.is_interrupted(id) {
                 joining_sockets[seat.index()] =
                     Some(PendingSeatSocket { after, reattach, seat_socket });
                 return;
@@ -247,12 +267,7 @@ impl Worker {
         if std::mem::replace(&mut room.ended, true) {
             return run_before();
         }
-        // The effect feed may have skipped inputs just before the end. Send their messages before closing the room.
-        if let Some(state) = self.missed(id) {
-            self.consume(id, &state.inputs, &[]);
-        }
         run_before();
-        let Some(room) = self.rooms.get_mut(&id) else { return };
         if let (Some(recorded), Some((_, own))) = (digest, room.replica.end())
             && recorded != own
         {
@@ -286,13 +301,7 @@ impl Worker {
 
     /// Proposes a command without waiting. A failed proposal is retried for as long as it is due.
     pub(super) fn propose(&self, command: Command) {
-        let cluster = self.cluster.clone();
-        self.runtime.spawn(async move {
-            let request = cluster.next_request();
-            if let Err(error) = cluster.submit(request, command, None).await {
-                debug!(%error, "failed to propose a battle command");
-            }
-        });
+        self.runtime.spawn(propose(self.cluster.clone(), command));
     }
 
     /// Returns the number of the room's last input in the state machine, or `None` if the room is gone.
@@ -320,8 +329,8 @@ impl Worker {
             room.coordinator = state.coordinator;
         }
         self.consume(id, &state.inputs, &[]);
-        if self.needs_replay(id) {
-            // Reconcile again after the replay.
+        if self.is_interrupted(id) {
+            // Reconcile again after the interruption.
             self.mailbox.request_reconcile();
         } else if !state.live {
             self.end(id, CommittedEnd { digest: state.digest, audience: Vec::new(), before: None });
@@ -342,6 +351,13 @@ impl Worker {
             })
         });
         state.value
+    }
+}
+
+/// Proposes a command, and ignores its outcome.
+pub(super) async fn propose(cluster: Cluster, command: Command) {
+    if let Err(error) = cluster.submit(cluster.next_request(), command, None).await {
+        debug!(%error, "failed to propose a battle command");
     }
 }
 

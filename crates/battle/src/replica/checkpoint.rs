@@ -87,6 +87,7 @@ impl Replica {
         self.fanout.load(fanout)?;
         (self.ready, self.results, self.optional) = ([true; 2], results, optional);
         (self.digests, self.prompts, self.progress) = (digests, prompts, self.battle.progress());
+        self.note_checkpoint();
         Ok(())
     }
 }

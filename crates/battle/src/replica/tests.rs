@@ -125,7 +125,7 @@ fn play_to_end(mut replica: Replica) -> (Vec<NumberedInput>, Replica) {
     let mut add = |replica: &mut Replica, input: Input| {
         let number = replica.last_input() + 1;
         let (at, wall) = input_time(number);
-        let input = NumberedInput { number, at, wall, input };
+        let input = NumberedInput::new(number, at, wall, input);
         replica.consume(&input).unwrap();
         inputs.push(input);
     };
@@ -184,7 +184,7 @@ fn repeatable_inputs_are_limited_per_seat() {
         let number = replica.last_input() + 1;
         let (at, wall) = input_time(number);
         let input = Input::Ready(Seat::A);
-        replica.consume(&NumberedInput { number, at, wall, input }).unwrap();
+        replica.consume(&NumberedInput::new(number, at, wall, input)).unwrap();
         Seat::BOTH.map(|seat| replica.admits_optional(seat))
     };
     for _ in 0..SEAT_OPTIONAL_INPUTS_MAX {

@@ -14,8 +14,10 @@ use serde_json::Value as Json;
 use serde_json::json;
 use serde_json::value::{RawValue, to_raw_value};
 use serverv2_machine::{
-    BattleSetup, EndReason, LeaveReason, LogTime, NanoId, Outcome, PlayerId, Seat, WallTime,
+    BattleSetup, EndReason, LeaveReason, LogTime, NanoId, Outcome, PlayerId, STEPS_LEVEL, Seat,
+    WallTime,
 };
+use serverv2_rules::rng::{BattleSeed, Generator};
 use serverv2_rules::{BattleHandle, Pool, RulesCommand};
 use sha2::{Digest as _, Sha256};
 
@@ -23,12 +25,15 @@ mod calls;
 mod checkpoint;
 mod forms;
 mod offers;
+mod results;
+mod steps;
 mod views;
 
 use self::forms::RateBudget;
+use self::results::Results;
+use self::steps::Verification;
 use self::views::ViewCache;
 use super::call_log::CallLog;
-use super::describe_error;
 use crate::clocks::Clocks;
 use crate::engine::{
     ActualEnd, AnimationRequest, AnimationStart, Battle, CallContext, ChoiceResult, ClockSnapshot,
@@ -36,6 +41,7 @@ use crate::engine::{
 };
 use crate::forms::BattleForms;
 use crate::rulesets::RuleSet;
+use crate::steps::BattleSteps;
 
 /// Selection type for surrendering, in every game.
 const SURRENDER: &str = "surrender";
@@ -51,7 +57,7 @@ enum Lifecycle {
 pub(super) struct ScriptedBattle {
     pool: Arc<Pool>,
     battle_handle: Mutex<BattleHandle>,
-    seed: [u8; 16],
+    seed: BattleSeed,
     battle_id: NanoId,
     players: [PlayerId; 2],
     /// The players, as JSON for the rules.
@@ -87,6 +93,9 @@ pub(super) struct ScriptedBattle {
     call_log: CallLog,
     /// Log time and wall time at the start. The rules' clock follows log time, offset so that it shows real dates.
     started_at: (LogTime, WallTime),
+    verification: Verification,
+    /// Set if each step is computed once, and stored with its result.
+    results: Option<Results>,
 }
 
 impl ScriptedBattle {
@@ -99,10 +108,12 @@ impl ScriptedBattle {
         }
         let players = to_raw_value(&players).map_err(invalid_team)?;
         let hash = Sha256::new().chain_update(b"serverv2 studio battle").chain_update(setup.seed);
+        let is_current = *setup.level >= STEPS_LEVEL;
+        let generator = if is_current { Generator::ChaCha } else { Generator::Xoshiro };
         Ok(Self {
             pool: pool.clone(),
             battle_handle: Mutex::new(pool.battle_handle()),
-            seed: setup.seed,
+            seed: BattleSeed { bytes: setup.seed, generator },
             battle_id: NanoId::from_entropy(&hash.finalize().into()),
             players: setup.players.each_ref().map(|seat| seat.player),
             setup: players,
@@ -127,6 +138,8 @@ impl ScriptedBattle {
             save_cost: Duration::ZERO,
             call_log: CallLog::default(),
             started_at: (setup.at, setup.wall),
+            verification: Verification::default(),
+            results: (is_current && pool.info().replicates_state).then(Results::default),
         })
     }
 
@@ -139,6 +152,17 @@ impl ScriptedBattle {
     fn pending(&self) -> impl Iterator<Item = Seat> {
         let is_active = self.status == Lifecycle::On && self.error.is_none();
         Seat::BOTH.into_iter().filter(move |seat| is_active && self.is_prompted(*seat))
+    }
+
+    /// Whether this player has to choose, and their turn is over by these clocks.
+    fn has_timed_out(&self, seat: Seat, clocks: &Clocks) -> bool {
+        clocks.is_turn_over(seat) && self.pending().any(|pending| pending == seat)
+    }
+
+    /// Returns the player who has lost on time by these clocks. No timeout plays for one who is out of results.
+    fn loser(&self, clocks: &Clocks) -> Option<Seat> {
+        let is_stuck = |seat: &Seat| self.is_out_of_results(*seat) && clocks.is_turn_over(*seat);
+        clocks.loser().or_else(|| self.pending().find(is_stuck))
     }
 
     /// Ends the battle with a loss for `seat`, for a reason outside the rules. The pair holds the outcome's reason and
@@ -154,6 +178,7 @@ impl ScriptedBattle {
             return;
         }
         let started = self.status == Lifecycle::On;
+        self.verification.is_forfeited = true;
         let outcome = Outcome { winner: Some(seat.opponent()), reason };
         sink.ending(ActualEnd {
             reason: actual_reason,
@@ -186,7 +211,9 @@ impl ScriptedBattle {
 
 impl Battle for ScriptedBattle {
     fn start(&mut self, call: CallContext, sink: &mut dyn Sink) -> Progress {
-        if self.status == Lifecycle::Unstarted {
+        if let Some(results) = &mut self.results {
+            results.ready_at = Some(call.now);
+        } else if self.status == Lifecycle::Unstarted {
             self.clocks.settle(call.now);
             self.status = Lifecycle::On;
             let (players, rule_set) = (self.setup.clone(), self.rule_set.clone());
@@ -218,12 +245,10 @@ impl Battle for ScriptedBattle {
         };
         let result = match validated {
             Ok(Some(offer)) => {
-                let is_optional = self.is_optional(&offer);
-                let count = if is_optional { &mut self.optional_chosen } else { &mut self.chosen };
-                count[seat.index()] += 1;
+                let actor = self.count_choice(seat, &offer);
                 if let Ok(choice) = RawValue::from_string(offer.to_string()) {
                     let command = RulesCommand::Choose { seat: seat.index(), choice: &choice };
-                    self.play(&command, call, (!is_optional).then_some((seat, false)), sink);
+                    self.play(&command, call, actor, sink);
                 }
                 ChoiceResult::Accepted
             }
@@ -241,13 +266,13 @@ impl Battle for ScriptedBattle {
             return self.progress();
         }
         self.clocks.settle(call.now);
-        if let Some(loser) = self.clocks.loser() {
+        if let Some(loser) = self.loser(&self.clocks) {
             let reason = EndReason::TotalTimeTimeout;
             self.lose(loser, (reason, reason_on_wire(reason)), call, sink);
             return self.progress();
         }
         for seat in Seat::BOTH {
-            if self.clocks.is_turn_over(seat) && self.pending().any(|pending| pending == seat) {
+            if self.results.is_none() && self.has_timed_out(seat, &self.clocks) {
                 let command = RulesCommand::Timeout { seat: seat.index() };
                 self.play(&command, call, Some((seat, true)), sink);
             }
@@ -262,7 +287,8 @@ impl Battle for ScriptedBattle {
         _sink: &mut dyn Sink,
     ) -> (AnimationStart, Progress) {
         self.clocks.settle(call.now);
-        let hash = Sha256::new().chain_update(self.seed).chain_update(call.input.to_le_bytes());
+        let hash =
+            Sha256::new().chain_update(self.seed.bytes).chain_update(call.input.to_le_bytes());
         let id = NanoId::from_entropy(&hash.finalize().into());
         let AnimationRequest { by, expected_ms, .. } = *animation;
         let started =
@@ -310,7 +336,7 @@ impl Battle for ScriptedBattle {
 
     fn progress(&self) -> Progress {
         let is_running = self.status == Lifecycle::On && self.error.is_none();
-        let wake_at = self.clocks.wake_at().filter(|_| is_running);
+        let wake_at = self.clocks.wake_at().filter(|_| is_running).or_else(|| self.start_due_at());
         Progress { pending: self.pending().collect(), wake_at, result: self.outcome }
     }
 
@@ -367,10 +393,23 @@ impl Battle for ScriptedBattle {
         Some(self)
     }
 
+    fn steps(&mut self) -> Option<&mut dyn BattleSteps> {
+        Some(self)
+    }
+
+    fn has_diverged(&self) -> bool {
+        self.verification.has_diverged
+    }
+
+    fn stores_results(&self) -> bool {
+        self.results.is_some()
+    }
+
     fn pause(&mut self, seat: Seat, ms: u32, call: CallContext) {
         self.clocks.settle(call.now);
         // The id is derived from the secret seed, so that no client can end the pause with `endAnimation`.
-        let hash = Sha256::new().chain_update(self.seed).chain_update(format!("pause {seat}"));
+        let hash =
+            Sha256::new().chain_update(self.seed.bytes).chain_update(format!("pause {seat}"));
         if self.status == Lifecycle::On {
             self.clocks.pause(NanoId::from_entropy(&hash.finalize().into()), ms);
         }
@@ -390,14 +429,12 @@ impl Battle for ScriptedBattle {
     }
 
     fn is_cold(&self) -> bool {
-        self.error.is_none() && self.battle_handle.lock().is_cold()
+        self.error.is_none() && self.results.is_none() && self.battle_handle.lock().is_cold()
     }
 
     fn warm_up(&mut self) {
         if let Err(error) = self.battle_handle.get_mut().warm_up() {
-            let error = describe_error(&error, self.pool.bundle());
-            self.error = Some(format!("{error}\nwhen the battle was replayed in a new process"));
-            self.clocks.stop();
+            self.fail(&error, "when the battle was replayed in a new process");
         }
     }
 }

@@ -4,7 +4,8 @@ use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
-use serverv2_rules::record::{RECORD_FORMAT, Record, Step, StepAction, StepTime};
+use serverv2_rules::record::{Record, Step, StepAction, StepTime};
+use serverv2_rules::rng::BattleSeed;
 use serverv2_rules::{Pool, RulesCommand};
 
 /// The calls that have advanced a scripted battle.
@@ -41,14 +42,14 @@ impl CallLog {
     pub(super) fn record(
         &self,
         pool: &Arc<Pool>,
-        seed: &[u8; 16],
+        seed: &BattleSeed,
         players: &RawValue,
         error: Option<&str>,
     ) -> Option<Record> {
         Some(Record {
-            format: RECORD_FORMAT,
+            format: Record::format_for(seed.generator),
             rules: pool.version(),
-            seed: seed.iter().map(|byte| format!("{byte:02x}")).collect(),
+            seed: seed.bytes.iter().map(|byte| format!("{byte:02x}")).collect(),
             players: serde_json::from_str(players.get()).ok()?,
             rule_set: None,
             start: self.start?,

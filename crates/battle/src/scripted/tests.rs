@@ -5,8 +5,8 @@ use std::sync::Arc;
 use parking_lot::Mutex;
 use serde_json::{Value, json};
 use serverv2_machine::{
-    BattleSetup, Clocks, EndReason, Input, LeaveReason, LogTime, NumberedInput, RoomId, Seat,
-    SetupSeat, SocketId, WallTime,
+    Added, BattleSetup, Clocks, EndReason, Input, LeaveReason, LogTime, NumberedInput, RoomId,
+    STEPS_LEVEL, Seat, SetupSeat, SocketId, WallTime,
 };
 use serverv2_rules::Bundle;
 
@@ -19,6 +19,7 @@ use crate::rulesets::RuleSets;
 use crate::view::View;
 
 mod parity;
+mod steps;
 
 const HARBOUR: &str = include_str!("../../../../examples/harbour/rules.js");
 
@@ -105,8 +106,11 @@ impl TestBattle {
     }
 
     fn unstarted(source: &str) -> Self {
-        let bundle = bundle(source);
-        let engine = ScriptedEngine::new(bundle.clone()).unwrap();
+        Self::on(&ScriptedEngine::new(bundle(source)).unwrap(), STEPS_LEVEL)
+    }
+
+    /// Creates a battle that began at this feature level. Battles on one engine share an interpreter.
+    fn on(engine: &ScriptedEngine, level: u32) -> Self {
         let players = Seat::BOTH.map(|seat| SetupSeat {
             player: seat.to_string().repeat(21).parse().unwrap(),
             session: "session".parse().unwrap(),
@@ -114,15 +118,16 @@ impl TestBattle {
             team: "null".into(),
         });
         let setup = BattleSetup {
-            pack: reference(&bundle),
+            pack: engine.reference().clone(),
             seed: [3; 16],
             players,
             clocks: Clocks { turn_s: 30, total_s: 100, animation_max_ms: 20_000 },
             at: LogTime(0),
             wall: WallTime(1_000_000),
+            level: Added(level),
         };
         let room = "r".repeat(21).parse().unwrap();
-        let mut replica = Replica::new(room, Arc::new(setup), None, &engine).unwrap();
+        let mut replica = Replica::new(room, Arc::new(setup), None, engine).unwrap();
         let clients = [Client::new("a"), Client::new("b")];
         for (seat, client) in Seat::BOTH.into_iter().zip(&clients) {
             replica.attach(seat, client.clone(), None);
@@ -138,7 +143,7 @@ impl TestBattle {
     fn input(&mut self, input: Input) -> InputResult {
         self.now += 1_000;
         let number = self.replica.last_input() + 1;
-        let input = NumberedInput { number, at: LogTime(self.now), wall: WallTime(0), input };
+        let input = NumberedInput::new(number, LogTime(self.now), WallTime(0), input);
         self.replica.consume(&input).unwrap();
         let outcome = Arc::new(Mutex::new(None));
         let listener = outcome.clone();

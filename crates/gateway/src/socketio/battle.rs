@@ -9,6 +9,7 @@
 //! battle is live, handlers wait for its replica, and queries or choices that arrive too late get an ack that the
 //! client tolerates.
 
+mod choices;
 mod forms;
 pub(super) mod queries;
 
@@ -26,8 +27,8 @@ use serverv2_battle::replica::{AfterReady, InputResult, Replica};
 use serverv2_battle::selection;
 use serverv2_machine::limits::ANIMATION_TEXT_MAX;
 use serverv2_machine::{
-    AppendInput, Command, Input, Machine, Numbered, PRESENCE_LEVEL, PlayerId, Rejection, Reply,
-    RoomId, Seat, WallTime,
+    AppendInput, Command, Input, Machine, Numbered, PlayerId, Rejection, Reply, RoomId, Seat,
+    WallTime,
 };
 use serverv2_raft::log_limited;
 
@@ -37,6 +38,9 @@ use super::spectators::Subscribe;
 use super::{EventRequest, Gateway, OnOutcome};
 use crate::sockets::socket::{LocalSocket, NO_ANIMATION, Responder};
 use crate::sockets::wire::{AckError, Status, unavailable_error};
+
+/// Number of times that a choice is run while the opponent's steps keep outdating its result.
+const ATTEMPTS_MAX: usize = 8;
 
 /// Payload of `startAnimation`.
 #[derive(Debug, Deserialize)]
@@ -123,40 +127,29 @@ impl Gateway {
             let input = Input::Select(seat, selection.to_log().into());
             return self.propose_input(req, room, input).await;
         }
-        let level = self.cluster.read(|machine, _| machine.level()).value;
-        let can_surrender = level >= PRESENCE_LEVEL;
-        let resolved = self.query_replica(room, worker_deadline(), move |replica| {
-            let replica = replica?;
-            let (battle, progress) = (replica.battle(), replica.progress());
-            if can_surrender && progress.result.is_none() && battle.is_surrender(seat, &selection) {
-                return Some(Ok(Input::Surrender(seat)));
-            }
-            if let Some(checked) = forms::check_optional(battle, seat, &selection, level) {
-                return Some(
-                    checked.map(|selection| Input::Select(seat, selection.to_log().into())),
-                );
-            }
-            if prompt.is_some_and(|prompt| prompt < u64::from(replica.prompt(seat))) {
-                return Some(Err(AckError::new(event.error_code(), TOO_LATE)));
-            }
-            if let Some(checked) = forms::check(battle, seat, &selection, level) {
-                return Some(checked.map(|()| Input::Select(seat, selection.to_log().into())));
-            }
-            // Replacing an earlier choice is an optional input, which the replica may decline.
-            let resolved = match progress.pending.contains(&seat) || replica.admits_optional(seat) {
-                true => battle.resolve(seat, selection),
-                false => Err(ChoiceResult::NotLegal),
+        for _ in 0..ATTEMPTS_MAX {
+            let level = self.cluster.read(|machine, _| machine.level()).value;
+            let (session, cluster) = (req.socket.session.clone(), self.cluster.clone());
+            let choice = choices::Choice { seat, selection: selection.clone(), prompt };
+            let command = self.query_replica(room, worker_deadline(), move |replica| {
+                let replica = replica?;
+                Some(choice.resolve(replica, level).and_then(|input| {
+                    let now = (cluster.log_time(), wall_time());
+                    replica.command_for(session, input, now).map_err(forms::refused)
+                }))
+            });
+            let command = match req.await_replica(command).await {
+                Err(WorkerBusy) => break,
+                Ok(None) => return self.reject(req, rejection_with(TOO_LATE)).await,
+                Ok(Some(Ok(command))) => command,
+                Ok(Some(Err(error))) => return self.reject(req, error).await,
             };
-            let resolved = resolved
-                .map_err(|result| AckError::new(event.error_code(), choice_error_details(result)));
-            Some(resolved.map(|selection| Input::Select(seat, selection.to_log().into())))
-        });
-        match req.await_replica(resolved).await {
-            Err(WorkerBusy) => self.reject(req, unavailable_error(event)).await,
-            Ok(None) => self.reject(req, rejection_with(TOO_LATE)).await,
-            Ok(Some(Ok(input))) => self.propose_input(req, room, input).await,
-            Ok(Some(Err(error))) => self.reject(req, error).await,
+            match self.commit_unless_stale(command, req, self.ack_with_result()).await {
+                Some(outdated) => req = outdated,
+                None => return,
+            }
         }
+        self.reject(req, unavailable_error(event)).await;
     }
 
     /// Returns whether the battle uses scripted rules, in which case only the rules define the format of a choice.
@@ -207,8 +200,12 @@ impl Gateway {
     /// Proposes an input. It is acked with the result from this node's replica.
     async fn propose_input(&self, req: EventRequest, room: RoomId, input: Input) {
         let command = AppendInput { session: req.socket.session.clone(), room, input };
+        self.commit(Command::AppendInput(command), req, self.ack_with_result()).await;
+    }
+
+    fn ack_with_result(&self) -> OnOutcome {
         let host = self.host.clone();
-        let answer: OnOutcome = Box::new(move |responder, outcome| match outcome {
+        Box::new(move |responder, outcome| match outcome {
             Ok(Reply::Numbered(Numbered { number: 0, .. })) => {
                 responder.success(Status::ACTION_ACCEPTED);
             }
@@ -229,8 +226,7 @@ impl Gateway {
                 Rejection::RoomUnknown | Rejection::NotSeated | Rejection::BattleOver,
             )) => reject_too_late(responder),
             Err(ProposalFailure::Rejected(rejection)) => responder.error(rejection.code()),
-        });
-        self.commit(Command::AppendInput(command), req, answer).await;
+        })
     }
 
     /// Passes a query to the replica, which acks it in order with the battle's messages.
@@ -367,7 +363,7 @@ fn unavailable(responder: Responder) {
     responder.reject(error);
 }
 
-fn wall_time() -> WallTime {
+pub(super) fn wall_time() -> WallTime {
     WallTime(serverv2_base::system::random::wall_ms())
 }
 

@@ -27,6 +27,7 @@ use tracing::debug;
 pub use self::strategy::strongest_choice;
 use super::Gateway;
 use super::battle::queries::worker_deadline;
+use super::battle::wall_time;
 
 /// Maximum number of bots in the cluster. Players get no further one.
 pub const BOTS_MAX: u16 = 1_000;
@@ -201,13 +202,16 @@ impl Bot {
         }
         sleep(Duration::from_millis(rand::random_range(THINK_TIME_MS))).await;
         let has_forms = gateway.cluster.read(|machine, _| machine.level() >= FORMS_LEVEL).value;
-        let choice = gateway.query_replica(room, worker_deadline(), move |replica| {
-            strategy::choose(replica?, seat, has_forms)
+        let (session, cluster) = (self.session.clone(), gateway.cluster.clone());
+        let command = gateway.query_replica(room, worker_deadline(), move |replica| {
+            let replica = replica?;
+            let input =
+                Input::Select(seat, strategy::choose(replica, seat, has_forms)?.to_log().into());
+            Some(replica.command_for(session, input, (cluster.log_time(), wall_time())))
         });
         // Without a valid choice, the bot lets its time run out.
-        let Some(choice) = choice.await.ok()? else { return Some(()) };
-        let (session, input) = (self.session.clone(), Input::Select(seat, choice.to_log().into()));
-        propose(&gateway.cluster, AppendInput { session, room, input }).await
+        let Some(command) = command.await.ok()? else { return Some(()) };
+        propose(&gateway.cluster, command.ok()?).await
     }
 }
 

@@ -66,7 +66,7 @@ fn player_span_name(effect: &Effect) -> Option<&'static str> {
     match effect {
         Effect::TicketAdded { .. } => Some("applied: queued"),
         Effect::InputAppended { input, .. }
-            if !matches!(input.input, Input::Tick | Input::Pause { .. }) =>
+            if !matches!(input.input, Input::Tick | Input::Start | Input::Pause { .. }) =>
         {
             Some("applied: input")
         }

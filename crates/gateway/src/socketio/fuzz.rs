@@ -142,6 +142,7 @@ fn setup(text: &str) -> BattleSetup {
         clocks: Clocks { turn_s: 30, total_s: 900, animation_max_ms: 20_000 },
         at: LogTime(0),
         wall: WallTime(0),
+        level: Default::default(),
     }
 }
 

@@ -392,6 +392,9 @@ impl SpectatorReplica {
             }
             // Cannot fail: the inputs are contiguous and in order.
             let _ = self.replica.consume(input);
+            if self.spectators.is_empty() && self.delayed_inputs.len() == 1 {
+                self.replica.compare_views(input);
+            }
             self.delayed_inputs.pop_front();
             let messages = std::mem::take(&mut *self.messages.lock());
             for socket in &self.spectators {
@@ -402,17 +405,19 @@ impl SpectatorReplica {
             }
         }
         self.is_behind = false;
-        self.admit_waiting(room, now);
+        if !self.replica.has_diverged() {
+            self.admit_waiting(room, now);
+        }
     }
 
-    /// Advances the replica. Returns `false` once the battle is over or has no spectators.
+    /// Advances the replica. Returns `false` once the battle is over or has no spectators, or the replica has diverged.
     fn advance(&mut self, cluster: &Cluster, room: RoomId) -> bool {
         self.retain(|socket| is_watching(socket, room));
         if self.spectators.is_empty() && self.waiting.is_empty() {
             return false;
         }
         self.catch_up(cluster, room);
-        !self.over || !self.delayed_inputs.is_empty()
+        (!self.over || !self.delayed_inputs.is_empty()) && !self.replica.has_diverged()
     }
 
     fn close(&mut self, room: RoomId) {

@@ -106,9 +106,7 @@ fn replay_inputs(
     let mut replica = Replica::resume(*room, setup, rule_set.as_ref(), engine.as_ref(), None)
         .map_err(|error| RenderError::Setup(error.to_string()))?;
     let recorder = Recorder::start(&mut replica, from, TEXT_BYTES_MAX);
-    for input in inputs {
-        replica.consume(input).map_err(|_| RenderError::MissingInput)?;
-    }
+    replica.replay(inputs).map_err(|_| RenderError::MissingInput)?;
     let recording = recorder.finish(&mut replica).ok_or(RenderError::TooLarge)?;
     Ok((replica.end().map(|(_, digest)| digest), recording))
 }
@@ -173,8 +171,7 @@ mod tests {
         let surrender = |seat| Input::Select(seat, r#"{"type":"surrender"}"#.into());
         let [a, b] = Seat::BOTH;
         let inputs = [Input::Ready(a), Input::Ready(b), surrender(a), surrender(b)];
-        let numbered =
-            |(number, input)| NumberedInput { number, at: LogTime(0), wall: WallTime(0), input };
+        let numbered = |(number, input)| NumberedInput::new(number, LogTime(0), WallTime(0), input);
         (sample_setup(), (1..).zip(inputs).map(numbered).collect())
     }
 

@@ -1,13 +1,13 @@
 //! Calls the rules, and turns each reply into messages, offered choices, clock changes and an outcome.
 
-use std::fmt::Write as _;
 use std::sync::Arc;
 use std::time::Duration;
 
 use serde_json::{Value as Json, json};
 use serverv2_machine::limits::SELECTION_BYTES_MAX;
-use serverv2_machine::{EndReason, Outcome, PlayerId, Seat};
+use serverv2_machine::{EndReason, LogTime, Outcome, PlayerId, Seat};
 use serverv2_raft::log_limited;
+use serverv2_rules::fingerprint;
 use serverv2_rules::form::is_form;
 use serverv2_rules::rng::input_seed;
 use serverv2_rules::{
@@ -24,7 +24,7 @@ use crate::message::{AnyEvent, Message, Recipients};
 const CALL_MAX: Duration = Duration::from_secs(1);
 /// A call's seed is derived from a number, `draw`. It is the input number, plus this offset for each earlier call
 /// within the same input.
-const NEXT_CALL: u32 = 1 << 16;
+pub(super) const NEXT_CALL: u32 = 1 << 16;
 
 /// Builds the context of a call: its seed, time and requested views.
 pub(super) fn call_context<'a>(
@@ -39,6 +39,18 @@ pub(super) fn call_context<'a>(
 fn parse_end_reason(reason: &str) -> EndReason {
     let known = [EndReason::AllPetFainted, EndReason::Surrender, EndReason::TotalTimeTimeout];
     known.into_iter().find(|it| reason_on_wire(*it) == reason).unwrap_or(EndReason::Rules)
+}
+
+/// Describes a call, for an error message.
+pub(super) fn occasion(command: &RulesCommand<'_>, input: u32) -> String {
+    match command {
+        RulesCommand::Start { .. } => "when the battle started".to_owned(),
+        RulesCommand::Choose { seat, choice } => {
+            format!("when player {seat} chose {choice} (input {input})")
+        }
+        RulesCommand::Timeout { seat } => format!("when player {seat} timed out (input {input})"),
+        _ => format!("at input {input}"),
+    }
 }
 
 impl ScriptedBattle {
@@ -58,16 +70,30 @@ impl ScriptedBattle {
             last if last % NEXT_CALL == call.input => last + NEXT_CALL,
             _ => call.input,
         };
-        let (log_start, wall_start) = self.started_at;
-        let now = wall_start.0 + call.now.ms_since(log_start);
+        let now = self.rules_time(call.now);
         self.last = (draw, now);
         self.call_log.append(record::StepTime { draw, at: now }, command);
         let viewers: Vec<RulesViewer> = sink.viewers().into_iter().map(rules_viewer).collect();
         let per_message = self.pool.info().views == "message";
         match self.call_rules(command, if per_message { &viewers } else { &[] }) {
-            Ok(reply) => self.apply_reply(reply, command, actor, &viewers, sink),
-            Err(error) => self.fail(&error, command, call),
+            Ok(reply) => {
+                self.verification.add_events(reply.fingerprint());
+                self.apply_reply(reply, command, actor, &viewers, sink);
+            }
+            Err(error) => {
+                // Unlike a time limit, an exception does not depend on the node.
+                if let RulesError::Thrown { .. } = error {
+                    self.verification.add_events(fingerprint::of_text("thrown"));
+                }
+                self.fail(&error, &occasion(command, call.input));
+            }
         }
+    }
+
+    /// Returns the time that the rules see at this log time.
+    pub(super) fn rules_time(&self, now: LogTime) -> u64 {
+        let (log_start, wall_start) = self.started_at;
+        wall_start.0 + now.ms_since(log_start)
     }
 
     /// Returns the CPU limit of a call that computes this many views. The base limit covers both players' views, and
@@ -88,23 +114,23 @@ impl ScriptedBattle {
         battle_handle.execute(command, &call_context(&input_seed(&self.seed, draw), now, views))
     }
 
-    fn fail(&mut self, error: &RulesError, command: &RulesCommand<'_>, call: CallContext) {
-        let mut text = describe_error(error, self.pool.bundle());
-        _ = match command {
-            RulesCommand::Start { .. } => write!(text, "\nwhen the battle started"),
-            RulesCommand::Choose { seat, choice } => {
-                write!(text, "\nwhen player {seat} chose {choice} (input {})", call.input)
-            }
-            RulesCommand::Timeout { seat } => {
-                write!(text, "\nwhen player {seat} timed out (input {})", call.input)
-            }
-            _ => write!(text, "\nat input {}", call.input),
-        };
-        self.error = Some(text);
+    /// Stops the battle after an error on this occasion.
+    pub(super) fn fail(&mut self, error: &RulesError, occasion: &str) {
+        self.verification.has_diverged |= matches!(error, RulesError::Diverged(_));
+        self.error = Some(format!("{}\n{occasion}", describe_error(error, self.pool.bundle())));
         self.clocks.stop();
     }
 
-    fn apply_reply(
+    pub(super) fn log_output(&self, warnings: Vec<String>, log: Vec<String>) {
+        for warning in warnings {
+            log_limited!(warn, ""; battle.id = %self.battle_id, warning, "the rules probably contain a mistake");
+        }
+        for line in log {
+            tracing::debug!(battle.id = %self.battle_id, line, "console output from the rules");
+        }
+    }
+
+    pub(super) fn apply_reply(
         &mut self,
         reply: RulesReply,
         command: &RulesCommand<'_>,
@@ -114,12 +140,7 @@ impl ScriptedBattle {
     ) {
         let RulesReply { messages, choices, end, log, views, warnings, .. } = reply;
         let is_start = matches!(command, RulesCommand::Start { .. });
-        for warning in warnings {
-            log_limited!(warn, ""; battle.id = %self.battle_id, warning, "the rules probably contain a mistake");
-        }
-        for line in log {
-            tracing::debug!(battle.id = %self.battle_id, line, "console output from the rules");
-        }
+        self.log_output(warnings, log);
         self.views.get_mut().advance(views);
         let was_prompted = Seat::BOTH.map(|seat| self.is_prompted(seat));
         self.offers = choices.map(|offers| offers.iter().map(|offer| offer.get().into()).collect());

@@ -41,6 +41,10 @@ struct SavedBattle {
 impl ScriptedBattle {
     /// See [`Battle::save_if_due`](super::Battle::save_if_due).
     pub(super) fn saved(&mut self) -> Option<Box<RawValue>> {
+        // Applying the stored results of all steps is quicker than any call to the rules.
+        if self.results.is_some() {
+            return None;
+        }
         let is_running = self.status == Lifecycle::On && self.error.is_none();
         let battle_handle = self.battle_handle.get_mut();
         let before = battle_handle.cpu();

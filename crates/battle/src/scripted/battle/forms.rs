@@ -2,7 +2,8 @@
 //!
 //! A value is checked twice. The player's node checks it before proposing it, so a refused value reaches neither the
 //! Raft log nor any other node. Every replica checks it again when it is applied, because the opponent's choice may have
-//! been committed in between. Both checks see the time and the seed of the battle's last step.
+//! been committed in between. Both checks see the time and the seed of the battle's last step. A step that is stored with
+//! its result is checked once, when it is computed (`results.rs`).
 
 use std::time::{Duration, Instant};
 
@@ -27,6 +28,9 @@ const REFUSAL_BURST: Duration = Duration::from_secs(2);
 /// The charge for an optional choice, which allows two per second after a burst of five.
 const OPTIONAL_CHARGE: Duration = Duration::from_millis(25);
 
+/// The refusal of a value for which the rules have failed.
+pub(super) const CANNOT_CHECK: &str = "The rules cannot check this choice. Try another one.";
+
 /// Limits a player's refused values, or their optional choices, on this node. It does not affect the battle's state.
 #[derive(Default)]
 pub(super) struct RateBudget {
@@ -39,9 +43,9 @@ impl RateBudget {
         self.repaid_at.is_some_and(|at| at > now + REFUSAL_BURST)
     }
 
-    fn charge(&mut self, cpu: Duration, now: Instant) {
+    pub(super) fn charge(&mut self, cpu: Duration, now: Instant) {
         let from = self.repaid_at.map_or(now, |at| at.max(now));
-        self.repaid_at = Some(from + cpu.min(CHECK_MAX) * REFUSAL_SHARE);
+        self.repaid_at = Some(from + cpu * REFUSAL_SHARE);
     }
 }
 
@@ -82,9 +86,7 @@ impl ScriptedBattle {
         battle_handle.set_time_limit(limit);
         let result = query(&mut battle_handle, &call_context(&seed, self.last.1, &[]));
         battle_handle.set_time_limit(self.limit(0));
-        for warning in battle_handle.take_query_warnings() {
-            log_limited!(warn, ""; battle.id = %self.battle_id, warning, "the rules probably contain a mistake");
-        }
+        self.log_output(battle_handle.take_query_warnings(), Vec::new());
         let cpu = match &result {
             Err(RulesError::TimedOut(_) | RulesError::RunnerLost(_)) => limit,
             _ => battle_handle.query_cpu().saturating_sub(before),
@@ -97,6 +99,9 @@ impl ScriptedBattle {
         if self.refusal_budgets.lock()[seat.index()].is_exhausted(Instant::now()) {
             return Err("Too many invalid choices. Wait a few seconds and try again.".to_owned());
         }
+        if self.results.is_some() {
+            return Ok(());
+        }
         let (checked, cpu) =
             self.query_forms(CHECK_MAX, |rules, context| rules.check_value(forms, value, context));
         let refusal = match checked {
@@ -104,10 +109,10 @@ impl ScriptedBattle {
             Ok(Some(refusal)) => refusal,
             Err(error) => {
                 self.log_form_error(&error);
-                "The rules cannot check this choice. Try another one.".to_owned()
+                CANNOT_CHECK.to_owned()
             }
         };
-        self.refusal_budgets.lock()[seat.index()].charge(cpu, Instant::now());
+        self.refusal_budgets.lock()[seat.index()].charge(cpu.min(CHECK_MAX), Instant::now());
         Err(refusal)
     }
 
@@ -120,15 +125,13 @@ impl ScriptedBattle {
             Ok(None) => return true,
             Ok(refusal) => self.refusal = refusal,
             Err(error) => {
-                let (error, seat) = (describe_error(&error, self.pool.bundle()), seat.index());
-                self.error = Some(format!("{error}\nwhen player {seat} entered {value}"));
-                self.clocks.stop();
+                self.fail(&error, &format!("when player {} entered {value}", seat.index()))
             }
         }
         false
     }
 
-    fn log_form_error(&self, error: &RulesError) {
+    pub(super) fn log_form_error(&self, error: &RulesError) {
         let fault = describe_error(error, self.pool.bundle());
         log_limited!(warn, ""; battle.id = %self.battle_id, fault, "the rules' validate() or suggest() failed");
     }

@@ -36,10 +36,19 @@ impl ScriptedBattle {
 
     /// Whether a player is within the limit on optional choices, or on the others.
     pub(super) fn is_within_limit(&self, seat: Seat, optional: bool) -> bool {
-        match optional {
+        let has_choices_left = match optional {
             true => self.optional_chosen[seat.index()] < OPTIONAL_CHOICES_MAX,
             false => self.chosen[seat.index()] < CHOICES_MAX,
-        }
+        };
+        has_choices_left && !self.is_out_of_results(seat)
+    }
+
+    /// Counts a choice towards its limit. Returns the `actor` for [`Self::play`].
+    pub(super) fn count_choice(&mut self, seat: Seat, choice: &str) -> Option<(Seat, bool)> {
+        let is_optional = self.is_optional(choice);
+        let count = if is_optional { &mut self.optional_chosen } else { &mut self.chosen };
+        count[seat.index()] += 1;
+        (!is_optional).then_some((seat, false))
     }
 
     /// Validates a choice without applying it. Returns the matching offer, or `None` for a surrender.

@@ -27,6 +27,11 @@ pub(super) fn rules_viewer(viewer: Viewer) -> RulesViewer {
     }
 }
 
+/// Returns the view of a battle that has none, because it has not started or its rules have failed.
+pub(super) fn empty_view() -> LazyJson {
+    LazyJson::from(&json!({}))
+}
+
 /// Cached views, keyed by [`RulesViewer::name`].
 #[derive(Default)]
 pub(super) struct ViewCache {
@@ -129,6 +134,11 @@ impl ScriptedBattle {
         })
     }
 
+    /// Returns a view of the current state, if it has been computed.
+    pub(super) fn cached_view(&self, viewer: Viewer) -> Option<LazyJson> {
+        self.views.lock().current.get(rules_viewer(viewer).name()).cloned()
+    }
+
     /// Fetches these viewers' missing views in one call. If that fails, each is fetched on demand.
     pub(super) fn fetch_views(&mut self, viewers: &[RulesViewer]) {
         let current = &self.views.get_mut().current;
@@ -184,10 +194,12 @@ impl ScriptedBattle {
 impl Visible for ScriptedBattle {
     fn view(&self, viewer: Viewer) -> View {
         let rules_viewer = rules_viewer(viewer);
-        if let Some(state) = self.views.lock().current.get(rules_viewer.name()) {
-            return self.wrap_view(viewer, state.clone());
+        if self.verification.has_diverged {
+            return self.wrap_view(viewer, empty_view());
         }
-        let empty_view = || LazyJson::from(&json!({}));
+        if let Some(state) = self.cached_view(viewer) {
+            return self.wrap_view(viewer, state);
+        }
         let has_started = self.last != (0, 0);
         if self.error.is_some() || !(has_started || self.has_battle_wire()) {
             return self.wrap_view(viewer, empty_view());

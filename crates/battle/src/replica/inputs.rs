@@ -1,0 +1,173 @@
+//! How a replica consumes an input: the battle takes it, and then the sockets and the waiting acks get its outcome. A
+//! step of scripted rules is confirmed in between (`steps.rs`).
+
+use serverv2_machine::{Input, NumberedInput};
+use serverv2_rules::form::is_optional;
+
+use super::held::HeldMessages;
+use super::{DIGEST_EVERY, DIGESTS_KEPT, InputResult, Replica};
+use crate::engine::{AnimationRequest, Battle, CallContext, ChoiceResult, Sink};
+
+/// Error returned when inputs are missing between the last one consumed and the given one.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct InputGap;
+
+/// An input that the battle has taken, and whose outcome has yet to be published.
+pub(super) struct Computed {
+    input: NumberedInput,
+    result: InputResult,
+    /// For each seat, whether the input ends its prompt.
+    answered: [bool; 2],
+    messages: Option<HeldMessages>,
+}
+
+impl Replica {
+    /// Consumes the next input. Duplicates are ignored. A gap is an error, and the caller must fetch the missing
+    /// inputs. A step is compared only with the fingerprint that the input has.
+    pub fn consume(&mut self, input: &NumberedInput) -> Result<(), InputGap> {
+        if self.compute(input)? {
+            let is_step = self.last_step.number == input.number;
+            self.settle(Some(input.fingerprint()).filter(|_| is_step));
+        }
+        Ok(())
+    }
+
+    /// Like [`Self::consume`], but only [`Self::settle`] publishes the outcome. Returns `false` for a duplicate.
+    pub(crate) fn compute(&mut self, input: &NumberedInput) -> Result<bool, InputGap> {
+        let next = self.last_input() + 1;
+        if input.number < next || self.computed.is_some() {
+            return Ok(false);
+        }
+        if input.number > next {
+            return Err(InputGap);
+        }
+        let mut answered = [false; 2];
+        if input.input == Input::Tick {
+            answered = self.timers(input.at, input.wall).map(|it| it.remaining_turn_time <= 0.0);
+        }
+        let starts = self.count(&input.input);
+        let is_scripted = self.setup.pack.is_scripted();
+        let mut messages = is_scripted.then(|| HeldMessages::new(self.fanout.viewers()));
+        let sink: &mut dyn Sink = match &mut messages {
+            Some(messages) => messages,
+            None => &mut self.fanout,
+        };
+        let result = advance(self.battle.as_mut(), input, starts, sink);
+        if let Input::Select(seat, text) = &input.input {
+            answered[seat.index()] =
+                result == InputResult::Choice(ChoiceResult::Accepted) && !is_optional(text);
+        }
+        self.note_step(input);
+        self.computed = Some(Computed { input: input.clone(), result, answered, messages });
+        Ok(true)
+    }
+
+    /// Counts a repeatable input towards its limit. Returns whether the input starts the battle.
+    fn count(&mut self, input: &Input) -> bool {
+        let repeated_by = match input {
+            Input::Ready(seat) if !std::mem::replace(&mut self.ready[seat.index()], true) => {
+                return self.ready == [true; 2];
+            }
+            Input::Select(seat, _) if !self.progress.pending.contains(seat) => seat,
+            Input::Ready(by)
+            | Input::StartAnimation { by, .. }
+            | Input::EndAnimation { by, .. } => by,
+            _ => return false,
+        };
+        self.optional[repeated_by.index()] += 1;
+        false
+    }
+
+    /// Sends the outcome of the computed input, if there is one. A replica that has diverged sends nothing, and leaves
+    /// the waiting acks to its successor.
+    pub(super) fn publish(&mut self) {
+        let Some(Computed { input, result, answered, messages }) = self.computed.take() else {
+            return;
+        };
+        let has_diverged = self.has_diverged();
+        if !has_diverged {
+            if let Some(messages) = messages {
+                messages.release(&mut self.fanout, self.battle.as_ref());
+            }
+            for waiter in self.waiting.remove(&input.number).unwrap_or_default() {
+                waiter(Some(&result));
+            }
+            self.last_step.published = input.number;
+        }
+        self.results.push(result);
+        let before = std::mem::replace(&mut self.progress, self.battle.progress());
+        for seat in before.pending {
+            if answered[seat.index()] || !self.progress.pending.contains(&seat) {
+                self.prompts[seat.index()] = input.number;
+            }
+        }
+        if self.is_watched() && !has_diverged {
+            self.fanout.finish_input(&input, &self.battle.clocks(input.at, input.wall));
+            self.publish_offers();
+        }
+        if input.number.is_multiple_of(DIGEST_EVERY) && !has_diverged {
+            if self.digests.len() == DIGESTS_KEPT {
+                self.digests.pop_front();
+            }
+            self.digests.push_back((input.number, self.fanout.digest()));
+        }
+    }
+}
+
+/// Passes an input to the battle.
+fn advance(
+    battle: &mut dyn Battle,
+    numbered: &NumberedInput,
+    starts: bool,
+    sink: &mut dyn Sink,
+) -> InputResult {
+    let NumberedInput { number, at, wall, input, .. } = numbered;
+    let call = CallContext { now: *at, wall: *wall, input: *number };
+    if let Some((result, steps)) = numbered.result().zip(battle.steps()) {
+        return InputResult::Choice(steps.apply_result((input, result), call, sink));
+    }
+    match input {
+        Input::Ready(_) => {
+            if starts {
+                battle.start(call, sink);
+            }
+            InputResult::Ready
+        }
+        Input::Select(seat, text) => {
+            let result = match battle.parse_selection(text).filter(|_| !battle.stores_results()) {
+                Some(selection) => battle.submit(*seat, &selection, call, sink).0,
+                None => ChoiceResult::NotLegal,
+            };
+            match battle.forms().and_then(|forms| forms.last_refusal()) {
+                Some(reason) => InputResult::Refused(reason.into()),
+                None => InputResult::Choice(result),
+            }
+        }
+        Input::StartAnimation { by, source, expected_ms, owner } => {
+            let animation =
+                AnimationRequest { by: *by, owner: *owner, source, expected_ms: *expected_ms };
+            InputResult::Animation(battle.start_animation(&animation, call, sink).0)
+        }
+        Input::EndAnimation { id, .. } => {
+            battle.end_animation(id.as_str(), call, sink);
+            InputResult::Done
+        }
+        Input::Leave(seat, reason) => {
+            battle.leave(*seat, *reason, call, sink);
+            InputResult::Done
+        }
+        Input::Surrender(seat) => {
+            battle.surrender(*seat, call, sink);
+            InputResult::Choice(ChoiceResult::Accepted)
+        }
+        Input::Pause { seat, ms } => {
+            battle.pause(*seat, *ms, call);
+            InputResult::Done
+        }
+        Input::Tick => {
+            battle.tick(call, sink);
+            InputResult::Done
+        }
+        Input::Start => InputResult::Done,
+    }
+}

@@ -1,0 +1,148 @@
+//! A replica's part in the [steps](crate::steps) of scripted rules: it compares their fingerprints with those in the Raft
+//! log, or computes their results.
+
+use serverv2_machine::{
+    AppendInput, AppendStep, Command, Fingerprint, Input, LogTime, NumberedInput, Seat, SessionKey,
+    TickBattle, WallTime,
+};
+use serverv2_rules::RulesError;
+
+use super::{InputGap, Replica};
+use crate::engine::CallContext;
+use crate::steps::ViewEffort;
+
+/// The last step that a replica has taken.
+#[derive(Default)]
+pub(super) struct LastStep {
+    /// Number of its input, or 0.
+    pub(super) number: u32,
+    /// The parts of its fingerprint that this replica has computed.
+    own: Fingerprint,
+    /// Those among them that have been compared.
+    settled: Fingerprint,
+    /// Number of the last input that the replica has published without diverging.
+    pub(super) published: u32,
+}
+
+impl Replica {
+    /// Whether the rules have not reached what the players saw. Such a replica serves nobody.
+    pub fn has_diverged(&self) -> bool {
+        self.battle.has_diverged()
+    }
+
+    /// Returns the number of the last input whose messages this replica has sent.
+    pub(crate) fn last_published(&self) -> u32 {
+        self.last_step.published
+    }
+
+    /// Notes the input that the battle has just taken, if it is a step.
+    pub(super) fn note_step(&mut self, input: &NumberedInput) {
+        let is_choice = matches!(input.input, Input::Select(..));
+        if let Some(events) = self.battle.steps().and_then(|steps| steps.finish_input(is_choice)) {
+            let step = &mut self.last_step;
+            (step.number, step.settled) = (input.number, Fingerprint::default());
+            step.own = Fingerprint { events: Some(events), ..Fingerprint::default() };
+            Seat::BOTH.into_iter().for_each(|seat| self.add_view(seat, ViewEffort::Cached));
+        }
+    }
+
+    /// Continues after a checkpoint, which has no fingerprint of its own.
+    pub(super) fn note_checkpoint(&mut self) {
+        self.last_step.number = self.battle.steps().map_or(0, |steps| steps.last_change());
+        self.last_step.published = self.last_input();
+    }
+
+    /// Adds a player's view to the fingerprint of the last step.
+    pub(crate) fn add_view(&mut self, seat: Seat, effort: ViewEffort) {
+        let view = &mut self.last_step.own.views[seat.index()];
+        *view = view.or_else(|| self.battle.steps()?.view_fingerprint(seat, effort));
+    }
+
+    /// Returns the last step's number and fingerprint, if parts of it have yet to be compared.
+    pub(crate) fn unsettled(&self) -> Option<(u32, Fingerprint)> {
+        let LastStep { number, own, settled, .. } = self.last_step;
+        (own != settled).then_some((number, own))
+    }
+
+    /// Compares the last step with its stored fingerprint, and publishes the computed input. `None` compares nothing.
+    pub(crate) fn settle(&mut self, stored: Option<Fingerprint>) {
+        if let Some(stored) = stored {
+            self.compare(stored);
+            self.last_step.settled = self.last_step.own;
+        }
+        self.publish();
+    }
+
+    fn compare(&mut self, stored: Fingerprint) {
+        let LastStep { number, own, .. } = self.last_step;
+        let error = match own.events.zip(stored.events) {
+            Some((own, stored)) if own != stored => RulesError::EVENTS_DIVERGED,
+            _ => RulesError::VIEW_DIVERGED,
+        };
+        if let Some(steps) = self.battle.steps().filter(|_| own.merged(stored).is_none()) {
+            steps.diverge(&error, number);
+            self.progress = self.battle.progress();
+        }
+    }
+
+    /// Consumes the battle's inputs from its first, or skips those before a checkpoint. Besides each step's events, it
+    /// compares the last view that each player has seen.
+    pub fn replay(&mut self, inputs: &[NumberedInput]) -> Result<(), InputGap> {
+        let last_seen = Seat::BOTH.map(|seat| {
+            let seen = inputs.iter().rfind(|it| it.fingerprint().views[seat.index()].is_some());
+            seen.map(|input| input.number)
+        });
+        for input in inputs {
+            self.consume(input)?;
+            if last_seen.contains(&Some(input.number)) {
+                self.compare_views(input);
+            }
+        }
+        // The stored fingerprint may lack a part that this replica is going to show.
+        self.last_step.settled = Fingerprint::default();
+        Ok(())
+    }
+
+    /// Computes and compares the views that were shown after this input, if the battle is still in that state.
+    pub fn compare_views(&mut self, input: &NumberedInput) {
+        if (self.last_step.number..=self.last_input()).contains(&input.number) {
+            let views = input.fingerprint().views;
+            for seat in Seat::BOTH.into_iter().filter(|seat| views[seat.index()].is_some()) {
+                self.add_view(seat, ViewEffort::Always);
+            }
+            self.compare(Fingerprint { events: None, views });
+        }
+    }
+
+    /// Returns the command that appends a player's input. If the battle stores results, this runs a choice, and the error
+    /// is the rules' refusal.
+    pub fn command_for(
+        &mut self,
+        session: SessionKey,
+        input: Input,
+        (now, wall): (LogTime, WallTime),
+    ) -> Result<Command, String> {
+        let (room, after) = (self.room, self.last_input());
+        let stores_results = self.battle.stores_results();
+        match (&input, self.battle.steps().filter(|_| stores_results)) {
+            (Input::Select(seat, choice), Some(steps)) => {
+                let call = CallContext { now, wall, input: after + 1 };
+                let result = steps.compute_choice(*seat, choice, call)?;
+                Ok(AppendStep { session: Some(session), room, after, input, result }.into())
+            }
+            _ => Ok(AppendInput { session, room, input }.into()),
+        }
+    }
+
+    /// Returns the command for the deadline of a battle that stores results. This may run its start or a timeout.
+    pub(crate) fn command_for_deadline(&mut self, now: LogTime, wall: WallTime) -> Command {
+        let (room, after) = (self.room, self.last_input());
+        let call = CallContext { now, wall, input: after + 1 };
+        match self.battle.steps().and_then(|steps| steps.compute_due(call)) {
+            Some((input, result)) => {
+                AppendStep { session: None, room, after, input, result }.into()
+            }
+            None => TickBattle { room, after }.into(),
+        }
+    }
+}

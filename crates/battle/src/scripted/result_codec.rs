@@ -1,0 +1,69 @@
+//! The encoding of a step's result in the Raft log.
+//!
+//! A result is a *document*: three lines of JSON, with the step, the rules' reply and the state after it. It is
+//! stored as a format byte and a Zstandard frame whose prefix is the document of the step before. A result therefore takes about as
+//! many bytes as the step has changed, and still restores the exact text, including the order of keys.
+
+use zstd_safe::{CCtx, CParameter, DCtx};
+
+const FORMAT: u8 = 1;
+/// The window covers two documents of the maximum size.
+const WINDOW_LOG: u32 = 24;
+/// Maximum size of a document, in bytes.
+pub(super) const DOCUMENT_BYTES_MAX: usize = 1 << (WINDOW_LOG - 1);
+/// Size from which a document has more positions than the compressor's usual table can index.
+const LONG_BYTES: usize = 128 * 1024;
+
+/// Returns `None` if the document is too large.
+pub(super) fn encode(previous: &str, document: &str) -> Option<Vec<u8>> {
+    let mut context = CCtx::try_create().filter(|_| document.len() <= DOCUMENT_BYTES_MAX)?;
+    context.set_parameter(CParameter::WindowLog(WINDOW_LOG)).ok()?;
+    context
+        .set_parameter(CParameter::EnableLongDistanceMatching(previous.len() > LONG_BYTES))
+        .ok()?;
+    context.ref_prefix(previous.as_bytes()).ok()?;
+    let mut frame = Vec::with_capacity(zstd_safe::compress_bound(document.len()));
+    context.compress2(&mut frame, document.as_bytes()).ok()?;
+    Some([&[FORMAT], &frame[..]].concat())
+}
+
+/// Returns `None` unless [`encode`] has produced these bytes.
+pub(super) fn decode(previous: &str, result: &[u8]) -> Option<String> {
+    let frame = result.strip_prefix(&[FORMAT])?;
+    let size = usize::try_from(zstd_safe::get_frame_content_size(frame).ok()??).ok()?;
+    let mut context = DCtx::try_create().filter(|_| size <= DOCUMENT_BYTES_MAX)?;
+    context.ref_prefix(previous.as_bytes()).ok()?;
+    let mut document = Vec::with_capacity(size);
+    context.decompress(&mut document, frame).ok()?;
+    String::from_utf8(document).ok()
+}
+
+#[cfg(test)]
+mod tests {
+    use serverv2_rules::fingerprint::chain;
+
+    use super::*;
+
+    #[test]
+    fn small_change_to_a_large_state_takes_few_bytes() {
+        for cells in [100, 6_000, 200_000] {
+            let before: String = (0..cells).map(|cell| format!("{:x},", chain(0, cell))).collect();
+            let mut after = format!("first{before}last");
+            after.insert_str(after.len() / 2, "middle");
+            let result = encode(&before, &after).unwrap();
+            assert!(result.len() < 64 + after.len() / 2_000, "{} bytes", result.len());
+            assert_eq!(decode(&before, &result), Some(after));
+            assert_eq!(decode(&before, &result[..result.len() - 1]), None);
+        }
+        assert_eq!(encode("", &" ".repeat(DOCUMENT_BYTES_MAX + 1)), None);
+    }
+
+    #[test]
+    fn stored_results_stay_readable() {
+        let before = "{\"draw\":3}\n{\"deck\":[\"ace\",\"two\",\"three\",\"four\"]}";
+        let after = "{\"draw\":4}\n{\"deck\":[\"ace\",\"two\",\"three\"]}";
+        let stored =
+            [1, 40, 181, 47, 253, 32, 41, 93, 0, 0, 24, 52, 93, 125, 2, 0, 64, 200, 124, 21, 16];
+        assert_eq!(decode(before, &stored).as_deref(), Some(after));
+    }
+}

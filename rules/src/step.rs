@@ -1,0 +1,54 @@
+//! Computes a step of rules that set `replicate: 'state'`. The battle stays as it was until its node gets the result back
+//! from the Raft log, and passes the new state to [`BattleHandle::set_state`].
+
+use serde::{Deserialize, Serialize};
+use serde_json::value::RawValue;
+
+use crate::battle_handle::{BattleHandle, RulesContext};
+use crate::call::{RulesCommand, RulesError};
+use crate::form::Forms;
+
+#[derive(Serialize)]
+struct StepRequest<'a> {
+    #[serde(flatten)]
+    command: &'a RulesCommand<'a>,
+    /// The forms that the choice has to match, unless it is listed.
+    forms: Option<&'a RawValue>,
+    tentative: bool,
+}
+
+/// The rules' reply to [`BattleHandle::compute`].
+#[derive(Debug, Deserialize)]
+pub struct ComputedStep {
+    /// The result. `None` if the value is refused.
+    pub result: Option<StepResult>,
+    /// The reason for the refusal, for the player.
+    pub refused: Option<String>,
+    /// The console output of the rules.
+    pub log: Vec<String>,
+    /// Probable mistakes in what the rules returned.
+    pub warnings: Vec<String>,
+}
+
+/// All that other nodes need to know of a step.
+#[derive(Debug, Deserialize)]
+pub struct StepResult {
+    /// A [`RulesReply`](crate::RulesReply) with the messages, the choices and the battle's result.
+    pub reply: Box<RawValue>,
+    /// The state after the step.
+    pub state: Box<RawValue>,
+}
+
+impl BattleHandle {
+    /// Computes a step without taking it. With `forms`, the command's choice is a value that the rules may refuse. The
+    /// battle can continue after an error.
+    pub fn compute(
+        &mut self,
+        command: &RulesCommand<'_>,
+        forms: Option<&Forms>,
+        context: &RulesContext<'_>,
+    ) -> Result<ComputedStep, RulesError> {
+        let request = StepRequest { command, forms: forms.map(|it| &*it.list), tentative: true };
+        self.send_tentatively(&request, command.may_load(), context)
+    }
+}

@@ -1,0 +1,118 @@
+// Rules that number their cards with a counter outside the state: players get back what they saw, or the battle fails.
+
+import assert from 'node:assert/strict'
+import { join } from 'node:path'
+import { after, describe, test } from 'node:test'
+
+import { closeAll } from '../player.mjs'
+import { serverv2, startCluster, startServer, writeFiles } from '../server.mjs'
+import { eventually, until } from '../wait.mjs'
+import { invite, lettersPack, meet, rest, STEADY, unloaded, Writer, writers } from './letters.mjs'
+
+/** Either player may write at any time. `slow` takes long enough to cause a checkpoint. @param {string} members */
+const rules = members => `let ids = 0
+export default {
+  start: () => ({ words: [] }),
+  choices: () => [{ $form: { type: 'string' } }],
+  choose(state, seat, word) {
+    for (let at = 0; word === 'slow' && at < 3e6; at += 1);
+    state.words.push(word + (ids += 1))
+  },
+  end: ({ words }) => words.at(-1)?.startsWith('win') && { winner: 0 },
+  ${members}
+}`
+const SAVES = 'save: state => state, load: saved => saved'
+const STATE = "replicate: 'state'"
+
+after(closeAll)
+
+/**
+ * Starts nodes on which another battle has already used some ids.
+ * @param {import('node:test').TestContext} t @param {string} members @param {typeof startServer | typeof startCluster} [start]
+ */
+async function serve(t, members, start = startServer) {
+  const dir = writeFiles({ 'rules.js': rules(members) }, lettersPack())
+  const { node, nodes = [node], stop } = await start({ ...STEADY, PACKS_DIR: dir })
+  t.after(stop)
+  const earlier = await writers(nodes[0], nodes[0])
+  await meet(earlier)
+  for (const word of ['a', 'b', 'c', 'win']) await earlier[0].choose(word)
+  return { dir, nodes }
+}
+
+/** Kills a node, and connects the player's session again. @param {import('../server.mjs').Node} node @param {Writer} player */
+async function restart(node, player) {
+  await node.kill()
+  await node.start()
+  return eventually('a login', () => Writer.at(node, player.account))
+}
+
+/** @param {Writer} player */
+const failure = async player => (await player.hears('roomClosed')).reason
+
+describe('rules that are not deterministic', { concurrency: true }, () => {
+  test('fail after a restart, with an alert and a file to replay', async t => {
+    const { dir, nodes: [node] } = await serve(t, '')
+    const [ann, bob] = await writers(node, node)
+    const room = await meet([ann, bob])
+    await ann.choose('one')
+    const back = await restart(node, ann)
+    assert.equal(await failure(back), 'rules_failed')
+    assert.doesNotMatch(JSON.stringify(back.events), /one\d/)
+    assert.match(await node.freshMetrics(), /replica_faults_total\S*"given_up"\S* 1/)
+    const { data: [report] } = await rest(node, `/players/${ann.id}/battles`)
+    assert.deepEqual([report.winner_id, report.end_reason], [null, 'rules_failed'])
+    const replayed = await serverv2('rules', 'replay', join(node.dir, 'failed-battles', `${room}.json`), '--rules', dir).catch(error => error)
+    assert.match(replayed.stdout, /depends on other battles/)
+  })
+
+  test('continue from a checkpoint that matches', async t => {
+    const { nodes: [node] } = await serve(t, SAVES)
+    const [ann, bob] = await writers(node, node)
+    const room = await invite(ann, bob)
+    await ann.write(room, 'slow')
+    await unloaded(node, room)
+    assert.deepEqual((await (await restart(node, bob)).open(room)).words, ['slow5'])
+  })
+
+  test('fail when an idle battle is opened', async t => {
+    const { nodes: [node] } = await serve(t, '')
+    const [ann, bob] = await writers(node, node)
+    const room = await invite(ann, bob)
+    await ann.write(room, 'one')
+    await unloaded(node, room)
+    await bob.ok('openBattle', { roomId: room })
+    assert.deepEqual(await bob.result(room), [null, 'rules_failed'])
+    assert.doesNotMatch(JSON.stringify(bob.events), /one\d/)
+  })
+
+  test('never show two nodes different battles', async t => {
+    const { nodes } = await serve(t, '', startCluster)
+    const players = await writers(nodes[0], nodes[1])
+    await meet(players)
+    await players[0].ask('submitPlayerSelection', 'one')
+    assert.deepEqual(await Promise.all(players.map(failure)), ['rules_failed', 'rules_failed'])
+    assert.equal(new Set(JSON.stringify(players.map(it => it.events)).match(/one\d/g)).size, 1)
+  })
+
+  test('play on if they replicate their state, with simultaneous choices and the death of all nodes', async t => {
+    const { nodes } = await serve(t, STATE, startCluster)
+    const players = await writers(nodes[0], nodes[1])
+    const [waiting] = [await invite(...players), await meet(players)]
+    for (let round = 0; round < 5; round++) await Promise.all(players.map((player, seat) => player.choose('ab'[seat])))
+    await players[0].until('all words', () => players[0].view.words.length === 10)
+    const { words } = players[0].view
+    await players[1].sees(...words)
+    await Promise.all(nodes.map(node => node.kill()))
+    await Promise.all(nodes.map(node => node.start()))
+    const back = await eventually('a login', () => Writer.at(nodes[2], players[0].account))
+    await back.sees(...words)
+    await back.choose('win')
+    const report = await until('the report', async () => {
+      const { data } = await rest(nodes[1], `/players/${back.id}/battles`)
+      return data[0]?.ended_at && (await rest(nodes[1], `/battles/${data[0].id}`)).final_state?.words
+    })
+    assert.deepEqual(report, [...words, 'win1'])
+    assert.ok((await back.listed(waiting)).isYourTurn)
+  })
+})
