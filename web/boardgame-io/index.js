@@ -8,11 +8,12 @@
 /** @import { Match } from './match.js' */
 
 import { checkGame } from './check.js'
-import { copy, load, save } from './copy.js'
 import { seatOf, winnerOf } from './gameover.js'
-import { Engine, PLAYERS, Refusal } from './match.js'
+import { Engine, PLAYERS, positionOf, Refusal } from './match.js'
 
-/** @typedef {{ id: string, match: Match, awaited: string[], log: LogEntry[], timedOut: 0 | 1 | null }} State */
+/** @typedef {{ active: string[], awaited: string[], isOver: boolean }} Turn `awaited` are the active players whose clocks run. */
+/** @typedef {Turn & { id: string, match: Match, log: LogEntry[], timedOut: 0 | 1 | null }} State */
+/** @typedef {{ match: Match, entries: LogEntry[], turn: Turn }} Attempt */
 
 /** A log with twice as many entries is cut to this length. Cutting it rarely keeps the views' deltas small. */
 const LOG_KEPT = 200
@@ -30,48 +31,54 @@ export function toRules(game, options = {}) {
   const form = { $form: { type: 'object', properties: { action: { title: 'Action', enum: actions }, args } } }
 
   /** @param {Match} match @param {string} playerID @returns {Action[]} */
-  function enumerated({ G, ctx }, playerID) {
-    return Array.from(enumerate?.(copy(G), copy(ctx), playerID) ?? [], (/** @type {any} */ entry) => {
+  function enumerated(match, playerID) {
+    if (!enumerate) return []
+    const { G, ctx } = positionOf(match)
+    return Array.from(enumerate(G, ctx, playerID) ?? [], (/** @type {any} */ entry) => {
       const { type, args = [] } = entry.payload ?? { type: entry.move ?? entry.event, args: entry.args }
       const isEvent = 'event' in entry || entry.type === 'GAME_EVENT'
       return { action: `${isEvent ? 'events' : 'moves'}.${type}`, args: JSON.stringify(Array.isArray(args) ? args : [args]) }
     })
   }
 
-  /** Returns the players whose clocks run. An active player may have nothing to do but wait. @param {Match} match */
-  function awaitedIn(match) {
-    const active = PLAYERS.filter(playerID => engine.isActive(match, playerID))
-    if (active.length < 2) return active
+  /** An active player may have nothing to do but wait. @param {Match} match @returns {Turn} */
+  function turnOf(match) {
+    const position = positionOf(match)
+    const active = PLAYERS.filter(playerID => engine.isActive(position, playerID))
     const busy = active.filter(playerID => {
-      if (options.isAwaited) return options.isAwaited({ ...copy({ G: match.G, ctx: match.ctx }), playerID })
-      return enumerate ? orElse(() => enumerated(match, playerID).length > 0, true) : engine.hasMoves(match, playerID)
+      if (active.length < 2) return true
+      if (options.isAwaited) return options.isAwaited({ G: position.G, ctx: position.ctx, playerID })
+      return enumerate ? orElse(() => enumerated(match, playerID).length > 0, true) : engine.hasMoves(position, playerID)
     })
-    return busy.length > 0 ? busy : active
+    return { active, awaited: busy.length > 0 ? busy : active, isOver: position.ctx.gameover !== undefined }
   }
 
   /** @param {Match} match */
-  function resultOf({ G, ctx }) {
+  function resultOf(match) {
+    const { G, ctx } = positionOf(match)
     if (ctx.gameover === undefined) return null
-    const own = options.winner?.(copy(ctx.gameover), copy({ G, ctx }))
+    const own = options.winner?.(ctx.gameover, { G, ctx })
     const winner = own === undefined ? winnerOf(ctx.gameover) : seatOf(own)
     if (winner === undefined) throw new Error(`cannot tell who won from the gameover ${JSON.stringify(ctx.gameover)}: pass \`winner\` to toRules(), and return "0", "1" or null`)
     return { winner, reason: winner === null ? 'draw' : 'finished' }
   }
 
-  /** Plays an action, and throws now if its result would make a later call throw. @param {Match} match @param {number} seat @param {Action} choice */
+  /** Plays an action, and throws now if its result would make a later call throw. @param {Match} match @param {number} seat @param {Action} choice @returns {Attempt} */
   function attempt(match, seat, choice) {
     const next = engine.play(match, PLAYERS[seat], choice)
-    for (const playerID of PLAYERS) engine.view(next.match, [], playerID)
+    for (const playerID of PLAYERS) JSON.stringify(engine.view(next.match, [], playerID))
     if (choice.action === 'events.endGame') resultOf(next.match)
-    return { ...next, awaited: awaitedIn(next.match) }
+    return { ...next, turn: turnOf(next.match) }
   }
+
+  /** What `validate` has computed. `choose` gets the same object only if it follows in the same step. @type {WeakMap<Action, Attempt>} */
+  const validated = new WeakMap()
 
   /** Applies an action. Returns whether the game has accepted it. @param {State} state @param {number} seat @param {Action} choice */
   function apply(state, seat, choice) {
-    const next = orElse(() => attempt(state.match, seat, choice), null)
+    const next = validated.get(choice) ?? orElse(() => attempt(state.match, seat, choice), null)
     if (next === null) return false
-    state.match = next.match
-    state.awaited = next.awaited
+    Object.assign(state, next.turn, { match: next.match })
     state.log.push(...next.entries)
     if (state.log.length > 2 * LOG_KEPT) state.log = state.log.slice(-LOG_KEPT)
     return true
@@ -84,23 +91,26 @@ export function toRules(game, options = {}) {
   }
 
   const rules = {
+    // boardgame.io's own server stores states, so its games may depend on anything, such as a counter for ids.
+    replicate: 'state',
+
     /** @param {unknown} _players @param {unknown} _tell @param {{ settings: { setupData?: unknown } }} ruleSet @returns {State} */
     start(_players, _tell, { settings }) {
       const match = engine.start(settings.setupData ?? options.setupData)
-      // A random ID would reveal the generator that the secret seed came from.
-      return { id: String(Date.now()), match, awaited: awaitedIn(match), log: [], timedOut: null }
+      // Below feature level 12, a random ID would reveal the generator that the secret seed came from.
+      return { id: String(Date.now()), match, ...turnOf(match), log: [], timedOut: null }
     },
 
     /** @param {State} state @param {number} seat */
     choices: ({ awaited }, seat) => (awaited.includes(PLAYERS[seat]) ? [form] : []),
 
     /** @param {State} state @param {number} seat */
-    optional: ({ match, awaited }, seat) => (engine.isActive(match, PLAYERS[seat]) && !awaited.includes(PLAYERS[seat]) ? [form] : []),
+    optional: ({ active, awaited }, seat) => (active.includes(PLAYERS[seat]) && !awaited.includes(PLAYERS[seat]) ? [form] : []),
 
     /** @param {State} state @param {number} seat @param {Action} choice */
     validate({ match }, seat, choice) {
       try {
-        attempt(match, seat, choice)
+        validated.set(choice, attempt(match, seat, choice))
         return null
       } catch (error) {
         if (error instanceof Refusal) return error.message
@@ -110,7 +120,7 @@ export function toRules(game, options = {}) {
       }
     },
 
-    /** A move that reads `Math.random` or the time can fail although it was valid. @param {State} state @param {number} seat @param {Action} choice */
+    /** Below feature level 12 and in the author's tools, the move runs again, and can fail if it reads `Math.random`. @param {State} state @param {number} seat @param {Action} choice */
     choose: (state, seat, choice) => void apply(state, seat, choice),
 
     /** @param {State} state @param {number} seat */
@@ -122,12 +132,14 @@ export function toRules(game, options = {}) {
     },
 
     /** @param {State} state */
-    end: ({ match, timedOut }) => (timedOut === null ? resultOf(match) : { winner: 1 - timedOut, reason: 'timeout' }),
+    end: ({ match, isOver, timedOut }) => (timedOut === null ? isOver && resultOf(match) : { winner: 1 - timedOut, reason: 'timeout' }),
 
     /** @param {State} state @param {0 | 1 | 'spectator' | 'report'} viewer */
     view({ id, match, log }, viewer) {
       const view = engine.view(match, log, typeof viewer === 'number' ? PLAYERS[viewer] : null)
-      return { ...view, ...(viewer === 'report' && JSON.parse(JSON.stringify({ G: match.G }))), matchID: id, actions }
+      // As on boardgame.io's socket, what JSON lacks is lost without a warning.
+      const { log: entries, ...shown } = { ...view, ...(viewer === 'report' && { G: positionOf(match).G }) }
+      return { ...JSON.parse(JSON.stringify(shown)), log: entries, matchID: id, actions }
     },
 
     /** A battle hides a move that throws behind a refusal, so the test tries one itself. @param {State} state */
@@ -143,8 +155,9 @@ export function toRules(game, options = {}) {
       return true
     },
 
-    save,
-    load,
+    // For checkpoints below feature level 12.
+    save: (/** @type {State} */ state) => state,
+    load: (/** @type {State} */ saved) => saved,
   }
   return /** @type {any} */ (rules)
 }

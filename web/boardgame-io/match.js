@@ -1,16 +1,19 @@
 // Runs a game with boardgame.io's own reducer, and makes the checks that its server makes before the reducer.
 //
-// The reducer and some games change their arguments, so they only ever get copies. A match is never mutated.
+// The reducer and some games change their arguments, so they only ever get copies. A match is never mutated, and is
+// plain JSON.
 
 /** @import { Ctx, Game, LogEntry } from 'boardgame.io' */
 /** @import { Action } from './index.js' */
 
 import { CreateGameReducer, getFilterPlayerView, InitializeGame, ProcessGameConfig } from 'boardgame.io/internal'
 
-import { copy } from './copy.js'
+import { pack, unpack } from './pack.js'
+import { secretSeed } from './random.js'
 
 /** @typedef {{ G: any, ctx: Ctx, plugins: Record<string, { data: any }> }} Position */
-/** @typedef {Position & { _stateID: number, _undo: Position[], _redo: Position[] }} Match */
+/** @typedef {{ position: string, playerID?: string, moveType?: string }} Undo */
+/** @typedef {{ position: string, _stateID: number, _undo: Undo[], _redo: Undo[] }} Match The positions are packed. */
 
 export const PLAYERS = ['0', '1']
 /** Moves that can be undone in a row. Each keeps a copy of G. */
@@ -23,8 +26,11 @@ const NOT_NOW = 'That move is not available now.'
 /** A move that the game rejects. Its message is for the player. */
 export class Refusal extends Error {}
 
-/** Copies a position, without the plugins' APIs. @param {Position} position @returns {Position} */
-const positionOf = ({ G, ctx, plugins }) => copy({ G, ctx, plugins: Object.fromEntries(Object.entries(plugins).map(([name, { data }]) => [name, { data }])) })
+/** Packs a position, without the plugins' APIs. @param {Position} position */
+const packed = ({ G, ctx, plugins }) => pack({ G, ctx, plugins: Object.fromEntries(Object.entries(plugins).map(([name, { data }]) => [name, { data }])) })
+
+/** Returns a copy of a position. @param {{ position: string }} match @returns {Position} */
+export const positionOf = ({ position }) => unpack(position)
 
 export class Engine {
   /** @param {Game<any, any>} game */
@@ -49,8 +55,8 @@ export class Engine {
     const problem = this.game.validateSetupData?.(setupData, 2)
     if (problem !== undefined) throw new Error(`the game rejects its setupData: ${problem}. Set [settings.setupData] in the rule set, or pass setupData to toRules()`)
     // The default seed is the time, which a player could guess.
-    const game = { ...this.game, seed: this.game.seed ?? crypto.randomUUID() }
-    return this.#keep(InitializeGame({ game, numPlayers: 2, setupData: copy(setupData) }), [])
+    const game = { ...this.game, seed: this.game.seed ?? secretSeed() }
+    return this.#keep(InitializeGame({ game, numPlayers: 2, setupData: unpack(pack([setupData]))[0] }))
   }
 
   /** @param {Position} match @param {string} playerID */
@@ -71,14 +77,19 @@ export class Engine {
    * @returns {{ match: Match, entries: LogEntry[] }}
    */
   play(match, playerID, { action, args }) {
-    if (!this.actions.includes(action) || !this.isActive(match, playerID)) throw new Refusal(NOT_NOW)
+    const position = positionOf(match)
+    if (!this.actions.includes(action) || !this.isActive(position, playerID)) throw new Refusal(NOT_NOW)
     const [kind, name = null] = /** @type {[keyof typeof TYPES, string?]} */ (action.split(/\.(.*)/s))
-    if (kind === 'moves' && !this.game.flow.getMove(match.ctx, String(name), playerID)) throw new Refusal(NOT_NOW)
-    if (name === null && Object.keys(match.ctx.activePlayers ?? {}).length > 1) throw new Refusal(`You cannot ${kind} while both players may move.`)
+    if (kind === 'moves' && !this.game.flow.getMove(position.ctx, String(name), playerID)) throw new Refusal(NOT_NOW)
+    if (name === null && Object.keys(position.ctx.activePlayers ?? {}).length > 1) throw new Refusal(`You cannot ${kind} while both players may move.`)
     const payload = { type: name, args: name === null ? null : argumentsOf(args), playerID }
-    const next = this.reduce({ ...match, ...positionOf(match) }, /** @type {any} */ ({ type: TYPES[kind], payload }))
+    // The reducer reads only the position that it restores.
+    const restored = kind === 'undo' ? match._undo.at(-2) : kind === 'redo' && match._redo[0]
+    const opened = (/** @type {Undo} */ entry) => (entry === restored ? { ...entry, ...positionOf(entry) } : entry)
+    const state = { ...position, _stateID: match._stateID, _undo: match._undo.map(opened), _redo: match._redo.map(opened) }
+    const next = this.reduce(/** @type {any} */ (state), /** @type {any} */ ({ type: TYPES[kind], payload }))
     if (next.transients?.error) throw new Refusal(name === null ? `There is nothing that you can ${kind}.` : NOT_ALLOWED)
-    return { match: this.#keep(next, [...match._undo, ...match._redo]), entries: JSON.parse(JSON.stringify(next.deltalog ?? [])) }
+    return { match: this.#keep(next), entries: JSON.parse(JSON.stringify(next.deltalog ?? [])) }
   }
 
   /**
@@ -88,21 +99,22 @@ export class Engine {
    * @param {string | null} playerID
    */
   view(match, deltalog, playerID) {
-    const { args } = this.filter(playerID, { type: 'update', args: ['', { ...match, ...positionOf(match), deltalog }] })
-    const [, { G, ctx, plugins, _stateID }, log] = /** @type {[string, Match, LogEntry[]]} */ (args)
-    return { ...JSON.parse(JSON.stringify({ G, ctx, plugins, _stateID })), log }
+    const { _stateID } = match
+    const { args } = this.filter(playerID, { type: 'update', args: ['', { ...positionOf(match), _stateID, _undo: [], _redo: [], deltalog }] })
+    const [, { G, ctx, plugins }, log] = /** @type {[string, Position, LogEntry[]]} */ (args)
+    return { G, ctx, plugins, _stateID, log }
   }
 
-  /** Turns the reducer's result into a match. @param {Match} state @param {Position[]} kept Already copied. @returns {Match} */
-  #keep(state, kept) {
-    const position = positionOf(state)
-    if (position.ctx.gameover === undefined && !PLAYERS.some(playerID => this.isActive(position, playerID))) {
-      const active = Object.keys(position.ctx.activePlayers ?? { [position.ctx.currentPlayer]: true })
+  /** Turns the reducer's result into a match. @param {import('boardgame.io').State} state @returns {Match} */
+  #keep(state) {
+    const position = packed(state)
+    if (state.ctx.gameover === undefined && !PLAYERS.some(playerID => this.isActive(state, playerID))) {
+      const active = Object.keys(state.ctx.activePlayers ?? { [state.ctx.currentPlayer]: true })
       throw new Error(`the game waits for the players ${JSON.stringify(active)}, but a battle has only "0" and "1"`)
     }
     // The reducer adds only the current position to its history.
-    const _undo = state._undo.slice(-UNDO_MAX - 1).map(entry => (kept.includes(entry) ? entry : { ...entry, ...position }))
-    return { ...position, _stateID: state._stateID, _undo, _redo: state._redo }
+    const kept = (/** @type {Partial<Undo>} */ entry) => ({ position: entry.position ?? position, playerID: entry.playerID, moveType: entry.moveType })
+    return { position, _stateID: state._stateID, _undo: state._undo.slice(-UNDO_MAX - 1).map(kept), _redo: state._redo.map(kept) }
   }
 }
 

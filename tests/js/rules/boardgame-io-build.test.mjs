@@ -1,12 +1,14 @@
 // What the package serverv2-boardgame-io accepts and rejects before a battle, and its types once it is packed.
 
 import assert from 'node:assert/strict'
+import { createCipheriv } from 'node:crypto'
 import { mkdirSync, readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'node:test'
 
-import { copy, load, save } from '../../../web/boardgame-io/copy.js'
+import { Runtime } from '../../../rules/node.mjs'
 import { winnerOf } from '../../../web/boardgame-io/gameover.js'
+import { pack, unpack } from '../../../web/boardgame-io/pack.js'
 import { run, temporary } from '../programs.mjs'
 import { serverv2, writeFiles } from '../server.mjs'
 import { built, link, pathOf, project, sourceOf } from './boardgame-io/projects.mjs'
@@ -23,11 +25,24 @@ test('the usual shapes of gameover name a winner, and no other shape does', () =
   ]) for (const shape of shapes) assert.equal(winnerOf(shape), winner, JSON.stringify(shape))
 })
 
-test('a checkpoint keeps the values that JSON lacks, and the order of keys', () => {
+test('a packed state keeps the values that JSON lacks, and the order of keys', () => {
   const state = { z: undefined, list: [NaN, -0, null, { far: -Infinity }], a: 'NaN' }
-  const loaded = load(JSON.parse(JSON.stringify(save(state))))
+  const loaded = unpack(pack(state))
   assert.deepEqual([loaded, Object.keys(loaded)], [state, Object.keys(state)])
-  assert.throws(() => copy({ cells: Object.assign([], { 1000000: 1 }) }), /more than 50000 values/)
+  assert.throws(() => pack({ cells: Object.assign([], { 1000000: 1 }) }), /more than 50000 values/)
+})
+
+test("the random plugin draws ChaCha20's key stream, and the same numbers after an undo", async () => {
+  const game = 'export default { setup: () => ({}), moves: { roll({ G, random }) { G.drawn = Array.from({ length: 9 }, random.Number) } } }'
+  const runtime = new Runtime(readFileSync(join(await built(project(game)), 'rules.js'), 'utf8'))
+  const battle = await runtime.start([{}, {}])
+  const play = async action => (await battle.call('choose', { seat: 0, choice: { action, args: '[]' }, state: true })).views[0].G.drawn
+  const [first, second, , again] = [await play('moves.roll'), await play('moves.roll'), await play('undo'), await play('moves.roll')]
+  const { state } = await battle.call('look', { state: true })
+  const key = Buffer.from(unpack(state.match.position).plugins.random.data.seed.slice(-64), 'hex').swap32()
+  const stream = createCipheriv('chacha20', key, Buffer.alloc(16)).update(Buffer.alloc(72))
+  assert.deepEqual([...first, ...second], Array.from({ length: 18 }, (_, at) => stream.readUInt32LE(4 * at) / 2 ** 32))
+  assert.deepEqual(again, second)
 })
 
 test('the build says why a game cannot run', async () => {
