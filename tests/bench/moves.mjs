@@ -4,7 +4,7 @@ import assert from 'node:assert/strict'
 import { existsSync, readdirSync, readFileSync } from 'node:fs'
 import { resolve } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { fileURLToPath } from 'node:url'
+import { fileURLToPath, pathToFileURL } from 'node:url'
 
 import { open } from '../js/player.mjs'
 import { temporary } from '../js/programs.mjs'
@@ -16,6 +16,7 @@ import { DEADLINE_MS, within } from '../js/wait.mjs'
 /**
  * @typedef {import('../js/server.mjs').Node} Node
  * @typedef {{ id: string, url: string, socket: import('socket.io-client').Socket }} Player
+ * @typedef {(view: any, seat: number, draw: number) => unknown} Strategy Returns a choice, or nothing to give up.
  * @typedef {{ all: number, rules: number, workers: number, log: number }} Cpu CPU time in milliseconds, and three parts of it.
  * @typedef {{ rate: number, entries: number, cpu: Cpu[] }} Measurement Moves, Raft log entries and each node's CPU time, per second.
  */
@@ -38,11 +39,19 @@ const next = ({ socket }, name) => new Promise(resolve => socket.once(name, reso
 /** @param {Player} player @param {...unknown} event */
 const ask = ({ socket }, ...event) => socket.timeout(DEADLINE_MS).emitWithAck(...event)
 
-/** Returns a game's highest rate and its nodes' settings. @param {string} name An example, or a pack's directory. */
+/**
+ * Returns a game's highest rate and its nodes' settings. Rules that list no choices need a `strategy.mjs` in their
+ * directory, whose default export is a `Strategy`.
+ * @param {string} name An example, or a pack's directory.
+ */
 export async function game(name) {
   const env = { ...PATIENT, PLAY_PAGE: 'true' }
   if (name === 'builtin') return { rate: RATES.builtin, env }
-  if (!Object.hasOwn(RATES, name)) return { rate: OWN_PACK_RATE, env: { ...env, PACKS_DIR: resolve(name) } }
+  if (!Object.hasOwn(RATES, name)) {
+    const file = resolve(name, 'strategy.mjs')
+    const strategy = existsSync(file) ? (await import(pathToFileURL(file).href)).default : undefined
+    return { rate: OWN_PACK_RATE, env: { ...env, PACKS_DIR: resolve(name) }, strategy }
+  }
   const example = fileURLToPath(new URL(`../../examples/${name}`, import.meta.url))
   const pack = existsSync(`${example}/adapter.js`) ? temporary() : example
   if (pack !== example) await bundle(name, pack)
@@ -100,9 +109,11 @@ export class Load {
   #playing
   /** @type {unknown[] | undefined} */
   #teams
+  /** @type {Strategy | undefined} */
+  #strategy
 
-  /** Connects the players. Opponents share a node about as often as by chance. @param {Node[]} nodes */
-  static async connect(nodes) {
+  /** Connects the players. Opponents share a node about as often as by chance. @param {Node[]} nodes @param {Strategy} [strategy] */
+  static async connect(nodes, strategy) {
     const player = async number => {
       const { url } = nodes[number % nodes.length]
       const id = (await createGuest(url)).playerId
@@ -114,6 +125,7 @@ export class Load {
     const load = new Load(await Promise.all(Array.from({ length: PAIRS }, pair)))
     const { species, teams } = await get(`${nodes[0].url}/play/api/game`)
     if (!species) load.#teams = teams
+    load.#strategy = strategy
     return load
   }
 
@@ -159,7 +171,9 @@ export class Load {
       for (let seat = 0; moves > 0 && !isOver && !this.#isStopped; seat = 1 - seat) {
         await sleep(due - performance.now())
         const { data = [] } = await ask(pair[seat], 'getAvailableSelection')
-        const choice = pick(data, draw)
+        const asksStrategy = this.#strategy && data.length > 0
+        const choice = asksStrategy ? this.#strategy((await ask(pair[seat], 'getState')).data, seat, draw) : pick(data, draw)
+        if (asksStrategy && choice === undefined) break
         if (choice === undefined || (await ask(pair[seat], 'submitPlayerSelection', choice)).status !== 'SUCCESS') continue
         ;[due, moves, draw, this.#moves] = [due + this.#intervalMs, moves - 1, (75 * draw + 74) % 65_537, this.#moves + 1]
       }

@@ -35,7 +35,7 @@ const print = cells => console.log(cells.map(cell => String(cell).padStart(10)).
  * @param {string} name @param {number[]} sizes
  */
 async function run(name, sizes) {
-  const { rate, env } = await game(name)
+  const { rate, env, strategy } = await game(name)
   const [clusters, stops] = [[], []]
   try {
     for (const size of sizes) {
@@ -44,7 +44,7 @@ async function run(name, sizes) {
       const { nodes, stop } = await startCluster({ ...env, ...database?.env })
       stops.push(stop)
       while (nodes.length < size) await addLearner(nodes)
-      const load = await Load.connect(nodes)
+      const load = await Load.connect(nodes, strategy)
       stops.push(() => load.stop())
       clusters.push({ nodes, load })
     }
