@@ -33,9 +33,6 @@ pub struct Bundle {
     /// The module that draws the game in browsers. Set it with [`Bundle::with_look`].
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub look: Option<Arc<str>>,
-    /// The look's pictures, fonts and sounds in base64, by path. Set them with [`Bundle::with_assets`].
-    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
-    pub assets: BTreeMap<String, Arc<str>>,
 }
 
 /// Error returned for an invalid bundle.
@@ -55,18 +52,20 @@ impl Bundle {
         Self { look: Some(look.into()), ..self.with_hash("look", Sha256::new_with_prefix(look)) }
     }
 
-    /// Adds the look's assets, in the same way.
-    pub fn with_assets(self, assets: BTreeMap<String, Arc<str>>) -> Self {
-        let add = |hash: Sha256, (name, data): (&String, &Arc<str>)| {
-            hash.chain_update(name).chain_update([0]).chain_update(&**data).chain_update([0])
-        };
-        let hash = assets.iter().fold(Sha256::new(), add);
-        Self { assets, ..self.with_hash("assets", hash) }
+    /// Adds the hash of the look's assets, in the same way. The assets themselves are not part of a bundle.
+    pub fn with_assets(self, hash: Sha256) -> Self {
+        self.with_hash("assets", hash)
+    }
+
+    /// Whether the look has at least one asset.
+    pub fn has_assets(&self) -> bool {
+        let last_line = self.look.as_ref().and_then(|_| self.source.rsplit('\n').next());
+        let hash = last_line.and_then(|line| line.strip_prefix("// assets "));
+        hash.is_some_and(|hash| hash != hex(Sha256::new()))
     }
 
     fn with_hash(self, what: &str, hash: Sha256) -> Self {
-        let hash: String = hash.finalize().iter().map(|byte| format!("{byte:02x}")).collect();
-        Self { source: format!("{}\n// {what} {hash}", self.source).into(), ..self }
+        Self { source: format!("{}\n// {what} {}", self.source, hex(hash)).into(), ..self }
     }
 
     /// Rejects a bundle that is too large.
@@ -106,6 +105,10 @@ impl Bundle {
     pub fn trace(&self) -> SourceMapper {
         SourceMapper::new(self)
     }
+}
+
+fn hex(hash: Sha256) -> String {
+    hash.finalize().iter().map(|byte| format!("{byte:02x}")).collect()
 }
 
 #[cfg(test)]

@@ -3,19 +3,24 @@
 //! `recover` works offline. The data directory's lock prevents it from running while a node uses the directory.
 
 use std::process::ExitCode;
+use std::time::Duration;
 
 use clap::{Arg, ArgAction, ArgMatches, Command};
 use hyper::Method;
 use serverv2_node::control::client::ControlError;
-use serverv2_node::control::{ActivatePackRequest, ActivePack, LevelsState};
+use serverv2_node::control::{ActivatePackRequest, ActivePack, LevelsState, UploadProgress};
 use serverv2_raft::DataDirStatus;
+use tokio::time::{Instant, sleep, timeout_at};
 
 use super::BAD_SETTINGS;
 use super::confirm::{ask, yes_flag};
 use super::operate::{self, Target, failed, print_success};
+use super::progress::Progress;
 
 const PACK: &str = "PACK";
 const LOSE_THE_OTHERS: &str = "LOSE_THE_OTHERS";
+/// Interval at which the progress of an upload is requested.
+const PROGRESS_INTERVAL: Duration = Duration::from_millis(200);
 
 /// Returns the `serverv2 cluster` subcommands defined in this module.
 pub(super) fn cluster_commands() -> [Command; 3] {
@@ -93,14 +98,44 @@ async fn upgrade(target: &Target, flags: &ArgMatches) -> Result<(), ControlError
 async fn activate_pack(target: &Target, flags: &ArgMatches) -> Result<(), ControlError> {
     let pack = flags.get_one::<String>(PACK).cloned().unwrap_or_default();
     let mut node = target.node().await?;
-    let request = ActivatePackRequest { pack };
-    let active: ActivePack =
-        node.request(Method::POST, "/v1/packs/activate", &request, target.timeout).await?;
+    let (request, pid) = (ActivatePackRequest { pack }, node.pid());
+    let active: ActivePack = tokio::select! {
+        active = node.request(Method::POST, "/v1/packs/activate", &request, Duration::MAX) => active?,
+        error = follow_upload(target, flags, pid) => return Err(error),
+    };
     print_success(
         flags,
         &format!("new battles use {}; running battles keep their pack", active.pack),
     );
     Ok(())
+}
+
+/// Shows the progress of the node's upload. Returns once there has been none for as long as the timeout.
+async fn follow_upload(target: &Target, flags: &ArgMatches, pid: Option<i32>) -> ControlError {
+    let progress = (!operate::is_json(flags)).then(|| Progress::with_lines("upload"));
+    let (mut last, mut deadline) = (None, Instant::now() + target.timeout);
+    let poll = async || {
+        sleep(PROGRESS_INTERVAL).await;
+        let mut node = target.node().await.ok()?;
+        // A node of an older version lacks the route.
+        node.request(Method::GET, "/v1/packs/upload", &(), target.timeout).await.ok()?
+    };
+    while let Ok(now) = timeout_at(deadline, poll()).await {
+        let Some(UploadProgress { done, total }) = now else { continue };
+        if std::mem::replace(&mut last, now) != now {
+            deadline = Instant::now() + target.timeout;
+        }
+        progress.iter().for_each(|progress| progress.update(done, Some(total)));
+    }
+    match last {
+        Some(UploadProgress { done, total }) if done < total => ControlError::Failed(format!(
+            "the upload stopped at {} % and made no progress for {} s. Check `serverv2 cluster status`, then repeat \
+             the command, which resumes the upload",
+            done * 100 / total,
+            target.timeout.as_secs()
+        )),
+        _ => ControlError::Timeout(target.timeout, pid),
+    }
 }
 
 fn recover(flags: &ArgMatches) -> ExitCode {

@@ -1,16 +1,18 @@
-//! A progress line that is redrawn in place on a terminal. Nothing is printed if standard error is not a terminal, to
-//! keep logs clean.
+//! A progress line that is redrawn in place on a terminal. By default, nothing is printed if standard error is not a
+//! terminal, to keep logs clean.
 
 use std::io::{self, IsTerminal as _, Read};
 use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
-use serverv2_base::system::output::print_styled;
+use serverv2_base::system::output::{print_error, print_styled};
 
 /// Minimum interval between redraws.
 const REDRAW_INTERVAL: Duration = Duration::from_millis(200);
 /// Commands that finish within this time show no progress.
 const INITIAL_DELAY: Duration = Duration::from_millis(500);
+/// Interval between the lines that replace redraws without a terminal.
+const LINE_INTERVAL: Duration = Duration::from_secs(2);
 const MIB: f64 = 1_048_576.0;
 
 /// Progress indicator for a command that transfers bytes.
@@ -19,12 +21,22 @@ pub(super) struct Progress {
     started: Instant,
     /// Time of the last redraw. The outer `Option` is `None` if standard error is not a terminal.
     last_drawn: Option<Mutex<Option<Instant>>>,
+    /// Time of the last line, if lines are printed instead.
+    last_line: Option<Mutex<Instant>>,
 }
 
 impl Progress {
     pub(super) fn new(label: &'static str) -> Self {
         let is_terminal = std::io::stderr().is_terminal();
-        Self { label, started: Instant::now(), last_drawn: is_terminal.then(Mutex::default) }
+        let last_drawn = is_terminal.then(Mutex::default);
+        Self { label, started: Instant::now(), last_drawn, last_line: None }
+    }
+
+    /// Like [`Self::new`], but prints a line now and then if standard error is not a terminal.
+    pub(super) fn with_lines(label: &'static str) -> Self {
+        let mut progress = Self::new(label);
+        progress.last_line = progress.last_drawn.is_none().then(|| Mutex::new(progress.started));
+        progress
     }
 
     /// Returns a reader that reports how much of the input was read.
@@ -34,6 +46,12 @@ impl Progress {
 
     /// Reports the number of bytes done, and the total if it is known.
     pub(super) fn update(&self, done: u64, total: Option<u64>) {
+        if let Some(mut last_line) = self.last_line.as_ref().map(Mutex::lock)
+            && last_line.elapsed() >= LINE_INTERVAL
+        {
+            *last_line = Instant::now();
+            print_error(&line(self.label, done, total, self.started.elapsed()));
+        }
         let Some(last_drawn) = &self.last_drawn else { return };
         let mut last_drawn = last_drawn.lock();
         let is_due = last_drawn.unwrap_or(self.started + INITIAL_DELAY - REDRAW_INTERVAL).elapsed()

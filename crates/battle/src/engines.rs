@@ -4,6 +4,8 @@
 //! name order. A new cluster starts with the first of them. Scripted rules are also stored in the Raft log
 //! ([`Engines::fetch_from`]), and a node that lacks them loads them from there when a battle first needs them.
 
+mod scripted;
+
 use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
@@ -15,23 +17,27 @@ use serverv2_machine::limits::PACKS_PER_NODE_MAX;
 use serverv2_rules::{Bundle, ENGINE, RulesError};
 use tracing::{info, warn};
 
+use self::scripted::LoadedRules;
 use super::builtin::BuiltinEngine;
 use super::engine::BattleEngine;
 use super::pack::{Pack, PackError, manifest};
-use super::scripted::{self, ScriptedEngine};
+use super::scripted::describe_error;
+use super::scripted::pack::{LocalPack, read_local};
 
 /// Minimum length of a digest prefix that identifies a pack. A shorter one could later match another pack.
 const DIGEST_DIGITS_MIN: usize = 6;
 
-/// Returns the scripted rules stored in the Raft log under a pack reference.
-type FetchRules = Box<dyn Fn(&PackRef) -> Option<Vec<u8>> + Send + Sync>;
+/// Returns one part of the scripted rules that are stored in the Raft log under a pack reference.
+type FetchRules = Box<dyn Fn(&PackRef, u16) -> Option<Vec<u8>> + Send + Sync>;
 
 /// Battle engines, keyed by the pack reference to which battles are pinned.
 #[derive(Clone)]
 pub struct Engines {
     by_pack: Arc<BTreeMap<PackRef, Arc<dyn BattleEngine>>>,
     /// Engines for the scripted rules that are currently loaded.
-    scripted: Arc<Mutex<BTreeMap<PackRef, Arc<ScriptedEngine>>>>,
+    scripted: Arc<Mutex<BTreeMap<PackRef, LoadedRules>>>,
+    /// The scripted packs that this node can upload.
+    local: Arc<Mutex<BTreeMap<PackRef, LocalPack>>>,
     /// Held while loading scripted rules.
     loading: Arc<Mutex<()>>,
     fetch: Arc<OnceLock<FetchRules>>,
@@ -64,7 +70,7 @@ enum AnnouncePriority {
 /// Contents of a pack directory.
 enum LoadedPack {
     Data(Box<Pack>),
-    Scripted(Bundle),
+    Scripted(LocalPack),
 }
 
 /// Error loading the packs. It prevents the server from starting.
@@ -101,8 +107,8 @@ impl Engines {
         let mut packs = Vec::new();
         if let Some(dir) = packs_dir {
             for pack in pack_dirs(dir)? {
-                packs.push(match scripted::pack::read(&pack)? {
-                    Some(bundle) => LoadedPack::Scripted(bundle),
+                packs.push(match read_local(&pack)? {
+                    Some(local) => LoadedPack::Scripted(local),
                     None => LoadedPack::Data(Pack::from_dir(&pack)?.into()),
                 });
             }
@@ -114,6 +120,7 @@ impl Engines {
         let mut engines = Self {
             by_pack: Arc::default(),
             scripted: Arc::default(),
+            local: Arc::default(),
             loading: Arc::default(),
             fetch: Arc::default(),
             failures_dir: Arc::default(),
@@ -125,9 +132,8 @@ impl Engines {
         for pack in packs {
             let pack = match pack {
                 LoadedPack::Data(pack) => *pack,
-                LoadedPack::Scripted(bundle) => {
-                    let id = bundle.id.clone();
-                    let bundle = Arc::new(bundle);
+                LoadedPack::Scripted(local) => {
+                    let (id, bundle) = (local.bundle.id.clone(), local.bundle.clone());
                     let loaded =
                         engines.load_rules(&bundle).map_err(|error| to_pack_error(&error, &bundle));
                     let reference = match loaded {
@@ -140,6 +146,7 @@ impl Engines {
                     };
                     if !engines.ids.iter().any(|(_, existing)| *existing == reference) {
                         engines.ids.push((id, reference.clone()));
+                        engines.local.lock().insert(reference.clone(), local);
                         known.push((AnnouncePriority::AllClusters, reference));
                     }
                     continue;
@@ -202,66 +209,12 @@ impl Engines {
         if let Some(engine) = self.by_pack.get(pack) {
             return Some(engine.clone());
         }
-        let known = self.scripted.lock().get(pack).cloned();
-        let engine = match known {
+        let engine = match self.scripted(pack) {
             Some(engine) => engine,
             None if *pack.engine == *ENGINE => self.load_stored(pack)?,
             None => return None,
         };
         Some(engine)
-    }
-
-    fn load_stored(&self, pack: &PackRef) -> Option<Arc<ScriptedEngine>> {
-        let bundle = Arc::new(scripted::pack::inflate(&self.fetch.get()?(pack)?)?);
-        if scripted::reference(&bundle) != *pack {
-            warn!(%pack, "the rules stored in the Raft log do not match their pack reference");
-            return None;
-        }
-        match self.load_rules(&bundle) {
-            Ok(_) => self.scripted.lock().get(pack).cloned(),
-            Err(error) => {
-                warn!(%pack, fault = scripted::describe_error(&error, &bundle), "failed to load rules");
-                None
-            }
-        }
-    }
-
-    /// Loads scripted rules unless they are already loaded. At the limit, evicts idle rules that can be fetched again.
-    pub fn load_rules(&self, bundle: &Arc<Bundle>) -> Result<PackRef, RulesError> {
-        let reference = scripted::reference(bundle);
-        let is_known = || self.scripted.lock().contains_key(&reference);
-        if is_known() {
-            return Ok(reference);
-        }
-        // A separate lock prevents loading twice without blocking battles that use other rules.
-        let _loading = self.loading.lock();
-        if !is_known() {
-            let engine = ScriptedEngine::new(bundle.clone())?;
-            let mut scripted = self.scripted.lock();
-            if scripted.len() >= PACKS_PER_NODE_MAX {
-                let is_local =
-                    |pack: &PackRef| self.ids.iter().any(|(_, existing)| existing == pack);
-                scripted.retain(|pack, engine| is_local(pack) || !engine.is_idle());
-            }
-            info!(pack = bundle.id, version = bundle.version, %reference, "loaded rules");
-            scripted.insert(reference.clone(), Arc::new(engine));
-        }
-        Ok(reference)
-    }
-
-    /// Returns the pack's bundle, if it has scripted rules that are loaded on this node.
-    pub fn bundle(&self, pack: &PackRef) -> Option<Arc<Bundle>> {
-        self.scripted.lock().get(pack).map(|engine| engine.bundle().clone())
-    }
-
-    /// Finds loaded scripted rules by their digest, as it is displayed.
-    pub fn loaded_rules(&self, digest: &str) -> Option<PackRef> {
-        self.scripted.lock().keys().find(|pack| pack.digest.to_string() == digest).cloned()
-    }
-
-    /// Returns the pack's engine, if it has scripted rules that are loaded on this node.
-    pub fn scripted(&self, pack: &PackRef) -> Option<Arc<ScriptedEngine>> {
-        self.scripted.lock().get(pack).cloned()
     }
 
     /// Whether a battle pinned to this pack can start without loading anything.
@@ -282,27 +235,6 @@ impl Engines {
     /// Returns the directory set by [`Self::set_failures_dir`].
     pub fn failures_dir(&self) -> Option<&Path> {
         self.failures_dir.get().map(PathBuf::as_path)
-    }
-
-    /// Rescans `packs_dir` for scripted rules, and loads changed ones alongside their previous versions. Returns the
-    /// ids and references of the valid packs, and the errors of the others.
-    pub fn rescan(&self, packs_dir: &Path) -> Result<(NamedPacks, Vec<PackError>), EnginesError> {
-        let (mut found, mut broken) = (Vec::new(), Vec::new());
-        for dir in pack_dirs(packs_dir)? {
-            let bundle = match scripted::pack::read(&dir) {
-                Ok(Some(bundle)) => Arc::new(bundle),
-                Ok(None) => continue,
-                Err(error) => {
-                    broken.push(error);
-                    continue;
-                }
-            };
-            match self.load_rules(&bundle) {
-                Ok(reference) => found.push((bundle.id.clone(), reference)),
-                Err(error) => broken.push(to_pack_error(&error, &bundle)),
-            }
-        }
-        Ok((found, broken))
     }
 
     /// Finds a pack by id or digest prefix. The error lists the available packs.
@@ -335,8 +267,7 @@ impl Engines {
 }
 
 fn to_pack_error(error: &RulesError, bundle: &Bundle) -> PackError {
-    let (file, reason) =
-        (format!("{}/{}", bundle.id, bundle.file), scripted::describe_error(error, bundle));
+    let (file, reason) = (format!("{}/{}", bundle.id, bundle.file), describe_error(error, bundle));
     PackError { file, line: None, reason }
 }
 

@@ -42,6 +42,8 @@ mod starting;
 
 pub use find::running_below;
 pub use lifecycle::{ActivatePackRequest, ActivePack, LevelsState};
+
+pub use crate::packs::UploadProgress;
 pub use routes::{
     ClusterState, ConsoleLogin, ConsoleTokenRequest, MembershipChangeRequest, NodeState,
     issue_console_login, router,

@@ -22,8 +22,8 @@ const STARTER: &str = "starter";
 /// were started with the same settings.
 pub async fn select_game(app: &Arc<App>, is_child: bool) -> Option<String> {
     if let Some(dir) = workbench::rules_dir(&app.settings) {
-        if let Ok(bundle) = workbench::read(&dir) {
-            workbench::activate(app, bundle).await;
+        if let Ok(local) = workbench::read(&dir) {
+            workbench::activate(app, local).await;
         }
     } else if is_child || !app.cluster.has_peers() {
         activate_data_pack(app).await;

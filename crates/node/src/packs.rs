@@ -1,105 +1,101 @@
 //! Stores scripted rules in the Raft log, so that they are durable on a majority before any battle uses them. A node
 //! that lacks them loads them from there.
 
+mod upload;
+
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use serverv2_battle::engines::Engines;
-use serverv2_battle::scripted;
-use serverv2_machine::limits::{PACK_PART_BYTES_MAX, PACKS_STORED_MAX};
-use serverv2_machine::{Blob, PackRef, PacksView, StorePack};
-use serverv2_raft::{Cluster, ProposeError};
+use serverv2_machine::limits::PACKS_STORED_MAX;
+use serverv2_machine::{PackRef, PacksView, StoredPack};
+use serverv2_raft::Cluster;
 use tokio::time::sleep;
-use tracing::{info, warn};
+use tracing::warn;
+
+pub use self::upload::UploadProgress;
+use self::upload::{Report, StorePackError, Upload};
+use crate::rest::App;
 
 /// Intervals between checks that the active pack is in the Raft log: short while a new cluster starts, longer
 /// afterwards.
 const FAST_POLL_INTERVAL: Duration = Duration::from_millis(50);
 const SLOW_POLL_INTERVAL: Duration = Duration::from_millis(500);
 const FAST_POLLS: u32 = 200;
-
-/// Error in storing rules in the Raft log.
-#[derive(Debug, thiserror::Error)]
-pub(crate) enum StorePackError {
-    /// This node has not loaded the rules.
-    #[error("this node has not loaded {0}")]
-    NotLoaded(PackRef),
-    /// The rules are too large, even when deflated.
-    #[error("the rules are {0} bytes after compression, but the limit is {1}")]
-    TooLarge(usize, usize),
-    /// The rules cannot be compressed.
-    #[error("cannot compress the rules: {0}")]
-    Pack(#[from] std::io::Error),
-    /// The proposal failed.
-    #[error(transparent)]
-    Propose(#[from] ProposeError),
-}
+/// Time after its last use for which a version of the rules stays loaded, although nothing is going to need it.
+const UNLOAD_AFTER: Duration = Duration::from_secs(10);
 
 pub(crate) fn is_fully_stored(cluster: &Cluster, pack: &PackRef) -> bool {
     cluster.read(|_, records| PacksView::new(records).is_complete(pack)).value
 }
 
-/// Stores a pack in parts, unless it is already stored. Several nodes may do so concurrently.
+/// Returns one part of a pack that is fully stored.
+pub(crate) fn stored_part(cluster: &Cluster, pack: &PackRef, part: u16) -> Option<Vec<u8>> {
+    let read = |packs: PacksView<'_>| packs.is_complete(pack).then(|| packs.part(pack, part))?;
+    cluster.read(|_, records| read(PacksView::new(records))).value
+}
+
+/// Uploads what the cluster lacks of one of this node's packs. Several nodes may do so concurrently.
 pub(crate) async fn store(
+    app: &App,
+    pack: &PackRef,
+    report: Report<'_>,
+) -> Result<(), StorePackError> {
+    store_from(&app.cluster, &app.engines, &app.settings.data_dir, pack, report).await
+}
+
+async fn store_from(
     cluster: &Cluster,
     engines: &Engines,
+    data_dir: &Path,
     pack: &PackRef,
+    report: Report<'_>,
 ) -> Result<(), StorePackError> {
     if is_fully_stored(cluster, pack) {
         return Ok(());
     }
-    let bundle = engines.bundle(pack).ok_or_else(|| StorePackError::NotLoaded(pack.clone()))?;
-    let packing = tokio::task::spawn_blocking(move || scripted::pack::deflate(&bundle));
-    let packed = packing.await.map_err(std::io::Error::other)??;
-    let bytes_max = cluster.read(|machine, _| machine.pack_bytes_max()).value;
-    if packed.len() > bytes_max {
-        return Err(StorePackError::TooLarge(packed.len(), bytes_max));
-    }
-    let parts = packed.chunks(PACK_PART_BYTES_MAX);
-    let count = u16::try_from(parts.len()).unwrap_or(u16::MAX);
-    for (part, bytes) in (0..).zip(parts) {
-        let bytes = Blob(bytes.into());
-        let command = StorePack { pack: pack.clone(), part, parts: count, bytes };
-        if let Err(error) = cluster.propose(command, None).await {
-            // A node with another build may have stored the same rules first, with different bytes.
-            return if is_fully_stored(cluster, pack) { Ok(()) } else { Err(error.into()) };
-        }
-    }
-    info!(%pack, bytes = packed.len(), "stored the rules in the Raft log");
-    Ok(())
+    let local = engines.local(pack).ok_or_else(|| StorePackError::NotLoaded(pack.clone()))?;
+    Upload { cluster, pack, local, data_dir, report }.run().await
 }
 
 /// Preloads the active rules and the most recently stored ones, which will be activated next, so that no battle waits
-/// for them.
+/// for them. Unloads the others once they are unused, unless correspondence battles will return to them.
 async fn load(cluster: &Cluster, engines: &Engines, tried: &mut Vec<PackRef>) {
-    let wanted = cluster.read(|machine, records| {
-        let stored = PacksView::new(records).list();
-        let newest =
-            stored.into_iter().rev().find(|stored| stored.complete).map(|stored| stored.pack);
+    let read = cluster.read(|machine, records| {
         let active = machine.active_pack().filter(|pack| pack.is_scripted()).cloned();
-        [active, newest]
+        (active, PacksView::new(records).list())
     });
-    let wanted = wanted.value.into_iter().flatten();
+    let (active, stored): (_, Vec<StoredPack>) = read.value;
+    let newest = stored.iter().rev().find(|stored| stored.complete).map(|it| it.pack.clone());
+    let wanted = [active, newest].into_iter().flatten();
+    let played = stored.into_iter().filter(|stored| stored.has_games).map(|stored| stored.pack);
+    let (kept, unloading): (Vec<_>, _) = (wanted.clone().chain(played).collect(), engines.clone());
+    let _ = tokio::task::spawn_blocking(move || unloading.unload(&kept, UNLOAD_AFTER)).await;
     for pack in wanted.filter(|pack| !engines.is_loaded(pack)) {
         // A pack that failed to load here is retried when a battle needs it.
         if tried.contains(&pack) {
             continue;
         }
-        tried.truncate(PACKS_STORED_MAX - 1);
-        tried.insert(0, pack.clone());
-        let engines = engines.clone();
+        let (engines, loaded) = (engines.clone(), pack.clone());
         // A failure is logged by `Engines`.
-        let _ = tokio::task::spawn_blocking(move || engines.get(&pack).is_some()).await;
+        let loading = tokio::task::spawn_blocking(move || engines.get(&loaded).is_some());
+        if !matches!(loading.await, Ok(true)) {
+            tried.truncate(PACKS_STORED_MAX - 1);
+            tried.insert(0, pack);
+        }
     }
 }
 
 /// Stores the active pack if this node has it and the Raft log does not, as happens when a new cluster starts.
-pub(crate) async fn run(cluster: Cluster, engines: Engines) {
+pub(crate) async fn run(cluster: Cluster, engines: Engines, data_dir: PathBuf) {
     let (mut polls, mut tried) = (0, Vec::new());
     loop {
         let active = cluster.read(|machine, _| machine.active_pack().cloned()).value;
         if let Some(pack) = active.filter(PackRef::is_scripted)
-            && engines.bundle(&pack).is_some()
-            && let Err(error) = store(&cluster, &engines, &pack).await
+            && engines.local(&pack).is_some()
+            // The nodes of a new cluster all have the pack, so the leader gets a head start.
+            && (polls >= FAST_POLLS / 4 || cluster.status().leader == Some(cluster.node()))
+            && let Err(error) = store_from(&cluster, &engines, &data_dir, &pack, &|_| {}).await
             && polls == FAST_POLLS
         {
             warn!(%pack, %error, "failed to store the active rules; no battles can start");

@@ -2,6 +2,7 @@
 
 mod assets;
 pub mod console;
+mod download;
 mod files;
 mod game;
 pub(crate) mod play;

@@ -20,6 +20,7 @@ use crate::applied::{
 use crate::records::Player;
 use crate::state::{ApplyContext, Machine};
 
+mod assets;
 mod bans;
 mod battles;
 mod checks;
@@ -48,6 +49,7 @@ mod tick;
 mod tokens;
 mod webhooks;
 
+pub use assets::*;
 pub use bans::*;
 pub use battles::*;
 pub use checks::*;
@@ -148,6 +150,10 @@ table::commands! {
         RemoveWebhooks => Done,
         LinkPlayer => Done,
         LogInLinked => Issued,
+        StartUpload => Done,
+        StoreAssets => Done,
+        StoreRules => Done,
+        EvictPack => Done,
         ConfirmStep => Done,
         AppendStep => Numbered,
     }

@@ -46,6 +46,7 @@
 //! | 11 | 0.4.0 | a stored pack has room for the assets of its look ([`ASSETS_LEVEL`]) |
 //! | 12 | 0.5.0 | [`ConfirmStep`](crate::ConfirmStep), [`AppendStep`](crate::AppendStep): the steps of scripted battles are stored with a fingerprint or their result ([`STEPS_LEVEL`]) |
 //! | 12 | 0.5.0 | a scripted battle's set-up has the level at which it began, which selects its random generator ([`STEPS_LEVEL`]) |
+//! | 12 | 0.5.0 | [`StartUpload`](crate::StartUpload) and the other asset commands: assets are stored by hash, apart from the rules ([`SHARED_ASSETS_LEVEL`]) |
 //!
 //! A new command declares its level next to its struct (the compiler enforces this), as does an existing command that
 //! gains a new value. Below that level the proposal is rejected, and the proposer must do without the feature. Guard a
@@ -65,7 +66,7 @@ pub(crate) const SOCKETS_LEVEL: u32 = 3;
 pub(crate) const BACKLOG_LEVEL: u32 = 4;
 
 /// From this level on, the cluster stores scripted rules.
-pub(crate) const PACKS_LEVEL: u32 = 4;
+pub const PACKS_LEVEL: u32 = 4;
 
 /// From this level on, each rule set has its own queue, and ratings, blocks and private rooms are available.
 pub(crate) const QUEUES_LEVEL: u32 = 5;
@@ -132,3 +133,6 @@ pub const ASSETS_LEVEL: u32 = 11;
 /// From this level on, the steps of scripted battles are stored with a fingerprint or their result, and a new battle
 /// draws from a cryptographic generator.
 pub const STEPS_LEVEL: u32 = 12;
+
+/// From this level on, each asset is stored once, and packs share it.
+pub const SHARED_ASSETS_LEVEL: u32 = 12;

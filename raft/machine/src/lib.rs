@@ -48,9 +48,9 @@
 //! # Module layering
 //!
 //! Each module uses only those listed before it: `limits`, `ids`, `networks`, `clock`, `levels`, `codec`, `steps`,
-//! `input`, `queues`, `records`, `checkpoints`, `bans`, `blocks`, `guests`, `links`, `ratings`, `packs`, `reports`, `webhooks`, `erasures`,
-//! `visits`, `invitations`, `correspondence`, `private_rooms`, `effect`, `applied`, `state`, `snapshot`, `view`,
-//! `commands`, `entry`, `apply`.
+//! `input`, `queues`, `records`, `checkpoints`, `bans`, `blocks`, `guests`, `links`, `ratings`, `assets`, `packs`,
+//! `uploads`, `reports`, `webhooks`, `erasures`, `visits`, `invitations`, `correspondence`, `private_rooms`, `effect`,
+//! `applied`, `state`, `snapshot`, `view`, `commands`, `entry`, `apply`.
 //!
 //! # Adding a command
 //!
@@ -65,6 +65,7 @@
 
 mod applied;
 mod apply;
+mod assets;
 mod bans;
 mod blocks;
 mod checkpoints;
@@ -93,6 +94,7 @@ mod reports;
 mod snapshot;
 mod state;
 mod steps;
+mod uploads;
 mod view;
 mod visits;
 mod webhooks;
@@ -101,6 +103,7 @@ pub use applied::{
     Abandoned, Applied, AppliedEntry, Done, Ended, InPrivateRoom, Issued, Numbered, Opened, Posted,
     Queued, Rejection, Reply, Swept, TokenPair, UnexpectedReply,
 };
+pub use assets::{ASSET_CHUNK_BYTES, Asset, AssetList, AssetsView};
 pub use bans::{Ban, BanTarget, BansView};
 pub use blocks::BlocksView;
 pub use checkpoints::Checkpoint;
@@ -122,8 +125,8 @@ pub use input::{
 };
 pub use levels::{
     ASSETS_LEVEL, COMPLETE_ERASURE_LEVEL, CORRESPONDENCE_LEVEL, EXPIRY_LEVEL, FIRST_LEVEL,
-    FORMS_LEVEL, LATEST_LEVEL, PRESENCE_LEVEL, PROTECTION_LEVEL, SCRIPTED_LEVEL, SPREAD_LEVEL,
-    STEPS_LEVEL, WEBHOOKS_LEVEL,
+    FORMS_LEVEL, LATEST_LEVEL, PACKS_LEVEL, PRESENCE_LEVEL, PROTECTION_LEVEL, SCRIPTED_LEVEL,
+    SHARED_ASSETS_LEVEL, SPREAD_LEVEL, STEPS_LEVEL, WEBHOOKS_LEVEL,
 };
 pub use links::{external_id, linked_player};
 pub use networks::{InvalidNetwork, Network};

@@ -122,6 +122,16 @@ pub const PACK_BYTES_WIDE_MAX: usize = 36 * 1024 * 1024;
 pub const PACK_PART_BYTES_MAX: usize = 48 * 1024;
 /// Log time without a new part after which the upload of an incomplete pack may be restarted with different bytes.
 pub const PACK_RESTART_MS: u64 = 600_000;
+/// Maximum total size of a pack's assets. A larger list of assets is rejected.
+pub const ASSETS_BYTES_MAX: u64 = 24 * 1024 * 1024;
+/// Maximum number of a pack's assets. A longer list is rejected.
+pub const ASSET_FILES_MAX: usize = 5_000;
+/// Maximum size of the assets of all stored packs and uploads. An upload that needs more is rejected (`PACKS_FULL`).
+pub const STORED_ASSETS_BYTES_MAX: u64 = 4 << 30;
+/// Maximum number of unfinished uploads of packs with assets. Another one replaces the one that is idle for longest.
+pub const UPLOADS_MAX: usize = 4;
+/// Log time without progress after which such an upload is deleted, with the assets that only it uses.
+pub const UPLOAD_IDLE_MS: u64 = 3_600_000;
 /// Maximum number of replies cached for one node's requests. Further in-flight requests are rejected (`WINDOW_FULL`).
 pub const REPLIES_PER_NODE_MAX: usize = 16_384;
 

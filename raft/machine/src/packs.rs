@@ -2,7 +2,7 @@
 //!
 //! A pack is uploaded in parts, one [`StorePack`](crate::StorePack) each, and becomes usable once the last part is
 //! stored. It is therefore on a majority of nodes before any battle refers to it, and a node that lacks it can load it
-//! from here. The bytes are opaque to the state machine.
+//! from here. The bytes are opaque to the state machine. A pack may also refer to a list of [assets](crate::assets).
 //!
 //! Each pack has a row with a number, which is part of the keys of its chunks. Numbers increase, so the oldest pack has
 //! the smallest. Eviction is implemented in `state/packs.rs`.
@@ -10,9 +10,10 @@
 use serde::{Deserialize, Serialize};
 use sha2::{Digest as _, Sha256};
 
+use crate::assets::AssetsWriter;
 use crate::clock::LogTime;
 use crate::codec;
-use crate::input::PackRef;
+use crate::input::{Digest, PackRef};
 use crate::limits::{PACK_PART_BYTES_MAX, RECORD_BYTES_MAX};
 use crate::records::{self, Counter, KeyKind, Order, Records, counter_key, number, read_number};
 
@@ -75,6 +76,23 @@ impl<'a> PacksView<'a> {
             .range(&from, &to, Order::Ascending)
             .for_each(|(_, chunk)| bytes.extend_from_slice(&chunk));
         Some(bytes)
+    }
+
+    /// Returns one part of a pack, complete or not.
+    pub fn part(self, pack: &PackRef, part: u16) -> Option<Vec<u8>> {
+        let row = self.row(pack).filter(|row| part < row.stored)?;
+        let chunks = (0..CHUNKS_PER_PART).map_while(|at| self.0.get(&chunk_key(&row, part, at)));
+        Some(chunks.collect::<Vec<_>>().concat())
+    }
+
+    /// Returns the digest of a complete pack's list of assets. A pack from below
+    /// [`SHARED_ASSETS_LEVEL`](crate::SHARED_ASSETS_LEVEL) has none: its assets are part of its bytes.
+    pub fn assets(self, pack: &PackRef) -> Option<Digest> {
+        self.list_of(&self.row(pack)?)
+    }
+
+    fn list_of(self, row: &PackRow) -> Option<Digest> {
+        Some(Digest(self.0.get(&assets_key(row))?[..].try_into().ok()?))
     }
 
     /// Returns whether all parts of a pack are stored.
@@ -166,7 +184,18 @@ impl PacksWriter<'_> {
         }
     }
 
+    /// Hands a reference to a list of assets over to a pack.
+    pub(crate) fn set_assets(&mut self, pack: &PackRef, list: Digest) {
+        if let Some(row) = PacksView::new(self.0).row(pack) {
+            self.0.set(assets_key(&row), Some(list.0.into()));
+        }
+    }
+
     pub(crate) fn remove(&mut self, row: &PackRow) {
+        if let Some(list) = PacksView::new(self.0).list_of(row) {
+            self.0.set(assets_key(row), None);
+            AssetsWriter(self.0).release(list);
+        }
         if self.0.get(&report_key(row)).is_some() {
             self.0.set(report_key(row), None);
         }
@@ -189,6 +218,10 @@ fn report_key(row: &PackRow) -> Vec<u8> {
     KeyKind::PACK_REPORT.key(&[&row.number.to_be_bytes()])
 }
 
+fn assets_key(row: &PackRow) -> Vec<u8> {
+    KeyKind::PACK_ASSETS.key(&[&row.number.to_be_bytes()])
+}
+
 fn games_key(row: &PackRow) -> Vec<u8> {
     KeyKind::PACK_GAMES.key(&[&row.number.to_be_bytes()])
 }
@@ -202,7 +235,6 @@ fn chunk_key(row: &PackRow, part: u16, at: usize) -> Vec<u8> {
 mod tests {
     use super::*;
     use crate::applied::Rejection;
-    use crate::input::Digest;
     use crate::limits::PACKS_PLAYED_MAX;
     use crate::records::MemoryRecords;
     use crate::state::{Machine, test_context};

@@ -6,6 +6,7 @@
 //! interpreted by the module for its subject. This module defines the key space, its counters, and the keys of *blobs*:
 //! values too large for one record, which are split into chunks.
 
+mod counter;
 mod memory;
 
 use std::sync::Arc;
@@ -13,6 +14,7 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 use sha2::{Digest as _, Sha256};
 
+pub(crate) use self::counter::Counter;
 pub use self::memory::MemoryRecords;
 use crate::clock::WallTime;
 use crate::codec::{self, CodecError};
@@ -133,9 +135,27 @@ impl KeyKind {
     pub(crate) const EXTERNAL_ID: Self = Self::new(b'U', 32);
     /// External ids, by player id.
     pub(crate) const PLAYER_LINK: Self = Self::new(b'V', PLAYER_KEY);
+    /// Assets, by their hash.
+    pub(crate) const ASSET: Self = Self::new(b'0', 32);
+    /// The bytes of assets, by hash and chunk number.
+    pub(crate) const ASSET_CHUNK: Self = Self::new(b'1', 32 + 2);
+    /// The number of packs and uploads that use a list of assets, by the list's digest.
+    pub(crate) const ASSET_LIST: Self = Self::new(b'2', 32);
+    /// The entries of those lists, by the list's digest and the hash of the asset's name.
+    pub(crate) const ASSET_ENTRY: Self = Self::new(b'3', 32 + 16);
+    /// The digest of a stored pack's list of assets, by the pack's number.
+    pub(crate) const PACK_ASSETS: Self = Self::new(b'4', NUMBER_KEY);
+    /// The one record of all unfinished uploads.
+    pub(crate) const UPLOADS: Self = Self::new(b'5', 0);
 
     /// All kinds, ordered by their first byte.
-    pub(crate) const ALL: [Self; 47] = [
+    pub(crate) const ALL: [Self; 53] = [
+        Self::ASSET,
+        Self::ASSET_CHUNK,
+        Self::ASSET_LIST,
+        Self::ASSET_ENTRY,
+        Self::PACK_ASSETS,
+        Self::UPLOADS,
         Self::PLAYER_GAME,
         Self::GAME,
         Self::LOGIN_END,
@@ -231,60 +251,6 @@ const ROOM_KEY: usize = crate::ids::NANO_ID_LEN;
 pub(crate) const PLAYER_KEY: usize = crate::ids::NANO_ID_LEN;
 /// Length of a banned player or network in a key.
 pub(crate) const BAN_KEY: usize = PLAYER_KEY;
-
-/// Counters that are stored to avoid scans. Append-only.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[repr(u8)]
-pub(crate) enum Counter {
-    /// Number of accounts.
-    Players = 0,
-    /// Number of the oldest stored report. Report numbers are consecutive.
-    FirstReport = 1,
-    /// Number of the next report.
-    NextReport = 2,
-    /// Number of ended battles with a stored report.
-    ReportsEnded = 3,
-    /// Total duration of those battles, in seconds.
-    ReportSeconds = 4,
-    /// Number of distinct players in seat A of those battles.
-    ReportPlayersA = 5,
-    /// Number of distinct players in seat B of those battles.
-    ReportPlayersB = 6,
-    /// Number of ended battles waiting to be rendered.
-    PendingReports = 7,
-    /// Total size of their set-ups and inputs.
-    PendingBytes = 8,
-    /// Number of bans.
-    Bans = 9,
-    /// Total size of all checkpoints.
-    CheckpointBytes = 10,
-    /// Number of erased players.
-    Erasures = 11,
-    /// Number of the latest request to remove deleted data from the nodes' files.
-    ScrubRequested = 12,
-    /// Number of the latest such request that must not be postponed.
-    ScrubUrgent = 13,
-    /// Time without a visit after which a guest expires, in milliseconds.
-    GuestExpiryMs = 14,
-    /// Log time since which visits have been recorded.
-    VisitsSince = 15,
-    /// Number of token families in the records.
-    Logins = 16,
-    /// Number of revocations in the records.
-    Revocations = 17,
-    /// Number of running correspondence battles.
-    RunningGames = 18,
-    /// Log time before which no further idle battle is woken.
-    NextWake = 19,
-    /// 1 if events are written to the outbox of webhooks.
-    WebhooksEnabled = 20,
-    /// Number of the next event.
-    NextWebhook = 21,
-    /// Number of events in the outbox.
-    PendingWebhooks = 22,
-    /// Number of events that were dropped.
-    DroppedWebhooks = 23,
-}
 
 /// Direction of a range scan.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

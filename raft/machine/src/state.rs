@@ -201,6 +201,7 @@ impl Machine {
             .chain(search)
             .chain(moving)
             .chain(self.next_game_due(records))
+            .chain(self.next_upload_expiry(records))
             .min()
     }
 

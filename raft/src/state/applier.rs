@@ -15,6 +15,7 @@
 use std::io;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
+use std::time::Duration;
 
 use openraft::EntryPayload;
 use openraft::storage::ApplyResponder;
@@ -188,12 +189,17 @@ impl Applier {
         super::observer::applied(self.requests.node(), Some(&batch.0), &applied, state);
         self.feed.publish(AppliedEntry { index, term, applied: Arc::clone(&applied) });
         let at = state.machine.last_at();
-        let wants_snapshot = state.records.wants_snapshot();
+        let proposals = &batch.0.proposals;
+        // An upload fills memory quickly, so its snapshots do not wait for this node's turn.
+        let is_upload = proposals
+            .iter()
+            .any(|it| matches!(it.command, Command::StoreAssets(_) | Command::StorePack(_)));
+        let wants_snapshot = state.records.wants_snapshot()
+            || is_upload && state.records.is_snapshot_worthwhile(Duration::ZERO);
         self.shared_state.publish_level(state.machine.level());
         if !self.shared_state.roster().nodes.is_current(&state.machine) {
             self.shared_state.publish_roster(state);
         }
-        let proposals = &batch.0.proposals;
         if proposals
             .iter()
             .any(|it| matches!(it.command, Command::NodeUp(_) | Command::NodeGone(_)))

@@ -7,17 +7,10 @@ import { join } from 'node:path'
 import { after, before, test } from 'node:test'
 
 import { closeAll } from '../player.mjs'
-import { serverv2, startCluster, writeFiles } from '../server.mjs'
+import { addLearner, serverv2, startCluster } from '../server.mjs'
 import { eventually, until } from '../wait.mjs'
+import { MIB, withAssets } from './assets.mjs'
 import { invite, lettersPack, STEADY, writers } from './letters.mjs'
-
-const MIB = 1024 * 1024
-
-/** Adds a look and these files to a pack. @param {Record<string, string | Buffer>} files */
-function withAssets(files, dir = lettersPack(), assets = 'art') {
-  const manifest = JSON.stringify({ id: 'letters', version: '1.0.0', rules: 'rules.js', look: 'look.js', assets })
-  return writeFiles({ 'pack.json': manifest, 'look.js': 'export default () => "letters"', ...files }, dir)
-}
 
 const pack = withAssets({ 'art/cards/ace of ♥.svg': '<svg>1</svg>', 'art/tick.mp3': '0123456789', 'art/page.html': 'x', 'art/.hidden.png': 'x', 'outside.png': 'x' })
 symlinkSync(join(pack, 'outside.png'), join(pack, 'art/link.png'))
@@ -48,8 +41,18 @@ test('an asset is served with its type, long-lived caching and ranges', async ()
     ['<svg>1</svg>', 'image/svg+xml', 'public, max-age=31536000, immutable'],
   )
   assert.match(picture.headers.get('content-security-policy'), /^sandbox;/)
-  const part = await asset(node, digest, 'tick.mp3', { range: 'bytes=2-4' })
-  assert.deepEqual([part.status, part.headers.get('content-range'), await part.text()], [206, 'bytes 2-4/10', '234'])
+  for (const [range, ...expected] of [
+    ['2-4', 206, 'bytes 2-4/10', '234'],
+    ['8-', 206, 'bytes 8-9/10', '89'],
+    ['8-99', 206, 'bytes 8-9/10', '89'],
+    ['-3', 206, 'bytes 7-9/10', '789'],
+    ['10-', 416, 'bytes */10', ''],
+    ['4-2', 200, null, '0123456789'],
+    ['0-1,4-5', 200, null, '0123456789'],
+  ]) {
+    const part = await asset(node, digest, 'tick.mp3', { range: `bytes=${range}` })
+    assert.deepEqual([part.status, part.headers.get('content-range'), await part.text()], expected, range)
+  }
 })
 
 test('nothing but assets is served', async () => {
@@ -78,9 +81,9 @@ test('every node serves 20 MiB of new assets, and the old ones while a battle us
   // The node now has neither version in its files or its memory.
   rmSync(join(pack, 'art'), { recursive: true })
   await three.kill()
-  three.env.PACKS_DIR = lettersPack()
+  one.env.PACKS_DIR = three.env.PACKS_DIR = lettersPack()
   await three.start()
-  for (const node of [two, three]) {
+  for (const node of [two, three, await addLearner(cluster.nodes)]) {
     assert.ok(film.equals(Buffer.from(await (await asset(node, digest, 'film.webm')).arrayBuffer())))
     assert.equal(await (await asset(node, old, 'tick.mp3')).text(), '0123456789')
   }

@@ -1,19 +1,85 @@
-//! Reads the pictures, fonts and sounds of a pack's look.
+//! Lists and hashes the pictures, fonts and sounds of a pack's look.
 
 use std::collections::BTreeMap;
+use std::fs::File;
+use std::io::{self, Read as _, Write};
+use std::os::unix::fs::FileExt as _;
 use std::path::{Path, PathBuf};
-use std::sync::Arc;
 
-use base64::prelude::{BASE64_STANDARD, Engine as _};
-use serverv2_rules::Bundle;
+use base64::prelude::BASE64_STANDARD;
+use base64::write::EncoderWriter;
+pub use serverv2_machine::limits::{ASSET_FILES_MAX, ASSETS_BYTES_MAX};
+use serverv2_machine::{ASSET_CHUNK_BYTES, Asset, Digest};
+use sha2::{Digest as _, Sha256};
 
-/// Maximum total size of a pack's assets, in bytes.
-pub const ASSETS_BYTES_MAX: u64 = 24 * 1024 * 1024;
-/// Maximum number of entries in the asset directory and below it.
-pub const ASSET_FILES_MAX: usize = 5_000;
+/// The assets in a pack's directory, by their path below the asset directory.
+pub type AssetFiles = BTreeMap<String, AssetFile>;
+
+/// An asset in a pack's directory. Its bytes stay on disk.
+#[derive(Debug)]
+pub struct AssetFile {
+    path: PathBuf,
+    /// Its contents when the pack was read.
+    pub asset: Asset,
+    /// The checksum of each chunk at that time.
+    checksums: Vec<u32>,
+}
+
+impl AssetFile {
+    /// Reads a chunk. Fails if it has changed since the pack was read, because it would not match the asset's hash.
+    pub fn chunk(&self, chunk: u16) -> io::Result<Vec<u8>> {
+        let mut bytes = vec![0; self.asset.chunk_bytes(chunk)];
+        let offset = u64::from(chunk) * ASSET_CHUNK_BYTES as u64;
+        let read = File::open(&self.path).and_then(|file| file.read_exact_at(&mut bytes, offset));
+        let reason = match read {
+            Ok(()) if self.checksums.get(usize::from(chunk)) == Some(&checksum(&bytes)) => {
+                return Ok(bytes);
+            }
+            Err(error) if error.kind() != io::ErrorKind::UnexpectedEof => error.to_string(),
+            _ => "it has changed since the pack was read".to_owned(),
+        };
+        Err(io::Error::other(format!("cannot read {}: {reason}", self.path.display())))
+    }
+
+    /// Hashes a file, and adds its base64 to `all`.
+    fn read(path: PathBuf, all: &mut Sha256) -> io::Result<Self> {
+        // The file may have grown since its size was checked.
+        let mut file = File::open(&path)?.take(ASSETS_BYTES_MAX + 1);
+        let mut text = EncoderWriter::new(HashWriter(all), &BASE64_STANDARD);
+        let (mut hash, mut checksums, mut chunk) = (Sha256::new(), Vec::new(), Vec::new());
+        while file.by_ref().take(ASSET_CHUNK_BYTES as u64).read_to_end(&mut chunk)? > 0 {
+            hash.update(&chunk);
+            text.write_all(&chunk)?;
+            checksums.push(checksum(&chunk));
+            chunk.clear();
+        }
+        text.finish()?;
+        let bytes = u32::try_from(ASSETS_BYTES_MAX + 1 - file.limit()).map_err(io::Error::other)?;
+        Ok(Self { path, asset: Asset { hash: Digest(hash.finalize().into()), bytes }, checksums })
+    }
+}
+
+fn checksum(bytes: &[u8]) -> u32 {
+    let mut crc = flate2::Crc::new();
+    crc.update(bytes);
+    crc.sum()
+}
+
+struct HashWriter<'a>(&'a mut Sha256);
+
+impl Write for HashWriter<'_> {
+    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        self.0.update(bytes);
+        Ok(bytes.len())
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        Ok(())
+    }
+}
 
 /// Returns the media type of a file that is served as an asset. No such type can run a script in a page.
-fn media_type(name: &str) -> Option<&'static str> {
+pub fn media_type(name: &str) -> Option<&'static str> {
     Some(match &*name.rsplit_once('.')?.1.to_ascii_lowercase() {
         "png" => "image/png",
         "jpg" | "jpeg" => "image/jpeg",
@@ -59,22 +125,28 @@ pub(super) fn list(dir: &Path) -> Result<BTreeMap<String, PathBuf>, String> {
     Ok(found)
 }
 
-/// Reads the assets in a directory, each in base64.
-pub(super) fn read(dir: &Path) -> Result<BTreeMap<String, Arc<str>>, String> {
-    let files = list(dir)?;
-    let bytes: u64 = files.values().filter_map(|path| Some(path.metadata().ok()?.len())).sum();
+/// Hashes the assets in a directory. Also returns the hash of all of them, which is part of the pack's digest and so
+/// never changes: it covers each name and the contents in base64.
+pub(super) fn read(dir: &Path) -> Result<(AssetFiles, Sha256), String> {
+    let paths = list(dir)?;
+    check_size(paths.values().filter_map(|path| Some(path.metadata().ok()?.len())).sum())?;
+    let (mut files, mut all) = (AssetFiles::new(), Sha256::new());
+    for (name, path) in paths {
+        all.update(&name);
+        all.update([0]);
+        let file = AssetFile::read(path, &mut all);
+        let file = file.map_err(|error| format!("cannot read {name}: {error}"))?;
+        all.update([0]);
+        files.insert(name, file);
+    }
+    check_size(files.values().map(|file| u64::from(file.asset.bytes)).sum())?;
+    Ok((files, all))
+}
+
+fn check_size(bytes: u64) -> Result<(), String> {
     if bytes > ASSETS_BYTES_MAX {
         let (mib, max) = (bytes.div_ceil(1 << 20), ASSETS_BYTES_MAX >> 20);
         return Err(format!("has {mib} MiB of assets, but the limit is {max} MiB"));
     }
-    let read = |(name, path): (String, PathBuf)| match std::fs::read(path) {
-        Ok(bytes) => Ok((name, BASE64_STANDARD.encode(bytes).into())),
-        Err(error) => Err(format!("cannot read {name}: {error}")),
-    };
-    files.into_iter().map(read).collect()
-}
-
-/// Returns an asset's media type and contents.
-pub fn get(bundle: &Bundle, name: &str) -> Option<(&'static str, Vec<u8>)> {
-    Some((media_type(name)?, BASE64_STANDARD.decode(&**bundle.assets.get(name)?).ok()?))
+    Ok(())
 }

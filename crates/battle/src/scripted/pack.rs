@@ -1,16 +1,15 @@
-//! Loads scripted rules from a pack directory, and encodes them for the Raft log.
+//! Loads scripted rules from a pack directory.
 
-use std::io::{Read, Write};
+pub mod stored;
+
 use std::path::{Component, Path, PathBuf};
+use std::sync::Arc;
 
-use flate2::Compression;
-use flate2::read::DeflateDecoder;
-use flate2::write::DeflateEncoder;
 use serde::Deserialize;
 use serverv2_base::text;
 use serverv2_rules::{BUNDLE_BYTES_MAX, Bundle};
 
-use super::assets;
+use super::assets::{self, AssetFiles};
 use crate::pack::PackError;
 use crate::pack::manifest::{self, ManifestText};
 use crate::rulesets::{self, RuleSets};
@@ -19,6 +18,15 @@ use crate::rulesets::{self, RuleSets};
 const FILE_BYTES_MAX: u64 = BUNDLE_BYTES_MAX;
 /// Maximum size of a look, in bytes. Every player downloads it.
 pub const LOOK_BYTES_MAX: u64 = 4 * 1024 * 1024;
+
+/// A scripted pack in a directory of this node.
+#[derive(Clone, Debug)]
+pub struct LocalPack {
+    /// Its rules and look.
+    pub bundle: Arc<Bundle>,
+    /// The assets of its look.
+    pub assets: Arc<AssetFiles>,
+}
 
 #[derive(Deserialize)]
 struct RulesManifest {
@@ -43,6 +51,11 @@ fn manifest(dir: &Path) -> Result<Option<RulesManifest>, PackError> {
 
 /// Loads the rules in a pack directory. Returns `None` if the pack has no scripted rules.
 pub fn read(dir: &Path) -> Result<Option<Bundle>, PackError> {
+    Ok(read_local(dir)?.map(|pack| Arc::unwrap_or_clone(pack.bundle)))
+}
+
+/// Like [`read`], but also returns where the assets are.
+pub fn read_local(dir: &Path) -> Result<Option<LocalPack>, PackError> {
     let Some(manifest) = manifest(dir)? else { return Ok(None) };
     let Some(file) = manifest.rules else { return Ok(None) };
     let source = read_named(dir, "rules", &file, FILE_BYTES_MAX)?;
@@ -55,14 +68,17 @@ pub fn read(dir: &Path) -> Result<Option<Bundle>, PackError> {
     let source = source.into();
     let mut bundle =
         Bundle { id, version, file: name, source, map, rule_sets, ..Bundle::default() };
+    let mut files = AssetFiles::new();
     if let Some(look) = manifest.look {
         bundle = bundle.with_look(&read_named(dir, "look", &look, LOOK_BYTES_MAX)?);
         if let Some(name) = manifest.assets.as_str() {
             let assets = assets::read(&inside(dir, "assets", name)?);
-            bundle = bundle.with_assets(assets.map_err(|reason| reject(name, reason))?);
+            let (found, hash) = assets.map_err(|reason| reject(name, reason))?;
+            (files, bundle) = (found, bundle.with_assets(hash));
         }
     }
-    bundle.checked().map(Some).map_err(|error| reject(&file, error.to_string()))
+    let bundle = bundle.checked().map_err(|error| reject(&file, error.to_string()))?;
+    Ok(Some(LocalPack { bundle: bundle.into(), assets: files.into() }))
 }
 
 /// Reads the file that the manifest names under `key`.
@@ -100,22 +116,4 @@ pub fn files(dir: &Path) -> Vec<PathBuf> {
         look.map(|file| dir.join(file)).into_iter().chain(assets.unwrap_or_default().into_values());
     let rule_sets = rulesets::paths(dir).unwrap_or_default();
     std::iter::once(dir.join(manifest::FILE)).chain(rules).chain(look).chain(rule_sets).collect()
-}
-
-/// Encodes a bundle for the Raft log.
-pub fn deflate(bundle: &Bundle) -> std::io::Result<Vec<u8>> {
-    let mut encoder = DeflateEncoder::new(Vec::new(), Compression::best());
-    encoder.write_all(&serde_json::to_vec(bundle)?)?;
-    encoder.finish()
-}
-
-/// Decodes the output of [`deflate`]. Returns `None` for any other input.
-pub fn inflate(packed: &[u8]) -> Option<Bundle> {
-    // JSON escaping makes a string at most six times longer.
-    let mut text = Vec::new();
-    DeflateDecoder::new(packed)
-        .take(6 * BUNDLE_BYTES_MAX + 2 * assets::ASSETS_BYTES_MAX)
-        .read_to_end(&mut text)
-        .ok()?;
-    serde_json::from_slice(&text).ok()
 }

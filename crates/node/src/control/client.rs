@@ -134,6 +134,11 @@ impl ControlClient {
         Ok(Self { sender, connection, pid })
     }
 
+    /// Returns the node's process id, if it is visible to this process.
+    pub fn pid(&self) -> Option<i32> {
+        self.pid
+    }
+
     /// Sends a request and reads the response, with a timeout.
     pub async fn request<T: DeserializeOwned>(
         &mut self,

@@ -1,14 +1,15 @@
 //! Control socket routes for backups, upgrades and pack activation.
 
-use std::sync::Arc;
+use std::sync::{Arc, Weak};
 
-use axum::Json;
 use axum::body::Body;
 use axum::extract::State;
 use axum::http::header::CONTENT_TYPE;
 use axum::response::{IntoResponse, Response};
+use axum::{Extension, Json};
 use bytes::Bytes;
 use futures::stream;
+use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use serverv2_gateway::health::backups;
 use serverv2_machine::{FORMS_LEVEL, PackRef, PacksView, Rejection};
@@ -16,7 +17,7 @@ use serverv2_raft::{BackupError, ProposeError, UpgradeError};
 
 use super::space;
 use crate::operator::OperatorError;
-use crate::packs;
+use crate::packs::{self, UploadProgress};
 use crate::rest::App;
 
 /// Streams a backup file. The client detects a truncated body when it verifies the file.
@@ -96,14 +97,30 @@ pub struct ActivePack {
     pub pack: String,
 }
 
+/// The progress of the upload that a running activation on this node has advanced last.
+pub(super) type SharedProgress = Arc<Mutex<Weak<Mutex<UploadProgress>>>>;
+
+pub(super) async fn upload_progress(
+    Extension(shared): Extension<SharedProgress>,
+) -> Json<Option<UploadProgress>> {
+    let progress = shared.lock().upgrade();
+    Json(progress.map(|progress| *progress.lock()))
+}
+
 pub(super) async fn activate(
     State(app): State<Arc<App>>,
+    Extension(shared): Extension<SharedProgress>,
     Json(request): Json<ActivatePackRequest>,
 ) -> Result<Json<ActivePack>, OperatorError> {
     let pack = match find_scripted_rules(&app, &request.pack).await? {
         Some(rules) => {
             check_forms_level(&app, &rules).await?;
-            let stored = packs::store(&app.cluster, &app.engines, &rules).await;
+            let progress = Arc::new(Mutex::default());
+            let report = |now| {
+                *progress.lock() = now;
+                *shared.lock() = Arc::downgrade(&progress);
+            };
+            let stored = packs::store(&app, &rules, &report).await;
             stored.map_err(|error| OperatorError::new("PACK_NOT_STORED", error.to_string()))?;
             rules
         }

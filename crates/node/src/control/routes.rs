@@ -10,7 +10,7 @@ use axum::http::{Method, StatusCode, Uri};
 use axum::middleware::{Next, from_fn};
 use axum::response::{IntoResponse, Response};
 use axum::routing::{get, post};
-use axum::{Json, Router};
+use axum::{Extension, Json, Router};
 use serde::{Deserialize, Serialize};
 use serverv2_base::system::random;
 use serverv2_base::text::time::iso_timestamp;
@@ -51,6 +51,8 @@ pub fn router(context: OperatorState, drain: CancellationToken) -> Router {
         .route("/v1/levels", get(lifecycle::levels))
         .route("/v1/upgrade", post(lifecycle::upgrade))
         .route("/v1/packs/activate", post(lifecycle::activate))
+        .route("/v1/packs/upload", get(lifecycle::upload_progress))
+        .layer(Extension(lifecycle::SharedProgress::default()))
         .with_state(app.clone());
     Router::new()
         .route("/v1/node", get(node))

@@ -4,8 +4,8 @@ use std::collections::BTreeSet;
 use std::fmt;
 
 use serverv2_machine::{
-    BansView, Checkpoint, GamesView, Machine, PacksView, Records, ReportsView, StoredPack,
-    WaitReason, WebhooksView, limits,
+    AssetsView, BansView, Checkpoint, GamesView, Machine, PacksView, Records, ReportsView,
+    StoredPack, WaitReason, WebhooksView, limits,
 };
 
 use super::names;
@@ -90,6 +90,7 @@ fn capacities(machine: &Machine, records: &dyn Records, members: usize) -> Vec<C
         capacity("code_windows", code_windows, limits::CODE_WINDOWS_MAX),
         capacity("packs", packs_in_use(machine, &stored_packs), limits::PACKS_STORED_MAX),
         capacity("correspondence_packs", played.len(), limits::PACKS_PLAYED_MAX),
+        ("asset_bytes", AssetsView::new(records).total_bytes(), limits::STORED_ASSETS_BYTES_MAX),
         ("correspondence_battles", GamesView::new(records).running(), limits::GAMES_MAX),
         ("webhooks", WebhooksView::new(records).pending(), limits::WEBHOOKS_MAX),
         // Count only members: the entries of removed nodes are evicted before the limit rejects a new one.

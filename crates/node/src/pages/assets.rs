@@ -1,23 +1,39 @@
 //! `/web/packs/<digest>/`: the frame and the assets of one version of a pack's look. The look names its assets by
 //! relative URLs, which resolve against that frame.
 
+mod embedded;
+
+use std::io;
+use std::ops::Range;
 use std::sync::Arc;
 
+use axum::Extension;
 use axum::extract::{Path, State};
 use axum::http::header::{
-    ACCEPT_RANGES, ACCESS_CONTROL_ALLOW_ORIGIN, CACHE_CONTROL, CONTENT_RANGE,
+    ACCEPT_RANGES, ACCESS_CONTROL_ALLOW_ORIGIN, CACHE_CONTROL, CONTENT_LENGTH, CONTENT_RANGE,
     CONTENT_SECURITY_POLICY, CONTENT_TYPE, RANGE, X_CONTENT_TYPE_OPTIONS,
 };
 use axum::http::{HeaderMap, StatusCode};
 use axum::response::{IntoResponse, Response};
-use serverv2_battle::scripted::assets;
-use serverv2_machine::PacksView;
+use serverv2_battle::scripted::assets::media_type;
+use serverv2_machine::{ASSET_CHUNK_BYTES, AssetsView, PackRef, PacksView};
 
-use super::{files, game};
+pub(super) use self::embedded::EmbeddedAssets;
+use super::{download, files};
 use crate::rest::App;
+
+const CHUNK_BYTES: u64 = ASSET_CHUNK_BYTES as u64;
+
+/// An asset that can be read in chunks.
+struct Source {
+    bytes: u64,
+    /// Returns the chunk with this number. Blocks on disk I/O.
+    chunk: Box<dyn Fn(u16) -> io::Result<Vec<u8>> + Send>,
+}
 
 pub(super) async fn serve(
     State(app): State<Arc<App>>,
+    Extension(embedded): Extension<Arc<EmbeddedAssets>>,
     Path((digest, file)): Path<(String, String)>,
     headers: HeaderMap,
 ) -> Result<Response, StatusCode> {
@@ -25,16 +41,13 @@ pub(super) async fn serve(
         return files::frame_with_assets().ok_or(StatusCode::NOT_FOUND);
     }
     let name = file.strip_prefix("assets/").ok_or(StatusCode::NOT_FOUND)?;
+    let media_type = media_type(name).ok_or(StatusCode::NOT_FOUND)?;
     let stored = || {
         let packs = app.cluster.read(|_, records| PacksView::new(records).list()).value;
         packs.into_iter().map(|it| it.pack).find(|pack| pack.digest.to_string() == digest)
     };
-    let pack = app.engines.loaded_rules(&digest).or_else(stored).ok_or(StatusCode::NOT_FOUND)?;
-    game::load(&app, &pack).await.ok_or(StatusCode::SERVICE_UNAVAILABLE)?;
-    let bundle = app.engines.bundle(&pack).ok_or(StatusCode::SERVICE_UNAVAILABLE)?;
-    let name = name.to_owned();
-    let decoded = tokio::task::spawn_blocking(move || assets::get(&bundle, &name)).await;
-    let (media_type, bytes) = decoded.ok().flatten().ok_or(StatusCode::NOT_FOUND)?;
+    let pack = app.engines.find_rules(&digest).or_else(stored).ok_or(StatusCode::NOT_FOUND)?;
+    let source = find(&app, &embedded, &pack, name).await?;
     let common = [
         (CONTENT_TYPE, media_type),
         (CACHE_CONTROL, "public, max-age=31536000, immutable"),
@@ -45,18 +58,78 @@ pub(super) async fn serve(
         (ACCESS_CONTROL_ALLOW_ORIGIN, "*"),
         (ACCEPT_RANGES, "bytes"),
     ];
-    let Some((first, last)) = range(&headers, bytes.len()) else {
-        return Ok((common, bytes).into_response());
+    let total = source.bytes;
+    let Some(range) = range(&headers, total) else {
+        return Ok((common, stream(source, 0..total)).into_response());
     };
-    let range = [(CONTENT_RANGE, format!("bytes {first}-{last}/{}", bytes.len()))];
-    Ok((StatusCode::PARTIAL_CONTENT, common, range, bytes[first..=last].to_vec()).into_response())
+    if range.is_empty() {
+        let headers = [
+            (CONTENT_RANGE, format!("bytes */{total}")),
+            (ACCESS_CONTROL_ALLOW_ORIGIN, "*".to_owned()),
+        ];
+        return Ok((StatusCode::RANGE_NOT_SATISFIABLE, headers).into_response());
+    }
+    let header = [(CONTENT_RANGE, format!("bytes {}-{}/{total}", range.start, range.end - 1))];
+    Ok((StatusCode::PARTIAL_CONTENT, common, header, stream(source, range)).into_response())
 }
 
-/// Returns the first and last byte of a requested range, without which Safari plays no sound. Other forms of the header
-/// are ignored, as HTTP allows.
-fn range(headers: &HeaderMap, len: usize) -> Option<(usize, usize)> {
-    let (first, last) =
-        headers.get(RANGE)?.to_str().ok()?.strip_prefix("bytes=")?.split_once('-')?;
-    let last = if last.is_empty() { usize::MAX } else { last.parse().ok()? };
-    Some((first.parse().ok()?, last.min(len.checked_sub(1)?))).filter(|(first, last)| first <= last)
+/// Finds an asset in the records, or in this node's files if the cluster has not stored the pack yet.
+async fn find(
+    app: &Arc<App>,
+    embedded: &Arc<EmbeddedAssets>,
+    pack: &PackRef,
+    name: &str,
+) -> Result<Source, StatusCode> {
+    let found = app.cluster.read(|_, records| {
+        let packs = PacksView::new(records);
+        let asset = packs.assets(pack).map(|list| AssetsView::new(records).find(list, name));
+        (packs.is_complete(pack), asset)
+    });
+    match found.value {
+        (_, Some(asset)) => {
+            let (asset, cluster) = (asset.ok_or(StatusCode::NOT_FOUND)?, app.cluster.clone());
+            let chunk = move |number| {
+                let read = cluster.read(|_, it| AssetsView::new(it).chunk(asset.hash, number));
+                // The pack may have been evicted meanwhile.
+                Ok(read.value.ok_or(io::ErrorKind::NotFound)?.to_vec())
+            };
+            Ok(Source { bytes: asset.bytes.into(), chunk: Box::new(chunk) })
+        }
+        (true, None) => embedded.find(app, pack, name).await,
+        (false, None) => {
+            let files = app.engines.local(pack).ok_or(StatusCode::SERVICE_UNAVAILABLE)?.assets;
+            let bytes = files.get(name).ok_or(StatusCode::NOT_FOUND)?.asset.bytes.into();
+            let name = name.to_owned();
+            let chunk =
+                move |number| files.get(&name).ok_or(io::ErrorKind::NotFound)?.chunk(number);
+            Ok(Source { bytes, chunk: Box::new(chunk) })
+        }
+    }
+}
+
+fn stream(source: Source, range: Range<u64>) -> impl IntoResponse {
+    let length = [(CONTENT_LENGTH, range.end - range.start)];
+    let chunks = (range.start / CHUNK_BYTES..range.end.div_ceil(CHUNK_BYTES)).map(move |number| {
+        let mut bytes = (source.chunk)(u16::try_from(number).map_err(io::Error::other)?)?;
+        let within = |at: u64| at.saturating_sub(number * CHUNK_BYTES).min(CHUNK_BYTES) as usize;
+        bytes.truncate(within(range.end));
+        bytes.drain(..within(range.start).min(bytes.len()));
+        Ok(bytes)
+    });
+    (length, download::body(chunks))
+}
+
+/// Returns the requested range, without which Safari plays no sound. It is empty if it lies outside the file. Several
+/// ranges and invalid headers are ignored, as HTTP allows.
+fn range(headers: &HeaderMap, len: u64) -> Option<Range<u64>> {
+    let header = headers.get(RANGE).filter(|_| len > 0)?.to_str().ok()?;
+    Some(match header.strip_prefix("bytes=")?.split_once('-')? {
+        ("", count) => len.saturating_sub(count.parse().ok()?)..len,
+        (first, "") => first.parse().ok()?..len,
+        (first, last) => {
+            let first = first.parse().ok()?;
+            let last = last.parse::<u64>().ok().filter(|last| first <= *last)?;
+            first..last.saturating_add(1).min(len)
+        }
+    })
 }

@@ -3,10 +3,10 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use axum::Json;
+use axum::body::Body;
 use axum::extract::{Query, State};
 use axum::http::StatusCode;
-use axum::http::header::CACHE_CONTROL;
+use axum::http::header::{CACHE_CONTROL, CONTENT_TYPE};
 use axum::response::{IntoResponse, Response};
 use serde::Deserialize;
 use serde_json::{Value, json};
@@ -17,12 +17,15 @@ use serverv2_battle::{BattleEngine, Pack};
 use serverv2_machine::{PackRef, RoomId, RoomView};
 use tokio::sync::Semaphore;
 
+use super::download;
 use crate::rest::App;
 
 /// Maximum number of running battles in the response.
 const BATTLES_MAX: usize = 20;
 /// Maximum number of a data pack's species in the response.
 const SPECIES_MAX: usize = 64;
+/// Size of the pieces in which a look is sent, before escaping.
+const LOOK_CHUNK_BYTES: usize = 12 * 1024;
 
 /// Anyone can call these routes, so they load one pack at a time.
 static LOADING: Semaphore = Semaphore::const_new(1);
@@ -58,6 +61,7 @@ pub(super) async fn describe(
     let (pack, battles) = found.value?;
     let engine = load(&app, &pack).await.ok_or(StatusCode::SERVICE_UNAVAILABLE)?;
     let digest = pack.digest.to_string();
+    let mut look = None;
     let mut game = match engine.team_format() {
         TeamFormat::Builtin(data) => {
             json!({"id": data.id, "wire": "battle", "teams": [], "species": species(data)})
@@ -66,9 +70,12 @@ pub(super) async fn describe(
             let rules = app.engines.scripted(&pack).ok_or(StatusCode::SERVICE_UNAVAILABLE)?;
             let (bundle, info) = (rules.bundle(), rules.info());
             let mut game = json!({"id": bundle.id, "wire": info.wire, "teams": info.teams});
-            game["hasAssets"] = (!bundle.assets.is_empty()).into();
+            game["hasAssets"] = bundle.has_assets().into();
             if query.known.as_ref() != Some(&digest) {
-                game["look"] = json!(bundle.look.as_deref());
+                match &bundle.look {
+                    Some(code) => look = Some(code.clone()),
+                    None => game["look"] = Value::Null,
+                }
             }
             game
         }
@@ -79,10 +86,32 @@ pub(super) async fn describe(
     game["hasGuests"] = (!app.settings.auth.refuses_guests).into();
     game["digest"] = digest.into();
     game["battles"] = Value::Array(battles);
-    Ok(([(CACHE_CONTROL, "no-store")], Json(game)).into_response())
+    let headers = [(CONTENT_TYPE, "application/json"), (CACHE_CONTROL, "no-store")];
+    let body = match look {
+        Some(look) => with_look(&game, look),
+        None => game.to_string().into(),
+    };
+    Ok((headers, body).into_response())
 }
 
-pub(super) async fn load(app: &App, pack: &PackRef) -> Option<Arc<dyn BattleEngine>> {
+/// Adds the key `look` to an object while it is sent, so that slow clients share one copy of the look.
+fn with_look(game: &Value, look: Arc<str>) -> Body {
+    let mut start = game.to_string();
+    start.pop();
+    start.push_str(r#","look":""#);
+    let mut rest = 0..look.len();
+    let escaped = std::iter::from_fn(move || {
+        let end = look.floor_char_boundary(rest.start + LOOK_CHUNK_BYTES);
+        let chunk = look.get(rest.start..end).filter(|_| !rest.is_empty())?;
+        rest.start = end;
+        let quoted = Value::from(chunk).to_string();
+        Some(quoted[1..quoted.len() - 1].to_owned())
+    });
+    let chunks = std::iter::once(start).chain(escaped).chain([r#""}"#.to_owned()]);
+    download::body(chunks.map(|chunk| Ok(chunk.into_bytes())))
+}
+
+async fn load(app: &App, pack: &PackRef) -> Option<Arc<dyn BattleEngine>> {
     if app.engines.is_loaded(pack) {
         return app.engines.get(pack);
     }

@@ -3,11 +3,11 @@
 
 use std::sync::Arc;
 
-use axum::Router;
 use axum::extract::Path;
 use axum::http::StatusCode;
 use axum::response::{IntoResponse, Redirect, Response};
 use axum::routing::get;
+use axum::{Extension, Router};
 
 use super::{assets, files, game};
 use crate::rest::App;
@@ -28,8 +28,9 @@ pub(crate) fn routes(app: &App) -> Router<Arc<App>> {
             .route("/play/{*file}", get(async |Path(file): Path<String>| page(&file)));
     }
     if pages.play || pages.console {
+        let embedded = Extension(Arc::new(assets::EmbeddedAssets::default()));
         routes = routes
-            .route("/web/packs/{digest}/{*file}", get(assets::serve))
+            .route("/web/packs/{digest}/{*file}", get(assets::serve).layer(embedded))
             .route("/web/{*file}", get(files::shared));
     }
     routes

@@ -18,6 +18,7 @@ use serde::Deserialize;
 use serde_json::{Value, json};
 use serverv2_base::system::random;
 use serverv2_battle::engines;
+use serverv2_battle::scripted::pack::LocalPack;
 use serverv2_battle::scripted::{self, pack};
 use serverv2_config::Settings;
 use serverv2_rules::workbench::{Scene, Workbench, WorkbenchError};
@@ -47,7 +48,7 @@ pub fn router(app: &Arc<App>) -> Option<Router> {
     let dir = rules_dir(&app.settings)?;
     // Take the fingerprint before reading, so that a save in between is detected as a change.
     let known = fingerprint(&dir);
-    let first = read(&dir);
+    let first = read(&dir).map(|local| local.bundle);
     let look = Mutex::new(
         first.as_ref().map_or_else(|_| json!({"look": null}), |bundle| describe_look(bundle)),
     );
@@ -85,9 +86,9 @@ pub fn rules_dir(settings: &Settings) -> Option<PathBuf> {
     dirs.into_iter().find(|dir| !matches!(pack::read(dir), Ok(None)))
 }
 
-pub(crate) fn read(dir: &Path) -> Result<Arc<Bundle>, String> {
-    match pack::read(dir) {
-        Ok(Some(bundle)) => Ok(Arc::new(bundle)),
+pub(crate) fn read(dir: &Path) -> Result<LocalPack, String> {
+    match pack::read_local(dir) {
+        Ok(Some(local)) => Ok(local),
         Ok(None) => Err("pack.json has no \"rules\" key".to_owned()),
         Err(error) => Err(error.to_string()),
     }
@@ -123,11 +124,13 @@ async fn watch_rules(
             continue;
         }
         known.clone_from(&seen);
-        let bundle = read(&dir);
-        if let Ok(bundle) = &bundle {
-            *state.look.lock() = describe_look(bundle);
+        let local = read(&dir);
+        if let Ok(local) = &local {
+            // The page requests the assets before the cluster has stored them.
+            app.engines.set_local([(scripted::reference(&local.bundle), local.clone())]);
+            *state.look.lock() = describe_look(&local.bundle);
         }
-        let captured = (state.clone(), bundle.clone());
+        let captured = (state.clone(), local.clone().map(|local| local.bundle));
         let reloading = tokio::task::spawn_blocking(move || {
             let (state, bundle) = captured;
             let scene = state.workbench.lock().reload(bundle, random::wall_ms());
@@ -136,23 +139,24 @@ async fn watch_rules(
         if reloading.await.is_err() {
             warn!("failed to reload the rules in the workbench");
         }
-        match bundle {
-            Ok(bundle) => activate(&app, bundle).await,
+        match local {
+            Ok(local) => activate(&app, local).await,
             Err(error) => warn!(error, "failed to read the rules"),
         }
     }
 }
 
 /// Activates these rules for new battles.
-pub(crate) async fn activate(app: &Arc<App>, bundle: Arc<Bundle>) {
-    let engines = app.engines.clone();
+pub(crate) async fn activate(app: &Arc<App>, local: LocalPack) {
+    let (engines, bundle) = (app.engines.clone(), local.bundle.clone());
     let loaded = tokio::task::spawn_blocking(move || engines.load_rules(&bundle)).await;
     // The page already shows any error in the rules.
     let Ok(Ok(pack)) = loaded else { return };
+    app.engines.set_local([(pack.clone(), local)]);
     if app.cluster.read(|machine, _| machine.active_pack() == Some(&pack)).value {
         return;
     }
-    if let Err(error) = packs::store(&app.cluster, &app.engines, &pack).await {
+    if let Err(error) = packs::store(app, &pack, &|_| {}).await {
         return warn!(%pack, %error, "failed to store the new rules");
     }
     match app.cluster.activate_pack(pack.clone()).await {
@@ -207,7 +211,7 @@ async fn current_look(State(state): State<Arc<WorkbenchState>>) -> Json<Value> {
 
 fn describe_look(bundle: &Bundle) -> Value {
     let digest = || serverv2_battle::scripted::reference(bundle).digest.to_string();
-    json!({"look": bundle.look.as_deref(), "assetsOf": (!bundle.assets.is_empty()).then(digest)})
+    json!({"look": bundle.look.as_deref(), "assetsOf": bundle.has_assets().then(digest)})
 }
 
 #[derive(Deserialize)]

@@ -13,6 +13,7 @@ use crate::levels::PACKS_LEVEL;
 use crate::limits::{PACK_ENGINE_LEN_MAX, PACK_PART_BYTES_MAX, PACK_RESTART_MS};
 use crate::packs::{PacksView, PacksWriter};
 use crate::state::{ApplyContext, Machine};
+use crate::uploads;
 
 /// Stores one part of a scripted pack. Parts must be sent in order. Success means that the part is stored with exactly
 /// these bytes, regardless of who uploaded it. A caller that succeeds for every part therefore knows what the cluster
@@ -35,6 +36,20 @@ impl CommandHandler for StorePack {
     const LEVEL: u32 = PACKS_LEVEL;
 
     fn apply(&self, machine: &mut Machine, ctx: &mut ApplyContext<'_>) -> Result<Done, Rejection> {
+        // These parts could complete the pack without its assets.
+        if uploads::list_of(ctx.records, &self.pack).is_some() {
+            return Err(Rejection::InputInvalid);
+        }
+        self.store(machine, ctx)
+    }
+}
+
+impl StorePack {
+    pub(super) fn store(
+        &self,
+        machine: &Machine,
+        ctx: &mut ApplyContext<'_>,
+    ) -> Result<Done, Rejection> {
         let bytes = &*self.bytes.0;
         let bytes_max = machine.pack_bytes_max();
         let is_valid = self.pack.is_scripted()

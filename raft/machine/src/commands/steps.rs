@@ -29,8 +29,8 @@ pub struct ConfirmStep {
 }
 
 impl CommandHandler for ConfirmStep {
-    const POSITION: u32 = 70;
-    const KIND: u8 = 90;
+    const POSITION: u32 = 74;
+    const KIND: u8 = 87;
     const LEVEL: u32 = STEPS_LEVEL;
 
     fn apply(&self, machine: &mut Machine, _: &mut ApplyContext<'_>) -> Result<Done, Rejection> {
@@ -67,8 +67,8 @@ pub struct AppendStep {
 }
 
 impl CommandHandler for AppendStep {
-    const POSITION: u32 = 71;
-    const KIND: u8 = 91;
+    const POSITION: u32 = 75;
+    const KIND: u8 = 88;
     const LEVEL: u32 = STEPS_LEVEL;
 
     fn apply(

@@ -7,6 +7,7 @@ use serde::{Deserialize, Serialize};
 use super::CommandHandler;
 use crate::applied::{Done, Rejection};
 use crate::state::{ApplyContext, Machine};
+use crate::uploads;
 
 /// Advances log time so that due deadlines fire. The leader proposes it at [`crate::Machine::next_deadline`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -21,6 +22,7 @@ impl CommandHandler for Tick {
     fn apply(&self, machine: &mut Machine, ctx: &mut ApplyContext<'_>) -> Result<Done, Rejection> {
         machine.maintain_logins(ctx);
         machine.wake_games(ctx);
+        uploads::expire(ctx.records, ctx.now);
         Ok(Done)
     }
 }

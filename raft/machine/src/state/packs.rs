@@ -5,14 +5,16 @@ use std::collections::BTreeSet;
 
 use super::{ApplyContext, Machine};
 use crate::applied::Rejection;
+use crate::clock::LogTime;
 use crate::input::PackRef;
-use crate::levels::{ASSETS_LEVEL, DEFERRED_REPORTS_LEVEL, PACKS_LEVEL};
+use crate::levels::{ASSETS_LEVEL, DEFERRED_REPORTS_LEVEL, PACKS_LEVEL, SHARED_ASSETS_LEVEL};
 use crate::limits::{
     PACK_BYTES_MAX, PACK_BYTES_WIDE_MAX, PACKS_PLAYED_MAX, PACKS_RETAINED_MAX, PACKS_STORED_MAX,
 };
 use crate::packs::{PackRow, PacksView, PacksWriter};
 use crate::records::Records;
 use crate::reports::ReportsView;
+use crate::uploads;
 
 impl Machine {
     /// Returns whether this pack's availability is determined by the records rather than by the nodes' announcements.
@@ -54,17 +56,36 @@ impl Machine {
         if rows.len() < PACKS_STORED_MAX {
             return Ok(());
         }
-        let inactive = |row: &&PackRow| self.nodes.active_pack.as_ref() != Some(&row.pack);
-        let unfinished = rows.iter().filter(inactive).filter(|row| !row.is_complete());
-        let (_, to_render) = ReportsView::new(ctx.records).pending_count();
-        let in_use: BTreeSet<_> = self.rooms.iter().map(|(_, room)| &room.setup.pack).collect();
-        let is_unused =
-            |row: &&PackRow| to_render == 0 && row.is_complete() && !in_use.contains(&row.pack);
-        let unused = rows.iter().filter(inactive).filter(is_unused);
         // Packs whose reports have been deleted can exceed the limit. Evicting two at a time gets back below it.
         let count = if rows.len() > PACKS_STORED_MAX { 2 } else { 1 };
-        let evicted: Vec<_> = unfinished.chain(unused).take(count).collect();
-        evicted.iter().for_each(|row| PacksWriter(ctx.records).remove(row));
-        if evicted.is_empty() { Err(Rejection::PacksFull) } else { Ok(()) }
+        let evictable = self.evictable_packs(ctx.records, rows);
+        evictable.iter().take(count).for_each(|row| PacksWriter(ctx.records).remove(row));
+        if evictable.is_empty() { Err(Rejection::PacksFull) } else { Ok(()) }
+    }
+
+    /// Returns those of these packs that nothing needs, in the order in which they are evicted.
+    pub(crate) fn evictable_packs(
+        &self,
+        records: &dyn Records,
+        rows: Vec<PackRow>,
+    ) -> Vec<PackRow> {
+        let view = PacksView::new(records);
+        let is_kept = |row: &PackRow| {
+            self.nodes.active_pack.as_ref() == Some(&row.pack)
+                || view.is_retained(row)
+                || view.has_games(row)
+        };
+        let (complete, mut evictable): (Vec<_>, Vec<_>) =
+            rows.into_iter().filter(|row| !is_kept(row)).partition(PackRow::is_complete);
+        let (_, to_render) = ReportsView::new(records).pending_count();
+        let in_use: BTreeSet<_> = self.rooms.iter().map(|(_, room)| &room.setup.pack).collect();
+        let is_unused = |row: &PackRow| to_render == 0 && !in_use.contains(&row.pack);
+        evictable.extend(complete.into_iter().filter(is_unused));
+        evictable
+    }
+
+    /// Returns the log time at which the next unfinished upload expires.
+    pub(super) fn next_upload_expiry(&self, records: &dyn Records) -> Option<LogTime> {
+        (self.level >= SHARED_ASSETS_LEVEL).then(|| uploads::next_expiry(records)).flatten()
     }
 }

@@ -2,6 +2,7 @@
 
 #![expect(clippy::unwrap_used, reason = "tests may panic on failure")]
 
+mod assets;
 mod logins;
 mod matchmaking;
 mod sessions;

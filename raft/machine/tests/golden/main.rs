@@ -6,7 +6,6 @@
 #![expect(clippy::unwrap_used, reason = "tests may panic on failure")]
 
 use std::collections::BTreeSet;
-use std::fmt::Write as _;
 use std::io::Write as _;
 use std::path::PathBuf;
 
@@ -22,9 +21,11 @@ use serverv2_machine::{
     decode_entry, encode_entry,
 };
 
+mod assets;
 mod bans;
 mod checks;
 mod entries;
+mod hex;
 mod matchmaking;
 mod people;
 mod presence;
@@ -34,6 +35,7 @@ mod steps;
 use bans::{entries_of_level_6, state_with_bans};
 use checks::{entries_with_checks, state_with_held_ticket};
 use entries::{entries, entries_of_level_4, entries_of_level_10};
+use hex::{hex, unhex};
 use matchmaking::{entries_of_level_5, state_with_matchmaking};
 use presence::{entries_of_level_8, state_with_absent_spectator};
 use scripted::{entries_of_level_7, state_with_checkpoint};
@@ -63,7 +65,7 @@ fn released_commands_decode_to_equal_values() {
 }
 
 /// Each later feature level has its own file, so that older files never change.
-fn files() -> [(&'static str, Vec<(&'static str, Entry)>); 10] {
+fn files() -> [(&'static str, Vec<(&'static str, Entry)>); 11] {
     [
         ("entries-1.txt", entries()),
         ("entries-1-level-4.txt", entries_of_level_4()),
@@ -75,6 +77,7 @@ fn files() -> [(&'static str, Vec<(&'static str, Entry)>); 10] {
         ("entries-1-level-10.txt", entries_of_level_10()),
         ("entries-1-level-11.txt", people::entries_of_level_11()),
         ("entries-1-level-12-steps.txt", steps::entries()),
+        ("entries-1-level-12-assets.txt", assets::entries_with_assets()),
     ]
 }
 
@@ -88,7 +91,7 @@ fn every_command_has_golden_entry() {
         .map(|kind| format!("{kind:?}"))
         .collect();
     // Update this number when adding a command. It appears nowhere else.
-    assert_eq!(kinds.len(), 72);
+    assert_eq!(kinds.len(), 76);
 }
 
 #[test]
@@ -114,7 +117,7 @@ fn released_snapshots_decode_to_equal_state() {
 }
 
 /// Returns a state for each snapshot version, and states with records added by later feature levels.
-fn snapshots() -> [(&'static str, (Machine, MemoryRecords)); 11] {
+fn snapshots() -> [(&'static str, (Machine, MemoryRecords)); 12] {
     [
         ("snapshot-1.txt", populated_state()),
         ("snapshot-2.txt", state_with_two_sockets()),
@@ -127,6 +130,7 @@ fn snapshots() -> [(&'static str, (Machine, MemoryRecords)); 11] {
         ("snapshot-1-level-10.txt", state_with_stored_logins()),
         ("snapshot-6.txt", people::state_with_idle_game()),
         ("snapshot-level-12-steps.txt", steps::state()),
+        ("snapshot-1-level-12-assets.txt", assets::state_with_assets()),
     ]
 }
 
@@ -435,17 +439,4 @@ fn pack() -> PackRef {
 
 fn testdata() -> PathBuf {
     PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("testdata")
-}
-
-fn hex(bytes: &[u8]) -> String {
-    bytes.iter().fold(String::new(), |mut text, byte| {
-        write!(text, "{byte:02x}").unwrap();
-        text
-    })
-}
-
-fn unhex(text: &str) -> Vec<u8> {
-    let digits: Vec<u8> =
-        text.chars().map(|digit| u8::try_from(digit.to_digit(16).unwrap()).unwrap()).collect();
-    digits.chunks(2).map(|pair| pair[0] << 4 | pair[1]).collect()
 }

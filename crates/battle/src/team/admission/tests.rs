@@ -45,7 +45,6 @@ fn scripted(more: &str) -> ScriptedEngine {
         id: "test".into(),
         version: "1".into(),
         file: "rules.js".into(),
-        assets: Default::default(),
         source: source.into(),
         map: None,
         look: None,

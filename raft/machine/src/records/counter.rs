@@ -1,0 +1,57 @@
+//! The names of the counters in the records.
+
+/// Counters that are stored to avoid scans. Append-only.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[repr(u8)]
+pub(crate) enum Counter {
+    /// Number of accounts.
+    Players = 0,
+    /// Number of the oldest stored report. Report numbers are consecutive.
+    FirstReport = 1,
+    /// Number of the next report.
+    NextReport = 2,
+    /// Number of ended battles with a stored report.
+    ReportsEnded = 3,
+    /// Total duration of those battles, in seconds.
+    ReportSeconds = 4,
+    /// Number of distinct players in seat A of those battles.
+    ReportPlayersA = 5,
+    /// Number of distinct players in seat B of those battles.
+    ReportPlayersB = 6,
+    /// Number of ended battles waiting to be rendered.
+    PendingReports = 7,
+    /// Total size of their set-ups and inputs.
+    PendingBytes = 8,
+    /// Number of bans.
+    Bans = 9,
+    /// Total size of all checkpoints.
+    CheckpointBytes = 10,
+    /// Number of erased players.
+    Erasures = 11,
+    /// Number of the latest request to remove deleted data from the nodes' files.
+    ScrubRequested = 12,
+    /// Number of the latest such request that must not be postponed.
+    ScrubUrgent = 13,
+    /// Time without a visit after which a guest expires, in milliseconds.
+    GuestExpiryMs = 14,
+    /// Log time since which visits have been recorded.
+    VisitsSince = 15,
+    /// Number of token families in the records.
+    Logins = 16,
+    /// Number of revocations in the records.
+    Revocations = 17,
+    /// Number of running correspondence battles.
+    RunningGames = 18,
+    /// Log time before which no further idle battle is woken.
+    NextWake = 19,
+    /// 1 if events are written to the outbox of webhooks.
+    WebhooksEnabled = 20,
+    /// Number of the next event.
+    NextWebhook = 21,
+    /// Number of events in the outbox.
+    PendingWebhooks = 22,
+    /// Number of events that were dropped.
+    DroppedWebhooks = 23,
+    /// Total size of the stored assets and their lists.
+    AssetBytes = 24,
+}
