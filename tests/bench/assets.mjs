@@ -53,6 +53,8 @@ function orElse(otherwise, read) {
 
 /** Returns the most memory that `work` added to one of the nodes, and what is left later. @param {Node[]} nodes @param {() => Promise<unknown>} work */
 async function added(nodes, work, settleMs = SETTLE_MS) {
+  // A node's memory still grows just after its start.
+  await sleep(2_000)
   const before = nodes.map(memory)
   const now = () => Math.max(...nodes.map((node, at) => memory(node) - before[at]))
   let peak = 0
@@ -80,7 +82,7 @@ async function deployments(label, env, versions) {
     await node.terminate()
     await node.start()
     let sockets
-    const download = async () => (sockets = await stalledDownloads(node, `/web/packs/${deployed[0].digest}/assets/music.mp3`, count))
+    const download = async () => (sockets = await stalledDownloads(node, `/web/packs/${deployed.at(-2).digest}/assets/music.mp3`, count))
     row(`${label}: ${count} stalled downloads of 8 MiB`, await added([node], download, 8_000))
     for (const socket of sockets) socket.destroy()
   }

@@ -7,7 +7,6 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use serverv2_battle::engines::Engines;
-use serverv2_machine::limits::PACKS_STORED_MAX;
 use serverv2_machine::{PackRef, PacksView, StoredPack};
 use serverv2_raft::Cluster;
 use tokio::time::sleep;
@@ -22,7 +21,7 @@ use crate::rest::App;
 const FAST_POLL_INTERVAL: Duration = Duration::from_millis(50);
 const SLOW_POLL_INTERVAL: Duration = Duration::from_millis(500);
 const FAST_POLLS: u32 = 200;
-/// Time after its last use for which a version of the rules stays loaded, although nothing is going to need it.
+/// Time for which the old version of the rules that was used last stays loaded, such as for its reports.
 const UNLOAD_AFTER: Duration = Duration::from_secs(10);
 
 pub(crate) fn is_fully_stored(cluster: &Cluster, pack: &PackRef) -> bool {
@@ -71,18 +70,16 @@ async fn load(cluster: &Cluster, engines: &Engines, tried: &mut Vec<PackRef>) {
     let played = stored.into_iter().filter(|stored| stored.has_games).map(|stored| stored.pack);
     let (kept, unloading): (Vec<_>, _) = (wanted.clone().chain(played).collect(), engines.clone());
     let _ = tokio::task::spawn_blocking(move || unloading.unload(&kept, UNLOAD_AFTER)).await;
+    tried.retain(|pack| wanted.clone().any(|it| it == *pack));
     for pack in wanted.filter(|pack| !engines.is_loaded(pack)) {
         // A pack that failed to load here is retried when a battle needs it.
         if tried.contains(&pack) {
             continue;
         }
-        let (engines, loaded) = (engines.clone(), pack.clone());
+        tried.push(pack.clone());
+        let engines = engines.clone();
         // A failure is logged by `Engines`.
-        let loading = tokio::task::spawn_blocking(move || engines.get(&loaded).is_some());
-        if !matches!(loading.await, Ok(true)) {
-            tried.truncate(PACKS_STORED_MAX - 1);
-            tried.insert(0, pack);
-        }
+        let _ = tokio::task::spawn_blocking(move || engines.get(&pack).is_some()).await;
     }
 }
 

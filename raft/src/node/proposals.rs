@@ -12,8 +12,13 @@ use tokio::time::Instant;
 use super::{RaftNode, START_DEADLINE};
 use crate::consensus::batcher::PendingProposal;
 use crate::environment;
+use crate::state::applier::is_upload;
 use crate::types::error::{ProposeError, StartError};
 use crate::types::outcome::{CommandOutcome, Committed, Stamped};
+
+/// Size of the changes since the last snapshot above which an upload waits.
+const UNSAVED_UPLOAD_BYTES_MAX: usize = 3 * 1024 * 1024;
+const SNAPSHOT_POLL_INTERVAL: Duration = Duration::from_millis(20);
 
 impl RaftNode {
     /// Reads this node's state. Keep `read` short: it blocks entries from being applied.
@@ -71,6 +76,9 @@ impl RaftNode {
         if self.requests.open_count() > REPLIES_PER_NODE_MAX {
             return Err(ProposeError::Busy);
         }
+        if is_upload(&command) {
+            self.wait_for_snapshots(deadline).await?;
+        }
         let (pending, mut ticket) = PendingProposal::new(hold.clone(), command, key, deadline)?;
         let mut answer = hold.subscribe();
         self.queue.try_send(pending).map_err(|error| match error {
@@ -92,6 +100,23 @@ impl RaftNode {
                 Err(if never_sent { ProposeError::Busy } else { ProposeError::Unknown })
             }
         }
+    }
+
+    /// Waits while snapshots lag behind the changes to the records, which an upload would otherwise pile up in memory.
+    async fn wait_for_snapshots(&self, deadline: Instant) -> Result<(), ProposeError> {
+        let is_lagging = || {
+            let records = &self.shared_state.read().records;
+            records.changed_bytes() > UNSAVED_UPLOAD_BYTES_MAX.max(2 * records.machine_bytes)
+        };
+        while is_lagging() {
+            // The trigger is ignored while a snapshot is being built, so it is repeated.
+            self.raft.trigger().snapshot().await.map_err(|_| ProposeError::Stopped)?;
+            tokio::time::sleep(SNAPSHOT_POLL_INTERVAL).await;
+            if Instant::now() >= deadline {
+                return Err(ProposeError::Busy);
+            }
+        }
+        Ok(())
     }
 
     /// Proposes a command under a new request id and returns its typed reply.

@@ -41,6 +41,11 @@ const INLINE_INPUTS_MAX: usize = 64;
 /// An entry, and the responder that notifies openraft once it is applied.
 pub(crate) type EntryToApply = (LogEntry, Option<ApplyResponder<TypeConfig>>);
 
+/// Returns whether a command carries a part of a pack.
+pub(crate) fn is_upload(command: &Command) -> bool {
+    matches!(command, Command::StoreAssets(_) | Command::StoreRules(_) | Command::StorePack(_))
+}
+
 /// Work for the applier.
 pub(crate) enum ApplierWork {
     Apply(Vec<EntryToApply>),
@@ -191,11 +196,9 @@ impl Applier {
         let at = state.machine.last_at();
         let proposals = &batch.0.proposals;
         // An upload fills memory quickly, so its snapshots do not wait for this node's turn.
-        let is_upload = proposals
-            .iter()
-            .any(|it| matches!(it.command, Command::StoreAssets(_) | Command::StorePack(_)));
         let wants_snapshot = state.records.wants_snapshot()
-            || is_upload && state.records.is_snapshot_worthwhile(Duration::ZERO);
+            || proposals.iter().any(|it| is_upload(&it.command))
+                && state.records.is_snapshot_worthwhile(Duration::ZERO);
         self.shared_state.publish_level(state.machine.level());
         if !self.shared_state.roster().nodes.is_current(&state.machine) {
             self.shared_state.publish_roster(state);

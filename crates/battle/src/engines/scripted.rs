@@ -41,8 +41,8 @@ impl Engines {
             warn!(%pack, "the rules stored in the Raft log do not match their pack reference");
             return None;
         }
-        match self.load_rules(&bundle) {
-            Ok(_) => self.scripted(pack),
+        match self.load_engine(&bundle) {
+            Ok(engine) => Some(engine),
             Err(error) => {
                 warn!(%pack, fault = scripted::describe_error(&error, &bundle), "failed to load rules");
                 None
@@ -52,36 +52,45 @@ impl Engines {
 
     /// Loads scripted rules unless they are already loaded. At the limit, evicts idle rules that can be fetched again.
     pub fn load_rules(&self, bundle: &Arc<Bundle>) -> Result<PackRef, RulesError> {
+        self.load_engine(bundle).map(|engine| engine.reference().clone())
+    }
+
+    fn load_engine(&self, bundle: &Arc<Bundle>) -> Result<Arc<ScriptedEngine>, RulesError> {
         let reference = scripted::reference(bundle);
-        let is_known = || self.scripted(&reference).is_some();
-        if is_known() {
-            return Ok(reference);
+        if let Some(engine) = self.scripted(&reference) {
+            return Ok(engine);
         }
         // A separate lock prevents loading twice without blocking battles that use other rules.
         let _loading = self.loading.lock();
-        if !is_known() {
-            let engine = Arc::new(ScriptedEngine::new(bundle.clone())?);
-            if self.scripted.lock().len() >= PACKS_PER_NODE_MAX {
-                self.unload(&[], Duration::ZERO);
-            }
-            info!(pack = bundle.id, version = bundle.version, %reference, "loaded rules");
-            let loaded = LoadedRules { engine, used_at: Instant::now() };
-            self.scripted.lock().insert(reference.clone(), loaded);
+        if let Some(engine) = self.scripted(&reference) {
+            return Ok(engine);
         }
-        Ok(reference)
+        let engine = Arc::new(ScriptedEngine::new(bundle.clone())?);
+        if self.scripted.lock().len() >= PACKS_PER_NODE_MAX {
+            self.unload(&[], Duration::ZERO);
+        }
+        info!(pack = bundle.id, version = bundle.version, %reference, "loaded rules");
+        let loaded = LoadedRules { engine: engine.clone(), used_at: Instant::now() };
+        self.scripted.lock().insert(reference, loaded);
+        Ok(engine)
     }
 
-    /// Unloads the rules that have no battle and were not used for this long, except for `kept` and for the packs that
-    /// the node started with. May block while their interpreters stop.
-    pub fn unload(&self, kept: &[PackRef], unused_for: Duration) {
-        let is_unused = |pack: &PackRef, loaded: &mut LoadedRules| {
-            !kept.contains(pack)
-                && !self.is_initial(pack)
-                && loaded.engine.is_idle()
-                && loaded.used_at.elapsed() >= unused_for
+    /// Unloads the rules that have no battle, except for `kept`, the packs that the node started with, and the version
+    /// that was used last, if that was within `linger`. May block while their interpreters stop.
+    pub fn unload(&self, kept: &[PackRef], linger: Duration) {
+        let is_unused = |pack: &PackRef, loaded: &LoadedRules| {
+            let is_idle = Arc::strong_count(&loaded.engine) == 1 && loaded.engine.is_idle();
+            is_idle && !kept.contains(pack) && !self.is_initial(pack)
         };
-        let unloaded: Vec<_> = self.scripted.lock().extract_if(.., is_unused).collect();
-        // The interpreters stop here, without the lock.
+        let mut all = self.scripted.lock();
+        let unused = all.iter().filter(|(pack, loaded)| is_unused(pack, loaded));
+        let last = unused.map(|(_, loaded)| loaded.used_at).max();
+        let last = last.filter(|at| at.elapsed() < linger);
+        let unloaded: Vec<_> = all
+            .extract_if(.., |pack, loaded| is_unused(pack, loaded) && Some(loaded.used_at) != last)
+            .collect();
+        // The interpreters stop without the lock.
+        drop(all);
         drop(unloaded);
     }
 
@@ -152,10 +161,10 @@ mod tests {
             engines.rescan(dir.path()).unwrap().0.remove(0).1
         });
         let loaded = || versions.each_ref().map(|pack| engines.is_loaded(pack));
-        engines.unload(&[], Duration::MAX);
-        assert_eq!(loaded(), [true; 4]);
-        engines.unload(&versions[2..3], Duration::ZERO);
-        assert_eq!(loaded(), [true, false, true, false]);
+        engines.unload(&versions[2..3], Duration::MAX);
+        assert_eq!(loaded(), [true, false, true, true]);
+        engines.unload(&[], Duration::ZERO);
+        assert_eq!(loaded(), [true, false, false, false]);
         let local = versions.each_ref().map(|pack| engines.local(pack).is_some());
         assert_eq!(local, [true, false, false, true]);
     }

@@ -29,8 +29,8 @@ use tracing::info;
 const ROUND_ENTRIES: usize = 3;
 /// Number of parts of the rules that fill those entries.
 const ROUND_PARTS: usize = ROUND_ENTRIES * (REPORT_BYTES_MAX / PACK_PART_BYTES_MAX);
-/// Minimum time between rounds. Uploaded bytes stay in memory until the next snapshot, so they must not arrive faster
-/// than snapshots are written.
+/// Minimum time between rounds. Uploaded bytes stay in memory until the next snapshot. Proposals wait for this node's
+/// snapshots, and this interval leaves time for those of the others.
 const ROUND_INTERVAL: Duration = Duration::from_millis(100);
 /// Space for a chunk's hash, number and length in a command.
 const CHUNK_OVERHEAD_BYTES: usize = 40;

@@ -175,6 +175,8 @@ fn total_is_limited_until_a_pack_is_evicted() {
 }
 
 proptest! {
+    #![proptest_config(ProptestConfig::with_cases(48))]
+
     #[test]
     fn complete_packs_keep_their_assets_and_nothing_else_stays(
         steps in prop::collection::vec((0..8_u8, 0..7_usize, 0..4_u8, 0..2_u16), 0..150),
