@@ -13,6 +13,7 @@ pub(crate) mod metrics;
 pub(crate) mod observer;
 pub(crate) mod records;
 pub(crate) mod requests;
+pub(crate) mod uploads;
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, Ordering};

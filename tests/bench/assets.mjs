@@ -16,7 +16,7 @@ import { invite, lettersPack, STEADY, unloaded, Writer, writers } from '../js/ru
 import { clusterNodes, memberSettings, Node } from '../js/server.mjs'
 
 const [VERSIONS, OLD_VERSIONS, ROUND_TRIP_MS] = [20, 5, 200]
-const DOWNLOADS = [60, 600]
+const DOWNLOADS = [60, 240]
 /** Unused rules are unloaded after 10 s. */
 const SETTLE_MS = 12_000
 
@@ -39,7 +39,9 @@ function start(env) {
 /** Returns the private memory of a node and its interpreters. @param {Node} node */
 function memory({ pid }) {
   const children = readdirSync(`/proc/${pid}/task`).flatMap(task => orElse([], () => readFileSync(`/proc/${pid}/task/${task}/children`, 'utf8').match(/\d+/g)))
-  return [pid, ...children].reduce((sum, it) => sum + orElse(0, () => privateMib(it)), 0)
+  // A child shares the node's memory until it has become an interpreter.
+  const interpreters = children.filter(child => orElse('', () => readFileSync(`/proc/${child}/cmdline`, 'utf8')).includes('rules-runner'))
+  return [pid, ...interpreters].reduce((sum, it) => sum + orElse(0, () => privateMib(it)), 0)
 }
 
 /** Reads something about a thread or process that may have ended. @template T @param {T} otherwise @param {() => T} read */

@@ -12,12 +12,12 @@ use tokio::time::Instant;
 use super::{RaftNode, START_DEADLINE};
 use crate::consensus::batcher::PendingProposal;
 use crate::environment;
-use crate::state::applier::is_upload;
+use crate::state::uploads;
 use crate::types::error::{ProposeError, StartError};
 use crate::types::outcome::{CommandOutcome, Committed, Stamped};
 
-/// Size of the changes since the last snapshot above which an upload waits.
-const UNSAVED_UPLOAD_BYTES_MAX: usize = 3 * 1024 * 1024;
+/// Longest time that a part of an upload waits for snapshots, so that a busy node still accepts it.
+const SNAPSHOT_WAIT_MAX: Duration = Duration::from_secs(2);
 const SNAPSHOT_POLL_INTERVAL: Duration = Duration::from_millis(20);
 
 impl RaftNode {
@@ -76,8 +76,8 @@ impl RaftNode {
         if self.requests.open_count() > REPLIES_PER_NODE_MAX {
             return Err(ProposeError::Busy);
         }
-        if is_upload(&command) {
-            self.wait_for_snapshots(deadline).await?;
+        if uploads::is_upload(&command) {
+            self.wait_for_snapshots().await;
         }
         let (pending, mut ticket) = PendingProposal::new(hold.clone(), command, key, deadline)?;
         let mut answer = hold.subscribe();
@@ -103,20 +103,14 @@ impl RaftNode {
     }
 
     /// Waits while snapshots lag behind the changes to the records, which an upload would otherwise pile up in memory.
-    async fn wait_for_snapshots(&self, deadline: Instant) -> Result<(), ProposeError> {
-        let is_lagging = || {
-            let records = &self.shared_state.read().records;
-            records.changed_bytes() > UNSAVED_UPLOAD_BYTES_MAX.max(2 * records.machine_bytes)
-        };
-        while is_lagging() {
-            // The trigger is ignored while a snapshot is being built, so it is repeated.
-            self.raft.trigger().snapshot().await.map_err(|_| ProposeError::Stopped)?;
+    async fn wait_for_snapshots(&self) {
+        let until = Instant::now() + SNAPSHOT_WAIT_MAX;
+        let must_wait = || uploads::must_wait(&self.shared_state.read().records);
+        // The trigger is ignored while a snapshot is being built, so it is repeated.
+        while must_wait() && Instant::now() < until && self.raft.trigger().snapshot().await.is_ok()
+        {
             tokio::time::sleep(SNAPSHOT_POLL_INTERVAL).await;
-            if Instant::now() >= deadline {
-                return Err(ProposeError::Busy);
-            }
         }
-        Ok(())
     }
 
     /// Proposes a command under a new request id and returns its typed reply.

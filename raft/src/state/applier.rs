@@ -15,7 +15,6 @@
 use std::io;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
-use std::time::Duration;
 
 use openraft::EntryPayload;
 use openraft::storage::ApplyResponder;
@@ -27,7 +26,7 @@ use super::feed::FeedSender;
 use super::log_clock::LogClock;
 use super::metrics::Counters;
 use super::requests::RequestTracker;
-use super::{ReplicatedState, SharedState};
+use super::{ReplicatedState, SharedState, uploads};
 use crate::environment;
 use crate::types::outcome::CommandOutcome;
 use crate::types::{Batch, LogEntry, LogId, StoredMembership, TypeConfig};
@@ -40,11 +39,6 @@ const INLINE_INPUTS_MAX: usize = 64;
 
 /// An entry, and the responder that notifies openraft once it is applied.
 pub(crate) type EntryToApply = (LogEntry, Option<ApplyResponder<TypeConfig>>);
-
-/// Returns whether a command carries a part of a pack.
-pub(crate) fn is_upload(command: &Command) -> bool {
-    matches!(command, Command::StoreAssets(_) | Command::StoreRules(_) | Command::StorePack(_))
-}
 
 /// Work for the applier.
 pub(crate) enum ApplierWork {
@@ -194,15 +188,13 @@ impl Applier {
         super::observer::applied(self.requests.node(), Some(&batch.0), &applied, state);
         self.feed.publish(AppliedEntry { index, term, applied: Arc::clone(&applied) });
         let at = state.machine.last_at();
-        let proposals = &batch.0.proposals;
-        // An upload fills memory quickly, so its snapshots do not wait for this node's turn.
         let wants_snapshot = state.records.wants_snapshot()
-            || proposals.iter().any(|it| is_upload(&it.command))
-                && state.records.is_snapshot_worthwhile(Duration::ZERO);
+            || uploads::wants_snapshot(&batch.0.proposals, &state.records);
         self.shared_state.publish_level(state.machine.level());
         if !self.shared_state.roster().nodes.is_current(&state.machine) {
             self.shared_state.publish_roster(state);
         }
+        let proposals = &batch.0.proposals;
         if proposals
             .iter()
             .any(|it| matches!(it.command, Command::NodeUp(_) | Command::NodeGone(_)))
