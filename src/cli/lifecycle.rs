@@ -125,7 +125,9 @@ async fn follow_upload(target: &Target, flags: &ArgMatches, pid: Option<i32>) ->
         if std::mem::replace(&mut last, now) != now {
             deadline = Instant::now() + target.timeout;
         }
-        progress.iter().for_each(|progress| progress.update(done, Some(total)));
+        if let Some(progress) = progress.as_ref().filter(|_| done > 0) {
+            progress.update(done, Some(total));
+        }
     }
     match last {
         Some(UploadProgress { done, total }) if done < total => ControlError::Failed(format!(

@@ -4,7 +4,7 @@
 //! proposed in *rounds*, each of which takes one round trip.
 
 use std::collections::{BTreeMap, VecDeque};
-use std::io::{self, Read as _, Seek as _, SeekFrom};
+use std::io::{self, Read as _, Seek as _, SeekFrom, Write};
 use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
@@ -21,6 +21,7 @@ use serverv2_machine::{
 };
 use serverv2_raft::{Cluster, ProposeError};
 use tempfile::SpooledTempFile;
+use tokio::sync::watch;
 use tokio::task::spawn_blocking;
 use tokio::time::{Instant, sleep_until};
 use tracing::info;
@@ -154,11 +155,17 @@ impl Upload<'_> {
         } else {
             (Arc::default(), assets)
         };
-        let mut rules = tempfile::spooled_tempfile_in(IN_MEMORY_BYTES_MAX, self.data_dir);
+        let file = tempfile::spooled_tempfile_in(IN_MEMORY_BYTES_MAX, self.data_dir);
+        let (size, mut sizes) = watch::channel(0);
         let encoding = spawn_blocking(move || {
+            let mut rules = WatchedFile { file, size };
             stored::encode(&bundle, &embedded, &mut rules)?;
-            rules.stream_position().map(|bytes| (rules, bytes))
+            rules.file.stream_position().map(|bytes| (rules.file, bytes))
         });
+        // Compressing embedded assets takes long on a slow host, and counts as progress.
+        while sizes.changed().await.is_ok() {
+            (self.report)(UploadProgress { done: 0, total: *sizes.borrow() });
+        }
         let rules = encoding.await.map_err(io::Error::from)??;
         if rules.1 > bytes_max as u64 {
             return Err(StorePackError::TooLarge(rules.1, bytes_max));
@@ -205,6 +212,24 @@ impl Upload<'_> {
 
     fn is_complete(&self) -> bool {
         self.cluster.read(|_, records| PacksView::new(records).is_complete(self.pack)).value
+    }
+}
+
+/// A file that publishes its size while it is written.
+struct WatchedFile {
+    file: SpooledTempFile,
+    size: watch::Sender<u64>,
+}
+
+impl Write for WatchedFile {
+    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        let written = self.file.write(bytes)?;
+        self.size.send_modify(|size| *size += written as u64);
+        Ok(written)
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        self.file.flush()
     }
 }
 
