@@ -184,7 +184,9 @@ fn rule_sets_are_part_of_the_bundle_and_its_digest() {
     assert!(pack::files(dir.path()).contains(&dir.path().join("rulesets/cup.toml")));
     let bundle = pack::read(dir.path()).unwrap().unwrap();
     assert_ne!(reference(&bundle), reference(&without_rule_sets));
-    let stored = pack::inflate(&pack::deflate(&bundle).unwrap()).unwrap();
+    let mut bytes = Vec::new();
+    pack::stored::encode(&bundle, &Default::default(), &mut bytes).unwrap();
+    let stored = pack::stored::decode(|part| (part == 0).then(|| bytes.clone())).unwrap();
     assert_eq!(reference(&stored), reference(&bundle));
     assert!(RuleSets::from_files(&stored.rule_sets).unwrap().get("cup").is_some());
 

@@ -4,7 +4,7 @@ use std::cell::Cell;
 
 use base64::Engine as _;
 use rand_chacha::ChaCha8Rng;
-use rand_chacha::rand_core::{Rng as _, SeedableRng as _};
+use rand_chacha::rand_core::{RngCore as _, SeedableRng as _};
 use sha2::{Digest as _, Sha256};
 
 use super::*;
