@@ -5,12 +5,14 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::Duration;
 
-use serde_json::Value;
+use hyper::StatusCode;
+use serde_json::{Value, json};
 
 use crate::control::success_output;
 use crate::harness::process::{Options, run_to_exit};
-use crate::harness::{ClientBuilder, Http, Server};
+use crate::harness::{ClientBuilder, Http, Server, eventually};
 use crate::metrics::scrape;
+use crate::receiver::Receiver;
 use crate::tokens::verify;
 
 /// Settings with long lifetimes, so that nothing in the stored data expires.
@@ -29,8 +31,8 @@ fn stored() -> impl Iterator<Item = PathBuf> {
     entries.map(|entry| entry.expect("list the directory").path()).filter(|path| path.is_dir())
 }
 
-fn node(dir: tempfile::TempDir) -> Server {
-    node_with(Options::default(), dir)
+fn read_json(path: &Path) -> Value {
+    serde_json::from_slice(&fs::read(path).expect("read the expected state")).expect("valid JSON")
 }
 
 fn node_with(options: Options, dir: tempfile::TempDir) -> Server {
@@ -101,14 +103,25 @@ fn unpacked(stored: &Path) -> tempfile::TempDir {
     dir
 }
 
+/// Returns the fixture's data directory and, if it has a backup, a directory restored from that.
+async fn directories(stored: &Path) -> Vec<tempfile::TempDir> {
+    let (mut all, backup) = (vec![unpacked(stored)], stored.join("backup.bin"));
+    if backup.exists() {
+        let dir = tempfile::tempdir().expect("create a directory");
+        let [from, to] = [&*backup, dir.path()].map(|path| path.to_str().expect("plain"));
+        success_output(&run_to_exit(&["restore", "--from", from, "--data-dir", to], &[]).await);
+        all.push(dir);
+    }
+    all
+}
+
 /// The format migration runs within the first few hundred milliseconds.
 #[tokio::test]
 async fn power_cut_during_first_open_of_a_released_dir_loses_nothing() {
     let stored = stored()
         .find(|path| path.ends_with("5f1cf36"))
         .expect("the fixture with the first format exists");
-    let expected = fs::read(stored.join("state.json")).expect("read the expected state");
-    let expected: Value = serde_json::from_slice(&expected).expect("valid JSON");
+    let expected = read_json(&stored.join("state.json"));
     let mut server = node_with(Options::default().on_power_loss_disk(), unpacked(&stored));
     for ms in [1, 5, 20, 40, 60, 90, 130, 180, 250, 350] {
         server.start_again();
@@ -122,22 +135,110 @@ async fn power_cut_during_first_open_of_a_released_dir_loses_nothing() {
 
 #[tokio::test]
 async fn data_dirs_and_backups_of_released_versions_open_intact() {
-    for stored in stored() {
-        let expected = fs::read(stored.join("state.json")).expect("read the expected state");
-        let expected: Value = serde_json::from_slice(&expected).expect("valid JSON");
-
-        let mut server = node(unpacked(&stored));
-        server.restart().await;
-        assert_intact(&server, &expected).await;
-
-        let backup = stored.join("backup.bin");
-        if backup.exists() {
-            let dir = tempfile::tempdir().expect("create a directory");
-            let [from, to] = [&*backup, dir.path()].map(|path| path.to_str().expect("plain"));
-            success_output(&run_to_exit(&["restore", "--from", from, "--data-dir", to], &[]).await);
-            let mut server = node(dir);
+    for stored in stored().filter(|path| !is_waiting(path)) {
+        let expected = read_json(&stored.join("state.json"));
+        for dir in directories(&stored).await {
+            let mut server = node_with(Options::default(), dir);
             server.restart().await;
             assert_intact(&server, &expected).await;
         }
+    }
+}
+
+fn is_waiting(stored: &Path) -> bool {
+    stored.join("waiting.json").exists()
+}
+
+#[tokio::test]
+async fn what_waited_in_a_released_version_continues() {
+    let fixtures: Vec<_> = stored().filter(|path| is_waiting(path)).collect();
+    assert!(!fixtures.is_empty());
+    for stored in fixtures {
+        let expected = read_json(&stored.join("waiting.json"));
+        for dir in directories(&stored).await {
+            let (receiver, secret) = (Receiver::start(StatusCode::OK).await, "a".repeat(32));
+            let options = Server::with("WEBHOOK_URL", &receiver.url).env("WEBHOOK_SECRET", &secret);
+            let mut server = node_with(options.env("EXTERNAL_LOGIN_SECRET", &secret), dir);
+            server.restart().await;
+            assert_players_and_lists(&server, &secret, &expected).await;
+            assert_webhooks(&receiver, &expected).await;
+            let asset = Http::get(&server, text(&expected["asset"])).send().await;
+            assert_eq!(
+                (asset.status.as_u16(), asset.header("content-type")),
+                (200, "image/svg+xml")
+            );
+            assert!(asset.body.starts_with(b"<svg"), "{asset:?}");
+            assert_battles_continue(&server, &expected).await;
+        }
+    }
+}
+
+/// Asserts that `actual` has everything that `expected` has. Its objects may have more fields.
+#[track_caller]
+fn assert_includes(actual: &Value, expected: &Value) {
+    match (actual, expected) {
+        (_, Value::Object(fields)) => {
+            fields.iter().for_each(|(key, value)| assert_includes(&actual[key], value));
+        }
+        (Value::Array(actual), Value::Array(expected)) if actual.len() == expected.len() => {
+            actual.iter().zip(expected).for_each(|(it, expected)| assert_includes(it, expected));
+        }
+        _ => assert_eq!(actual, expected),
+    }
+}
+
+async fn assert_players_and_lists(server: &Server, secret: &str, expected: &Value) {
+    for (at, external_id) in ["user-1", "Üser 2"].into_iter().enumerate() {
+        let player = &expected["players"][at];
+        let path = format!("/api/v1/players/{}/correspondence", text(&player["playerId"]));
+        let token = format!("Bearer {}", text(&player["auth"]["accessToken"]));
+        let list = Http::get(server, &path).header("authorization", &token).send().await;
+        assert_includes(&list.json()["data"], &expected["lists"][at]);
+
+        let refresh = json!({"refreshToken": player["auth"]["refreshToken"]});
+        let refreshed = Http::post(server, "/api/v1/auth/refresh").json(&refresh).send().await;
+        assert_eq!(refreshed.status, 200, "{refreshed:?}");
+        let login = Http::post(server, "/api/v1/external-login");
+        let login = login.json(&json!({"externalId": external_id}));
+        let login = login.header("authorization", &format!("Bearer {secret}")).send().await.json();
+        let names = json!({"playerId": player["playerId"], "playerName": player["playerName"]});
+        assert_includes(&login["data"], &names);
+    }
+}
+
+/// Each battle's events arrive in order: its start, a turn for each move, and its end.
+async fn assert_webhooks(receiver: &Receiver, expected: &Value) {
+    let types = async |battle: &str| -> Vec<String> {
+        let bodies = receiver.bodies().into_iter();
+        let events = bodies.map(|body| serde_json::from_str::<Value>(&body).expect("valid JSON"));
+        let events = events.filter(|event| event["data"]["roomId"] == expected[battle]);
+        events.map(|event| text(&event["type"]).to_owned()).collect()
+    };
+    let started = [vec!["battle.started"], vec!["turn.started"; 4]].concat();
+    eventually("the running battle's webhooks", || types("running"), |it| *it == started).await;
+    let ended = [started, vec!["battle.ended"]].concat();
+    eventually("the ended battle's webhooks", || types("ended"), |it| *it == ended).await;
+}
+
+async fn assert_battles_continue(server: &Server, expected: &Value) {
+    let connect = |at: usize| {
+        let player = &expected["players"][at];
+        let builder = ClientBuilder::player(server, text(&player["playerId"]));
+        builder.token(text(&player["auth"]["accessToken"])).open()
+    };
+    let (first, second) = (connect(0).await, connect(1).await);
+    first.ok("openBattle", &[json!({"roomId": expected["ended"]})]).await;
+    first.event("roomClosed").await;
+
+    second.ok("openBattle", &[json!({"roomId": expected["running"]})]).await;
+    assert_includes(&second.ok("getState", &[]).await, &expected["view"]);
+    second.ok("submitPlayerSelection", &[json!({"add": 2})]).await;
+    second.event("roomClosed").await;
+
+    let accepted = json!({"invitation": expected["invitation"]});
+    let paired_with_ticket = json!({"ruleSetId": "slow"});
+    for (client, request) in [(&first, accepted), (&second, paired_with_ticket)] {
+        let posted = client.ok("requestCorrespondence", &[request]).await;
+        assert!(posted["roomId"].is_string(), "{posted}");
     }
 }

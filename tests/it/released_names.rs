@@ -13,11 +13,19 @@ use serde_json::Value;
 use crate::harness::process::binary;
 
 /// Each list and its length, so that deleting a line from a list fails too.
-const LISTS: [(&str, usize); 2] = [("6bceb6d", 1140), ("e186398", 1475)];
+const LISTS: [(&str, usize); 3] = [("6bceb6d", 1140), ("e186398", 1475), ("beca73e", 1840)];
 
 fn read(path: &str) -> String {
     let path = Path::new(env!("CARGO_MANIFEST_DIR")).join(path);
     fs::read_to_string(&path).unwrap_or_else(|error| panic!("{}: {error}", path.display()))
+}
+
+/// Returns the type declarations of an npm package.
+fn declarations(package: &str) -> String {
+    let files = fs::read_dir(Path::new(env!("CARGO_MANIFEST_DIR")).join(package));
+    let names = files.expect("the package exists").flatten().map(|file| file.file_name());
+    let paths = names.map(|name| format!("{package}/{}", name.display()));
+    paths.filter(|path| path.ends_with(".d.ts")).map(|path| read(&path)).collect()
 }
 
 fn has_word(text: &str, word: &str) -> bool {
@@ -40,8 +48,7 @@ fn every_released_name_is_still_offered() {
     let openapi: Value = serde_json::from_str(&read("docs/protocol/openapi.json")).expect("JSON");
     let [asyncapi, metrics, rules] =
         ["docs/protocol/asyncapi.json", "docs/monitoring.md", "rules/rules.d.ts"].map(read);
-    let client = ["index", "client", "game", "delta", "error", "rest", "guests", "util"];
-    let client = client.map(|name| read(&format!("web/client/{name}.d.ts"))).concat();
+    let [client, adapter] = ["web/client", "web/boardgame-io"].map(declarations);
     let mut helps = BTreeMap::new();
     let mut help_has = |command: &str, word: &str| {
         let help = helps.entry(command.to_owned()).or_insert_with(|| help(command));
@@ -61,6 +68,7 @@ fn every_released_name_is_still_offered() {
             Some(("metric", name)) => has_word(&metrics, name),
             Some(("rules", name)) => has_word(&rules, name),
             Some(("client", name)) => has_word(&client, name),
+            Some(("boardgame-io", name)) => has_word(&adapter, name),
             _ => false,
         };
         let missing = list.lines().zip(list.lines().map(is_offered)).filter(|(_, found)| !found);
