@@ -19,10 +19,10 @@ use serverv2_base::system::child::{ChildServer, ChildStream};
 use serverv2_base::system::output;
 use serverv2_base::system::output::print;
 use serverv2_base::system::ports::ReservedPort;
-use serverv2_base::system::random;
-use serverv2_config::{SECRET_FILES, SETTINGS, Settings};
+use serverv2_config::{SECRET_FILES, SETTINGS, Secret, Settings};
 use serverv2_node::pages::workbench;
 use serverv2_node::server::shutdown::StopSignal;
+use serverv2_stores::credentials::{SecretError, stored_secret};
 use tokio::sync::mpsc;
 use tokio::task::JoinSet;
 use tokio::time::timeout;
@@ -45,6 +45,8 @@ pub(super) enum DevClusterError {
     Signals(std::io::Error),
     #[error("find free ports: {0}; specify a port with --port")]
     Ports(std::io::Error),
+    #[error(transparent)]
+    Secret(#[from] SecretError),
     #[error("start node {0}: {1}; {FOR_RESOURCE_LIMIT}")]
     Start(u64, std::io::Error),
     #[error(
@@ -88,7 +90,7 @@ pub(super) fn serve(
     output::retain_failed_lines();
     runtime.block_on(async {
         let mut signal = StopSignal::listen().map_err(DevClusterError::Signals)?;
-        let plan = ClusterPlan::new(settings, given, nodes).map_err(DevClusterError::Ports)?;
+        let plan = ClusterPlan::new(settings, given, nodes)?;
         supervise_cluster(Arc::new(plan), &mut signal).await
     })
 }
@@ -201,8 +203,8 @@ struct ClusterPlan {
     shared_args: Vec<String>,
     dir: PathBuf,
     ports: BTreeMap<u64, NodePorts>,
-    /// Generated if no JWT secret is configured, because all nodes must use the same one.
-    jwt_secret: Option<String>,
+    /// The secret that is stored next to the nodes' directories, if none is configured.
+    jwt_secret: Option<Secret>,
 }
 
 /// A node's ports, which stay the same across restarts.
@@ -214,11 +216,12 @@ struct NodePorts {
 }
 
 impl ClusterPlan {
-    fn new(settings: &Settings, given: &ParentArgs, nodes: u16) -> std::io::Result<Self> {
+    fn new(settings: &Settings, given: &ParentArgs, nodes: u16) -> Result<Self, DevClusterError> {
         let mut ports = BTreeMap::new();
         for (node, offset) in (1..).zip(0..nodes) {
             let node_ports = if settings.port == 0 {
-                let take = || ReservedPort::reserve(settings.bind_host);
+                let take =
+                    || ReservedPort::reserve(settings.bind_host).map_err(DevClusterError::Ports);
                 let reserved = [take()?, take()?];
                 let [http, peers] = reserved.each_ref().map(ReservedPort::number);
                 NodePorts { http, peers, _reserved: Some(reserved) }
@@ -242,14 +245,12 @@ impl ClusterPlan {
             Some(format!("--{}={path}", file.flag))
         });
         let file = given.file.iter().map(|path| format!("--config={}", path.display()));
-        let jwt_secret = match settings.jwt_secret {
-            Some(_) => None,
-            None => Some(random::nano_id().to_string()),
-        };
+        let dir = base_dir(settings);
+        let jwt_secret = settings.jwt_secret.is_none().then(|| stored_secret(&dir)).transpose()?;
         Ok(Self {
             settings: settings.clone(),
             shared_args: flags.chain(secrets).chain(file).collect(),
-            dir: base_dir(settings),
+            dir,
             ports,
             jwt_secret,
         })
@@ -278,7 +279,7 @@ impl ClusterPlan {
             .arg("--data-dir")
             .arg(self.dir.join(format!("node-{node}")));
         if let Some(secret) = &self.jwt_secret {
-            command.env("JWT_SECRET", secret);
+            command.env("JWT_SECRET", secret.reveal());
         }
         ChildServer::start(command, |stream, line| async move {
             match stream {

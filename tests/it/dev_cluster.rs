@@ -2,11 +2,13 @@
 
 use std::net::SocketAddr;
 
-use serde_json::Value;
+use serde_json::{Value, json};
 use tokio::net::TcpStream;
 
+use crate::email::access_token;
 use crate::harness::process::{Options, address_of, run_to_exit, signal};
 use crate::harness::{Http, Server, TestBattle, TestPlayer, eventually, guest};
+use crate::tokens::verify;
 
 async fn start_three_nodes() -> Server {
     Options::default().arg("--nodes").arg("3").start().await
@@ -62,14 +64,17 @@ async fn killed_node_is_restarted_while_the_others_serve() {
 }
 
 #[tokio::test]
-async fn nodes_exit_with_a_killed_supervisor_and_keep_their_state() {
+async fn nodes_exit_with_a_killed_supervisor_and_keep_their_state_and_tokens() {
     let mut server = start_three_nodes().await;
     let before = nodes(&server);
     let mut waiting = TestPlayer::new(&server, 0).await;
     waiting.join().await;
+    let create = Http::post(&server, "/api/v1/auth/create-guest").json(&json!({"token": true}));
+    let created = create.send().await.json();
     server.kill9();
     wait_until_all_stopped(&before).await;
     server.restart().await;
+    assert_eq!(verify(access_token(&created["data"]), &server).await, 200);
     waiting.reconnect(&server).await;
     waiting.join().await;
     let other = TestPlayer::new(&server, 1).await;
