@@ -399,13 +399,18 @@ impl SettingError {
         origin: ValueOrigin,
         rejection: &InvalidValue,
     ) -> Self {
-        let shown = if setting.secret { "(hidden)".to_owned() } else { format!("{value:?}") };
+        let shown = if setting.secret {
+            "(hidden)".to_owned()
+        } else {
+            format!("{:?}", secret_files::without_secrets(value))
+        };
         // Describe anomalies in values that are redacted or hard to read, so that the error can still be diagnosed.
         let is_unclear = setting.secret || normalise::is_garbled(value);
         let anomaly = normalise::anomaly(value).filter(|_| is_unclear);
         let anomaly = anomaly.map_or_else(String::new, |anomaly| format!(", {anomaly}"));
-        let part =
-            rejection.part.as_ref().map_or_else(String::new, |part| format!(", not {part:?}"));
+        let part = rejection.part.as_ref().map_or_else(String::new, |part| {
+            format!(", not {:?}", secret_files::without_secrets(part))
+        });
         let (name, allowed) = (setting.name, setting.allowed());
         Self(format!("{name} is {shown} ({origin}{anomaly}): expected {allowed}{part}"))
     }

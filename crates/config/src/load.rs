@@ -121,9 +121,10 @@ pub fn shown(mode: Mode, sources: &Sources<'_>) -> Vec<EffectiveSetting> {
             Some((_, origin)) if setting.secret => {
                 (Some("(hidden)".to_owned()), origin.to_string())
             }
-            Some((value, origin)) => {
-                (Some(normalise::trimmed(&value).to_owned()), origin.to_string())
-            }
+            Some((value, origin)) => (
+                Some(secret_files::without_secrets(normalise::trimmed(&value))),
+                origin.to_string(),
+            ),
             None => (None, "not set".to_owned()),
         };
         EffectiveSetting { name: setting.name, value, origin, is_given }

@@ -146,9 +146,31 @@ fn open(setting: &Setting, given_path: Option<&str>) -> Result<SourcedValue, Set
     read(setting, Path::new(path)).map(|value| Some((value, ValueOrigin::SecretFile)))
 }
 
+/// Hides what has strayed into the value of a setting that is not secret: the credentials of a URL, and the assignment
+/// of a secret that follows in an environment file with unexpected line endings.
+pub(super) fn without_secrets(text: &str) -> String {
+    let assignments = SECRET_FILES.iter().filter_map(|it| text.find(&format!("{}=", it.setting)));
+    let (text, rest) = assignments.min().map_or((text, ""), |at| (&text[..at], "(hidden)"));
+    let url =
+        text.split_once("://").and_then(|(scheme, it)| Some((scheme, it.rsplit_once('@')?.1)));
+    match url {
+        Some((scheme, host)) => format!("{scheme}://(hidden)@{host}{rest}"),
+        None => format!("{text}{rest}"),
+    }
+}
+
+/// Returns whether the first name in a path exists. Otherwise the value may be the secret, given to the wrong variable.
+fn could_be_path(path: &Path) -> bool {
+    path.ancestors().filter(|part| part.file_name().is_some()).last().is_some_and(Path::exists)
+}
+
 fn read(setting: &Setting, path: &Path) -> Result<String, SettingError> {
     let invalid = |reason: &str| {
         let name = setting.secret_file().map_or(setting.name, |file| file.name);
+        if !could_be_path(path) {
+            let advice = format!("if this is the secret itself, set {} instead", setting.name);
+            return SettingError::text(format!("{name} is (hidden): {reason}; {advice}"));
+        }
         SettingError::text(format!("{name} is \"{}\": {reason}", path.display()))
     };
     let text = text::file::read(path, SECRET_BYTES_MAX)

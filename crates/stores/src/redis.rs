@@ -335,6 +335,7 @@ impl RedisInner {
 
     /// Drops this connection, unless it has already been replaced.
     fn drop_connection(&self, number: u64, reason: &str) -> RedisError {
+        let reason = self.address.describe(&reason);
         let mut link = self.link.write();
         if link.as_ref().is_some_and(|link| link.number == number) {
             *link = None;
@@ -344,7 +345,7 @@ impl RedisInner {
                 tracing::warn!(redis = %self.address, reason, times, "Redis is unreachable");
             }
         }
-        RedisError::NoResponse(reason.to_owned())
+        RedisError::NoResponse(reason)
     }
 
     /// Records what an error reply reveals about the server and this node's permissions.

@@ -29,3 +29,35 @@ impl From<&str> for Secret {
         Self::new(text)
     }
 }
+
+/// Replaces each of the secrets in a text from another program, which may quote what it was sent.
+pub fn hide<'a>(text: &str, secrets: impl IntoIterator<Item = &'a str>) -> String {
+    let mut is_hidden = vec![false; text.len()];
+    for secret in secrets {
+        for (at, found) in text.match_indices(secret) {
+            is_hidden[at..at + found.len()].fill(true);
+        }
+    }
+    let mut shown = String::new();
+    for (at, character) in text.char_indices() {
+        if !is_hidden[at] {
+            shown.push(character);
+        } else if at == 0 || !is_hidden[at - 1] {
+            shown.push_str("(hidden)");
+        }
+    }
+    shown
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn overlapping_secrets_are_hidden_whole() {
+        assert_eq!(
+            hide("clé 'abcdéf', abc", ["abc", "cdéf", "", "den"]),
+            "clé '(hidden)', (hidden)"
+        );
+    }
+}

@@ -4,7 +4,7 @@
 use std::fmt;
 
 use redis::{ConnectionInfo, IntoConnectionInfo};
-use serverv2_base::text::secret::Secret;
+use serverv2_base::text::secret::{Secret, hide};
 
 /// Maximum length of the key prefix, in bytes.
 const PREFIX_BYTES_MAX: usize = 64;
@@ -73,6 +73,16 @@ impl RedisAddress {
     /// Returns the Sentinel settings, if Sentinel is used.
     pub fn sentinel(&self) -> Option<&SentinelSettings> {
         self.sentinel.as_ref()
+    }
+
+    /// Describes an error without the passwords. A server that lacks `AUTH` or `HELLO` quotes their arguments, and may
+    /// cut them short.
+    pub fn describe(&self, error: &dyn fmt::Display) -> String {
+        let text = error.to_string();
+        let text = text.split(", with args beginning with").next().unwrap_or_default();
+        let passwords = self.servers.iter().filter_map(|server| server.redis_settings().password());
+        let sentinel = self.sentinel.iter().filter_map(|it| it.password.as_ref());
+        hide(text, passwords.chain(sentinel.map(Secret::reveal)))
     }
 
     /// Returns the configured servers, which are the Sentinels if Sentinel is used.

@@ -1,7 +1,7 @@
 //! The settings that connect the server to a studio's own backend: webhooks and its login.
 
 use crate::setting::SettingDefault::Unset;
-use crate::setting::{Setting, row, secret};
+use crate::setting::{Setting, row, secret, text};
 use crate::{Secret, webhooks};
 
 const BACKEND: &str = "The studio's backend";
@@ -22,7 +22,7 @@ pub(super) const ROWS: &[Setting] = &[
     Setting {
         secret: true,
         ..row("WEBHOOK_URL", "webhook-url", BACKEND, Unset("none: no webhooks are sent"),
-            secret("an http or https URL without a user name", |s, v| {
+            text("an http or https URL without a user name", |s, v| {
                 webhooks::is_url(v).then(|| s.webhooks.url = Some(Secret::new(v)))
             }),
             "Receives `battle.started`, `battle.ended` and `turn.started`. Needs WEBHOOK_SECRET. Use the same value on \
@@ -31,13 +31,13 @@ pub(super) const ROWS: &[Setting] = &[
     Setting {
         secret: true,
         ..row("WEBHOOK_SECRET", "webhook-secret", BACKEND, Unset("none"),
-            secret(SIGNING_KEY, |s, v| signing_key(v).map(|v| s.webhooks.secret = Some(v))),
+            text(SIGNING_KEY, |s, v| signing_key(v).map(|v| s.webhooks.secret = Some(v))),
             "Key for signing webhooks.")
     },
     Setting {
         secret: true,
         ..row("WEBHOOK_SECRET_PREVIOUS", "webhook-secret-previous", BACKEND, Unset("none"),
-            secret(SIGNING_KEY, |s, v| signing_key(v).map(|v| s.webhooks.previous_secret = Some(v))),
+            text(SIGNING_KEY, |s, v| signing_key(v).map(|v| s.webhooks.previous_secret = Some(v))),
             "A second key, for rotating WEBHOOK_SECRET. Each webhook then has both signatures.")
     },
     Setting {

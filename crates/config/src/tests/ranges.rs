@@ -1,5 +1,4 @@
-//! Checks that everything `--help` allows is accepted: each setting at both ends of its range and in each unit, from a
-//! flag, the environment and the file.
+//! The values that `--help` allows: each setting at both ends of its range and in each unit. `forms.rs` loads them.
 
 use crate::setting::SettingKind;
 use crate::{Mode, SETTINGS, Setting};
@@ -12,6 +11,7 @@ const PREREQUISITES: &[(&str, &[(&str, &str)])] = &[
     ("PROXY_PROTOCOL", &[("TRUST_PROXY", "10.0.0.1")]),
     ("REDIS_PORT", &[("REDIS_HOST", "cache")]),
     ("REDIS_SENTINEL_MASTER", &[("REDIS_HOST", "watcher")]),
+    ("SMTP_PORT", &[("SMTP_HOST", "mail")]),
     ("SMTP_USER", &[("SMTP_PASS", "secret")]),
     ("SMTP_PASS", &[("SMTP_USER", "ann")]),
     ("EMAIL_PROVIDER", &[("SMTP_HOST", "mail")]),
@@ -113,13 +113,11 @@ fn boundary_values(setting: &Setting) -> Vec<String> {
     texts.iter().map(|text| (*text).to_owned()).collect()
 }
 
-fn allowed(setting: &Setting) -> Vec<String> {
+pub(super) fn allowed(setting: &Setting) -> Vec<String> {
     match setting.kind {
         SettingKind::Number { min, max, .. } => vec![min.to_string(), max.to_string()],
         SettingKind::Switch { .. } => vec!["true".into(), "false".into()],
-        SettingKind::Secret { .. }
-            if ["WEBHOOK_", "EXTERNAL_"].iter().any(|it| setting.name.starts_with(it)) =>
-        {
+        SettingKind::Secret { .. } if setting.name.starts_with("EXTERNAL_") => {
             boundary_values(setting)
         }
         SettingKind::Secret { .. } => SECRETS.iter().map(|text| (*text).to_owned()).collect(),
@@ -127,38 +125,15 @@ fn allowed(setting: &Setting) -> Vec<String> {
     }
 }
 
-#[test]
-fn boundary_values_are_accepted_from_every_source() {
+/// Returns an environment in which the setting can have any of its values.
+pub(super) fn prerequisites(setting: &Setting) -> Vec<(&'static str, &'static str)> {
     let secrets = [
         ("JWT_SECRET", "tell nobody"),
         ("CLUSTER_SECRET", "a shared secret of nodes"),
         WEBHOOK_SECRET,
     ];
-    for setting in SETTINGS {
-        let needed =
-            PREREQUISITES.iter().find(|(name, _)| *name == setting.name).map_or(&[][..], |it| it.1);
-        for value in allowed(setting) {
-            let env: Vec<(&str, &str)> = secrets
-                .iter()
-                .chain(needed)
-                .filter(|(name, _)| *name != setting.name)
-                .copied()
-                .collect();
-            let tested = (setting.name, value.as_str());
-            let quoted = toml::Value::String(value.clone());
-            let file = format!("{} = {quoted}", setting.name.to_ascii_lowercase());
-            let results = [
-                load_with(Mode::Run, &[tested], &env, None),
-                load_with(Mode::Run, &[], &[&env[..], &[tested]].concat(), None),
-                load_with(Mode::Run, &[], &env, Some(&file)),
-            ];
-            for result in results {
-                let warnings =
-                    result.unwrap_or_else(|error| panic!("{tested:?}: {error}")).warnings;
-                assert!(!warnings.iter().any(|it| it.contains("): expected ")), "{warnings:?}");
-            }
-        }
-    }
+    let needed = PREREQUISITES.iter().filter(|(name, _)| *name == setting.name).flat_map(|it| it.1);
+    secrets.iter().chain(needed).filter(|(name, _)| *name != setting.name).copied().collect()
 }
 
 #[test]

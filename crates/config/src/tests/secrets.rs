@@ -3,7 +3,7 @@
 use std::ffi::OsString;
 use std::fs;
 
-use super::load_with;
+use super::{load_error, load_with};
 use crate::{Mode, SECRET_FILES, SETTINGS, Secret, Settings, Sources, load, shown};
 
 fn jwt(settings: &Settings) -> Option<&str> {
@@ -67,7 +67,11 @@ fn bad_secret_file_is_rejected_without_revealing_contents() {
         load_with(Mode::Dev, &[], &[(name, path_text)], None).unwrap_err().to_string()
     };
     let text = error_for("SMTP_PASS_FILE");
-    assert!(text.contains("SMTP_PASS_FILE is ") && text.contains("cannot read the file"), "{text}");
+    assert!(text.contains(path_text) && text.contains("cannot read the file"), "{text}");
+    for misplaced in ["tell nobody", "/tell/nobody", "https://game.example/tell nobody"] {
+        let text = load_error(Mode::Dev, &[], &[("JWT_SECRET_FILE", misplaced)], None);
+        assert!(text.contains("set JWT_SECRET instead") && !text.contains("nobody"), "{text}");
+    }
     fs::write(&path, "\n").unwrap();
     assert!(error_for("REDIS_PASSWORD_FILE").contains("the file is empty"));
     fs::write(&path, "too short").unwrap();

@@ -84,6 +84,7 @@ pub(super) async fn maintain_connection(weak_inner: Weak<RedisInner>, initial_ba
                 }
             }
             Err(error) => {
+                let error = inner.address.describe(&error);
                 if let Some(times) = inner.log.unreachable.occurred(&error) {
                     info!(redis = %inner.address, %error, times, "Redis is not reachable yet");
                 } else {

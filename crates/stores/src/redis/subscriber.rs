@@ -66,7 +66,7 @@ pub async fn run(
                 }
                 "the connection was lost".to_owned()
             }
-            Ok(Err(error)) => error.to_string(),
+            Ok(Err(error)) => redis.address().describe(&error),
             Err(_) => "subscribing timed out".to_owned(),
         };
         if let Some(times) = log.occurred(&ended) {
