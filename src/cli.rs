@@ -310,7 +310,7 @@ fn serve_cluster(flags: &ArgMatches, nodes: u16) -> ExitCode {
     }
 }
 
-fn reject_settings(bad: &config::InvalidSettings) -> ExitCode {
+fn reject_settings(bad: &impl std::fmt::Display) -> ExitCode {
     print_error(&format!("serverv2: {bad}"));
     ExitCode::from(BAD_SETTINGS)
 }

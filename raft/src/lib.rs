@@ -76,9 +76,11 @@ pub use log_limit::OngoingCondition;
 pub use node::upgrade::{FeatureLevels, UpgradeError};
 pub use node::waiting::WaitStatus;
 pub use node::{ClusterSecret, NodeConfig};
-pub use offline::{DataDirStatus, OfflineError, check_backup, inspect, recover, restore};
+pub use offline::{
+    DataDirStatus, OfflineError, check_backup, check_data_dir, inspect, recover, restore,
+};
 pub use scrub::ScrubError;
-pub use serverv2_storage::{DurationHistogram, HistogramCounts};
+pub use serverv2_storage::{DurationHistogram, HistogramCounts, HistoryStore};
 pub use state::feed::{EffectFeed, FeedItem};
 pub use state::metrics::{ConsensusMetrics, ProposalCounts};
 pub use state::requests::RequestGuard;

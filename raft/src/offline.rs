@@ -7,10 +7,11 @@
 mod recovery;
 mod restoration;
 
+use std::path::Path;
 use std::sync::mpsc;
 
 use serverv2_machine::NodeId;
-use serverv2_storage::{StorageError, WriteCallback};
+use serverv2_storage::{DataDir, StorageError, WriteCallback};
 
 pub use self::recovery::{inspect, recover};
 pub use self::restoration::{check_backup, restore};
@@ -32,6 +33,11 @@ pub struct DataDirStatus {
     pub committed: u64,
     /// Index of the newest snapshot. Startup applies the entries after it.
     pub snapshot: u64,
+}
+
+/// Fails if a node would refuse this directory at once. Changes nothing, and works while the node is running.
+pub fn check_data_dir(dir: &Path, node: NodeId) -> Result<(), crate::StartError> {
+    Ok(DataDir::check(dir, node.0)?)
 }
 
 /// Error of an offline operation, which may be partly complete.

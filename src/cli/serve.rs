@@ -4,7 +4,6 @@ use std::net::SocketAddr;
 use std::sync::{Arc, OnceLock};
 
 use axum::Router;
-use serverv2_base::certificates::{CertificateError, PublicTls};
 use serverv2_base::system::open_files;
 use serverv2_base::system::output;
 use serverv2_base::system::service::{self, ServiceStatus};
@@ -15,13 +14,13 @@ use serverv2_gateway::net::{AcceptConfig, LocalConnections};
 use serverv2_node::balance::agent;
 use serverv2_node::control::{self, ConsoleTokenRequest, ControlConnections, ControlSocket};
 use serverv2_node::dev;
-use serverv2_node::operator::{History, OperatorState};
+use serverv2_node::operator::{self, OperatorState};
 use serverv2_node::pages::console;
 use serverv2_node::pages::workbench;
 use serverv2_node::rest::App;
 use serverv2_node::server::run::{run_with, serve_until, while_starting};
 use serverv2_node::server::shutdown::StopSignal;
-use serverv2_node::server::{self, ServerStartError};
+use serverv2_node::server::{self, ServerStartError, UnusableSettings};
 use serverv2_node::traces;
 use serverv2_raft::{StartError, StopReason};
 use serverv2_stores::credentials::Role;
@@ -45,8 +44,8 @@ pub(super) enum ServeError {
     Signals(std::io::Error),
     #[error("listen on {0}: {1}; {advice}", advice = for_listen_error(.1, .2))]
     Listen(SocketAddr, std::io::Error, &'static str),
-    #[error("TLS_CERTS: {0}")]
-    Certificates(#[from] CertificateError),
+    #[error(transparent)]
+    Settings(#[from] UnusableSettings),
     #[error(transparent)]
     Start(#[from] ServerStartError),
     #[error(
@@ -84,7 +83,7 @@ async fn start(mut settings: Settings, is_child: bool) -> Result<(), ServeError>
         signal.listen_to_input().map_err(ServeError::Signals)?;
     }
     let bind_address = SocketAddr::new(settings.bind_host, settings.port);
-    let tls = settings.tls_certs.as_deref().map(PublicTls::open).transpose()?;
+    let prepared = server::prepare(&settings)?;
     let listener = TcpListener::bind(bind_address)
         .await
         .map_err(|error| ServeError::Listen(bind_address, error, "PORT"))?;
@@ -96,7 +95,7 @@ async fn start(mut settings: Settings, is_child: bool) -> Result<(), ServeError>
     let readiness = Arc::<LocalReadiness>::default();
     let connections = LocalConnections::new(connections_max, settings.http_idle_timeout);
     connections.set_accept_config(AcceptConfig {
-        tls,
+        tls: prepared.public_tls.clone(),
         proxies: settings.auth.trusted_proxies.clone(),
         per_address: settings.connections_per_address,
     });
@@ -131,7 +130,9 @@ async fn start(mut settings: Settings, is_child: bool) -> Result<(), ServeError>
     let routes = watch::Sender::new(starting);
     let mut control_server = ControlServer::open(&settings, &readiness, routes.subscribe());
     let start = async {
-        match server::start(settings.clone(), readiness.clone(), connections.clone()).await {
+        match server::start(settings.clone(), prepared, readiness.clone(), connections.clone())
+            .await
+        {
             Err(ServerStartError::Cluster(StartError::Removed)) => {
                 // Exiting would only trigger a restart. Stay up so that the HTTP port can report why the node is not
                 // serving.
@@ -154,7 +155,8 @@ async fn start(mut settings: Settings, is_child: bool) -> Result<(), ServeError>
     let _ = condition.set(app.condition.clone());
     // Install the control routes before announcing readiness, because a command may follow the announcement
     // immediately.
-    let context = OperatorState { app: app.clone(), history: History::start(&app) };
+    operator::watch_cluster(&app);
+    let context = OperatorState { app: app.clone() };
     let _ = routes.send_replace(control::router(context.clone(), drain.clone()));
     control_server.wait_until_open().await;
     let announced = tokio::spawn(announce(app.clone(), bound, is_child));
@@ -188,6 +190,12 @@ async fn start(mut settings: Settings, is_child: bool) -> Result<(), ServeError>
         }
         // Close the control socket before another process can take over the data directory.
         control_server.close().await;
+        let (node, reason) = (app.settings.node_id, stop_reason.as_ref());
+        let reason =
+            reason.map_or_else(|| "on request".to_owned(), |it| format!("after an error: {it}"));
+        app.history
+            .close(stop_reason.is_some(), &format!("node {node} has stopped {reason}"))
+            .await;
         app.cluster.shutdown().await;
         control_server.connections.close_all().await;
     };

@@ -1,12 +1,14 @@
 //! `serverv2 config check|print|test-email`: validates, prints or tries the settings without starting a server.
 
+use std::fmt::Display;
 use std::process::ExitCode;
 
 use clap::{Arg, ArgAction, ArgMatches, Command};
 use serde_json::json;
 use serverv2_base::system::output::print;
-use serverv2_config::{self as config, EffectiveSetting, InvalidSettings, MailSettings, Mode};
+use serverv2_config::{self as config, EffectiveSetting, MailSettings, Mode};
 use serverv2_node::mail::Mailer;
+use serverv2_node::server::{self, telemetry};
 
 use super::operate::{failed, is_json, json_flag, print_success};
 use super::table::table;
@@ -32,7 +34,7 @@ pub(super) fn command() -> Command {
         .subcommand_required(true)
         .arg_required_else_help(true)
         .subcommand(settings(Command::new("check").about(
-            "Validate the settings as `run` would with the same flags; exit code 2 if they are invalid",
+            "Check the settings, and the files that they name, as `run` does; exit code 2 if they are invalid",
         )))
         .subcommand(
             settings(
@@ -54,12 +56,23 @@ pub(super) fn run(flags: &ArgMatches) -> ExitCode {
     let sources = sources(flags);
     let loaded = load(mode, flags);
     if verb != "print" {
-        let settings = match loaded {
+        let mut settings = match loaded {
             Ok(settings) => settings,
             Err(bad) => return report_invalid(flags, &bad),
         };
         let result = match verb {
-            "check" => Ok("the settings are valid".to_owned()),
+            "check" => {
+                let (prepared, warnings) =
+                    telemetry::collect_warnings(|| server::prepare(&settings));
+                if let Err(bad) = prepared {
+                    return report_invalid(
+                        flags,
+                        &format!("invalid settings, nothing was started:\n  {bad}"),
+                    );
+                }
+                settings.warnings.extend(warnings);
+                Ok("the settings are valid".to_owned())
+            }
             _ => send_test_email(&settings.mail, flags.get_one(ADDRESS).map_or("", String::as_str)),
         };
         let warnings: String =
@@ -102,7 +115,7 @@ fn send_test_email(mail: &MailSettings, to: &str) -> Result<String, Box<dyn std:
 }
 
 /// Reports invalid settings, as JSON or as text.
-fn report_invalid(flags: &ArgMatches, bad: &InvalidSettings) -> ExitCode {
+fn report_invalid(flags: &ArgMatches, bad: &impl Display) -> ExitCode {
     if is_json(flags) {
         failed("config", flags, bad);
         return ExitCode::from(BAD_SETTINGS);

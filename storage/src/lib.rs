@@ -26,6 +26,7 @@
 //! witness     high-water mark of the Raft log
 //! unfinished  marker of an offline operation; exists only until the operation finishes
 //! snapshots/  <position>-<number>.snap files and `current`, which names the valid one
+//! history/    the console's history: a sled database that may be discarded at any time
 //! control.sock, jwt-secret   not managed by this crate
 //! ```
 //!
@@ -42,6 +43,7 @@ mod fuzz;
 mod header;
 mod high_water_mark;
 mod histogram;
+mod history;
 mod keys;
 mod leftovers;
 mod legacy;
@@ -60,6 +62,7 @@ pub use error::StorageError;
 pub use header::FORMAT as DATA_DIR_FORMAT;
 pub use header::{DataDir, DataDirId};
 pub use histogram::{DurationHistogram, HistogramCounts, SizeHistogram};
+pub use history::HistoryStore;
 pub use log_store::{LogStore, PurgedPosition, Record};
 pub use offline_operation::OfflineOperation;
 pub use records::{

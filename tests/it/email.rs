@@ -114,6 +114,27 @@ async fn code_is_sent_in_a_well_formed_multipart_email(store: AccountStorage) {
     }
 }
 
+#[tokio::test]
+async fn email_names_the_studios_own_game() {
+    let rules = "export default { start: () => ({}), choices: () => [1], choose() {}, end: () => null, view: () => ({}) }";
+    let relay = SmtpRelay::start().await;
+    for (setting, name, address) in
+        [("", "short", "a@game.example"), ("Short Stories", "Short Stories", "b@game.example")]
+    {
+        let (options, _pack) =
+            relay.configure(Server::with("EMAIL_FROM_NAME", setting)).with_rules(rules);
+        let server = options.start().await;
+        let request = bind_code_request(address, &guest(&server).await);
+        post(&server, &format!("{SEND}?lang=en"), &request).await;
+        let mail = relay.mail_to(address).await;
+        assert_eq!(mail["from"]["name"], name);
+        for part in [&mail["subject"], &mail["parts"]["text/plain"], &mail["parts"]["text/html"]] {
+            let text = part.as_str().unwrap();
+            assert!(text.contains(name) && !text.contains("Arcadia"), "{text}");
+        }
+    }
+}
+
 async fn email_is_logged_without_smtp_relay(store: AccountStorage) {
     let server = store.start().await;
     let id = guest(&server).await;

@@ -1,5 +1,6 @@
 //! Tests for operator commands and the console API.
 
+mod history;
 mod players;
 
 use serde_json::{Value, json};
@@ -14,14 +15,14 @@ async fn run_json(server: &Server, command: &[&str]) -> Value {
 }
 
 /// Creates a console token. Returns the console's URL and the `Authorization` header value.
-async fn console_token(server: &Server, extra_args: &[&str]) -> (String, String) {
+pub(crate) async fn console_token(server: &Server, extra_args: &[&str]) -> (String, String) {
     let output = run_json(server, &[&["console", "--name", "Ann"], extra_args].concat()).await;
     let url = output["url"].as_str().expect("the output has a URL");
     let (console, token) = url.split_once("#token=").expect("the URL has a token");
     (console.to_owned(), format!("Bearer {token}"))
 }
 
-async fn console_get(server: &Server, console_token: &str, what: &str) -> HttpResponse {
+pub(crate) async fn console_get(server: &Server, console_token: &str, what: &str) -> HttpResponse {
     let path = format!("/console/api/v1/{what}");
     Http::get(server, &path).header("authorization", console_token).send().await
 }

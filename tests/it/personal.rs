@@ -1,6 +1,6 @@
 //! Tests for exporting and erasing a player's data, with each account store.
 
-mod erasure;
+pub(crate) mod erasure;
 
 use hyper::Method;
 use serde_json::{Value, json};

@@ -94,12 +94,17 @@ async fn local_relay_may_use_a_private_certificate() {
     assert!(String::from_utf8_lossy(&output.stderr).contains("SMTP_CA_FILE"));
 }
 
-#[tokio::test]
-async fn auth_login_works_with_nonstandard_prompts() {
+/// Starts a relay that requires a login. Also returns the directory of its certificate.
+pub(crate) async fn with_login() -> (SmtpRelay, tempfile::TempDir) {
     let dir = certificates(
         "openssl req -x509 $new -days 2 -keyout key.pem -out cert.pem -subj /CN=relay",
     );
-    let relay = SmtpRelay::launch(&["login", &format!("tls={}", dir.path().display())]).await;
+    (SmtpRelay::launch(&["login", &format!("tls={}", dir.path().display())]).await, dir)
+}
+
+#[tokio::test]
+async fn auth_login_works_with_nonstandard_prompts() {
+    let (relay, _certificate) = with_login().await;
     let with = |password| Options::default().env("SMTP_USER", "ann").env("SMTP_PASS", password);
     assert_eq!(delivered_email(&relay, with("tell nobody")).await["to"], ANN);
     let server = relay.configure(with("a wrong one")).start().await;

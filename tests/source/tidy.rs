@@ -321,6 +321,7 @@ const FATAL_ERROR_FILES: &[&str] = &[
     "crates/node/src/mail.rs",
     "crates/stores/src/accounts/postgres/migrations.rs",
     "crates/stores/src/redis/mirror.rs",
+    "crates/node/src/server/prepare.rs",
     "crates/node/src/server/start.rs",
     "raft/src/types/error.rs",
     "storage/src/error.rs",

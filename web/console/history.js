@@ -44,7 +44,7 @@ export async function history(hours) {
       plots(from, to, events),
       h('h2', null, 'Events'),
       events.length === 0 ? nothing('No events in this period.') : h('div', { class: 'card happened' }, happenings(events)),
-      h('p', { class: 'soft small' }, `Recorded by node ${app.me?.node} since it started. Times are in your time zone; hover over one to see UTC, which the logs use.`),
+      h('p', { class: 'soft small' }, `Recorded by node ${app.me?.node}. Times are in your time zone; hover over one to see UTC, which the logs use.`),
     ]
   }
 }

@@ -104,7 +104,7 @@
  * @property {number} answerMs
  * @property {number} syncMs how long the log waits for the disk
  *
- * @typedef {{at: string, kind: 'leader' | 'node' | 'service' | 'operator', isBad: boolean, text: string}} Happening
+ * @typedef {{at: string, kind: 'leader' | 'node' | 'service' | 'operator' | 'delivery', isBad: boolean, text: string}} Happening
  * @typedef {{everyMs: number, samples: Sample[], events: Happening[]}} Past
  */
 

@@ -19,8 +19,8 @@ pub struct MailSettings {
     pub provider: MailProvider,
     /// The sender's email address.
     pub from: String,
-    /// The sender's display name.
-    pub from_name: String,
+    /// The game's name, for the sender, the subject and the signature.
+    pub from_name: Option<String>,
     /// Host of the SMTP relay. Always set if the provider is SMTP.
     pub smtp_host: Option<String>,
     /// Port of the SMTP relay.

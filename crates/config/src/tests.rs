@@ -6,6 +6,7 @@ use std::io::Write;
 
 use super::{InvalidSettings, LogFormat, MailProvider, Mode, SETTINGS, Settings, Sources, load};
 
+mod forms;
 mod fuzz;
 mod page;
 mod ranges;
@@ -258,7 +259,7 @@ fn smtp_requires_a_host_and_complete_credentials() {
     let mail = load_with(Mode::Dev, &[], &env, None).unwrap().mail;
     assert_eq!((mail.provider, mail.smtp_port), (MailProvider::Smtp, 587));
     assert_eq!(mail.smtp_secure, Some(true), "also from the environment");
-    assert_eq!((&*mail.from, &*mail.from_name), ("noreply@yuuinih.com", "阿卡迪亚永恒"));
+    assert_eq!((&*mail.from, mail.from_name.as_deref()), ("noreply@yuuinih.com", None));
 }
 
 #[test]

@@ -4,6 +4,7 @@
 pub mod balance;
 pub mod control;
 pub mod dev;
+pub mod history;
 pub mod mail;
 pub mod metrics;
 pub mod operator;

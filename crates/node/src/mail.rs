@@ -26,9 +26,12 @@ use serverv2_machine::{Email, NanoId, Purpose};
 use tokio::sync::Semaphore;
 use tokio::time::{sleep, timeout};
 
+pub(crate) use self::game::Game;
 use self::message::EmailContent;
 use self::relay::{Envelope, SmtpRelay, SmtpStep};
+use crate::history::History;
 
+mod game;
 mod greeting;
 mod message;
 mod relay;
@@ -97,13 +100,15 @@ pub enum MailSetupError {
 /// Sends emails.
 pub struct Mailer {
     from: String,
-    from_name: String,
+    from_name: Option<String>,
     transport: MailTransport,
     permits: Arc<Semaphore>,
     timeout: Duration,
     /// Id of the email awaiting a retry, by recipient. An email with a newer code replaces it.
     retrying: Arc<Mutex<BTreeMap<Email, NanoId>>>,
     retry_delays: &'static [Duration],
+    /// Receives the failed deliveries.
+    history: Arc<History>,
 }
 
 enum MailTransport {
@@ -126,13 +131,19 @@ impl Mailer {
         };
         Ok(Self {
             from: settings.from.clone(),
-            from_name: settings.from_name.replace(char::is_control, " "),
+            from_name: settings.from_name.clone(),
             transport,
             permits: Arc::new(Semaphore::new(SENDING_MAX)),
             timeout: TIMEOUT,
             retrying: Arc::default(),
             retry_delays: &RETRY_DELAYS,
+            history: Arc::default(),
         })
+    }
+
+    /// Records failed deliveries in this history.
+    pub(crate) fn with_history(self, history: Arc<History>) -> Self {
+        Self { history, ..self }
     }
 
     /// Sends an email that only tests the settings. It is not retried.
@@ -144,12 +155,15 @@ impl Mailer {
             text: text.into(),
             html: text.into(),
         };
-        self.delivery(relay, to, content)?.attempt().await
+        self.delivery(relay, self.from_name.as_deref().unwrap_or("ServerV2"), to, content)?
+            .attempt()
+            .await
     }
 
     fn delivery(
         &self,
         relay: &Arc<SmtpRelay>,
+        from_name: &str,
         to: &str,
         content: EmailContent,
     ) -> Result<MailDelivery, MailError> {
@@ -157,7 +171,7 @@ impl Mailer {
             return Err(MailError::Address);
         }
         let message = MessageBuilder::new()
-            .from((self.from_name.as_str(), self.from.as_str()))
+            .from((from_name, self.from.as_str()))
             .to(to)
             .subject(content.subject)
             .message_id(format!("{}@{}", random::nano_id(), domain_of(&self.from)))
@@ -168,20 +182,23 @@ impl Mailer {
             relay: relay.clone(),
             permits: self.permits.clone(),
             timeout: self.timeout,
+            history: self.history.clone(),
             envelope: Envelope { from: self.from.clone(), to: to.to_owned(), message },
         })
     }
 
     /// Sends a verification code. `player_name` is used in the salutation.
-    pub async fn send_code(
+    pub(crate) async fn send_code(
         &self,
+        game: &Game,
         to: &Email,
         code: &str,
         purpose: Purpose,
         player_name: Option<&str>,
         language: Language,
     ) -> Result<(), MailError> {
-        let content = message::code_email(code, purpose, player_name, language);
+        let game = self.from_name.clone().unwrap_or_else(|| game.name(&self.from));
+        let content = message::code_email(&game, code, purpose, player_name, language);
         let relay = match &self.transport {
             MailTransport::Smtp(relay) => relay,
             MailTransport::Console => {
@@ -194,7 +211,7 @@ impl Mailer {
                 return Ok(());
             }
         };
-        let delivery = self.delivery(relay, to.as_str(), content)?;
+        let delivery = self.delivery(relay, &game, to.as_str(), content)?;
         self.retrying.lock().remove(to);
         match delivery.attempt().await {
             Err(error) if error.is_retryable() => {
@@ -227,6 +244,7 @@ struct MailDelivery {
     relay: Arc<SmtpRelay>,
     permits: Arc<Semaphore>,
     timeout: Duration,
+    history: Arc<History>,
     envelope: Envelope,
 }
 
@@ -236,7 +254,8 @@ impl MailDelivery {
             let _permit = self.permits.acquire().await;
             self.relay.send(&self.envelope).await
         };
-        timeout(self.timeout, sending).await.unwrap_or(Err(MailError::TimedOut))
+        let sent = timeout(self.timeout, sending).await.unwrap_or(Err(MailError::TimedOut));
+        sent.inspect_err(|error| self.history.delivery_failed("an email", error))
     }
 
     /// Retries after each of these delays. `is_current` returns whether the email is still the newest for its

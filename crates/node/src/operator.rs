@@ -2,7 +2,8 @@
 //! (`pages::console`).
 //!
 //! All queries read this node's state machine, so any node can serve them. Lists return at most [`ROWS_MAX`] rows,
-//! together with the total. Every action is logged with the field `operator`, and recorded as an event in [`History`].
+//! together with the total. Every action is logged with the field `operator`, and recorded as an event in the
+//! [history](crate::history).
 
 use std::sync::Arc;
 
@@ -13,6 +14,7 @@ use axum::routing::{get, post};
 use axum::{Extension, Json, Router};
 use serde::{Deserialize, Serialize};
 
+use crate::history::HistoryResponse;
 use crate::rest::{App, Explained};
 
 mod actions;
@@ -32,7 +34,7 @@ pub use battles::{BattleList, BattleRow};
 pub use erasures::ErasureStatus;
 pub(crate) use erasures::erasure_routes;
 pub(crate) use error::OperatorError;
-pub use history::History;
+pub use history::watch_cluster;
 pub use players::{PlayerDetails, PlayerList};
 pub use queue::QueueList;
 pub use rooms::{RoomList, RoomRow};
@@ -56,8 +58,6 @@ impl Operator {
 pub struct OperatorState {
     /// The node's components.
     pub app: Arc<App>,
-    /// Recent history, as observed by this node.
-    pub history: Arc<History>,
 }
 
 type JsonResult<T> = Result<Json<T>, OperatorError>;
@@ -138,8 +138,8 @@ async fn get_overview(State(state): State<OperatorState>) -> Json<overview::Over
 async fn get_history(
     State(state): State<OperatorState>,
     params: Result<Query<ListQuery>, QueryRejection>,
-) -> JsonResult<history::HistoryResponse> {
-    Ok(Json(state.history.since(parse_query(params)?.since)))
+) -> JsonResult<HistoryResponse> {
+    Ok(Json(state.app.history.since(parse_query(params)?.since).await))
 }
 
 async fn get_queue(State(state): State<OperatorState>) -> JsonResult<QueueList> {

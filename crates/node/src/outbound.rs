@@ -22,14 +22,10 @@ const RESPONSE_BYTES_MAX: usize = 64 * 1024;
 
 pub(crate) type SendError = Box<dyn std::error::Error + Send + Sync>;
 
-fn host_and_port(url: &Uri) -> &str {
+/// Returns the URL's authority without its credentials.
+pub(crate) fn host_and_port(url: &Uri) -> &str {
     let authority = url.authority().map(|it| it.as_str()).unwrap_or_default();
     authority.rsplit('@').next().unwrap_or_default()
-}
-
-/// Returns the URL without its credentials and query, which may be secret.
-pub(crate) fn redacted(url: &Uri) -> String {
-    format!("{}://{}{}", url.scheme_str().unwrap_or_default(), host_and_port(url), url.path())
 }
 
 /// Starts a POST request for this URL.

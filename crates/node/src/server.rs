@@ -1,6 +1,7 @@
 //! The running server: assembling its components, serving its port, and shutting down.
 
 mod log_targets;
+mod prepare;
 pub mod run;
 pub mod shutdown;
 mod start;
@@ -9,6 +10,7 @@ pub mod telemetry;
 #[cfg(test)]
 mod tests;
 
+pub use prepare::{Prepared, UnusableSettings, prepare};
 #[cfg(test)]
 pub(crate) use start::testing;
 pub use start::{ServerStartError, start};

@@ -183,19 +183,22 @@ impl Exporter {
             .with_retry_policy(retries)
             .build()?;
         info!(collector = collector.redacted_url(), "exporting traces");
-        let exporter = Self { otlp, collector, queue };
-        // Report unusable certificates now, not at the first event.
-        if let Err(error) = exporter.collector.connector() {
-            exporter.log_failure(&error);
-        }
-        Ok(exporter)
+        Ok(Self { otlp, collector, queue })
     }
+}
 
-    fn log_failure(&self, error: &str) {
-        if FAILING.occurred(&error).is_some() {
-            let collector = self.collector.redacted_url();
-            warn!(%error, collector, "trace export failed; dropping spans");
-        }
+/// Logs unusable certificates, which would otherwise be noticed only at the first event.
+pub(crate) fn check_certificates(options: &TraceSettings) {
+    if let Some(url) = options.url()
+        && let Err(error) = collector::connector(&url, options)
+    {
+        log_failure(&collector::redacted(&url), &error);
+    }
+}
+
+fn log_failure(collector: &str, error: &str) {
+    if FAILING.occurred(&error).is_some() {
+        warn!(%error, collector, "trace export failed; dropping spans");
     }
 }
 
@@ -208,7 +211,8 @@ impl SpanExporter for Exporter {
         if let Err(error) = &result {
             self.queue.dropped.fetch_add(count as u64, Ordering::Relaxed);
             // The SDK's error omits the cause.
-            self.log_failure(&self.collector.last_error().unwrap_or_else(|| error.to_string()));
+            let error = self.collector.last_error().unwrap_or_else(|| error.to_string());
+            log_failure(&self.collector.redacted_url(), &error);
         } else if FAILING.resolve() {
             let dropped = self.queue.dropped.load(Ordering::Relaxed);
             info!(dropped, "trace export recovered");

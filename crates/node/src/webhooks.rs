@@ -17,6 +17,7 @@ use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep, timeout};
 
 use self::request::Receiver;
+use crate::history::History;
 
 /// Interval between looks at the outbox.
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
@@ -44,7 +45,7 @@ pub(crate) async fn sync_enabled(cluster: &Cluster, enabled: bool) {
 }
 
 /// Runs until the node stops.
-pub(crate) async fn run(cluster: Cluster, settings: WebhookSettings) {
+pub(crate) async fn run(cluster: Cluster, settings: WebhookSettings, history: Arc<History>) {
     let receiver = Receiver::new(&settings).map(Arc::new);
     let mut sender = Sender::default();
     loop {
@@ -55,7 +56,7 @@ pub(crate) async fn run(cluster: Cluster, settings: WebhookSettings) {
         }
         sync_enabled(&cluster, receiver.is_some()).await;
         sender.read_outbox(&cluster);
-        sender.start_due(&cluster, receiver.as_ref());
+        sender.start_due(&cluster, receiver.as_ref(), &history);
         sender.collect().await;
         sender.remove_finished(&cluster).await;
         if receiver.is_none() && sender.requests.is_empty() {
@@ -103,14 +104,21 @@ impl Sender {
         self.battles.get(&room)?.numbers.front().copied()
     }
 
-    fn start_due(&mut self, cluster: &Cluster, receiver: Option<&Arc<Receiver>>) {
+    fn start_due(
+        &mut self,
+        cluster: &Cluster,
+        receiver: Option<&Arc<Receiver>>,
+        history: &Arc<History>,
+    ) {
         while self.requests.len() < REQUESTS_MAX
             && self.due.first().is_some_and(|(at, _)| *at <= Instant::now())
             && let Some((_, room)) = self.due.pop_first()
             && let Some(number) = self.first_of(room)
         {
-            let (cluster, receiver) = (cluster.clone(), receiver.cloned());
-            self.requests.spawn(async move { (room, attempt(&cluster, receiver, number).await) });
+            let (cluster, receiver, history) =
+                (cluster.clone(), receiver.cloned(), history.clone());
+            self.requests
+                .spawn(async move { (room, attempt(&cluster, receiver, &history, number).await) });
         }
     }
 
@@ -154,7 +162,12 @@ impl Sender {
 }
 
 /// Sends an event once. Returns whether it was delivered, or `None` if it has to be sent again.
-async fn attempt(cluster: &Cluster, receiver: Option<Arc<Receiver>>, number: u64) -> Option<bool> {
+async fn attempt(
+    cluster: &Cluster,
+    receiver: Option<Arc<Receiver>>,
+    history: &History,
+    number: u64,
+) -> Option<bool> {
     let found = cluster.read(|_, records| {
         let (_, webhook) =
             WebhooksView::new(records).list(number, 1).pop().filter(|it| it.0 == number)?;
@@ -167,7 +180,8 @@ async fn attempt(cluster: &Cluster, receiver: Option<Arc<Receiver>>, number: u64
     let id = format!("msg_{}_{number}_{}", webhook.room, webhook.wall.0);
     if let Some(receiver) = receiver {
         let Err(error) = receiver.send(&id, body).await else { return Some(true) };
-        log_limited!(warn, is_last; url = receiver.redacted_url(), id, %error, will_retry = !is_last, "failed to deliver a webhook");
+        log_limited!(warn, is_last; id, %error, will_retry = !is_last, "failed to deliver a webhook");
+        history.delivery_failed("a webhook", &error);
     }
     is_last.then_some(false)
 }

@@ -29,7 +29,7 @@ for_each_account_storage! {
 }
 
 /// Returns the files below a directory that contain the text.
-fn files_with(dir: &Path, text: &str) -> Vec<PathBuf> {
+pub(crate) fn files_with(dir: &Path, text: &str) -> Vec<PathBuf> {
     let mut found = Vec::new();
     for item in std::fs::read_dir(dir).into_iter().flatten().flatten() {
         let path = item.path();

@@ -173,12 +173,13 @@ pub(super) const ROWS: &[Setting] = &[
             mail::is_address(v).then(|| s.mail.from = v.to_owned())
         }),
         "Sender address of emails."),
-    row("EMAIL_FROM_NAME", "email-from-name", MAIL, Always("阿卡迪亚永恒"),
+    row("EMAIL_FROM_NAME", "email-from-name", MAIL,
+        Unset("the id of the active pack, or Arcadia Eternity's name for its clients if EMAIL_FROM is the default"),
         text("1 to 64 characters", |s, v| {
             let is_valid = (1..=64).contains(&v.chars().count()) && !v.chars().any(char::is_control);
-            is_valid.then(|| s.mail.from_name = v.to_owned())
+            is_valid.then(|| s.mail.from_name = Some(v.to_owned()))
         }),
-        "Sender name of emails."),
+        "Name of your game in emails: the sender's name, the end of the subject and the signature."),
     row("SMTP_HOST", "smtp-host", MAIL, Unset("none"),
         text("a host name or an IP address", |s, v| {
             ((1..=255).contains(&v.len()) && v.bytes().all(|b| b.is_ascii_graphic()))

@@ -62,8 +62,8 @@ fn surrounding_whitespace_and_quotes_are_stripped() {
     assert_eq!((settings.port, settings.mail.smtp_secure), (8200, Some(true)));
     assert_eq!(settings.redis.address.unwrap().to_string(), "cache:6379");
     assert_eq!(
-        (settings.data_dir.to_str(), &*settings.mail.from_name),
-        (Some("/data"), "Ann's game")
+        (settings.data_dir.to_str(), settings.mail.from_name.as_deref()),
+        (Some("/data"), Some("Ann's game"))
     );
 }
 

@@ -15,6 +15,7 @@ pub(super) struct EmailContent {
 
 /// Builds the email for a code. `player_name` is used in the salutation, if known.
 pub(super) fn code_email(
+    game: &str,
     code: &str,
     purpose: Purpose,
     player_name: Option<&str>,
@@ -24,7 +25,7 @@ pub(super) fn code_email(
         Purpose::Bind => ("绑定邮箱验证码", "您正在进行绑定邮箱操作，验证码是："),
         Purpose::Recover => ("恢复玩家ID验证码", "您正在进行恢复玩家ID操作，验证码是："),
     };
-    let (intro, game) = (language.text(intro), language.text("阿卡迪亚永恒"));
+    let (intro, game) = (language.text(intro), language.text(game));
     let subject = format!("{} - {game}", language.text(title));
     let greeting = match player_name {
         Some(name) => format!("您好，{name}："),
@@ -37,13 +38,13 @@ pub(super) fn code_email(
     let html = format!(
         include_str!("code.html"),
         tag = if language == Language::Chinese { "zh-CN" } else { "en" },
-        subject = subject,
+        subject = escape_html(&subject),
         greeting = escape_html(&greeting),
         intro = intro,
         code = code,
         validity = validity,
         advice = advice,
-        game = game
+        game = escape_html(game)
     );
     EmailContent { subject, text, html }
 }
@@ -74,23 +75,31 @@ mod tests {
             (Purpose::Bind, "绑定邮箱验证码 - 阿卡迪亚永恒"),
             (Purpose::Recover, "恢复玩家ID验证码 - 阿卡迪亚永恒"),
         ] {
-            let email = code_email("123456", purpose, None, Language::Chinese);
+            let email = code_email("阿卡迪亚永恒", "123456", purpose, None, Language::Chinese);
             assert_eq!(email.subject, subject);
             for part in [&email.text, &email.html] {
                 assert!(part.contains("123456") && part.contains("您正在进行"), "{part}");
             }
-            let email = code_email("123456", purpose, Some("Ann"), Language::English);
+            let email =
+                code_email("阿卡迪亚永恒", "123456", purpose, Some("Ann"), Language::English);
             for part in [&email.subject, &email.text, &email.html] {
-                assert!(part.is_ascii(), "{part}");
+                assert!(part.is_ascii() && part.contains("Arcadia Eternity"), "{part}");
             }
         }
     }
 
     #[test]
-    fn player_name_is_never_treated_as_markup_or_placeholder() {
-        let email = code_email("123456", Purpose::Bind, Some("<b>{code}&\"'"), Language::Chinese);
+    fn names_are_never_treated_as_markup_or_placeholder() {
+        let email = code_email(
+            "<b>{Q&A",
+            "123456",
+            Purpose::Bind,
+            Some("<b>{code}&\"'"),
+            Language::Chinese,
+        );
         assert!(email.text.contains("您好，<b>{code}&\"'："));
         assert!(email.html.contains("您好，&lt;b&gt;{code}&amp;&quot;&#39;："));
+        assert!(email.subject.ends_with(" - <b>{Q&A") && email.text.ends_with("\n<b>{Q&A\n"));
         assert!(!email.html.contains("<b>{"));
     }
 }

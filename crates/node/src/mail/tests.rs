@@ -89,7 +89,7 @@ fn settings(port: u16) -> MailSettings {
     MailSettings {
         provider: MailProvider::Smtp,
         from: "noreply@game.example".into(),
-        from_name: "Game".into(),
+        from_name: Some("Game".into()),
         smtp_host: Some("127.0.0.1".into()),
         smtp_port: port,
         ..MailSettings::default()
@@ -102,7 +102,10 @@ fn mailer(port: u16) -> Mailer {
 
 async fn send(mailer: &Mailer, to: &str) -> Result<(), MailError> {
     let language = serverv2_base::language::Language::Chinese;
-    mailer.send_code(&to.parse().unwrap(), "123456", Purpose::Bind, Some("Ann"), language).await
+    let game = Game { id: "game".into(), has_legacy_clients: false };
+    mailer
+        .send_code(&game, &to.parse().unwrap(), "123456", Purpose::Bind, Some("Ann"), language)
+        .await
 }
 
 #[tokio::test]

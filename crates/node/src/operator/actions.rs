@@ -29,6 +29,8 @@ const DISCONNECT_TIMEOUT: Duration = Duration::from_secs(2);
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
 /// Number of attempts to close a room whose players keep submitting inputs.
 const CLOSE_ATTEMPTS: usize = 50;
+/// Maximum length of an operator's name in the history, in bytes.
+const OPERATOR_BYTES_MAX: usize = 200;
 
 /// Result of an action, as a sentence.
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -61,10 +63,15 @@ pub(crate) struct AnnounceRequest {
 }
 
 impl OperatorState {
-    pub(super) fn record_action(&self, Operator(by): &Operator, message: String) -> ActionResult {
-        info!(operator = %by, "{message}");
-        self.history.add("operator", false, format!("{by}: {message}"));
+    pub(super) fn record_action(&self, by: &Operator, message: String) -> ActionResult {
+        self.record(by, &message, &message);
         ActionResult { message }
+    }
+
+    fn record(&self, Operator(by): &Operator, logged: &str, shown: &str) {
+        info!(operator = %by, "{logged}");
+        let by = &by[..by.floor_char_boundary(OPERATOR_BYTES_MAX)];
+        self.app.history.add("operator", false, &format!("{by}: {shown}"));
     }
 }
 
@@ -218,8 +225,8 @@ pub(super) async fn erase(
         1 => "; one battle stays in an opponent's list, without a name".to_owned(),
         battles => format!("; {battles} battles stay in the lists of opponents, without a name"),
     };
-    let ActionResult { message } =
-        state.record_action(by, format!("player {id} was erased{battles}"));
+    let message = format!("player {id} was erased{battles}");
+    state.record(by, &message, "a player was erased");
     Ok(EraseResult { message, receipt })
 }
 

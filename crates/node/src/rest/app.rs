@@ -21,6 +21,7 @@ use serverv2_stores::reports::LocalReports;
 use super::{BodyBudget, RateLimits};
 use crate::balance::Balance;
 use crate::balance::registry::Registration;
+use crate::history::History;
 use crate::mail::Mailer;
 use crate::metrics::{LocalMetrics, MetricSources};
 
@@ -82,6 +83,8 @@ pub struct Components {
     pub stats: LocalStats,
     /// Request metrics and the cached Prometheus page.
     pub metrics: Arc<LocalMetrics>,
+    /// What this node has seen recently, for the console.
+    pub history: Arc<History>,
 }
 
 impl App {

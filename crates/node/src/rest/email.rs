@@ -29,6 +29,7 @@ use super::player_row::PlayerRow;
 use super::rate::{self, PlayerLimit};
 use super::tokens::AuthResult;
 use super::{guard, language, responses};
+use crate::mail::Game;
 
 mod error;
 mod fields;
@@ -135,8 +136,8 @@ pub(super) async fn send_code(
         other => EmailRouteError::proposal(other),
     })?;
     let name = player.as_ref().map(|player| &*player.name);
-    let language = language::current();
-    if let Err(error) = app.mailer.send_code(&email, &code, purpose, name, language).await {
+    let (language, game) = (language::current(), Game::active(&app.cluster, &app.engines).await);
+    if let Err(error) = app.mailer.send_code(&game, &email, &code, purpose, name, language).await {
         log_limited!(warn, error; %error, %purpose, "failed to email a verification code");
         return Err(EmailRouteError::plain(StatusCode::INTERNAL_SERVER_ERROR, NOT_SENT));
     }

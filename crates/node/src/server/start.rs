@@ -3,8 +3,6 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use serverv2_base::certificates::{CertificateError, PeerTls};
-use serverv2_battle::engines::{Engines, EnginesError};
 use serverv2_config::{MailProvider, Mode, Settings};
 use serverv2_gateway::announce::Announcer;
 use serverv2_gateway::health::{
@@ -14,7 +12,7 @@ use serverv2_gateway::net::LocalConnections;
 use serverv2_gateway::socketio::{
     COMMIT_TIMEOUT, EventRate, Gateway, GatewayAuth, GatewaySettings,
 };
-use serverv2_machine::{Clocks, NodeId, PackRef, PacksView};
+use serverv2_machine::{Clocks, ErasuresView, NodeId, PackRef, PacksView};
 use serverv2_raft::{Cluster, ClusterSecret, NodeConfig, PeerEncryption, QUORUM_SILENCE_MAX};
 use serverv2_stores::accounts::{self, OpenAccountsError};
 use serverv2_stores::credentials::{CodeKey, SecretError, TokenKeys, signing_secret};
@@ -24,9 +22,10 @@ use serverv2_stores::redis::mirror::{ForeignMirror, Mirror, MirrorSettings, Mirr
 use serverv2_stores::reports::{self, LocalReports};
 use tokio::time::sleep;
 
+use super::prepare::Prepared;
 use crate::balance::Balance;
 use crate::balance::registry::{InstanceMetadata, Registration};
-use crate::mail::{MailSetupError, Mailer};
+use crate::history::History;
 use crate::rest::{App, BodyBudget, Components, RateLimits, erasure};
 use crate::{packs, webhooks};
 
@@ -39,21 +38,12 @@ const ANIMATION_MAX_MS: u32 = 20_000;
 /// Error that prevents the server from starting.
 #[derive(Debug, thiserror::Error)]
 pub enum ServerStartError {
-    /// The packs cannot be loaded.
-    #[error(transparent)]
-    Engines(#[from] EnginesError),
-    /// This node's certificates cannot be used.
-    #[error("PEER_CERTS: {0}")]
-    Certificates(#[from] CertificateError),
     /// The Raft log cannot be recovered.
     #[error(transparent)]
     Cluster(#[from] serverv2_raft::StartError),
     /// The secret for signing tokens is not usable.
     #[error(transparent)]
     Secret(#[from] SecretError),
-    /// Email delivery cannot be set up.
-    #[error(transparent)]
-    Mail(#[from] MailSetupError),
     /// The account storage does not match the cluster's, or is unreachable.
     #[error(transparent)]
     Accounts(#[from] OpenAccountsError),
@@ -69,29 +59,17 @@ pub enum ServerStartError {
 /// log; nothing can be read or proposed before that.
 pub async fn start(
     settings: Settings,
+    prepared: Prepared,
     readiness: Arc<LocalReadiness>,
     connections: Arc<LocalConnections>,
 ) -> Result<Arc<App>, ServerStartError> {
-    let engines = Engines::load_with(settings.packs_dir.as_deref(), settings.mode == Mode::Dev)?;
-    let mailer = Mailer::new(&settings.mail)?;
+    let Prepared { engines, mailer, peer_tls, .. } = prepared;
     if settings.mode == Mode::Run && settings.mail.provider == MailProvider::Console {
         tracing::warn!("EMAIL_PROVIDER is console: verification codes are logged and not emailed");
     }
     if settings.mode == Mode::Run && !settings.auth.guests_need_tokens {
         tracing::warn!(
             "GUEST_AUTH is open: player ids are public, and anyone can play as, rename or take over a guest who has no token. See docs/accounts.md"
-        );
-    }
-    if let Err(error) = serverv2_base::certificates::check_system_file() {
-        tracing::warn!(%error, "SSL_CERT_FILE cannot be used in full: TLS connections to other services may fail");
-    }
-    let peer_tls = match settings.peer_certificates() {
-        Some((dir, is_required)) => Some(PeerTls::open(dir, is_required)?),
-        None => None,
-    };
-    if settings.has_unintended_plaintext_peers() {
-        tracing::warn!(
-            "traffic between nodes is not encrypted: set PEER_CERTS, or set PEER_TLS to off if the network is trusted"
         );
     }
     if let Some(peer_tls) = peer_tls.clone() {
@@ -109,6 +87,7 @@ pub async fn start(
     }));
     engines.set_failures_dir(settings.data_dir.join("failed-battles"));
     tokio::spawn(packs::run(cluster.clone(), engines.clone()));
+    let history = open_history(&cluster, &settings);
     let secret = signing_secret(&settings)?;
     let tokens = Arc::new(TokenKeys::new(&secret, settings.auth.verification_secrets()));
     let gateway_settings = gateway_settings(&settings, &connections);
@@ -125,14 +104,6 @@ pub async fn start(
     let accounts = opened.accounts;
     let reports = LocalReports::start(&cluster, &engines, opened.database, settings.reports.defer)
         .map_err(ServerStartError::Workers)?;
-    if settings.redis.session_tokens {
-        tracing::warn!(
-            "REDIS_SESSION_TOKENS is true: anyone who can read that Redis can act as any logged-in player"
-        );
-    }
-    for ignored in settings.redis.ignored() {
-        tracing::warn!("{ignored}");
-    }
     let address = settings.redis.address.clone();
     let redis = address.map(|address| Redis::start(&settings.redis, address));
     let blacklist = redis.clone().map(Blacklist::new);
@@ -173,7 +144,7 @@ pub async fn start(
     if settings.webhooks.url.is_some() {
         webhooks::sync_enabled(&cluster, true).await;
     }
-    tokio::spawn(webhooks::run(cluster.clone(), settings.webhooks.clone()));
+    tokio::spawn(webhooks::run(cluster.clone(), settings.webhooks.clone(), history.clone()));
     let database = reports.database.clone();
     tokio::spawn(reports::run(cluster.clone(), database, settings.reports.retention()));
     let rates = RateLimits::new(&settings.auth);
@@ -209,7 +180,7 @@ pub async fn start(
         bodies: BodyBudget::default(),
         accounts,
         codes,
-        mailer,
+        mailer: mailer.with_history(history.clone()),
         redis,
         blacklist,
         mirror,
@@ -220,11 +191,20 @@ pub async fn start(
         reports,
         stats: LocalStats::default(),
         metrics: Arc::default(),
+        history,
     }));
     erasure::tasks::start(&app).await;
     app.readiness.set_ready(can_serve(&app.cluster));
     tokio::spawn(watch_readiness(app.clone()));
     Ok(app)
+}
+
+fn open_history(cluster: &Cluster, settings: &Settings) -> Arc<History> {
+    let (history, cluster) = (Arc::<History>::default(), cluster.clone());
+    history.open(settings.data_dir.clone(), move |player| {
+        cluster.read(|_, records| ErasuresView::new(records).contains(player)).value
+    });
+    history
 }
 
 /// Creates the mirror if Redis is configured. Fails if Redis contains another cluster's mirror.
@@ -394,7 +374,8 @@ pub(crate) mod testing {
                 settings.connections_max.unwrap_or(CONNECTIONS_DEFAULT),
                 settings.http_idle_timeout,
             );
-            let app = start(settings, Arc::default(), connections).await.unwrap();
+            let prepared = crate::server::prepare(&settings).unwrap();
+            let app = start(settings, prepared, Arc::default(), connections).await.unwrap();
             Self { app, _dir: dir }
         }
     }

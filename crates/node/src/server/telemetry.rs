@@ -13,7 +13,9 @@ use std::backtrace::{Backtrace, BacktraceStatus};
 use std::fmt;
 use std::io::{self, IsTerminal as _};
 use std::panic::PanicHookInfo;
+use std::sync::Arc;
 
+use parking_lot::Mutex;
 use tracing::field::Field;
 use tracing::{Dispatch, Event, Subscriber};
 use tracing_subscriber::EnvFilter;
@@ -37,6 +39,34 @@ pub fn init(settings: &Settings) {
         });
         let format = settings.log_format;
         std::panic::set_hook(Box::new(move |info| log_panic(info, format)));
+    }
+}
+
+/// Runs `work`, and returns the warnings that it logs on this thread instead of writing them.
+pub fn collect_warnings<T>(work: impl FnOnce() -> T) -> (T, Vec<String>) {
+    let collected = CollectedLines::default();
+    let writer = collected.clone();
+    let lines = tracing_subscriber::fmt().with_max_level(tracing::Level::WARN).with_ansi(false);
+    let lines = lines.without_time().with_level(false).with_target(false);
+    let lines = lines.fmt_fields(debug_fn(pretty_field).delimited(" "));
+    let lines = lines.with_writer(move || writer.clone());
+    let result = tracing::dispatcher::with_default(&lines.into(), work);
+    let text = String::from_utf8_lossy(&collected.0.lock()).into_owned();
+    (result, text.lines().map(|line| line.trim().to_owned()).collect())
+}
+
+/// A writer that keeps its output in memory.
+#[derive(Clone, Default)]
+struct CollectedLines(Arc<Mutex<Vec<u8>>>);
+
+impl io::Write for CollectedLines {
+    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        self.0.lock().extend_from_slice(bytes);
+        Ok(bytes.len())
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        Ok(())
     }
 }
 
@@ -176,29 +206,11 @@ impl<W: io::Write> io::Write for OneLine<W> {
 #[cfg(test)]
 mod tests {
     use std::collections::BTreeMap;
-    use std::io::Write;
-    use std::sync::Arc;
 
-    use parking_lot::Mutex;
     use serverv2_config as config;
     use serverv2_config::{Mode, Sources};
 
     use super::*;
-
-    /// Captures log output.
-    #[derive(Clone, Default)]
-    struct CapturedOutput(Arc<Mutex<Vec<u8>>>);
-
-    impl Write for CapturedOutput {
-        fn write(&mut self, bytes: &[u8]) -> std::io::Result<usize> {
-            self.0.lock().extend_from_slice(bytes);
-            Ok(bytes.len())
-        }
-
-        fn flush(&mut self) -> std::io::Result<()> {
-            Ok(())
-        }
-    }
 
     fn written(format: &str, level: &str, log: impl FnOnce()) -> String {
         written_to(false, format, level, log)
@@ -210,7 +222,7 @@ mod tests {
             flags.into_iter().map(|(name, value)| (name, value.to_owned())).collect();
         let sources = Sources { flags, env: &|_| None, file: None };
         let settings = config::load(Mode::Dev, &sources).unwrap();
-        let written = CapturedOutput::default();
+        let written = CollectedLines::default();
         let writer = written.clone();
         let lines = lines(&settings, move || writer.clone(), terminal);
         tracing::dispatcher::with_default(&lines, log);

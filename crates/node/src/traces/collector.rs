@@ -14,6 +14,7 @@ use opentelemetry_proto::tonic::collector::trace::v1::ExportTraceServiceResponse
 use parking_lot::Mutex;
 use prost::Message as _;
 use serde_json::Value as Json;
+use serverv2_base::text::secret::hide;
 use serverv2_config::TraceSettings;
 use serverv2_raft::log_limited;
 use tokio::runtime::Handle;
@@ -46,7 +47,7 @@ impl Collector {
 
     /// Returns the URL without its credentials and query, which may be secret.
     pub(super) fn redacted_url(&self) -> String {
-        outbound::redacted(&self.url)
+        redacted(&self.url)
     }
 
     /// Starts the timeout that all attempts to send the next batch share.
@@ -58,12 +59,6 @@ impl Collector {
     /// Returns the reason why the latest attempt to send the current batch failed.
     pub(super) fn last_error(&self) -> Option<String> {
         self.last_error.lock().clone()
-    }
-
-    /// Returns a TLS connector if the URL requires one.
-    pub(super) fn connector(&self) -> Result<Option<TlsConnector>, String> {
-        let is_tls = self.url.scheme_str() == Some("https");
-        is_tls.then(|| outbound::tls::connector(&self.options)).transpose()
     }
 
     /// Builds the request for the exporter's message. The headers come from the settings, because the exporter takes
@@ -89,7 +84,7 @@ impl Collector {
     }
 
     async fn exchange(&self, message: &Request<Bytes>) -> Result<Response<Bytes>, HttpError> {
-        let (request, connector) = (self.request(message)?, self.connector()?);
+        let (request, connector) = (self.request(message)?, connector(&self.url, &self.options)?);
         outbound::send(&self.url, connector, request).await
     }
 
@@ -101,6 +96,19 @@ impl Collector {
             .runtime
             .block_on(async { tokio::time::timeout(left, Box::pin(self.exchange(message))).await });
         sent.map_err(|_| format!("no response within {} ms", timeout.as_millis()))?
+    }
+
+    /// Returns the printable start of a response body. Collectors and proxies quote the credentials that they reject.
+    fn excerpt(&self, body: &[u8]) -> String {
+        let text = String::from_utf8_lossy(body);
+        let is_printable = |it: &char| !it.is_control() && *it != char::REPLACEMENT_CHARACTER;
+        let text: String = text.chars().filter(is_printable).collect();
+        let headers = self.options.headers();
+        let values: Vec<_> =
+            headers.values().map(|it| String::from_utf8_lossy(it.as_bytes())).collect();
+        // A token may be quoted without its scheme, such as `Bearer`.
+        let words = values.iter().flat_map(|value| value.split_whitespace());
+        hide(&text, words).chars().take(EXCERPT_CHARS_MAX).collect()
     }
 
     /// Returns the number of rejected spans and the collector's explanation, from a successful response.
@@ -118,6 +126,20 @@ impl Collector {
     }
 }
 
+/// Returns the URL without its credentials and query, which may be secret.
+pub(super) fn redacted(url: &Uri) -> String {
+    let scheme = url.scheme_str().unwrap_or_default();
+    format!("{scheme}://{}{}", outbound::host_and_port(url), url.path())
+}
+
+/// Returns a TLS connector if the URL requires one.
+pub(super) fn connector(
+    url: &Uri,
+    options: &TraceSettings,
+) -> Result<Option<TlsConnector>, String> {
+    (url.scheme_str() == Some("https")).then(|| outbound::tls::connector(options)).transpose()
+}
+
 #[async_trait::async_trait]
 impl HttpClient for Collector {
     async fn send_bytes(&self, request: Request<Bytes>) -> Result<Response<Bytes>, HttpError> {
@@ -126,12 +148,12 @@ impl HttpClient for Collector {
             Ok(response) if response.status().is_success() => {
                 let (rejected, reason) = self.partial_success(response.body()).unwrap_or_default();
                 if rejected > 0 || !reason.is_empty() {
-                    let reason = excerpt(reason.as_bytes());
+                    let reason = self.excerpt(reason.as_bytes());
                     log_limited!(warn, ""; rejected, %reason, "the collector rejected spans or sent a warning");
                 }
             }
             Ok(response) => {
-                let (status, body) = (response.status(), excerpt(response.body()));
+                let (status, body) = (response.status(), self.excerpt(response.body()));
                 let error = format!("the collector responded with {status}: {body}");
                 *self.last_error.lock() = Some(error);
             }
@@ -139,11 +161,4 @@ impl HttpClient for Collector {
         }
         result
     }
-}
-
-/// Returns the printable start of a response body.
-fn excerpt(body: &[u8]) -> String {
-    let text = String::from_utf8_lossy(body);
-    let is_printable = |it: &char| !it.is_control() && *it != char::REPLACEMENT_CHARACTER;
-    text.chars().filter(is_printable).take(EXCERPT_CHARS_MAX).collect()
 }

@@ -9,6 +9,7 @@ use hyper::Uri;
 use hyper::header::{CONTENT_TYPE, USER_AGENT};
 use serde_json::json;
 use serverv2_base::system::random::wall_ms;
+use serverv2_base::text::secret::hide;
 use serverv2_base::text::time::iso_timestamp;
 use serverv2_config::{TraceSettings, WebhookSettings};
 use serverv2_gateway::sockets::correspondence::CorrespondenceResult;
@@ -59,11 +60,14 @@ impl Receiver {
         Some(Self { url: settings.url.as_ref()?.reveal().parse().ok()?, keys })
     }
 
-    pub(super) fn redacted_url(&self) -> String {
-        outbound::redacted(&self.url)
+    /// Sends one request. The error has no part of the URL, because some services put the token into the host name.
+    pub(super) async fn send(&self, id: &str, body: String) -> Result<(), String> {
+        let sent = self.post(id, body).await;
+        // Certificate errors quote the host.
+        sent.map_err(|error| hide(&error.to_string(), self.url.host()))
     }
 
-    pub(super) async fn send(&self, id: &str, body: String) -> Result<(), SendError> {
+    async fn post(&self, id: &str, body: String) -> Result<(), SendError> {
         let timestamp = wall_ms() / 1_000;
         let signed = format!("{id}.{timestamp}.{body}");
         let sign = |key: &Hmac<Sha256>| {

@@ -140,6 +140,14 @@ impl Database {
     }
 }
 
+/// Logs the warnings about a connection string, and checks the certificate files that it names, without connecting.
+pub fn check_target(target: &PostgresTarget) -> Result<(), DatabaseError> {
+    for warning in &target.warnings {
+        warn!(warning, "DATABASE_URL");
+    }
+    tls::connector(&target.tls).map(drop).map_err(|it| DatabaseError::connect(&QueryError::Tls(it)))
+}
+
 impl PostgresAccounts {
     /// Connects and creates the tables. If the database ID is already known (`expected`), does not wait for an
     /// unreachable database.
@@ -150,9 +158,6 @@ impl PostgresAccounts {
         codes: Arc<CodeKey>,
         expected: Option<[u8; 16]>,
     ) -> Result<Self, DatabaseError> {
-        for warning in &target.warnings {
-            warn!(warning, "DATABASE_URL");
-        }
         let database = Arc::new(Database {
             pool: PgPool::new(PgConnector::new(target), connections_max),
             id: OnceLock::new(),

@@ -78,7 +78,7 @@ impl DatabaseError {
         }
     }
 
-    fn connect(error: &QueryError) -> Self {
+    pub(super) fn connect(error: &QueryError) -> Self {
         Self::Connect { message: error.describe(), advice: Self::advice(error) }
     }
 

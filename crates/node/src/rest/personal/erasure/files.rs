@@ -1,5 +1,5 @@
-//! Helpers for erasing data from this node's files: deletes the failed battles of erased players, and checks that there
-//! is enough disk space for a scrub.
+//! Helpers for erasing data from this node's files: deletes the failed battles and the history of erased players, and
+//! checks that there is enough disk space for a scrub.
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -7,11 +7,18 @@ use std::io::{self, ErrorKind};
 
 use serverv2_machine::{ErasuresView, PlayerId};
 
+use crate::history::possible_ids;
 use crate::rest::App;
+
+/// Removes erased players from the files that are not replicated.
+pub(super) async fn remove_from_local_files(app: &App, is_scrub: bool) -> Result<(), String> {
+    remove_failed_battles(app).await.map_err(|error| error.to_string())?;
+    app.history.forget_erased(is_scrub).await
+}
 
 /// Deletes the files in `failed-battles` that mention an erased player. The list of erasures has only hashes, so each
 /// word in a file that could be a player id is looked up in it.
-pub(super) async fn remove_failed_battles(app: &App) -> io::Result<()> {
+async fn remove_failed_battles(app: &App) -> io::Result<()> {
     let Some(dir) = app.engines.failures_dir().map(ToOwned::to_owned) else { return Ok(()) };
     let cluster = app.cluster.clone();
     let removing = tokio::task::spawn_blocking(move || -> io::Result<()> {
@@ -23,7 +30,9 @@ pub(super) async fn remove_failed_battles(app: &App) -> io::Result<()> {
             // A newer failure may displace the file at any time.
             if path.is_file()
                 && let Some(bytes) = ignore_not_found(fs::read(&path))?
-                && possible_ids(&String::from_utf8_lossy(&bytes)).into_iter().any(is_erased)
+                && BTreeSet::from_iter(possible_ids(&String::from_utf8_lossy(&bytes)))
+                    .into_iter()
+                    .any(is_erased)
             {
                 ignore_not_found(fs::remove_file(&path))?;
             }
@@ -38,11 +47,6 @@ fn ignore_not_found<T>(result: io::Result<T>) -> io::Result<Option<T>> {
         Err(error) if error.kind() == ErrorKind::NotFound => Ok(None),
         other => other.map(Some),
     }
-}
-
-fn possible_ids(text: &str) -> BTreeSet<PlayerId> {
-    let words = text.split(|c: char| !c.is_ascii_alphanumeric() && !matches!(c, '_' | '-'));
-    words.filter_map(|word| word.parse().ok()).collect()
 }
 
 /// Returns the total size of the files in a directory and its subdirectories.

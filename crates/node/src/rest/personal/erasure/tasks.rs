@@ -11,7 +11,7 @@ use serverv2_machine::{
 use serverv2_raft::log_limited;
 use tokio::time::{Instant, sleep};
 
-use super::files::{check_free_space, remove_failed_battles};
+use super::files::{check_free_space, remove_from_local_files};
 use super::list;
 use super::{
     ErasePlayerError, check_database, delete, has_unwritten_report, is_replicated, propose,
@@ -42,7 +42,7 @@ pub(crate) async fn start(app: &Arc<App>) {
         tokio::spawn(reapply_after_upgrade(Arc::downgrade(app)));
     }
     tokio::spawn(finish_erasures(Arc::downgrade(app)));
-    tokio::spawn(watch_failed_battles(Arc::downgrade(app)));
+    tokio::spawn(watch_local_files(Arc::downgrade(app)));
     tokio::spawn(scrub_when_due(Arc::downgrade(app)));
 }
 
@@ -140,8 +140,8 @@ async fn finish(app: &App, player: PlayerId, keys: &[Vec<u8>]) -> Result<(), Era
     propose(app, ErasureStep::Finish(player)).await
 }
 
-/// Deletes the files of failed battles whenever an erasure begins or finishes, because that is cheap.
-async fn watch_failed_battles(node: Weak<App>) {
+/// Cleans the failed battles and the history whenever an erasure begins or finishes, because that is cheap.
+async fn watch_local_files(node: Weak<App>) {
     let (mut delay, mut checked) = (CHECK_INTERVAL, (0, 0));
     while let Some(app) = sleep_unless_stopping(delay, &node).await {
         delay = CHECK_INTERVAL;
@@ -150,10 +150,10 @@ async fn watch_failed_battles(node: Weak<App>) {
             (view.count(), view.scrub_requested())
         });
         if current.value != checked {
-            match remove_failed_battles(&app).await {
+            match remove_from_local_files(&app, false).await {
                 Ok(()) => checked = current.value,
                 Err(error) => {
-                    log_unscrubbed(&error.to_string());
+                    log_unscrubbed(&error);
                     delay = RETRY_DELAY;
                 }
             }
@@ -195,6 +195,6 @@ async fn scrub_when_due(node: Weak<App>) {
 async fn scrub(app: &App, request: u64) -> Result<(), String> {
     check_free_space(&app.settings.data_dir)?;
     app.cluster.scrub().await.map_err(|error| error.to_string())?;
-    remove_failed_battles(app).await.map_err(|error| error.to_string())?;
+    remove_from_local_files(app, true).await?;
     propose(app, ErasureStep::Scrubbed(request)).await.map_err(|error| error.to_string())
 }

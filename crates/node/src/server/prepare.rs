@@ -1,0 +1,154 @@
+//! Loads and checks everything on this host that the settings name. A server starts from the result, and `config check`
+//! only reports it, so the two agree.
+//!
+//! Nothing here changes a file, takes a lock, occupies a configured port or contacts another host, because the node may
+//! be running. Whatever can be found out within those limits belongs here, and not in `start.rs`.
+
+use std::io::{self, ErrorKind};
+use std::net::{SocketAddr, TcpListener};
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+use rustix::fs::{Access, access};
+use serverv2_base::certificates::{self, CertificateError, PeerTls, PublicTls};
+use serverv2_battle::engines::{Engines, EnginesError};
+use serverv2_config::{Mode, Settings};
+use serverv2_machine::NodeId;
+use serverv2_raft::StartError;
+use serverv2_stores::accounts::postgres::{DatabaseError, check_target};
+use serverv2_stores::credentials::{SecretError, check_signing_secret};
+use tracing::warn;
+
+use crate::mail::{MailSetupError, Mailer};
+use crate::traces;
+
+/// What a server has loaded before it starts.
+pub struct Prepared {
+    /// The certificate for the players' port, if that uses TLS.
+    pub public_tls: Option<Arc<PublicTls>>,
+    pub(super) peer_tls: Option<Arc<PeerTls>>,
+    pub(super) engines: Engines,
+    pub(super) mailer: Mailer,
+}
+
+/// A setting that is well formed, but cannot be used on this host.
+#[derive(Debug, thiserror::Error)]
+enum Problem {
+    #[error("PACKS_DIR: {0}")]
+    Packs(#[from] EnginesError),
+    #[error("TLS_CERTS: {0}")]
+    PublicCertificates(CertificateError),
+    #[error("PEER_CERTS: {0}")]
+    PeerCertificates(CertificateError),
+    #[error(transparent)]
+    Mail(#[from] MailSetupError),
+    #[error(transparent)]
+    Database(#[from] DatabaseError),
+    #[error("DATA_DIR: {0}")]
+    DataDir(#[from] StartError),
+    #[error("DATA_DIR: cannot write to {}: {error}; use a directory that this user may write to", .path.display())]
+    ReadOnly { path: PathBuf, error: io::Error },
+    #[error(transparent)]
+    Secret(#[from] SecretError),
+    #[error("listen on {1}: no interface on this host has that address: correct {0}")]
+    ForeignAddress(&'static str, SocketAddr),
+    #[error("{0} and {1} both use port {2}: give each its own")]
+    SharedPort(&'static str, &'static str, u16),
+}
+
+/// Error that lists all settings which cannot be used, one per line.
+#[derive(Debug, thiserror::Error)]
+#[error("{}", .0.iter().map(ToString::to_string).collect::<Vec<_>>().join("\n  "))]
+pub struct UnusableSettings(Vec<Problem>);
+
+impl UnusableSettings {
+    fn keep<T>(&mut self, result: Result<T, impl Into<Problem>>) -> Option<T> {
+        result.map_err(|problem| self.0.push(problem.into())).ok()
+    }
+}
+
+/// Loads the packs and certificates, checks the data directory and the addresses, and logs warnings. Blocks.
+pub fn prepare(settings: &Settings) -> Result<Prepared, UnusableSettings> {
+    log_warnings(settings);
+    let mut problems = UnusableSettings(check_addresses(settings));
+    let public_tls = settings.tls_certs.as_deref().map(PublicTls::open).transpose();
+    let public_tls = problems.keep(public_tls.map_err(Problem::PublicCertificates));
+    let peer_tls =
+        settings.peer_certificates().map(|(dir, is_required)| PeerTls::open(dir, is_required));
+    let peer_tls = problems.keep(peer_tls.transpose().map_err(Problem::PeerCertificates));
+    let engines = Engines::load_with(settings.packs_dir.as_deref(), settings.mode == Mode::Dev);
+    let engines = problems.keep(engines);
+    let mailer = problems.keep(Mailer::new(&settings.mail));
+    problems.keep(settings.database.target.as_ref().map(check_target).transpose());
+    problems.keep(check_data_dir(settings));
+    match (public_tls, peer_tls, engines, mailer) {
+        (Some(public_tls), Some(peer_tls), Some(engines), Some(mailer))
+            if problems.0.is_empty() =>
+        {
+            Ok(Prepared { public_tls, peer_tls, engines, mailer })
+        }
+        _ => Err(problems),
+    }
+}
+
+fn log_warnings(settings: &Settings) {
+    if let Err(error) = certificates::check_system_file() {
+        warn!(%error, "SSL_CERT_FILE cannot be used in full: TLS connections to other services may fail");
+    }
+    if settings.has_unintended_plaintext_peers() {
+        warn!(
+            "traffic between nodes is not encrypted: set PEER_CERTS, or set PEER_TLS to off if the network is trusted"
+        );
+    }
+    if settings.redis.session_tokens {
+        warn!(
+            "REDIS_SESSION_TOKENS is true: anyone who can read that Redis can act as any logged-in player"
+        );
+    }
+    for ignored in settings.redis.ignored() {
+        warn!("{ignored}");
+    }
+    traces::check_certificates(&settings.traces);
+}
+
+fn check_data_dir(settings: &Settings) -> Result<(), Problem> {
+    let dir = &settings.data_dir;
+    serverv2_raft::check_data_dir(dir, NodeId(settings.node_id))?;
+    // A missing directory is created in its nearest existing ancestor.
+    let existing = dir.ancestors().find(|path| path.exists()).unwrap_or_else(|| Path::new("."));
+    access(existing, Access::WRITE_OK | Access::EXEC_OK)
+        .map_err(|error| Problem::ReadOnly { path: existing.into(), error: error.into() })?;
+    Ok(check_signing_secret(settings)?)
+}
+
+/// Checks that the node's listeners have addresses of this host, and different ports.
+fn check_addresses(settings: &Settings) -> Vec<Problem> {
+    // A single node starts without its default peer port.
+    let needs_peer_port =
+        !settings.peers.is_empty() || (settings.is_joinable() && settings.peer_bind.is_some());
+    let listeners = [
+        ("PORT", Some(SocketAddr::new(settings.bind_host, settings.port))),
+        ("PEER_BIND", needs_peer_port.then(|| settings.peer_address())),
+        ("AGENT_BIND", settings.agent_bind),
+        ("CONSOLE_BIND", settings.pages.console_bind.filter(|_| settings.pages.console)),
+    ];
+    let listeners: Vec<_> =
+        listeners.iter().filter_map(|(name, at)| Some((*name, (*at)?))).collect();
+    let mut problems = Vec::new();
+    for (index, &(name, address)) in listeners.iter().enumerate() {
+        let mut any_port = address;
+        any_port.set_port(0);
+        if TcpListener::bind(any_port).is_err_and(|it| it.kind() == ErrorKind::AddrNotAvailable) {
+            let name = if address.ip() == settings.bind_host { "BIND_HOST" } else { name };
+            problems.push(Problem::ForeignAddress(name, address));
+        }
+        let shared = listeners[..index].iter().find(|(_, other)| overlap(address, *other));
+        problems.extend(shared.map(|(other, _)| Problem::SharedPort(other, name, address.port())));
+    }
+    problems
+}
+
+fn overlap(a: SocketAddr, b: SocketAddr) -> bool {
+    let is_any = a.is_ipv4() == b.is_ipv4() && (a.ip().is_unspecified() || b.ip().is_unspecified());
+    a.port() == b.port() && a.port() != 0 && (is_any || a.ip() == b.ip())
+}
