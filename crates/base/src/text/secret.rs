@@ -30,12 +30,20 @@ impl From<&str> for Secret {
     }
 }
 
+/// Length from which a secret is also hidden inside a word. A shorter one occurs in ordinary words by chance.
+const UNIQUE_BYTES_MIN: usize = 8;
+
 /// Replaces each of the secrets in a text from another program, which may quote what it was sent.
 pub fn hide<'a>(text: &str, secrets: impl IntoIterator<Item = &'a str>) -> String {
     let mut is_hidden = vec![false; text.len()];
     for secret in secrets {
         for (at, found) in text.match_indices(secret) {
-            is_hidden[at..at + found.len()].fill(true);
+            let end = at + found.len();
+            let is_in_word = text[..at].ends_with(char::is_alphanumeric)
+                || text[end..].starts_with(char::is_alphanumeric);
+            if !is_in_word || found.len() >= UNIQUE_BYTES_MIN {
+                is_hidden[at..end].fill(true);
+            }
         }
     }
     let mut shown = String::new();
@@ -54,10 +62,9 @@ mod tests {
     use super::*;
 
     #[test]
-    fn overlapping_secrets_are_hidden_whole() {
-        assert_eq!(
-            hide("clé 'abcdéf', abc", ["abc", "cdéf", "", "den"]),
-            "clé '(hidden)', (hidden)"
-        );
+    fn secrets_are_hidden_whole_and_other_words_stay() {
+        let secrets = ["a", "", "abcdéfgh", "défghijk"];
+        let shown = hide("clé 'a', quota, %20abcdéfghijk", secrets);
+        assert_eq!(shown, "clé '(hidden)', quota, %20(hidden)");
     }
 }
