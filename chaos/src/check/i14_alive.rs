@@ -27,7 +27,7 @@ const SLOW_SYNC_FAULT: &str = Kind::SlowSync.name();
 const REFUSAL_EXIT_CODE: i32 = 1;
 /// Log fragments that identify a panic in the database engine: its source path, and the message from the thread that
 /// called it.
-const ENGINE_PANIC_MARKERS: [&str; 2] = ["/lsm-tree-", "log writer panicked"];
+const ENGINE_PANIC_MARKERS: [&str; 3] = ["/lsm-tree-", "/sled-", "log writer panicked"];
 pub(super) fn examine(evidence: &Evidence) -> Findings {
     let mut findings = Findings::default();
     check_observations(evidence, &mut findings);
