@@ -100,6 +100,18 @@ impl DataDir {
         header.map(|bytes| parse(path, &bytes).map(|header| header.node)).transpose()
     }
 
+    /// Fails if [`Self::open`] would reject the directory for what it contains. Changes nothing, and takes no lock.
+    pub fn check(path: &Path, node: u64) -> Result<(), StorageError> {
+        reject_unfinished(path, None)?;
+        match Self::owner(path)? {
+            Some(owner) if owner != node => {
+                Err(StorageError::OtherNode { path: path.into(), owner, opened_by: node })
+            }
+            None if path.exists() => reject_foreign_files(path),
+            _ => Ok(()),
+        }
+    }
+
     fn open_for(
         path: &Path,
         node: u64,
