@@ -12,7 +12,7 @@ use serverv2_gateway::net::LocalConnections;
 use serverv2_gateway::socketio::{
     COMMIT_TIMEOUT, EventRate, Gateway, GatewayAuth, GatewaySettings,
 };
-use serverv2_machine::{Clocks, ErasuresView, NodeId, PackRef, PacksView};
+use serverv2_machine::{Clocks, ErasuresView, NodeId, PackRef};
 use serverv2_raft::{Cluster, ClusterSecret, NodeConfig, PeerEncryption, QUORUM_SILENCE_MAX};
 use serverv2_stores::accounts::{self, OpenAccountsError};
 use serverv2_stores::credentials::{CodeKey, SecretError, TokenKeys, signing_secret};
@@ -82,11 +82,9 @@ pub async fn start(
     })
     .await?;
     let pack_source = cluster.clone();
-    engines.fetch_from(Box::new(move |pack| {
-        pack_source.read(|_, records| PacksView::new(records).bytes(pack)).value
-    }));
+    engines.fetch_from(Box::new(move |pack, part| packs::stored_part(&pack_source, pack, part)));
     engines.set_failures_dir(settings.data_dir.join("failed-battles"));
-    tokio::spawn(packs::run(cluster.clone(), engines.clone()));
+    tokio::spawn(packs::run(cluster.clone(), engines.clone(), settings.data_dir.clone()));
     let history = open_history(&cluster, &settings);
     let secret = signing_secret(&settings)?;
     let tokens = Arc::new(TokenKeys::new(&secret, settings.auth.verification_secrets()));
