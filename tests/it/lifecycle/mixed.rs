@@ -38,7 +38,7 @@ async fn upgrade_one_by_one(old: impl Fn(Options) -> Options, lacks_level: bool)
     if lacks_level {
         let text = failure_output(&run_cli(&cluster.nodes[2], &["cluster", "upgrade"]).await);
         assert!(text.contains("supports feature level"), "{text}");
-        assert!(text.contains(", not 11: upgrade it first"), "{text}");
+        assert!(text.contains(", not 12: upgrade it first"), "{text}");
     }
 
     for at in 0..2 {
