@@ -12,13 +12,16 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
+use std::time::SystemTime;
 
 use parking_lot::Mutex;
 
 mod base;
 mod generation;
+mod merge;
 mod tree;
 mod verify;
+mod version;
 mod view;
 
 pub use base::{RecordBase, RecordStream};
@@ -32,6 +35,9 @@ use crate::legacy::records::{self as legacy, LegacyRecords};
 
 /// Maximum length of a record's key, in bytes. The minimum is 1.
 pub const RECORD_KEY_MAX: usize = 64;
+
+/// Name of an empty file that each complete rewrite replaces.
+const REWRITTEN: &str = "rewritten";
 
 /// A key and its value.
 pub type KeyValue = (Vec<u8>, Vec<u8>);
@@ -51,8 +57,6 @@ pub struct RecordStore {
 struct Shared {
     path: PathBuf,
     dir: DataDirId,
-    /// Held while the active generation is written or replaced.
-    write_lock: Mutex<()>,
     /// Whether a generation is being filled. Only one can be at a time.
     filling: AtomicBool,
 }
@@ -78,9 +82,9 @@ impl RecordStore {
         catch_up: impl FnOnce(&RecordBase) -> Result<(), StorageError>,
     ) -> Result<Self, StorageError> {
         let old = LegacyRecords::open(dir, generation)?;
-        let (path, write_lock, filling) = (dir.records_path(), Mutex::default(), false.into());
+        let (path, filling) = (dir.records_path(), false.into());
         files::create_dir(&path)?;
-        let shared = Arc::new(Shared { path, dir: dir.id(), write_lock, filling });
+        let shared = Arc::new(Shared { path, dir: dir.id(), filling });
         let opened = (|| {
             let base = match &old {
                 Some(old) => generation::copy(&shared, generation, old)?,
@@ -121,14 +125,23 @@ impl RecordStore {
     /// Activates the next generation, once it has been filled. The previous generation's records stay until
     /// [`Self::drop_inactive`], because they may still have readers.
     pub fn switch_to(&self, generation: u64) -> Result<RecordBase, StorageError> {
-        let _guard = self.shared.write_lock.lock();
-        let mut active = self.active.lock();
-        let base = self.received.lock().take_if(|base| base.generation() == generation);
+        let base = self.received.lock().clone().filter(|base| base.generation() == generation);
         let base = base.ok_or_else(|| {
-            StorageError::Corrupt(format!("generation {generation} of the records is incomplete"))
+            StorageError::Stopped(format!("generation {generation} of the records is incomplete"))
         })?;
-        std::mem::replace(&mut *active, base.clone()).retire();
+        // This can wait for the disk, so no lock is held.
+        self.active().retire();
+        let mut active = self.active.lock();
+        *active = base.clone();
+        self.received.lock().take();
         Ok(base)
+    }
+
+    /// Removes the generation that has been filled, if it was not activated.
+    pub fn discard_received(&self) -> Result<(), StorageError> {
+        let Some(_permit) = FillPermit::try_acquire(&self.shared) else { return Ok(()) };
+        let received = self.received.lock().take();
+        received.map_or(Ok(()), |base| files::remove_dir(&self.shared.path_of(base.generation())))
     }
 
     /// Removes the generations that will never be active again.
@@ -148,17 +161,29 @@ impl RecordStore {
         Ok(())
     }
 
-    /// Rewrites the files, so that they contain no removed key or replaced value. This needs free space for a copy.
-    /// Returns `false` if a generation is being filled, if a stream still uses the old files, or once `is_cancelled`
-    /// returns true. Blocks on disk I/O.
-    pub fn rewrite(
-        &self,
-        is_cancelled: impl Fn() -> bool + Send + Sync + 'static,
-    ) -> Result<bool, StorageError> {
+    /// Takes one step of the merges that are due, which writes about one table. Returns whether there was one. An error
+    /// that [`Self::failed`] does not return, such as a full disk, has changed nothing. Blocks on disk I/O.
+    pub fn merge_next(&self) -> Result<bool, StorageError> {
+        self.active().merge_next()
+    }
+
+    /// Rewrites the files that contain a removed key or a replaced value. Returns `false` if a generation is being
+    /// filled, if a stream still uses the old files, or once `is_cancelled` returns true. Blocks on disk I/O.
+    pub fn rewrite(&self, is_cancelled: impl Fn() -> bool) -> Result<bool, StorageError> {
         self.drop_inactive()?;
-        let Some(_permit) = FillPermit::try_acquire(&self.shared) else { return Ok(false) };
-        let is_cancelled: tree::Cancellation = Arc::new(is_cancelled);
-        self.active().rewrite(&is_cancelled)
+        if FillPermit::try_acquire(&self.shared).is_none() {
+            return Ok(false);
+        }
+        let is_rewritten = self.active().rewrite(is_cancelled)?;
+        if is_rewritten {
+            files::replace(&self.shared.path.join(REWRITTEN), &[])?;
+        }
+        Ok(is_rewritten)
+    }
+
+    /// Returns when [`Self::rewrite`] last succeeded in this data directory, if ever. Blocks on disk I/O.
+    pub fn rewritten_at(&self) -> Option<SystemTime> {
+        fs::metadata(self.shared.path.join(REWRITTEN)).and_then(|it| it.modified()).ok()
     }
 
     /// Verifies a little more of the active generation's files. Returns whether there was anything left to verify. Also
@@ -184,5 +209,7 @@ fn numbered_files(dir: &Path) -> Result<Vec<(u64, PathBuf)>, StorageError> {
     Ok(found)
 }
 
+#[cfg(test)]
+mod churn_tests;
 #[cfg(test)]
 mod tests;

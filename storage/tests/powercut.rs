@@ -244,6 +244,6 @@ fn child_that_writes_until_it_is_killed() {
         let (key, value) = (record_key(position), record_value(position));
         records.active().redo(position, [(&key[..], Some(&value[..]))].into_iter()).unwrap();
         println!("records {position}");
-        records.active().compact().unwrap();
+        records.merge_next().unwrap();
     }
 }

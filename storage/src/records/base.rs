@@ -3,16 +3,19 @@
 //! A stored key is a record's key after one byte for its length. The key that consists of a zero holds the data
 //! directory's id and the position, and is part of every write.
 
+use std::collections::BTreeSet;
 use std::fs;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
 
-use lsm_tree::{AbstractTree as _, Slice};
+use lsm_tree::{InternalValue, Slice, Table};
 use parking_lot::Mutex;
 
-use super::tree::{self, Batch, Cancellation, Tree};
+use super::merge::{self, Merges};
+use super::tree::{self, Batch, RunWriter, Tree};
 use super::verify::Verifier;
+use super::version::Version;
 use super::view::{Scan, View};
 use super::{KeyValue, RECORD_KEY_MAX, RecordChange, Shared};
 use crate::chunks::VALUE_BYTES_MAX;
@@ -37,6 +40,10 @@ struct BaseState {
     tree: Tree,
     /// Locked only to clone or replace the pointer.
     view: Mutex<Arc<View>>,
+    /// Held during a step of a merge. It is taken before `write_lock`.
+    merges: Mutex<Merges>,
+    /// Held while the next view is made.
+    write_lock: Mutex<()>,
     verifier: Mutex<Verifier>,
     /// Whether another generation is active now.
     is_retired: AtomicBool,
@@ -47,9 +54,9 @@ struct BaseState {
 impl RecordBase {
     /// Opens a generation, or creates an empty one.
     pub(super) fn open(shared: &Arc<Shared>, generation: u64) -> Result<Self, StorageError> {
-        let tree = Tree::open(&shared.path_of(generation))?;
-        let (path, mut view) = (tree.path.clone(), View::new(&tree, 0));
-        if !view.tables.is_empty() {
+        let (tree, version) = Tree::open(&shared.path_of(generation))?;
+        let (path, mut view) = (tree.path.clone(), View::new(version, 0));
+        if !view.version.runs.is_empty() {
             let stored = tree::guarded(&path, "read", || view.get(POSITION_KEY))?;
             let position = stored.and_then(|it| it.strip_prefix(&shared.dir.0)?.try_into().ok());
             view.position = position.map(u64::from_be_bytes).ok_or_else(|| {
@@ -59,9 +66,9 @@ impl RecordBase {
                 ))
             })?;
         }
-        let (mut verifier, intact) = (Verifier::new(&view.tables), path.join(INTACT));
-        if !intact.exists() || tree.lsm.disk_space() <= IMMEDIATE_BYTES_MAX {
-            while tree::guarded(&path, "verify", || verifier.step(&view.tables))? {}
+        let (mut verifier, intact) = (Verifier::new(&view.version), path.join(INTACT));
+        if !intact.exists() || view.version.bytes() <= IMMEDIATE_BYTES_MAX {
+            while tree::guarded(&path, "verify", || verifier.step(&view.version))? {}
             fs::write(&intact, []).map_err(StorageError::io("create", &intact))?;
         }
         Ok(Self(Arc::new(BaseState {
@@ -69,6 +76,8 @@ impl RecordBase {
             generation,
             tree,
             view: Mutex::new(Arc::new(view)),
+            merges: Mutex::default(),
+            write_lock: Mutex::default(),
             verifier: Mutex::new(verifier),
             is_retired: AtomicBool::new(false),
             failed: OnceLock::new(),
@@ -116,21 +125,17 @@ impl RecordBase {
         changes: impl Iterator<Item = RecordChange<'a>>,
     ) -> Result<(), StorageError> {
         let batch = changes.map(stored).collect::<Result<_, _>>()?;
-        let _guard = self.0.shared.write_lock.lock();
         self.write(Some(position), batch)
     }
 
-    /// Merges the files that [`Self::redo`] has written, if that is due. Call it after each. Blocks on disk I/O.
+    /// Merges tables for as long as [`super::RecordStore::merge_next`] is too far behind, which bounds their number and
+    /// size. Call it after each [`Self::redo`]. Blocks on disk I/O.
     pub fn compact(&self) -> Result<(), StorageError> {
-        let _guard = self.0.shared.write_lock.lock();
-        self.compact_unlocked()
+        while merge::is_overdue(&self.view().version) && self.merge_next()? {}
+        Ok(())
     }
 
-    pub(super) fn compact_unlocked(&self) -> Result<(), StorageError> {
-        self.change(self.position(), &Batch::new(), Tree::compact)
-    }
-
-    /// Writes a batch, with the position if it is known.
+    /// Writes a batch, with the position if it is known. Does nothing in a retired generation, which will not be read.
     pub(super) fn write(
         &self,
         position: Option<u64>,
@@ -140,62 +145,125 @@ impl RecordBase {
             let value = [&self.0.shared.dir.0[..], &position.to_be_bytes()].concat();
             batch.insert(POSITION_KEY.into(), Some(value.into()));
         }
-        self.change(position.unwrap_or_default(), &batch, |tree| tree.write(&batch))
-    }
-
-    /// Changes the tree and publishes the new view. Does nothing in a retired generation, which will not be read.
-    fn change(
-        &self,
-        position: u64,
-        written: &Batch,
-        change: impl FnOnce(&Tree) -> Result<(), StorageError>,
-    ) -> Result<(), StorageError> {
+        let _guard = self.0.write_lock.lock();
         if self.is_retired() {
             return Ok(());
         }
         self.check()?;
-        change(&self.0.tree).map_err(|error| self.fail(error))?;
-        // The old view is dropped outside the lock, because that can remove files.
-        let old = self.view();
-        *self.0.view.lock() = Arc::new(old.next(&self.0.tree, position, written));
+        let version = self.write_run(&batch).map_err(|error| self.fail(error))?;
+        self.commit(version, position.unwrap_or_default(), &batch)
+    }
+
+    /// Writes a batch as new tables, and returns the version that includes them.
+    fn write_run(&self, batch: &Batch) -> Result<Version, StorageError> {
+        let (view, mut writer) = (self.view(), RunWriter::new(&self.0.tree));
+        let mut version = view.version.clone();
+        let seqno = version.tables().map(Table::get_highest_seqno).max().unwrap_or_default() + 1;
+        for (key, value) in batch {
+            let old = self.read(|| view.get(key))?;
+            let [added, freed] =
+                [value, &old].map(|it| it.as_ref().map_or(0, |it| tree::entry_bytes(key, it)));
+            version.live_bytes = (version.live_bytes + added).saturating_sub(freed);
+            let (key, kind) = (key.clone(), lsm_tree::ValueType::Value);
+            match value.clone() {
+                Some(value) => {
+                    writer.write(InternalValue::from_components(key, value, seqno, kind))?
+                }
+                None if old.is_some() => writer.write(InternalValue::new_tombstone(key, seqno))?,
+                None => {}
+            }
+        }
+        version.runs.push(writer.finish()?.into());
+        Ok(version)
+    }
+
+    /// See [`super::RecordStore::merge_next`].
+    pub(super) fn merge_next(&self) -> Result<bool, StorageError> {
+        let mut merges = self.0.merges.lock();
+        if self.is_retired() {
+            return Ok(false);
+        }
+        self.check()?;
+        if merges.first_input(&self.view().version).is_some() {
+            let (_guard, view) = (self.0.write_lock.lock(), self.view());
+            let mut version = view.version.clone();
+            merges.start(&mut version);
+            // The new run is empty, so the version's file is still valid.
+            self.publish(view.next(version, view.position, &Batch::new()));
+        }
+        let step = match merges.step(&self.0.tree, &self.view().version) {
+            Ok(Some(step)) => step,
+            Ok(None) => return Ok(false),
+            Err(error @ StorageError::Corrupt(_)) => return Err(self.fail(error)),
+            Err(error) => return Err(error),
+        };
+        let (_guard, view) = (self.0.write_lock.lock(), self.view());
+        let mut version = view.version.clone();
+        merges.apply(step, &mut version);
+        self.commit(version, view.position, &Batch::new()).map(|()| true)
+    }
+
+    /// Makes a version durable, and publishes its view. The caller holds the write lock.
+    fn commit(
+        &self,
+        mut version: Version,
+        position: u64,
+        written: &Batch,
+    ) -> Result<(), StorageError> {
+        version.number += 1;
+        version.write(&self.0.tree.path).map_err(|error| self.fail(error))?;
+        let (old, kept) = (self.view(), version.tables().map(Table::id).collect::<BTreeSet<_>>());
+        for table in old.version.tables().filter(|table| !kept.contains(&table.id())) {
+            // The library removes the file once the table has no reader.
+            table.is_deleted.store(true, Ordering::Release);
+        }
+        self.publish(old.next(version, position, written));
         Ok(())
     }
 
+    fn publish(&self, view: View) {
+        // The old view is dropped outside the lock, because that can remove files.
+        let _old = std::mem::replace(&mut *self.0.view.lock(), Arc::new(view));
+    }
+
     /// See [`super::RecordStore::rewrite`].
-    pub(super) fn rewrite(&self, is_cancelled: &Cancellation) -> Result<bool, StorageError> {
-        let (tree, guard) = (&self.0.tree, self.0.shared.write_lock.lock());
-        let (first_new, mut outcome) = (tree.lsm.next_table_id(), Ok(()));
-        self.change(self.position(), &Batch::new(), |tree| {
-            outcome = tree.rewrite(Arc::clone(is_cancelled));
-            match &outcome {
-                Ok(()) | Err(StorageError::Corrupt(_)) => outcome.clone(),
-                // A full disk or a cancellation leaves the old tables in use.
-                Err(_) => tree.remove_unfinished(first_new),
+    pub(super) fn rewrite(&self, is_cancelled: impl Fn() -> bool) -> Result<bool, StorageError> {
+        self.0.merges.lock().request_full();
+        while self.0.merges.lock().is_full_pending() {
+            if is_cancelled() || self.is_retired() {
+                return Ok(false);
             }
-        })?;
-        drop(guard);
-        if is_cancelled() || self.is_retired() {
-            return Ok(false);
+            self.merge_next()?;
         }
-        outcome?;
-        let deadline = Instant::now() + READERS_TIMEOUT;
-        while tree.table_files()?.iter().any(|(id, _)| *id < first_new) {
+        let (tree, deadline) = (&self.0.tree, Instant::now() + READERS_TIMEOUT);
+        let mut replaced = {
+            // No table is being written while both locks are held.
+            let _guards = (self.0.merges.lock(), self.0.write_lock.lock());
+            if self.is_retired() {
+                return Ok(false);
+            }
+            tree.unlisted_files(&self.view().version)?
+        };
+        while !replaced.is_empty() {
             if Instant::now() >= deadline {
                 return Ok(false);
             }
             std::thread::sleep(Duration::from_millis(10));
+            replaced.retain(|path| path.exists());
         }
         tree.sync_removals().map(|()| true)
     }
 
     pub(super) fn verify_next(&self) -> Result<bool, StorageError> {
-        match self.read(|| self.0.verifier.lock().step(&self.view().tables)) {
+        match self.read(|| self.0.verifier.lock().step(&self.view().version)) {
             Err(_) if self.is_retired() => Ok(false),
             verified => verified,
         }
     }
 
+    /// Waits for the current write or step, and prevents further ones.
     pub(super) fn retire(&self) {
+        let _guards = (self.0.merges.lock(), self.0.write_lock.lock());
         self.0.is_retired.store(true, Ordering::Release);
     }
 

@@ -96,7 +96,8 @@ impl Filler {
     fn write(&mut self, position: Option<u64>) -> Result<(), StorageError> {
         self.bytes = 0;
         self.base.write(position, std::mem::take(&mut self.batch))?;
-        self.base.compact_unlocked()
+        while self.base.merge_next()? {}
+        Ok(())
     }
 }
 

@@ -269,12 +269,13 @@ fn rewrite_leaves_no_removed_key_or_value_once_their_readers_are_gone() {
     assert_matches_model(&RecordStore::open(&dir, 0).unwrap().active(), 3, &model);
 }
 
-/// Returns a closed data directory with one table that is too large to verify on opening, after flipping a bit in it.
+/// Returns a closed data directory whose tables are too large to verify on opening, after flipping a bit in one.
 fn with_damaged_table(path: &Path, offset: impl Fn(&[u8]) -> usize) -> DataDir {
     let dir = data_dir(path);
     let changes: Vec<_> = (0..100).map(|at| (key(at), Some(vec![at as u8; 50_000]))).collect();
     redo(&RecordStore::open(&dir, 0).unwrap().active(), &mut Model::new(), 1, &changes);
-    let table = table_files(&dir).remove(0);
+    let has_key = |path: &PathBuf| find(&fs::read(path).unwrap(), &[60; 99]).is_some();
+    let table = table_files(&dir).into_iter().find(has_key).unwrap();
     let mut bytes = fs::read(&table).unwrap();
     let at = offset(&bytes);
     bytes[at] ^= 0x80;
@@ -289,7 +290,7 @@ fn damage_fails_every_kind_of_access_and_the_next_open() {
         |store| store.active().get(&key(60)).map(drop),
         |store| store.active().iter().try_for_each(|record| record.map(drop)),
         |store| store.active().range(&key(0), &key(99), true).try_for_each(|it| it.map(drop)),
-        |store| store.rewrite(|| false).map(drop),
+        |store| store.active().redo(2, std::iter::once((&key(60)[..], None))),
         |store| (0..100).try_for_each(|_| store.verify_next().map(drop)),
     ];
     let dir = tempfile::tempdir().unwrap();
@@ -298,7 +299,8 @@ fn damage_fails_every_kind_of_access_and_the_next_open() {
         fs::write(dir.records_path().join("0/intact"), []).unwrap();
         let store = RecordStore::open(&dir, 0).unwrap();
         assert!(store.active().get(&key(0)).unwrap().is_some());
-        assert!(matches!(access(&store), Err(StorageError::Corrupt(_))), "{at}");
+        let Err(StorageError::Corrupt(why)) = access(&store) else { panic!("{at}") };
+        assert!(why.contains("/0/tables/"), "{why}");
         assert!(store.failed().is_some() && store.active().get(&key(0)).is_err(), "{at}");
         drop(store);
         assert!(matches!(RecordStore::open(&dir, 0), Err(StorageError::Corrupt(_))), "{at}");

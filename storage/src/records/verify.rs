@@ -10,6 +10,9 @@ use std::io::Read as _;
 use lsm_tree::{Checksum, Table};
 use xxhash_rust::xxh3::Xxh3Default;
 
+use super::tree;
+use super::version::Version;
+
 /// Number of bytes that one step reads.
 const STEP_BYTES: u64 = 256 * 1024;
 
@@ -22,15 +25,22 @@ pub(super) struct Verifier {
 }
 
 impl Verifier {
-    pub(super) fn new(tables: &[Table]) -> Self {
-        Self { unverified: tables.iter().map(Table::id).collect(), reading: None }
+    pub(super) fn new(version: &Version) -> Self {
+        Self { unverified: version.tables().map(Table::id).collect(), reading: None }
     }
 
     /// Reads a part of one of the tree's current tables. Returns `false` if all are verified.
-    pub(super) fn step(&mut self, tables: &[Table]) -> lsm_tree::Result<bool> {
+    pub(super) fn step(&mut self, version: &Version) -> lsm_tree::Result<bool> {
+        let unverified = version.tables().filter(|table| self.unverified.contains(&table.id()));
+        let Some(table) = unverified.min_by_key(|table| table.id()) else {
+            self.reading = None;
+            return Ok(false);
+        };
+        self.read(table).map(|()| true).map_err(tree::in_table(table))
+    }
+
+    fn read(&mut self, table: &Table) -> lsm_tree::Result<()> {
         let reading = self.reading.take();
-        let unverified = tables.iter().filter(|table| self.unverified.contains(&table.id()));
-        let Some(table) = unverified.min_by_key(|table| table.id()) else { return Ok(false) };
         let (id, file, mut hash) = match reading.filter(|(id, ..)| *id == table.id()) {
             Some(reading) => reading,
             None => (table.id(), File::open(&*table.path)?, Box::default()),
@@ -47,6 +57,6 @@ impl Verifier {
         } else {
             self.reading = Some((id, file, hash));
         }
-        Ok(true)
+        Ok(())
     }
 }

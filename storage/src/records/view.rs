@@ -1,60 +1,38 @@
 //! An immutable view of a tree's tables. Their files exist for as long as the view does.
-//!
-//! The tree's own read functions take a lock that a writer holds while it syncs, so all reads go through a view.
 
 use std::collections::BTreeMap;
+use std::ops::Bound::Included;
 use std::sync::Arc;
 
+use lsm_tree::merge::Merger;
+use lsm_tree::mvcc_stream::MvccStream;
 use lsm_tree::table::filter::standard_bloom::Builder as Bloom;
-use lsm_tree::{AbstractTree as _, InternalValue, SeqNo, Slice, Table};
+use lsm_tree::{BoxedIterator, SeqNo, Slice};
 use parking_lot::Mutex;
 
-use super::tree::{Batch, Tree};
+use super::tree::{self, Batch};
+use super::version::Version;
 
-type Entries = Box<dyn DoubleEndedIterator<Item = lsm_tree::Result<InternalValue>> + Send>;
-type Get = dyn Fn(&[u8]) -> lsm_tree::Result<Option<InternalValue>> + Send + Sync;
-type Range = dyn Fn(Slice, Slice) -> Entries + Send + Sync;
+/// The newest entry of each key.
+type Entries = MvccStream<Merger<BoxedIterator<'static>>>;
 
 /// A tree's contents at one moment.
 pub(super) struct View {
     /// The Raft log position of the records.
     pub(super) position: u64,
-    pub(super) tables: Vec<Table>,
-    // Closures, because the library does not export the types that they capture.
-    get: Box<Get>,
-    range: Box<Range>,
+    pub(super) version: Version,
     /// For the start of a queue, a later key before which the queue is empty. Removed keys stay in the tables until a
-    /// compaction, and each look at the head of the queue would otherwise step over all of them.
+    /// merge, and each look at the head of the queue would otherwise step over all of them.
     heads: Mutex<BTreeMap<Slice, Slice>>,
 }
 
 impl View {
-    /// Captures the tree's current tables. No write may be running.
-    pub(super) fn new(tree: &Tree, position: u64) -> Self {
-        let version = tree.lsm.current_version();
-        let tables = version.iter_tables().cloned().collect();
-        let get = move |key: &[u8]| {
-            let (hash, runs) =
-                (Bloom::get_hash(key), version.iter_levels().flat_map(|it| it.iter()));
-            let mut newest_first = runs.filter_map(|run| run.get_for_key(key));
-            newest_first.find_map(|table| table.get(key, SeqNo::MAX, hash).transpose()).transpose()
-        };
-        let latest = tree.lsm.get_version_history_lock().latest_version();
-        let range = move |from: Slice, to: Slice| -> Entries {
-            let keys = from..=to;
-            Box::new(lsm_tree::Tree::create_internal_range(latest.clone(), &keys, SeqNo::MAX, None))
-        };
-        Self {
-            position,
-            tables,
-            get: Box::new(get),
-            range: Box::new(range),
-            heads: Mutex::default(),
-        }
+    pub(super) fn new(version: Version, position: u64) -> Self {
+        Self { position, version, heads: Mutex::default() }
     }
 
-    /// Returns the view that follows this one after a write or a compaction.
-    pub(super) fn next(&self, tree: &Tree, position: u64, written: &Batch) -> Self {
+    /// Returns the view that follows this one after a write or a merge.
+    pub(super) fn next(&self, version: Version, position: u64, written: &Batch) -> Self {
         let mut heads = self.heads.lock().clone();
         for (start, head) in &mut heads {
             let mut changes = written.range::<Slice, _>(start..&*head);
@@ -62,11 +40,21 @@ impl View {
                 *head = inserted.clone();
             }
         }
-        Self { heads: Mutex::new(heads), ..Self::new(tree, position) }
+        Self { heads: Mutex::new(heads), ..Self::new(version, position) }
     }
 
     pub(super) fn get(&self, key: &[u8]) -> lsm_tree::Result<Option<Slice>> {
-        Ok((self.get)(key)?.filter(|entry| !entry.key.is_tombstone()).map(|entry| entry.value))
+        let hash = Bloom::get_hash(key);
+        for run in self.version.runs.iter().rev() {
+            let at = run.partition_point(|table| &table.metadata.key_range.max()[..] < key);
+            if let Some(table) = run.get(at).filter(|it| it.metadata.key_range.contains_key(key))
+                && let Some(entry) =
+                    table.get(key, SeqNo::MAX, hash).map_err(tree::in_table(table))?
+            {
+                return Ok((!entry.key.is_tombstone()).then_some(entry.value));
+            }
+        }
+        Ok(None)
     }
 
     /// Starts reading an inclusive range of stored keys.
@@ -82,7 +70,9 @@ impl View {
             }
             _ => to.clone(),
         };
-        let entries = (first <= to).then(|| (self.range)(first, end.clone()));
+        let entries = (first <= to).then(|| {
+            MvccStream::new(tree::entries(&self.version.runs, Included(&first), Included(&end)))
+        });
         Scan { view: self, entries, backward, to, queue: is_queue.then_some((from, end)) }
     }
 }
@@ -102,7 +92,11 @@ impl Scan {
     pub(super) fn step(&mut self) -> lsm_tree::Result<Option<(Slice, Slice)>> {
         // Nothing follows an error.
         let Some(mut entries) = self.entries.take() else { return Ok(None) };
-        let entry = if self.backward { entries.next_back() } else { entries.next() };
+        let is_present = |entry: &lsm_tree::Result<lsm_tree::InternalValue>| {
+            !entry.as_ref().is_ok_and(|entry| entry.key.is_tombstone())
+        };
+        let entry =
+            if self.backward { entries.rfind(is_present) } else { entries.find(is_present) };
         let entry = entry.transpose()?.map(|entry| (entry.key.user_key, entry.value));
         if let Some((start, end)) = self.queue.take() {
             // A copy, because a key shares the memory of its block.
