@@ -311,12 +311,17 @@ impl Cluster {
     }
 
     /// Removes from this node's data directory everything that was deleted by the entries applied so far. This purges
-    /// the Raft log and copies all records.
+    /// the Raft log and rewrites the records' files that contain deleted data.
     pub async fn scrub(&self) -> Result<(), ScrubError> {
         let applied = self.read(|_, _| ()).index;
         // Run on the consensus runtime, whose timers openraft uses.
         let scrubbing = self.0.handle.spawn(self.0.clone().scrub(applied));
         scrubbing.await.unwrap_or(Err(ScrubError::Stopped))
+    }
+
+    /// Returns the time since this data directory's last complete scrub, if it had one.
+    pub async fn time_since_scrub(&self) -> Result<Option<Duration>, ScrubError> {
+        self.0.time_since_scrub().await
     }
 
     /// Waits until the node has stopped and returns the reason. Unless the stop was requested, the process must exit

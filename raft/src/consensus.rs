@@ -2,7 +2,8 @@
 //!
 //! Proposals enter through `batcher.rs`, followers forward them with `forward.rs`, and the leader merges them into entries
 //! in `sequencer.rs`. `reads.rs` tracks how fresh this node's state is. `timers.rs` and `failover.rs` decide when a node
-//! starts an election, `snapshots.rs` decides when the Raft log is purged, and `status.rs` reports the status.
+//! starts an election, `snapshots.rs` decides when the Raft log is purged, `repair.rs` replaces damaged files, and
+//! `status.rs` reports the status.
 
 pub(crate) mod batcher;
 pub(crate) mod detached;
@@ -10,6 +11,7 @@ pub(crate) mod failover;
 pub(crate) mod forward;
 pub(crate) mod network;
 pub(crate) mod reads;
+pub(crate) mod repair;
 pub(crate) mod sequencer;
 pub(crate) mod snapshots;
 pub(crate) mod status;
@@ -46,6 +48,11 @@ pub(crate) async fn start(
     match disk {
         Disk::Dir(stores) => {
             let log = LogAdapter::new(Arc::clone(stores), shared_state);
+            if let Err(error) = log.purge_damaged_entries().await {
+                // `Disk::start_error` reports it.
+                stores.record_error(error);
+                return Err(Fatal::Stopped);
+            }
             // All of openraft is compiled once per log type, so simulation builds leave out the unused on-disk log.
             #[cfg(feature = "simulation")]
             return {

@@ -105,6 +105,15 @@ impl Disk {
 }
 
 impl DiskSnapshot {
+    /// Returns the snapshot's file, unless it is simulated.
+    pub(crate) fn file(&self) -> Option<&SnapshotFile> {
+        match self {
+            Self::File(file) => Some(file),
+            #[cfg(feature = "simulation")]
+            Self::Simulated(_) => None,
+        }
+    }
+
     /// Returns the snapshot's file.
     pub(crate) fn into_file(self) -> Result<SnapshotFile, StorageError> {
         match self {

@@ -36,7 +36,7 @@ use tokio::runtime::{Handle, Runtime};
 use tokio::sync::watch::{Receiver, channel};
 use tokio::sync::{Notify, mpsc, oneshot};
 
-use self::bootstrap::{bootstrap, bootstrap_single_node};
+use self::bootstrap::{find_leader, unless_stopped};
 pub use self::config::{ClusterSecret, NodeConfig};
 use self::server::PeerServer;
 use self::snapshot_receiver::SnapshotReceiver;
@@ -68,7 +68,7 @@ use crate::transport::handshake::NodeIdentity;
 use crate::transport::notices::Notices;
 use crate::transport::peers::Peers;
 use crate::transport::probe::probe_voters;
-use crate::transport::removal::{RemovalFlag, wait_until_removed};
+use crate::transport::removal::RemovalFlag;
 use crate::transport::rtt::PeerRtts;
 use crate::transport::tls::TlsNet;
 use crate::types::Member;
@@ -309,7 +309,8 @@ async fn build(
     }
     let (stop_sender, stop) = channel(None);
     let stores = disk.stores();
-    tokio::spawn(crate::disk::verifier::run(stores.clone(), Arc::clone(&read_failure)));
+    crate::disk::verifier::spawn(&stores, &read_failure);
+    tokio::spawn(consensus::repair::run(raft.clone(), stores.clone(), stop.clone()));
     tokio::spawn(supervise(
         raft.clone(),
         Arc::clone(&clock),
@@ -324,12 +325,16 @@ async fn build(
         clock: Arc::clone(&clock),
         entries: config.snapshot_entries,
         keep: config.keep_entries,
-        receivers,
+        receivers: Arc::clone(&receivers),
         requested: snapshot_wanted,
     };
     tokio::spawn(schedule.run(stop.clone()));
-    let changer =
-        peers.clone().map(|peers| MembershipChanger { raft: raft.clone(), peers, own_address });
+    let changer = peers.clone().map(|peers| MembershipChanger {
+        raft: raft.clone(),
+        peers,
+        own_address,
+        receivers,
+    });
     let notices = Arc::<Notices>::default();
     let election_timer = Arc::<LeaderContacts>::default();
     let timer = ConsensusTimer {
@@ -341,6 +346,8 @@ async fn build(
         election: config.election(),
     };
     tokio::spawn(timer.run(stop.clone()));
+    let snapshot_receiver = SnapshotReceiver::default();
+    let snapshot_failure = Arc::clone(&snapshot_receiver.failure);
     let sequencer = Sequencer::start(raft.clone(), Arc::clone(&clock));
     if let Some((changer, listener)) = changer.clone().zip(listener) {
         let (clock, notices) = (Arc::clone(&clock), Arc::clone(&notices));
@@ -357,7 +364,7 @@ async fn build(
             changer,
             notices,
             election_timer,
-            snapshot_receiver: SnapshotReceiver::default(),
+            snapshot_receiver,
         };
         let server = Arc::new(server);
         tokio::spawn(server.run(listener, stop.clone()));
@@ -370,7 +377,8 @@ async fn build(
         Arc::new(ReadFreshness::new(raft.clone(), id, peers.clone(), shared_state.clone()));
     if let Some((waiting, peers)) = config.waiting.zip(peers.clone()) {
         let (raft, freshness) = (raft.clone(), Arc::downgrade(&freshness));
-        let wait_monitor = WaitMonitor { raft, peers, waiting, freshness, bound: config.peer_bind };
+        let bound = config.peer_bind;
+        let wait_monitor = WaitMonitor { raft, peers, waiting, freshness, bound, snapshot_failure };
         tokio::spawn(wait_monitor.run(stop.clone()));
     }
 
@@ -385,13 +393,7 @@ async fn build(
     };
     tokio::spawn(batcher.run(proposals));
 
-    match &peers {
-        None => bootstrap_single_node(&raft, id, member).await?,
-        Some(peers) => tokio::select! {
-            met = bootstrap(&raft, peers, member) => met?,
-            () = wait_until_removed(peers) => return Err(StartError::Removed),
-        },
-    }
+    unless_stopped(&stop, find_leader(&raft, id, peers.as_ref(), member)).await?;
     let node = RaftNode {
         raft,
         requests,

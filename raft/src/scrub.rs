@@ -61,6 +61,13 @@ impl RaftNode {
         if is_rewritten { Ok(()) } else { Err(ScrubError::Busy) }
     }
 
+    /// A scrub in the future, by a clock that has since been set back, does not count.
+    pub(crate) async fn time_since_scrub(&self) -> Result<Option<Duration>, ScrubError> {
+        let stores = self.open_stores()?;
+        let reading = tokio::task::spawn_blocking(move || stores.records.rewritten_at());
+        Ok(reading.await.map_err(|_| ScrubError::Stopped)?.and_then(|at| at.elapsed().ok()))
+    }
+
     async fn scrub_log(&self, applied: u64) -> Result<(), ScrubError> {
         self.snapshot_at(applied).await?;
         // The second snapshot needs a later index than the first.

@@ -4,10 +4,14 @@
 //! exits. Rejections by the state machine are never storage errors.
 
 use std::io;
+use std::io::ErrorKind::{PermissionDenied, QuotaExceeded, ReadOnlyFilesystem, StorageFull};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use crate::offline_operation::OfflineOperation;
+
+/// The operating system's error for a process that has too many open files.
+const EMFILE: i32 = 24;
 
 /// Error returned when data cannot be read or made durable. It is `Clone` because one failed flush has many waiters.
 #[derive(Clone, Debug, thiserror::Error)]
@@ -65,6 +69,9 @@ pub enum StorageError {
     /// The stored data is corrupt.
     #[error("the data directory is damaged: {0}")]
     Corrupt(String),
+    /// The stored data matches its checksum, but this version cannot decode it.
+    #[error("this version cannot decode {0}")]
+    Undecodable(String),
     /// sled stored a value in a file that it never syncs, so acknowledged data might be lost.
     #[error("{path} is not empty: sled never syncs the values that it stores there")]
     Unsynced {
@@ -119,6 +126,20 @@ impl StorageError {
                 "the node cannot repair this: keep a copy of the directory, and check the disk. In a cluster, the \
                  other nodes have all acknowledged data: replace this node, and never start it with an older copy \
                  of its directory. For a single node, restore the newest backup into a new directory"
+            }
+            Self::Undecodable(_) => {
+                "the data is intact: start the version that wrote it, or a newer one"
+            }
+            Self::Io { source, .. } if matches!(source.kind(), StorageFull | QuotaExceeded) => {
+                "the disk is full: make room, then restart the node; all acknowledged data is on the disk"
+            }
+            Self::Io { source, .. }
+                if matches!(source.kind(), PermissionDenied | ReadOnlyFilesystem) =>
+            {
+                "let the server's user read and write the data directory, then restart the node; no data is lost"
+            }
+            Self::Io { source, .. } if source.raw_os_error() == Some(EMFILE) => {
+                "raise the limit of open files (`ulimit -n`), then restart the node; no data is lost"
             }
             Self::Unsynced { .. } | Self::Io { .. } | Self::Database { .. } | Self::Stopped(_) => {
                 "check the disk and its free space, then restart the node; all acknowledged data is on the disk"

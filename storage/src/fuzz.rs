@@ -149,7 +149,7 @@ proptest! {
     }
 
     #[test]
-    fn corrupt_header_and_snapshot_pointer_are_rejected(noise in vec(any::<u8>(), 0..200), at in any::<usize>()) {
+    fn corrupt_header_and_snapshot_pointer_are_never_used(noise in vec(any::<u8>(), 0..200), at in any::<usize>()) {
         let dir = tempfile::tempdir().unwrap();
         let directory = DataDir::open(dir.path(), 1).unwrap();
         SnapshotStore::open(&directory).unwrap().save(7, b"meta", &b"body"[..]).unwrap();
@@ -158,7 +158,12 @@ proptest! {
         flip(&mut flipped, at);
         for bytes in [&flipped, &noise] {
             fs::write(&current, bytes).unwrap();
+            prop_assert_eq!(read_snapshot(&directory).unwrap(), Some(b"body".to_vec()));
+            // It is unknown which of two snapshots is current.
+            let other = current.with_file_name("9-2.snap");
+            fs::write(&current, bytes).and_then(|()| fs::write(&other, [])).unwrap();
             prop_assert!(read_snapshot(&directory).is_err(), "{bytes:?}");
+            fs::remove_file(other).unwrap();
         }
         drop(directory);
 

@@ -18,7 +18,7 @@ use crate::header::DataDir;
 use crate::high_water_mark::HighWaterMark;
 use crate::keys;
 use crate::table::{self, DatabaseKind, Table};
-use crate::wal::{EntryLocations, Wal, WalState, missing};
+use crate::wal::{EntryLocations, Wal, WalState};
 
 mod progress;
 pub(crate) mod records;
@@ -125,6 +125,10 @@ fn entry(
         JoinResult::Incomplete => Err(missing(index)),
         JoinResult::Corrupt => Err(StorageError::Corrupt(format!("entry {index} is corrupt"))),
     }
+}
+
+fn missing(index: u64) -> StorageError {
+    StorageError::Corrupt(format!("entry {index} is missing"))
 }
 
 #[cfg(test)]

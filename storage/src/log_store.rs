@@ -103,7 +103,11 @@ impl<R: Record> LogStore<R> {
         let range = reader.range();
         let mut cache = LogCache::new(range.end, cache_entries_max, cache_bytes_max);
         for index in range.clone().rev() {
-            let bytes = reader.entry(index)?;
+            let bytes = match reader.entry(index) {
+                // The caller decides whether it needs the entry.
+                Err(StorageError::Corrupt(_)) => break,
+                read => read?,
+            };
             let record: R = decode(index, &bytes)?;
             let size = bytes.len() + record.overhead_bytes();
             if !cache.push_older(index, record, size) {
@@ -241,6 +245,24 @@ impl<R: Record> LogStore<R> {
         self.durable.push(Write::DropPurged, Some(done))
     }
 
+    /// Verifies one more file, and starts again after the last. [`Self::damage`] returns what it finds. Blocks on disk
+    /// I/O.
+    pub fn verify_next(&self) -> Result<(), StorageError> {
+        self.reader.verify_next()
+    }
+
+    /// Returns the damage that was found in the log's files, if any, and the index after their last entry. To remove
+    /// those files, purge the entries before that index and call [`Self::flush_purges`].
+    pub fn damage(&self) -> Option<(StorageError, u64)> {
+        self.reader.damage().map(|(damage, end)| (damage.error, end))
+    }
+
+    /// Returns the last entry that is known to be unreadable, and its error.
+    pub fn damaged_entry(&self) -> Option<(u64, StorageError)> {
+        let (damage, _) = self.reader.damage()?;
+        damage.entry.filter(|index| self.range().contains(index)).zip(Some(damage.error))
+    }
+
     /// Returns whether the entries from this index on are in memory, so that reading them needs no disk.
     pub fn is_cached_from(&self, index: u64) -> bool {
         let state = self.state.lock();
@@ -326,6 +348,7 @@ impl<R: Record> WriteBackend for LogWriter<R> {
     fn commit(&mut self, writes: Vec<Write<R>>) -> Result<(), StorageError> {
         let (mut vote, mut has_purged) = (None, false);
         let mut appended: Vec<(u64, EntryStamp, usize, usize)> = Vec::new();
+        self.wal.leave_damage()?;
         for write in writes {
             match write {
                 Write::Vote(bytes) => {
@@ -380,8 +403,9 @@ impl<R: Record> WriteBackend for LogWriter<R> {
 }
 
 fn decode<R: Record>(index: u64, bytes: &[u8]) -> Result<R, StorageError> {
-    let record = R::decode(bytes)
-        .map_err(|why| StorageError::Corrupt(format!("cannot decode entry {index}: {why}")))?;
+    let record = R::decode(bytes).map_err(|why| {
+        StorageError::Undecodable(format!("entry {index} of the Raft log: {why}"))
+    })?;
     if record.index() == index {
         Ok(record)
     } else {
@@ -389,5 +413,7 @@ fn decode<R: Record>(index: u64, bytes: &[u8]) -> Result<R, StorageError> {
     }
 }
 
+#[cfg(test)]
+mod damage_tests;
 #[cfg(test)]
 mod tests;

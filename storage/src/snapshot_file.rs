@@ -14,7 +14,7 @@
 use std::fs::File;
 use std::io::{self, Read, Write};
 use std::os::unix::fs::FileExt;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use crate::error::StorageError;
@@ -47,6 +47,11 @@ impl SnapshotFile {
         &self.name
     }
 
+    /// Returns the file's path.
+    pub fn path(&self) -> PathBuf {
+        self.dir.join(&*self.name)
+    }
+
     /// Returns whether both handles refer to the same open file.
     pub fn is_same(&self, other: &Self) -> bool {
         Arc::ptr_eq(&self.file, &other.file)
@@ -71,8 +76,9 @@ impl SnapshotFile {
         Ok(body)
     }
 
-    pub(crate) fn damaged(&self, error: &io::Error) -> StorageError {
-        StorageError::Corrupt(format!("snapshot {}: {error}", self.name))
+    /// Converts an error of [`Self::reader`].
+    pub fn damaged(&self, error: &io::Error) -> StorageError {
+        damaged(&self.path(), error)
     }
 
     fn body_offset(&self) -> u64 {
@@ -88,10 +94,13 @@ impl SnapshotFile {
     ) -> Result<Self, StorageError> {
         let file = Arc::new(file);
         let mut at = FileCursor { file: Arc::clone(&file), at: 0 };
-        let meta = read_meta(&mut at, id)
-            .map_err(|error| StorageError::Corrupt(format!("snapshot {name}: {error}")))?;
+        let meta = read_meta(&mut at, id).map_err(|error| damaged(&dir.join(&*name), &error))?;
         Ok(Self { file, dir: dir.into(), name, meta: meta.into() })
     }
+}
+
+pub(crate) fn damaged(path: &Path, error: &io::Error) -> StorageError {
+    StorageError::Corrupt(format!("cannot read the snapshot {}: {error}", path.display()))
 }
 
 /// Writes a snapshot's bytes. The caller must sync and rename the file.

@@ -8,7 +8,7 @@
 //! with the higher position is kept, whichever finishes last.
 
 use std::fs::{self, File};
-use std::io::{BufWriter, Read};
+use std::io::{BufWriter, ErrorKind, Read};
 use std::path::{Path, PathBuf};
 
 use parking_lot::Mutex;
@@ -43,14 +43,9 @@ impl SnapshotStore {
     pub fn open(dir: &DataDir) -> Result<Self, StorageError> {
         let path = dir.snapshots_path();
         files::create_dir(&path)?;
-        let current = match files::read_small(&path.join(CURRENT), CURRENT_BYTES_MAX)? {
+        let current = match find_current(&path)? {
             None => CurrentSnapshot { file: None, position: 0, number: 1 },
-            Some(bytes) => {
-                let (name, position, number) = parse_current(&bytes).ok_or_else(|| {
-                    StorageError::Corrupt(
-                        "the pointer to the current snapshot is unreadable".into(),
-                    )
-                })?;
+            Some((name, position, number)) => {
                 let file = open_file(dir.id(), &path, &name)?;
                 CurrentSnapshot { file: Some(file), position, number: number + 1 }
             }
@@ -146,6 +141,13 @@ impl SnapshotStore {
         *file.dir == *self.path && file.name.ends_with(".tmp")
     }
 
+    /// Removes a prepared snapshot. Returns `false` if it has been published.
+    pub fn discard(&self, prepared: &SnapshotFile) -> bool {
+        // After any other error, the next start removes the file.
+        self.is_prepared(prepared)
+            && !fs::remove_file(prepared.path()).is_err_and(|it| it.kind() == ErrorKind::NotFound)
+    }
+
     /// Removes the prepared snapshots that the predicate selects. It must select none that may still be published.
     pub fn remove_prepared(
         &self,
@@ -187,9 +189,33 @@ impl SnapshotStore {
     }
 }
 
+/// Returns the name, position and number of the current snapshot. A missing or corrupt pointer is replaced if there is
+/// only one snapshot, because a file gets its name only once it is complete.
+fn find_current(dir: &Path) -> Result<Option<(String, u64, u64)>, StorageError> {
+    let path = dir.join(CURRENT);
+    let pointer = files::read_small(&path, CURRENT_BYTES_MAX)?;
+    if let Some(current) = pointer.as_deref().and_then(parse_current) {
+        return Ok(Some(current));
+    }
+    let items = fs::read_dir(dir).map_err(StorageError::io("list", dir))?.flatten();
+    let pointers = items.filter_map(|item| item.file_name().to_str().map(encode_current));
+    let mut found: Vec<_> = pointers.filter_map(|it| parse_current(it.as_bytes())).collect();
+    match found.pop() {
+        None if pointer.is_none() => Ok(None),
+        Some(only) if found.is_empty() => {
+            tracing::warn!(path = %path.display(), "replacing the pointer to the current snapshot");
+            files::replace(&path, encode_current(&only.0).as_bytes()).map(|()| Some(only))
+        }
+        _ => Err(StorageError::Corrupt(format!("{} is missing or corrupt", path.display()))),
+    }
+}
+
 fn open_file(id: DataDirId, dir: &Path, name: &str) -> Result<SnapshotFile, StorageError> {
     let path = dir.join(name);
-    let file = File::open(&path).map_err(StorageError::io("open", &path))?;
+    let file = File::open(&path).map_err(|error| match error.kind() {
+        ErrorKind::NotFound => snapshot_file::damaged(&path, &error),
+        _ => StorageError::io("open", &path)(error),
+    })?;
     SnapshotFile::open(file, id, dir, name.into())
 }
 

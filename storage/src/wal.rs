@@ -10,6 +10,8 @@
 //!
 //! A full segment is synced before the next one starts. Each segment starts with a summary of the preceding state, so
 //! segments whose entries are all purged are no longer needed. One of them is kept for reuse, unless it was sealed.
+//!
+//! Damage does not stop the log. The reader remembers it, the writer leaves a damaged segment, and a purge removes it.
 
 use std::fs::{self, File};
 use std::os::unix::fs::FileExt as _;
@@ -29,10 +31,11 @@ mod reader;
 mod recovery;
 mod segments;
 mod state;
+mod verify;
 
 use self::frame::{ENTRY_BYTES_MAX, Frame};
 use self::index::SegmentIndex;
-pub(crate) use self::reader::{WalReader, missing};
+pub(crate) use self::reader::WalReader;
 use self::recovery::RecoveredWal;
 use self::segments::{Segments, seed};
 use self::state::EntryLocation;
@@ -82,7 +85,7 @@ impl Wal {
         let (file, length) = segments.create(1)?;
         let mut wal = Self {
             dir: dir.id(),
-            reader: Arc::new(WalReader::new(segments, locations)),
+            reader: Arc::new(WalReader::new(dir.id(), segments, locations, (1, 0))),
             state,
             high_water_mark: HighWaterMark::open(dir)?,
             syncs: Arc::default(),
@@ -106,19 +109,20 @@ impl Wal {
         }
         let high_water_mark = HighWaterMark::open(dir)?;
         let segments = Segments::in_dir(path);
-        let recovered = RecoveredWal::read(&segments, dir.id())?;
+        let recovered = RecoveredWal::read(&segments, dir.id(), high_water_mark.frame_count())?;
         if recovered.state.number < high_water_mark.frame_count() {
             return Err(StorageError::Corrupt(format!(
-                "the Raft log has lost its most recent writes (it has {} frames, but {} were written)",
+                "the Raft log has lost its most recent writes: {} is truncated or corrupt at byte {} (the log has {} \
+                 frames, but {} were written)",
+                segments.path(recovered.segment).display(),
+                recovered.end,
                 recovered.state.number,
                 high_water_mark.frame_count()
             )));
         }
-        if let Some(index) = recovered.locations.first_missing() {
-            return Err(missing(index));
-        }
+        let missing = recovered.locations.last_missing();
         for number in segments.numbers()? {
-            if number > recovered.segment || number < recovered.first {
+            if number > recovered.segment || (number < recovered.first && missing.is_none()) {
                 tracing::debug!(number, "removing an obsolete WAL segment");
                 segments.discard(number)?;
             }
@@ -126,9 +130,20 @@ impl Wal {
         let path = segments.path(recovered.segment);
         let open = File::options().read(true).write(true).open(&path);
         let file = open.map_err(StorageError::io("open", &path))?;
+        let synced = (recovered.segment, recovered.end);
+        let reader = WalReader::new(dir.id(), segments, recovered.locations, synced);
+        if missing.is_some() {
+            let why = "is missing, because this or an earlier file is missing or corrupt";
+            reader.report(recovered.first.saturating_sub(1), missing, why);
+        }
+        for (location, entry) in recovered.skipped {
+            // The entry may have been purged or replaced later.
+            let entry = entry.filter(|index| reader.locations.lock().get(*index) == Some(location));
+            reader.report(location.segment, entry, "is corrupt");
+        }
         Ok(Self {
             dir: dir.id(),
-            reader: Arc::new(WalReader::new(segments, recovered.locations)),
+            reader: Arc::new(reader),
             state: recovered.state,
             high_water_mark,
             syncs: Arc::default(),
@@ -202,6 +217,7 @@ impl Wal {
         self.write()?;
         self.sync_file()?;
         self.syncs.add(started.elapsed());
+        *self.reader.synced.lock() = (self.segment, self.at);
         self.high_water_mark.record(self.state.number)
     }
 
@@ -220,7 +236,15 @@ impl Wal {
                 self.reader.segments.discard(number)?;
             }
         }
+        self.reader.forget_before(needed);
         Ok(())
+    }
+
+    /// Makes sure that no damaged segment is written or reused. The new segment's header replaces any vote in it.
+    pub(crate) fn leave_damage(&mut self) -> Result<(), StorageError> {
+        let Some((damage, _)) = self.reader.damage() else { return Ok(()) };
+        self.first_unsealed = self.first_unsealed.max(damage.segment + 1);
+        if damage.segment >= self.segment { self.next_segment() } else { Ok(()) }
     }
 
     /// Continues in a new, empty file. Once the entries so far are purged, no file contains their bytes.

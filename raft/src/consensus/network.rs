@@ -20,7 +20,7 @@ use openraft::raft::{
 use openraft::{OptionalSend, RaftNetworkFactory, RaftNetworkV2};
 use parking_lot::Mutex;
 use serverv2_storage::StorageError;
-use tokio::time::{Instant, sleep_until};
+use tokio::time::{Instant, sleep_until, timeout};
 
 use super::snapshots::SnapshotReceivers;
 use crate::disk::DiskSnapshot;
@@ -37,6 +37,9 @@ use crate::types::{LogId, Member, TypeConfig, Vote};
 const APPEND_TIMEOUT: Duration = Duration::from_secs(2);
 /// Timeout for a peer to confirm that it has applied a snapshot.
 const HAS_APPLIED_TIMEOUT: Duration = Duration::from_secs(3);
+/// Delay before a snapshot is sent again that one of the two nodes could not read or store. It doubles up to the maximum.
+const RESEND_DELAY: Duration = Duration::from_secs(1);
+const RESEND_DELAY_MAX: Duration = Duration::from_secs(16);
 
 /// Minimum time between heartbeats to a learner. openraft sends every peer a heartbeat for each read index, which every
 /// node requests regularly, so their number would grow with the square of the cluster's size. Only voters confirm reads.
@@ -64,6 +67,9 @@ pub(crate) struct PeerClient {
     receivers: Arc<SnapshotReceivers>,
     /// Position of a snapshot that was sent but not acknowledged.
     unacked_snapshot: Option<u64>,
+    /// The delay after the last failed transfer, and whether it has yet to pass.
+    resend_delay: Duration,
+    is_resend_delayed: bool,
     /// Time of the last heartbeat, if this client sends heartbeats.
     heartbeat_at: Option<Instant>,
 }
@@ -113,8 +119,17 @@ impl RaftNetworkFactory<TypeConfig> for Network {
         let reachability = self.reachability_by_peer.entry(target).or_default().clone();
         let link = self.peers.lazy_link(target);
         let (stores, receivers) = (self.stores.clone(), self.receivers.clone());
-        let (unacked_snapshot, heartbeat_at) = (None, None);
-        PeerClient { link, stores, reachability, receivers, unacked_snapshot, heartbeat_at }
+        let (unacked_snapshot, resend_delay, heartbeat_at) = (None, Duration::ZERO, None);
+        PeerClient {
+            link,
+            stores,
+            reachability,
+            receivers,
+            unacked_snapshot,
+            resend_delay,
+            is_resend_delayed: false,
+            heartbeat_at,
+        }
     }
 
     async fn new_heartbeat_client(&mut self, target: u64, member: &Member) -> PeerClient {
@@ -125,6 +140,12 @@ impl RaftNetworkFactory<TypeConfig> for Network {
 /// Returns the error for a reply that does not match the request.
 fn unexpected_reply() -> Unreachable<TypeConfig> {
     Unreachable::new(&std::io::Error::other("the peer's reply does not match the request"))
+}
+
+/// Returns the error of a damaged entry that follows this position, if there is one.
+fn damage_after(stores: &Weak<Stores>, last: Option<LogId>) -> Option<StorageError> {
+    let (index, error) = stores.upgrade()?.log.damaged_entry()?;
+    last.is_none_or(|last| last.index < index).then_some(error)
 }
 
 impl RaftNetworkV2<TypeConfig> for PeerClient {
@@ -164,6 +185,7 @@ impl RaftNetworkV2<TypeConfig> for PeerClient {
             PeerRequest::Append(request)
         });
         let on_open = reachability.clone();
+        let stores = if self.heartbeat_at.is_none() { self.stores.clone() } else { Weak::new() };
         Box::pin(async move {
             self.pace_heartbeat().await;
             let opened = self.link.pipeline(requests, APPEND_TIMEOUT).await;
@@ -174,6 +196,14 @@ impl RaftNetworkV2<TypeConfig> for PeerClient {
             let replies = replies.map(move |result| {
                 reachability.log_result(peer, &result);
                 match (result, sent.lock().pop_front()) {
+                    // openraft purges no entry that is being replicated, so the stream has to end.
+                    (Ok(PeerResponse::Append(response)), Some([before, last]))
+                        if response.is_success()
+                            && before == last
+                            && let Some(error) = damage_after(&stores, last) =>
+                    {
+                        (false, Err(Unreachable::new(&error).into()))
+                    }
                     (Ok(PeerResponse::Append(response)), Some([before, last])) => {
                         let is_success = response.is_success();
                         (is_success, Ok(response.into_stream_result(before, last)))
@@ -226,6 +256,15 @@ impl RaftNetworkV2<TypeConfig> for PeerClient {
         cancel: impl Future<Output = ReplicationClosed> + OptionalSend + 'static,
         _option: RPCOption,
     ) -> Result<SnapshotResponse<TypeConfig>, StreamingError<TypeConfig>> {
+        let mut cancel = std::pin::pin!(cancel);
+        if self.is_resend_delayed {
+            self.is_resend_delayed = false;
+            if let Ok(closed) = timeout(self.resend_delay, &mut cancel).await {
+                return Err(closed.into());
+            }
+            // This snapshot may be outdated by now, and openraft retries with the current one.
+            return Err(Unreachable::new(&std::io::Error::other("the last transfer failed")).into());
+        }
         let position = snapshot.meta.last_log_id.map_or(0, |last| last.index);
         if self.unacked_snapshot.take() == Some(position) && self.has_applied(position).await {
             return Ok(SnapshotResponse::new(vote));
@@ -234,10 +273,11 @@ impl RaftNetworkV2<TypeConfig> for PeerClient {
         let outgoing = self.outgoing(snapshot.snapshot, position).await;
         let OutgoingSnapshot { header, parts } = match outgoing {
             Ok(outgoing) => outgoing,
-            Err(error) => {
+            Err(error @ StorageError::Stopped(_)) => {
                 tracing::debug!(peer = self.link.peer(), %error, "cannot send a snapshot now");
                 return Err(Unreachable::new(&error).into());
             }
+            Err(error) => return Err(self.on_snapshot_failed(&CallError::Snapshot(error))),
         };
         let started = Instant::now();
         let request = PeerRequest::Snapshot { vote, meta, header };
@@ -257,9 +297,8 @@ impl RaftNetworkV2<TypeConfig> for PeerClient {
                 }
                 Ok(_) => Err(unexpected_reply().into()),
                 Err(error) => {
-                    tracing::info!(peer = node, %error, "sent a snapshot but got no reply");
                     self.unacked_snapshot = Some(position);
-                    Err(Unreachable::new(&error).into())
+                    Err(self.on_snapshot_failed(&error))
                 }
             },
         }
@@ -284,6 +323,18 @@ impl Drop for SnapshotTransferGuard {
 }
 
 impl PeerClient {
+    /// Reports a failed transfer, and delays the next one unless only the connection has failed.
+    fn on_snapshot_failed(&mut self, error: &CallError) -> StreamingError<TypeConfig> {
+        let peer = self.link.peer();
+        self.receivers.set_failure(peer, error.to_string());
+        if matches!(error, CallError::Failed(..) | CallError::Snapshot(_)) {
+            self.resend_delay = (2 * self.resend_delay).clamp(RESEND_DELAY, RESEND_DELAY_MAX);
+            self.is_resend_delayed = true;
+        }
+        crate::log_limited!(warn, error; peer, %error, "failed to send a snapshot; retrying");
+        Unreachable::new(error).into()
+    }
+
     /// Delays a heartbeat to a learner. openraft merges the heartbeats that become due meanwhile.
     async fn pace_heartbeat(&mut self) {
         let Some(last) = self.heartbeat_at else { return };

@@ -53,22 +53,37 @@ fn has_turn(voters: &[u64], own: u64, now: LogTime) -> bool {
 
 /// The nodes that are receiving a snapshot from this node, or are catching up after one.
 #[derive(Default)]
-pub(crate) struct SnapshotReceivers(Mutex<BTreeMap<u64, Instant>>);
+pub(crate) struct SnapshotReceivers {
+    until: Mutex<BTreeMap<u64, Instant>>,
+    /// Why the last transfer to a node failed, until one succeeds.
+    failures: Mutex<BTreeMap<u64, String>>,
+}
 
 impl SnapshotReceivers {
     /// Records that a transfer to this node has started.
     pub(crate) fn on_started(&self, node: u64) {
-        self.0.lock().insert(node, environment::now() + SENDING_MAX);
+        self.until.lock().insert(node, environment::now() + SENDING_MAX);
     }
 
     /// Records that the node has received the snapshot.
     pub(crate) fn on_received(&self, node: u64) {
-        self.0.lock().insert(node, environment::now() + CATCHING_UP_MAX);
+        self.until.lock().insert(node, environment::now() + CATCHING_UP_MAX);
+        self.failures.lock().remove(&node);
+    }
+
+    /// Records why a transfer failed.
+    pub(crate) fn set_failure(&self, node: u64, why: String) {
+        self.failures.lock().insert(node, why);
+    }
+
+    /// Returns why the last transfer to this node failed, if it did.
+    pub(crate) fn failure(&self, node: u64) -> Option<String> {
+        self.failures.lock().get(&node).cloned()
     }
 
     /// Records that the transfer failed.
     pub(crate) fn on_failed(&self, node: u64) {
-        self.0.lock().remove(&node);
+        self.until.lock().remove(&node);
     }
 
     /// Returns whether any receiver still needs entries that a purge would remove. `progress` is each node's
@@ -80,7 +95,7 @@ impl SnapshotReceivers {
         max_lag: u64,
         now: Instant,
     ) -> bool {
-        let mut receivers = self.0.lock();
+        let mut receivers = self.until.lock();
         let Some(progress) = progress else {
             receivers.clear();
             return false;

@@ -7,6 +7,9 @@
 //! An entry that is no longer in the log's cache is read from disk on the blocking pool. This happens during recovery
 //! and for followers that are far behind.
 //!
+//! An entry that cannot be read stops the node only if the state machine needs it. Replication waits instead, until
+//! `consensus/repair.rs` has purged the entry.
+//!
 //! No entry is purged before this node has applied it, even if openraft requests that, because entries queued for the
 //! state machine are read from here.
 
@@ -34,28 +37,52 @@ pub(crate) struct LogAdapter {
     stores: Arc<Stores>,
     /// The state to which the entries are applied.
     shared_state: SharedState,
+    /// Whether a failed read leaves the node running.
+    is_probe: bool,
 }
 
 impl LogAdapter {
     pub(crate) fn new(stores: Arc<Stores>, shared_state: SharedState) -> Self {
-        Self { stores, shared_state }
+        Self { stores, shared_state, is_probe: false }
     }
 
-    async fn read(&self, range: Range<u64>, bytes_max: usize) -> Result<Vec<LogEntry>, io::Error> {
+    async fn try_read(
+        &self,
+        range: Range<u64>,
+        bytes_max: usize,
+    ) -> Result<Vec<LogEntry>, StorageError> {
         let records = if self.stores.log.is_cached_from(range.start) {
             self.stores.log.read(range, bytes_max)
         } else {
             let stores = Arc::clone(&self.stores);
             let reading = tokio::task::spawn_blocking(move || stores.log.read(range, bytes_max));
-            reading.await.map_err(io::Error::other)?
+            reading.await.map_err(|error| StorageError::Stopped(error.to_string()))?
         };
-        let records = records.map_err(|error| self.stores.record_error(error))?;
-        Ok(records.into_iter().map(|record| record.0).collect())
+        Ok(records?.into_iter().map(|record| record.0).collect())
+    }
+
+    async fn read(&self, range: Range<u64>, bytes_max: usize) -> Result<Vec<LogEntry>, io::Error> {
+        let read = self.try_read(range, bytes_max).await;
+        read.map_err(
+            |error| if self.is_probe { error.into() } else { self.stores.record_error(error) },
+        )
+    }
+
+    /// Reads the entries by which openraft finds each term's first one at startup, and purges them if one is damaged.
+    pub(crate) async fn purge_damaged_entries(&self) -> Result<(), StorageError> {
+        let (mut probe, range) = (Self { is_probe: true, ..self.clone() }, self.stores.log.range());
+        if let Ok([first]) = probe.read(range.start..range.start + 1, 0).await.as_deref()
+            && let Ok([last]) = probe.read(range.end - 1..range.end, 0).await.as_deref()
+        {
+            // openraft gets any error that remains when it repeats this.
+            let _ = probe.get_key_log_ids(first.log_id..=last.log_id).await;
+        }
+        self.stores.purge_damaged_entries()
     }
 
     fn last_purged(&self) -> Result<Option<LogId>, io::Error> {
         let purged = self.stores.log.purged();
-        purged.map(|purged| codec::decode_log_id(&purged.meta).map_err(corrupt)).transpose()
+        purged.map(|purged| codec::decode_log_id(&purged.meta).map_err(undecodable)).transpose()
     }
 }
 
@@ -82,11 +109,21 @@ impl RaftLogReader<TypeConfig> for LogAdapter {
         start: u64,
         end: u64,
     ) -> Result<Vec<LogEntry>, io::Error> {
-        self.read(start..end, REPLICATION_READ_BYTES_MAX).await
+        // openraft sends an empty result as a heartbeat, and reads again.
+        Ok(self.try_read(start..end, REPLICATION_READ_BYTES_MAX).await.unwrap_or_else(|error| {
+            if !matches!(error, StorageError::Corrupt(_)) {
+                log_unreadable(&error);
+            }
+            Vec::new()
+        }))
     }
 
     async fn read_vote(&mut self) -> Result<Option<Vote>, io::Error> {
-        self.stores.log.vote().map(|bytes| codec::decode_vote(&bytes).map_err(corrupt)).transpose()
+        self.stores
+            .log
+            .vote()
+            .map(|bytes| codec::decode_vote(&bytes).map_err(undecodable))
+            .transpose()
     }
 }
 
@@ -129,7 +166,7 @@ impl RaftLogStorage<TypeConfig> for LogAdapter {
 
     async fn read_committed(&mut self) -> Result<Option<LogId>, io::Error> {
         let committed = self.stores.log.committed();
-        committed.map(|bytes| codec::decode_log_id(&bytes).map_err(corrupt)).transpose()
+        committed.map(|bytes| codec::decode_log_id(&bytes).map_err(undecodable)).transpose()
     }
 
     async fn append<I>(
@@ -170,6 +207,11 @@ impl RaftLogStorage<TypeConfig> for LogAdapter {
     }
 }
 
-fn corrupt(reason: String) -> io::Error {
-    StorageError::Corrupt(reason).into()
+/// Logs a failed read that the node survives, and that shows no damage.
+pub(super) fn log_unreadable(error: &StorageError) {
+    crate::log_limited!(warn, error; %error, "cannot read old Raft log entries; retrying");
+}
+
+fn undecodable(reason: impl std::fmt::Display) -> io::Error {
+    StorageError::Undecodable(format!("the Raft log's metadata: {reason}")).into()
 }

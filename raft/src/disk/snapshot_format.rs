@@ -19,7 +19,7 @@
 use std::io::{self, Read};
 
 use serde::{Deserialize, Serialize};
-use serverv2_machine::Snapshot;
+use serverv2_machine::{CodecError, Snapshot};
 use serverv2_storage::{KeyValue, RecordBase, SnapshotFile, SnapshotReader, StorageError};
 
 use crate::state::records::{self, RecordWrite};
@@ -172,10 +172,7 @@ impl OpenSnapshot {
             io::copy(&mut file.reader(), &mut io::sink())?;
             Self::open(file)
         };
-        let corrupt = |error| {
-            StorageError::Corrupt(format!("cannot read the snapshot {}: {error}", file.name()))
-        };
-        read().map_err(corrupt)
+        read().map_err(|error| file.damaged(&error))
     }
 
     /// Returns a reader for the state machine's snapshot.
@@ -203,6 +200,19 @@ impl OpenSnapshot {
     }
 }
 
+/// Converts an error of [`OpenSnapshot`]. The state machine is decoded only after its checksums have matched.
+pub(crate) fn unreadable(file: &SnapshotFile, error: &io::Error) -> StorageError {
+    match error.get_ref() {
+        Some(inner) if inner.is::<CodecError>() => undecodable(file, error),
+        _ => file.damaged(error),
+    }
+}
+
+/// Returns the error for an intact snapshot that this version does not understand.
+pub(crate) fn undecodable(file: &SnapshotFile, why: &dyn std::fmt::Display) -> StorageError {
+    StorageError::Undecodable(format!("the snapshot {}: {why}", file.path().display()))
+}
+
 /// Advances the base records to a snapshot's position, if a crash interrupted that step.
 pub(crate) fn catch_up(
     base: &RecordBase,
@@ -212,14 +222,13 @@ pub(crate) fn catch_up(
     if base.position() == position {
         return Ok(());
     }
-    let corrupt =
-        |error: io::Error| StorageError::Corrupt(format!("cannot read the snapshot: {error}"));
-    let (header, _, changes) =
-        OpenSnapshot::open(file).and_then(OpenSnapshot::read).map_err(corrupt)?;
+    let read = OpenSnapshot::open(file).and_then(OpenSnapshot::read);
+    let (header, _, changes) = read.map_err(|error| unreadable(file, &error))?;
     if base.position() != header.from {
         return Err(StorageError::Corrupt(format!(
-            "the records are at position {}, but the snapshot requires position {} or {position}",
+            "the records are at position {}, but the snapshot {} requires position {} or {position}",
             base.position(),
+            file.path().display(),
             header.from
         )));
     }

@@ -20,7 +20,7 @@ use parking_lot::RwLockWriteGuard;
 use serverv2_machine::Snapshot;
 use serverv2_storage::{RecordBase, SnapshotFile, StorageError};
 
-use super::snapshot_format::{self, OpenSnapshot, SnapshotHeader};
+use super::snapshot_format::{self, OpenSnapshot, SnapshotHeader, undecodable, unreadable};
 use super::stores::Stores;
 use super::{Disk, DiskSnapshot};
 use crate::state::applier::{ApplierHandle, ApplierWork, EntryToApply};
@@ -226,10 +226,10 @@ async fn load_snapshot(
     blocking(stores, move || {
         let (header, machine, changes) = OpenSnapshot::open(&file)
             .and_then(OpenSnapshot::read)
-            .map_err(|error| corrupt(&error))?;
+            .map_err(|error| unreadable(&file, &error))?;
         let (machine, _) = machine.restore();
         if machine.level() > max_supported_level() {
-            return Err(corrupt(&"it has a newer feature level"));
+            return Err(undecodable(&file, &"it has a newer feature level").into());
         }
         let was_current =
             task_stores.snapshots.current().is_some_and(|current| current.is_same(&file));
@@ -262,9 +262,9 @@ fn adopt(
     let mut generation_writer = stores
         .records
         .begin_generation()?
-        .ok_or_else(|| corrupt(&"another snapshot is being received"))?;
+        .ok_or_else(|| StorageError::Stopped("another snapshot is being received".into()))?;
     if header.from != 0 {
-        return Err(corrupt(&"its records are missing"));
+        return Err(file.damaged(&io::Error::other("its records are missing")).into());
     }
     for (key, value) in changes {
         if let Some(value) = value {
@@ -287,12 +287,9 @@ pub(crate) fn position(meta: &SnapshotMeta) -> u64 {
 }
 
 fn built_snapshot(file: SnapshotFile) -> Result<BuiltSnapshot, io::Error> {
-    let meta = codec::decode_snapshot_meta(file.meta()).map_err(|error| corrupt(&error))?;
+    let meta =
+        codec::decode_snapshot_meta(file.meta()).map_err(|error| undecodable(&file, &error))?;
     Ok(OpenraftSnapshot { meta, snapshot: DiskSnapshot::File(file) })
-}
-
-fn corrupt(reason: &dyn std::fmt::Display) -> io::Error {
-    StorageError::Corrupt(format!("cannot read the snapshot: {reason}")).into()
 }
 
 /// Runs a closure on the blocking pool. A storage error is also recorded in its original form.

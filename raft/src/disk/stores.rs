@@ -1,9 +1,13 @@
 //! An open data directory: the Raft log, the newest snapshot and its records.
 
 use std::io;
+use std::path::PathBuf;
 use std::sync::{Arc, OnceLock};
 
-use serverv2_storage::{DataDir, DataDirId, LogStore, RecordStore, SnapshotStore, StorageError};
+use parking_lot::Mutex;
+use serverv2_storage::{
+    DataDir, DataDirId, LogStore, PurgedPosition, RecordStore, SnapshotStore, StorageError,
+};
 use tokio::sync::oneshot;
 
 use super::snapshot_format;
@@ -18,6 +22,8 @@ pub(crate) struct Stores {
     pub(crate) dir: DataDir,
     /// The first error returned to openraft, in its original form.
     failed: OnceLock<StorageError>,
+    /// A snapshot file that failed verification, by its path.
+    damaged_snapshot: Mutex<Option<(PathBuf, StorageError)>>,
     /// Dropped last, to signal that the directory can be reopened.
     _closed: oneshot::Sender<()>,
 }
@@ -40,17 +46,37 @@ impl Stores {
         let log = LogStore::open_after(&mut dir, boots)?;
         let (snapshots, records) = open_state(&dir, &log)?;
         let (closed, wait_closed) = oneshot::channel();
-        Ok((
-            Arc::new(Self {
-                log,
-                snapshots,
-                records,
-                dir,
-                failed: OnceLock::new(),
-                _closed: closed,
-            }),
-            wait_closed,
-        ))
+        let (failed, damaged_snapshot) = Default::default();
+        let stores =
+            Self { log, snapshots, records, dir, failed, damaged_snapshot, _closed: closed };
+        stores.purge_damaged_entries()?;
+        Ok((Arc::new(stores), wait_closed))
+    }
+
+    /// Purges the Raft log up to the snapshot if it has an unreadable entry. Fails if the snapshot does not cover that
+    /// entry, which is then lost. openraft must not have read the log's state yet.
+    pub(crate) fn purge_damaged_entries(&self) -> Result<(), StorageError> {
+        let Some((index, error)) = self.log.damaged_entry() else { return Ok(()) };
+        let meta = self.snapshots.current().map(|file| codec::decode_snapshot_meta(file.meta()));
+        let last = meta.and_then(|meta| meta.ok()?.last_log_id);
+        let Some(last) = last.filter(|last| last.index >= index) else { return Err(error) };
+        tracing::warn!(%error, "purging damaged Raft log entries, which the snapshot covers");
+        self.log.purge(PurgedPosition { index: last.index, meta: codec::encode_log_id(last) })
+    }
+
+    /// Verifies the current snapshot's file. Blocks on disk I/O.
+    pub(crate) fn verify_snapshot(&self) {
+        if let Some(file) = self.snapshots.current()
+            && let Err(error) = snapshot_format::OpenSnapshot::check(&file)
+        {
+            *self.damaged_snapshot.lock() = Some((file.path(), error));
+        }
+    }
+
+    /// Returns the damage that was found in the current snapshot's file, if any.
+    pub(crate) fn snapshot_damage(&self) -> Option<StorageError> {
+        let (path, error) = self.damaged_snapshot.lock().clone()?;
+        self.snapshots.current().is_some_and(|file| file.path() == path).then_some(error)
     }
 
     /// Logs the state from which the node starts.
@@ -93,7 +119,8 @@ fn open_state(
     dir: &DataDir,
     log: &LogStore<LogRecord>,
 ) -> Result<(SnapshotStore, RecordStore), StorageError> {
-    let is_log_complete = log.purged().is_none() && log.range().start == 0;
+    let is_log_complete =
+        log.purged().is_none() && log.range().start == 0 && log.damaged_entry().is_none();
     match check_state(dir, log) {
         Err(StorageError::Corrupt(reason)) if is_log_complete => {
             tracing::warn!(
@@ -115,7 +142,8 @@ fn check_state(
     let purged = log.purged().map_or(0, |purged| purged.index);
     if snapshots.position() < purged {
         return Err(StorageError::Corrupt(format!(
-            "the Raft log is purged up to {purged}, but the snapshot that covers those entries is missing"
+            "the Raft log is purged up to {purged}, but the snapshot that covers those entries is missing from {}",
+            dir.path().join("snapshots").display()
         )));
     }
     let records = open_records(dir, &snapshots)?;

@@ -14,7 +14,7 @@
 use std::io::{self, Read};
 use std::sync::Arc;
 
-use serverv2_storage::{RecordStream, SnapshotFile, StorageError};
+use serverv2_storage::{GenerationWriter, RecordStream, SnapshotFile, StorageError};
 use tokio::sync::mpsc;
 
 use super::snapshot_format::{self, MACHINE_BYTES_MAX, OpenSnapshot, SnapshotHeader};
@@ -48,13 +48,19 @@ impl OutgoingSnapshot {
         file: SnapshotFile,
         position: u64,
     ) -> Result<Self, StorageError> {
-        let opening = tokio::task::spawn_blocking(move || Self::open(&stores, &file, position));
+        let opening = tokio::task::spawn_blocking(move || Self::open(&stores, file, position));
         opening.await.map_err(|error| StorageError::Stopped(error.to_string()))?
     }
 
-    fn open(stores: &Stores, file: &SnapshotFile, position: u64) -> Result<Self, StorageError> {
+    fn open(stores: &Arc<Stores>, file: SnapshotFile, position: u64) -> Result<Self, StorageError> {
         let unavailable = |reason: &str| StorageError::Stopped(reason.to_owned());
-        let opened = OpenSnapshot::open(file).map_err(|error| corrupt(&error))?;
+        let (weak, source) = (Arc::downgrade(stores), file.clone());
+        let damaged = move |error: io::Error| {
+            // This makes the node replace the file.
+            weak.upgrade().inspect(|stores| stores.verify_snapshot());
+            file.damaged(&error)
+        };
+        let opened = OpenSnapshot::open(&source).map_err(&damaged)?;
         let base = stores.records.active();
         if base.generation() != opened.header.generation {
             return Err(unavailable("the snapshot's records no longer exist"));
@@ -64,7 +70,7 @@ impl OutgoingSnapshot {
         let (to, parts) = mpsc::channel(CHUNKS_BUFFERED_MAX);
         let header = opened.header.clone();
         tokio::task::spawn_blocking(move || {
-            if let Err(error) = send(opened, records, &to) {
+            if let Err(error) = send(opened, records, &to, damaged) {
                 // The error is irrelevant if the receiver was dropped.
                 let _ = to.blocking_send(Err(error));
             }
@@ -77,6 +83,7 @@ fn send(
     mut opened: OpenSnapshot,
     records: RecordStream,
     to: &mpsc::Sender<Result<SnapshotPart, StorageError>>,
+    damaged: impl Fn(io::Error) -> StorageError,
 ) -> Result<(), StorageError> {
     let receiver_dropped =
         || StorageError::Stopped("the snapshot's receiver was dropped".to_owned());
@@ -88,10 +95,7 @@ fn send(
     let mut machine = opened.machine();
     loop {
         let mut bytes = Vec::new();
-        (&mut machine)
-            .take(CHUNK_BYTES as u64)
-            .read_to_end(&mut bytes)
-            .map_err(|error| corrupt(&error))?;
+        (&mut machine).take(CHUNK_BYTES as u64).read_to_end(&mut bytes).map_err(&damaged)?;
         if bytes.is_empty() {
             break;
         }
@@ -154,7 +158,7 @@ pub(crate) fn receive(
     parts: mpsc::Receiver<SnapshotPart>,
 ) -> Result<SnapshotFile, String> {
     let started = stores.records.begin_generation().map_err(|error| error.to_string())?;
-    let mut generation_writer = started.ok_or("another snapshot is still being received")?;
+    let generation_writer = started.ok_or("another snapshot is still being received")?;
     let mut parts =
         ChunkReader { parts, hash: crc32fast::Hasher::new(), rest: Vec::new(), consumed: 0 };
     let machine_bytes = header.machine_bytes;
@@ -169,6 +173,23 @@ pub(crate) fn receive(
     };
     let body = io::Cursor::new(local_header.encode()).chain((&mut parts).take(machine_bytes));
     let file = stores.snapshots.prepare(meta, body).map_err(|error| error.to_string())?;
+    let received = receive_records(parts, generation_writer, position);
+    if received.is_err() {
+        stores.snapshots.discard(&file);
+    }
+    received.map(|()| file)
+}
+
+/// Removes the files of a received snapshot, unless it was installed. This call blocks.
+pub(crate) fn discard_unused(stores: &Stores, file: &SnapshotFile) -> Result<(), StorageError> {
+    if stores.snapshots.discard(file) { stores.records.discard_received() } else { Ok(()) }
+}
+
+fn receive_records(
+    mut parts: ChunkReader,
+    mut generation_writer: GenerationWriter,
+    position: u64,
+) -> Result<(), String> {
     if parts.consumed < parts.rest.len() {
         return Err("the state machine snapshot is longer than announced".to_owned());
     }
@@ -189,8 +210,7 @@ pub(crate) fn receive(
                 if crc != parts.hash.finalize() {
                     return Err("the snapshot's checksum does not match".to_owned());
                 }
-                generation_writer.finish(position).map_err(|error| error.to_string())?;
-                return Ok(file);
+                return generation_writer.finish(position).map_err(|error| error.to_string());
             }
             Some(SnapshotPart::End { .. }) => {
                 return Err("the number of records does not match".to_owned());
@@ -224,8 +244,4 @@ impl Read for ChunkReader {
         self.consumed += count;
         Ok(count)
     }
-}
-
-fn corrupt(error: &io::Error) -> StorageError {
-    StorageError::Corrupt(format!("cannot read the snapshot: {error}"))
 }

@@ -3,6 +3,7 @@
 mod checks;
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 use std::time::Duration;
 
 use openraft::errors::{ChangeMembershipError, ClientWriteError, RaftError};
@@ -13,6 +14,7 @@ use super::addresses::RecordedAddress;
 use crate::consensus::Raft;
 use crate::consensus::detached::run_detached;
 use crate::consensus::failover;
+use crate::consensus::snapshots::SnapshotReceivers;
 use crate::consensus::status;
 use crate::transport::handshake::HandshakeError;
 use crate::transport::link::CallError;
@@ -32,6 +34,7 @@ pub(crate) struct MembershipChanger {
     pub(crate) peers: Peers,
     /// This node's advertised address, or empty if it is not configured.
     pub(crate) own_address: String,
+    pub(crate) receivers: Arc<SnapshotReceivers>,
 }
 
 /// Reason why a change stopped: it was rejected, or another leader must continue it.

@@ -7,6 +7,7 @@ use std::time::Duration;
 use serverv2_machine::{ActivatePack, NodeUp, PackRef, RaiseLevel, Rejection};
 use tokio::time::sleep;
 
+use super::bootstrap::unless_stopped;
 use super::{NodeConfig, RaftNode, presence, upgrade};
 use crate::consensus::reads::keep_fresh;
 use crate::environment::now;
@@ -37,7 +38,7 @@ impl RaftNode {
             }
         };
         tokio::select! {
-            announced = node.announce(&config) => announced?,
+            announced = unless_stopped(&node.stop, node.announce(&config)) => announced?,
             () = removed => return Err(StartError::Removed),
         }
         node.started.store(true, Ordering::Release);

@@ -22,7 +22,7 @@ use crate::consensus::detached::run_detached;
 use crate::disk::Disk;
 use crate::disk::snapshot_format::SnapshotHeader;
 use crate::disk::state_machine::{BuiltSnapshot, position};
-use crate::disk::transfer::{IncomingSnapshot, SnapshotPart};
+use crate::disk::transfer::{IncomingSnapshot, SnapshotPart, discard_unused};
 use crate::environment::Stream;
 use crate::transport::frame::{self, FRAME_BYTES_MAX, FrameKind};
 use crate::transport::message::PeerResponse;
@@ -38,10 +38,13 @@ pub(crate) struct SnapshotReceiver {
     /// The most recently started transfer.
     newest: watch::Sender<TransferId>,
     permit: Arc<Mutex<()>>,
+    /// Why the last complete transfer could not be stored, if it failed.
+    pub(crate) failure: Arc<parking_lot::Mutex<Option<String>>>,
 }
 
 /// Permit held while a snapshot is being received or installed.
-struct InstallPermit(OwnedMutexGuard<()>);
+#[derive(Clone)]
+struct InstallPermit(Arc<OwnedMutexGuard<()>>);
 
 impl InstallPermit {
     async fn install(
@@ -80,7 +83,7 @@ impl SnapshotReceiver {
     }
 
     async fn permit(&self) -> InstallPermit {
-        InstallPermit(self.permit.clone().lock_owned().await)
+        InstallPermit(Arc::new(self.permit.clone().lock_owned().await))
     }
 
     async fn superseded(&self, transfer: TransferId) {
@@ -109,18 +112,30 @@ impl SnapshotReceiver {
         };
         // Wait for the writer even after a failed transfer, because the next one cannot start until it has finished.
         let file = incoming.finish().await;
+        received?;
+        let file = file.map_err(|error| format!("cannot store the leader's snapshot: {error}"));
+        *self.failure.lock() = file.as_ref().err().cloned();
         let snapshot = match file {
-            _ if let Err(error) = received => return Err(error),
             Ok(file) => BuiltSnapshot { meta: snapshot_meta, snapshot: file },
             Err(error) => return Ok(PeerResponse::Failed(error)),
         };
-        let installed = permit.install(raft.clone(), vote, snapshot).await;
+        let stored = disk.stores().upgrade().zip(snapshot.snapshot.file().cloned());
+        let installed = permit.clone().install(raft.clone(), vote, snapshot).await;
+        if let Some((stores, file)) = stored.filter(|_| installed.is_ok()) {
+            // openraft ignores a snapshot that is no longer needed. After an error, the next start removes it.
+            let _ = tokio::task::spawn_blocking(move || {
+                let _held = permit;
+                discard_unused(&stores, &file)
+            })
+            .await;
+        }
         Ok(installed
             .map_or_else(|error| PeerResponse::Failed(error.to_string()), PeerResponse::Snapshot))
     }
 }
 
-/// Forwards all chunks to the writer, up to the end frame.
+/// Forwards all chunks to the writer, up to the end frame. They are read even if the writer has failed, so that the
+/// leader gets its error in the response.
 async fn receive_parts(
     stream: &mut (impl AsyncRead + Unpin),
     to: &IncomingSnapshot,
@@ -134,13 +149,9 @@ async fn receive_parts(
                 return Err(frame::invalid(&format!("unexpected {kind:?} frame in a snapshot")));
             }
         };
-        let is_accepted = to.add(part).await;
+        to.add(part).await;
         if is_last {
             return Ok(());
-        }
-        if !is_accepted {
-            // Replying with an error would require reading the rest first, so close the connection instead.
-            return Err(io::Error::other("cannot write the snapshot"));
         }
     }
 }

@@ -98,6 +98,8 @@ pub(crate) struct WaitMonitor {
     pub(crate) freshness: Weak<ReadFreshness>,
     /// Socket address of this node's peer listener.
     pub(crate) bound: std::net::SocketAddr,
+    /// Why the leader's last snapshot could not be stored, if it failed.
+    pub(crate) snapshot_failure: Arc<Mutex<Option<String>>>,
 }
 
 impl WaitMonitor {
@@ -119,7 +121,9 @@ impl WaitMonitor {
         loop {
             let started = self.waiting.0.started.load(Ordering::Acquire);
             let leader = self.raft.metrics().borrow_watched().current_leader;
+            let snapshot_failure = self.snapshot_failure.lock().clone();
             let reasons = match leader {
+                _ if !started && let Some(why) = snapshot_failure => vec![why],
                 Some(_) if started && self.has_recent_quorum() => Vec::new(),
                 // The node still reports its last known leader, or still acts as leader without a majority.
                 Some(_) if started => self.reasons_without_leader().await,

@@ -27,7 +27,9 @@ const LAYER_BYTES_MIN: usize = 2 * 1024 * 1024;
 /// Time after which a smaller layer is worth a snapshot too. This limits the start after a crash to a few seconds of
 /// changes.
 const LAYER_AGE_MAX: Duration = Duration::from_secs(5);
-/// Size of a layer that is never worth a snapshot.
+/// Time after which any change is worth a snapshot. Even a small one can free much disk space.
+const CHANGE_AGE_MAX: Duration = Duration::from_secs(60);
+/// Size of a layer that is not worth a snapshot for the sake of a faster start.
 pub(crate) const SMALL_LAYER_BYTES: usize = 64 * 1024;
 /// Memory overhead of a record in a layer, in addition to its key and value: pointers, counters and the tree node.
 const RECORD_OVERHEAD_BYTES: usize = 100;
@@ -215,6 +217,7 @@ impl OverlayRecords {
         let bytes_min =
             if since_last < LAYER_AGE_MAX { LAYER_BYTES_MIN } else { SMALL_LAYER_BYTES };
         self.active.bytes > bytes_min.max(self.machine_bytes)
+            || (self.active.bytes > 0 && since_last >= CHANGE_AGE_MAX)
     }
 
     /// Returns the size of the writes that have not been merged into the base.
@@ -272,7 +275,7 @@ impl Records for OverlayRecords {
     }
 
     fn unreadable(&self, why: &CodecError) -> ! {
-        self.read_failure.raise(StorageError::Corrupt(format!("cannot decode a record: {why}")))
+        self.read_failure.raise(StorageError::Undecodable(format!("a record: {why}")))
     }
 }
 
@@ -339,6 +342,15 @@ mod tests {
                 compare(&records);
             }
         }
+    }
+
+    #[test]
+    fn single_removal_reaches_the_disk_of_an_idle_node() {
+        let mut records = OverlayRecords::default();
+        assert!(!records.is_snapshot_worthwhile(CHANGE_AGE_MAX));
+        records.set(key(1), None);
+        assert!(!records.is_snapshot_worthwhile(LAYER_AGE_MAX));
+        assert!(records.is_snapshot_worthwhile(CHANGE_AGE_MAX));
     }
 
     #[test]

@@ -44,6 +44,8 @@ pub(crate) enum CallError {
     Timeout(u64),
     #[error("node {0}: {1}")]
     Failed(u64, String),
+    #[error("cannot read this node's snapshot: {0}")]
+    Snapshot(StorageError),
 }
 
 /// Source of a link's peer address.
@@ -166,7 +168,7 @@ impl PeerLink {
     ) -> Result<(), CallError> {
         let peer = self.peer;
         while let Some(part) = parts.recv().await {
-            let part = part.map_err(|error| CallError::Failed(peer, error.to_string()))?;
+            let part = part.map_err(CallError::Snapshot)?;
             let deadline = Instant::now() + CHUNK_TIMEOUT;
             let sent = match part {
                 SnapshotPart::Chunk(bytes) => {

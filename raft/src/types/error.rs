@@ -118,7 +118,9 @@ impl fmt::Display for StopReason {
         match self {
             Self::Shutdown => f.write_str("shutdown was requested"),
             Self::Storage(reason) => write!(f, "storage failed: {reason}"),
-            Self::Panicked => f.write_str("consensus panicked"),
+            Self::Panicked => {
+                f.write_str("consensus panicked; restart the node: acknowledged data is preserved")
+            }
         }
     }
 }

@@ -4,6 +4,7 @@
 
 mod blocked_state;
 mod common;
+mod damaged_files;
 #[path = "../../../tests/it/harness/fault_proxy.rs"]
 #[expect(dead_code, reason = "shared with the server's tests")]
 mod fault_proxy;

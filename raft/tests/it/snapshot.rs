@@ -91,7 +91,7 @@ async fn corrupt_or_missing_snapshot_fails_startup_once_log_is_purged() {
     cluster.shutdown().await;
     flip_a_bit(&snapshot_file(dir.path()));
     assert_start_fails(&frequent_snapshot_config(dir.path()), ".snap: checksum mismatch").await;
-    fs::remove_file(dir.path().join("snapshots/current")).unwrap();
+    fs::remove_dir_all(dir.path().join("snapshots")).unwrap();
     assert_start_fails(
         &frequent_snapshot_config(dir.path()),
         "the snapshot that covers those entries is missing",

@@ -11,7 +11,7 @@ use super::*;
 
 /// A test entry, encoded with its index first.
 #[derive(Clone, Debug, PartialEq, Eq)]
-struct TestEntry(u64, Vec<u8>);
+pub(super) struct TestEntry(pub(super) u64, pub(super) Vec<u8>);
 
 impl Record for TestEntry {
     fn index(&self) -> u64 {
@@ -38,22 +38,22 @@ fn small_entry(index: u64) -> TestEntry {
     TestEntry(index, vec![index as u8; 20])
 }
 
-fn open(dir: &Path) -> Result<LogStore<TestEntry>, StorageError> {
+pub(super) fn open(dir: &Path) -> Result<LogStore<TestEntry>, StorageError> {
     // Cache only entries that are not yet durable, so that reads go to disk.
     LogStore::open_with(&mut DataDir::open(dir, 1)?, 0, 0, 0)
 }
 
-fn wait(submit: impl FnOnce(WriteCallback) -> Result<(), StorageError>) {
+pub(super) fn wait(submit: impl FnOnce(WriteCallback) -> Result<(), StorageError>) {
     let (sender, receiver) = mpsc::channel();
     submit(Box::new(move |result| sender.send(result).unwrap())).unwrap();
     receiver.recv_timeout(Duration::from_secs(30)).unwrap().unwrap();
 }
 
-fn append(log: &LogStore<TestEntry>, entries: impl Iterator<Item = TestEntry>) {
+pub(super) fn append(log: &LogStore<TestEntry>, entries: impl Iterator<Item = TestEntry>) {
     wait(|done| log.append(entries.collect(), done));
 }
 
-fn indexes(log: &LogStore<TestEntry>) -> Vec<u64> {
+pub(super) fn indexes(log: &LogStore<TestEntry>) -> Vec<u64> {
     log.read(0..u64::MAX, usize::MAX).unwrap().into_iter().map(|test_entry| test_entry.0).collect()
 }
 
@@ -206,7 +206,7 @@ fn torn_write_is_dropped_and_changed_byte_is_reported() {
         let mut changed = whole.clone();
         changed[at] ^= 1;
         fs::write(&path, &changed).unwrap();
-        let error = open(dir.path()).err().unwrap();
+        let error = open(dir.path()).map_or_else(|error| error, |log| log.damage().unwrap().0);
         assert!(matches!(error, StorageError::Corrupt(_)), "changed at {at}: {error}");
     }
 }
@@ -251,7 +251,7 @@ fn log_behind_its_high_water_mark_is_rejected() {
 }
 
 #[test]
-fn deleted_swapped_or_truncated_log_is_rejected() {
+fn deleted_swapped_or_truncated_log_is_reported() {
     let dir = tempfile::tempdir().unwrap();
     let other = tempfile::tempdir().unwrap();
     append(&open(dir.path()).unwrap(), (1..=9).map(test_entry));
@@ -275,7 +275,7 @@ fn deleted_swapped_or_truncated_log_is_rejected() {
     fs::remove_dir_all(&log).unwrap();
     copy(&dir.path().join("aside"), &log);
     fs::File::options().write(true).open(log.join("1.wal")).unwrap().set_len(100).unwrap();
-    let error = open(dir.path()).err().unwrap();
+    let (_, error) = open(dir.path()).unwrap().damaged_entry().unwrap();
     assert!(error.to_string().contains("1.wal"), "{error}");
 }
 

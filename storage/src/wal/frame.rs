@@ -89,6 +89,32 @@ impl<'a> Frame<'a> {
         }
         Some((Self::from_parts(*kind, body)?, HEADER_BYTES - 1 + payload.len(), link))
     }
+
+    /// Like [`Self::decode`], for a frame that is known to have been written here, but is damaged. Returns it if only
+    /// one bit of its header is wrong. Otherwise, if the next frame confirms its length, returns an entry or a committed
+    /// position without its bytes. The log is valid without those, but not without a vote or a truncation.
+    pub(crate) fn decode_damaged(
+        previous_link: u32,
+        bytes: &'a mut [u8],
+        next_index: u64,
+    ) -> Option<(Self, usize, u32)> {
+        let header = *bytes.first_chunk::<HEADER_BYTES>()?;
+        for bit in 0..8 * HEADER_BYTES {
+            bytes[bit / 8] ^= 1 << (bit % 8);
+            if Frame::decode(previous_link, bytes).is_some() {
+                return Self::decode(previous_link, bytes);
+            }
+            bytes[bit / 8] = header[bit / 8];
+        }
+        let [a, b, c, d, link @ .., kind] = header;
+        let length = HEADER_BYTES - 1 + u32::from_be_bytes([a, b, c, d]) as usize;
+        let link = u32::from_be_bytes(link);
+        Frame::decode(link, bytes.get(length..)?)?;
+        let is_kind = |frame: &Self| frame.parts().0 == kind;
+        let frame =
+            [Self::Entry(next_index, &[]), Self::Committed(&[])].into_iter().find(is_kind)?;
+        Some((frame, length, link))
+    }
 }
 
 fn link(previous_link: u32, length: [u8; 4], rest: &[u8]) -> u32 {

@@ -1,4 +1,7 @@
 //! Recovers the WAL's state from its segment files.
+//!
+//! Damage is tolerated if it costs only entries, because a snapshot may cover them. Each segment's header restores
+//! everything else, so recovery continues with the segment after a damaged one.
 
 use std::fs::File;
 use std::io::Read as _;
@@ -6,6 +9,7 @@ use std::ops::Range;
 
 use super::frame::Frame;
 use super::index::SegmentIndex;
+use super::reader::is_damage;
 use super::segments::{Segments, seed};
 use super::state::{EntryLocation, EntryLocations, WalState};
 use crate::error::StorageError;
@@ -25,10 +29,17 @@ pub(super) struct RecoveredWal {
     pub(super) end: u64,
     pub(super) length: u64,
     pub(super) link: u32,
+    /// The damaged frames that were skipped: their locations, and their indexes if they are entries.
+    pub(super) skipped: Vec<(EntryLocation, Option<u64>)>,
 }
 
 impl RecoveredWal {
-    pub(super) fn read(segments: &Segments, dir: DataDirId) -> Result<Self, StorageError> {
+    /// `durable` is a lower bound for the number of frames.
+    pub(super) fn read(
+        segments: &Segments,
+        dir: DataDirId,
+        durable: u64,
+    ) -> Result<Self, StorageError> {
         let numbers = segments.numbers()?;
         // Segments are removed in order, so those before a gap were already being removed.
         let gap = numbers.windows(2).rposition(|pair| pair[0] + 1 != pair[1]);
@@ -40,48 +51,50 @@ impl RecoveredWal {
             bytes.clear();
             let file = File::open(&path).map_err(StorageError::io("open", &path))?;
             let read = |bytes: &mut Vec<u8>, most| {
-                (&file).take(most).read_to_end(bytes).map_err(StorageError::io("read", &path))
+                match (&file).take(most).read_to_end(bytes) {
+                    // The newest segment is written next, so it has to be readable.
+                    Err(error) if is_damage(&error) && Some(number) != numbers.last() => Ok(()),
+                    read => read.map(drop).map_err(StorageError::io("read", &path)),
+                }
             };
             read(&mut bytes, HEADER_BYTES_MAX)?;
             let first_frame = Frame::decode(seed(dir, *number), &bytes);
             let unreadable = || StorageError::Corrupt(format!("{} is unreadable", path.display()));
             let Some((Frame::SegmentHeader(state), ..)) = first_frame else {
-                if recovered.is_none() || Some(number) == numbers.last() {
+                if Some(number) == numbers.last() {
                     // The segment was only just created, so nothing in it was acknowledged. Otherwise the high-water
                     // mark detects the loss.
                     break;
                 }
-                return Err(unreadable());
+                recovered = None;
+                continue;
             };
             let (state, earlier, link) = WalState::decode(state).ok_or_else(unreadable)?;
-            let recovered = match &mut recovered {
-                None => recovered.insert(Self {
-                    state,
-                    locations: EntryLocations::removed(earlier),
-                    first: *number,
-                    segment: 0,
-                    end: 0,
-                    length: 0,
-                    link: 0,
-                }),
-                Some(recovered)
-                    if (&recovered.state, recovered.link, recovered.locations.range())
-                        == (&state, link, earlier) =>
-                {
-                    recovered
-                }
-                Some(recovered) => {
-                    let path = segments.path(recovered.segment);
-                    let reason = format!("{} is truncated", path.display());
-                    return Err(StorageError::Corrupt(reason));
-                }
-            };
+            recovered.take_if(|before| {
+                (&before.state, before.link, &before.locations.range()) != (&state, link, &earlier)
+            });
+            let recovered = recovered.get_or_insert_with(|| Self {
+                state,
+                locations: EntryLocations::removed(earlier),
+                first: *number,
+                segment: 0,
+                end: 0,
+                length: 0,
+                link: 0,
+                skipped: Vec::new(),
+            });
             recovered.segment = *number;
             recovered.length = file.metadata().map_err(StorageError::io("stat", &path))?.len();
             if recovered.skip_segment(segments, dir).is_none() {
                 read(&mut bytes, u64::MAX)?;
-                recovered.replay_segment(seed(dir, *number), &bytes)?;
-                if Some(number) != numbers.last() {
+                let next = number.checked_add(1).and_then(|next| header(segments, dir, next));
+                let durable = next.as_ref().map_or(durable, |(state, ..)| state.number);
+                let replayed = recovered.replay_segment(seed(dir, *number), &mut bytes, durable);
+                if replayed.is_none() && next.is_none() {
+                    let reason = format!("the entries in {} have a gap", path.display());
+                    return Err(StorageError::Corrupt(reason));
+                }
+                if recovered.skipped.is_empty() && next.is_some_and(|it| it.2 == recovered.link) {
                     let index = SegmentIndex::of(&recovered.locations, *number);
                     segments.write_index(*number, &index.encode(recovered.link));
                 }
@@ -108,28 +121,50 @@ impl RecoveredWal {
         Some(())
     }
 
-    /// Replays all frames of a segment.
-    fn replay_segment(&mut self, seed: u32, bytes: &[u8]) -> Result<(), StorageError> {
+    /// Replays a segment's frames, up to the first that is invalid and cannot be skipped. Returns `None` if an entry
+    /// would leave a gap.
+    fn replay_segment(&mut self, seed: u32, bytes: &mut [u8], durable: u64) -> Option<()> {
         let (mut offset, mut link) = (0, seed);
-        while let Some((frame, length, next)) = Frame::decode(link, &bytes[offset..]) {
+        loop {
+            let (rest, next_index) = (&mut bytes[offset..], self.locations.range().end);
+            let (found, is_damaged) = match Frame::decode(link, rest) {
+                None if self.state.number < durable => {
+                    (Frame::decode_damaged(link, rest, next_index), true)
+                }
+                found => (found, false),
+            };
+            let Some((frame, length, next)) = found else { break };
             let to_u32 = |number| u32::try_from(number).ok();
-            let location = to_u32(offset).zip(to_u32(length)).map(|(offset, length)| {
-                EntryLocation { segment: self.segment, offset, length, previous_link: link }
-            });
-            let follows = location
-                .is_some_and(|location| self.state.apply(&mut self.locations, &frame, location));
-            if !follows {
-                return Err(StorageError::Corrupt("the Raft log has a gap".into()));
+            let (at, size) = to_u32(offset).zip(to_u32(length))?;
+            let location = EntryLocation {
+                segment: self.segment,
+                offset: at,
+                length: size,
+                previous_link: link,
+            };
+            if is_damaged {
+                let entry = if let Frame::Entry(index, _) = frame { Some(index) } else { None };
+                self.skipped.push((location, entry));
+            }
+            if matches!(frame, Frame::Committed([])) && is_damaged {
+                // The earlier position is still true.
+                self.state.number += 1;
+            } else if !self.state.apply(&mut self.locations, &frame, location) {
+                return None;
             }
             (offset, link) = (offset + length, next);
         }
         (self.end, self.link) = (offset as u64, link);
-        Ok(())
+        Some(())
     }
 }
 
 /// Reads the header of a segment. Returns `None` if it is invalid.
-fn header(segments: &Segments, dir: DataDirId, number: u32) -> Option<(WalState, Range<u64>, u32)> {
+pub(super) fn header(
+    segments: &Segments,
+    dir: DataDirId,
+    number: u32,
+) -> Option<(WalState, Range<u64>, u32)> {
     let mut bytes = Vec::new();
     File::open(segments.path(number)).ok()?.take(HEADER_BYTES_MAX).read_to_end(&mut bytes).ok()?;
     match Frame::decode(seed(dir, number), &bytes)? {

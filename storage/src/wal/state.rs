@@ -50,10 +50,16 @@ impl EntryLocations {
         self.locations.get(at).copied().flatten()
     }
 
-    /// Returns the first entry that is in no segment.
-    pub(crate) fn first_missing(&self) -> Option<u64> {
-        let at = self.locations.iter().position(Option::is_none)?;
-        Some(self.start + at as u64)
+    /// Returns the last entry that is in no segment. Such entries precede all others.
+    pub(crate) fn last_missing(&self) -> Option<u64> {
+        let count = self.locations.partition_point(Option::is_none) as u64;
+        count.checked_sub(1).map(|at| self.start + at)
+    }
+
+    /// Returns the index after the entries that are in this segment or an earlier one.
+    pub(super) fn end_of(&self, segment: u32) -> u64 {
+        let is_before = |it: &Option<EntryLocation>| it.is_none_or(|it| it.segment <= segment);
+        self.start + self.locations.partition_point(is_before) as u64
     }
 
     /// Returns the first segment that is still needed.
@@ -228,7 +234,7 @@ mod tests {
         let (state, locations) = filled();
         let bytes = state.encode(&locations, 77);
         assert_eq!(WalState::decode(&bytes), Some((state, 6..7, 77)));
-        assert_eq!(EntryLocations::removed(6..7).first_missing(), Some(6));
+        assert_eq!(EntryLocations::removed(6..7).last_missing(), Some(6));
         assert!((0..bytes.len()).all(|length| WalState::decode(&bytes[..length]).is_none()));
     }
 }

@@ -37,7 +37,7 @@ fn every_prefix_recovers_to_an_earlier_state() {
     let end = wal.at as usize;
     for cut in 0..end + 20 {
         fs::write(segments.path(1), &whole[..cut]).unwrap();
-        let found = RecoveredWal::read(segments, dir.id());
+        let found = RecoveredWal::read(segments, dir.id(), 0);
         let found =
             found.ok().map(|found| (found.end as usize, found.state, found.locations.range()));
         let last = states.iter().rfind(|(end, ..)| *end <= cut);
@@ -89,7 +89,7 @@ fn indexed_segment_is_read_at_startup_only_after_damage_was_found() {
     first.write_all_at(&[2], 20_000).unwrap();
     let reader = Wal::open(&ready).unwrap().reader;
     assert!(reader.entry(0).is_ok() && reader.entry(1).is_err());
-    assert!(matches!(Wal::open(&ready), Err(StorageError::Corrupt(_))));
+    assert_eq!(Wal::open(&ready).unwrap().reader.damage().unwrap().0.entry, Some(1));
 }
 
 proptest! {
@@ -117,7 +117,7 @@ proptest! {
         wal.sync().unwrap();
         let (segments, expected) = (&wal.reader.segments, wal.reader.locations.lock().clone());
         let recover = || {
-            let found = RecoveredWal::read(segments, dir.id()).unwrap();
+            let found = RecoveredWal::read(segments, dir.id(), 0).unwrap();
             assert_eq!((&found.state, &found.locations, found.link), (&wal.state, &expected, wal.link));
         };
         recover();

@@ -14,6 +14,8 @@ use crate::types::members::{ChangeError, MemberView, code};
 /// Time that a node has to acknowledge the leader again. An earlier acknowledgement does not prove that it is still
 /// alive.
 const LIVENESS_TIMEOUT: Duration = Duration::from_millis(1_500);
+/// Time without an acknowledgement after which a node that is behind is reported as not responding.
+const SILENCE_MS_MAX: u64 = 5_000;
 /// Maximum lag, in entries, at which a node counts as caught up. Some entries are always in flight.
 const LAG_MAX: u64 = 1_000;
 
@@ -92,9 +94,18 @@ impl MembershipChanger {
                 return Ok(member.clone());
             }
             if Instant::now() >= until {
+                let is_silent = member.last_ack_ms.is_none_or(|ms| ms > SILENCE_MS_MAX);
+                let outlook = match self.receivers.failure(node) {
+                    Some(why) => format!(
+                        "The last snapshot for it failed: {why}. Fix that cause; the leader keeps retrying"
+                    ),
+                    None if is_silent => {
+                        "It is not responding to the leader: check that it is running, and read its logs".to_owned()
+                    }
+                    None => "It will continue to catch up; try again later".to_owned(),
+                };
                 let text = format!(
-                    "node {node} is a {} and is still too far behind: it has {} of {} entries. It will continue \
-                     to catch up; try again later",
+                    "node {node} is a {} and is still too far behind: it has {} of {} entries. {outlook}",
                     role(member),
                     matched_index(member),
                     view.committed

@@ -41,6 +41,7 @@ pub(super) async fn reason(peers: &Peers, node: u64, at: &str, error: &CallError
         }),
         CallError::Io(_, error) => (at, describe_io_error(error)),
         CallError::Failed(_, reason) => (at, reason.clone()),
+        CallError::Snapshot(_) => (at, error.to_string()),
     };
     format!("node {node} at {at}: {reason}")
 }

@@ -1,0 +1,139 @@
+//! A node keeps running, or starts, with damaged files that its state does not need.
+
+use std::fs;
+use std::path::Path;
+use std::time::Duration;
+
+use serverv2_machine::{CreatePlayer, JoinQueue, NodeId};
+use serverv2_raft::{Cluster, MembershipChange, WaitStatus};
+
+use crate::common::{DEADLINE, config, create, join, player_id, start};
+use crate::peers::{TestCluster, eventually};
+
+const MARKER: &str = "this entry is damaged";
+
+async fn create_marked(node: &Cluster) {
+    node.propose(CreatePlayer { player: player_id(7), name: MARKER.into() }, None).await.unwrap();
+}
+
+fn damage_marker(file: &Path) {
+    let bytes = fs::read(file).unwrap();
+    let at = bytes.windows(MARKER.len()).position(|it| it == MARKER.as_bytes()).unwrap();
+    let file = fs::File::options().write(true).open(file).unwrap();
+    std::os::unix::fs::FileExt::write_all_at(&file, b"?", at as u64).unwrap();
+}
+
+/// Takes a snapshot, and reads it to its end.
+async fn back_up(node: &Cluster) -> Result<(), String> {
+    let mut backup = node.backup().await.map_err(|error| error.to_string())?;
+    while let Some(part) = backup.next().await {
+        part.map_err(|error| error.to_string())?;
+    }
+    Ok(())
+}
+
+fn players(node: &Cluster) -> usize {
+    node.read(|_, records| records.players().count()).value
+}
+
+#[tokio::test]
+async fn node_starts_with_a_damaged_entry_only_if_its_snapshot_covers_it() {
+    for is_covered in [true, false] {
+        let dir = tempfile::tempdir().unwrap();
+        let (node, _feed) = start(&config(dir.path())).await;
+        create_marked(&node).await;
+        if is_covered {
+            back_up(&node).await.unwrap();
+        }
+        node.propose(create(1), None).await.unwrap();
+        node.shutdown().await;
+        let file = dir.path().join("wal/1.wal");
+        damage_marker(&file);
+        match Cluster::start(config(dir.path())).await {
+            Ok((node, _feed)) => {
+                assert!(is_covered && players(&node) == 2);
+                eventually("the file to be removed", || (!file.exists()).then_some(())).await;
+            }
+            Err(error) => {
+                let error = error.to_string();
+                assert!(!is_covered && error.contains("1.wal: entry"), "{error}");
+                assert!(error.contains("restore the newest backup"), "{error}");
+            }
+        }
+    }
+}
+
+#[tokio::test]
+async fn damaged_snapshot_is_replaced_once_it_is_read() {
+    let dir = tempfile::tempdir().unwrap();
+    let (node, _feed) = start(&config(dir.path())).await;
+    create_marked(&node).await;
+    back_up(&node).await.unwrap();
+    let files = fs::read_dir(dir.path().join("snapshots")).unwrap().map(|it| it.unwrap().path());
+    let file = files.into_iter().find(|path| path.extension().is_some()).unwrap();
+    damage_marker(&file);
+    let error = back_up(&node).await.unwrap_err();
+    assert!(error.contains(file.to_str().unwrap()), "{error}");
+    eventually("the file to be replaced", || (!file.exists()).then_some(())).await;
+    back_up(&node).await.unwrap();
+}
+
+/// The leader needs this follower for its quorum, and no snapshot covers the entry yet.
+#[tokio::test(flavor = "multi_thread")]
+async fn follower_gets_a_snapshot_instead_of_a_damaged_entry() {
+    let mut cluster = TestCluster::started().await;
+    let leader = cluster.leader().await;
+    let [lagging, other] = [(leader + 1) % 3, (leader + 2) % 3];
+    cluster.kill(lagging);
+    cluster.wait_until_stopped(lagging).await;
+    create_marked(cluster.node(leader)).await;
+    // The entry leaves the cache, which holds 4 MiB.
+    for _ in 0..200 {
+        let large = JoinQueue { team: "x".repeat(30_000).into(), ..join(1) };
+        cluster.node(leader).propose(large, None).await.unwrap_err();
+    }
+    cluster.kill(other);
+    let file = cluster.configs[leader].data_dir.join("wal/1.wal");
+    damage_marker(&file);
+    cluster.start_all([lagging]).await;
+    cluster.converged().await;
+    assert_eq!(cluster.players(lagging), 1);
+    assert!(cluster.node(lagging).status().snapshot > 0);
+    eventually("the file to be removed", || (!file.exists()).then_some(())).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn node_that_cannot_store_a_snapshot_names_the_file_and_recovers() {
+    let mut cluster = TestCluster::prepare();
+    for config in &mut cluster.configs {
+        config.keep_entries = 0;
+    }
+    cluster.start_all([0, 1, 2]).await;
+    let leader = cluster.leader().await;
+    let lagging = (leader + 1) % 3;
+    let id = cluster.configs[lagging].node.0;
+    cluster.kill(lagging);
+    cluster.wait_until_stopped(lagging).await;
+    let change = |change, ms| cluster.node(leader).change(change, Duration::from_millis(ms));
+    change(MembershipChange::Remove(id), 30_000).await.unwrap();
+    back_up(cluster.node(leader)).await.unwrap();
+    eventually("a purge", || (cluster.node(leader).status().purged > 0).then_some(())).await;
+
+    let (dir, waiting) = (tempfile::tempdir().unwrap(), WaitStatus::default());
+    let mut config = cluster.configs[lagging].clone();
+    let address = config.peers.remove(&NodeId(id)).unwrap();
+    config.peers.insert(NodeId(4), address.clone());
+    (config.node, config.data_dir) = (NodeId(4), dir.path().to_owned());
+    config.waiting = Some(waiting.clone());
+    let starting = tokio::spawn(Cluster::start(config));
+    eventually("the node to run", || waiting.members()).await;
+    // A file is in the way of the next generation of records.
+    let obstacle = dir.path().join("records/1");
+    fs::write(&obstacle, []).unwrap();
+    let is_named = |text: &String| text.contains(obstacle.to_str().unwrap());
+    let error = change(MembershipChange::Add { node: 4, address }, 2_000).await.unwrap_err();
+    assert!(is_named(&error.message), "{error:?}");
+    eventually("the node to name the cause", || waiting.reasons().into_iter().find(is_named)).await;
+    fs::remove_file(&obstacle).unwrap();
+    tokio::time::timeout(DEADLINE, starting).await.unwrap().unwrap().unwrap();
+}
