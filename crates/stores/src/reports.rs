@@ -3,8 +3,8 @@
 //!
 //! The state machine has already decided whether a battle has a report and recorded its outcome
 //! (`raft/machine/src/reports.rs`). This module does the rest: `renderer.rs` attaches the messages, or leaves
-//! that to `deferred.rs`. `sweeper.rs` deletes old reports, `queries.rs` defines the queries, `embedded.rs` implements
-//! them, and `names.rs` finds players by part of their name.
+//! that to `deferred.rs`. `sweeper.rs` deletes old reports, and `scrubber.rs` removes them from the files. `queries.rs`
+//! defines the queries, `embedded.rs` implements them, and `names.rs` finds players by part of their name.
 //!
 //! If players are stored in a database, reports are written, swept and read there instead (`postgres.rs`). `opener.rs`
 //! inserts a row when a battle starts, and the renderer writes its outcome.
@@ -22,6 +22,7 @@ mod queries;
 mod ratings;
 mod renderer;
 mod rendering;
+mod scrubber;
 mod sweeper;
 
 use std::sync::Arc;

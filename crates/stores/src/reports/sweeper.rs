@@ -44,6 +44,7 @@ pub async fn sync_reports_enabled(cluster: &Cluster, enabled: bool) {
 
 /// Runs until the node stops. Only the leader sweeps.
 pub async fn run(cluster: Cluster, database: Option<Arc<PostgresReports>>, retention: Retention) {
+    tokio::spawn(super::scrubber::run(cluster.clone(), retention));
     let mut last_sweep: Option<Instant> = None;
     loop {
         sleep(CHECK_INTERVAL).await;

@@ -41,6 +41,11 @@ impl<'a> ReportsView<'a> {
         next.saturating_sub(first)
     }
 
+    /// Returns the number of reports that have expired.
+    pub fn expired_count(self) -> u64 {
+        self.bounds().0
+    }
+
     /// Returns a page of reports, newest first.
     pub fn newest(self, offset: u64, limit: usize) -> Vec<ReportRow> {
         let (first, next) = self.bounds();
