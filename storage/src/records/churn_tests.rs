@@ -196,8 +196,8 @@ fn failed_step_changes_nothing_and_is_repeated() {
 #[test]
 fn library_opens_the_tree_and_what_it_leaves_is_freed() {
     let mut churn = Churn::new();
-    churn.write_range(b'a', 0..300, Some(LARGE));
-    churn.write_range(b'a', 100..300, Some(LARGE));
+    churn.write_range(b'a', 0..600, Some(LARGE));
+    churn.write_range(b'a', 500..600, Some(LARGE));
     assert!(!churn.store.rewrite(|| true).unwrap() && churn.store.merge_next().unwrap());
 
     let tree = library_tree(&churn.dir.records_path().join("0"));
@@ -207,7 +207,7 @@ fn library_opens_the_tree_and_what_it_leaves_is_freed() {
     }
     tree.compact(Arc::new(lsm_tree::compaction::Leveled::default()), SeqNo::MAX).unwrap();
     let mut tables = tree.ingestion().unwrap();
-    for number in 0..280 {
+    for number in 0..580 {
         tables.write_tombstone(crate::keys::record_prefix(&key(b'a', number))).unwrap();
         churn.model.remove(&key(b'a', number));
     }
@@ -216,8 +216,11 @@ fn library_opens_the_tree_and_what_it_leaves_is_freed() {
 
     churn.reopen();
     churn.assert_contents();
+    // The merge continues after a restart.
+    assert!((0..3).all(|_| churn.store.merge_next().unwrap()));
+    churn.reopen();
     churn.merge();
-    churn.write_range(b'a', 270..290, Some(1));
+    churn.write_range(b'a', 570..590, Some(1));
     churn.assert_contents();
     churn.assert_bounded();
 }

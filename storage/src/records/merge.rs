@@ -125,6 +125,7 @@ impl Merges {
             // The output is exactly what was live when the merge started.
             let live_bytes = version.live_bytes + bytes_of(&output);
             version.live_bytes = live_bytes.saturating_sub(merge.live_bytes);
+            version.is_guess = false;
         }
         let is_needed = step.rest.is_some() || !output.is_empty();
         let runs = step.inputs.into_iter().chain(is_needed.then_some(output));

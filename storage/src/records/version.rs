@@ -36,6 +36,8 @@ pub(super) struct Version {
     pub(super) runs: Vec<Run>,
     /// Estimate of the size that the tables would have without removed keys and replaced values.
     pub(super) live_bytes: u64,
+    /// Whether `live_bytes` is only a guess, because the library wrote the tables. A guess is not stored.
+    pub(super) is_guess: bool,
 }
 
 impl Version {
@@ -56,9 +58,10 @@ impl Version {
         let bytes = bytes.filter(|it| xxh3_128(it) == checksum).ok_or_else(|| corrupt(&path))?;
         let listed = section(&bytes, TABLES).and_then(decode_runs).ok_or_else(|| corrupt(&path))?;
         let runs = listed.into_iter().rev().map(|run| run.into_iter().map(&open).collect());
-        let mut version = Self { number, runs: runs.collect::<Result<_, _>>()?, live_bytes: 0 };
+        let mut version = Self { number, runs: runs.collect::<Result<_, _>>()?, ..Self::default() };
         // Without an estimate, one that is low enough starts a merge of all runs, which measures the size.
         let stored = section(&bytes, LIVE_BYTES).and_then(|mut it| take(&mut it));
+        version.is_guess = stored.is_none();
         version.live_bytes = stored.map_or_else(|| version.bytes() / 2, u64::from_le_bytes);
         Ok(Some(version))
     }
@@ -68,6 +71,7 @@ impl Version {
         let tables = self.encode_runs().ok_or_else(|| {
             StorageError::Stopped(format!("{} has too many unmerged writes", dir.display()))
         })?;
+        let live_bytes = self.live_bytes.to_le_bytes();
         let bytes = encode_sections(&[
             ("format_version", &[3]),
             ("tree_type", &[0]),
@@ -76,7 +80,7 @@ impl Version {
             (TABLES, &tables),
             ("blob_files", &[0; 4]),
             ("blob_gc_stats", &[0; 4]),
-            (LIVE_BYTES, &self.live_bytes.to_le_bytes()),
+            (LIVE_BYTES, if self.is_guess { &[] } else { &live_bytes }),
         ]);
         files::replace(&dir.join(file_name(self.number)), &bytes)?;
         let current = [&self.number.to_le_bytes()[..], &xxh3_128(&bytes).to_le_bytes(), &[0]];
