@@ -4,6 +4,7 @@
 //
 // Each battle leaves a report, a rating history, webhooks, and guests with logins and a revocation. Each period also has
 // bans and new versions of the pack. The run fails if the directory exceeds its bound, or keeps an expired report.
+// The last column is everything that the node has written, including the backups by which the state is measured.
 
 import assert from 'node:assert/strict'
 import { randomBytes } from 'node:crypto'

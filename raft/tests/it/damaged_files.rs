@@ -4,6 +4,7 @@ use std::fs;
 use std::path::Path;
 use std::time::Duration;
 
+use futures::future::join_all;
 use serverv2_machine::{CreatePlayer, JoinQueue, NodeId};
 use serverv2_raft::{Cluster, MembershipChange, WaitStatus};
 
@@ -30,6 +31,14 @@ async fn back_up(node: &Cluster) -> Result<(), String> {
         part.map_err(|error| error.to_string())?;
     }
     Ok(())
+}
+
+async fn append_4_mib(node: &Cluster) {
+    let large = JoinQueue { team: "x".repeat(30_000).into(), ..join(1) };
+    for _ in 0..15 {
+        // They are rejected only once they are applied.
+        join_all((0..10).map(|_| node.propose(large.clone(), None))).await;
+    }
 }
 
 fn players(node: &Cluster) -> usize {
@@ -86,12 +95,10 @@ async fn follower_gets_a_snapshot_instead_of_a_damaged_entry() {
     let [lagging, other] = [(leader + 1) % 3, (leader + 2) % 3];
     cluster.kill(lagging);
     cluster.wait_until_stopped(lagging).await;
+    // The entry is neither in the first request, which the leader has read in advance, nor in its cache.
+    append_4_mib(cluster.node(leader)).await;
     create_marked(cluster.node(leader)).await;
-    // The entry leaves the cache, which holds 4 MiB.
-    for _ in 0..200 {
-        let large = JoinQueue { team: "x".repeat(30_000).into(), ..join(1) };
-        cluster.node(leader).propose(large, None).await.unwrap_err();
-    }
+    append_4_mib(cluster.node(leader)).await;
     cluster.kill(other);
     let file = cluster.configs[leader].data_dir.join("wal/1.wal");
     damage_marker(&file);
