@@ -48,9 +48,7 @@ pub(super) enum ServeError {
     Settings(#[from] UnusableSettings),
     #[error(transparent)]
     Start(#[from] ServerStartError),
-    #[error(
-        "this node cannot continue: {0}. Fix the cause and restart it; acknowledged data is preserved"
-    )]
+    #[error("this node cannot continue: {0}")]
     Fatal(StopReason),
     #[error(
         "graceful shutdown was cut short: no acknowledged data is lost, and the node can be restarted"

@@ -49,30 +49,16 @@ fn ignore_not_found<T>(result: io::Result<T>) -> io::Result<Option<T>> {
     }
 }
 
-/// Returns the total size of the files in a directory and its subdirectories.
-fn size_of(path: &std::path::Path) -> io::Result<u64> {
-    // A compaction may remove a file meanwhile.
-    match ignore_not_found(std::fs::metadata(path))? {
-        Some(about) if about.is_dir() => {
-            std::fs::read_dir(path)?.map(|it| size_of(&it?.path())).sum()
-        }
-        about => Ok(about.map_or(0, |about| about.len())),
-    }
-}
-
-/// Fails unless the disk has room for a copy of the records. All nodes scrub at about the same time, and a node stops
-/// if its disk is full.
+/// Fails unless the disk has room for a scrub. All nodes scrub at about the same time, and a node stops if its disk is
+/// full.
 pub(super) fn check_free_space(dir: &std::path::Path) -> Result<(), String> {
-    /// Space that is left for the Raft log and the snapshots, in bytes.
-    const RESERVED_BYTES: u64 = 256 << 20;
-    let failed = |error: std::io::Error| format!("{}: {error}", dir.display());
-    let records = size_of(&dir.join("records")).map_err(failed)?;
-    let disk = rustix::fs::statvfs(dir).map_err(|error| failed(error.into()))?;
-    let (free, needed) = (disk.f_bavail.saturating_mul(disk.f_frsize), records + RESERVED_BYTES);
-    if free < needed {
-        let (free, needed) = (free >> 20, needed >> 20);
+    /// Space for the Raft log, the snapshots and the tables that a merge is writing, in MiB.
+    const NEEDED_MIB: u64 = 256;
+    let disk = rustix::fs::statvfs(dir).map_err(|error| format!("{}: {error}", dir.display()))?;
+    let free = disk.f_bavail.saturating_mul(disk.f_frsize) >> 20;
+    if free < NEEDED_MIB {
         return Err(format!(
-            "the disk has {free} MiB free, and a scrub needs {needed} MiB: make room"
+            "the disk has {free} MiB free, and a scrub needs {NEEDED_MIB} MiB: make room"
         ));
     }
     Ok(())
