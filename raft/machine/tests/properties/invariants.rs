@@ -298,6 +298,7 @@ fn fits(input: &Input) -> bool {
         | Input::EndAnimation { .. }
         | Input::Leave(..)
         | Input::Tick
+        | Input::Start
         | Input::Pause { .. } => true,
     }
 }
