@@ -45,7 +45,7 @@ pub(crate) async fn run(
                 }
             }
             None if condition.resolve() => {
-                tracing::info!("replaced the damaged file; no data was lost")
+                tracing::info!("replaced the damaged file; no data was lost");
             }
             None => {}
         }

@@ -167,7 +167,7 @@ impl RecordBase {
             let (key, kind) = (key.clone(), lsm_tree::ValueType::Value);
             match value.clone() {
                 Some(value) => {
-                    writer.write(InternalValue::from_components(key, value, seqno, kind))?
+                    writer.write(InternalValue::from_components(key, value, seqno, kind))?;
                 }
                 None if old.is_some() => writer.write(InternalValue::new_tombstone(key, seqno))?,
                 None => {}

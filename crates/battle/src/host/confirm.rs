@@ -61,7 +61,7 @@ impl Worker {
                     _ if deciding(&cluster, step).is_some() => break,
                     Err(ProposeError::Stopped) => return,
                     Err(error) => {
-                        debug!(room.id = %id, %error, "failed to confirm a step; will retry")
+                        debug!(room.id = %id, %error, "failed to confirm a step; will retry");
                     }
                     Ok(_) => {}
                 }

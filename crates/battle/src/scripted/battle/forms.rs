@@ -125,7 +125,7 @@ impl ScriptedBattle {
             Ok(None) => return true,
             Ok(refusal) => self.refusal = refusal,
             Err(error) => {
-                self.fail(&error, &format!("when player {} entered {value}", seat.index()))
+                self.fail(&error, &format!("when player {} entered {value}", seat.index()));
             }
         }
         false
