@@ -103,11 +103,14 @@ impl AppliedLog {
                         },
                     ));
                 }
-                Some("serverv2::gateway" | "serverv2_gateway::socketio")
-                    if matches!(
-                        message,
-                        "proposing a command for an event" | "an event becomes a proposal"
-                    ) =>
+                Some(
+                    "serverv2::gateway"
+                    | "serverv2_gateway::socketio"
+                    | "serverv2_gateway::socketio::commit",
+                ) if matches!(
+                    message,
+                    "proposing a command for an event" | "an event becomes a proposal"
+                ) =>
                 {
                     let text = |key: &str| json[key].as_str().unwrap_or_default().to_owned();
                     let proposal =
