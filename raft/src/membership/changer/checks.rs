@@ -74,7 +74,7 @@ impl MembershipChanger {
         }
     }
 
-    /// Waits until a member has nearly the whole Raft log.
+    /// Waits until a member has all entries that are committed now, and nearly all later ones.
     pub(super) async fn wait_until_caught_up(
         &self,
         node: u64,
@@ -82,6 +82,7 @@ impl MembershipChanger {
     ) -> ChangeResult<MemberView> {
         // Leave time to reply before the caller's deadline.
         let until = until.checked_sub(POLL_INTERVAL * 4).unwrap_or(until);
+        let requested_at = self.view().committed;
         loop {
             let view = self.view();
             if view.leader != Some(self.peers.own.node) {
@@ -90,7 +91,7 @@ impl MembershipChanger {
             let Some(member) = view.members.iter().find(|member| member.node == node) else {
                 return Err(unknown_node_error(node, &view).into());
             };
-            if member.has.is_some_and(|has| has + LAG_MAX >= view.committed) {
+            if member.has.is_some_and(|has| is_caught_up(has, requested_at, view.committed)) {
                 return Ok(member.clone());
             }
             if Instant::now() >= until {
@@ -117,7 +118,25 @@ impl MembershipChanger {
     }
 }
 
+/// Whether a member with entries up to `has` is caught up, given the commit indexes at the request and now. The lag alone
+/// would not do, because a few entries can hold a whole pack.
+fn is_caught_up(has: u64, requested_at: u64, committed: u64) -> bool {
+    has >= requested_at && has + LAG_MAX >= committed
+}
+
 /// Whether the member has acknowledged a message sent after `since`.
 fn has_acked_since(member: &MemberView, since: Instant) -> bool {
     member.last_ack_ms.is_some_and(|ms| u128::from(ms) < since.elapsed().as_millis())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn member_needs_every_entry_from_before_the_request() {
+        assert!(!is_caught_up(7, 79, 79));
+        assert!(is_caught_up(79, 79, 79 + LAG_MAX));
+        assert!(!is_caught_up(79, 79, 80 + LAG_MAX));
+    }
 }
