@@ -15,7 +15,7 @@ export default {
   start: () => ({ words: [] }),
   choices: () => [{ $form: { type: 'string' } }],
   choose(state, seat, word) {
-    for (let at = 0; word === 'slow' && at < 3e6; at += 1);
+    for (let at = 0; word === 'slow' && at < 3e5; at += 1);
     state.words.push(word + (ids += 1))
   },
   end: ({ words }) => words.at(-1)?.startsWith('win') && { winner: 0 },
@@ -57,10 +57,11 @@ describe('rules that are not deterministic', { concurrency: true }, () => {
     const room = await meet([ann, bob])
     await ann.choose('one')
     const back = await restart(node, ann)
-    assert.equal(await failure(back), 'rules_failed')
+    await until('the end', async () => (await rest(node, `/players/${ann.id}/battles`)).data[0]?.ended_at)
     assert.doesNotMatch(JSON.stringify(back.events), /one\d/)
     assert.match(await node.freshMetrics(), /replica_faults_total\S*"given_up"\S* 1/)
-    const { data: [report] } = await rest(node, `/players/${ann.id}/battles`)
+    const { data: [{ id }] } = await rest(node, `/players/${ann.id}/battles`)
+    const report = await rest(node, `/battles/${id}`)
     assert.deepEqual([report.winner_id, report.end_reason], [null, 'rules_failed'])
     const replayed = await serverv2('rules', 'replay', join(node.dir, 'failed-battles', `${room}.json`), '--rules', dir).catch(error => error)
     assert.match(replayed.stdout, /depends on other battles/)
@@ -70,9 +71,12 @@ describe('rules that are not deterministic', { concurrency: true }, () => {
     const { nodes: [node] } = await serve(t, SAVES)
     const [ann, bob] = await writers(node, node)
     const room = await invite(ann, bob)
-    await ann.write(room, 'slow')
+    await ann.open(room)
+    await ann.choose('one')
+    await ann.choose('slow')
+    await ann.ok('closeBattle')
     await unloaded(node, room)
-    assert.deepEqual((await (await restart(node, bob)).open(room)).words, ['slow5'])
+    assert.deepEqual((await (await restart(node, bob)).open(room)).words, ['one5', 'slow6'])
   })
 
   test('fail when an idle battle is opened', async t => {
