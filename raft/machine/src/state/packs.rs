@@ -16,6 +16,10 @@ use crate::records::Records;
 use crate::reports::ReportsView;
 use crate::uploads;
 
+/// Most pending reports, and their size, that one eviction reads.
+const PENDING_READ_MAX: usize = 2_000;
+const PENDING_READ_BYTES_MAX: u64 = 32 * 1024 * 1024;
+
 impl Machine {
     /// Returns whether this pack's availability is determined by the records rather than by the nodes' announcements.
     pub(crate) fn stores_pack(&self, pack: &PackRef) -> bool {
@@ -44,8 +48,7 @@ impl Machine {
             })
     }
 
-    /// Makes room for one more pack by evicting an incomplete pack, or else the oldest unused one. No complete pack is
-    /// evicted while reports are pending, because they need a replay and their packs are not tracked here.
+    /// Makes room for one more pack by evicting an incomplete pack, or else the oldest unused one.
     pub(crate) fn evict_pack_if_full(&self, ctx: &mut ApplyContext<'_>) -> Result<(), Rejection> {
         let view = PacksView::new(ctx.records);
         let mut rows = view.rows();
@@ -77,11 +80,26 @@ impl Machine {
         };
         let (complete, mut evictable): (Vec<_>, Vec<_>) =
             rows.into_iter().filter(|row| !is_kept(row)).partition(PackRow::is_complete);
-        let (_, to_render) = ReportsView::new(records).pending_count();
-        let in_use: BTreeSet<_> = self.rooms.iter().map(|(_, room)| &room.setup.pack).collect();
-        let is_unused = |row: &PackRow| to_render == 0 && !in_use.contains(&row.pack);
-        evictable.extend(complete.into_iter().filter(is_unused));
+        if let Some(mut in_use) = self.packs_of_pending_reports(records) {
+            in_use.extend(self.rooms.iter().map(|(_, room)| room.setup.pack.clone()));
+            evictable.extend(complete.into_iter().filter(|row| !in_use.contains(&row.pack)));
+        }
         evictable
+    }
+
+    /// Returns the packs with which pending reports will be replayed, or `None` if those are too many to read.
+    fn packs_of_pending_reports(&self, records: &dyn Records) -> Option<BTreeSet<PackRef>> {
+        let reports = ReportsView::new(records);
+        let (count, bytes) = reports.pending_count();
+        if bytes == 0 {
+            return Some(BTreeSet::new());
+        }
+        let is_readable = count <= PENDING_READ_MAX as u64 && bytes <= PENDING_READ_BYTES_MAX;
+        (is_readable && self.level >= SHARED_ASSETS_LEVEL).then(|| {
+            let pending = reports.pending(PENDING_READ_MAX);
+            let battles = pending.iter().filter_map(|report| reports.pending_battle(report));
+            battles.map(|(setup, _)| setup.pack).collect()
+        })
     }
 
     /// Returns the log time at which the next unfinished upload expires.

@@ -342,18 +342,13 @@ fn pack_over_limit_evicts_oldest_unused_pack() {
     world.ok(part(17, 0, 1));
     assert_eq!(stored(&world)[..3], [0, 2, 4]);
 
-    // A pending report might need any of the packs.
+    // The pending report needs pack 0, also after its room is removed.
     let outcome = Outcome { winner: Some(Seat::A), reason: EndReason::Rules };
     world.ok(EndBattle { room, after: 0, outcome, digest: Digest([3; 32]) });
-    let before = stored(&world);
-    world.assert_rejected(part(18, 0, 1), &Rejection::PacksFull);
-    assert_eq!(stored(&world), before);
-    world.ok(StoreReport { room, rendered: Rendered::Messages(Blob([1].into())) });
-
-    // Pack 0 stays in use until the ended room is removed.
+    world.now += ENDED_ROOM_LINGER_MS;
     world.ok(part(18, 0, 1));
     assert_eq!(stored(&world)[..3], [0, 2, 5]);
-    world.now += ENDED_ROOM_LINGER_MS;
+    world.ok(StoreReport { room, rendered: Rendered::Messages(Blob([1].into())) });
     world.ok(part(19, 0, 2));
     assert_eq!(stored(&world)[..2], [2, 5]);
 
