@@ -2,8 +2,10 @@
 //
 //   SERVERV2_BIN=target/release/serverv2 node tests/bench/churn.mjs [seconds per period] [battles per period] [MiB per pack]
 //
-// Each battle leaves a report, a rating history, webhooks, and guests with logins and a revocation. Each period also has
-// bans and new versions of the pack. The run fails if the directory exceeds its bound, or keeps an expired report.
+// Each battle leaves a report, a rating history, webhooks, a verification code, and guests with logins and a revocation.
+// Each period also has bans, new versions of the pack, and correspondence battles and invitations. Those two expire after
+// weeks, so they are removed in their other ways: by the limit of ended battles per player, and by cancelling.
+// The run fails if the directory exceeds its bound, or keeps an expired report.
 // The last column is everything that the node has written, including the backups by which the state is measured.
 
 import assert from 'node:assert/strict'
@@ -15,12 +17,11 @@ import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 
 import { remove, temporary } from '../js/programs.mjs'
-import { lettersPack, meet, rest, STEADY, writers } from '../js/rules/letters.mjs'
+import { invite, lettersPack, meet, rest, STEADY, Writer, writers } from '../js/rules/letters.mjs'
 import { devNode, repeat, UNLIMITED, writeFiles } from '../js/server.mjs'
-import { eventually } from '../js/wait.mjs'
 
 const [SECONDS = 30, BATTLES = 300, PACK_MIB = 2] = process.argv.slice(2).map(Number)
-const [PERIODS, PACKS_PER_PERIOD, BANS_PER_PERIOD, MOVES, AT_ONCE, MIB] = [20, 4, 2, 6, 8, 1024 * 1024]
+const [PERIODS, PACKS_PER_PERIOD, BANS_PER_PERIOD, GAMES_PER_PERIOD, MOVES, AT_ONCE, MIB] = [20, 4, 2, 50, 6, 8, 1024 * 1024]
 /** Time within which the last report has to leave the files: its retention, the interval of scrubs, and some slack. */
 const DRAIN_MS = 1000 * (2 * SECONDS + Math.max(SECONDS, 60) + 60)
 /** Part of every move, and so of every report. */
@@ -57,6 +58,7 @@ const node = await devNode({
   ...UNLIMITED,
   PACKS_DIR: pack,
   RATE_LIMIT_AUTH: '0',
+  EMAIL_CODES_PER_IP: '0',
   PLAYER_EVENTS_PER_SECOND: '0',
   RAFT_KEEP_ENTRIES: '100',
   DEFER_BATTLE_REPORTS: 'false',
@@ -81,16 +83,33 @@ async function play() {
     await pair[1 - (at % 2)].sees(...words.slice(0, at + 1))
   }
   await pair[MOVES % 2].choose('win')
+  const code = await rest(node, '/email/send-verification-code', { token: pair[1].token, json: { email: `${randomBytes(8).toString('hex')}@example.com`, playerId: pair[1].id, purpose: 'bind' } })
+  assert.equal(code.status, 200)
   await rest(node, '/auth/logout', { token: pair[0].token, json: {} })
   for (const player of pair) player.close()
+}
+
+/** Two players who stay for the whole run. They need no token, which would expire. */
+const regulars = await Promise.all([0, 1].map(async () => {
+  const { playerId } = (await rest(node, '/auth/create-guest', { json: {} })).data
+  return Writer.create(node.url, { query: { playerId, sessionId: 'regular', extended: 'true' }, reconnection: false })
+}))
+
+/** Plays a correspondence battle, and cancels an invitation. */
+async function correspond() {
+  const [host, friend] = regulars
+  const roomId = await invite(host, friend)
+  await host.write(roomId, randomBytes(16).toString('hex'))
+  await friend.write(roomId, 'win')
+  const { ticketId } = await host.ok('requestCorrespondence', { ruleSetId: 'days', invite: true })
+  await host.ok('cancelCorrespondence', { ticketId })
 }
 
 /** Deploys the versions of one period, and bans some networks. @param {number} period */
 async function operate(period) {
   for (let at = 0; at < PACKS_PER_PERIOD; at++) {
     writeVersion(period * PACKS_PER_PERIOD + at, pack)
-    // No pack is evicted while a report is pending.
-    await eventually('the activation', () => node.cli('cluster', 'activate-pack', 'letters'))
+    await node.cli('cluster', 'activate-pack', 'letters')
   }
   for (let at = 0; at < BANS_PER_PERIOD; at++) await node.cli('ban', 'network', `192.0.2.${period * BANS_PER_PERIOD + at}`, '--for', lifetime)
 }
@@ -114,7 +133,7 @@ try {
   console.log('| Period | State, MiB | Raft log | Records | Directory | Its peak | Bound | Written so far |')
   console.log('|---|---|---|---|---|---|---|---|')
   for (let period = 1; period <= PERIODS; period++) {
-    await Promise.all([repeat(BATTLES, AT_ONCE, play), operate(period), sleep(1000 * SECONDS)])
+    await Promise.all([repeat(BATTLES, AT_ONCE, play), repeat(GAMES_PER_PERIOD, 1, correspond), operate(period), sleep(1000 * SECONDS)])
     await measure(period)
     if (period === 1) assert.ok(files(node.dir).some(hasMarker), 'the reports are on disk')
   }
@@ -128,6 +147,7 @@ try {
 } finally {
   clearInterval(sampler)
   receiver.close()
+  for (const player of regulars) player.close()
   await node.kill()
   for (const dir of [node.dir, pack, scratch]) remove(dir)
 }
