@@ -8,6 +8,8 @@ import { builtinModules, createRequire } from 'node:module'
 import { basename, dirname, join, resolve } from 'node:path'
 import { runInNewContext } from 'node:vm'
 
+import { NEXT_ID } from './ids.js'
+
 const LOOK_BYTES_MAX = 4 << 20
 const MEDIA = ['png', 'jpg', 'jpeg', 'gif', 'webp', 'avif', 'svg', 'woff', 'woff2', 'ttf', 'otf', 'mp3', 'ogg', 'opus', 'wav', 'm4a', 'mp4', 'webm']
 /** A board expects a white page. */
@@ -65,7 +67,7 @@ export async function build({ dir = '.', watch = false, esbuild = {} } = {}) {
       ...more,
       loader: { '.js': 'jsx', ...options.loader, ...more.loader },
       define: { 'process.env.NODE_ENV': '"production"', global: 'globalThis', ...more.define },
-      plugins: [...(more.plugins ?? []), nodeModules, { name: 'write', setup: ({ onEnd }) => onEnd(result => settle(finish(result))) }],
+      plugins: [...(more.plugins ?? []), ...(options.plugins ?? []), nodeModules, { name: 'write', setup: ({ onEnd }) => onEnd(result => settle(finish(result))) }],
     })
     if (watch) await bundler.watch()
     else await bundler.rebuild().catch(() => {}).finally(() => bundler.dispose())
@@ -73,7 +75,7 @@ export async function build({ dir = '.', watch = false, esbuild = {} } = {}) {
   }
 
   const media = (/** @type {'file' | 'dataurl' | 'empty'} */ loader) => Object.fromEntries(MEDIA.map(type => [`.${type}`, loader]))
-  const builds = [bundle('rules', { format: 'cjs', target: 'es2022', sourcemap: true, loader: { ...media('dataurl'), '.css': 'empty' } }, result => writeRules(result, join(root, pack.rules)))]
+  const builds = [bundle('rules', { format: 'cjs', target: 'es2022', sourcemap: true, plugins: [matchIds], loader: { ...media('dataurl'), '.css': 'empty' } }, result => writeRules(result, join(root, pack.rules)))]
   if (pack.look) {
     const files = pack.assets ? { loader: media('file'), publicPath: 'assets', assetNames: `${BUILT}/[name]-[hash]` } : { loader: media('dataurl') }
     builds.push(bundle('look', { format: 'esm', target: 'es2020', minify: true, metafile: true, ...files }, result => writeLook(result, join(root, pack.look), pack.assets && join(root, pack.assets, BUILT))))
@@ -90,6 +92,17 @@ const nodeModules = {
       if (pluginData || kind !== 'import-statement' || (await resolve(path, { kind, resolveDir, importer, pluginData: true })).errors.length === 0) return undefined
       return { errors: [{ text: `"${path}" is part of Node, which neither rules nor looks can use` }] }
     })
+  },
+}
+
+/** Lets ids.js supply the results of `uniqueId`. @type {Plugin} */
+const matchIds = {
+  name: 'match-ids',
+  setup({ onLoad }) {
+    onLoad({ filter: /node_modules.(lodash|underscore).*(uniqueId|lodash|core|uniqueid.index|underscore[\w-]*)\.[cm]?js$/ }, ({ path }) => ({
+      contents: readFileSync(path, 'utf8').replace('++idCounter', `(globalThis.${NEXT_ID}?.(idCounter) ?? ++idCounter)`),
+      loader: 'js',
+    }))
   },
 }
 

@@ -120,7 +120,7 @@ export function toRules(game, options = {}) {
       }
     },
 
-    /** Below feature level 12 and in the author's tools, the move runs again, and can fail if it reads `Math.random`. @param {State} state @param {number} seat @param {Action} choice */
+    /** Below feature level 12, the move runs again, and can fail if it reads `Math.random`. @param {State} state @param {number} seat @param {Action} choice */
     choose: (state, seat, choice) => void apply(state, seat, choice),
 
     /** @param {State} state @param {number} seat */

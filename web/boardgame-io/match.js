@@ -8,12 +8,13 @@
 
 import { CreateGameReducer, getFilterPlayerView, InitializeGame, ProcessGameConfig } from 'boardgame.io/internal'
 
+import { withIds } from './ids.js'
 import { pack, unpack } from './pack.js'
 import { secretSeed } from './random.js'
 
 /** @typedef {{ G: any, ctx: Ctx, plugins: Record<string, { data: any }> }} Position */
 /** @typedef {{ position: string, playerID?: string, moveType?: string }} Undo */
-/** @typedef {{ position: string, _stateID: number, _undo: Undo[], _redo: Undo[] }} Match The positions are packed. */
+/** @typedef {{ position: string, lastId: number, _stateID: number, _undo: Undo[], _redo: Undo[] }} Match The positions are packed. */
 
 export const PLAYERS = ['0', '1']
 /** Moves that can be undone in a row. Each keeps a copy of G. */
@@ -56,7 +57,7 @@ export class Engine {
     if (problem !== undefined) throw new Error(`the game rejects its setupData: ${problem}. Set [settings.setupData] in the rule set, or pass setupData to toRules()`)
     // The default seed is the time, which a player could guess.
     const game = { ...this.game, seed: this.game.seed ?? secretSeed() }
-    return this.#keep(InitializeGame({ game, numPlayers: 2, setupData: unpack(pack([setupData]))[0] }))
+    return this.#keep(...withIds(0, () => InitializeGame({ game, numPlayers: 2, setupData: unpack(pack([setupData]))[0] })))
   }
 
   /** @param {Position} match @param {string} playerID */
@@ -87,9 +88,9 @@ export class Engine {
     const restored = kind === 'undo' ? match._undo.at(-2) : kind === 'redo' && match._redo[0]
     const opened = (/** @type {Undo} */ entry) => (entry === restored ? { ...entry, ...positionOf(entry) } : entry)
     const state = { ...position, _stateID: match._stateID, _undo: match._undo.map(opened), _redo: match._redo.map(opened) }
-    const next = this.reduce(/** @type {any} */ (state), /** @type {any} */ ({ type: TYPES[kind], payload }))
+    const [next, lastId] = withIds(match.lastId, () => this.reduce(/** @type {any} */ (state), /** @type {any} */ ({ type: TYPES[kind], payload })))
     if (next.transients?.error) throw new Refusal(name === null ? `There is nothing that you can ${kind}.` : NOT_ALLOWED)
-    return { match: this.#keep(next), entries: JSON.parse(JSON.stringify(next.deltalog ?? [])) }
+    return { match: this.#keep(next, lastId), entries: JSON.parse(JSON.stringify(next.deltalog ?? [])) }
   }
 
   /**
@@ -105,8 +106,8 @@ export class Engine {
     return { G, ctx, plugins, _stateID, log }
   }
 
-  /** Turns the reducer's result into a match. @param {import('boardgame.io').State} state @returns {Match} */
-  #keep(state) {
+  /** Turns the reducer's result into a match. @param {import('boardgame.io').State} state @param {number} lastId @returns {Match} */
+  #keep(state, lastId) {
     const position = packed(state)
     if (state.ctx.gameover === undefined && !PLAYERS.some(playerID => this.isActive(state, playerID))) {
       const active = Object.keys(state.ctx.activePlayers ?? { [state.ctx.currentPlayer]: true })
@@ -114,7 +115,7 @@ export class Engine {
     }
     // The reducer adds only the current position to its history.
     const kept = (/** @type {Partial<Undo>} */ entry) => ({ position: entry.position ?? position, playerID: entry.playerID, moveType: entry.moveType })
-    return { position, _stateID: state._stateID, _undo: state._undo.slice(-UNDO_MAX - 1).map(kept), _redo: state._redo.map(kept) }
+    return { position, lastId, _stateID: state._stateID, _undo: state._undo.slice(-UNDO_MAX - 1).map(kept), _redo: state._redo.map(kept) }
   }
 }
 

@@ -62,6 +62,7 @@ const ADAPTER: Files = files![
     "build.js",
     "check.js",
     "gameover.js",
+    "ids.js",
     "index.d.ts",
     "index.js",
     "look.d.ts",

@@ -45,6 +45,17 @@ test("the random plugin draws ChaCha20's key stream, and the same numbers after 
   assert.deepEqual(again, second)
 })
 
+test("lodash's uniqueId counts within each battle, after the ids that the game took while it was loaded", async () => {
+  const game = `import _ from 'lodash'
+    const board = _.uniqueId()
+    export default { setup: () => ({ ids: [board, _.uniqueId()] }), moves: { spawn({ G }) { G.ids.push(_.uniqueId()) } } }`
+  const runtime = new Runtime(readFileSync(join(await built(project(game)), 'rules.js'), 'utf8'))
+  for (const battle of [await runtime.start([{}, {}]), await runtime.start([{}, {}])]) {
+    const { views } = await battle.call('choose', { seat: 0, choice: { action: 'moves.spawn', args: '[]' } })
+    assert.deepEqual(views[0].G.ids, ['1', '2', '3'])
+  }
+})
+
 test('the build says why a game cannot run', async () => {
   for (const [source, message] of [
     ['export default { minPlayers: 3, moves: {} }', /needs at least 3 players/],

@@ -18,7 +18,7 @@ export const sourceOf = name => readFileSync(new URL(name, import.meta.url), 'ut
 /** @param {string} dir @param {Record<string, string>} [own] The directories of our own packages, by name. */
 export function link(dir, own = { 'serverv2-boardgame-io': pathOf('web/boardgame-io') }) {
   mkdirSync(join(dir, 'node_modules'), { recursive: true })
-  const others = ['@types', 'boardgame.io', 'esbuild', 'react', 'react-dom', 'socket.io-client'].map(name => [name, pathOf(`tests/js/node_modules/${name}`)])
+  const others = ['@types', 'boardgame.io', 'esbuild', 'lodash', 'react', 'react-dom', 'socket.io-client'].map(name => [name, pathOf(`tests/js/node_modules/${name}`)])
   for (const [name, target] of [...others, ...Object.entries(own)]) symlinkSync(target, join(dir, 'node_modules', name))
   return dir
 }
