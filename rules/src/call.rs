@@ -210,6 +210,8 @@ pub struct StateChecks {
     pub forms: [Vec<Json>; 2],
     /// For each player with hidden values, some values of their forms and the text, if any, from `validate`.
     pub refusals: [Vec<(Json, Option<String>)>; 2],
+    /// Whether the step had another result when it was repeated from the same state.
+    pub uses_globals: bool,
 }
 
 /// Information about a bundle, available once it is loaded.

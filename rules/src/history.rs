@@ -1,7 +1,5 @@
 //! The requests that rebuild a battle in another runner, and the replies that they have to get there.
 
-use std::collections::BTreeMap;
-
 use crate::call::{RulesError, RulesReply, Viewer};
 
 /// What the reply to a replayed request must contain.
@@ -31,40 +29,40 @@ impl Expected {
 /// A request, and what its reply must contain.
 pub(crate) type Replayed = (Box<str>, Expected);
 
-/// The requests since the last checkpoint that may have changed the state.
+/// The requests since the last checkpoint that may have changed the state, and those for the views that players have seen.
 #[derive(Default)]
 pub(crate) struct History {
-    steps: Vec<Replayed>,
-    /// The request for each player's latest view, and the number of steps before it. Repeating all earlier views too
-    /// would multiply the cost of a replay.
-    views: BTreeMap<Viewer, (usize, Replayed)>,
+    requests: Vec<Replayed>,
+    /// The number of requests up to the last step. The others are views of the current state.
+    changed_at: usize,
 }
 
 impl History {
     pub(crate) fn is_empty(&self) -> bool {
-        self.steps.is_empty()
+        self.requests.is_empty()
     }
 
     pub(crate) fn push_step(&mut self, request: Box<str>, expected: Expected) {
-        self.steps.push((request, expected));
+        self.requests.push((request, expected));
+        self.changed_at = self.requests.len();
     }
 
-    /// Notes a view of the current state.
+    /// Notes a view of the current state, unless this viewer already has one.
     pub(crate) fn push_view(&mut self, request: Box<str>, viewer: Viewer, hash: u64) {
-        self.views.insert(viewer, (self.steps.len(), (request, Expected::View(viewer, hash))));
+        let is_known = |(_, it): &Replayed| matches!(it, Expected::View(of, _) if *of == viewer);
+        if !self.is_empty() && !self.requests[self.changed_at..].iter().any(is_known) {
+            self.requests.push((request, Expected::View(viewer, hash)));
+        }
     }
 
     /// Replaces all steps with a request that loads the current state.
     pub(crate) fn compact(&mut self, load: Box<str>) {
-        self.views.retain(|_, (after, _)| std::mem::replace(after, 1) == self.steps.len());
-        self.steps = vec![(load, Expected::Anything)];
+        self.requests.splice(..self.changed_at, [(load, Expected::Anything)]);
+        self.changed_at = 1;
     }
 
     /// Returns the requests in order.
     pub(crate) fn requests(&self) -> impl Iterator<Item = &Replayed> {
-        self.steps.iter().zip(1..).flat_map(|(step, number)| {
-            let views = self.views.values().filter(move |(after, _)| *after == number);
-            std::iter::once(step).chain(views.map(|(_, view)| view))
-        })
+        self.requests.iter()
     }
 }

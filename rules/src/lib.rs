@@ -24,6 +24,7 @@ mod memory;
 mod pool;
 mod process;
 pub mod record;
+pub mod result_codec;
 pub mod rng;
 mod runner;
 mod step;

@@ -11,6 +11,7 @@ use crate::call::{BattleResult, Offers, RulesCommand, RulesError, RulesReply, Vi
 use crate::form::{CHECK_MAX, Forms, is_form, is_prompted};
 use crate::pool::Pool;
 use crate::record::{Player, RECORD_FORMAT, Record, Step, StepAction, StepTime};
+use crate::result_codec;
 use crate::rng::{BattleSeed, input_seed};
 
 /// Every viewer.
@@ -150,7 +151,24 @@ impl LocalBattle {
             lazy: false,
         };
         let unobserved = Wanted { views: &[], state: false, check: false, lazy: true, ..context };
-        self.battle_handle.execute(command, if self.is_observed { &context } else { &unobserved })
+        let context = if self.is_observed { &context } else { &unobserved };
+        let reply = self.battle_handle.execute(command, context)?;
+        if self.is_too_large(&reply) {
+            let message = result_codec::too_large();
+            return Err(RulesError::Thrown { message, stack: String::new(), log: reply.log });
+        }
+        Ok(reply)
+    }
+
+    /// Whether a cluster could not store the state of this reply.
+    fn is_too_large(&self, reply: &RulesReply) -> bool {
+        fn state(reply: &RulesReply) -> &str {
+            reply.state.as_deref().map_or("", RawValue::get)
+        }
+        let before = self.replies.last().map_or("", state);
+        self.pool.info().replicates_state
+            && state(reply).len() > result_codec::RESULT_BYTES_MAX
+            && result_codec::encode(before, state(reply)).is_none()
     }
 
     /// Plays a recorded step. After an error in the rules, the record is unchanged, but the battle can only be rewound.

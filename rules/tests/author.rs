@@ -8,6 +8,8 @@
 mod new_game;
 #[path = "author/options.rs"]
 mod options;
+#[path = "author/stored_state.rs"]
+mod stored_state;
 
 use std::fs;
 use std::io::Write as _;

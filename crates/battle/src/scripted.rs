@@ -9,7 +9,6 @@ pub mod assets;
 mod battle;
 mod call_log;
 pub mod pack;
-mod result_codec;
 
 use std::path::PathBuf;
 use std::sync::{Arc, OnceLock};

@@ -22,6 +22,7 @@ pub mod inbox;
 pub mod interceptor;
 mod matchmaking;
 mod polling_utf8;
+mod precedence;
 pub mod private_rooms;
 mod receive;
 mod recheck;
@@ -58,6 +59,7 @@ use self::dispatcher::{Acks, Dispatcher, ProposalFailure};
 use self::guesses::RoomCodeGuesses;
 use self::heartbeat::Heartbeat;
 use self::inbox::{InboundEvent, RawEvent};
+use self::precedence::Precedence;
 pub use self::settings::GatewayAuth;
 pub use self::settings::GatewaySettings;
 use self::spectator_replicas::SpectatorReplicas;
@@ -96,6 +98,7 @@ pub struct Gateway {
     /// The sessions connected to this node.
     pub sessions: Arc<LocalSessions>,
     pub(crate) acks: Arc<Acks>,
+    precedence: Arc<Precedence>,
     pub(crate) engines: Engines,
     tokens: Arc<TokenKeys>,
     accounts: Arc<dyn Accounts>,
@@ -174,6 +177,7 @@ impl Gateway {
         let batcher: EmitBatcher = Arc::new(move |emit| outbox::batched(&runtime, emit));
         let host = Arc::new(BattleHost::start(cluster, &engines, &reports.recordings, &batcher)?);
         let (sessions, acks) = (Arc::<LocalSessions>::default(), Arc::<Acks>::default());
+        let precedence = Arc::<Precedence>::default();
         let (delivered_sender, delivered) = watch::channel(0);
         let counters = Arc::<SocketCounters>::default();
         let replicas = SpectatorReplicas::new(cluster.clone(), engines.clone());
@@ -183,6 +187,7 @@ impl Gateway {
             sessions: sessions.clone(),
             host: host.clone(),
             acks: acks.clone(),
+            precedence: precedence.clone(),
             counters: counters.clone(),
             accounts: accounts.clone(),
             reports: reports.clone(),
@@ -214,6 +219,7 @@ impl Gateway {
             host,
             sessions,
             acks,
+            precedence,
             engines,
             tokens,
             accounts,

@@ -322,6 +322,9 @@ pub enum Rejection {
     /// The player or the cluster has reached the limit on correspondence battles.
     #[error("too many correspondence battles")]
     GamesFull,
+    /// Another step was appended while this seat's choice was computed. Nodes let its next attempt go first.
+    #[error("computed from an outdated state")]
+    StepOutdated(RoomId, Seat),
 }
 
 impl From<PrivateRoomRejection> for Rejection {
@@ -331,6 +334,11 @@ impl From<PrivateRoomRejection> for Rejection {
 }
 
 impl Rejection {
+    /// Whether the command was computed before another input, so that it may succeed if it is computed again.
+    pub fn is_stale(&self) -> bool {
+        matches!(self, Self::StaleInput | Self::StepOutdated(..))
+    }
+
     /// Returns the stable error code, as used by callers and in logs. Released codes never change, so some differ from
     /// the name of their variant.
     pub fn code(&self) -> &'static str {
@@ -350,7 +358,7 @@ impl Rejection {
             Self::BattleOver => "BATTLE_ALREADY_ENDED",
             Self::InputsFull => "INPUTS_FULL",
             Self::InputInvalid => "INPUT_INVALID",
-            Self::StaleInput => "OVERTAKEN",
+            Self::StaleInput | Self::StepOutdated(..) => "OVERTAKEN",
             Self::StaleIncarnation => "STALE_INCARNATION",
             Self::StaleRequest => "STALE_REQUEST",
             Self::WindowFull => "WINDOW_FULL",

@@ -57,7 +57,7 @@ pub const ROOMS_MAX: usize = 50_000;
 /// Maximum number of inputs per battle. One more aborts the battle.
 pub const INPUTS_MAX: u32 = 5_000;
 /// Maximum size of the result of one step. A larger one is rejected.
-pub const STEP_RESULT_BYTES_MAX: usize = 60 * 1024;
+pub const STEP_RESULT_BYTES_MAX: usize = 248 * 1024;
 /// Maximum total size of the results of a battle's steps. A further one is rejected (`INPUTS_FULL`).
 pub const STEP_RESULTS_BYTES_MAX: usize = 5 * 1024 * 1024;
 /// Maximum number of clock pauses and resumes per seat of a battle. Further pauses are rejected.
@@ -251,7 +251,7 @@ const _: () = assert!(PENDING_REPORT_BYTES_MAX / RECORD_BYTES_MAX < u16::MAX as 
 const _: () = assert!(CHECKPOINT_BYTES_MAX / RECORD_BYTES_MAX < u8::MAX as usize);
 const _: () = assert!(PROPOSAL_BYTES_MAX < ENTRY_BYTES_MAX);
 const _: () = assert!(PACK_PART_BYTES_MAX + 4096 <= PROPOSAL_BYTES_MAX);
-const _: () = assert!(STEP_RESULT_BYTES_MAX + 2 * SELECTION_BYTES_MAX <= PROPOSAL_BYTES_MAX);
+const _: () = assert!(STEP_RESULT_BYTES_MAX + 2 * SELECTION_BYTES_MAX <= REPORT_BYTES_MAX);
 const _: () = assert!(TEAM_BYTES_MAX < PROPOSAL_BYTES_MAX);
 const _: () = assert!(CODE_RESEND_MS < CODE_TTL_MS && CODE_TTL_MS < CODE_WINDOW_MS);
 const _: () = assert!(LEFT_ROOM_LINGER_MS <= ENDED_ROOM_LINGER_MS);

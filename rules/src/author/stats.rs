@@ -6,6 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::coverage::Coverage;
+use super::isolation::global_state_lines;
 use super::matchups::Matchups;
 use super::play::CheckedBattle;
 use super::terminal::{Palette, WIDTH, count, pluralise, truncate};
@@ -29,6 +30,7 @@ pub(super) struct TestStats {
     wins: [u64; 3],
     reasons: BTreeMap<String, u64>,
     has_hidden: bool,
+    uses_globals: bool,
     pub(super) coverage: Coverage,
 }
 
@@ -38,6 +40,7 @@ impl TestStats {
         self.total_time += battle.call_duration;
         self.longest = self.longest.max(battle.call_duration);
         let broken = battle.local().last().broken.as_ref();
+        self.uses_globals |= broken.is_some_and(|broken| broken.uses_globals);
         self.has_hidden |=
             broken.is_some_and(|broken| broken.hidden.iter().any(|it| !it.is_empty()));
     }
@@ -74,6 +77,7 @@ pub(super) fn print_summary(
         wins,
         reasons,
         has_hidden,
+        uses_globals,
         coverage,
     } = stats;
     let all = format!(
@@ -125,6 +129,14 @@ pub(super) fn print_summary(
     }
     for gap in gaps {
         writeln!(out, "    {}", truncate(&gap, WIDTH - 4))?;
+    }
+    if *uses_globals {
+        let title = "A move depends on a variable outside the state, such as a counter for ids.";
+        writeln!(out, "\n  {}", palette.warning(title))?;
+        writeln!(out, "    Each node has its own, so a battle can get the same id twice.")?;
+        for (place, text) in global_state_lines(pool.bundle()) {
+            writeln!(out, "    {}", truncate(&format!("{place}: {text}"), WIDTH - 4))?;
+        }
     }
     if !has_hidden {
         writeln!(

@@ -34,13 +34,17 @@
    * @property {boolean} hasToldEnd
    * @property {object[][]} schemas The forms that each seat is offered.
    * @property {boolean} hasChangedState Whether `validate` or `suggest` has changed the state.
+   * @property {boolean} usesGlobals Whether the step came out differently when it was repeated.
    * @property {string | null} answer
    */
 
   let rules = null;
   /** @type {{ viewName: string | null, hasChanges: boolean, misspeltValidate?: string, about: Record<string, any> }} */
   let loaded;
-  /** `timedOut` is a seat that has lost because nothing could be chosen for it. @type {Map<number, { value: any, timedOut?: number }>} */
+  /**
+   * `timedOut` is a seat that has lost because nothing could be chosen for it. `listed` is the JSON of each seat's offers.
+   * @type {Map<number, { value: any, timedOut?: number, listed?: string[][] }>}
+   */
   const battles = new Map();
   /** The call under way. @type {Call | null} */
   let call = null;
@@ -212,6 +216,9 @@
     return stringify({ $form: { type: 'object', properties: { $optional: readForm(entry).$form }, required: ['$optional'], additionalProperties: false } });
   }
 
+  /** Whether `validate` and `choose` get the same object: in a step that is stored with its result, and in the tools that imitate one. */
+  const sharesValue = () => loaded.about.replicates_state && (call.request.tentative || !call.request.lazy);
+
   /** Plays the first of these entries of `choices` that has a valid value. @param {number} battle @param {number} seat @param {unknown[]} entries */
   function playFirst(battle, seat, entries) {
     const [entry, ...later] = entries;
@@ -226,9 +233,10 @@
       }
       const next = () => tryFrom(at + 1);
       const decide = (/** @type {unknown} */ result) => (contract.readRefusal(result, 'validate') === null ? mutate('choose', battle, seat, values[at], tell) : next());
+      const value = sharesValue() ? values[at] : parse(stringify(values[at]));
       let result;
       try {
-        result = rules.validate ? unobtrusively('validate', stateOf(battle), seat, parse(stringify(values[at]))) : null;
+        result = rules.validate ? unobtrusively('validate', stateOf(battle), seat, value) : null;
       } catch (error) {
         if (!call.request.lazy) throw error;
         return next();
@@ -265,7 +273,7 @@
   /** @param {unknown} state @param {number} seat @param {unknown} value @returns {Steps} The text from `validate`, or null. */
   function* refusalOf(state, seat, value) {
     // A tentative step runs once, and is undone after a refusal.
-    const ask = call.request.tentative ? query : inspect;
+    const ask = call.request.tentative ? observe : inspect;
     return rules.validate ? contract.readRefusal(yield* ask('validate', state, seat, value), 'validate') : null;
   }
 
@@ -319,9 +327,10 @@
       const choices = contract.readList(yield* query('choices', state, seat), 'choices');
       const texts = choices.map((choice) => (forms.isForm(choice) ? stringify(readForm(choice, seat)) : json(choice, 'a choice', 'returned')));
       const optional = loaded.about.optional ? contract.readList(yield* query('optional', state, seat), 'optional') : [];
-      offers.push(`[${texts.concat(optional.map(optionalJson)).join()}]`);
+      offers.push(texts.concat(optional.map(optionalJson)));
     }
-    return { hasEnded: false, text: `"choices":[${offers.join()}],"end":null` };
+    if (!call.request.lazy) battles.get(call.request.battle).listed = offers;
+    return { hasEnded: false, text: `"choices":[[${offers.join('],[')}]],"end":null` };
   }
 
   /** The requested views of the state as it is now. @param {unknown} state @returns {Steps} */
@@ -343,7 +352,7 @@
   /** What is wrong with a state by the author's own word, and what each seat must not learn. @returns {Steps} */
   function* broken(/** @type {unknown} */ state) {
     const wrong = rules.invariant ? contract.readInvariant(yield* observe('invariant', state)) : null;
-    const checks = { wrong, hidden: [[], []], forms: call.schemas.map((schemas) => schemas.flatMap(forms.details)), refusals: [[], []] };
+    const checks = { wrong, hidden: [[], []], forms: call.schemas.map((schemas) => schemas.flatMap(forms.details)), refusals: [[], []], uses_globals: call.usesGlobals };
     for (const [seat, schemas] of call.schemas.entries()) {
       if (rules.hidden) checks.hidden[seat] = contract.readList(yield* observe('hidden', state, seat), 'hidden');
       // Called here so that its failure belongs to a step, which can be replayed.
@@ -409,16 +418,45 @@
     return `{"result":{"reply":${reply},"state":${yield* stateJson(request.battle)}},${wellFormed(outputJson())}}`;
   }
 
+  /**
+   * Takes a step as a cluster does with rules that replicate their state, for the author's tools. Some steps are tried
+   * once beforehand, to notice a variable outside the state.
+   * @param {any} request
+   * @returns {Steps}
+   */
+  function* imitate(request) {
+    const { op, battle, seat, seed, now } = request;
+    const isValue = op === 'choose' && rules.validate && !battles.get(battle).listed?.[seat].includes(stringify(request.choice));
+    /** @returns {Steps} */
+    function* step() {
+      const own = parse(stringify(request));
+      if (isValue) yield* observe('validate', stateOf(battle), seat, unwrapped(own.choice));
+      call.mutedIn = null;
+      yield* act(own);
+      return yield* stateJson(battle);
+    }
+    let trial = null;
+    if (request.check && (op === 'choose' || op === 'timeout') && seed.at(-1) < '4') {
+      const before = yield* stateJson(battle);
+      trial = yield* step();
+      yield* restore(battle, parse(before));
+      Object.assign(call, { messages: [], observations: [] });
+      contract.takeWarnings();
+      environment.reset(seed, now);
+    }
+    const after = yield* step();
+    call.usesGlobals = trial !== null && trial !== after;
+    yield* restore(battle, parse(after));
+  }
+
   /** The members that end every answer. */
   const outputJson = () => `"log":${stringify(environment.lines())},"warnings":${stringify(contract.takeWarnings())}`;
 
   /** Handles a request about a battle. @param {any} request @returns {Steps} The members of the answer. */
   function* play(request) {
     const { op, lazy } = request;
-    if (op !== 'look') yield* act(request);
+    if (op !== 'look') yield* (sharesValue() ? imitate : act)(request);
     if (op === 'look' && !battles.has(request.battle)) return [];
-    // The author's tools continue from the state's JSON, as a cluster does.
-    if (op !== 'look' && !lazy && loaded.about.replicates_state) yield* restore(request.battle, parse(yield* stateJson(request.battle)));
     const state = stateOf(request.battle);
     const members = [`"messages":[${call.messages.map(messageJson).join()}]`];
     let needsViews = !lazy || op === 'look' || op === 'load' || call.messages.length > 0 || loaded.about.wire === 'plain';
@@ -493,7 +531,7 @@
     /** Begins a call. @param {string} text The request. */
     enter(text) {
       const request = parse(text);
-      call = { request, steps: respond(request), messages: [], observations: [], mutedIn: null, hasToldEnd: false, schemas: [[], []], hasChangedState: false, answer: null };
+      call = { request, steps: respond(request), messages: [], observations: [], mutedIn: null, hasToldEnd: false, schemas: [[], []], hasChangedState: false, usesGlobals: false, answer: null };
       environment.reset(request.seed, request.now);
       contract.takeWarnings();
       advance();

@@ -99,6 +99,19 @@ describe('rules that are not deterministic', { concurrency: true }, () => {
     assert.equal(new Set(JSON.stringify(players.map(it => it.events)).match(/one\d/g)).size, 1)
   })
 
+  test('commit a large state, and a slow choice although the opponent keeps choosing', async t => {
+    const large = `start: () => ({ words: [], map: Array.from({ length: 12000 }, Math.random) }), view: ({ words }) => ({ words: words.filter(it => /slow/.test(it)) }),`
+    const { nodes } = await serve(t, `${STATE} ...{ ${large} },`, startCluster)
+    const [ann, bob] = await writers(nodes[0], nodes[1])
+    await meet([ann, bob])
+    let isDone = false
+    const chatter = (async () => {
+      while (!isDone) await bob.ask('submitPlayerSelection', 'a')
+    })()
+    await ann.choose('slow').finally(() => (isDone = true))
+    await chatter
+  })
+
   test('play on if they replicate their state, with simultaneous choices and the death of all nodes', async t => {
     const { nodes } = await serve(t, STATE, startCluster)
     const players = await writers(nodes[0], nodes[1])

@@ -85,18 +85,12 @@ impl Replica {
         }
     }
 
-    /// Consumes the battle's inputs from its first, or skips those before a checkpoint. Besides each step's events, it
-    /// compares the last view that each player has seen.
+    /// Consumes the battle's inputs from its first, or skips those before a checkpoint. It compares each step's events, and
+    /// each view that a player has seen: a card may have been shown only once.
     pub fn replay(&mut self, inputs: &[NumberedInput]) -> Result<(), InputGap> {
-        let last_seen = Seat::BOTH.map(|seat| {
-            let seen = inputs.iter().rfind(|it| it.fingerprint().views[seat.index()].is_some());
-            seen.map(|input| input.number)
-        });
         for input in inputs {
             self.consume(input)?;
-            if last_seen.contains(&Some(input.number)) {
-                self.compare_views(input);
-            }
+            self.compare_views(input);
         }
         // The stored fingerprint may lack a part that this replica is going to show.
         self.last_step.settled = Fingerprint::default();

@@ -128,6 +128,7 @@ impl Gateway {
             return self.propose_input(req, room, input).await;
         }
         for _ in 0..ATTEMPTS_MAX {
+            self.precedence.wait(room, seat).await;
             let level = self.cluster.read(|machine, _| machine.level()).value;
             let (session, cluster) = (req.socket.session.clone(), self.cluster.clone());
             let choice = choices::Choice { seat, selection: selection.clone(), prompt };

@@ -65,7 +65,9 @@ impl Gateway {
         let hold = self.cluster.hold(request);
         let (hand_back, handed_back) = oneshot::channel();
         let on_committed = move |outcome| match outcome {
-            Err(ProposalFailure::Rejected(Rejection::StaleInput)) => _ = hand_back.send(responder),
+            Err(ProposalFailure::Rejected(rejection)) if rejection.is_stale() => {
+                _ = hand_back.send(responder);
+            }
             outcome => on_outcome(responder, outcome),
         };
         self.acks.register(request, hold, Box::new(on_committed));
@@ -73,7 +75,7 @@ impl Gateway {
             self.cluster.submit_with_deadline(deadline, request, command, key.clone()).await;
         span.end(&result);
         match result {
-            Ok(committed) if committed.outcome == Err(Rejection::StaleInput) => {
+            Ok(committed) if committed.outcome.as_ref().is_err_and(Rejection::is_stale) => {
                 // Once the dispatcher has come this far, the replica has got the other input.
                 let responder = tokio::time::timeout(ACK_TIMEOUT, handed_back).await;
                 self.acks.take(request);

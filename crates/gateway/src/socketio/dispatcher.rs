@@ -20,8 +20,8 @@ use serverv2_battle::host::{
     BattleHost, BattleSubscriber, CommittedEnd, InputCause, OpenReplica, PeerDigest, SeatSocket,
 };
 use serverv2_machine::{
-    AppliedEntry, Digest, Effect, Input, LeaveReason, NodeId, PlayerId, PrivateRoomChanged, Reply,
-    RoomId, Seat, SessionKey, SocketId, TokenId,
+    AppliedEntry, Digest, Effect, Input, LeaveReason, NodeId, PlayerId, PrivateRoomChanged,
+    Rejection, Reply, RoomId, Seat, SessionKey, SocketId, TokenId,
 };
 use serverv2_raft::{Cluster, EffectFeed, FeedItem};
 use serverv2_stores::accounts::Accounts;
@@ -34,6 +34,7 @@ use tracing::{Span, debug, info, warn};
 pub(crate) use self::acks::{Acks, ProposalFailure};
 use self::private_rooms::{DeliveredRooms, MemberRole};
 use self::subscriptions::Attachment;
+use super::precedence::Precedence;
 use super::spectators::Spectators;
 use crate::auth::bans;
 use crate::sockets::counters::{DisconnectReason, SocketCounters};
@@ -80,6 +81,7 @@ pub(crate) struct Dispatcher {
     pub(crate) sessions: Arc<LocalSessions>,
     pub(crate) host: Arc<BattleHost>,
     pub(crate) acks: Arc<Acks>,
+    pub(crate) precedence: Arc<Precedence>,
     pub(crate) counters: Arc<SocketCounters>,
     pub(crate) accounts: Arc<dyn Accounts>,
     pub(crate) reports: Arc<LocalReports>,
@@ -141,6 +143,9 @@ impl Dispatcher {
         for applied in entry.applied.iter() {
             if let (Some(marks), Ok(Reply::Issued(issued))) = (&self.marks, &applied.outcome) {
                 marks.mark_logins(issued.player.id);
+            }
+            if let Err(Rejection::StepOutdated(room, seat)) = applied.outcome {
+                self.precedence.grant(room, seat);
             }
             if let Some(on_committed) = self.acks.take(applied.request) {
                 on_committed(applied.outcome.clone().map_err(ProposalFailure::Rejected));
@@ -219,6 +224,9 @@ impl Dispatcher {
                     self.returned(*room, false);
                 }
                 self.host.input(*room, input.clone(), cause);
+                if let (Input::Select(seat, _), Some(_)) = (&input.input, input.result()) {
+                    self.precedence.release(*room, *seat);
+                }
             }
             Effect::DigestReported { room, by, number, digest, rebuilt } => {
                 let (by, number, digest, rebuilt) = (*by, *number, *digest, *rebuilt);

@@ -392,7 +392,7 @@ impl SpectatorReplica {
             }
             // Cannot fail: the inputs are contiguous and in order.
             let _ = self.replica.consume(input);
-            if self.spectators.is_empty() && self.delayed_inputs.len() == 1 {
+            if self.spectators.is_empty() {
                 self.replica.compare_views(input);
             }
             self.delayed_inputs.pop_front();

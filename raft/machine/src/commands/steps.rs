@@ -50,8 +50,8 @@ impl fmt::Display for ConfirmStep {
     }
 }
 
-/// Appends an input together with the result that one replica has computed for it. A choice is rejected (`StaleInput`)
-/// if another result has been appended since `after`, and any other step if any input has.
+/// Appends an input together with the result that one replica has computed for it. A choice is rejected
+/// (`StepOutdated`) if another result has been appended since `after`, and any other step (`StaleInput`) if any input has.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct AppendStep {
     /// The sender of a choice.
@@ -70,6 +70,7 @@ impl CommandHandler for AppendStep {
     const POSITION: u32 = 75;
     const KIND: u8 = 88;
     const LEVEL: u32 = STEPS_LEVEL;
+    const IS_LARGE: bool = true;
 
     fn apply(
         &self,
@@ -92,7 +93,8 @@ impl CommandHandler for AppendStep {
             room.setup.pack.is_scripted() && (1..=STEP_RESULT_BYTES_MAX).contains(&result.0.len());
         let since = room.inputs.get(*after as usize..).filter(|_| is_valid);
         if since.ok_or(Rejection::InputInvalid)?.iter().any(|it| it.result().is_some()) {
-            return Err(Rejection::StaleInput);
+            let outdated = seat.map(|seat| Rejection::StepOutdated(*id, seat));
+            return Err(outdated.unwrap_or(Rejection::StaleInput));
         }
         let stored = room.inputs.iter().filter_map(NumberedInput::result).map(<[u8]>::len);
         if stored.sum::<usize>() + result.0.len() > STEP_RESULTS_BYTES_MAX {

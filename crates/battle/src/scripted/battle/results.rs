@@ -12,11 +12,11 @@ use serverv2_machine::limits::{FAILURE_BYTES_MAX, STEP_RESULT_BYTES_MAX, STEP_RE
 use serverv2_machine::{Blob, Input, LogTime, Seat};
 use serverv2_rules::form::{Forms, VALUE_BYTES_MAX, too_long};
 use serverv2_rules::record::StepTime;
+use serverv2_rules::result_codec;
 use serverv2_rules::rng::input_seed;
 use serverv2_rules::{ComputedStep, RulesCommand, RulesError, RulesReply, Viewer as RulesViewer};
 
 use super::super::describe_error;
-use super::super::result_codec::{self, DOCUMENT_BYTES_MAX};
 use super::calls::{NEXT_CALL, call_context, occasion};
 use super::forms::CANNOT_CHECK;
 use super::views::rules_viewer;
@@ -26,6 +26,7 @@ use crate::engine::{Battle as _, CallContext, ChoiceResult, Selection, Sink};
 /// Total size of the results of one player's steps from which their choices are rejected, and they lose when their time
 /// runs out. This stops a player from exhausting the battle's limit to avoid a defeat.
 const SEAT_RESULTS_BYTES_MAX: usize = 2 * 1024 * 1024;
+const _: () = assert!(result_codec::RESULT_BYTES_MAX == STEP_RESULT_BYTES_MAX);
 const _: () =
     assert!(2 * SEAT_RESULTS_BYTES_MAX + 3 * STEP_RESULT_BYTES_MAX <= STEP_RESULTS_BYTES_MAX);
 
@@ -188,13 +189,8 @@ impl ScriptedBattle {
         self.log_output(warnings, log);
         let result = result.ok_or_else(|| NoResult::Refused(refused.unwrap_or_default()))?;
         let header = StepHeader { moment, seat, error: None, reply: result.reply.get() };
-        self.encode(&header.document(result.state.get())).ok_or_else(|| {
-            NoResult::Refused(format!(
-                "This step is too large to store: the state may have {} MiB, and a change {} KiB when compressed.",
-                DOCUMENT_BYTES_MAX >> 20,
-                STEP_RESULT_BYTES_MAX >> 10
-            ))
-        })
+        let encoded = self.encode(&header.document(result.state.get()));
+        encoded.ok_or_else(|| NoResult::Refused(result_codec::too_large()))
     }
 
     /// Returns the result that makes every replica fail with this error.
@@ -215,7 +211,7 @@ impl ScriptedBattle {
 
     fn encode(&self, document: &str) -> Option<Blob> {
         let result = result_codec::encode(&self.results.as_ref()?.document, document)?;
-        (result.len() <= STEP_RESULT_BYTES_MAX).then(|| Blob(result.into()))
+        Some(Blob(result.into()))
     }
 
     /// See [`BattleSteps::apply_result`](crate::steps::BattleSteps::apply_result).

@@ -106,15 +106,16 @@ fn replica_that_shows_something_else_fails_and_sends_nothing_of_it() {
 }
 
 #[test]
-fn replay_compares_the_last_view_that_an_absent_player_has_seen() {
-    let (first, choices) = (engine(""), [json!("draw"), json!("wait"), json!("wait")]);
-    let mut inputs = TestBattle::on(&first, STEPS_LEVEL).confirmed(&choices);
-    for input in &mut inputs[3..] {
-        let mut seen = input.fingerprint();
-        seen.views[0] = None;
-        *input.step = Some(Arc::new(StepRecord::Fingerprint(seen)));
-    }
-    for (engine, has_diverged) in [(first, true), (engine(""), false)] {
+fn replay_compares_a_view_that_an_absent_player_has_seen_only_once() {
+    let peek =
+        "...{ view: (state, viewer) => ({ hand: state.turn === 1 && state.hands[viewer] }) },";
+    let engine = || {
+        let source = CARDS.replace("\n};", &format!("\n  {peek}\n}};"));
+        ScriptedEngine::new(bundle(&source)).unwrap()
+    };
+    let (first, choices) = (engine(), [json!("draw"), json!("wait"), json!("wait")]);
+    let inputs = TestBattle::on(&first, STEPS_LEVEL).confirmed(&choices);
+    for (engine, has_diverged) in [(first, true), (engine(), false)] {
         let mut other = TestBattle::on(&engine, STEPS_LEVEL);
         other.replica.detach(Seat::A, other.clients[0].id());
         other.replica.replay(&inputs).unwrap();
@@ -193,7 +194,7 @@ fn player_who_uses_up_their_share_of_the_results_loses_on_time() {
          },",
     );
     let (mut game, _) = TestBattle::with_results(&engine);
-    assert!(game.command(Seat::A, &json!(20_000)).unwrap_err().contains("too large to store"));
+    assert!(game.command(Seat::A, &json!(70_000)).unwrap_err().contains("too large to store"));
     let (mut bytes, length) = (0, json!(10_000));
     while game.replica.battle().forms().unwrap().is_offered(Seat::A) {
         bytes += game.step(Seat::A, &length).result().unwrap().len();
@@ -202,4 +203,18 @@ fn player_who_uses_up_their_share_of_the_results_loses_on_time() {
     game.deadline();
     let (outcome, _) = game.replica.end().unwrap();
     assert_eq!((outcome.winner, outcome.reason), (Some(Seat::B), EndReason::TotalTimeTimeout));
+}
+
+#[test]
+fn validate_does_not_draw_from_the_stream_of_a_computed_step() {
+    let hands = ["true", "Math.random() < 2"].map(|check| {
+        let engine = engine(&format!(
+            "replicate: 'state', validate: () => {check},
+             choose(state, seat) {{ state.hands[seat].push(Math.random()); }},"
+        ));
+        let (mut game, _) = TestBattle::with_results(&engine);
+        game.step(Seat::A, &json!(1));
+        game.hand(Seat::A)
+    });
+    assert_eq!(hands[0], hands[1]);
 }

@@ -10,12 +10,23 @@ const FORMAT: u8 = 1;
 /// The window covers two documents of the maximum size.
 const WINDOW_LOG: u32 = 24;
 /// Maximum size of a document, in bytes.
-pub(super) const DOCUMENT_BYTES_MAX: usize = 1 << (WINDOW_LOG - 1);
+pub const DOCUMENT_BYTES_MAX: usize = 1 << (WINDOW_LOG - 1);
+/// Maximum size of a result, in bytes.
+pub const RESULT_BYTES_MAX: usize = 248 * 1024;
 /// Size from which a document has more positions than the compressor's usual table can index.
 const LONG_BYTES: usize = 128 * 1024;
 
-/// Returns `None` if the document is too large.
-pub(super) fn encode(previous: &str, document: &str) -> Option<Vec<u8>> {
+/// Returns the reason for refusing a step that [`encode`] cannot store.
+pub fn too_large() -> String {
+    format!(
+        "This step is too large to store: the state may have {} MiB, and the first state or a change {} KiB when compressed.",
+        DOCUMENT_BYTES_MAX >> 20,
+        RESULT_BYTES_MAX >> 10
+    )
+}
+
+/// Returns `None` if the document or the result is too large.
+pub fn encode(previous: &str, document: &str) -> Option<Vec<u8>> {
     let mut context = CCtx::try_create().filter(|_| document.len() <= DOCUMENT_BYTES_MAX)?;
     context.set_parameter(CParameter::WindowLog(WINDOW_LOG)).ok()?;
     context
@@ -24,11 +35,11 @@ pub(super) fn encode(previous: &str, document: &str) -> Option<Vec<u8>> {
     context.ref_prefix(previous.as_bytes()).ok()?;
     let mut frame = Vec::with_capacity(zstd_safe::compress_bound(document.len()));
     context.compress2(&mut frame, document.as_bytes()).ok()?;
-    Some([&[FORMAT], &frame[..]].concat())
+    (frame.len() < RESULT_BYTES_MAX).then(|| [&[FORMAT], &frame[..]].concat())
 }
 
 /// Returns `None` unless [`encode`] has produced these bytes.
-pub(super) fn decode(previous: &str, result: &[u8]) -> Option<String> {
+pub fn decode(previous: &str, result: &[u8]) -> Option<String> {
     let frame = result.strip_prefix(&[FORMAT])?;
     let size = usize::try_from(zstd_safe::get_frame_content_size(frame).ok()??).ok()?;
     let mut context = DCtx::try_create().filter(|_| size <= DOCUMENT_BYTES_MAX)?;
@@ -40,9 +51,8 @@ pub(super) fn decode(previous: &str, result: &[u8]) -> Option<String> {
 
 #[cfg(test)]
 mod tests {
-    use serverv2_rules::fingerprint::chain;
-
     use super::*;
+    use crate::fingerprint::chain;
 
     #[test]
     fn small_change_to_a_large_state_takes_few_bytes() {

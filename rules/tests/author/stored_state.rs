@@ -1,0 +1,36 @@
+//! The tools with rules that set `replicate: 'state'`, whose steps they take as a cluster does.
+
+use super::*;
+
+fn report(members: &str) -> String {
+    let source =
+        COINS.replace("\n};", &format!("\n  replicate: 'state', ...{{ {members} }},\n}};"));
+    let dir = tempfile::tempdir().unwrap();
+    tested(&pool(&format!("let ids = 0;\nconst work = new WeakMap();\n{source}")), dir.path(), 20).1
+}
+
+#[test]
+fn counter_in_a_move_gets_a_warning_and_one_in_the_start_does_not() {
+    let out = report("choose(state) { state.coins -= 1; state.id = ids += 1; }");
+    assert!(out.contains("No problems found") && out.contains("rules.js:1: let ids = 0;"), "{out}");
+    let out = report("start: () => ({ coins: 12, turn: 0, words: ['a' + ++ids, 'b' + ids] })");
+    assert!(out.contains("No problems found") && !out.contains("outside the state"), "{out}");
+}
+
+#[test]
+fn validate_can_leave_its_work_for_choose_also_on_a_timeout() {
+    let out = report(
+        "choices: (state, seat) => (seat ? [] : [{ $form: { type: 'object', properties: { n: { enum: [1] } } } }]),
+         validate: (state, seat, value) => void work.set(value, { coins: state.coins - 1 }),
+         choose(state, seat, value) { state.coins = work.get(value).coins; }",
+    );
+    assert!(out.contains("No problems found") && !out.contains("no player ran out"), "{out}");
+}
+
+#[test]
+fn first_state_that_a_cluster_cannot_store_is_a_problem() {
+    let out = report(
+        "start: () => ({ coins: 12, turn: 0, words: [], map: Array.from({ length: 36000 }, Math.random) })",
+    );
+    assert!(out.contains("This step is too large to store"), "{out}");
+}
