@@ -78,6 +78,7 @@ pub use node::waiting::WaitStatus;
 pub use node::{ClusterSecret, NodeConfig};
 pub use offline::{
     DataDirStatus, OfflineError, check_backup, check_data_dir, inspect, recover, restore,
+    written_paths,
 };
 pub use scrub::ScrubError;
 pub use serverv2_storage::{DurationHistogram, HistogramCounts, HistoryStore};

@@ -40,6 +40,11 @@ pub fn check_data_dir(dir: &Path, node: NodeId) -> Result<(), crate::StartError>
     Ok(DataDir::check(dir, node.0)?)
 }
 
+/// Returns the files and directories in a data directory to which a node writes in place. They may not exist yet.
+pub fn written_paths(dir: &Path) -> Vec<std::path::PathBuf> {
+    DataDir::written_paths(dir).into()
+}
+
 /// Error of an offline operation, which may be partly complete.
 #[derive(Debug, thiserror::Error)]
 pub enum OfflineError {

@@ -50,6 +50,16 @@ pub enum ScrubError {
 impl RaftNode {
     /// Removes from the data directory everything that was deleted by the entries up to `applied`.
     pub(crate) async fn scrub(self: Arc<Self>, applied: u64) -> Result<(), ScrubError> {
+        let (stores, stop) = (self.open_stores()?, self.stop.clone());
+        let verifying = tokio::task::spawn_blocking(move || {
+            // A complete Raft log can still replace damaged records.
+            if stores.log.purged().is_none() {
+                stores.records.verify_again();
+                while stop.borrow().is_none() && stores.records.verify_next()? {}
+            }
+            Ok::<_, StorageError>(())
+        });
+        verifying.await.map_err(|_| ScrubError::Stopped)??;
         timeout(PURGE_TIMEOUT, self.scrub_log(applied)).await.unwrap_or(Err(ScrubError::Busy))?;
         let (stores, stop) = (self.open_stores()?, self.stop.clone());
         let rewriting = tokio::task::spawn_blocking(move || {

@@ -112,6 +112,11 @@ impl DataDir {
         }
     }
 
+    /// Returns the files and directories in a data directory to which a node writes in place. They may not exist yet.
+    pub fn written_paths(path: &Path) -> [PathBuf; 5] {
+        [LOCK, HIGH_WATER_MARK, WAL, SNAPSHOTS, RECORDS].map(|name| path.join(name))
+    }
+
     fn open_for(
         path: &Path,
         node: u64,
@@ -129,7 +134,14 @@ impl DataDir {
         reject_unfinished(path, what)?;
         // Read again: another process may have initialised the directory before this one got the lock.
         let header = match files::read_small(&path.join(HEADER), HEADER_BYTES_MAX)? {
-            Some(bytes) => parse(path, &bytes)?,
+            Some(bytes) => {
+                let header = parse(path, &bytes)?;
+                if encode(&header).as_bytes() != bytes {
+                    tracing::warn!(path = %path.join(HEADER).display(), "correcting a wrong bit");
+                    files::replace(&path.join(HEADER), encode(&header).as_bytes())?;
+                }
+                header
+            }
             None => {
                 let dir = DataDirId(rand::random());
                 Header { format: FORMAT, state: DirState::New, dir, node }
@@ -321,7 +333,25 @@ fn encode(header: &Header) -> String {
     format!("{text}crc={crc:08x}\n")
 }
 
+/// Parses a header, whose checksum also corrects one wrong bit.
 fn parse(path: &Path, bytes: &[u8]) -> Result<Header, StorageError> {
+    parse_exactly(path, bytes).or_else(|error| {
+        let corrected = (0..8 * bytes.len()).find_map(|bit| {
+            let mut bytes = bytes.to_vec();
+            bytes[bit / 8] ^= 1 << (bit % 8);
+            parse_exactly(path, &bytes).ok()
+        });
+        match (corrected, error) {
+            (Some(header), _) => Ok(header),
+            (None, StorageError::Foreign { .. }) if path.join(HIGH_WATER_MARK).exists() => {
+                Err(StorageError::Corrupt(format!("{} is corrupt", path.join(HEADER).display())))
+            }
+            (None, error) => Err(error),
+        }
+    })
+}
+
+fn parse_exactly(path: &Path, bytes: &[u8]) -> Result<Header, StorageError> {
     let foreign = |why: &str| StorageError::Foreign { path: path.into(), why: why.into() };
     let text = std::str::from_utf8(bytes).map_err(|_| foreign("its header is not text"))?;
     let mut lines = text.lines();

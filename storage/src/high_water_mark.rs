@@ -12,8 +12,9 @@
 //! The slot that was synced last is not overwritten until the other one has been synced.
 
 use std::fs::File;
+use std::io::{ErrorKind, Read as _};
 use std::os::unix::fs::FileExt;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
 use crate::error::StorageError;
@@ -37,11 +38,16 @@ pub(crate) struct HighWaterMark {
 }
 
 impl HighWaterMark {
-    /// Opens the high-water mark file, creating it for a new data directory.
+    /// Opens the high-water mark file. It is created for a new data directory, and if it is lost, because it holds no data.
     pub(crate) fn open(dir: &DataDir) -> Result<Self, StorageError> {
         let path = dir.high_water_mark_path();
         let id = dir.id().0;
-        if dir.is_new() {
+        let mut found = if dir.is_new() { [None; 2] } else { read(&path, id)? };
+        if found == [None; 2] {
+            if !dir.is_new() {
+                tracing::warn!(path = %path.display(), "replacing a missing or damaged high-water mark");
+            }
+            found = [Some(0); 2];
             let bytes = slot(id, 0);
             let mut contents = bytes.to_vec();
             contents.resize(SLOT_OFFSETS[1] as usize, 0);
@@ -49,28 +55,9 @@ impl HighWaterMark {
             files::replace(&path, &contents)?;
         }
         let open = File::options().read(true).write(true).open(&path);
-        let file = open.map_err(|error| match error.kind() {
-            std::io::ErrorKind::NotFound => {
-                StorageError::Corrupt(format!("{} is missing", path.display()))
-            }
-            _ => StorageError::io("open", &path)(error),
-        })?;
-        let mut found = [None; 2];
-        for (found, at) in found.iter_mut().zip(SLOT_OFFSETS) {
-            let mut bytes = [0; SLOT_BYTES];
-            match file.read_exact_at(&mut bytes, at) {
-                Ok(()) => *found = parse(id, &bytes),
-                Err(error) if error.kind() == std::io::ErrorKind::UnexpectedEof => {}
-                Err(error) => return Err(StorageError::io("read", &path)(error)),
-            }
-        }
-        let newest = found.iter().copied().max().flatten();
-        let frame_count = newest.ok_or_else(|| {
-            let path = path.display();
-            StorageError::Corrupt(format!(
-                "{path} is unreadable or belongs to another data directory"
-            ))
-        })?;
+        let file = open.map_err(StorageError::io("open", &path))?;
+        let newest = found[0].max(found[1]);
+        let frame_count = newest.unwrap_or_default();
         // Keep writing to the newer slot, which may still be only in the page cache.
         let slot = if found[0] == newest { 0 } else { 1 };
         Ok(Self { file, path, dir: id, frame_count, slot, synced: Instant::now() })
@@ -95,6 +82,17 @@ impl HighWaterMark {
         self.slot = 1 - self.slot;
         self.synced = Instant::now();
         Ok(())
+    }
+}
+
+/// Returns the frame count in each valid slot.
+fn read(path: &Path, dir: [u8; 16]) -> Result<[Option<u64>; 2], StorageError> {
+    let mut bytes = Vec::new();
+    match File::open(path).and_then(|file| file.take(2 * SLOT_OFFSETS[1]).read_to_end(&mut bytes)) {
+        Err(error) if error.kind() != ErrorKind::NotFound => {
+            Err(StorageError::io("read", path)(error))
+        }
+        _ => Ok(SLOT_OFFSETS.map(|at| parse(dir, bytes.get(at as usize..)?.first_chunk()?))),
     }
 }
 

@@ -79,7 +79,7 @@ impl HistoryStore {
     /// Durably deletes the history of a data directory. This is the only way to get a value out of the files.
     pub fn discard(data_dir: &Path) -> io::Result<()> {
         let path = data_dir.join(DIR);
-        if path.is_file() {
+        if !path.is_dir() && path.symlink_metadata().is_ok() {
             return fs::remove_file(path);
         }
         files::remove_dir(&path).map_err(io::Error::other)

@@ -192,6 +192,11 @@ impl RecordStore {
         self.active().verify_next()
     }
 
+    /// Makes [`Self::verify_next`] start again, with the files that exist now.
+    pub fn verify_again(&self) {
+        self.active().verify_again();
+    }
+
     /// Returns the error with which the active generation has failed, if any.
     pub fn failed(&self) -> Option<StorageError> {
         self.active().check().err()

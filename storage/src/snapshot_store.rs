@@ -82,6 +82,9 @@ impl SnapshotStore {
         };
         let name = format!("{number}.tmp");
         let temporary = self.path.join(&name);
+        if !self.path.exists() {
+            files::create_dir(&self.path)?;
+        }
         let written = File::create(&temporary)
             .map_err(StorageError::io("create", &temporary))
             .and_then(|file| {
@@ -129,8 +132,7 @@ impl SnapshotStore {
             current.position = position;
             current.file.replace(file.clone())
         };
-        if let Some(previous) = previous {
-            let path = self.path.join(&*previous.name);
+        if let Some(path) = previous.map(|it| it.path()).filter(|path| path.exists()) {
             fs::remove_file(&path).map_err(StorageError::io("remove", &path))?;
         }
         Ok(file)
@@ -180,7 +182,8 @@ impl SnapshotStore {
         for item in fs::read_dir(&self.path).map_err(StorageError::io("list", &self.path))? {
             let item = item.map_err(StorageError::io("list", &self.path))?;
             let name = item.file_name();
-            if name.to_str().is_none_or(|name| name != CURRENT && Some(name) != kept) {
+            let is_dir = item.file_type().is_ok_and(|it| it.is_dir());
+            if !is_dir && name.to_str().is_none_or(|name| name != CURRENT && Some(name) != kept) {
                 let path = item.path();
                 fs::remove_file(&path).map_err(StorageError::io("remove", &path))?;
             }

@@ -111,11 +111,16 @@ impl Wal {
         let segments = Segments::in_dir(path);
         let recovered = RecoveredWal::read(&segments, dir.id(), high_water_mark.frame_count())?;
         if recovered.state.number < high_water_mark.frame_count() {
+            let [last, next] = [0, 1].map(|by| segments.path(recovered.segment.saturating_add(by)));
+            let cause = match (recovered.end >= SEGMENT_BYTES, next.exists()) {
+                (true, true) => format!("{} is truncated or corrupt at its start", next.display()),
+                (true, false) => format!("{} is missing", next.display()),
+                _ => {
+                    format!("{} is truncated or corrupt at byte {}", last.display(), recovered.end)
+                }
+            };
             return Err(StorageError::Corrupt(format!(
-                "the Raft log has lost its most recent writes: {} is truncated or corrupt at byte {} (the log has {} \
-                 frames, but {} were written)",
-                segments.path(recovered.segment).display(),
-                recovered.end,
+                "the Raft log has lost its most recent writes: {cause} (the log has {} frames, but {} were written)",
                 recovered.state.number,
                 high_water_mark.frame_count()
             )));

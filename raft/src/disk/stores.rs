@@ -73,6 +73,15 @@ impl Stores {
         }
     }
 
+    /// Checks that the current snapshot's file has not been removed, which reading it does not show. Blocks on disk I/O.
+    pub(crate) fn find_snapshot(&self) {
+        let current = self.snapshots.current().map(|file| file.path());
+        if let Some(path) = current.filter(|path| matches!(path.try_exists(), Ok(false))) {
+            let error = StorageError::Corrupt(format!("{} is missing", path.display()));
+            *self.damaged_snapshot.lock() = Some((path, error));
+        }
+    }
+
     /// Returns the damage that was found in the current snapshot's file, if any.
     pub(crate) fn snapshot_damage(&self) -> Option<StorageError> {
         let (path, error) = self.damaged_snapshot.lock().clone()?;

@@ -28,7 +28,7 @@ const MERGE_RETRY_DELAY: Duration = Duration::from_secs(10);
 pub(crate) fn spawn(stores: &Weak<Stores>, failure: &Arc<ReadFailure>) {
     let tasks: [(Duration, Work); 4] = [
         (IDLE_INTERVAL, merge_records),
-        (2 * IDLE_INTERVAL, verify_records),
+        (2 * IDLE_INTERVAL, verify_state),
         (LOG_INTERVAL, verify_log),
         (SNAPSHOT_INTERVAL, |stores| {
             stores.verify_snapshot();
@@ -70,7 +70,8 @@ fn merge_records(stores: &Stores) -> Result<Option<Duration>, StorageError> {
     }
 }
 
-fn verify_records(stores: &Stores) -> Result<Option<Duration>, StorageError> {
+fn verify_state(stores: &Stores) -> Result<Option<Duration>, StorageError> {
+    stores.find_snapshot();
     let started = Instant::now();
     while stores.records.verify_next()? {
         if started.elapsed() >= WORK_TIME {

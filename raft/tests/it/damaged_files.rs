@@ -87,6 +87,30 @@ async fn damaged_snapshot_is_replaced_once_it_is_read() {
     back_up(&node).await.unwrap();
 }
 
+#[tokio::test]
+async fn removed_snapshot_is_replaced() {
+    let dir = tempfile::tempdir().unwrap();
+    let (node, _feed) = start(&config(dir.path())).await;
+    back_up(&node).await.unwrap();
+    let snapshots = dir.path().join("snapshots");
+    fs::remove_dir_all(&snapshots).unwrap();
+    eventually("a new snapshot", || snapshots.join("current").exists().then_some(())).await;
+    back_up(&node).await.unwrap();
+}
+
+#[tokio::test]
+async fn scrub_keeps_the_complete_log_that_damaged_records_need() {
+    let dir = tempfile::tempdir().unwrap();
+    let (node, _feed) = start(&config(dir.path())).await;
+    create_marked(&node).await;
+    back_up(&node).await.unwrap();
+    damage_marker(&dir.path().join("records/0/tables/0"));
+    node.scrub().await.unwrap_err();
+    node.shutdown().await;
+    let (node, _feed) = start(&config(dir.path())).await;
+    assert_eq!(players(&node), 1);
+}
+
 /// The leader needs this follower for its quorum, and no snapshot covers the entry yet.
 #[tokio::test(flavor = "multi_thread")]
 async fn follower_gets_a_snapshot_instead_of_a_damaged_entry() {

@@ -93,7 +93,7 @@ fn system_files_of_new_volume_are_ignored() {
 }
 
 #[test]
-fn truncated_or_modified_header_is_rejected() {
+fn header_is_rejected_unless_only_one_bit_is_wrong() {
     let dir = tempfile::tempdir().unwrap();
     create_ready_dir(dir.path());
     let path = dir.path().join(HEADER);
@@ -105,9 +105,11 @@ fn truncated_or_modified_header_is_rejected() {
     for at in 0..whole.len() {
         let mut changed = whole.clone();
         changed[at] ^= 1;
-        fs::write(&path, &changed).unwrap();
-        assert!(DataDir::open(dir.path(), 1).is_err(), "changed at {at}");
+        assert_eq!(encode(&parse(dir.path(), &changed).unwrap()).as_bytes(), whole);
+        changed[at] ^= 2;
+        assert!(parse(dir.path(), &changed).is_err(), "changed at {at}");
     }
-    fs::write(&path, &whole).unwrap();
+    fs::write(&path, [b"r", &whole[1..]].concat()).unwrap();
     DataDir::open(dir.path(), 1).unwrap();
+    assert_eq!(fs::read(&path).unwrap(), whole);
 }

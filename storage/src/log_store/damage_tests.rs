@@ -87,7 +87,32 @@ fn log_opens_with_damaged_entries_and_reports_the_last() {
 fn damaged_vote_in_the_newest_segment_is_never_skipped() {
     let dir = tempfile::tempdir().unwrap();
     drop(filled(dir.path()));
-    change(dir.path(), 3, 138, |bytes, at| bytes[at] ^= 1);
+    change(dir.path(), 3, 138, |bytes, at| bytes[at] ^= 3);
     let error = open(dir.path()).err().unwrap();
     assert!(error.to_string().contains("3.wal is truncated or corrupt"), "{error}");
+}
+
+#[test]
+fn one_wrong_bit_in_the_last_vote_or_the_newest_header_is_corrected() {
+    let damages: [fn(&mut Vec<u8>, usize); 2] =
+        [|bytes, at| bytes[at] ^= 1, |bytes, _| bytes[20] ^= 8];
+    for damage in damages {
+        let dir = tempfile::tempdir().unwrap();
+        drop(filled(dir.path()));
+        change(dir.path(), 3, 140, damage);
+        let log = open(dir.path()).unwrap();
+        assert_eq!((log.vote(), log.range().end), (Some(vec![140; 40]), LAST + 1));
+        assert_is_repaired_by_purge(dir.path(), log, 3);
+    }
+}
+
+#[test]
+fn lost_newest_segment_is_named() {
+    let dir = tempfile::tempdir().unwrap();
+    drop(filled(dir.path()));
+    change(dir.path(), 3, 140, |bytes, _| bytes[..100].fill(0));
+    let error = || open(dir.path()).err().unwrap().to_string();
+    assert!(error().contains("3.wal is truncated or corrupt at its start"), "{}", error());
+    fs::remove_file(dir.path().join("wal/3.wal")).unwrap();
+    assert!(error().contains("3.wal is missing"), "{}", error());
 }

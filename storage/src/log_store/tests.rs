@@ -246,8 +246,7 @@ fn log_behind_its_high_water_mark_is_rejected() {
         assert!(error.to_string().contains("has lost its most recent writes"), "{error}");
     }
     fs::remove_file(dir.path().join("witness")).unwrap();
-    let error = open(dir.path()).err().unwrap();
-    assert!(error.to_string().contains("witness is missing"), "{error}");
+    assert_eq!(indexes(&open(dir.path()).unwrap()), [1, 2, 3], "the mark alone holds no data");
 }
 
 #[test]

@@ -184,6 +184,13 @@ impl RecordBase {
             return Ok(false);
         }
         self.check()?;
+        let free_bytes = || {
+            let disk = rustix::fs::statvfs(&self.0.tree.path);
+            disk.map_or(u64::MAX, |disk| disk.f_bavail.saturating_mul(disk.f_frsize))
+        };
+        if !merges.is_full_pending() && merge::is_crowded(&self.view().version, free_bytes) {
+            merges.request_full();
+        }
         if merges.first_input(&self.view().version).is_some() {
             let (_guard, view) = (self.0.write_lock.lock(), self.view());
             let mut version = view.version.clone();
@@ -254,6 +261,10 @@ impl RecordBase {
         tree.sync_removals().map(|()| true)
     }
 
+    pub(super) fn verify_again(&self) {
+        *self.0.verifier.lock() = Verifier::new(&self.view().version);
+    }
+
     pub(super) fn verify_next(&self) -> Result<bool, StorageError> {
         match self.read(|| self.0.verifier.lock().step(&self.view().version)) {
             Err(_) if self.is_retired() => Ok(false),
@@ -276,7 +287,7 @@ impl RecordBase {
         self.0.is_retired.load(Ordering::Acquire)
     }
 
-    fn view(&self) -> Arc<View> {
+    pub(super) fn view(&self) -> Arc<View> {
         Arc::clone(&self.0.view.lock())
     }
 

@@ -224,3 +224,17 @@ fn library_opens_the_tree_and_what_it_leaves_is_freed() {
     churn.assert_contents();
     churn.assert_bounded();
 }
+
+#[test]
+fn full_merge_is_due_early_on_a_disk_with_little_room() {
+    let mut churn = Churn::new();
+    churn.write_range(1, 0..2_000, Some(1_000));
+    churn.write_range(1, 0..300, None);
+    churn.merge();
+    let is_crowded = |churn: &Churn, free: u64| {
+        super::merge::is_crowded(&churn.store.active().view().version, || free)
+    };
+    assert!(!is_crowded(&churn, 1_000_000) && is_crowded(&churn, 500_000));
+    churn.store.rewrite(|| false).unwrap();
+    assert!(!is_crowded(&churn, 0), "a merge that would free nothing is not repeated");
+}

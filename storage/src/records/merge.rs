@@ -29,6 +29,12 @@ pub(super) fn is_overdue(version: &Version) -> bool {
     version.runs.len() > RUNS_MAX || version.bytes() > 2 * version.live_bytes + 3 * TABLE_BYTES
 }
 
+/// Returns whether removed and replaced values have to go before the usual time, because the disk is filling up.
+pub(super) fn is_crowded(version: &Version, free_bytes: impl FnOnce() -> u64) -> bool {
+    let garbage = version.bytes().saturating_sub(version.live_bytes);
+    garbage > TABLE_BYTES / 2 && 2 * garbage > free_bytes()
+}
+
 /// The merges in progress in one tree.
 #[derive(Default)]
 pub(super) struct Merges {

@@ -46,16 +46,8 @@ impl Version {
         dir: &Path,
         open: impl Fn(TableRef) -> Result<Table, StorageError>,
     ) -> Result<Option<Self>, StorageError> {
-        let corrupt = |path: &Path| {
-            StorageError::Corrupt(format!("{} is missing or corrupt", path.display()))
-        };
-        let Some(current) = files::read_small(&dir.join(CURRENT), 64)? else { return Ok(None) };
-        let from = &mut &current[..];
-        let pointer = take(from).map(u64::from_le_bytes).zip(take(from).map(u128::from_le_bytes));
-        let (number, checksum) = pointer.ok_or_else(|| corrupt(&dir.join(CURRENT)))?;
+        let Some((number, bytes)) = read_current(dir)? else { return Ok(None) };
         let path = dir.join(file_name(number));
-        let bytes = files::read_small(&path, FILE_BYTES_MAX)?;
-        let bytes = bytes.filter(|it| xxh3_128(it) == checksum).ok_or_else(|| corrupt(&path))?;
         let listed = section(&bytes, TABLES).and_then(decode_runs).ok_or_else(|| corrupt(&path))?;
         let runs = listed.into_iter().rev().map(|run| run.into_iter().map(&open).collect());
         let mut version = Self { number, runs: runs.collect::<Result<_, _>>()?, ..Self::default() };
@@ -83,8 +75,7 @@ impl Version {
             (LIVE_BYTES, if self.is_guess { &[] } else { &live_bytes }),
         ]);
         files::replace(&dir.join(file_name(self.number)), &bytes)?;
-        let current = [&self.number.to_le_bytes()[..], &xxh3_128(&bytes).to_le_bytes(), &[0]];
-        files::replace(&dir.join(CURRENT), &current.concat())?;
+        point_to(dir, self.number, &bytes)?;
         if let Some(previous) = self.number.checked_sub(1) {
             // The next start removes it otherwise.
             let _ = fs::remove_file(dir.join(file_name(previous)));
@@ -121,6 +112,46 @@ impl Version {
             }
         }
         Some(bytes)
+    }
+}
+
+fn corrupt(path: &Path) -> StorageError {
+    StorageError::Corrupt(format!("{} is missing or corrupt", path.display()))
+}
+
+fn point_to(dir: &Path, number: u64, file: &[u8]) -> Result<(), StorageError> {
+    let current = [&number.to_le_bytes()[..], &xxh3_128(file).to_le_bytes(), &[0]];
+    files::replace(&dir.join(CURRENT), &current.concat())
+}
+
+/// Returns the number and the file of the current version. A lost or damaged pointer is replaced if there is only one file.
+fn read_current(dir: &Path) -> Result<Option<(u64, Vec<u8>)>, StorageError> {
+    let read = |number| files::read_small(&dir.join(file_name(number)), FILE_BYTES_MAX);
+    let current = files::read_small(&dir.join(CURRENT), 64)?;
+    let from = &mut current.as_deref().unwrap_or_default();
+    let pointer = take(from).map(u64::from_le_bytes).zip(take(from).map(u128::from_le_bytes));
+    if let Some((number, checksum)) = pointer
+        && let Some(bytes) = read(number)?.filter(|it| xxh3_128(it) == checksum)
+    {
+        return Ok(Some((number, bytes)));
+    }
+    let items = fs::read_dir(dir).map_err(StorageError::io("list", dir))?.flatten();
+    let numbers = items.filter_map(|it| it.file_name().to_str()?.strip_prefix('v')?.parse().ok());
+    let only = match numbers.collect::<Vec<u64>>()[..] {
+        [number] => read(number)?.map(|bytes| (number, bytes)),
+        _ => None,
+    };
+    // Damage to the file itself changes about half of the checksum's 128 bits.
+    let is_meant = |(_, bytes): &(u64, Vec<u8>)| {
+        pointer.is_none_or(|(_, sum)| sum == 0 || (sum ^ xxh3_128(bytes)).count_ones() <= 16)
+    };
+    match (only.filter(is_meant), pointer) {
+        (Some((number, bytes)), _) => {
+            tracing::warn!(path = %dir.join(CURRENT).display(), "replacing the pointer to the records' tables");
+            point_to(dir, number, &bytes).map(|()| Some((number, bytes)))
+        }
+        (None, Some((number, _))) => Err(corrupt(&dir.join(file_name(number)))),
+        (None, None) => current.map_or(Ok(None), |_| Err(corrupt(&dir.join(CURRENT)))),
     }
 }
 
@@ -179,4 +210,30 @@ fn section<'a>(file: &'a [u8], wanted: &str) -> Option<&'a [u8]> {
 
 fn take<const N: usize>(from: &mut &[u8]) -> Option<[u8; N]> {
     from.split_off(..N)?.try_into().ok()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn damaged_pointer_is_replaced_but_a_damaged_list_is_not_trusted() {
+        let dir = tempfile::tempdir().unwrap();
+        Version { number: 36, ..Version::default() }.write(dir.path()).unwrap();
+        let [pointer, list] = [CURRENT, "v36"].map(|name| dir.path().join(name));
+        let flip = |path: &Path, at: usize| {
+            let mut bytes = fs::read(path).unwrap();
+            bytes[at] ^= 4;
+            fs::write(path, bytes).unwrap();
+        };
+        let number = || read_current(dir.path()).map(|found| found.unwrap().0);
+        for at in [2, 12] {
+            flip(&pointer, at);
+            assert_eq!(number().unwrap(), 36);
+        }
+        fs::remove_file(&pointer).unwrap();
+        assert_eq!(number().unwrap(), 36);
+        flip(&list, 4);
+        assert!(number().unwrap_err().to_string().contains("v36 is missing or corrupt"));
+    }
 }

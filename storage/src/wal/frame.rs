@@ -10,6 +10,8 @@
 
 /// Size of a frame's header, in bytes.
 const HEADER_BYTES: usize = 9;
+/// Size up to which a whole frame is searched for a wrong bit. Only entries are larger.
+const CORRECTED_BYTES: usize = 256;
 /// Maximum size of an entry. It is far above the size of any real entry.
 pub(crate) const ENTRY_BYTES_MAX: usize = 16 * 1024 * 1024;
 
@@ -91,7 +93,7 @@ impl<'a> Frame<'a> {
     }
 
     /// Like [`Self::decode`], for a frame that is known to have been written here, but is damaged. Returns it if only
-    /// one bit of its header is wrong. Otherwise, if the next frame confirms its length, returns an entry or a committed
+    /// one bit is wrong, in its header or in a small frame. Otherwise, if the next frame confirms its length, returns an entry or a committed
     /// position without its bytes. The log is valid without those, but not without a vote or a truncation.
     pub(crate) fn decode_damaged(
         previous_link: u32,
@@ -99,15 +101,17 @@ impl<'a> Frame<'a> {
         next_index: u64,
     ) -> Option<(Self, usize, u32)> {
         let header = *bytes.first_chunk::<HEADER_BYTES>()?;
-        for bit in 0..8 * HEADER_BYTES {
+        let [a, b, c, d, link @ .., kind] = header;
+        let length = HEADER_BYTES - 1 + u32::from_be_bytes([a, b, c, d]) as usize;
+        let searched =
+            if length <= CORRECTED_BYTES { length.max(HEADER_BYTES) } else { HEADER_BYTES };
+        for bit in 0..8 * searched.min(bytes.len()) {
             bytes[bit / 8] ^= 1 << (bit % 8);
             if Frame::decode(previous_link, bytes).is_some() {
                 return Self::decode(previous_link, bytes);
             }
-            bytes[bit / 8] = header[bit / 8];
+            bytes[bit / 8] ^= 1 << (bit % 8);
         }
-        let [a, b, c, d, link @ .., kind] = header;
-        let length = HEADER_BYTES - 1 + u32::from_be_bytes([a, b, c, d]) as usize;
         let link = u32::from_be_bytes(link);
         Frame::decode(link, bytes.get(length..)?)?;
         let is_kind = |frame: &Self| frame.parts().0 == kind;

@@ -58,7 +58,11 @@ impl RecoveredWal {
                 }
             };
             read(&mut bytes, HEADER_BYTES_MAX)?;
-            let first_frame = Frame::decode(seed(dir, *number), &bytes);
+            let mut corrected = bytes.clone();
+            let first_frame = Frame::decode(seed(dir, *number), &bytes).or_else(|| {
+                let is_newest = Some(number) == numbers.last();
+                Frame::decode_damaged(seed(dir, *number), &mut corrected, 0).filter(|_| is_newest)
+            });
             let unreadable = || StorageError::Corrupt(format!("{} is unreadable", path.display()));
             let Some((Frame::SegmentHeader(state), ..)) = first_frame else {
                 if Some(number) == numbers.last() {
