@@ -32,7 +32,10 @@ pub(super) fn read(path: &Path, problems: &mut Vec<SettingError>) -> FileSetting
                 let line = before.matches('\n').count() + 1;
                 let hint = text::file::lookalike_hint(&text, line);
                 let hint = hint.map_or_else(String::new, |hint| format!("; {hint}"));
-                let reason = error.message();
+                let reason = match error.message() {
+                    quoting if quoting.starts_with("invalid type") => "put this value in quotes",
+                    reason => reason,
+                };
                 format!("--config is \"{shown}\": invalid TOML: line {line}: {reason}{hint}")
             })
         });

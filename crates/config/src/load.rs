@@ -68,6 +68,12 @@ pub fn load(mode: Mode, sources: &Sources<'_>) -> Result<Settings, InvalidSettin
             given.insert(setting.name);
         }
         match set(setting, &mut settings, value) {
+            Ok(()) if !setting.secret && secret_files::stray_secret(value).is_some() => {
+                let (name, shown) = (setting.name, secret_files::without_secrets(value));
+                problems.push(SettingError::text(format!(
+                    "{name} is {shown:?} ({origin}): it runs into another setting; give each its own line"
+                )));
+            }
             Ok(()) => warn_about_secret(setting, value, origin, &mut settings),
             Err(rejection) => {
                 problems.push(SettingError::value(setting, value, origin, &rejection));

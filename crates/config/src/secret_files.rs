@@ -146,16 +146,23 @@ fn open(setting: &Setting, given_path: Option<&str>) -> Result<SourcedValue, Set
     read(setting, Path::new(path)).map(|value| Some((value, ValueOrigin::SecretFile)))
 }
 
-/// Hides what has strayed into the value of a setting that is not secret: the credentials of a URL, and the assignment
-/// of a secret that follows in an environment file with unexpected line endings.
+/// Returns where a value runs into the assignment of a secret, as in an environment file with unexpected line endings.
+pub(super) fn stray_secret(text: &str) -> Option<usize> {
+    SECRET_FILES.iter().filter_map(|it| text.find(&format!("{}=", it.setting))).min()
+}
+
+/// Hides what has strayed into the value of a setting that is not secret: the credentials and the query of a URL, and
+/// the assignment of a secret.
 pub(super) fn without_secrets(text: &str) -> String {
-    let assignments = SECRET_FILES.iter().filter_map(|it| text.find(&format!("{}=", it.setting)));
-    let (text, rest) = assignments.min().map_or((text, ""), |at| (&text[..at], "(hidden)"));
-    let url =
-        text.split_once("://").and_then(|(scheme, it)| Some((scheme, it.rsplit_once('@')?.1)));
-    match url {
-        Some((scheme, host)) => format!("{scheme}://(hidden)@{host}{rest}"),
-        None => format!("{text}{rest}"),
+    let (text, rest) = stray_secret(text).map_or((text, ""), |at| (&text[..at], "(hidden)"));
+    let (scheme, address) = text.split_at(text.find("://").map_or(0, |at| at + "://".len()));
+    let (credentials, address) = match address.rsplit_once('@') {
+        Some((before, host)) if !scheme.is_empty() || before.contains(':') => ("(hidden)@", host),
+        _ => ("", address),
+    };
+    match address.split_once('?').filter(|_| !scheme.is_empty()) {
+        Some((address, _)) => format!("{scheme}{credentials}{address}?(hidden)"),
+        None => format!("{scheme}{credentials}{address}{rest}"),
     }
 }
 

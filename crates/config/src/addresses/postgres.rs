@@ -113,7 +113,9 @@ fn parse_with_env(
         })
         .map(|(name, _)| name.as_str())
         .collect();
-    if !unknown.is_empty() {
+    if unknown.iter().any(|name| name.contains('@') || parameters[*name].contains('@')) {
+        warnings.push("ignoring unsupported parameters: write a ? in the password as %3F".into());
+    } else if !unknown.is_empty() {
         warnings.push(format!("ignoring unsupported parameters: {}", unknown.join(", ")));
     }
     for (name, env_name) in PARAMETERS {

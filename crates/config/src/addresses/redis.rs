@@ -44,6 +44,13 @@ impl RedisAddress {
         let (credentials, rest) =
             rest.rsplit_once('@').map_or(("", rest), |(credentials, rest)| (credentials, rest));
         let (hosts, path) = rest.split_once('/').unwrap_or((rest, ""));
+        // The library would take a part of the password for the host, which messages name.
+        if credentials.contains(['#', '?', '/']) {
+            return Err(bad("write #, ? and / in the password as %23, %3F and %2F"));
+        }
+        if hosts.split('?').next().is_some_and(|hosts| hosts.contains('=')) {
+            return Err(bad("a host contains `=`: write the password as redis://:PASSWORD@HOST"));
+        }
         let separator = if credentials.is_empty() { "" } else { "@" };
         let servers: Result<Vec<_>, _> = hosts
             .split(',')
@@ -138,6 +145,8 @@ mod tests {
             "redis://",
             "redis://a:s3cret@one:port",
             "redis://one,,two",
+            "redis://one:6379,password=s3cret",
+            "redis://a:b@s3cret#c@one",
         ] {
             let refused = RedisAddress::parse(bad).unwrap_err().to_string();
             assert!(!refused.contains("s3cret"), "{refused}");

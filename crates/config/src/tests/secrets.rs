@@ -103,3 +103,18 @@ fn effective_settings_show_sources_and_redact_secrets() {
     assert_eq!(row("BIND_HOST"), (Some("127.0.0.1"), "the default", false));
     assert_eq!(row("PEERS"), (None, "not set", false));
 }
+
+#[test]
+fn secret_that_has_strayed_into_another_setting_is_not_quoted() {
+    for (name, value) in [
+        ("DATA_DIR", "data\rJWT_SECRET=nobody"),
+        ("PACKS_DIR", "packs JWT_SECRET=nobody"),
+        ("REDIS_HOST", ":nobody@cache.example"),
+        ("PORT", "http://game.example/?key=nobody"),
+    ] {
+        let text = load_error(Mode::Dev, &[], &[(name, value)], None);
+        assert!(text.contains(name) && !text.contains("nobody"), "{text}");
+    }
+    let text = load_error(Mode::Dev, &[], &[], Some("smtp_pass = 8181818181818181818181"));
+    assert!(text.contains("in quotes") && !text.contains("8181"), "{text}");
+}

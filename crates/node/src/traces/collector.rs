@@ -108,6 +108,7 @@ impl Collector {
             headers.values().map(|it| String::from_utf8_lossy(it.as_bytes())).collect();
         // A token may be quoted without its scheme, such as `Bearer`.
         let words = values.iter().flat_map(|value| value.split_whitespace());
+        let words = words.chain(self.url.query().into_iter().flat_map(|query| query.split('&')));
         hide(&text, words).chars().take(EXCERPT_CHARS_MAX).collect()
     }
 
@@ -153,8 +154,11 @@ impl HttpClient for Collector {
                 }
             }
             Ok(response) => {
-                let (status, body) = (response.status(), self.excerpt(response.body()));
-                let error = format!("the collector responded with {status}: {body}");
+                // A refusal may quote the credentials in any encoding.
+                let is_refusal = matches!(response.status().as_u16(), 401 | 403 | 407);
+                let body = (!is_refusal).then(|| format!(": {}", self.excerpt(response.body())));
+                let (status, body) = (response.status(), body.unwrap_or_default());
+                let error = format!("the collector responded with {status}{body}");
                 *self.last_error.lock() = Some(error);
             }
             Err(error) => *self.last_error.lock() = Some(error.to_string()),

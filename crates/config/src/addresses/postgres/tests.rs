@@ -92,6 +92,8 @@ fn other_clients_parameters_are_ignored_and_unknown_ones_warn() {
     assert!(target.warnings.is_empty(), "{:?}", target.warnings);
     let target = parse("postgres://ann@db.example/game?sslcrl=secret&schema=other&sslmode=require");
     assert_eq!(target.warnings, ["ignoring unsupported parameters: schema, sslcrl"]);
+    let unescaped = parse("postgres://ann:12?secret=x@db.example/game");
+    assert!(unescaped.warnings[0].ends_with("as %3F"), "{:?}", unescaped.warnings);
     assert_eq!(parse("postgres://ann@db.example/game?ssl=true").tls.mode, SslMode::Require);
 }
 

@@ -138,10 +138,14 @@ impl QueryError {
 }
 
 fn describe(error: &Error) -> String {
+    const WRONG_PASSWORD: &str = "password authentication failed";
     if let Some(error) = error.as_db_error() {
         let constraint = error.constraint().map(|name| format!(", constraint {name}"));
         let (code, constraint) = (error.code().code(), constraint.unwrap_or_default());
-        return format!("{} (SQLSTATE {code}{constraint})", error.message());
+        // PostgreSQL's own text names only the user. A proxy's may quote the password.
+        let is_unusual = code == "28P01" && !error.message().starts_with(WRONG_PASSWORD);
+        let message = if is_unusual { WRONG_PASSWORD } else { error.message() };
+        return format!("{message} (SQLSTATE {code}{constraint})");
     }
     match error.source() {
         Some(source) => format!("{error}: {source}"),
