@@ -7,6 +7,7 @@ use serde_json::Value;
 use super::{console_get, console_token};
 use crate::control::{run_cli, success_output};
 use crate::harness::cluster::TestCluster;
+use crate::harness::process::run_to_exit;
 use crate::harness::{Server, eventually, guest};
 use crate::personal::erasure::files_with;
 
@@ -27,14 +28,21 @@ async fn act(server: &Server, command: &[&str], text: &str) {
 }
 
 #[tokio::test]
-async fn history_survives_a_crash_and_a_restart() {
+async fn history_survives_a_crash_a_restart_and_a_failed_start() {
     let mut server = Server::start().await;
     act(&server, &["ban", "network", "10.1.0.0/16"], "10.1.0.0/16 is banned").await;
+    let copy = tempfile::tempdir().expect("create a directory");
+    let to = copy.path().join("backup").display().to_string();
+    act(&server, &["backup", "--to", &to], "a backup was started").await;
     let first_sample = history(&server).await["samples"][0].clone();
     assert!(first_sample["at"].is_u64(), "{first_sample}");
     server.kill9();
     server.restart().await;
     server.terminate().await;
+    let dir = server.dir().to_str().expect("the path is valid UTF-8");
+    let other_store = [("DATA_DIR", dir), ("DATABASE_URL", "postgres://ann@127.0.0.1:1/game")];
+    let failed = run_to_exit(&["dev", "--port", "0"], &other_store).await;
+    assert!(String::from_utf8_lossy(&failed.stderr).contains("embedded records"), "{failed:?}");
     server.restart().await;
     let (_, token) = console_token(&server, &[]).await;
     let read = async || console_get(&server, &token, "history").await.json();

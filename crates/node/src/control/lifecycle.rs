@@ -16,12 +16,15 @@ use serverv2_machine::{FORMS_LEVEL, PackRef, PacksView, Rejection};
 use serverv2_raft::{BackupError, ProposeError, UpgradeError};
 
 use super::space;
-use crate::operator::OperatorError;
+use crate::operator::{Operator, OperatorError};
 use crate::packs::{self, UploadProgress};
 use crate::rest::App;
 
 /// Streams a backup file. The client detects a truncated body when it verifies the file.
-pub(super) async fn backup(State(app): State<Arc<App>>) -> Result<Response, OperatorError> {
+pub(super) async fn backup(
+    State(app): State<Arc<App>>,
+    Extension(by): Extension<Operator>,
+) -> Result<Response, OperatorError> {
     let dir = app.settings.data_dir.clone();
     let checked = tokio::task::spawn_blocking(move || space::check_snapshot(&dir)).await;
     if let Err(error) = checked.map_err(std::io::Error::other).and_then(|checked| checked) {
@@ -41,6 +44,7 @@ pub(super) async fn backup(State(app): State<Arc<App>>) -> Result<Response, Oper
             BackupError::Storage(_) => OperatorError::new("BACKUP_FAILED", text),
         }
     })?;
+    by.record(&app, "a backup was started");
     let dir = app.settings.data_dir.clone();
     let bytes =
         stream::unfold((backup, dir), async |(mut backup, dir)| match backup.next().await {
@@ -78,9 +82,12 @@ fn levels_state(app: &App) -> LevelsState {
 
 pub(super) async fn upgrade(
     State(app): State<Arc<App>>,
+    Extension(by): Extension<Operator>,
 ) -> Result<Json<LevelsState>, OperatorError> {
     app.cluster.upgrade().await.map_err(|error| upgrade_rejection(&error))?;
-    Ok(Json(levels_state(&app)))
+    let levels = levels_state(&app);
+    by.record(&app, &format!("the feature level is {}", levels.in_force));
+    Ok(Json(levels))
 }
 
 /// Request to activate a pack, identified by its id or a prefix of its digest.
@@ -110,6 +117,7 @@ pub(super) async fn upload_progress(
 pub(super) async fn activate(
     State(app): State<Arc<App>>,
     Extension(shared): Extension<SharedProgress>,
+    Extension(by): Extension<Operator>,
     Json(request): Json<ActivatePackRequest>,
 ) -> Result<Json<ActivePack>, OperatorError> {
     let pack = match find_scripted_rules(&app, &request.pack).await? {
@@ -130,6 +138,7 @@ pub(super) async fn activate(
         }
     };
     app.cluster.activate_pack(pack.clone()).await.map_err(|error| upgrade_rejection(&error))?;
+    by.record(&app, &format!("{pack} was activated"));
     Ok(Json(ActivePack { pack: pack.to_string() }))
 }
 

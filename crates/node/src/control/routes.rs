@@ -44,8 +44,7 @@ pub fn router(context: OperatorState, drain: CancellationToken) -> Router {
     let app = context.app.clone();
     let operator_routes = operator::query_routes(context.clone())
         .merge(operator::erasure_routes(context.clone()))
-        .merge(operator::action_routes(context))
-        .layer(from_fn(identify_operator));
+        .merge(operator::action_routes(context));
     let lifecycle_routes = Router::new()
         .route("/v1/backup", get(lifecycle::backup))
         .route("/v1/levels", get(lifecycle::levels))
@@ -63,6 +62,7 @@ pub fn router(context: OperatorState, drain: CancellationToken) -> Router {
         .with_state(ControlState { app, drain })
         .merge(lifecycle_routes)
         .merge(operator_routes)
+        .layer(from_fn(identify_operator))
         .fallback(unknown)
         .method_not_allowed_fallback(unknown)
 }
@@ -144,9 +144,12 @@ fn node_state(app: &App) -> NodeState {
 }
 
 /// Starts draining, like SIGTERM. Idempotent.
-async fn drain_node(State(state): State<ControlState>) -> Json<NodeState> {
+async fn drain_node(
+    State(state): State<ControlState>,
+    Extension(by): Extension<Operator>,
+) -> Json<NodeState> {
     if !state.drain.is_cancelled() {
-        tracing::info!("drain requested");
+        by.record(&state.app, "drain requested");
         state.drain.cancel();
         // Wait, so that the response reports the draining state.
         state.app.readiness.reached(health::ReadinessState::Draining).await;
@@ -219,18 +222,22 @@ pub struct MembershipChangeRequest {
 
 async fn change(
     State(state): State<ControlState>,
+    Extension(by): Extension<Operator>,
     request: Result<Json<MembershipChangeRequest>, JsonRejection>,
 ) -> Result<Json<ChangeApplied>, OperatorError> {
     let Json(request) =
         request.map_err(|error| OperatorError::new("VALIDATION_ERROR", error.body_text()))?;
     let timeout = Duration::from_millis(request.timeout_ms);
-    let MembershipChange::Remove(node) = request.change else {
-        return Ok(Json(state.app.cluster.change(request.change, timeout).await?));
+    let applied = if let MembershipChange::Remove(node) = request.change {
+        // A separate task completes the removal even if the client disconnects.
+        let app = state.app.clone();
+        let removed = tokio::spawn(async move { removal::remove(&app, node, timeout).await }).await;
+        removed.map_err(|error| OperatorError::retryable("UNKNOWN", error.to_string()))??
+    } else {
+        state.app.cluster.change(request.change, timeout).await?
     };
-    // A separate task completes the removal even if the client disconnects.
-    let removing = tokio::spawn(async move { removal::remove(&state.app, node, timeout).await });
-    let removed = removing.await;
-    Ok(Json(removed.map_err(|error| OperatorError::retryable("UNKNOWN", error.to_string()))??))
+    by.record(&state.app, &applied.message);
+    Ok(Json(applied))
 }
 
 async fn unknown(method: Method, uri: Uri) -> Response {

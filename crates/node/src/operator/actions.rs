@@ -64,14 +64,22 @@ pub(crate) struct AnnounceRequest {
 
 impl OperatorState {
     pub(super) fn record_action(&self, by: &Operator, message: String) -> ActionResult {
-        self.record(by, &message, &message);
+        by.record(&self.app, &message);
         ActionResult { message }
     }
+}
 
-    fn record(&self, Operator(by): &Operator, logged: &str, shown: &str) {
+impl Operator {
+    /// Logs an action of this operator, and adds it to the history.
+    pub(crate) fn record(&self, app: &App, message: &str) {
+        self.record_as(app, message, message);
+    }
+
+    fn record_as(&self, app: &App, logged: &str, shown: &str) {
+        let Self(by) = self;
         info!(operator = %by, "{logged}");
         let by = &by[..by.floor_char_boundary(OPERATOR_BYTES_MAX)];
-        self.app.history.add("operator", false, &format!("{by}: {shown}"));
+        app.history.add("operator", false, &format!("{by}: {shown}"));
     }
 }
 
@@ -226,7 +234,7 @@ pub(super) async fn erase(
         battles => format!("; {battles} battles stay in the lists of opponents, without a name"),
     };
     let message = format!("player {id} was erased{battles}");
-    state.record(by, &message, "a player was erased");
+    by.record_as(&state.app, &message, "a player was erased");
     Ok(EraseResult { message, receipt })
 }
 

@@ -85,7 +85,7 @@ pub async fn start(
     engines.fetch_from(Box::new(move |pack, part| packs::stored_part(&pack_source, pack, part)));
     engines.set_failures_dir(settings.data_dir.join("failed-battles"));
     tokio::spawn(packs::run(cluster.clone(), engines.clone(), settings.data_dir.clone()));
-    let history = open_history(&cluster, &settings);
+    let history = Arc::<History>::default();
     let secret = signing_secret(&settings)?;
     let tokens = Arc::new(TokenKeys::new(&secret, settings.auth.verification_secrets()));
     let gateway_settings = gateway_settings(&settings, &connections);
@@ -194,15 +194,16 @@ pub async fn start(
     erasure::tasks::start(&app).await;
     app.readiness.set_ready(can_serve(&app.cluster));
     tokio::spawn(watch_readiness(app.clone()));
+    // Last, because a process that exits while it reads the history makes the next one discard it.
+    open_history(&app);
     Ok(app)
 }
 
-fn open_history(cluster: &Cluster, settings: &Settings) -> Arc<History> {
-    let (history, cluster) = (Arc::<History>::default(), cluster.clone());
-    history.open(settings.data_dir.clone(), move |player| {
+fn open_history(app: &App) {
+    let cluster = app.cluster.clone();
+    app.history.open(app.settings.data_dir.clone(), move |player| {
         cluster.read(|_, records| ErasuresView::new(records).contains(player)).value
     });
-    history
 }
 
 /// Creates the mirror if Redis is configured. Fails if Redis contains another cluster's mirror.
