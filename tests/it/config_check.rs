@@ -30,11 +30,12 @@ async fn check_rejects_what_run_cannot_start_with() {
         fs::create_dir_all(path.parent().expect("it has a parent")).expect("create a directory");
         fs::write(path, text).expect("write the file");
     }
+    std::os::unix::fs::symlink("nowhere", dir.path().join("unmounted")).expect("create a link");
     let database = "postgres://ann@127.0.0.1/game?sslmode=verify-full&sslrootcert=~/missing";
     let smtp =
         [("EMAIL_PROVIDER", "smtp"), ("SMTP_HOST", "127.0.0.1"), ("SMTP_CA_FILE", "~/missing")];
     let standalone = [("CLUSTER_ENABLED", "false"), ("JWT_SECRET", ""), ("DATA_DIR", "~/secret")];
-    let cases: [(&[(&str, &str)], &str); 12] = [
+    let cases: [(&[(&str, &str)], &str); 14] = [
         (&[("TLS_CERTS", "~/missing")], "TLS_CERTS: "),
         (&[("PEER_CERTS", "~/missing")], "PEER_CERTS: "),
         (&[("PACKS_DIR", "~/missing")], "PACKS_DIR: cannot read"),
@@ -44,6 +45,8 @@ async fn check_rejects_what_run_cannot_start_with() {
         (&[("DATABASE_URL", database)], "sslrootcert"),
         (&[("DATA_DIR", "~/letters")], "contains diary.txt"),
         (&[("DATA_DIR", "~/letters/diary.txt")], "DATA_DIR: "),
+        (&[("DATA_DIR", "~/unmounted")], "DATA_DIR: cannot write"),
+        (&[("BIND_HOST", "fe80::1")], "correct BIND_HOST"),
         (&standalone, "token secret file"),
         // This address is reserved for documentation, so no host has it.
         (&[("BIND_HOST", "192.0.2.1")], "correct BIND_HOST"),

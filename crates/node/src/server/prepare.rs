@@ -115,9 +115,14 @@ fn check_data_dir(settings: &Settings) -> Result<(), Problem> {
     let dir = &settings.data_dir;
     serverv2_raft::check_data_dir(dir, NodeId(settings.node_id))?;
     // A missing directory is created in its nearest existing ancestor.
-    let existing = dir.ancestors().find(|path| path.exists()).unwrap_or_else(|| Path::new("."));
-    access(existing, Access::WRITE_OK | Access::EXEC_OK)
-        .map_err(|error| Problem::ReadOnly { path: existing.into(), error: error.into() })?;
+    let existing = dir.ancestors().find(|path| path.symlink_metadata().is_ok());
+    let existing = existing.unwrap_or_else(|| Path::new(".")).to_owned();
+    let inside = serverv2_raft::written_paths(dir).into_iter().filter(|path| path.exists());
+    for path in std::iter::once(existing).chain(inside) {
+        let enter = if path.is_dir() { Access::EXEC_OK } else { Access::empty() };
+        access(&path, Access::WRITE_OK | enter)
+            .map_err(|error| Problem::ReadOnly { path, error: error.into() })?;
+    }
     Ok(check_signing_secret(settings)?)
 }
 
@@ -136,9 +141,10 @@ fn check_addresses(settings: &Settings) -> Vec<Problem> {
         listeners.iter().filter_map(|(name, at)| Some((*name, (*at)?))).collect();
     let mut problems = Vec::new();
     for (index, &(name, address)) in listeners.iter().enumerate() {
-        let mut any_port = address;
-        any_port.set_port(0);
-        if TcpListener::bind(any_port).is_err_and(|it| it.kind() == ErrorKind::AddrNotAvailable) {
+        let is_foreign = |it: io::Error| {
+            matches!(it.kind(), ErrorKind::AddrNotAvailable | ErrorKind::InvalidInput)
+        };
+        if bind(address, 0).is_err_and(is_foreign) {
             let name = if address.ip() == settings.bind_host { "BIND_HOST" } else { name };
             problems.push(Problem::ForeignAddress(name, address));
         }
@@ -148,7 +154,15 @@ fn check_addresses(settings: &Settings) -> Vec<Problem> {
     problems
 }
 
+fn bind(mut address: SocketAddr, port: u16) -> io::Result<TcpListener> {
+    address.set_port(port);
+    TcpListener::bind(address)
+}
+
+/// Tries both on a free port, because the host decides whether an IPv6 listener also takes IPv4.
 fn overlap(a: SocketAddr, b: SocketAddr) -> bool {
-    let is_any = a.is_ipv4() == b.is_ipv4() && (a.ip().is_unspecified() || b.ip().is_unspecified());
-    a.port() == b.port() && a.port() != 0 && (is_any || a.ip() == b.ip())
+    let both = || bind(a, 0).and_then(|first| bind(b, first.local_addr()?.port()));
+    a.port() == b.port()
+        && a.port() != 0
+        && both().is_err_and(|it| it.kind() == ErrorKind::AddrInUse)
 }
