@@ -23,6 +23,8 @@ const SLOW_POLL_INTERVAL: Duration = Duration::from_millis(500);
 const FAST_POLLS: u32 = 200;
 /// Time for which the old version of the rules that was used last stays loaded, such as for its reports.
 const UNLOAD_AFTER: Duration = Duration::from_secs(10);
+/// Number of versions with correspondence battles that stay loaded while those are idle.
+const PLAYED_KEPT_MAX: usize = 4;
 
 pub(crate) fn is_fully_stored(cluster: &Cluster, pack: &PackRef) -> bool {
     cluster.read(|_, records| PacksView::new(records).is_complete(pack)).value
@@ -67,7 +69,8 @@ async fn load(cluster: &Cluster, engines: &Engines, tried: &mut Vec<PackRef>) {
     let (active, stored): (_, Vec<StoredPack>) = read.value;
     let newest = stored.iter().rev().find(|stored| stored.complete).map(|it| it.pack.clone());
     let wanted = [active, newest].into_iter().flatten();
-    let played = stored.into_iter().filter(|stored| stored.has_games).map(|stored| stored.pack);
+    let played = stored.into_iter().rev().filter(|stored| stored.has_games);
+    let played = played.take(PLAYED_KEPT_MAX).map(|stored| stored.pack);
     let (kept, unloading): (Vec<_>, _) = (wanted.clone().chain(played).collect(), engines.clone());
     let _ = tokio::task::spawn_blocking(move || unloading.unload(&kept, UNLOAD_AFTER)).await;
     tried.retain(|pack| wanted.clone().any(|it| it == *pack));
