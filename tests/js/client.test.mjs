@@ -46,7 +46,7 @@ test('the types of REST resources are those that the server describes', async ()
 
 test('the declarations are those of the sources', async () => {
   const made = join(folder, 'declarations')
-  const names = ['client', 'correspondence', 'delta', 'error', 'guests', 'index', 'logins', 'rest', 'status', 'util']
+  const names = (await readdir(join(web, 'client'))).filter(name => name.endsWith('.js')).map(name => name.slice(0, -3))
   // The compiler would read old declarations instead of their sources.
   if (process.env.UPDATE_GOLDENFILES) for (const name of names) await rm(join(web, 'client', `${name}.d.ts`), { force: true })
   const config = join(folder, 'declarations.json')

@@ -1,194 +1,41 @@
 // biome-ignore-all lint: made by tsc of client.js
-/** @import { io as Io, Socket } from 'socket.io-client' */
-/** @import { BuiltIn, ChoiceOf, ClientEventsOf, Form, Joining, MessageOf, OfferOf, OptionalChoiceOf, Seating, ServerEventsOf, ViewOf } from './game.js' */
-/** @import { ClockSnapshot, PrivateRoom, PrivateRoomNews, SessionClosing, StateDelta, TimerState } from './protocol.js' */
-/** @import { Closed, Status } from './status.js' */
-/** @import { Deferred } from './util.js' */
 import type { io as Io } from 'socket.io-client';
-import type { BuiltIn, ChoiceOf, ClientEventsOf, Form, Joining, MessageOf, OfferOf, OptionalChoiceOf, Seating, ServerEventsOf, ViewOf } from './game.js';
-import type { PrivateRoom, StateDelta } from './protocol.js';
+import type { BuiltIn, ChoiceOf, ClientEventsOf, Joining, OptionalChoiceOf, Seating, ServerEventsOf, ViewOf } from './game.js';
+import type { PrivateRoom } from './protocol.js';
 import type { Status } from './status.js';
+/** @import { io as Io } from 'socket.io-client' */
+/** @import { BuiltIn, ChoiceOf, ClientEventsOf, Joining, OptionalChoiceOf, Seating, ServerEventsOf, ViewOf } from './game.js' */
+/** @import { PrivateRoom, TimerState } from './protocol.js' */
+/** @import { State } from './state.js' */
+/** @import { Status } from './status.js' */
 import { Correspondence } from './correspondence.js';
 import { BattleError } from './error.js';
 export { BattleError };
 export { claimGuest, createGuest, rename } from './guests.js';
 export { bindEmail, logIn, logInByEmail, logOut, sendEmailCode } from './logins.js';
 export { clocksOf } from './status.js';
+export { isForm } from './util.js';
 export { leaderboard, liveBattles, ratingHistory, ratings, ruleSet, ruleSets } from './rest.js';
-export type Options = {
-    /**
-     * The server's URL, including any path prefix, or the URLs of its nodes.
-     */
-    url: string | string[];
-    /**
-     * The player's ID.
-     */
-    playerId: string;
-    /**
-     * Identifies one tab or process of this player. A client that reconnects with the same
-     * session ID resumes its battle.
-     */
-    sessionId?: string;
-    /**
-     * Whether `connect` continues the player's battle, private room or search from any other
-     * tab or device. Defaults to true if no `sessionId` is given.
-     */
-    takeOver?: boolean;
-    /**
-     * The access token. Defaults to the one that this package remembers for the guest.
-     */
-    token?: string;
-    /**
-     * Lets the client renew `token`.
-     */
-    refreshToken?: string;
-    /**
-     * Whether to claim a guest that has no token, provided that the token can be stored: by a
-     * listener for `tokens`, or in a browser's `localStorage`. Defaults to true.
-     */
-    protect?: boolean;
-    /**
-     * Whether to request a second node from the server in advance, to fail over to.
-     * Defaults to true if only one URL is given.
-     */
-    assign?: boolean;
-    /**
-     * A language tag for the server's texts: Chinese for `zh`, and otherwise English. Defaults
-     * to the user's language.
-     */
-    language?: string;
-};
-export type Battle = {
-    /**
-     * What `watch` takes. A client that resumes another's session may not know it.
-     */
-    id: string | undefined;
-    role: 'player' | 'spectator';
-};
-export type Clock = {
-    /**
-     * Whether it is counting down.
-     */
-    running: boolean;
-    /**
-     * For this choice; absent if there is no limit.
-     */
-    turn?: number;
-    /**
-     * For the whole battle; absent if there is no limit.
-     */
-    total?: number;
-};
-export type RoomOptions = {
-    /**
-     * Defaults to the pack's default rule set.
-     */
-    ruleSetId?: string;
-    /**
-     * Needed to join the room, which then accepts no spectators. An empty one removes it.
-     */
-    password?: string;
-};
+export type Battle = import('./api.js').Battle;
+export type Clock = import('./api.js').Clock;
+export type End = import('./api.js').End;
+export type Message = import('./api.js').Message;
+export type Offer = import('./api.js').Offer;
+export type Options = import('./api.js').Options;
+export type RoomOptions = import('./api.js').RoomOptions;
 export type Tokens = import('./guests.js').Tokens;
-export type End = {
-    /**
-     * The winner's ID; null if there is none; absent if this client missed the end.
-     */
-    winner?: string | null;
-    /**
-     * The reason from `BATTLE_END`, `rules_failed`, `expired` if nobody moved for too long,
-     * `given_up` if the server aborted the battle otherwise, or `missed` if it ended while this client was disconnected and the server no longer has the result.
-     */
-    reason: string;
-};
-export type OwnEvents<Rules, Messages> = {
-    /**
-     * The connection state changed.
-     * `lost`: the client is reconnecting. `closed`: it has stopped until `connect` is called again.
-     */
-    connection: (state: 'online' | 'lost' | 'closed', why?: string) => void;
-    /**
-     * The battle state after each
-     * message. Also emitted without a message after a reconnect, and after a match if there is a state already. An emitted
-     * state is never mutated.
-     */
-    state: (state: ViewOf<Rules>, message?: MessageOf<Rules, Messages>) => void;
-    /**
-     * It is this player's turn: pass one of the choices, or a value
-     * for one of the forms among them, to `choose`. Emitted again if the opponent's move changes the choices.
-     */
-    choose: (choices: OfferOf<Rules>[]) => void;
-    /**
-     * The client has entered a battle. Emitted before its first `state`.
-     */
-    battle: (battle: Battle) => void;
-    /**
-     * The server has started, paused or reset this player's clock.
-     */
-    clock: (clock: Clock) => void;
-    /**
-     * The private room has
-     * changed, or the player is no longer in it.
-     */
-    room: (room: PrivateRoom | undefined, why?: 'left' | 'kicked' | 'closed') => void;
-    /**
-     * The server refused to protect the guest, who connects without a token.
-     */
-    claimError: (error: BattleError) => void;
-    /**
-     * The battle is over, and the ratings include it.
-     */
-    end: (end: End) => void;
-    /**
-     * The operator has sent a text to the players.
-     */
-    announcement: (announcement: {
-        text: string;
-    }) => void;
-    /**
-     * The client has fetched the player's correspondence battles.
-     */
-    correspondence: (list: import('./protocol.js').Correspondence) => void;
-    /**
-     * The player has new tokens. Store them in place of the old ones.
-     */
-    tokens: (tokens: Tokens) => void;
-};
+export type OwnEvents<Rules, Messages> = import('./api.js').OwnEvents<Rules, Messages>;
 export type Events<Rules, Messages> = ServerEventsOf<Rules, Messages> & OwnEvents<Rules, Messages>;
-export type Message = {
-    sequenceId: number;
-    stateDelta?: StateDelta;
-    type: string;
-    data: any;
-};
-export type Offer = {
-    hasForm: boolean;
-    entries: any[];
-    /**
-     * The same as JSON.
-     */
-    choices: string[];
-    /**
-     * When they were emitted.
-     */
-    at: number;
-    /**
-     * This client's number for the prompt.
-     */
-    prompt: number;
-    /**
-     * The server's. Nodes of version 0.3.0 have none.
-     */
-    serverPrompt?: number;
-    isAnswered?: boolean;
-    isSending?: boolean;
-};
-/**
- * Whether an entry of the `choose` event is a form, whose `$form` is the JSON Schema of the values that it accepts.
- * @param {unknown} entry
- * @returns {entry is Form}
- */
-export declare function isForm(entry: unknown): entry is Form;
+/** @typedef {import('./api.js').Battle} Battle */
+/** @typedef {import('./api.js').Clock} Clock */
+/** @typedef {import('./api.js').End} End */
+/** @typedef {import('./api.js').Message} Message */
+/** @typedef {import('./api.js').Offer} Offer */
+/** @typedef {import('./api.js').Options} Options */
+/** @typedef {import('./api.js').RoomOptions} RoomOptions */
+/** @typedef {import('./guests.js').Tokens} Tokens */
+/** @template Rules, Messages @typedef {import('./api.js').OwnEvents<Rules, Messages>} OwnEvents */
+/** @template Rules, Messages @typedef {ServerEventsOf<Rules, Messages> & OwnEvents<Rules, Messages>} Events */
 /**
  * A client for one player. It keeps its place in the queue and in its battle across reconnects and node failures.
  * @template [Rules=BuiltIn] The type of the game's rules, for scripted rules.

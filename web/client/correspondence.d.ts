@@ -2,25 +2,6 @@
 import type { BattleClient } from './client.js';
 import type { BuiltIn, Joining, Seating } from './game.js';
 import type { Correspondence as List } from './protocol.js';
-/** The client's seat in a correspondence battle. The server vacates it when the connection is lost. */
-export declare class CorrespondenceSeat {
-    #private;
-    /** The battle that the server has announced last, if it is by correspondence. @type {string | undefined} */
-    id: string | undefined;
-    /** The battle that the player has asked to open, until the server announces it. @type {string | undefined} */
-    opening: string | undefined;
-    /** Notes a new connection. @param {string | undefined} battleId The battle that the client is playing. */
-    connected(battleId: string | undefined): void;
-    /** Takes the seat again, unless the server has kept it. @param {(name: string, payload: unknown) => Promise<unknown>} ask */
-    reopen(ask: (name: string, payload: unknown) => Promise<unknown>): Promise<void>;
-    /**
-     * Notes an event of the server, and returns whether the client should handle it. On connecting, the server repeats
-     * the end of the session's last battle, which is not the open one.
-     * @param {string} name
-     * @param {any} argument
-     */
-    admits(name: string, argument: any): boolean;
-}
 /**
  * A player's correspondence battles. The first call of any method except `open` and `close` fills
  * `status.correspondence`, which the client then keeps up to date.
@@ -30,10 +11,15 @@ export declare class Correspondence<Rules = BuiltIn> {
     #private;
     /**
      * @param {Pick<BattleClient<any>, 'ask' | 'battle' | 'on' | 'status' | 'subscribe'>} client
-     * @param {{ seat: CorrespondenceSeat, listed: (list: List) => void, leave: () => void }} host
+     * @param {object} host
+     * @param {() => boolean} host.isOpening Whether the server has yet to announce the battle of `setOpening`.
+     * @param {(roomId?: string) => void} host.setOpening
+     * @param {(list: List) => void} host.listed
+     * @param {() => void} host.leave
      */
     constructor(client: Pick<BattleClient<any>, 'ask' | 'battle' | 'on' | 'status' | 'subscribe'>, host: {
-        seat: CorrespondenceSeat;
+        isOpening: () => boolean;
+        setOpening: (roomId?: string) => void;
         listed: (list: List) => void;
         leave: () => void;
     });

@@ -9,43 +9,6 @@ import { bareTeam, ignore } from './util.js'
 
 /** The server does not open a battle again for a request that is repeated after a lost connection. */
 const OPEN_ATTEMPTS = 3
-const BATTLE_EVENTS = ['battleDetails', 'battleEvent', 'battleReconnect', 'roomClosed', 'timerSnapshot']
-
-/** The client's seat in a correspondence battle. The server vacates it when the connection is lost. */
-export class CorrespondenceSeat {
-  /** The battle that the server has announced last, if it is by correspondence. @type {string | undefined} */
-  id
-  /** The battle that the player has asked to open, until the server announces it. @type {string | undefined} */
-  opening
-  /** The battle that was open before this connection, until the server announces it. @type {string | undefined} */
-  #awaited
-  #isReopening = false
-
-  /** Notes a new connection. @param {string | undefined} battleId The battle that the client is playing. */
-  connected(battleId) {
-    this.#awaited = battleId === this.id ? battleId : undefined
-  }
-
-  /** Takes the seat again, unless the server has kept it. @param {(name: string, payload: unknown) => Promise<unknown>} ask */
-  async reopen(ask) {
-    if (!this.#awaited) return
-    this.#isReopening = true
-    await ask('openBattle', { roomId: this.#awaited }).finally(() => (this.#isReopening = false))
-  }
-
-  /**
-   * Notes an event of the server, and returns whether the client should handle it. On connecting, the server repeats
-   * the end of the session's last battle, which is not the open one.
-   * @param {string} name
-   * @param {any} argument
-   */
-  admits(name, argument) {
-    if (name === 'battleDetails' && argument.roomId === this.#awaited) this.#awaited = undefined
-    if (this.#awaited) return !BATTLE_EVENTS.includes(name)
-    if (name === 'battleDetails') this.id = argument.isCorrespondence ? argument.roomId : undefined
-    return !(this.#isReopening && name === 'roomClosed' && argument.reason === 'vacated')
-  }
-}
 
 /**
  * A player's correspondence battles. The first call of any method except `open` and `close` fills
@@ -64,7 +27,11 @@ export class Correspondence {
 
   /**
    * @param {Pick<BattleClient<any>, 'ask' | 'battle' | 'on' | 'status' | 'subscribe'>} client
-   * @param {{ seat: CorrespondenceSeat, listed: (list: List) => void, leave: () => void }} host
+   * @param {object} host
+   * @param {() => boolean} host.isOpening Whether the server has yet to announce the battle of `setOpening`.
+   * @param {(roomId?: string) => void} host.setOpening
+   * @param {(list: List) => void} host.listed
+   * @param {() => void} host.leave
    */
   constructor(client, host) {
     this.#client = client
@@ -121,17 +88,17 @@ export class Correspondence {
    * @param {string} roomId
    */
   async open(roomId) {
-    const [client, { seat }] = [this.#client, this.#host]
+    const [client, host] = [this.#client, this.#host]
     await this.#inTurn(async () => {
       if (client.battle?.id === roomId && client.battle.role === 'player') return
-      seat.opening = roomId
+      host.setOpening(roomId)
       try {
-        for (let attempt = 1; seat.opening; attempt += 1) {
+        for (let attempt = 1; host.isOpening(); attempt += 1) {
           if (attempt > OPEN_ATTEMPTS) throw new BattleError('openBattle', 'LOST', 'The connection was lost.')
           await client.ask('openBattle', { roomId })
         }
       } finally {
-        seat.opening = undefined
+        host.setOpening(undefined)
       }
       const isLoading = () => client.battle?.id === roomId && client.status.view === undefined && client.status.connection !== 'closed'
       while (isLoading()) await this.#nextStatus()

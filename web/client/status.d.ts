@@ -1,5 +1,5 @@
 // biome-ignore-all lint: made by tsc of status.js
-import type { Battle, Clock, End } from './client.js';
+import type { Battle, Clock, End } from './api.js';
 import type { BuiltIn, MessageOf, OfferOf, OptionalOfferOf, ViewOf } from './game.js';
 import type { Correspondence, PrivateRoom, SessionClosing, TimerConfig, TimerState } from './protocol.js';
 export type Player = {
@@ -89,31 +89,61 @@ export type Status<Rules = BuiltIn, Messages = Record<string, any>> = {
         text: string;
     };
 };
-export type Session = Pick<Status, 'connection' | 'closed' | 'queue' | 'room' | 'battle' | 'prompt' | 'isSending'> & {
-    choices?: any[];
-    optional?: any[];
-};
+/** @import { Battle, Clock, End } from './api.js' */
+/** @import { BuiltIn, MessageOf, OfferOf, OptionalOfferOf, ViewOf } from './game.js' */
+/** @import { Correspondence, PrivateRoom, SessionClosing, TimerConfig, TimerState } from './protocol.js' */
+/**
+ * @typedef {object} Player A player of the battle.
+ * @property {string} id
+ * @property {string} name
+ * @property {number} [awayUntil] While they are disconnected: the end of their grace period, as a `performance.now()`.
+ */
+/** @typedef {{ code: string } & Partial<SessionClosing>} Closed Why the client has stopped. */
+/**
+ * @template [Rules=BuiltIn]
+ * @template [Messages=Record<string, any>]
+ * @typedef {object} Status
+ * @property {'connecting' | 'online' | 'lost' | 'closed'} connection Unless it is `online`, the rest may be out of date.
+ * @property {Closed} [closed]
+ * @property {{ ruleSetId?: string }} [queue] Present while the player looks for an opponent.
+ * @property {PrivateRoom} [room]
+ * @property {Battle} [battle] The battle that is played or watched. It stays after its end, until the next one.
+ * @property {boolean} isCorrespondence Whether the players of `battle` may leave and come back at any time.
+ * @property {0 | 1} [seat] Absent for a spectator.
+ * @property {Player[]} players In the order of their seats.
+ * @property {ViewOf<Rules>} [view]
+ * @property {MessageOf<Rules, Messages>[]} messages The last 200 that this client has received.
+ * @property {OfferOf<Rules>[]} choices Empty unless the player must choose.
+ * @property {OptionalOfferOf<Rules>[]} optional What the player may pass to `chooseOptional`, in or out of turn.
+ * @property {number} [prompt] Identifies the question that `choices` answer. It stays if only the opponent has moved.
+ * @property {boolean} isSending Whether a choice is waiting for the server's answer.
+ * @property {Clock[]} clocks In the order of the seats, as of `clocksAt`. `clocksOf` counts them down.
+ * @property {number} clocksAt A `performance.now()`.
+ * @property {End} [result] Without `battle`, it is that of a battle that ended before this client connected.
+ * @property {Correspondence & { at: number }} [correspondence] The player's correspondence battles, once they have been
+ *   asked for. Each `msLeft` is as of `at`, a `performance.now()`.
+ * @property {{ text: string }} [announcement] The operator's last announcement.
+ */
+/** The one empty list, so that an empty field of the status stays the same value. @type {any[]} */
+export declare const NONE: any[];
 /** The status of a client that has not connected yet. @type {Status<any, any>} */
 export declare const INITIAL_STATUS: Status<any, any>;
-/** Builds a client's status from its events, and tells the subscribers of each change. */
+/** Holds a client's status, and tells the subscribers of each change. */
 export declare class StatusStore {
-    #private;
     status: Status<any, any>;
     /** @type {Set<(status: Status<any, any>) => void>} */
     subscribers: Set<(status: Status<any, any>) => void>;
-    /** @param {string} playerId */
-    constructor(playerId: string);
-    /** Records an event of the server or the client. @param {string} name @param {any[]} args */
-    hear(name: string, [argument, message]: any[]): void;
-    /** Replaces the status, if anything has changed. @param {Session} session */
-    publish({ choices, optional, ...session }: Session): void;
+    /** Replaces the status, if anything has changed. @param {Status<any, any>} status */
+    publish(status: Status<any, any>): void;
 }
 /**
  * Returns both players' clocks as of now.
  * @param {Pick<Status, 'clocks' | 'clocksAt'>} status
  * @returns {Clock[]}
  */
-export declare function clocksOf({ clocks, clocksAt }: Pick<Status, 'clocks' | 'clocksAt'>): Clock[];
+export declare const clocksOf: (status: Pick<Status, 'clocks' | 'clocksAt'>) => Clock[];
+/** Returns both players' clocks at a `performance.now()`. @param {Pick<Status, 'clocks' | 'clocksAt'>} status @param {number} now */
+export declare const clocksAt: ({ clocks, clocksAt }: Pick<Status, 'clocks' | 'clocksAt'>, now: number) => Clock[];
 /**
  * Returns a clock as it is some seconds after a reading.
  * @param {TimerState & { hasActiveAnimations?: boolean }} reading

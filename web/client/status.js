@@ -1,8 +1,8 @@
 // The client's status: one immutable object with all that a user interface shows.
 
-/** @import { Battle, Clock, End } from './client.js' */
+/** @import { Battle, Clock, End } from './api.js' */
 /** @import { BuiltIn, MessageOf, OfferOf, OptionalOfferOf, ViewOf } from './game.js' */
-/** @import { ClockSnapshot, Correspondence, PrivateRoom, SessionClosing, TimerConfig, TimerState } from './protocol.js' */
+/** @import { Correspondence, PrivateRoom, SessionClosing, TimerConfig, TimerState } from './protocol.js' */
 
 /**
  * @typedef {object} Player A player of the battle.
@@ -39,85 +39,20 @@
  * @property {{ text: string }} [announcement] The operator's last announcement.
  */
 
-/** @typedef {Pick<Status, 'connection' | 'closed' | 'queue' | 'room' | 'battle' | 'prompt' | 'isSending'> & { choices?: any[], optional?: any[] }} Session */
-
-const MESSAGES_MAX = 200
-/** @type {any[]} */
-const NONE = []
-const NO_BATTLE = { battle: undefined, view: undefined, messages: NONE, result: undefined }
+/** The one empty list, so that an empty field of the status stays the same value. @type {any[]} */
+export const NONE = []
 
 /** The status of a client that has not connected yet. @type {Status<any, any>} */
 export const INITIAL_STATUS = { connection: 'closed', players: NONE, messages: NONE, choices: NONE, optional: NONE, isSending: false, isCorrespondence: false, clocks: NONE, clocksAt: 0 }
 
-/** Builds a client's status from its events, and tells the subscribers of each change. */
+/** Holds a client's status, and tells the subscribers of each change. */
 export class StatusStore {
   status = INITIAL_STATUS
   /** @type {Set<(status: Status<any, any>) => void>} */
   subscribers = new Set()
-  /** What the events have said. @type {Omit<Status<any, any>, keyof Session | 'seat'> & { battle?: Battle }} */
-  #heard = { ...NO_BATTLE, players: NONE, isCorrespondence: false, clocks: NONE, clocksAt: 0 }
-  /** The battle to which the players and the clocks belong. @type {string | undefined} */
-  #battleId
-  #playerId
 
-  /** @param {string} playerId */
-  constructor(playerId) {
-    this.#playerId = playerId
-  }
-
-  /** Records an event of the server or the client. @param {string} name @param {any[]} args */
-  hear(name, [argument, message]) {
-    const heard = this.#heard
-    const setAway = (/** @type {number | undefined} */ awayUntil) => heard.players.map(it => (it.id === this.#playerId ? it : { ...it, awayUntil }))
-    switch (name) {
-      case 'battleDetails':
-        if (argument.roomId !== this.#battleId) Object.assign(heard, NO_BATTLE, { clocks: NONE })
-        this.#battleId = argument.roomId
-        heard.players = argument.players
-        heard.isCorrespondence = Boolean(argument.isCorrespondence)
-        break
-      case 'battle':
-        Object.assign(heard, NO_BATTLE, { battle: argument }, argument.id !== this.#battleId && { players: NONE, isCorrespondence: false, clocks: NONE })
-        break
-      case 'left':
-        Object.assign(heard, NO_BATTLE, { clocks: NONE })
-        break
-      case 'correspondence':
-        heard.correspondence = { ...argument, at: performance.now() }
-        break
-      case 'state':
-        heard.view = argument
-        if (message) heard.messages = [...heard.messages.slice(1 - MESSAGES_MAX), message]
-        break
-      case 'timerSnapshot':
-        if (argument.snapshots.length < 2 || heard.result) break
-        heard.clocks = argument.snapshots.map((/** @type {ClockSnapshot} */ it) => clockOf(it, it.config, 0))
-        heard.clocksAt = performance.now()
-        break
-      case 'opponentDisconnected':
-        heard.players = setAway(performance.now() + argument.graceTimeRemaining)
-        break
-      case 'opponentReconnected':
-        heard.players = setAway(undefined)
-        break
-      case 'end':
-        heard.result = argument
-        heard.clocks = clocksOf(heard).map(clock => ({ ...clock, running: false }))
-        break
-      case 'announcement':
-        if (typeof argument?.text === 'string') heard.announcement = { text: argument.text }
-        break
-    }
-  }
-
-  /** Replaces the status, if anything has changed. @param {Session} session */
-  publish({ choices = NONE, optional = NONE, ...session }) {
-    const heard = this.#heard
-    const battle = session.battle ?? (heard.result && heard.battle)
-    const shown = battle ? heard : { ...heard, view: undefined, messages: NONE, players: NONE, isCorrespondence: false, clocks: NONE }
-    const place = battle?.role === 'player' ? heard.players.findIndex(({ id }) => id === this.#playerId) : -1
-    /** @type {Status<any, any>} */
-    const status = { ...shown, ...session, battle, choices, optional, seat: place === 0 || place === 1 ? place : undefined }
+  /** Replaces the status, if anything has changed. @param {Status<any, any>} status */
+  publish(status) {
     if (Object.entries(status).every(([key, value]) => Reflect.get(this.status, key) === value)) return
     this.status = status
     // A subscriber may cause the next change.
@@ -130,9 +65,10 @@ export class StatusStore {
  * @param {Pick<Status, 'clocks' | 'clocksAt'>} status
  * @returns {Clock[]}
  */
-export function clocksOf({ clocks, clocksAt }) {
-  return clocks.map(clock => after(clock, (performance.now() - clocksAt) / 1_000))
-}
+export const clocksOf = status => clocksAt(status, performance.now())
+
+/** Returns both players' clocks at a `performance.now()`. @param {Pick<Status, 'clocks' | 'clocksAt'>} status @param {number} now */
+export const clocksAt = ({ clocks, clocksAt }, now) => clocks.map(clock => after(clock, (now - clocksAt) / 1_000))
 
 /** @param {Clock} clock @param {number} seconds @returns {Clock} */
 function after({ running, turn, total }, seconds) {

@@ -1,10 +1,12 @@
 // biome-ignore-all lint: made by tsc of util.js
+import type { Form } from './game.js';
 export type Deferred<Value> = {
     promise: Promise<Value>;
     resolve: (value: Value) => void;
     reject: (error: Error) => void;
     done: boolean;
 };
+/** @import { Form } from './game.js' */
 /**
  * @template Value
  * @typedef {object} Deferred
@@ -23,6 +25,12 @@ export declare function deferred<Value>(): Deferred<Value>;
 export declare const ignore: () => void;
 /** @param {any} value */
 export declare const isObject: (value: any) => boolean;
+/**
+ * Whether an entry of the `choose` event is a form, whose `$form` is the JSON Schema of the values that it accepts.
+ * @param {unknown} entry
+ * @returns {entry is Form}
+ */
+export declare function isForm(entry: unknown): entry is Form;
 /** Returns a team under the key `team`. In the built-in game it is already there, beside the player's name. @param {any} team */
 export declare const wrapped: (team: any) => any;
 /** Returns a team as private rooms and correspondence requests take it. @param {unknown} team */

@@ -1,5 +1,7 @@
 // Small helpers of this package.
 
+/** @import { Form } from './game.js' */
+
 /**
  * @template Value
  * @typedef {object} Deferred
@@ -29,6 +31,15 @@ export const ignore = () => {}
 
 /** @param {any} value */
 export const isObject = value => Object(value) === value && !Array.isArray(value)
+
+/**
+ * Whether an entry of the `choose` event is a form, whose `$form` is the JSON Schema of the values that it accepts.
+ * @param {unknown} entry
+ * @returns {entry is Form}
+ */
+export function isForm(entry) {
+  return isObject(entry) && String(Object.keys(/** @type {object} */ (entry))) === '$form'
+}
 
 /** Returns a team under the key `team`. In the built-in game it is already there, beside the player's name. @param {any} team */
 export const wrapped = team => (isObject(team) && 'team' in team ? team : { team: team ?? null })

@@ -1,0 +1,226 @@
+// The transitions of the battle that the client plays or watches: entering it, its messages and clocks, and its end.
+
+/** @import { Battle, End, Message } from './api.js' */
+/** @import { ClockSnapshot } from './protocol.js' */
+/** @import { BattleState, State } from './state.js' */
+/** @import { Player } from './status.js' */
+
+import { patched } from './delta.js'
+import { nextDecision, promptAfter } from './prompts.js'
+import { activeBattle, isFighting, isSameBattle, isSeated, isWatching, NO_SEARCH, resync, update } from './state.js'
+import { clockOf, clocksAt, NONE } from './status.js'
+import { isObject } from './util.js'
+
+/**
+ * @typedef {object} Snapshot What the server says about the player's battle when asked.
+ * @property {any} [view] Absent if there is no battle.
+ * @property {number} sequence The ID of the last message in `view`: -1 before the first, and NaN if it is unknown.
+ * @property {boolean} isStopped Whether the clocks have stopped. The views of most games do not say that it is over.
+ */
+
+const MESSAGES_MAX = 200
+const NOTHING_SHOWN = { isViewCurrent: false, messages: NONE }
+const NO_DETAILS = { players: NONE, isCorrespondence: false, clocks: NONE }
+
+/** @returns {End} */
+const aborted = () => ({ winner: null, reason: 'given_up' })
+
+/** Converts a result in which the server has its own word for an aborted battle. @param {End} result @returns {End} */
+export const endOf = ({ winner = null, reason }) => (['aborted', 'abandoned'].includes(reason) && !winner ? aborted() : { winner, reason })
+
+/** Whether a view is the empty one that scripted rules show before the start. @param {any} view */
+const isBlank = view => isObject(view) && Object.keys(view).every(key => key === 'sequenceId')
+
+/** Returns the result of the current battle, if the private room has it. @param {State} state */
+function resultInRoom(state) {
+  const result = state.room.current?.lastBattleResult
+  return result && result.battleRoomId === activeBattle(state)?.id ? endOf(result) : undefined
+}
+
+/** Returns the `BATTLE_END` that has arrived during the sync. @param {State} state */
+export const bufferedEnd = ({ sync }) => sync?.buffer.find(({ type }) => type === 'BATTLE_END')
+
+/** Whether the snapshot is of a running battle, or of one whose last message is still to be applied. @param {State} state @param {Snapshot} snapshot */
+export function isRunning(state, { view, sequence, isStopped }) {
+  const last = bufferedEnd(state)
+  return view !== undefined && (!isStopped || (last !== undefined && !(last.sequenceId <= sequence)))
+}
+
+/** Returns the result of a battle that a sync has found to be over. @param {State} state @param {Snapshot} [snapshot] @returns {End} */
+export function missedResult(state, snapshot) {
+  if (!snapshot) return resultInRoom(state) ?? { reason: 'missed' }
+  const closed = state.sync?.attempt.roomClosed
+  const failure = closed?.reason ? { winner: null, reason: closed.reason } : undefined
+  const unknown = closed && snapshot.view === undefined ? aborted() : { reason: 'missed' }
+  return bufferedEnd(state)?.data ?? state.battle.result ?? failure ?? resultInRoom(state) ?? unknown
+}
+
+/** Makes this the current battle. @param {State} state @param {Battle} battle @param {BattleState['phase']} phase */
+function enter(state, battle, phase) {
+  const known = activeBattle(state)
+  if (known && isSameBattle(known, battle)) {
+    // A battle that has begun does not go back to an earlier phase.
+    return update(state, 'battle', { phase: isFighting(state) ? state.battle.phase : phase, current: known.id || !battle.id ? known : battle })
+  }
+  const details = battle.id !== state.battle.detailsOf && NO_DETAILS
+  const entered = update(state, 'battle', { phase, current: battle, result: undefined, ...NOTHING_SHOWN, ...details })
+  return update(entered, 'prompt', { optional: undefined })
+}
+
+/** Names the current battle, if its ID is not known yet. @param {State} state @param {string | undefined} id */
+export function identify(state, id) {
+  const known = activeBattle(state)
+  return known && !known.id && id ? update(state, 'battle', { current: { ...known, id } }) : state
+}
+
+/** Replaces the view. Without a message, an absent view is no update. @param {State} state @param {any} view @param {Message} [message] */
+function show(state, view, message) {
+  if (view === undefined && !message) return update(state, 'battle', { view })
+  const { messages } = state.battle
+  const added = message ? [...messages.slice(1 - MESSAGES_MAX), message] : messages
+  return update(state, 'battle', { view, isViewCurrent: true, update: { view, message }, messages: added })
+}
+
+/** Applies a message to the view. @param {State} state @param {Message} message */
+function apply(state, message) {
+  const [{ sequenceId, stateDelta }, before] = [message, state.battle.view]
+  const view = stateDelta ? patched(before ?? {}, stateDelta) : before
+  // A battle can end before its rules have started.
+  const hasStarted = before !== undefined || message.type !== 'BATTLE_END' || !isBlank(view)
+  return show(state, !hasStarted ? undefined : isObject(view) ? { .../** @type {object} */ (view), sequenceId } : view, message)
+}
+
+/** Clears all that belongs to a running battle. @param {State} state @param {Partial<BattleState>} fields */
+function exit(state, fields) {
+  const left = update(state, 'battle', { ownClock: undefined, seatedIn: undefined, isSurrendering: false, ...fields })
+  return nextDecision(left, { offer: undefined, settled: undefined, optional: undefined })
+}
+
+/** Applies a numbered message of the player's own battle. @param {State} state @param {Message} message @returns {State} */
+function play(state, message) {
+  const { sync, battle } = state
+  if (sync) return { ...state, sync: { ...sync, buffer: [...sync.buffer, message] } }
+  if (message.sequenceId <= battle.sequence) return state
+  if (!isFighting(state) || message.sequenceId > battle.sequence + 1) return resync(state)
+  const next = apply(update(state, 'battle', { sequence: message.sequenceId }), message)
+  if (message.type !== 'BATTLE_END') return promptAfter(next, message)
+  return nextDecision(update(next, 'battle', { phase: 'ending', result: message.data }), { offer: undefined, optional: undefined })
+}
+
+/** Notes the battle in which the player has a seat. @param {State} state @param {string} id */
+function returnTo(state, id) {
+  const noted = update(state, 'battle', { seatedIn: id })
+  if (!isSeated(state)) return noted
+  const named = identify(noted, id)
+  if (!state.sync || named.battle.current?.id === id) return named
+  // It is an earlier battle after a restore from a backup, or a later one that another client has started.
+  const forgotten = nextDecision(update(named, 'battle', { isSurrendering: false }), { offer: undefined })
+  return enter(forgotten, { id, role: 'player' }, state.battle.phase === 'matched' ? 'matched' : 'playing')
+}
+
+/** @param {State} state @param {number | undefined} awayUntil */
+function setOpponentAway(state, awayUntil) {
+  return update(state, 'battle', { players: state.battle.players.map(it => (it.id === state.playerId ? it : { ...it, awayUntil })) })
+}
+
+export const battleTransitions = {
+  /** The queue, the private room or `openBattle` has given the player a seat. @param {State} state @param {{ id?: string }} battle @returns {State} */
+  seated(state, { id }) {
+    const fresh = update(state, 'battle', { isStreamed: false, ownClock: undefined, isSurrendering: false })
+    const unprompted = nextDecision(fresh, { offer: undefined, settled: undefined, history: NONE })
+    return resync({ ...enter(unprompted, { id, role: 'player' }, 'matched'), search: NO_SEARCH, sync: undefined })
+  },
+
+  /** A sync has found the player's battle running. @param {State} state @param {Snapshot} snapshot @returns {State} */
+  resumed(state, { view, sequence }) {
+    const id = activeBattle(state)?.id ?? state.room.current?.battleRoomId ?? state.battle.seatedIn
+    const entered = enter(sequence === state.battle.sequence ? state : nextDecision(state), { id, role: 'player' }, 'playing')
+    const shown = show(update(entered, 'battle', { sequence }), sequence === -1 && isBlank(view) ? undefined : view)
+    return { ...shown, search: ['none', 'inherited'].includes(state.search.phase) ? NO_SEARCH : { phase: 'leaving' } }
+  },
+
+  /** A sync has found the player's battle over. @param {State} state @param {Snapshot} snapshot */
+  lastView: (state, { view }) => (view === undefined || isBlank(view) ? state : show(state, view)),
+
+  /** @param {State} state @param {{ result: End }} event @param {number} now */
+  ended(state, { result }, now) {
+    if (!activeBattle(state)) return state
+    const { view } = state.battle
+    const clocks = clocksAt(state.battle, now).map(clock => ({ ...clock, running: false }))
+    // Views of the built-in game say that it is over, and this end may have come without a last view.
+    return exit(state, { phase: 'ended', result, clocks, view: view?.currentPhase ? { ...view, status: 'Ended' } : view })
+  },
+
+  /** The client has left a correspondence battle, which goes on. @param {State} state */
+  vacated(state) {
+    const left = exit(state, { phase: 'none', current: undefined, result: undefined, view: undefined, clocks: NONE, ...NOTHING_SHOWN })
+    // The view that is being fetched may be that battle's.
+    return state.sync ? resync(left) : left
+  },
+
+  /** @param {State} state */
+  surrendering: state => update(state, 'battle', { isSurrendering: true }),
+
+  /** `watch` has begun or, without an ID, is over. @param {State} state @param {{ id?: string }} battle */
+  askingToWatch: (state, { id }) => update(state, 'battle', { toWatch: id }),
+
+  /** @param {State} state */
+  stoppedWatching: state => (isWatching(state) ? update(state, 'battle', { phase: 'none', current: undefined }) : state),
+}
+
+/** The transitions for the server's events about a battle. */
+export const battleEvents = {
+  /** @param {State} state @param {{ roomId: string, players: Player[], isCorrespondence?: boolean }} details */
+  battleDetails(state, { roomId, players, isCorrespondence }) {
+    const { battle, seat, playerId } = state
+    const forgotten = battle.phase === 'ended' && { phase: /** @type {const} */ ('none'), current: undefined, result: undefined }
+    const cleared = roomId !== battle.detailsOf && { ...NOTHING_SHOWN, clocks: NONE, ...forgotten }
+    const detailed = update(state, 'battle', { ...cleared, detailsOf: roomId, players, isCorrespondence: Boolean(isCorrespondence) })
+    const next = roomId === seat.awaited ? update(detailed, 'seat', { awaited: undefined }) : detailed
+    if (roomId === seat.opening) return update(next, 'seat', { opening: undefined })
+    const isOwn = players.some(({ id }) => id === playerId) && !battle.toWatch
+    return isOwn ? returnTo(next, roomId) : update(next, 'battle', { announced: roomId })
+  },
+
+  /** @param {State} state @param {{ roomId: string }} battle */
+  battleReconnect: (state, { roomId }) => returnTo(state, roomId),
+
+  /** @param {State} state @param {Omit<Message, 'sequenceId'> & { sequenceId?: number }} message */
+  battleEvent(state, message) {
+    const [{ sequenceId, type, data }, { battle, room }] = [message, state]
+    // Only spectators get messages without a number. Over each socket, the first one has the whole view as its data.
+    if (sequenceId === undefined && type === 'BATTLE_START') {
+      const entered = enter(state, { id: battle.toWatch ?? battle.announced ?? room.current?.battleRoomId, role: 'spectator' }, 'watching')
+      return show(update(entered, 'battle', { isStreamed: true, announced: undefined }), isBlank(data) ? undefined : data)
+    }
+    const next = sequenceId === undefined ? state : (isWatching(state) ? apply : play)(state, /** @type {Message} */ (message))
+    const endedEarlier = type === 'BATTLE_END' && next.sync && !battle.current
+    return endedEarlier ? update(next, 'battle', { phase: 'ended', result: data }) : next
+  },
+
+  /** @param {State} state @param {{ roomId: string, reason?: string }} closed @param {number} now */
+  roomClosed(state, closed, now) {
+    const [{ roomId, reason }, { phase, result }, id] = [closed, state.battle, activeBattle(state)?.id]
+    const end = (/** @type {End} */ result) => battleTransitions.ended(state, { result }, now)
+    if (id && id !== roomId) return state
+    if (phase === 'ending' && result) return end(result)
+    if (reason === 'vacated') return isFighting(state) ? battleTransitions.vacated(state) : state
+    if (reason && !state.sync) return end({ winner: null, reason })
+    if (state.sync && !isWatching(state)) return resync(state, { roomClosed: closed })
+    return phase === 'matched' ? state : end(resultInRoom(state) ?? aborted())
+  },
+
+  /** @param {State} state @param {{ snapshots: ClockSnapshot[] }} timers @param {number} now */
+  timerSnapshot(state, { snapshots }, now) {
+    const snapshot = snapshots.find(({ playerId }) => playerId === state.playerId)
+    const hasAll = snapshots.length > 1 && state.battle.phase !== 'ended'
+    const all = hasAll && { clocks: snapshots.map(it => clockOf(it, it.config, 0)), clocksAt: now }
+    return update(state, 'battle', { ...all, ...(snapshot && { ownClock: { snapshot, at: now } }) })
+  },
+
+  /** @param {State} state @param {{ graceTimeRemaining: number }} opponent @param {number} now */
+  opponentDisconnected: (state, { graceTimeRemaining }, now) => setOpponentAway(state, now + graceTimeRemaining),
+
+  /** @param {State} state */
+  opponentReconnected: state => setOpponentAway(state, undefined),
+}

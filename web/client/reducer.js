@@ -1,0 +1,191 @@
+// The client as a pure function from a state and an event to the next state. It reads no clock, and sends nothing:
+// session.js starts the requests that a new state asks for, and reports their answers as events.
+
+/** @import { Correspondence, PrivateRoom, PrivateRoomNews } from './protocol.js' */
+/** @import { RoomState, Search, State } from './state.js' */
+/** @import { Closed } from './status.js' */
+
+import { battleEvents, battleTransitions, endOf, identify } from './battles.js'
+import { promptTransitions } from './prompts.js'
+import { activeBattle, isSeated, isWatching, NO_SEARCH, resync, update } from './state.js'
+
+/** @typedef {typeof transitions} Transitions */
+/** @typedef {{ [Type in keyof Transitions]: { type: Type } & (Parameters<Transitions[Type]> extends [any, infer Data, ...any] ? Data : unknown) }[keyof Transitions]} Event */
+
+const BATTLE_EVENTS = ['battleDetails', 'battleEvent', 'battleReconnect', 'roomClosed', 'timerSnapshot']
+/** @type {Search} */
+const LEAVING = { phase: 'leaving' }
+
+/** Whether this client has asked for a ticket that the server may still have. @param {State} state */
+const hasOwnTicket = ({ search }) => search.phase !== 'none' && search.phase !== 'inherited'
+
+/** @param {State} state @param {Search} search @returns {State} */
+const withSearch = (state, search) => ({ ...state, search })
+
+/** @param {State} state @param {{ room?: PrivateRoom, why?: RoomState['why'] }} change */
+function roomChanged(state, { room, why }) {
+  const next = identify(update(state, 'room', { current: room, why, updates: state.room.updates + 1 }), room?.battleRoomId)
+  // Entering a room drops a ticket from an earlier client.
+  if (room) return hasOwnTicket(state) ? next : withSearch(next, NO_SEARCH)
+  // The messages of a room's battle stop for a spectator who is no longer a member.
+  return state.room.current?.battleRoomId ? battleTransitions.stoppedWatching(next) : next
+}
+
+/** @type {Record<string, (state: State, argument: any, now: number) => State>} */
+const serverEvents = {
+  ...battleEvents,
+
+  /** @param {State} state @param {{ isQueued: boolean, ruleSetId?: string, isTakenOver: boolean }} session */
+  sessionOpened(state, { isQueued, ruleSetId, isTakenOver }) {
+    const next = { ...update(state, 'room', { isInherited: state.room.isInherited || isTakenOver }), hasSession: true }
+    return hasOwnTicket(state) ? next : withSearch(next, isQueued ? { phase: 'inherited', queue: { ruleSetId } } : NO_SEARCH)
+  },
+
+  matchmakingError: state => withSearch(state, NO_SEARCH),
+
+  /** @param {State} state @param {PrivateRoomNews} news */
+  privateRoomEvent(state, { type, data }) {
+    if (type === 'roomUpdate') return roomChanged(state, { room: data })
+    if (type === 'roomClosed') return roomChanged(state, { why: 'closed' })
+    return type === 'playerKicked' && data.playerId === state.playerId ? roomChanged(state, { why: 'kicked' }) : state
+  },
+
+  announcement: (state, argument) => (typeof argument?.text === 'string' ? { ...state, announcement: { text: argument.text } } : state),
+}
+
+const transitions = {
+  ...battleTransitions,
+  ...promptTransitions,
+  roomChanged,
+
+  /** @param {State} state @param {{ name: string, argument: any }} event @param {number} now @returns {State} */
+  server: (state, { name, argument }, now) => (Object.hasOwn(serverEvents, name) ? serverEvents[name](state, argument, now) : state),
+
+  /** `connect` has been called on a closed client. @param {State} state @returns {State} */
+  connecting: state => ({ ...state, connection: 'connecting', closed: undefined, hasSession: false }),
+
+  /** The server has accepted a socket. @param {State} state @returns {State} */
+  connected(state) {
+    const { current, detailsOf, isCorrespondence } = state.battle
+    const awaited = isSeated(state) && isCorrespondence && current?.id === detailsOf ? detailsOf : undefined
+    const fresh = update(update(state, 'room', { isFetched: false }), 'battle', { isStreamed: false })
+    return resync({ ...update(fresh, 'seat', { awaited }), socket: { phase: 'online' } })
+  },
+
+  /** @param {State} state @returns {State} */
+  synced: state => ({ ...state, connection: 'online', hasSession: true, sync: undefined }),
+
+  /** The socket has failed, and another will follow. @param {State} state @param {{ why: string }} event @returns {State} */
+  lost: (state, { why }) => ({
+    ...state,
+    connection: state.connection === 'connecting' ? 'connecting' : 'lost',
+    socket: { phase: 'lost', why },
+    sync: undefined,
+    search: state.search.phase === 'queued' ? { ...state.search, phase: 'joining' } : state.search,
+  }),
+
+  /** @param {State} state @param {{ closed: Closed, keepQueue?: boolean }} event @param {number} now @returns {State} */
+  stopped(state, { closed, keepQueue }, now) {
+    const { phase, result } = state.battle
+    const ended = phase === 'ending' && result ? battleTransitions.ended(state, { result }, now) : state
+    const next = { ...ended, connection: /** @type {const} */ ('closed'), closed, sync: undefined }
+    // After a takeover, the ticket is the other client's. After another refusal, `connect` continues the search.
+    const search = closed.code === 'REPLACED' || keepQueue ? NO_SEARCH : closed.code !== 'CLOSED' ? state.search : hasOwnTicket(state) ? LEAVING : NO_SEARCH
+    return { ...next, search, socket: { phase: 'closed', why: closed.code } }
+  },
+
+  /** @param {State} state @param {{ request: object, ruleSetId?: string }} event */
+  joining: (state, { request, ruleSetId }) => withSearch(state, { phase: 'joining', request, queue: { ruleSetId } }),
+
+  /** @param {State} state @param {{ request: object }} event */
+  joined: (state, { request }) => (state.search.phase === 'joining' && state.search.request === request ? withSearch(state, { ...state.search, phase: 'queued' }) : state),
+
+  /** A reconnect must not send a refused team again. @param {State} state @param {{ request: object }} event */
+  joinRefused: (state, { request }) => (state.search.request === request && state.connection !== 'closed' ? withSearch(state, LEAVING) : state),
+
+  /** @param {State} state */
+  cancelling: state => (state.search.phase === 'none' ? state : withSearch(state, LEAVING)),
+
+  /** @param {State} state */
+  cancelled: state => (state.search.phase === 'leaving' ? withSearch(state, NO_SEARCH) : state),
+
+  /**
+   * The server has said which room the player is in. A notification that has arrived since the request takes precedence.
+   * @param {State} state
+   * @param {{ room?: PrivateRoom, updates: number }} answer
+   */
+  roomFetched: (state, { room, updates }) => update(updates === state.room.updates ? roomChanged(state, { room, why: 'closed' }) : state, 'room', { isFetched: true }),
+
+  /** The player has decided what to do with an inherited room. @param {State} state */
+  roomClaimed: state => update(state, 'room', { isInherited: false }),
+
+  /** `open` has begun or, without an ID, is over. @param {State} state @param {{ roomId?: string }} event */
+  opening: (state, { roomId }) => update(state, 'seat', { opening: roomId }),
+
+  /** The request to reopen a correspondence battle over a new socket begins or ends. @param {State} state @param {{ isReopening: boolean }} event */
+  reopen: (state, { isReopening }) => update(state, 'seat', { isReopening }),
+
+  /** @param {State} state @param {{ list: Correspondence }} event @param {number} now @returns {State} */
+  listed: (state, { list }, now) => ({ ...state, correspondence: { ...list, at: now } }),
+}
+
+/**
+ * Returns the state after an event.
+ * @param {State} state
+ * @param {Event} event
+ * @param {number} now A `performance.now()`.
+ * @returns {State}
+ */
+export const reduce = (state, event, now) => transitions[event.type](state, /** @type {never} */ (event), now)
+
+/**
+ * Whether the client handles an event of the server. On connecting, the server repeats the end of the session's last
+ * battle, which is not the correspondence battle that is open.
+ * @param {State} state
+ * @param {string} name
+ * @param {any} argument
+ */
+export function admits({ seat: { awaited, isReopening } }, name, argument) {
+  if (awaited && !(name === 'battleDetails' && argument.roomId === awaited)) return !BATTLE_EVENTS.includes(name)
+  return !(isReopening && name === 'roomClosed' && argument.reason === 'vacated')
+}
+
+/**
+ * Returns the events to reduce for one event of the server. Each is a step that listeners see: for example, one battle
+ * ends before the next begins.
+ * @param {State} state
+ * @param {string} name
+ * @param {any} argument
+ * @returns {Event[]}
+ */
+export function stepsOf(state, name, argument) {
+  const [{ phase, result }, id] = [state.battle, activeBattle(state)?.id]
+  /** @type {Event} */
+  const event = { type: 'server', name, argument }
+  /** @type {Event[]} */
+  const pendingEnd = phase === 'ending' && result ? [{ type: 'ended', result }] : []
+  switch (name) {
+    case 'matchSuccess':
+      return [...pendingEnd, { type: 'seated', id: argument.data?.roomId }]
+    case 'privateRoomEvent': {
+      if (argument.type !== 'roomUpdate') break
+      const { battleRoomId, players } = /** @type {PrivateRoom} */ (argument.data)
+      // The player may have closed a correspondence battle that the room has started.
+      const isNew = battleRoomId && battleRoomId !== state.room.current?.battleRoomId && battleRoomId !== id
+      const isNamed = isNew && activeBattle(state) && !id
+      const hasSeat = isNew && !isNamed && players.some(({ playerId }) => playerId === state.playerId)
+      return hasSeat ? [event, ...pendingEnd, { type: 'seated', id: battleRoomId }] : [event]
+    }
+    case 'battleDetails':
+      if (argument.roomId === state.seat.opening) return [...pendingEnd, event, { type: 'seated', id: argument.roomId }]
+      return argument.roomId === id ? [event] : [...pendingEnd, event]
+    case 'battleReconnect':
+      return id && argument.roomId !== id ? [...pendingEnd, event] : [event]
+    case 'battleEvent':
+      if (argument.type === 'BATTLE_END' && isWatching(state)) return [event, { type: 'ended', result: endOf(argument.data) }]
+      if (argument.type === 'BATTLE_START' && argument.sequenceId === undefined && isSeated(state)) {
+        return [{ type: 'ended', result: result ?? { reason: 'missed' } }, event]
+      }
+  }
+  return [event]
+}

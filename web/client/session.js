@@ -1,0 +1,256 @@
+// Holds the client's state, and runs the requests and timers that each new state asks for.
+
+/** @import { io as Io } from 'socket.io-client' */
+/** @import { Snapshot } from './battles.js' */
+/** @import { RequestOptions } from './connection.js' */
+/** @import { Login } from './guests.js' */
+/** @import { Event } from './reducer.js' */
+/** @import { State, Sync } from './state.js' */
+
+import { bufferedEnd, isRunning, missedResult } from './battles.js'
+import { Connection } from './connection.js'
+import { BattleError, hasCode } from './error.js'
+import { awaitsOffer, wasOffered } from './prompts.js'
+import { admits, reduce, stepsOf } from './reducer.js'
+import { initialState, isFighting, isSeated, isWatching } from './state.js'
+import { ignore, isObject, pause } from './util.js'
+
+/**
+ * @typedef {object} Options
+ * @property {string | string[]} url
+ * @property {boolean} [assign]
+ * @property {boolean} takeOver
+ * @property {string} language
+ * @property {Login} login
+ * @property {(before: State, after: State) => void} changed
+ * @property {(name: string, args: any[]) => void} heard Gets each event of the server, after the state has changed.
+ */
+
+/** @typedef {(name: string, payload?: unknown) => Promise<any>} Ask */
+
+/** How long to wait for the server to repeat the end of a battle that is over. */
+const REPEATED_END_MS = 2_000
+/** How long the end waits after `BATTLE_END` for `roomClosed`, which says that the result is committed. */
+const COMMIT_MS = 5_000
+const NO_BATTLE = ['BATTLE_NOT_FOUND', 'NOT_IN_BATTLE', 'ROOM_NOT_FOUND']
+
+/** @param {unknown} error */
+export const isNotLegal = error => error instanceof BattleError && error.details === 'INVALID_SELECTION'
+
+/** @param {BattleError} error */
+function unlessNoBattle(error) {
+  if (!NO_BATTLE.includes(error.details)) throw error
+}
+
+export class Session {
+  state
+  connection
+  #changed
+  /** @type {ReturnType<typeof setTimeout> | undefined} */
+  #endTimer
+  /** Resolves when the last choice has been answered. @type {Promise<unknown> | undefined} */
+  #choosing
+
+  /**
+   * @param {typeof Io} io
+   * @param {{ playerId: string, sessionId: string, token?: string }} client Its `sessionId` is replaced after a takeover.
+   * @param {Options} options
+   */
+  constructor(io, client, { takeOver, language, changed, heard, ...options }) {
+    this.state = initialState(client.playerId)
+    this.#changed = changed
+    this.connection = new Connection(io, options, {
+      query: () => ({ playerId: client.playerId, sessionId: client.sessionId, lang: language, extended: true, takeOver: takeOver && !this.state.hasSession }),
+      token: () => client.token,
+      connected: () => this.dispatch({ type: 'connected' }),
+      lost: why => this.dispatch({ type: 'lost', why }),
+      refused: error => this.stop(error),
+      isEarly: name => name === 'matchSuccess' && this.state.search.phase === 'joining',
+      heard: (name, args) => {
+        let [argument] = args
+        if (name === 'sessionOpened') {
+          argument = { ...argument, isTakenOver: argument.sessionId !== client.sessionId }
+          client.sessionId = argument.sessionId
+        }
+        if (this.hear(name, argument)) heard(name, args)
+      },
+    })
+  }
+
+  /** Applies an event of the server, and returns whether it concerns this client. @param {string} name @param {unknown} argument */
+  hear(name, argument) {
+    if (!admits(this.state, name, argument)) return false
+    for (const step of stepsOf(this.state, name, argument)) this.dispatch(step)
+    return true
+  }
+
+  /** @param {Event} event */
+  dispatch(event) {
+    const before = this.state
+    const after = (this.state = reduce(before, event, performance.now()))
+    const { sync, prompt, battle } = after
+    if (battle.phase !== before.battle.phase) {
+      clearTimeout(this.#endTimer)
+      const { phase, result } = battle
+      if (phase === 'ending' && result) this.#endTimer = setTimeout(() => this.dispatch({ type: 'ended', result }), COMMIT_MS)
+    }
+    if (sync && sync.attempt !== before.sync?.attempt) this.#sync(sync.attempt)
+    if (prompt.fetch && prompt.fetch !== before.prompt.fetch) this.#fetchChoices(prompt.fetch.isAfterSync).catch(ignore)
+    this.#changed(before, after)
+  }
+
+  /** Stops until `connecting` is dispatched. @param {BattleError} error @param {boolean} [keepQueue] */
+  stop(error, keepQueue) {
+    this.dispatch({ type: 'stopped', closed: this.connection.close(error), keepQueue })
+  }
+
+  /** Sends a request, and resolves to the data of its ack. @param {string} name @param {unknown} [payload] @param {RequestOptions} [options] */
+  async ask(name, payload, options) {
+    return (await this.connection.request(name, payload, options))?.data
+  }
+
+  /** @param {Ask} ask */
+  async fetchRoom(ask) {
+    const { updates } = this.state.room
+    this.dispatch({ type: 'roomFetched', room: (await ask('getCurrentPrivateRoom')) ?? undefined, updates })
+  }
+
+  /** Submits a choice for the open prompt. Resolves to false if it is too late. @param {unknown} choice */
+  async choose(choice) {
+    const { offer, decision } = this.state.prompt
+    // After a lost connection, the next decision may be another one.
+    const wanted = () => this.state.prompt.decision === decision
+    const choosing = this.ask('submitPlayerSelection', choice, { wanted, prompt: offer?.serverPrompt })
+    this.#choosing = choosing.catch(ignore)
+    this.dispatch({ type: 'choosing' })
+    let refusal
+    try {
+      return (await choosing) !== undefined
+    } catch (error) {
+      if (this.state.connection === 'closed') return false
+      const text = JSON.stringify(choice)
+      refusal = { text, isLate: isNotLegal(error) && (Boolean(offer?.hasForm) || wasOffered(this.state, text)) }
+      if (refusal.isLate) return false
+      throw error
+    } finally {
+      this.dispatch({ type: 'chosen', entries: offer?.entries, refusal })
+    }
+  }
+
+  /** Sends a surrender. Older servers reject it unless the player has a choice, so it is repeated at each prompt. */
+  async surrender() {
+    const surrender = { type: 'surrender', player: this.state.playerId }
+    await this.ask('submitPlayerSelection', surrender, { wanted: () => isFighting(this.state) }).catch(error => {
+      if (!isNotLegal(error)) throw error
+    })
+  }
+
+  /** Fetches what the client has missed, and then applies the messages that arrived meanwhile. @param {Sync['attempt']} attempt */
+  async #sync(attempt) {
+    const check = () => {
+      if (this.state.sync?.attempt !== attempt) throw new BattleError('The request was superseded', 'LOST')
+    }
+    /** @type {Ask} */
+    const ask = (name, payload) => this.ask(name, payload, { check }).finally(check)
+    try {
+      // The server resumes a ticket on connect, even if the player has left the queue meanwhile.
+      if (this.state.search.phase === 'leaving') await ask('cancelMatchmaking').then(() => this.dispatch({ type: 'cancelled' }))
+      if (!this.state.room.isFetched) await this.fetchRoom(ask)
+      if (this.state.seat.awaited) await this.#reopen(this.state.seat.awaited, ask)
+      await this.#resume(await this.#fetchSnapshot(ask), ask, check)
+      check()
+    } catch (error) {
+      if (!(error instanceof BattleError)) throw error
+      // The attempt that has superseded this one does all of it again.
+      return void (error.code !== 'LOST' && this.stop(error))
+    }
+    const { buffer = [] } = this.state.sync ?? {}
+    this.connection.ready.resolve()
+    this.dispatch({ type: 'synced' })
+    for (const argument of buffer) if (isFighting(this.state)) this.dispatch({ type: 'server', name: 'battleEvent', argument })
+    this.dispatch({ type: 'caughtUp' })
+  }
+
+  /** Takes the seat of a correspondence battle again. @param {string} roomId @param {Ask} ask */
+  async #reopen(roomId, ask) {
+    this.dispatch({ type: 'reopen', isReopening: true })
+    try {
+      await ask('openBattle', { roomId })
+    } catch (error) {
+      if (!(error instanceof BattleError) || hasCode(error, 'LOST')) throw error
+      // A new connection shows what the session is in instead.
+      this.connection.reconnect(error.code)
+      this.dispatch({ type: 'vacated' })
+    } finally {
+      this.dispatch({ type: 'reopen', isReopening: false })
+    }
+  }
+
+  /** @param {Ask} ask @returns {Promise<Snapshot>} */
+  async #fetchSnapshot(ask) {
+    const buffered = this.state.sync?.buffer
+    const fetched = await ask('getState').catch(unlessNoBattle)
+    // A spectator has been sent the view before this ack, unless the battle is over.
+    if (isWatching(this.state) && !this.state.battle.isStreamed) this.dispatch({ type: 'ended', result: missedResult(this.state) })
+    const view = this.state.battle.isStreamed ? undefined : fetched
+    const isNumbered = view === undefined || isObject(view)
+    // A list has no field for the sequence ID, so that is known only if no message has arrived meanwhile.
+    if (!isNumbered && this.state.sync?.buffer !== buffered) return await this.#fetchSnapshot(ask)
+    const sequence = isNumbered ? (view?.sequenceId ?? -1) : (buffered?.[buffered.length - 1]?.sequenceId ?? NaN)
+    if (view === undefined || sequence === -1) return { view, sequence, isStopped: false }
+    const clock = await ask('getPlayerTimerState', {})
+    return { view, sequence, isStopped: !clock || clock.state === 'stopped' }
+  }
+
+  /** Resumes the battle, reports its end, or rejoins the queue. @param {Snapshot} snapshot @param {Ask} ask @param {() => void} check */
+  async #resume(snapshot, ask, check) {
+    check()
+    const { sync, battle, search } = this.state
+    if (isRunning(this.state, snapshot)) {
+      this.dispatch({ type: 'resumed', ...snapshot })
+      if (snapshot.sequence === -1) await ask('ready').catch(unlessNoBattle)
+    } else if (isSeated(this.state)) {
+      // A repeated end is followed by `roomClosed`, which supersedes this attempt.
+      if (!bufferedEnd(this.state) && !sync?.attempt.roomClosed && !battle.result) await pause(REPEATED_END_MS).then(check)
+      const result = missedResult(this.state, snapshot)
+      this.dispatch({ type: 'lastView', ...snapshot })
+      this.dispatch({ type: 'ended', result })
+    } else if (search.request) {
+      await ask('joinMatchmaking', search.request)
+      this.dispatch({ type: 'joined', request: search.request })
+      // The player has cancelled meanwhile, or has joined with another team.
+      if (this.state.search.request !== search.request) await ask('cancelMatchmaking')
+    }
+  }
+
+  /** Fetches the choices of the current decision. After a sync, the player may already have chosen. @param {boolean} isAfterSync @returns {Promise<void>} */
+  async #fetchChoices(isAfterSync) {
+    if (this.state.battle.isSurrendering) return await this.surrender()
+    const { decision } = this.state.prompt
+    const wanted = () => awaitsOffer(this.state, decision)
+    // Until then, the server may still list the choices from before it.
+    await this.#choosing
+    const answer = await this.connection.request('getAvailableSelection', undefined, { wanted })
+    if (!wanted()) return
+    /** Null if the player is not prompted. Nodes of version 0.3.0 have none. @type {number | null | undefined} */
+    const prompt = answer.prompt
+    // The clock of a player who has chosen is paused, and so are all clocks during an animation.
+    if (isAfterSync && prompt === undefined && (await this.ask('getPlayerTimerState', {}, { wanted }))?.state === 'paused') {
+      return await pause(1_000).then(() => (wanted() ? this.#fetchChoices(true) : undefined))
+    }
+    const entries = prompt === null ? [] : (answer.data ?? [])
+    const isSamePrompt = prompt === undefined ? await this.#isStillOpen(entries) : prompt === this.state.prompt.offer?.serverPrompt
+    this.dispatch({ type: 'offered', decision, entries, optional: answer.optional, serverPrompt: prompt ?? undefined, isSamePrompt })
+  }
+
+  /** For nodes that do not number prompts: whether these choices are open, and only the opponent has chosen since. @param {unknown[]} entries */
+  async #isStillOpen(entries) {
+    const { offer } = this.state.prompt
+    if (!offer || offer.isAnswered || JSON.stringify(offer.entries) !== JSON.stringify(entries)) return false
+    // The next turn may have the same choices. If it began with a timeout, the player's clock was reset.
+    const { turnTimeLimit } = await this.ask('getTimerConfig')
+    const clock = await this.ask('getPlayerTimerState', {})
+    const seconds = (performance.now() - offer.at) / 1_000 + clock?.remainingTurnTime
+    return !turnTimeLimit || seconds < 1.5 * turnTimeLimit
+  }
+}

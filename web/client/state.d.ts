@@ -1,0 +1,280 @@
+// biome-ignore-all lint: made by tsc of state.js
+import type { Battle, Clock, End, Message, Offer } from './api.js';
+import type { ClockSnapshot, PrivateRoom } from './protocol.js';
+import type { Closed, Player, Status } from './status.js';
+export type State = {
+    playerId: string;
+    connection: Status['connection'];
+    closed?: Closed;
+    /**
+     * Whether the server has opened a session since `connect` was called.
+     */
+    hasSession: boolean;
+    /**
+     * It is replaced at each attempt to connect.
+     */
+    socket: {
+        phase: 'online' | 'lost' | 'closed';
+        why?: string;
+    };
+    /**
+     * Present while the client fetches what it has missed.
+     */
+    sync?: Sync;
+    search: Search;
+    room: RoomState;
+    battle: BattleState;
+    prompt: Prompt;
+    seat: CorrespondenceSeat;
+    correspondence?: Status['correspondence'];
+    announcement?: Status['announcement'];
+};
+export type Sync = {
+    /**
+     * Replacing it restarts the fetch.
+     */
+    attempt: {
+        roomClosed?: {
+            reason?: string;
+        };
+    };
+    /**
+     * The battle messages that have arrived meanwhile.
+     */
+    buffer: Message[];
+};
+export type Search = {
+    /**
+     * `inherited`: an earlier client has queued.
+     * `leaving`: the server may have a ticket that is not wanted, because a ticket outlasts a lost connection.
+     */
+    phase: 'none' | 'joining' | 'queued' | 'inherited' | 'leaving';
+    /**
+     * The payload of `joinMatchmaking`, while `joining` or `queued`.
+     */
+    request?: object;
+    queue?: Status['queue'];
+};
+export type RoomState = {
+    current?: PrivateRoom;
+    /**
+     * Why there is none.
+     */
+    why?: 'left' | 'kicked' | 'closed';
+    /**
+     * Whether it was taken over from another session, and this client has not used it.
+     */
+    isInherited: boolean;
+    /**
+     * Whether it has been fetched over this socket.
+     */
+    isFetched: boolean;
+    /**
+     * How often it has been set.
+     */
+    updates: number;
+};
+export type BattleState = {
+    /**
+     * `matched`: the view has not been
+     * fetched yet. `ending`: the result has arrived, but is not committed yet.
+     */
+    phase: 'none' | 'matched' | 'playing' | 'ending' | 'watching' | 'ended';
+    /**
+     * Absent in the phase `none`, and if the battle ended before this client connected.
+     */
+    current?: Battle;
+    /**
+     * Present while `ending` and `ended`.
+     */
+    result?: End;
+    isSurrendering: boolean;
+    /**
+     * The last view. It stays until the next battle has one.
+     */
+    view?: any;
+    /**
+     * Whether `view` belongs to `current`.
+     */
+    isViewCurrent: boolean;
+    /**
+     * The last change of `view`.
+     */
+    update?: {
+        view: any;
+        message?: Message;
+    };
+    messages: Message[];
+    /**
+     * The ID of the last message in `view`: -1 before the first, and NaN if it is unknown.
+     */
+    sequence: number;
+    /**
+     * The battle to which the players and the clocks belong.
+     */
+    detailsOf?: string;
+    players: Player[];
+    isCorrespondence: boolean;
+    clocks: Clock[];
+    clocksAt: number;
+    ownClock?: {
+        snapshot: ClockSnapshot;
+        at: number;
+    };
+    /**
+     * The battle in which the server has last said that the player has a seat.
+     */
+    seatedIn?: string;
+    /**
+     * The battle that `watch` is asking for.
+     */
+    toWatch?: string;
+    /**
+     * The battle that the server has last announced to a spectator.
+     */
+    announced?: string;
+    /**
+     * Whether a spectator's view has arrived over this socket.
+     */
+    isStreamed: boolean;
+};
+export type Prompt = {
+    /**
+     * Incremented whenever the player's choices may have changed.
+     */
+    decision: number;
+    /**
+     * The last decision for which choices were offered or a choice was sent.
+     */
+    settled?: number;
+    /**
+     * Replacing it fetches the choices.
+     */
+    fetch?: {
+        isAfterSync: boolean;
+    };
+    offer?: Offer;
+    /**
+     * Absent until it is fetched, and null if the rules have no optional choices.
+     */
+    optional?: unknown[] | null;
+    /**
+     * The number of prompts so far.
+     */
+    count: number;
+    /**
+     * The choices of this battle's last offers, as JSON.
+     */
+    history: string[][];
+};
+export type CorrespondenceSeat = {
+    /**
+     * The battle that the player has asked to open, until the server announces it.
+     */
+    opening?: string;
+    /**
+     * The battle that was open before this socket, until the server announces it.
+     */
+    awaited?: string;
+    isReopening: boolean;
+};
+/**
+ * @typedef {object} State
+ * @property {string} playerId
+ * @property {Status['connection']} connection
+ * @property {Closed} [closed]
+ * @property {boolean} hasSession Whether the server has opened a session since `connect` was called.
+ * @property {{ phase: 'online' | 'lost' | 'closed', why?: string }} socket It is replaced at each attempt to connect.
+ * @property {Sync} [sync] Present while the client fetches what it has missed.
+ * @property {Search} search
+ * @property {RoomState} room
+ * @property {BattleState} battle
+ * @property {Prompt} prompt
+ * @property {CorrespondenceSeat} seat
+ * @property {Status['correspondence']} [correspondence]
+ * @property {Status['announcement']} [announcement]
+ */
+/**
+ * @typedef {object} Sync
+ * @property {{ roomClosed?: { reason?: string } }} attempt Replacing it restarts the fetch.
+ * @property {Message[]} buffer The battle messages that have arrived meanwhile.
+ */
+/**
+ * @typedef {object} Search The player's search for an opponent.
+ * @property {'none' | 'joining' | 'queued' | 'inherited' | 'leaving'} phase `inherited`: an earlier client has queued.
+ *   `leaving`: the server may have a ticket that is not wanted, because a ticket outlasts a lost connection.
+ * @property {object} [request] The payload of `joinMatchmaking`, while `joining` or `queued`.
+ * @property {Status['queue']} [queue]
+ */
+/**
+ * @typedef {object} RoomState
+ * @property {PrivateRoom} [current]
+ * @property {'left' | 'kicked' | 'closed'} [why] Why there is none.
+ * @property {boolean} isInherited Whether it was taken over from another session, and this client has not used it.
+ * @property {boolean} isFetched Whether it has been fetched over this socket.
+ * @property {number} updates How often it has been set.
+ */
+/**
+ * @typedef {object} BattleState
+ * @property {'none' | 'matched' | 'playing' | 'ending' | 'watching' | 'ended'} phase `matched`: the view has not been
+ *   fetched yet. `ending`: the result has arrived, but is not committed yet.
+ * @property {Battle} [current] Absent in the phase `none`, and if the battle ended before this client connected.
+ * @property {End} [result] Present while `ending` and `ended`.
+ * @property {boolean} isSurrendering
+ * @property {any} [view] The last view. It stays until the next battle has one.
+ * @property {boolean} isViewCurrent Whether `view` belongs to `current`.
+ * @property {{ view: any, message?: Message }} [update] The last change of `view`.
+ * @property {Message[]} messages
+ * @property {number} sequence The ID of the last message in `view`: -1 before the first, and NaN if it is unknown.
+ * @property {string} [detailsOf] The battle to which the players and the clocks belong.
+ * @property {Player[]} players
+ * @property {boolean} isCorrespondence
+ * @property {Clock[]} clocks
+ * @property {number} clocksAt
+ * @property {{ snapshot: ClockSnapshot, at: number }} [ownClock]
+ * @property {string} [seatedIn] The battle in which the server has last said that the player has a seat.
+ * @property {string} [toWatch] The battle that `watch` is asking for.
+ * @property {string} [announced] The battle that the server has last announced to a spectator.
+ * @property {boolean} isStreamed Whether a spectator's view has arrived over this socket.
+ */
+/**
+ * @typedef {object} Prompt
+ * @property {number} decision Incremented whenever the player's choices may have changed.
+ * @property {number} [settled] The last decision for which choices were offered or a choice was sent.
+ * @property {{ isAfterSync: boolean }} [fetch] Replacing it fetches the choices.
+ * @property {Offer} [offer]
+ * @property {unknown[] | null} [optional] Absent until it is fetched, and null if the rules have no optional choices.
+ * @property {number} count The number of prompts so far.
+ * @property {string[][]} history The choices of this battle's last offers, as JSON.
+ */
+/**
+ * @typedef {object} CorrespondenceSeat The server vacates the seat of a correspondence battle when the connection is lost.
+ * @property {string} [opening] The battle that the player has asked to open, until the server announces it.
+ * @property {string} [awaited] The battle that was open before this socket, until the server announces it.
+ * @property {boolean} isReopening
+ */
+/** @type {Search} */
+export declare const NO_SEARCH: Search;
+/** @param {string} playerId @returns {State} */
+export declare const initialState: (playerId: string) => State;
+/**
+ * Returns the state with some fields of one of its parts replaced.
+ * @template {'room' | 'battle' | 'prompt' | 'seat'} Part
+ * @param {State} state
+ * @param {Part} part
+ * @param {Partial<State[Part]>} fields
+ * @returns {State}
+ */
+export declare const update: <Part extends 'room' | 'battle' | 'prompt' | 'seat'>(state: State, part: Part, fields: Partial<State[Part]>) => State;
+/** Returns the state in which the client fetches again what it has missed. @param {State} state @param {Sync['attempt']} attempt @returns {State} */
+export declare const resync: (state: State, attempt?: Sync['attempt']) => State;
+/** Returns the battle that is played or watched, unless it has ended. @param {State} state */
+export declare const activeBattle: ({ battle }: State) => Battle | undefined;
+/** Whether the player is in a running battle. @param {State} state */
+export declare const isFighting: ({ battle }: State) => boolean;
+/** Whether the player has a seat in a battle, which may not have started. @param {State} state */
+export declare const isSeated: (state: State) => boolean;
+/** @param {State} state */
+export declare const isWatching: ({ battle }: State) => boolean;
+/** Whether two values name one battle. Its ID may be learnt late. @param {Battle | undefined} known @param {Battle} other */
+export declare const isSameBattle: (known: Battle | undefined, { id, role }: Battle) => boolean;
