@@ -1,28 +1,30 @@
 // The page's address, which names the invitation or the correspondence battle that it shows.
 
-/** @typedef {'room' | 'invitation' | 'game'} Key */
+/** @typedef {{ room?: string, invitation?: string, game?: string }} Address */
 
-/** @param {Key} key */
-export const param = key => new URLSearchParams(location.search).get(key)
+const KEYS = /** @type {const} */ (['room', 'invitation', 'game'])
 
-/** Returns this page's address with one parameter set or removed. @param {Key} key @param {string} [value] */
-function addressWith(key, value) {
-  const url = new URL(location.href)
-  if (value) url.searchParams.set(key, value)
-  else url.searchParams.delete(key)
-  return url
+/** @returns {Address} */
+export function readAddress() {
+  const query = new URLSearchParams(location.search)
+  return Object.fromEntries(KEYS.map(key => [key, query.get(key) || undefined]))
 }
 
-/** @param {Key} key */
-export const forget = key => history.replaceState(null, '', addressWith(key))
-
-/** Puts a battle into the address, so that the browser's Back button leads to the list. @param {string} id */
-export function pushGame(id) {
-  if (param('game')) forget('game')
-  history.pushState({ followsList: true }, '', addressWith('game', id))
+/** Writes a change to the address bar. A battle gets its own entry, so that the Back button leads to the list. @param {Address} before @param {Address} after */
+export function writeAddress(before, after) {
+  for (const key of KEYS) {
+    const [url, value] = [new URL(location.href), after[key]]
+    if (value === before[key] || value === readAddress()[key]) continue
+    const hadValue = url.searchParams.has(key)
+    url.searchParams.delete(key)
+    if (hadValue) history.replaceState(null, '', url)
+    if (!value) continue
+    url.searchParams.set(key, value)
+    history.pushState({ followsList: true }, '', url)
+  }
 }
 
-/** Returns the link for another player. @param {Key} key @param {string} value */
+/** Returns the link for another player. @param {keyof Address} key @param {string} value */
 export const linkTo = (key, value) => new URL(`?${key}=${value}`, location.href).href
 
 /** Removes `#login=…` from the address and from this entry of the history, and returns its token. */

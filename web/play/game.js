@@ -46,7 +46,7 @@ export async function fetchGame(battle) {
 }
 
 /** Loads this game's look, unless it is loaded. @param {Game} game */
-export function wear({ look: code, hasAssets, digest, teams, id }) {
+export function loadLook({ look: code, hasAssets, digest, teams, id }) {
   const assetsOf = code && hasAssets ? digest : undefined
   if ((code ?? undefined) === look?.code && assetsOf === look?.assetsOf) return
   look?.remove()

@@ -6,7 +6,7 @@
 
 import * as arena from './battle.js'
 import { at } from './dom.js'
-import { fetchGame, usesArena, wear } from './game.js'
+import { fetchGame, usesArena, loadLook } from './game.js'
 import * as table from './table.js'
 import { drawVersus } from './versus.js'
 
@@ -36,7 +36,7 @@ export async function stage(client, status, activeGame) {
   if (!shown || before?.role !== battle.role || (before.id ?? battle.id) !== battle.id) {
     const own = battle.id === undefined || (status.result && !status.isCorrespondence) ? undefined : await fetchGame(battle.id)
     const game = own ?? (await activeGame())
-    wear(game)
+    loadLook(game)
     shown = { board: usesArena(game) ? arena : table, status, players: own?.battles[0].players ?? [] }
     Object.assign(at('battle').dataset, { kind: shown.board === arena ? 'arena' : 'table', role: battle.role })
     for (const id of ['log', 'choices', 'refusal']) at(id).replaceChildren()

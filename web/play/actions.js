@@ -1,0 +1,276 @@
+// The requests that the player's buttons, the address and the client's status lead to.
+
+/** @import { BattleClient } from '../web/client/client.js' */
+/** @import { Status } from '../web/client/status.js' */
+/** @import { Game } from './game.js' */
+/** @import { Stored } from './guest.js' */
+
+import { BattleError, logIn } from '../web/client/client.js'
+import { INITIAL_STATUS } from '../web/client/status.js'
+import { ignore, pause } from '../web/client/util.js'
+import { takeLogin } from './address.js'
+import { at } from './dom.js'
+import { fetchGame, loadLook } from './game.js'
+import { Guest, SERVER } from './guest.js'
+import { loadRatings, ruleSetOf, teamOf } from './lobby.js'
+import { joining, useSpecies } from './pack.js'
+import { advance, reserveForBot, wantBattle, wantsBattle } from './room.js'
+import { stage } from './stage.js'
+import { losesRoom, screenOf } from './state.js'
+import { profile } from './storage.js'
+import { dispatch, page, redraw } from './store.js'
+import { language } from './words.js'
+
+/** @typedef {(client: BattleClient<any>, game: Game) => Promise<void>} Action */
+
+/** How often the lobby asks for the active game and the running battles. */
+export const REFRESH_MS = 3_000
+/** How often an invited player checks whether the room's battle is over. */
+const ROOM_POLL_MS = 1_000
+
+export const nameField = /** @type {HTMLInputElement} */ (at('name'))
+
+/** Each status waits until the game of its battle is loaded. */
+let staging = Promise.resolve()
+
+export const guest = new Guest(client => {
+  client.subscribe(status => (staging = staging.then(() => showStatus(client, status)).catch(console.error)))
+  client.on('updateState', counts => dispatch({ type: 'counts', counts }))
+  client.on('matchmakingError', ({ code, details }) => fail(new BattleError('joinMatchmaking', code, details)))
+})
+
+/** Whether this visitor would have to be a guest, on a server that has none. */
+export const needsLogin = () => page.state.game?.hasGuests === false && (!guest.stored || page.state.status.closed?.code === 'GUESTS_DISABLED')
+
+/** @param {unknown} error */
+export const codeOf = error => (error instanceof BattleError ? error.code : '')
+
+/** Shows a status, and takes the steps that need no press of a button. @param {BattleClient<any>} client @param {Status<any>} status */
+async function showStatus(client, status) {
+  await stage(client, status, activeGame)
+  if (client !== guest.client) return
+  const before = page.state
+  dispatch({ type: 'status', status })
+  const { game, address } = page.state
+  if (status.connection === 'online' && game && status.room && !address.room) advance(client, game).catch(fail)
+  // The room removes a guest who is away for long, for example while the phone is locked.
+  const { room, connection } = before.status
+  if (room && losesRoom(before, status) && connection !== 'online' && room.config.hostPlayerId !== client.playerId) {
+    const isSpectator = room.spectators.some(({ playerId }) => playerId === client.playerId)
+    enterRoom(room.config.roomCode, isSpectator, wantsBattle(room))
+  }
+}
+
+/** Returns to the start, and says why. @param {unknown} error */
+export function fail(error) {
+  const code = codeOf(error)
+  // The status has the reason.
+  if (['REPLACED', 'DISCONNECTED', 'BANNED', 'CLOSED'].includes(code)) return
+  const message = (error instanceof BattleError && error.details) || (error instanceof Error ? error.message : String(error))
+  if (!guest.client) showPlayer()
+  dispatch({ type: 'failed', code, message })
+  // Otherwise the other player would wait in the room for ever.
+  if (guest.client?.status.connection === 'online' && !guest.client.fighting) request(leave, ignore)
+}
+
+/** Opens the correspondence battle that the address names, or else closes the one that is open. */
+export async function followAddress() {
+  const id = page.state.address.game
+  dispatch({ type: 'navigating', by: 1 })
+  try {
+    if (id) await guest.resume()
+    const { client } = guest
+    if (!id) await client?.correspondence.close()
+    else if (!client) throw new BattleError('openBattle', 'ROOM_NOT_FOUND')
+    // A live battle cannot wait.
+    else if (client.fighting && !client.status.isCorrespondence) dispatch({ type: 'address', address: { game: undefined } })
+    else {
+      if (client.status.queue) await client.cancel()
+      await client.correspondence.open(id)
+    }
+  } catch (error) {
+    if (codeOf(error) !== 'ROOM_NOT_FOUND') fail(error)
+    else if (!needsLogin()) {
+      dispatch({ type: 'notice', notice: { key: 'notYourGame' } })
+      at('account').setAttribute('open', '')
+    }
+  }
+  await staging
+  dispatch({ type: 'navigating', by: -1 })
+}
+
+/** @param {string} game */
+export async function openGame(game) {
+  dispatch({ type: 'chosen', game })
+  await followAddress()
+}
+
+export function closeGame() {
+  if (history.state?.followsList) return history.back()
+  dispatch({ type: 'address', address: { game: undefined } })
+  followAddress()
+}
+
+/** Shows the stored player in place of the one before. */
+function showPlayer() {
+  dispatch({ type: 'playerChanged', status: INITIAL_STATUS })
+  if (guest.stored) profile.set('name', (nameField.value = guest.stored.name))
+}
+
+/** Goes on as another player; without one, logs out. @param {Stored | undefined} player */
+export async function become(player) {
+  guest.become(player)
+  showPlayer()
+  await guest.resume().catch(fail)
+  await followAddress()
+  refreshRatings()
+}
+
+/** Uses the login that the game's own site has put into the address, if there is one. */
+export async function followLogin() {
+  const token = takeLogin()
+  if (token) await logIn(SERVER, token, { language: language() }).then(player => become({ ...player, isExternal: true }), fail)
+}
+
+/** Asks for the active game, which may have changed. */
+export async function refreshGame() {
+  const game = (await fetchGame()) ?? page.state.game
+  if (!game) return
+  useSpecies(game.species)
+  if (screenOf(page.state) !== 'battle' && !guest.client?.battle) loadLook(game)
+  dispatch({ type: 'game', game })
+}
+
+/** Waits until the active game is known. @returns {Promise<Game>} */
+export async function activeGame() {
+  while (!page.state.game) {
+    await refreshGame()
+    if (page.state.game) break
+    dispatch({ type: 'phase', phase: 'unreachable' })
+    await pause(REFRESH_MS)
+  }
+  return page.state.game
+}
+
+export async function refreshRatings() {
+  await loadRatings(await activeGame(), guest.stored?.playerId)
+  redraw()
+}
+
+/** Connects, and does what the player has asked for. @param {Action} action @param {(error: unknown) => void} failed */
+export async function request(action, failed = fail) {
+  if (page.state.isBusy) return
+  dispatch({ type: 'busy', isBusy: true })
+  const run = async () => {
+    const client = await guest.connectAs(nameField.value)
+    await client.correspondence.close()
+    // The player may have left a battle that still runs.
+    if (!client.fighting) await action(client, await activeGame())
+    // The screen follows a little later.
+    await pause(0)
+  }
+  await run().finally(() => dispatch({ type: 'busy', isBusy: false })).catch(failed)
+}
+
+/** Handles the press of a button that starts something. @param {Action} action */
+export function start(action) {
+  if (screenOf(page.state) === 'lobby' && !nameField.reportValidity()) return
+  dispatch({ type: 'chosen' })
+  profile.set('name', nameField.value)
+  request(async (client, game) => {
+    const { result } = client.status
+    await action(client, game)
+    if (result) dispatch({ type: 'dismissed', closed: { result } })
+  })
+}
+
+/** Leaves the queue and any private room, and stops watching. @param {BattleClient<any>} client */
+export async function leave(client) {
+  if (client.status.queue) await client.cancel()
+  if (client.watching) await client.stopWatching()
+  if (client.room) await client.leaveRoom()
+}
+
+/** @type {Action} */
+export async function findOpponent(client, game) {
+  await leave(client)
+  const ruleSet = ruleSetOf(game)
+  const asked = joining(game, nameField.value, teamOf(game), ruleSet)
+  if (!ruleSet.isCorrespondence) return await client.join(...asked)
+  const { roomId } = await client.correspondence.request(...asked)
+  if (roomId) await openGame(roomId)
+}
+
+/** @type {Action} */
+export async function inviteFriend(client, game) {
+  const ruleSet = ruleSetOf(game)
+  if (!ruleSet.isCorrespondence) return await openRoom(false)(client, game)
+  await client.correspondence.invite(...joining(game, nameField.value, teamOf(game), ruleSet))
+}
+
+/** @type {Action} */
+export async function acceptInvitation(client, game) {
+  const { roomId } = await client.correspondence.accept(page.state.address.invitation ?? '', { team: teamOf(game) })
+  dispatch({ type: 'address', address: { invitation: undefined } })
+  await openGame(roomId)
+}
+
+/** @param {boolean} isForBot @returns {Action} */
+export const openRoom = isForBot => async (client, game) => {
+  await leave(client)
+  if (client.status.battle && !client.status.result) return
+  const room = await client.createRoom({ ruleSetId: ruleSetOf(game).id })
+  if (isForBot) reserveForBot(room)
+  await advance(client, game)
+}
+
+/** @type {Action} */
+export async function playAgain(client, game) {
+  if (!client.room) return await findOpponent(client, game)
+  wantBattle(client.room)
+  await advance(client, game)
+}
+
+/** @type {Action} */
+export async function takeSeat(client, game) {
+  // Another spectator may have been faster.
+  await client.switchToPlayer(teamOf(game)).catch(error => {
+    if (!['PLAYER_LIMIT_REACHED', 'INVALID_STATE'].includes(codeOf(error))) throw error
+  })
+  if (client.room) await playAgain(client, game)
+}
+
+/**
+ * Enters a room; as a spectator if both seats are taken. A room accepts nobody during a battle, so this waits for its end.
+ * @param {string} code
+ * @param {boolean} spectator
+ * @param {boolean} [isReady] Whether the player wants the room's next battle.
+ */
+export function enterRoom(code, spectator, isReady = true) {
+  start(async (client, game) => {
+    if (client.room?.config.roomCode !== code) await leave(client)
+    try {
+      const room = await client.joinRoom(code, { spectator }).catch(error => {
+        if (spectator || codeOf(error) !== 'ROOM_FULL') throw error
+        return client.joinRoom(code, { spectator: true })
+      })
+      if (isReady) wantBattle(room)
+      await advance(client, game)
+    } catch (error) {
+      if (codeOf(error) !== 'INVALID_STATE') throw error
+      awaitRoom(client, code).then(isOver => isOver && enterRoom(code, spectator, isReady), fail)
+    }
+  })
+}
+
+/** Waits for the end of a room's battle. Resolves to false if the player stops waiting. @param {BattleClient<any>} client @param {string} code */
+async function awaitRoom(client, code) {
+  const room = { code }
+  const isWaiting = () => page.state.awaitedRoom === room
+  dispatch({ type: 'awaitingRoom', room })
+  do await pause(ROOM_POLL_MS)
+  while (isWaiting() && (await client.findRoom(code))?.status === 'started')
+  if (!isWaiting()) return false
+  dispatch({ type: 'awaitingRoom', room: undefined })
+  return true
+}

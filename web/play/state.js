@@ -1,0 +1,133 @@
+// The page as a pure function from a state and an event to the next state, and the screen that a state shows.
+
+/** @import { Status } from '../web/client/status.js' */
+/** @import { Address } from './address.js' */
+/** @import { Game } from './game.js' */
+
+/**
+ * @typedef {object} State
+ * @property {'connecting' | 'unreachable' | 'ready' | 'otherTab'} phase Only `ready` shows a lobby or a battle.
+ * @property {Status<any>} status The client's status, once the game of its battle is loaded.
+ * @property {Address} address
+ * @property {Game} [game] The active game.
+ * @property {Notice} [notice]
+ * @property {{ onlinePlayers: number, matchmakingQueue: number }} [counts]
+ * @property {{ result?: object, announcement?: object }} dismissed What the player has closed.
+ * @property {{ code: string }} [awaitedRoom] The room that the player enters once its battle is over.
+ * @property {boolean} isBusy Whether one of the player's requests is under way.
+ * @property {number} navigations How many changes of the address are still being followed.
+ */
+
+/** @typedef {{ key: (typeof FAILURES)[keyof typeof FAILURES] | 'otherPack' | 'roomClosed' | 'notYourGame' } | { key: 'failed', message: string }} Notice */
+/** @typedef {typeof transitions} Transitions */
+/** @typedef {{ [Type in keyof Transitions]: { type: Type } & (Parameters<Transitions[Type]> extends [any, infer Data] ? Data : unknown) }[keyof Transitions]} Event */
+
+/** What the page says for these codes of the server and of `Guest`. */
+const FAILURES = /** @type {const} */ ({
+  ROOM_NOT_FOUND: 'roomGone',
+  INVITATION_NOT_FOUND: 'roomGone',
+  OWN_INVITATION: 'ownInvitation',
+  JOIN_FAILED: 'cannotWatch',
+  GAMES_FULL: 'gamesFull',
+  GUESTS_DISABLED: 'noGuests',
+  LOGIN_ENDED: 'loginEnded',
+  REFRESH_TOKEN_INVALID: 'loginEnded',
+})
+
+/** @param {Status<any>} status @param {Address} address @returns {State} */
+export const initialState = (status, address) => ({ phase: 'connecting', status, address, dismissed: {}, isBusy: false, navigations: 0 })
+
+/** @param {Status<any>} status */
+export const playsByCorrespondence = ({ isCorrespondence, battle }) => isCorrespondence && battle?.role === 'player'
+
+/** Whether the address invites to a private room or to a correspondence battle. @param {State} state */
+export const isInvited = ({ address }) => Boolean(address.room ?? address.invitation)
+
+/** Whether the player has lost their private room without asking to. @param {State} state @param {Status<any>} next */
+export const losesRoom = ({ status, isBusy }, next) => Boolean(status.room) && !next.room && !isBusy && next.connection !== 'closed'
+
+/** @param {State} state @returns {'pause' | 'lobby' | 'battle' | 'busy' | 'looking' | 'room'} */
+export function screenOf(state) {
+  const { connection, closed, battle, result, queue, room } = state.status
+  if (state.phase !== 'ready' || closed?.reason === 'replaced') return 'pause'
+  if (connection === 'closed') return 'lobby'
+  const isShown = playsByCorrespondence(state.status) ? Boolean(battle?.id) && battle?.id === state.address.game : !result || result !== state.dismissed.result
+  if (battle && isShown) return 'battle'
+  if (state.awaitedRoom) return 'busy'
+  if (isInvited(state)) return 'lobby'
+  return queue ? 'looking' : room ? 'room' : 'lobby'
+}
+
+/** @param {State} state @param {Address} fields @returns {State} */
+const withAddress = (state, fields) => ({ ...state, address: { ...state.address, ...fields } })
+
+/** @param {State} state @returns {State} */
+const declined = state => ({ ...withAddress(state, { room: undefined, invitation: undefined }), awaitedRoom: undefined })
+
+/** Returns the address that fits a new status. @param {State} state @param {Status<any>} status @returns {Address} */
+function addressAfter({ address, navigations, status: before }, status) {
+  const { room, battle } = status
+  const next = room?.config.roomCode === address.room?.toUpperCase() ? { ...address, room: undefined } : address
+  if (navigations > 0) return next
+  // Another client has started this battle from a private room, or has opened the one that was shown.
+  const isFromRoom = playsByCorrespondence(status) && battle?.id && battle.id === room?.battleRoomId && battle.id !== before.battle?.id
+  if (isFromRoom) return { ...next, game: battle.id }
+  return !battle && before.battle?.id === address.game ? { ...next, game: undefined } : next
+}
+
+/** @satisfies {Record<string, (state: State, event: any) => State>} */
+const transitions = {
+  /** @param {State} state @param {{ status: Status<any> }} event */
+  status: (state, { status }) => ({
+    ...state,
+    status,
+    address: addressAfter(state, status),
+    awaitedRoom: status.battle && !status.result ? undefined : state.awaitedRoom,
+    notice: losesRoom(state, status) ? { key: 'roomClosed' } : state.notice,
+  }),
+
+  /** Another player has taken the place of the one before. @param {State} state @param {{ status: Status<any> }} event */
+  playerChanged: (state, { status }) => ({ ...state, status, notice: undefined }),
+
+  /** @param {State} state @param {{ game: Game }} event */
+  game: (state, { game }) => ({ ...state, game }),
+
+  /** @param {State} state @param {{ counts: State['counts'] }} event */
+  counts: (state, { counts }) => ({ ...state, counts }),
+
+  /** A tab that another has replaced stays so, and a page that has started does not go back. @param {State} state @param {{ phase: State['phase'] }} event */
+  phase: (state, { phase }) => (state.phase === 'otherTab' || (state.phase === 'ready' && phase !== 'otherTab') ? state : { ...state, phase }),
+
+  /** @param {State} state @param {{ address: Address }} event */
+  address: (state, { address }) => withAddress(state, address),
+
+  /** The player has asked for a correspondence battle or, without an ID, for something else. @param {State} state @param {{ game?: string }} event */
+  chosen: (state, { game }) => ({ ...withAddress(state, { game }), notice: undefined }),
+
+  /** @param {State} state @param {{ by: 1 | -1 }} event */
+  navigating: (state, { by }) => ({ ...state, navigations: state.navigations + by }),
+
+  /** @param {State} state @param {{ isBusy: boolean }} event */
+  busy: (state, { isBusy }) => ({ ...state, isBusy }),
+
+  /** @param {State} state @param {{ room: State['awaitedRoom'] }} event */
+  awaitingRoom: (state, { room }) => ({ ...state, awaitedRoom: room }),
+
+  /** @param {State} state @param {{ closed: State['dismissed'] }} event */
+  dismissed: (state, { closed }) => ({ ...state, dismissed: { ...state.dismissed, ...closed } }),
+
+  /** @param {State} state @param {{ notice: Notice }} event */
+  notice: (state, { notice }) => ({ ...state, notice }),
+
+  /** @param {State} state @param {{ code: string, message: string }} event */
+  failed(state, { code, message }) {
+    const known = Object.hasOwn(FAILURES, code) ? FAILURES[/** @type {keyof typeof FAILURES} */ (code)] : undefined
+    const key = message === 'Failed to validate player data' ? 'otherPack' : known
+    return { ...(key === 'roomGone' || key === 'ownInvitation' ? declined(state) : state), notice: key ? { key } : { key: 'failed', message } }
+  },
+
+  declined,
+}
+
+/** Returns the state after an event. @param {State} state @param {Event} event @returns {State} */
+export const reduce = (state, event) => transitions[event.type](state, /** @type {never} */ (event))

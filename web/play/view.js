@@ -1,0 +1,96 @@
+// Draws the page from its state.
+
+/** @import { State } from './state.js' */
+
+import { INITIAL_STATUS } from '../web/client/status.js'
+import { show } from '../web/dom.js'
+import { drawAccount } from './account.js'
+import { become, guest, nameField, needsLogin, openGame, refreshRatings, request, start } from './actions.js'
+import { at } from './dom.js'
+import { resultOf } from './end.js'
+import { drawBack, drawGames } from './games.js'
+import { hasLogin } from './guest.js'
+import { drawLobby, ruleSetOf } from './lobby.js'
+import { drawRoom } from './room.js'
+import { tick } from './stage.js'
+import { isInvited, playsByCorrespondence, screenOf } from './state.js'
+import { PLAYER } from './storage.js'
+import { redraw } from './store.js'
+import { translate, words } from './words.js'
+
+/** Whether the server is on this computer, as with `serverv2 dev`. */
+const IS_LOCAL = ['localhost', '127.0.0.1', '[::1]'].includes(location.hostname)
+
+/** The screen that was drawn last. @type {ReturnType<typeof screenOf> | undefined} */
+let drawn
+
+/** Returns what the lobby says first. @param {State} state */
+function noticeOf({ status: { closed, result, battle }, notice, dismissed }) {
+  const say = words()
+  const until = closed?.until && new Date(closed.until).toLocaleString(document.documentElement.lang, { dateStyle: 'medium', timeStyle: 'short' })
+  const reason = closed?.message ? ` ${say.because(closed.message)}` : ''
+  if (closed?.reason === 'banned' || closed?.code === 'BANNED') return say.banned(until) + reason
+  if (closed?.code === 'DISCONNECTED') return say.ended + reason
+  if (notice) return notice.key === 'failed' ? say.failed(notice.message) : say[notice.key]
+  if (needsLogin()) return say.noGuests
+  return result && !battle && result !== dismissed.result ? say.lastBattle(resultOf(result, guest.client?.playerId ?? '')) : ''
+}
+
+/** @param {State} state */
+export function draw(state) {
+  const { phase, status, address, game, counts, dismissed } = state
+  const [screen, say, hasInvitation] = [screenOf(state), words(), isInvited(state)]
+  if ((drawn === 'battle') !== (screen === 'battle')) scrollTo(0, 0)
+  if (screen === 'lobby' && drawn !== screen) refreshRatings()
+  drawn = screen
+  const isReplaced = phase === 'otherTab' || status.closed?.reason === 'replaced'
+  at('pause-text').dataset.say = isReplaced ? 'otherTab' : phase === 'ready' ? 'connecting' : phase
+  translate()
+  const announcement = status.announcement === dismissed.announcement ? '' : status.announcement?.text
+  const hasCorrespondence = address.game || status.correspondence?.battles.length || game?.ruleSets.some(it => it.isCorrespondence)
+  const isShown = {
+    pause: screen === 'pause',
+    here: isReplaced,
+    battle: screen === 'battle',
+    lobby: screen !== 'battle' && screen !== 'pause',
+    looking: screen === 'looking',
+    busy: screen === 'busy',
+    room: screen === 'room',
+    start: screen === 'lobby' && !needsLogin(),
+    games: screen === 'lobby' && !hasInvitation,
+    account: screen === 'lobby' && (hasLogin(guest.stored) || needsLogin() || hasCorrespondence),
+    back: screen === 'battle' && playsByCorrespondence(status),
+    again: !status.isCorrespondence,
+    invited: hasInvitation,
+    accept: hasInvitation,
+    spectate: address.room,
+    find: !hasInvitation,
+    invite: !hasInvitation,
+    bot: !hasInvitation && !(game && ruleSetOf(game).isCorrespondence),
+    others: screen === 'lobby',
+    community: screen === 'lobby' && !hasInvitation,
+    notice: noticeOf(state),
+    announcement,
+    second: IS_LOCAL && !PLAYER && !needsLogin(),
+  }
+  for (const [id, shown] of Object.entries(isShown)) at(id).hidden = !shown
+  nameField.readOnly = Boolean(guest.stored?.isExternal)
+  at('start').setAttribute('aria-busy', String(state.isBusy))
+  const connection = isReplaced || status === INITIAL_STATUS ? '' : status.connection
+  show(at('connection'), connection && say[connection])
+  at('connection').dataset.state = connection
+  show(at('counts'), counts && say.counts(counts.onlinePlayers, counts.matchmakingQueue))
+  show(at('notice'), isShown.notice)
+  show(at('announced'), announcement)
+  const ticket = status.correspondence?.tickets.find(({ invitation }) => invitation)
+  const shared = status.room ? `&room=${status.room.config.roomCode}` : ticket ? `&invitation=${ticket.invitation}` : ''
+  at('second').setAttribute('href', `?player=2${shared}`)
+  const me = guest.client?.playerId
+  drawRoom(status.room, me)
+  if (game) drawLobby(game, me, { isInvited: hasInvitation, watch: id => start(client => client.watch(id)), changed: () => (redraw(), refreshRatings()) })
+  const cancel = (/** @type {string} */ id) => request(client => client.correspondence.cancel(id))
+  if (isShown.games) drawGames(status.correspondence, game, me ?? '', { open: openGame, cancel, changed: redraw })
+  if (isShown.account) drawAccount(guest, { canBind: status.connection === 'online' && !address.game, become, changed: redraw })
+  drawBack(status)
+  tick()
+}
