@@ -104,6 +104,8 @@ check: check-source ## Also check lints, types and licences. Changes no file.
 
 fix: ## Format the code in place.
 	cargo fmt --all
+	@bash tests/setup/node.sh
+	cd tests/js && git ls-files -z '../../web/*.js' ':!../../web/vendor' | xargs -0 node_modules/.bin/biome format --write
 
 load: ## Fill a node with 10,000 idle sockets and 500 battles; fails if players wait too long. Set LOAD to change the load.
 	cargo bench --locked --bench load -- $(LOAD)

@@ -22,6 +22,8 @@ cd tests/js
 # Not what bundlers have made.
 mapfile -t scripts < <(git ls-files ../../rules ../../examples | grep -E '\.(m?js|ts)$' | grep -v '/rules\.js$')
 lint node_modules/.bin/biome lint --error-on-warnings . ../../web ../../chaos/src/client/npm.js "${scripts[@]}"
+mapfile -t pages < <(git ls-files '../../web/*.js' ':!../../web/vendor')
+lint node_modules/.bin/biome format "${pages[@]}"
 # The documents of the interface, by their usual checkers.
 if [[ -d node_modules/@asyncapi ]]; then
     node --test --test-reporter=dot documents.test.mjs

@@ -1,10 +1,12 @@
-//! Checks that the top-level modules of each crate have no import cycle. Between crates, Cargo checks it.
+//! Checks that the top-level modules of each crate, and the JavaScript modules under `web`, have no import cycle. Between
+//! crates, Cargo checks it.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::path::Path;
 
 use crate::root;
+use crate::tidy::web_sources;
 
 const CRATES: [&str; 7] = [
     "src",
@@ -96,6 +98,25 @@ fn modules_have_no_import_cycles() {
         assert!(imports.len() > 3, "no modules found in {dir}");
         assert_eq!(cycles(imports), Imports::new(), "import cycle in {dir}");
     }
+}
+
+#[test]
+fn web_modules_have_no_import_cycles() {
+    let imports = web_sources().into_iter().map(|source| {
+        let dir = source.path.rsplit_once('/').map_or("", |(dir, _)| dir);
+        // Imports in comments are only for types.
+        let lines = source.text.lines().filter(|line| !line.trim_start().starts_with(['/', '*']));
+        let paths = lines.filter_map(|line| line.split_once(" from '")?.1.strip_suffix('\''));
+        let files = paths.map(|path| match path.strip_prefix("./") {
+            Some(file) => format!("{dir}/{file}"),
+            // The pages are served beside `/web/`.
+            None => format!("web/{}", path.trim_start_matches("../").trim_start_matches("web/")),
+        });
+        (source.path.clone(), files.collect())
+    });
+    let imports: Imports = imports.collect();
+    assert!(imports["web/play/main.js"].contains("web/client/util.js"), "no imports were found");
+    assert_eq!(cycles(imports), Imports::new(), "import cycle in web");
 }
 
 #[test]

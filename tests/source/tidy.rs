@@ -36,10 +36,10 @@ const EVENTS: &[&str] = &[
     "battleDetails",
 ];
 
-struct Source {
+pub(crate) struct Source {
     /// Path relative to the repository root.
-    path: String,
-    text: String,
+    pub(crate) path: String,
+    pub(crate) text: String,
 }
 
 impl Source {
@@ -53,16 +53,25 @@ fn is_server_source(path: &str) -> bool {
 }
 
 fn sources() -> Vec<Source> {
+    sources_in(&["src", "crates", "raft", "storage", "tests", "chaos"], ".rs")
+}
+
+/// Returns our own JavaScript for browsers and npm.
+pub(crate) fn web_sources() -> Vec<Source> {
+    sources_in(&["web"], ".js")
+}
+
+fn sources_in(dirs: &[&str], extension: &str) -> Vec<Source> {
     let root = root();
     let mut found = Vec::new();
-    for dir in ["src", "crates", "raft", "storage", "tests", "chaos"] {
-        walk(root, &root.join(dir), &mut found);
+    for dir in dirs {
+        walk(root, &root.join(dir), extension, &mut found);
     }
     assert!(found.len() > 10, "too few source files found: have they moved?");
     found
 }
 
-fn walk(root: &Path, dir: &Path, found: &mut Vec<Source>) {
+fn walk(root: &Path, dir: &Path, extension: &str, found: &mut Vec<Source>) {
     // The directory may not exist.
     let Ok(entries) = fs::read_dir(dir) else { return };
     let mut paths: Vec<PathBuf> =
@@ -71,12 +80,12 @@ fn walk(root: &Path, dir: &Path, found: &mut Vec<Source>) {
     for path in paths {
         let name =
             path.file_name().expect("a directory entry has a name").to_string_lossy().into_owned();
-        if name.starts_with('.') || name == "node_modules" || name == "target" {
+        if name.starts_with('.') || ["node_modules", "target", "vendor"].contains(&&*name) {
             continue;
         }
         if path.is_dir() {
-            walk(root, &path, found);
-        } else if name.ends_with(".rs") {
+            walk(root, &path, extension, found);
+        } else if name.ends_with(extension) {
             let text = fs::read_to_string(&path).expect("a source file is valid UTF-8");
             let path = path
                 .strip_prefix(root)
@@ -105,7 +114,8 @@ fn every_file_starts_with_a_module_doc_comment() {
 
 #[test]
 fn no_file_exceeds_the_line_limit() {
-    let long: Vec<String> = sources()
+    let sources: Vec<Source> = sources().into_iter().chain(web_sources()).collect();
+    let long: Vec<String> = sources
         .iter()
         .map(|source| (source, source.text.lines().count()))
         .filter(|(_, lines)| *lines > LINES_MAX)

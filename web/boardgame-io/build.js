@@ -9,9 +9,29 @@ import { basename, dirname, join, resolve } from 'node:path'
 import { runInNewContext } from 'node:vm'
 
 const LOOK_BYTES_MAX = 4 << 20
-const MEDIA = ['png', 'jpg', 'jpeg', 'gif', 'webp', 'avif', 'svg', 'woff', 'woff2', 'ttf', 'otf', 'mp3', 'ogg', 'opus', 'wav', 'm4a', 'mp4', 'webm']
+const MEDIA = [
+  'png',
+  'jpg',
+  'jpeg',
+  'gif',
+  'webp',
+  'avif',
+  'svg',
+  'woff',
+  'woff2',
+  'ttf',
+  'otf',
+  'mp3',
+  'ogg',
+  'opus',
+  'wav',
+  'm4a',
+  'mp4',
+  'webm',
+]
 /** A board expects a white page. */
-const BLANK_PAGE = ':root{color-scheme:light}body{display:flow-root;margin:0;padding:16px;background:#fff;color:#000;font-family:system-ui,sans-serif}'
+const BLANK_PAGE =
+  ':root{color-scheme:light}body{display:flow-root;margin:0;padding:16px;background:#fff;color:#000;font-family:system-ui,sans-serif}'
 /** The part of the pack's assets that each build replaces. */
 const BUILT = 'built'
 
@@ -68,15 +88,29 @@ export async function build({ dir = '.', watch = false, esbuild = {} } = {}) {
       plugins: [...(more.plugins ?? []), nodeModules, { name: 'write', setup: ({ onEnd }) => onEnd(result => settle(finish(result))) }],
     })
     if (watch) await bundler.watch()
-    else await bundler.rebuild().catch(() => {}).finally(() => bundler.dispose())
+    else
+      await bundler
+        .rebuild()
+        .catch(() => {})
+        .finally(() => bundler.dispose())
     return await first
   }
 
   const media = (/** @type {'file' | 'dataurl' | 'empty'} */ loader) => Object.fromEntries(MEDIA.map(type => [`.${type}`, loader]))
-  const builds = [bundle('rules', { format: 'cjs', target: 'es2022', sourcemap: true, loader: { ...media('dataurl'), '.css': 'empty' } }, result => writeRules(result, join(root, pack.rules)))]
+  const builds = [
+    bundle('rules', { format: 'cjs', target: 'es2022', sourcemap: true, loader: { ...media('dataurl'), '.css': 'empty' } }, result =>
+      writeRules(result, join(root, pack.rules)),
+    ),
+  ]
   if (pack.look) {
-    const files = pack.assets ? { loader: media('file'), publicPath: 'assets', assetNames: `${BUILT}/[name]-[hash]` } : { loader: media('dataurl') }
-    builds.push(bundle('look', { format: 'esm', target: 'es2020', minify: true, metafile: true, ...files }, result => writeLook(result, join(root, pack.look), pack.assets && join(root, pack.assets, BUILT))))
+    const files = pack.assets
+      ? { loader: media('file'), publicPath: 'assets', assetNames: `${BUILT}/[name]-[hash]` }
+      : { loader: media('dataurl') }
+    builds.push(
+      bundle('look', { format: 'esm', target: 'es2020', minify: true, metafile: true, ...files }, result =>
+        writeLook(result, join(root, pack.look), pack.assets && join(root, pack.assets, BUILT)),
+      ),
+    )
   }
   return (await Promise.all(builds)).every(Boolean)
 }
@@ -85,11 +119,19 @@ export async function build({ dir = '.', watch = false, esbuild = {} } = {}) {
 const nodeModules = {
   name: 'node-modules',
   setup({ onResolve, resolve }) {
-    onResolve({ filter: new RegExp(`^(node:.*|${builtinModules.join('|')})$`) }, async ({ path, kind, resolveDir, importer, pluginData }) => {
-      // A `require` may be optional, and a package may replace the module.
-      if (pluginData || kind !== 'import-statement' || (await resolve(path, { kind, resolveDir, importer, pluginData: true })).errors.length === 0) return undefined
-      return { errors: [{ text: `"${path}" is part of Node, which neither rules nor looks can use` }] }
-    })
+    onResolve(
+      { filter: new RegExp(`^(node:.*|${builtinModules.join('|')})$`) },
+      async ({ path, kind, resolveDir, importer, pluginData }) => {
+        // A `require` may be optional, and a package may replace the module.
+        if (
+          pluginData ||
+          kind !== 'import-statement' ||
+          (await resolve(path, { kind, resolveDir, importer, pluginData: true })).errors.length === 0
+        )
+          return undefined
+        return { errors: [{ text: `"${path}" is part of Node, which neither rules nor looks can use` }] }
+      },
+    )
   },
 }
 
@@ -106,17 +148,23 @@ function writeRules({ outputFiles = [] }, path) {
   const module = { exports: /** @type {any} */ ({}) }
   const code = /** @type {OutputFile} */ (outputFiles.find(file => file.path === path)).text
   // Like the server, this has no timers, `process` or `window`.
-  runInNewContext(code, { module, exports: module.exports, console, crypto: globalThis.crypto, performance, structuredClone, TextEncoder, TextDecoder }, path)
+  runInNewContext(
+    code,
+    { module, exports: module.exports, console, crypto: globalThis.crypto, performance, structuredClone, TextEncoder, TextDecoder },
+    path,
+  )
   if (typeof module.exports.default?.start !== 'function') throw new Error('src/rules must have `export default toRules(game)`')
   for (const file of outputFiles) replace(file.path, file.contents)
 }
 
 /** @param {BuildResult} result @param {string} path @param {string | undefined} assets */
 function writeLook({ outputFiles = [], metafile }, path, assets) {
-  if (Object.values(metafile?.outputs ?? {}).some(({ exports }) => exports?.includes('css'))) throw new Error('src/look must not export `css`: import a .css file instead')
+  if (Object.values(metafile?.outputs ?? {}).some(({ exports }) => exports?.includes('css')))
+    throw new Error('src/look must not export `css`: import a .css file instead')
   const [script, sheet] = [path, path.replace(/\.\w+$/, '.css')].map(wanted => outputFiles.find(file => file.path === wanted))
   const code = `${script?.text}const lookStyleSheet=${JSON.stringify(BLANK_PAGE + (sheet?.text ?? ''))};export{lookStyleSheet as css};\n`
-  if (Buffer.byteLength(code) > LOOK_BYTES_MAX) throw new Error('a look may have 4 MiB: add "assets": "assets" to pack.json, so that pictures, fonts and sounds become files')
+  if (Buffer.byteLength(code) > LOOK_BYTES_MAX)
+    throw new Error('a look may have 4 MiB: add "assets": "assets" to pack.json, so that pictures, fonts and sounds become files')
   if (assets) {
     rmSync(assets, { recursive: true, force: true })
     mkdirSync(assets, { recursive: true })

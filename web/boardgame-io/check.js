@@ -18,7 +18,8 @@ export function checkGame(game) {
   if (game.maxPlayers < 2) throw new Error('the game is for a single player, but a battle has exactly 2')
   checkVersion(game)
   const open = EVENTS.filter(name => game.events?.[name] === undefined)
-  if (open.length > 0) console.warn(`warning: a player can call ${open.join(', ')} at will. Set each to false or true in the game's \`events\`.`)
+  if (open.length > 0)
+    console.warn(`warning: a player can call ${open.join(', ')} at will. Set each to false or true in the game's \`events\`.`)
 }
 
 /** Version 0.50 changed the parameters of every function. With the wrong version, some games run but misbehave. @param {any} game */

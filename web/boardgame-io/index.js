@@ -59,7 +59,10 @@ export function toRules(game, options = {}) {
     if (ctx.gameover === undefined) return null
     const own = options.winner?.(ctx.gameover, { G, ctx })
     const winner = own === undefined ? winnerOf(ctx.gameover) : seatOf(own)
-    if (winner === undefined) throw new Error(`cannot tell who won from the gameover ${JSON.stringify(ctx.gameover)}: pass \`winner\` to toRules(), and return "0", "1" or null`)
+    if (winner === undefined)
+      throw new Error(
+        `cannot tell who won from the gameover ${JSON.stringify(ctx.gameover)}: pass \`winner\` to toRules(), and return "0", "1" or null`,
+      )
     return { winner, reason: winner === null ? 'draw' : 'finished' }
   }
 

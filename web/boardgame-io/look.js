@@ -28,7 +28,8 @@ export function toLook(Board) {
     }
     // Each call brings a new copy of the view, which would run the board's effects again.
     const json = JSON.stringify(table)
-    if (json !== drawn) mounted.root.render(createElement(Board, { ...propsOf(table, mounted.dispatchers), key: `${view.matchID} ${seat}` }))
+    if (json !== drawn)
+      mounted.root.render(createElement(Board, { ...propsOf(table, mounted.dispatchers), key: `${view.matchID} ${seat}` }))
     drawn = json
     sender.flush()
     return mounted.element

@@ -27,7 +27,8 @@ const NOT_NOW = 'That move is not available now.'
 export class Refusal extends Error {}
 
 /** Packs a position, without the plugins' APIs. @param {Position} position */
-const packed = ({ G, ctx, plugins }) => pack({ G, ctx, plugins: Object.fromEntries(Object.entries(plugins).map(([name, { data }]) => [name, { data }])) })
+const packed = ({ G, ctx, plugins }) =>
+  pack({ G, ctx, plugins: Object.fromEntries(Object.entries(plugins).map(([name, { data }]) => [name, { data }])) })
 
 /** Returns a copy of a position. @param {{ position: string }} match @returns {Position} */
 export const positionOf = ({ position }) => unpack(position)
@@ -53,7 +54,10 @@ export class Engine {
   /** @param {unknown} setupData @returns {Match} */
   start(setupData) {
     const problem = this.game.validateSetupData?.(setupData, 2)
-    if (problem !== undefined) throw new Error(`the game rejects its setupData: ${problem}. Set [settings.setupData] in the rule set, or pass setupData to toRules()`)
+    if (problem !== undefined)
+      throw new Error(
+        `the game rejects its setupData: ${problem}. Set [settings.setupData] in the rule set, or pass setupData to toRules()`,
+      )
     // The default seed is the time, which a player could guess.
     const game = { ...this.game, seed: this.game.seed ?? secretSeed() }
     return this.#keep(InitializeGame({ game, numPlayers: 2, setupData: unpack(pack([setupData]))[0] }))
@@ -81,7 +85,8 @@ export class Engine {
     if (!this.actions.includes(action) || !this.isActive(position, playerID)) throw new Refusal(NOT_NOW)
     const [kind, name = null] = /** @type {[keyof typeof TYPES, string?]} */ (action.split(/\.(.*)/s))
     if (kind === 'moves' && !this.game.flow.getMove(position.ctx, String(name), playerID)) throw new Refusal(NOT_NOW)
-    if (name === null && Object.keys(position.ctx.activePlayers ?? {}).length > 1) throw new Refusal(`You cannot ${kind} while both players may move.`)
+    if (name === null && Object.keys(position.ctx.activePlayers ?? {}).length > 1)
+      throw new Refusal(`You cannot ${kind} while both players may move.`)
     const payload = { type: name, args: name === null ? null : argumentsOf(args), playerID }
     // The reducer reads only the position that it restores.
     const restored = kind === 'undo' ? match._undo.at(-2) : kind === 'redo' && match._redo[0]
@@ -100,7 +105,10 @@ export class Engine {
    */
   view(match, deltalog, playerID) {
     const { _stateID } = match
-    const { args } = this.filter(playerID, { type: 'update', args: ['', { ...positionOf(match), _stateID, _undo: [], _redo: [], deltalog }] })
+    const { args } = this.filter(playerID, {
+      type: 'update',
+      args: ['', { ...positionOf(match), _stateID, _undo: [], _redo: [], deltalog }],
+    })
     const [, { G, ctx, plugins }, log] = /** @type {[string, Position, LogEntry[]]} */ (args)
     return { G, ctx, plugins, _stateID, log }
   }
@@ -113,7 +121,11 @@ export class Engine {
       throw new Error(`the game waits for the players ${JSON.stringify(active)}, but a battle has only "0" and "1"`)
     }
     // The reducer adds only the current position to its history.
-    const kept = (/** @type {Partial<Undo>} */ entry) => ({ position: entry.position ?? position, playerID: entry.playerID, moveType: entry.moveType })
+    const kept = (/** @type {Partial<Undo>} */ entry) => ({
+      position: entry.position ?? position,
+      playerID: entry.playerID,
+      moveType: entry.moveType,
+    })
     return { position, _stateID: state._stateID, _undo: state._undo.slice(-UNDO_MAX - 1).map(kept), _redo: state._redo.map(kept) }
   }
 }

@@ -26,7 +26,8 @@ export function pack(root) {
     const keys = Array.isArray(parent) ? null : Object.keys(parent)
     const { length } = keys ?? parent
     if ((left -= length) < 0) throw new RangeError(`the state has more than ${VALUES_MAX} values`)
-    if (keys !== null && !isData(parent)) throw new TypeError(`the state must be plain data, but "${path.at(-1)}" is an instance of ${parent.constructor?.name}`)
+    if (keys !== null && !isData(parent))
+      throw new TypeError(`the state must be plain data, but "${path.at(-1)}" is an instance of ${parent.constructor?.name}`)
     for (let at = 0; at < length; at++) {
       const key = keys === null ? at : keys[at]
       const value = parent[key]

@@ -41,13 +41,16 @@ export class Sender {
 
   /** Returns the functions that a board calls. @param {string[]} actions */
   dispatchers(actions) {
-    const dispatcher = (/** @type {string} */ action) => (/** @type {any[]} */ ...args) => {
-      // `onClick={moves.roll}` passes React's event, which has no JSON.
-      const sent = args.filter(arg => !arg?.nativeEvent)
-      if (actions.includes(action) && this.#queue.length < QUEUE_MAX) this.#queue.push({ action, args: JSON.stringify(sent) })
-      this.flush()
-    }
-    const group = (/** @type {string} */ prefix) => Object.fromEntries(actions.filter(it => it.startsWith(prefix)).map(it => [it.slice(prefix.length), dispatcher(it)]))
+    const dispatcher =
+      (/** @type {string} */ action) =>
+      (/** @type {any[]} */ ...args) => {
+        // `onClick={moves.roll}` passes React's event, which has no JSON.
+        const sent = args.filter(arg => !arg?.nativeEvent)
+        if (actions.includes(action) && this.#queue.length < QUEUE_MAX) this.#queue.push({ action, args: JSON.stringify(sent) })
+        this.flush()
+      }
+    const group = (/** @type {string} */ prefix) =>
+      Object.fromEntries(actions.filter(it => it.startsWith(prefix)).map(it => [it.slice(prefix.length), dispatcher(it)]))
     return { moves: group('moves.'), events: group('events.'), undo: dispatcher('undo'), redo: dispatcher('redo') }
   }
 
@@ -69,7 +72,12 @@ export class Sender {
 
 /** @param {Table} table @param {ReturnType<Sender['dispatchers']>} dispatchers */
 export function propsOf(table, { moves, events, undo, redo }) {
-  const { view: { G, ctx, plugins, log, _stateID, matchID }, seat, names, isConnected } = table
+  const {
+    view: { G, ctx, plugins, log, _stateID, matchID },
+    seat,
+    names,
+    isConnected,
+  } = table
   return {
     ...{ G, ctx, plugins, log, _stateID, matchID, moves, events, undo, redo, isConnected },
     playerID: seat === undefined ? null : String(seat),

@@ -64,4 +64,5 @@ function install() {
 install()
 
 /** Returns a seed for one battle. */
-export const secretSeed = () => PREFIX + Array.from(crypto.getRandomValues(new Uint8Array(32)), byte => byte.toString(16).padStart(2, '0')).join('')
+export const secretSeed = () =>
+  PREFIX + Array.from(crypto.getRandomValues(new Uint8Array(32)), byte => byte.toString(16).padStart(2, '0')).join('')

@@ -18,7 +18,9 @@ export function useBattle(client) {
 /** @param {BoardClient<unknown>['status']} status @returns {Table | undefined} */
 function tableOf({ view, seat, players, result, connection }) {
   // A player's view is empty until both are ready.
-  return view?.ctx && { view, seat, names: players.map(({ name }) => name), isOver: result !== undefined, isConnected: connection === 'online' }
+  return (
+    view?.ctx && { view, seat, names: players.map(({ name }) => name), isOver: result !== undefined, isConnected: connection === 'online' }
+  )
 }
 
 /** @param {BoardClient<unknown>} client @param {(text: string) => void} setRefusal */

@@ -60,7 +60,10 @@ function enter(state, battle, phase) {
   const known = activeBattle(state)
   if (known && isSameBattle(known, battle)) {
     // A battle that has begun does not go back to an earlier phase.
-    return update(state, 'battle', { phase: isFighting(state) ? state.battle.phase : phase, current: known.id || !battle.id ? known : battle })
+    return update(state, 'battle', {
+      phase: isFighting(state) ? state.battle.phase : phase,
+      current: known.id || !battle.id ? known : battle,
+    })
   }
   const details = battle.id !== state.battle.detailsOf && NO_DETAILS
   const entered = update(state, 'battle', { phase, current: battle, result: undefined, ...NOTHING_SHOWN, ...details })

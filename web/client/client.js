@@ -61,7 +61,10 @@ export class BattleClient {
    * @param {typeof Io} io The `io` function of socket.io-client 4.
    * @param {Options} options
    */
-  constructor(io, { url, playerId, sessionId, takeOver = !sessionId, token, refreshToken, protect = true, assign, language = userLanguage() }) {
+  constructor(
+    io,
+    { url, playerId, sessionId, takeOver = !sessionId, token, refreshToken, protect = true, assign, language = userLanguage() },
+  ) {
     this.token = token
     this.refreshToken = refreshToken
     this.playerId = playerId
@@ -69,7 +72,15 @@ export class BattleClient {
     this.sessionId = sessionId ?? randomId()
     const isHeard = (/** @type {string} */ name) => Boolean(this.#listeners.get(name)?.size)
     const login = new Login(this, { protect, language, isHeard, emit: (name, argument) => this.#emit(name, [argument]) })
-    const session = new Session(io, this, { url, assign, takeOver, language, login, changed: this.#changed.bind(this), heard: this.#emit.bind(this) })
+    const session = new Session(io, this, {
+      url,
+      assign,
+      takeOver,
+      language,
+      login,
+      changed: this.#changed.bind(this),
+      heard: this.#emit.bind(this),
+    })
     this.#session = session
     this.correspondence = new Correspondence(/** @type {any} */ (this), {
       isOpening: () => session.state.seat.opening !== undefined,
@@ -137,7 +148,8 @@ export class BattleClient {
    */
   close(options) {
     const { state, connection } = this.#session
-    if (!options?.keepQueue && state.search.phase !== 'none' && connection.socket?.connected) connection.socket.emit('cancelMatchmaking', ignore)
+    if (!options?.keepQueue && state.search.phase !== 'none' && connection.socket?.connected)
+      connection.socket.emit('cancelMatchmaking', ignore)
     this.#session.stop(new BattleError('The client is closed', 'CLOSED'), options?.keepQueue)
   }
 

@@ -127,7 +127,8 @@ export class Connection {
     /** @type {any[]} */
     const args = [...(payload === undefined ? [] : [payload]), { requestId: randomId(), prompt }]
     const bytes = new TextEncoder().encode(JSON.stringify(payload)).length
-    if (name === 'submitPlayerSelection' && bytes > CHOICE_BYTES_MAX) throw new BattleError(name, 'BATTLE_ACTION_ERROR', 'INVALID_SELECTION_DATA')
+    if (name === 'submitPlayerSelection' && bytes > CHOICE_BYTES_MAX)
+      throw new BattleError(name, 'BATTLE_ACTION_ERROR', 'INVALID_SELECTION_DATA')
     if (bytes > MESSAGE_BYTES_MAX) throw new BattleError(name, 'PAYLOAD_TOO_LARGE', `${bytes} bytes`)
     while (wanted()) {
       const { ready } = this
@@ -138,7 +139,12 @@ export class Connection {
       if (!wanted()) break
       if (SILENT.includes(name)) return void socket?.emit(name, ...args)
       // A socket that has just closed would keep the request until it times out.
-      const answer = socket?.connected ? await socket.timeout(ANSWER_MS).emitWithAck(name, ...args).catch(ignore) : undefined
+      const answer = socket?.connected
+        ? await socket
+            .timeout(ANSWER_MS)
+            .emitWithAck(name, ...args)
+            .catch(ignore)
+        : undefined
       if (SUCCEEDED.includes(answer?.status)) return answer
       if (answer && !TEMPORARY.includes(answer.details)) throw new BattleError(name, answer.code, answer.details)
       await pause(RETRY_MS)
@@ -203,12 +209,17 @@ export class Connection {
   #failed(error, isPolling) {
     const [, message = error.message, details] = /^([A-Z_]+) ({.*})$/s.exec(error.message) ?? []
     if (details) this.#closing = JSON.parse(details)
-    if (['websocket error', 'timeout'].includes(message) && !isPolling && (!this.#hasUsedWebSocket || this.#tries >= TRIES_BEFORE_POLLING)) {
+    if (
+      ['websocket error', 'timeout'].includes(message) &&
+      !isPolling &&
+      (!this.#hasUsedWebSocket || this.#tries >= TRIES_BEFORE_POLLING)
+    ) {
       this.#drop()
       return this.#connect(true)
     }
     // The server's refusals are in capitals. `AUTHENTICATION_ERROR` means that it cannot decide now.
-    const isFinal = /^[A-Z_]+$/.test(message) && message !== 'AUTHENTICATION_ERROR' && !(message === 'INVALID_TOKEN' && this.#login.rejected())
+    const isFinal =
+      /^[A-Z_]+$/.test(message) && message !== 'AUTHENTICATION_ERROR' && !(message === 'INVALID_TOKEN' && this.#login.rejected())
     if (!isFinal) return this.reconnect(message)
     const advice = message.startsWith('TOKEN_REQUIRED') ? `This player needs a token. ${STORE_TOKENS}` : this.#closing?.message
     this.#owner.refused(new BattleError('The server refused the connection', message, advice))
@@ -252,7 +263,9 @@ export class Connection {
   async #findSecondNode() {
     if (!this.#needsSecondNode) return
     const here = new URL(this.#urls[this.#at])
-    const answer = await fetch(`${here.href.replace(/\/$/, '')}/api/v1/cluster/assign`).then(it => it.json()).catch(ignore)
+    const answer = await fetch(`${here.href.replace(/\/$/, '')}/api/v1/cluster/assign`)
+      .then(it => it.json())
+      .catch(ignore)
     if (!answer?.data) return
     const { host, port } = answer.data
     const local = /^(localhost|127\..*|\[::1\])$/

@@ -56,7 +56,10 @@ export class Login {
     const isHeard = this.#options.isHeard('tokens')
     const known = recall(this.#player.playerId)
     // Another tab may have renewed them, and the server revokes a login whose old refresh token is used again.
-    if (known?.token && (!this.#player.token || known.token === this.#player.token || claimsOf(known.token).iat > claimsOf(this.#player.token).iat)) {
+    if (
+      known?.token &&
+      (!this.#player.token || known.token === this.#player.token || claimsOf(known.token).iat > claimsOf(this.#player.token).iat)
+    ) {
       if (!this.#player.token && !isHeard && !storage()) warnOfLoss()
       remember(this.#player.playerId, known)
       this.#setTokens({ token: known.token, refreshToken: known.refreshToken })

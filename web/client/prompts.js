@@ -49,7 +49,8 @@ export const promptTransitions = {
   offered(state, { decision, entries, serverPrompt, isSamePrompt, ...answer }, now) {
     if (!awaitsOffer(state, decision) || !isFighting(state)) return state
     const { offer: before, history, ...prompt } = state.prompt
-    const optional = prompt.optional && JSON.stringify(answer.optional) === JSON.stringify(prompt.optional) ? prompt.optional : (answer.optional ?? null)
+    const optional =
+      prompt.optional && JSON.stringify(answer.optional) === JSON.stringify(prompt.optional) ? prompt.optional : (answer.optional ?? null)
     if (entries.length === 0) return update(state, 'prompt', { optional, offer: undefined })
     const choices = entries.map(entry => JSON.stringify(entry))
     const isUnchanged = isSamePrompt && before && !before.isAnswered && String(before.choices) === String(choices)

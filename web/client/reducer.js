@@ -90,7 +90,14 @@ const transitions = {
     const ended = phase === 'ending' && result ? battleTransitions.ended(state, { result }, now) : state
     const next = { ...ended, connection: /** @type {const} */ ('closed'), closed, sync: undefined }
     // After a takeover, the ticket is the other client's. After another refusal, `connect` continues the search.
-    const search = closed.code === 'REPLACED' || keepQueue ? NO_SEARCH : closed.code !== 'CLOSED' ? state.search : hasOwnTicket(state) ? LEAVING : NO_SEARCH
+    const search =
+      closed.code === 'REPLACED' || keepQueue
+        ? NO_SEARCH
+        : closed.code !== 'CLOSED'
+          ? state.search
+          : hasOwnTicket(state)
+            ? LEAVING
+            : NO_SEARCH
     return { ...next, search, socket: { phase: 'closed', why: closed.code } }
   },
 
@@ -98,10 +105,12 @@ const transitions = {
   joining: (state, { request, ruleSetId }) => withSearch(state, { phase: 'joining', request, queue: { ruleSetId } }),
 
   /** @param {State} state @param {{ request: object }} event */
-  joined: (state, { request }) => (state.search.phase === 'joining' && state.search.request === request ? withSearch(state, { ...state.search, phase: 'queued' }) : state),
+  joined: (state, { request }) =>
+    state.search.phase === 'joining' && state.search.request === request ? withSearch(state, { ...state.search, phase: 'queued' }) : state,
 
   /** A reconnect must not send a refused team again. @param {State} state @param {{ request: object }} event */
-  joinRefused: (state, { request }) => (state.search.request === request && state.connection !== 'closed' ? withSearch(state, LEAVING) : state),
+  joinRefused: (state, { request }) =>
+    state.search.request === request && state.connection !== 'closed' ? withSearch(state, LEAVING) : state,
 
   /** @param {State} state */
   cancelling: state => (state.search.phase === 'none' ? state : withSearch(state, LEAVING)),
@@ -114,7 +123,8 @@ const transitions = {
    * @param {State} state
    * @param {{ room?: PrivateRoom, updates: number }} answer
    */
-  roomFetched: (state, { room, updates }) => update(updates === state.room.updates ? roomChanged(state, { room, why: 'closed' }) : state, 'room', { isFetched: true }),
+  roomFetched: (state, { room, updates }) =>
+    update(updates === state.room.updates ? roomChanged(state, { room, why: 'closed' }) : state, 'room', { isFetched: true }),
 
   /** The player has decided what to do with an inherited room. @param {State} state */
   roomClaimed: state => update(state, 'room', { isInherited: false }),

@@ -60,7 +60,13 @@ export class Session {
     this.state = initialState(client.playerId)
     this.#changed = changed
     this.connection = new Connection(io, options, {
-      query: () => ({ playerId: client.playerId, sessionId: client.sessionId, lang: language, extended: true, takeOver: takeOver && !this.state.hasSession }),
+      query: () => ({
+        playerId: client.playerId,
+        sessionId: client.sessionId,
+        lang: language,
+        extended: true,
+        takeOver: takeOver && !this.state.hasSession,
+      }),
       token: () => client.token,
       connected: () => this.dispatch({ type: 'connected' }),
       lost: why => this.dispatch({ type: 'lost', why }),

@@ -43,7 +43,17 @@
 export const NONE = []
 
 /** The status of a client that has not connected yet. @type {Status<any, any>} */
-export const INITIAL_STATUS = { connection: 'closed', players: NONE, messages: NONE, choices: NONE, optional: NONE, isSending: false, isCorrespondence: false, clocks: NONE, clocksAt: 0 }
+export const INITIAL_STATUS = {
+  connection: 'closed',
+  players: NONE,
+  messages: NONE,
+  choices: NONE,
+  optional: NONE,
+  isSending: false,
+  isCorrespondence: false,
+  clocks: NONE,
+  clocksAt: 0,
+}
 
 /** Holds a client's status, and tells the subscribers of each change. */
 export class StatusStore {

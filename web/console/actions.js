@@ -24,7 +24,13 @@ import { app } from './state.js'
 function confirm({ title, means, warning, yes, path, body = () => ({}), field, isOptional, pick, next }) {
   const trouble = h('p', { class: 'trouble', role: 'alert' })
   const text = /** @type {HTMLTextAreaElement} */ (h('textarea', { rows: 3, required: !isOptional, maxlength: 2000, id: 'written' }))
-  const picked = /** @type {HTMLSelectElement} */ (h('select', { id: 'picked' }, pick?.options.map(([name], at) => h('option', { value: at }, name))))
+  const picked = /** @type {HTMLSelectElement} */ (
+    h(
+      'select',
+      { id: 'picked' },
+      pick?.options.map(([name], at) => h('option', { value: at }, name)),
+    )
+  )
   const act = /** @type {HTMLButtonElement} */ (h('button', { class: warning ? 'first danger' : 'first' }, yes))
   const dialog = /** @type {HTMLDialogElement} */ (
     h(
@@ -60,7 +66,10 @@ function confirm({ title, means, warning, yes, path, body = () => ({}), field, i
         confirm(question)
         return
       }
-      show(trouble, isRefused ? error.message : 'The server did not respond, but the action may have succeeded. Check the result before you retry.')
+      show(
+        trouble,
+        isRefused ? error.message : 'The server did not respond, but the action may have succeeded. Check the result before you retry.',
+      )
       act.disabled = false
     }
   }
@@ -97,11 +106,15 @@ export function drain(node) {
   const leaving = overview.nodes.filter(({ state }) => state === 'draining').map(({ node }) => node)
   const { voters, here, spare } = majority(overview, [node.node, ...leaving])
   const isLast = overview.nodes.length === 1
-  const warning = isLast ? 'This is the only node. Draining it takes the game offline.' : `The cluster will lose quorum and all battles will pause: only ${here} of ${voters} voters will remain.`
+  const warning = isLast
+    ? 'This is the only node. Draining it takes the game offline.'
+    : `The cluster will lose quorum and all battles will pause: only ${here} of ${voters} voters will remain.`
   confirm({
     title: `Drain ${label(node)}?`,
     means: [
-      isLast ? 'Its players are disconnected and its process exits.' : 'Each of its players reconnects once, to another node. Then its process exits.',
+      isLast
+        ? 'Its players are disconnected and its process exits.'
+        : 'Each of its players reconnects once, to another node. Then its process exits.',
       `To bring it back, start it on ${machine(node)}.`,
       ...(node.node === app.me?.node && !isLast ? ['This node serves this page. Use another node’s console afterwards.'] : []),
     ],
@@ -115,7 +128,10 @@ export function drain(node) {
 export function kick(playerId, name) {
   confirm({
     title: `Disconnect ${name || playerId}?`,
-    means: ['All of this player’s connections are closed. Their client does not reconnect automatically.', 'The player can connect again: their tokens stay valid, and a running battle waits for them as after any lost connection.'],
+    means: [
+      'All of this player’s connections are closed. Their client does not reconnect automatically.',
+      'The player can connect again: their tokens stay valid, and a running battle waits for them as after any lost connection.',
+    ],
     field: 'Reason (optional)',
     isOptional: true,
     yes: 'Disconnect',
@@ -130,7 +146,10 @@ const DAY_S = 86_400
 export function ban(playerId, name) {
   confirm({
     title: `Ban ${name || playerId}?`,
-    means: ['The player is disconnected, forfeits any running battle, and cannot log in or connect until the ban ends.', 'The reason is sent to their client.'],
+    means: [
+      'The player is disconnected, forfeits any running battle, and cannot log in or connect until the ban ends.',
+      'The reason is sent to their client.',
+    ],
     field: 'Reason',
     pick: {
       name: 'Duration',

@@ -61,7 +61,11 @@ export async function ask(path, { body, signal } = {}) {
     answer = await response.json()
   } catch (error) {
     if (signal?.aborted) throw error
-    const why = status ? `unexpected response, possibly from a proxy (HTTP ${status})` : deadline.aborted ? 'request timed out' : 'connection failed'
+    const why = status
+      ? `unexpected response, possibly from a proxy (HTTP ${status})`
+      : deadline.aborted
+        ? 'request timed out'
+        : 'connection failed'
     throw new Silence(why)
   }
   if (status >= 400) throw new Refusal(status, answer.code ?? '', answer.message ?? `HTTP ${status}`)

@@ -19,7 +19,12 @@ const SHOWN = 300
 const PLAY_MS = 700
 
 /** The chosen step counts told messages; null follows the newest one. */
-const chosen = { of: '', shown: -1, step: /** @type {number | null} */ (null), playing: /** @type {ReturnType<typeof setInterval> | undefined} */ (undefined) }
+const chosen = {
+  of: '',
+  shown: -1,
+  step: /** @type {number | null} */ (null),
+  playing: /** @type {ReturnType<typeof setInterval> | undefined} */ (undefined),
+}
 
 /** @param {string} id */
 function choose(id) {
@@ -64,7 +69,12 @@ export async function room(id, signal) {
     ),
     mayAct() &&
       !found.end &&
-      h('p', { class: 'buttons' }, button('Announce to both…', () => announce('both players', { room: found.roomId })), button('Close the room…', () => closeRoom(found), 'danger')),
+      h(
+        'p',
+        { class: 'buttons' },
+        button('Announce to both…', () => announce('both players', { room: found.roomId })),
+        button('Close the room…', () => closeRoom(found), 'danger'),
+      ),
     viewer(steps),
   ]
   if (found.end) known.over = draw
@@ -86,14 +96,21 @@ export async function report(id, signal) {
       found.seconds !== null && `Lasted ${span(found.seconds * 1000)}`,
       found.roomId && !found.endedAt && h('a', { href: `#/rooms/${found.roomId}` }, 'Watch live'),
     ),
-    found.endedAt && steps.length === 0 ? nothing('This report has no messages.', 'Messages are added shortly after a battle ends, unless it cannot be replayed.') : viewer(steps),
+    found.endedAt && steps.length === 0
+      ? nothing('This report has no messages.', 'Messages are added shortly after a battle ends, unless it cannot be replayed.')
+      : viewer(steps),
   ]
   if (found.endedAt && steps.length > 0) known.over = draw
   return draw
 }
 
 /** @param {Child[]} items */
-const facts = (...items) => h('ul', { class: 'facts' }, items.filter(Boolean).map(item => h('li', null, item)))
+const facts = (...items) =>
+  h(
+    'ul',
+    { class: 'facts' },
+    items.filter(Boolean).map(item => h('li', null, item)),
+  )
 
 /**
  * @typedef {{message: Message, state: BattleState, turn: number}} Step
@@ -152,7 +169,18 @@ function viewer(steps) {
     go(keys[event.key])
   }
   /** @param {string} sign @param {string} name @param {number} step */
-  const jump = (sign, name, step) => h('button', { type: 'button', 'aria-label': name, title: name, 'aria-disabled': step < 0 || step > last || step === at, onclick: () => (stop(), go(step)) }, sign)
+  const jump = (sign, name, step) =>
+    h(
+      'button',
+      {
+        type: 'button',
+        'aria-label': name,
+        title: name,
+        'aria-disabled': step < 0 || step > last || step === at,
+        onclick: () => (stop(), go(step)),
+      },
+      sign,
+    )
   const words = `${turn ? `Turn ${number(turn)}, ` : ''}step ${number(at + 1)} of ${number(last + 1)}`
   return h(
     'section',
@@ -172,9 +200,22 @@ function viewer(steps) {
         jump('›', 'Next step', at + 1),
         jump('»', 'Last step', last),
         h('span', { class: 'soft at' }, words),
-        h('input', { type: 'range', min: 0, max: last, value: at, 'aria-label': 'Step', 'aria-valuetext': words, oninput: event => (stop(), go(Number(event.target.value))) }),
+        h('input', {
+          type: 'range',
+          min: 0,
+          max: last,
+          value: at,
+          'aria-label': 'Step',
+          'aria-valuetext': words,
+          oninput: event => (stop(), go(Number(event.target.value))),
+        }),
       ),
-      h('details', { class: 'raw' }, h('summary', null, `Raw message ${message.sequenceId}`), h('pre', null, JSON.stringify(message, null, 2))),
+      h(
+        'details',
+        { class: 'raw' },
+        h('summary', null, `Raw message ${message.sequenceId}`),
+        h('pre', null, JSON.stringify(message, null, 2)),
+      ),
     ),
     told(steps, at, go),
   )
@@ -192,7 +233,15 @@ function told(steps, at, go) {
       const isNew = place === 0 || turn !== part[place - 1].turn
       return [
         isNew && turn > 0 && h('li', { class: 'turn', key: `turn ${turn}` }, `Turn ${turn}`),
-        h('li', { key: message.sequenceId }, h('button', { type: 'button', 'aria-current': step === at && 'step', class: message.type, onclick: () => (stop(), go(step)) }, tell(message, state))),
+        h(
+          'li',
+          { key: message.sequenceId },
+          h(
+            'button',
+            { type: 'button', 'aria-current': step === at && 'step', class: message.type, onclick: () => (stop(), go(step)) },
+            tell(message, state),
+          ),
+        ),
       ]
     }),
   )
@@ -204,7 +253,8 @@ function reveal() {
   const step = place?.querySelector('[aria-current]')
   if (!place || !(step instanceof HTMLElement)) return
   const top = step.offsetTop - place.offsetTop
-  if (top < place.scrollTop || top + step.offsetHeight > place.scrollTop + place.clientHeight) place.scrollTop = top - place.clientHeight / 2
+  if (top < place.scrollTop || top + step.offsetHeight > place.scrollTop + place.clientHeight)
+    place.scrollTop = top - place.clientHeight / 2
 }
 
 /** @param {import('./types.js').Fighter} fighter @param {number} side */
@@ -215,7 +265,12 @@ function one({ name, rage, maxRage, activePet, team }, side) {
     'div',
     { class: `fighter side-${side}` },
     h('h2', null, h('bdi', null, name)),
-    h('p', null, h('b', null, h('bdi', null, pet.name || plain(pet.speciesID))), h('span', { class: 'soft' }, ` ${plain(pet.speciesID)}, ${pet.element}`)),
+    h(
+      'p',
+      null,
+      h('b', null, h('bdi', null, pet.name || plain(pet.speciesID))),
+      h('span', { class: 'soft' }, ` ${plain(pet.speciesID)}, ${pet.element}`),
+    ),
     meter(life, life > 0.5 ? 'good life' : life > 0.2 ? 'warn life' : 'bad life'),
     h('p', { class: 'soft small' }, `${number(pet.currentHp)} of ${number(pet.maxHp)} HP · ${rage} of ${maxRage} rage`),
     h(
@@ -223,7 +278,15 @@ function one({ name, rage, maxRage, activePet, team }, side) {
       { class: 'team', 'aria-label': 'Team' },
       team.map(({ id, name, speciesID, currentHp, maxHp }) => {
         const is = currentHp <= 0 ? 'fainted' : id === activePet ? 'fights' : 'waits'
-        return h('li', { key: id, class: is, title: `${name || plain(speciesID)}: ${currentHp} of ${maxHp} HP` }, h('span', { class: 'unseen' }, `${name || plain(speciesID)}: ${{ fainted: 'fainted', fights: 'active', waits: 'in reserve' }[is]}`))
+        return h(
+          'li',
+          { key: id, class: is, title: `${name || plain(speciesID)}: ${currentHp} of ${maxHp} HP` },
+          h(
+            'span',
+            { class: 'unseen' },
+            `${name || plain(speciesID)}: ${{ fainted: 'fainted', fights: 'active', waits: 'in reserve' }[is]}`,
+          ),
+        )
       }),
     ),
   )

@@ -55,11 +55,22 @@ function waiting(overview, serves) {
     ]
   }
   if (overview.leader === null) {
-    const steps = ['Wait a few seconds: the nodes elect a leader automatically.', 'If there is still no leader, check for packet loss between the nodes.']
+    const steps = [
+      'Wait a few seconds: the nodes elect a leader automatically.',
+      'If there is still no leader, check for packet loss between the nodes.',
+    ]
     return [{ tone: 'bad', what: 'The cluster has no leader', means: 'Battles are paused and players cannot connect.', steps, reasons }]
   }
   if (reasons.length === 0) return []
-  return [{ tone: 'warn', what: `Node ${serves} is not ready`, means: 'It does not accept players yet. The other nodes serve them.', steps: ['Wait a few seconds. If the node is still not ready, read the reasons below.'], reasons }]
+  return [
+    {
+      tone: 'warn',
+      what: `Node ${serves} is not ready`,
+      means: 'It does not accept players yet. The other nodes serve them.',
+      steps: ['Wait a few seconds. If the node is still not ready, read the reasons below.'],
+      reasons,
+    },
+  ]
 }
 
 /** @param {Overview} overview @returns {Finding[]} */
@@ -77,7 +88,9 @@ function missing(overview) {
         : 'Players continue on the other nodes.',
       steps: [
         `Start ${list(away.map(label))} on ${places(away)}. If a process exits immediately, read its last log line for the cause.`,
-        ...(isAtRisk ? [`Do not restart or drain any other node until ${list(away.map(label))} ${away.length === 1 ? 'is' : 'are'} back.`] : []),
+        ...(isAtRisk
+          ? [`Do not restart or drain any other node until ${list(away.map(label))} ${away.length === 1 ? 'is' : 'are'} back.`]
+          : []),
         'If an unreachable node has lost its disk, add a node with a new ID, then remove the failed node (docs/cluster.md).',
       ],
     },
@@ -99,7 +112,10 @@ function nodes(overview) {
         tone: 'bad',
         what: `${name} is unhealthy`,
         means: 'It is running but cannot serve players. The other nodes serve them.',
-        steps: [`Run \`serverv2 cluster status\` on ${machine(node)} to see the cause.`, `Then restart ${label(node)}. A restart loses no data.`],
+        steps: [
+          `Run \`serverv2 cluster status\` on ${machine(node)} to see the cause.`,
+          `Then restart ${label(node)}. A restart loses no data.`,
+        ],
       })
     }
     if (word === 'behind') {
@@ -140,8 +156,15 @@ function service({ name, state }) {
     {
       tone: name === 'database' ? 'bad' : 'warn',
       what: `${SERVICES[name]} ${isAway ? 'is unreachable' : 'is rejecting writes'}`,
-      means: name === 'database' ? 'Players cannot log in or register. Battles continue.' : 'Other services read stale data. Players are not affected.',
-      steps: [isAway ? 'Check that it is running and that the nodes can reach it. They reconnect automatically.' : 'Check whether it is out of memory or disk space, or has become a read-only replica.'],
+      means:
+        name === 'database'
+          ? 'Players cannot log in or register. Battles continue.'
+          : 'Other services read stale data. Players are not affected.',
+      steps: [
+        isAway
+          ? 'Check that it is running and that the nodes can reach it. They reconnect automatically.'
+          : 'Check whether it is out of memory or disk space, or has become a read-only replica.',
+      ],
     },
   ]
 }
@@ -166,7 +189,9 @@ function players(overview, { node, answerMs, syncMs }) {
       what: 'Responses are slow',
       means: `Players wait ${span(answerMs)} for each turn.`,
       steps: [
-        syncMs > answerMs / 2 ? `Check what else is using the disk of node ${node} (\`iostat -x 1\`): a disk sync takes ${span(syncMs)}.` : 'Check every node for a slow disk (`iostat -x 1`) or a slow network. Each turn waits for a majority of the voters.',
+        syncMs > answerMs / 2
+          ? `Check what else is using the disk of node ${node} (\`iostat -x 1\`): a disk sync takes ${span(syncMs)}.`
+          : 'Check every node for a slow disk (`iostat -x 1`) or a slow network. Each turn waits for a majority of the voters.',
       ],
     })
   }
@@ -195,13 +220,23 @@ function changes(overview) {
   /** @type {Finding[]} */
   const found = []
   if (draining.length) {
-    found.push({ tone: 'note', what: `${list(draining.map(label))} is draining`.replace(/^n/, 'N'), means: 'Its players move to the other nodes, then its process exits.', steps: [] })
+    found.push({
+      tone: 'note',
+      what: `${list(draining.map(label))} is draining`.replace(/^n/, 'N'),
+      means: 'Its players move to the other nodes, then its process exits.',
+      steps: [],
+    })
   }
   if (overview.isJoint) {
     found.push({ tone: 'note', what: 'A membership change is in progress', means: 'It should finish shortly.', steps: [] })
   }
   if (known > overview.level) {
-    found.push({ tone: 'note', what: `All nodes support feature level ${known}`, means: `The cluster stays at feature level ${overview.level} until you run \`serverv2 cluster upgrade\`.`, steps: [] })
+    found.push({
+      tone: 'note',
+      what: `All nodes support feature level ${known}`,
+      means: `The cluster stays at feature level ${overview.level} until you run \`serverv2 cluster upgrade\`.`,
+      steps: [],
+    })
   }
   return found
 }

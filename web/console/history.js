@@ -44,7 +44,11 @@ export async function history(hours) {
       plots(from, to, events),
       h('h2', null, 'Events'),
       events.length === 0 ? nothing('No events in this period.') : h('div', { class: 'card happened' }, happenings(events)),
-      h('p', { class: 'soft small' }, `Recorded by node ${app.me?.node}. Times are in your time zone; hover over one to see UTC, which the logs use.`),
+      h(
+        'p',
+        { class: 'soft small' },
+        `Recorded by node ${app.me?.node}. Times are in your time zone; hover over one to see UTC, which the logs use.`,
+      ),
     ]
   }
 }
@@ -75,7 +79,10 @@ function plots(from, to, events) {
       const line = points(past.samples, of, { from, to, everyMs: past.everyMs })
       const seen = line.flatMap(({ value }) => value ?? [])
       const top = roundUp(Math.max(least, ...seen))
-      const at = pointed === null ? line.findLast(({ value }) => value !== null) : line.findLast(point => point.at <= /** @type {number} */ (pointed))
+      const at =
+        pointed === null
+          ? line.findLast(({ value }) => value !== null)
+          : line.findLast(point => point.at <= /** @type {number} */ (pointed))
       const value = at?.value ?? null
       return h(
         'figure',
@@ -88,9 +95,21 @@ function plots(from, to, events) {
           },
           onpointerleave: () => point(null),
         },
-        h('figcaption', null, name, h('b', null, value === null ? '–' : say(value)), h('span', { class: 'soft small' }, pointed === null ? 'now' : clock(new Date(pointed), false))),
+        h(
+          'figcaption',
+          null,
+          name,
+          h('b', null, value === null ? '–' : say(value)),
+          h('span', { class: 'soft small' }, pointed === null ? 'now' : clock(new Date(pointed), false)),
+        ),
         plot(line, { top, marks, cursor: pointed, words: `${name}: peak ${say(Math.max(0, ...seen))}` }),
-        h('div', { class: 'axis soft small', 'aria-hidden': true }, h('span', null, clock(new Date(from), false)), h('span', null, `up to ${say(top)}`), h('span', null, clock(new Date(to), false))),
+        h(
+          'div',
+          { class: 'axis soft small', 'aria-hidden': true },
+          h('span', null, clock(new Date(from), false)),
+          h('span', null, `up to ${say(top)}`),
+          h('span', null, clock(new Date(to), false)),
+        ),
       )
     }),
   )

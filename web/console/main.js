@@ -104,12 +104,31 @@ function bar(path) {
     ['#/history', 'History', null, /^history/],
   ]
   return [
-    h('nav', { class: 'tabs', 'aria-label': 'Pages' }, links.map(([href, word, many, of]) => h('a', { href, 'aria-current': of.test(path) && 'page' }, word, many !== null && h('span', { class: 'soft many' }, ` ${number(many)}`)))),
+    h(
+      'nav',
+      { class: 'tabs', 'aria-label': 'Pages' },
+      links.map(([href, word, many, of]) =>
+        h(
+          'a',
+          { href, 'aria-current': of.test(path) && 'page' },
+          word,
+          many !== null && h('span', { class: 'soft many' }, ` ${number(many)}`),
+        ),
+      ),
+    ),
     h(
       'span',
       { class: 'who' },
       mayAct() && button('Announce…', () => announce('all players', 'all'), 'quiet'),
-      app.me && h('span', { class: 'soft name', title: `Version ${app.me.version}${app.me.until ? `, token valid until ${clock(new Date(app.me.until))}` : ''}` }, `${app.me.cluster}, ${app.me.role === 'viewer' ? 'read-only' : app.me.name}`),
+      app.me &&
+        h(
+          'span',
+          {
+            class: 'soft name',
+            title: `Version ${app.me.version}${app.me.until ? `, token valid until ${clock(new Date(app.me.until))}` : ''}`,
+          },
+          `${app.me.cluster}, ${app.me.role === 'viewer' ? 'read-only' : app.me.name}`,
+        ),
       button('Log out', () => (forgetToken(), look()), 'quiet'),
     ),
   ]
@@ -132,7 +151,17 @@ function lost() {
     h(
       'ul',
       null,
-      h('li', null, others.length ? ['Open the console on ', others.map((node, at) => [at > 0 && ' or ', h('a', { href: node.console, onclick: hand }, label(node))]), '.'] : 'Open the console on another node.'),
+      h(
+        'li',
+        null,
+        others.length
+          ? [
+              'Open the console on ',
+              others.map((node, at) => [at > 0 && ' or ', h('a', { href: node.console, onclick: hand }, label(node))]),
+              '.',
+            ]
+          : 'Open the console on another node.',
+      ),
       h('li', null, 'This page resumes automatically when the node responds.'),
     ),
   )

@@ -17,7 +17,8 @@ import { topology } from './topology.js'
 const LATEST = 5
 
 /** What is wrong now. @param {Overview} overview */
-export const troubles = overview => findings(overview, { answerMs: 0, syncMs: 0, ...past.samples.at(-1), events: past.events, node: app.me?.node ?? 0 })
+export const troubles = overview =>
+  findings(overview, { answerMs: 0, syncMs: 0, ...past.samples.at(-1), events: past.events, node: app.me?.node ?? 0 })
 
 export async function now() {
   return () => {
@@ -36,14 +37,36 @@ function verdict(overview) {
     'section',
     { class: 'verdict', 'aria-label': 'Problems', 'aria-live': 'polite' },
     bad.length === 0 &&
-      h('div', { class: 'well', key: 'well' }, h('h1', null, 'No problems found'), h('p', { class: 'soft' }, overview.nodes.length === 1 ? 'Running as a single node.' : `${number(overview.nodes.length)} nodes; node ${overview.leader} is the leader.`)),
+      h(
+        'div',
+        { class: 'well', key: 'well' },
+        h('h1', null, 'No problems found'),
+        h(
+          'p',
+          { class: 'soft' },
+          overview.nodes.length === 1
+            ? 'Running as a single node.'
+            : `${number(overview.nodes.length)} nodes; node ${overview.leader} is the leader.`,
+        ),
+      ),
     bad.map(({ tone, what, means, steps, reasons }) =>
       h(
         'article',
         { class: `finding card ${tone}`, key: what.replace(/\d+/g, '') },
         h('div', null, h('h1', null, what), h('p', null, prose(means))),
-        steps.length > 0 && h('ul', null, steps.map(step => h('li', null, prose(step)))),
-        reasons && reasons.length > 0 && h('ul', { class: 'reasons' }, reasons.map(reason => h('li', null, reason))),
+        steps.length > 0 &&
+          h(
+            'ul',
+            null,
+            steps.map(step => h('li', null, prose(step))),
+          ),
+        reasons &&
+          reasons.length > 0 &&
+          h(
+            'ul',
+            { class: 'reasons' },
+            reasons.map(reason => h('li', null, reason)),
+          ),
       ),
     ),
     notes.map(({ what, means }) => h('p', { class: 'note', key: what.replace(/\d+/g, '') }, h('b', null, what, '. '), prose(means))),
@@ -61,8 +84,21 @@ function cluster(overview) {
     h(
       'div',
       null,
-      table('Nodes', [...nodeColumns(overview), ...(mayAct() ? [{ name: '', kind: 'end', cell: /** @param {ClusterNode} node */ node => acts(node, overview) }] : [])], overview.nodes, ({ node }) => node),
-      h('p', { class: 'soft small' }, leader === null ? 'No leader' : `Node ${leader} is the leader in term ${term}`, ` · ${number(committed)} entries committed · feature level ${level} · page served by node ${app.me?.node}`),
+      table(
+        'Nodes',
+        [
+          ...nodeColumns(overview),
+          ...(mayAct() ? [{ name: '', kind: 'end', cell: /** @param {ClusterNode} node */ node => acts(node, overview) }] : []),
+        ],
+        overview.nodes,
+        ({ node }) => node,
+      ),
+      h(
+        'p',
+        { class: 'soft small' },
+        leader === null ? 'No leader' : `Node ${leader} is the leader in term ${term}`,
+        ` · ${number(committed)} entries committed · feature level ${level} · page served by node ${app.me?.node}`,
+      ),
     ),
   )
 }
@@ -84,13 +120,27 @@ function nodeColumns(overview) {
     {
       name: 'Lag',
       kind: 'number',
-      cell: node => known(node.behind, behind => [behind === 0 ? 'none' : number(behind), node.heardMs !== null && ![leaderOf(overview), overview.seenBy].includes(node.node) && h('span', { class: 'soft under' }, `last seen ${span(node.heardMs)} ago`)]),
+      cell: node =>
+        known(node.behind, behind => [
+          behind === 0 ? 'none' : number(behind),
+          node.heardMs !== null &&
+            ![leaderOf(overview), overview.seenBy].includes(node.node) &&
+            h('span', { class: 'soft under' }, `last seen ${span(node.heardMs)} ago`),
+        ]),
     },
-    { name: 'CPU', kind: 'number', cell: node => known(node.load, load => [`${number(load)} %`, meter(load / 100, load >= 90 ? 'warn' : '')]) },
+    {
+      name: 'CPU',
+      kind: 'number',
+      cell: node => known(node.load, load => [`${number(load)} %`, meter(load / 100, load >= 90 ? 'warn' : '')]),
+    },
     {
       name: 'Connections',
       kind: 'number',
-      cell: node => known(node.connections, open => [number(open), node.connectionsMax && meter(open / node.connectionsMax, open >= 0.9 * node.connectionsMax ? 'warn' : '')]),
+      cell: node =>
+        known(node.connections, open => [
+          number(open),
+          node.connectionsMax && meter(open / node.connectionsMax, open >= 0.9 * node.connectionsMax ? 'warn' : ''),
+        ]),
     },
     { name: 'Battles', kind: 'number', cell: node => number(node.homeRooms) },
   ]
@@ -100,7 +150,12 @@ function nodeColumns(overview) {
 function acts(node, overview) {
   if (isMissing(node, overview) || node.state !== 'live') return null
   const mayLead = node.role === 'voter' && leaderOf(overview) !== null
-  return h('span', { class: 'acts' }, mayLead && button('Make leader…', () => giveLead(node), 'quiet'), button('Drain…', () => drain(node), 'quiet'))
+  return h(
+    'span',
+    { class: 'acts' },
+    mayLead && button('Make leader…', () => giveLead(node), 'quiet'),
+    button('Drain…', () => drain(node), 'quiet'),
+  )
 }
 
 /** @param {Overview} overview */
@@ -111,9 +166,30 @@ function numbers({ players, rooms, queue, at }) {
   /** Where it leads, the number, what it counts, more of it, its line, and the least height of its plot. */
   /** @type {[string, string, string, string, (sample: import('./types.js').Sample) => number, number][]} */
   const tiles = [
-    ['#/players', number(players.connected), players.connected === 1 ? 'player online' : 'players online', players.disconnected ? `${number(players.disconnected)} more may reconnect` : '', sample => sample.players, 10],
-    ['#/rooms', number(rooms.active), rooms.active === 1 ? 'battle' : 'battles', rooms.waiting ? `${number(rooms.waiting)} about to start` : '', sample => sample.rooms, 5],
-    ['#/queue', number(queue.size), 'in the queue', queue.size ? `${span(queue.averageWaitMs)} average wait` : '', sample => sample.queue, 10],
+    [
+      '#/players',
+      number(players.connected),
+      players.connected === 1 ? 'player online' : 'players online',
+      players.disconnected ? `${number(players.disconnected)} more may reconnect` : '',
+      sample => sample.players,
+      10,
+    ],
+    [
+      '#/rooms',
+      number(rooms.active),
+      rooms.active === 1 ? 'battle' : 'battles',
+      rooms.waiting ? `${number(rooms.waiting)} about to start` : '',
+      sample => sample.rooms,
+      5,
+    ],
+    [
+      '#/queue',
+      number(queue.size),
+      'in the queue',
+      queue.size ? `${span(queue.averageWaitMs)} average wait` : '',
+      sample => sample.queue,
+      10,
+    ],
     ['#/history', answered ? span(answered) : '–', 'response time', '', sample => sample.answerMs, 50],
   ]
   return h(
@@ -140,7 +216,13 @@ const services = ({ services }) =>
     'section',
     { class: 'card', key: 'services' },
     h('h2', null, 'External services'),
-    h('dl', null, services.map(({ name, state: is, text }) => h('div', { key: name }, h('dt', null, state(TONES[is], name)), h('dd', { class: 'soft' }, text)))),
+    h(
+      'dl',
+      null,
+      services.map(({ name, state: is, text }) =>
+        h('div', { key: name }, h('dt', null, state(TONES[is], name)), h('dd', { class: 'soft' }, text)),
+      ),
+    ),
   )
 
 const latest = () =>
@@ -157,5 +239,7 @@ export const happenings = events =>
   h(
     'ol',
     { class: 'happenings' },
-    [...events].reverse().map(({ at, kind, isBad, text }) => h('li', { class: isBad ? 'bad' : kind }, time(at), ' ', h('span', null, text))),
+    [...events]
+      .reverse()
+      .map(({ at, kind, isBad, text }) => h('li', { class: isBad ? 'bad' : kind }, time(at), ' ', h('span', null, text))),
   )

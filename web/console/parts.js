@@ -16,12 +16,24 @@ export function table(caption, columns, rows, key) {
   return h(
     'table',
     { role: 'table', 'aria-label': caption },
-    h('thead', { role: 'rowgroup' }, h('tr', { role: 'row' }, columns.map(({ name, kind }) => h('th', { role: 'columnheader', class: kind }, name)))),
+    h(
+      'thead',
+      { role: 'rowgroup' },
+      h(
+        'tr',
+        { role: 'row' },
+        columns.map(({ name, kind }) => h('th', { role: 'columnheader', class: kind }, name)),
+      ),
+    ),
     h(
       'tbody',
       { role: 'rowgroup' },
       rows.map(row =>
-        h('tr', { role: 'row', key: key(row) }, columns.map(({ name, cell, kind }) => h('td', { role: 'cell', class: kind, 'data-name': name }, cell(row)))),
+        h(
+          'tr',
+          { role: 'row', key: key(row) },
+          columns.map(({ name, cell, kind }) => h('td', { role: 'cell', class: kind, 'data-name': name }, cell(row))),
+        ),
       ),
     ),
   )
@@ -37,7 +49,8 @@ export const state = (tone, ...words) => h('span', { class: `state ${tone}` }, w
 export const player = (playerId, name) => h('a', { href: `#/players/${playerId}` }, h('bdi', null, name || playerId))
 
 /** How much of something is used. @param {number} part @param {string} [tone] */
-export const meter = (part, tone = '') => h('span', { class: `meter ${tone}`, 'aria-hidden': true }, h('span', { style: `width:${Math.min(100, part * 100).toFixed(1)}%` }))
+export const meter = (part, tone = '') =>
+  h('span', { class: `meter ${tone}`, 'aria-hidden': true }, h('span', { style: `width:${Math.min(100, part * 100).toFixed(1)}%` }))
 
 /**
  * Links of which one is chosen.
@@ -46,7 +59,11 @@ export const meter = (part, tone = '') => h('span', { class: `meter ${tone}`, 'a
  * @param {string} chosen
  */
 export const choice = (name, links, chosen) =>
-  h('nav', { class: 'choice', 'aria-label': name }, links.map(([address, word]) => h('a', { href: address, 'aria-current': address === chosen && 'true' }, word)))
+  h(
+    'nav',
+    { class: 'choice', 'aria-label': name },
+    links.map(([address, word]) => h('a', { href: address, 'aria-current': address === chosen && 'true' }, word)),
+  )
 
 /**
  * A button that asks before it does something.
@@ -57,4 +74,5 @@ export const choice = (name, links, chosen) =>
 export const button = (word, onclick, kind = '') => h('button', { type: 'button', class: kind, onclick }, word)
 
 /** The head of a page about one thing. @param {string} back @param {string} word @param {Child} title @param {Child[]} more */
-export const head = (back, word, title, ...more) => h('header', { class: 'head' }, h('a', { class: 'back', href: back }, `← ${word}`), h('h1', null, title), more)
+export const head = (back, word, title, ...more) =>
+  h('header', { class: 'head' }, h('a', { class: 'back', href: back }, `← ${word}`), h('h1', null, title), more)

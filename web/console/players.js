@@ -18,13 +18,24 @@ export async function players(_, signal) {
   /** @type {{total: number, players: import('./types.js').PlayerRow[]}} */
   const { total, players: found } = await ask(asked ? `players?search=${encodeURIComponent(asked)}` : 'players', { signal })
   return () => [
-    h('header', { class: 'head' }, h('h1', null, 'Players'), h('input', { type: 'search', value: search, placeholder: 'Search by name', 'aria-label': 'Search by name', oninput: searched })),
+    h(
+      'header',
+      { class: 'head' },
+      h('h1', null, 'Players'),
+      h('input', { type: 'search', value: search, placeholder: 'Search by name', 'aria-label': 'Search by name', oninput: searched }),
+    ),
     found.length === 0
       ? asked
         ? nothing(`No player name contains “${asked}”.`)
         : nothing('No players are connected.')
       : [
-          h('p', { class: 'soft' }, asked ? `${count(total, 'player')} found` : `${count(total, 'player')} connected`, total > found.length && `; showing ${number(found.length)}`, '.'),
+          h(
+            'p',
+            { class: 'soft' },
+            asked ? `${count(total, 'player')} found` : `${count(total, 'player')} connected`,
+            total > found.length && `; showing ${number(found.length)}`,
+            '.',
+          ),
           table(
             'Players',
             [
@@ -64,16 +75,38 @@ export async function player(id, signal) {
       h('li', null, whereabouts(found)),
       h('li', null, found.isRegistered ? 'Registered' : externalId ? 'External login' : 'Guest'),
       externalId && h('li', null, 'External ID ', h('bdi', null, h('code', null, externalId))),
-      stats && h('li', null, `${count(stats.battles, 'battle')}: ${number(stats.wins)} won, ${number(stats.losses)} lost, ${number(stats.draws)} drawn`),
-      banned && h('li', null, state('bad', 'Banned'), ` by ${banned.by}`, banned.until && [' until ', time(banned.until)], banned.reason && [': ', h('bdi', null, banned.reason)]),
-      blocked.length > 0 && h('li', null, 'Has blocked ', blocked.map((other, at) => [at > 0 && ', ', link(other.playerId, other.playerName)])),
+      stats &&
+        h(
+          'li',
+          null,
+          `${count(stats.battles, 'battle')}: ${number(stats.wins)} won, ${number(stats.losses)} lost, ${number(stats.draws)} drawn`,
+        ),
+      banned &&
+        h(
+          'li',
+          null,
+          state('bad', 'Banned'),
+          ` by ${banned.by}`,
+          banned.until && [' until ', time(banned.until)],
+          banned.reason && [': ', h('bdi', null, banned.reason)],
+        ),
+      blocked.length > 0 &&
+        h(
+          'li',
+          null,
+          'Has blocked ',
+          blocked.map((other, at) => [at > 0 && ', ', link(other.playerId, other.playerName)]),
+        ),
       h('li', null, h('code', null, playerId)),
     ),
     mayAct() &&
       h(
         'p',
         { class: 'buttons' },
-        sessions.length > 0 && [button('Announce to player…', () => announce(playerName || playerId, { player: playerId })), button('Disconnect…', () => kick(playerId, playerName), 'danger')],
+        sessions.length > 0 && [
+          button('Announce to player…', () => announce(playerName || playerId, { player: playerId })),
+          button('Disconnect…', () => kick(playerId, playerName), 'danger'),
+        ],
         banned ? button('Lift the ban…', () => liftBan(playerId, playerName)) : button('Ban…', () => ban(playerId, playerName), 'danger'),
       ),
     h('h2', null, 'Sessions'),
@@ -111,7 +144,11 @@ export async function player(id, signal) {
       table(
         'Correspondence battles',
         [
-          { name: 'Opponent', kind: 'first', cell: battle => h('a', { href: `#/rooms/${battle.roomId}` }, h('bdi', null, battle.opponentName)) },
+          {
+            name: 'Opponent',
+            kind: 'first',
+            cell: battle => h('a', { href: `#/rooms/${battle.roomId}` }, h('bdi', null, battle.opponentName)),
+          },
           { name: 'Turn', kind: 'bare', cell: battle => (battle.isYourTurn ? state('note', 'has to move') : state('off', 'waits')) },
           { name: 'Time left', kind: 'number', cell: battle => span(battle.msLeft ?? 0) },
           { name: 'Rule set', kind: 'wide', cell: battle => battle.ruleSetId },
@@ -126,8 +163,16 @@ export async function player(id, signal) {
       : table(
           'Recent battles',
           [
-            { name: 'Opponent', kind: 'first', cell: battle => h('a', { href: `#/battles/of/${battle.battleId}` }, h('bdi', null, battle.opponentName)) },
-            { name: 'Result', kind: 'bare', cell: battle => state(RESULTS[battle.result], battle.result === 'open' ? 'running' : battle.result) },
+            {
+              name: 'Opponent',
+              kind: 'first',
+              cell: battle => h('a', { href: `#/battles/of/${battle.battleId}` }, h('bdi', null, battle.opponentName)),
+            },
+            {
+              name: 'Result',
+              kind: 'bare',
+              cell: battle => state(RESULTS[battle.result], battle.result === 'open' ? 'running' : battle.result),
+            },
             { name: 'Started', kind: 'number', cell: battle => time(battle.startedAt) },
           ],
           battles,

@@ -73,5 +73,5 @@ function runs(points) {
 /** A round number that is not below the highest value. @param {number} highest */
 export function roundUp(highest) {
   const unit = 10 ** Math.floor(Math.log10(Math.max(highest, 1)))
-  return (/** @type {number} */ ([1, 2, 5, 10].find(factor => factor * unit >= highest))) * unit
+  return /** @type {number} */ ([1, 2, 5, 10].find(factor => factor * unit >= highest)) * unit
 }

@@ -17,7 +17,11 @@ export async function queue(_, signal) {
     tickets.length === 0
       ? nothing('The queue is empty.', 'Players who are looking for an opponent appear here until they are matched.')
       : [
-          h('p', { class: 'soft' }, `${count(total, 'player is waiting', 'players are waiting')}${total > tickets.length ? `; showing the ${number(tickets.length)} who have waited longest` : ''}.`),
+          h(
+            'p',
+            { class: 'soft' },
+            `${count(total, 'player is waiting', 'players are waiting')}${total > tickets.length ? `; showing the ${number(tickets.length)} who have waited longest` : ''}.`,
+          ),
           table(
             'Queue',
             [
@@ -36,4 +40,9 @@ export async function queue(_, signal) {
 }
 
 /** @param {number} waitedMs */
-const age = waitedMs => h('span', { class: `meter ${waitedMs >= LONG_MS ? 'warn' : ''}`, 'aria-hidden': true }, h('span', { style: `width:${Math.min(100, (100 * waitedMs) / LONG_MS).toFixed(0)}%` }))
+const age = waitedMs =>
+  h(
+    'span',
+    { class: `meter ${waitedMs >= LONG_MS ? 'warn' : ''}`, 'aria-hidden': true },
+    h('span', { style: `width:${Math.min(100, (100 * waitedMs) / LONG_MS).toFixed(0)}%` }),
+  )

@@ -32,7 +32,14 @@ export async function running(_, signal) {
     rooms.length === 0
       ? nothing('No battles are running.', 'A room opens when two players are matched.')
       : [
-          h('p', { class: 'soft' }, count(total, 'room'), total > rooms.length && `; showing ${rooms.length}`, inTrouble.length > 0 && `; ${count(inTrouble.length, 'is waiting', 'are waiting')} for a player`, '.'),
+          h(
+            'p',
+            { class: 'soft' },
+            count(total, 'room'),
+            total > rooms.length && `; showing ${rooms.length}`,
+            inTrouble.length > 0 && `; ${count(inTrouble.length, 'is waiting', 'are waiting')} for a player`,
+            '.',
+          ),
           table(
             'Running battles',
             [
@@ -87,8 +94,21 @@ export async function reports(page, signal) {
           table(
             'Battle reports',
             [
-              { name: 'Players', kind: 'first', cell: battle => h('a', { href: battle.endedAt || !battle.roomId ? `#/battles/of/${battle.battleId}` : `#/rooms/${battle.roomId}` }, versus(battle.players)) },
-              { name: 'Result', kind: 'wide', cell: battle => (battle.endedAt ? outcome(battle.players, battle.winner, battle.reason) : state('good', 'running')) },
+              {
+                name: 'Players',
+                kind: 'first',
+                cell: battle =>
+                  h(
+                    'a',
+                    { href: battle.endedAt || !battle.roomId ? `#/battles/of/${battle.battleId}` : `#/rooms/${battle.roomId}` },
+                    versus(battle.players),
+                  ),
+              },
+              {
+                name: 'Result',
+                kind: 'wide',
+                cell: battle => (battle.endedAt ? outcome(battle.players, battle.winner, battle.reason) : state('good', 'running')),
+              },
               { name: 'Started', kind: 'number', cell: battle => time(battle.startedAt) },
               { name: 'Duration', kind: 'number', cell: battle => battle.seconds !== null && span(battle.seconds * 1000) },
             ],
@@ -113,7 +133,8 @@ function pages(offset, total) {
 }
 
 /** @param {{playerId: string, playerName: string}[]} players */
-const versus = players => players.map(({ playerId, playerName }, at) => [at > 0 && h('span', { class: 'soft' }, ' and '), h('bdi', null, playerName || playerId)])
+const versus = players =>
+  players.map(({ playerId, playerName }, at) => [at > 0 && h('span', { class: 'soft' }, ' and '), h('bdi', null, playerName || playerId)])
 
 /** Who is there. @param {Room} room */
 export function presence(room) {
@@ -145,8 +166,11 @@ const REASONS = {
 export function outcome(players, winner, reason) {
   const why = reason && Object.hasOwn(REASONS, reason) ? REASONS[reason] : reason
   const name = players.find(player => player.playerId === winner)?.playerName
-  return winner ? [h('bdi', null, name ?? winner), ' won', why && h('span', { class: 'soft' }, `, ${why}`)] : ['No winner', why && h('span', { class: 'soft' }, `, ${why}`)]
+  return winner
+    ? [h('bdi', null, name ?? winner), ' won', why && h('span', { class: 'soft' }, `, ${why}`)]
+    : ['No winner', why && h('span', { class: 'soft' }, `, ${why}`)]
 }
 
 /** Links to both players. @param {{playerId: string, playerName: string}[]} players */
-export const links = players => players.map(({ playerId, playerName }, at) => [at > 0 && h('span', { class: 'soft' }, ' and '), player(playerId, playerName)])
+export const links = players =>
+  players.map(({ playerId, playerName }, at) => [at > 0 && h('span', { class: 'soft' }, ' and '), player(playerId, playerName)])

@@ -18,7 +18,11 @@ export const isQuiet = message => QUIET.has(message.type)
 const FAILURES = { no_rage: 'not enough rage', invalid_target: 'the target has fainted', faint: 'it has fainted' }
 
 /** @type {Record<string, string>} */
-const ENDS = { all_pet_fainted: 'all of the opponent’s pets have fainted', surrender: 'the opponent surrendered or left', total_time_timeout: 'the opponent ran out of time' }
+const ENDS = {
+  all_pet_fainted: 'all of the opponent’s pets have fainted',
+  surrender: 'the opponent surrendered or left',
+  total_time_timeout: 'the opponent ran out of time',
+}
 
 /** @type {Record<string, (data: Record<string, any>, names: Names) => Child>} */
 const SENTENCES = {
@@ -28,19 +32,38 @@ const SENTENCES = {
   TURN_ACTION: () => 'Both players choose',
   FORCED_SWITCH: ({ player }, names) => [both(player, names), ' must send out another pet'],
   FAINT_SWITCH: ({ player }, names) => [names.player(player), ' may switch after the knockout'],
-  PET_SWITCH: ({ player, fromPet, toPet }, names) => [names.player(player), ' recalls ', names.pet(fromPet), ' and sends out ', names.pet(toPet)],
+  PET_SWITCH: ({ player, fromPet, toPet }, names) => [
+    names.player(player),
+    ' recalls ',
+    names.pet(fromPet),
+    ' and sends out ',
+    names.pet(toPet),
+  ],
   PET_DEFEATED: ({ pet }, names) => [names.pet(pet), ' faints'],
-  SKILL_USE: ({ user, baseSkill, rage }, names) => [names.pet(user), ' uses ', h('i', null, plain(String(baseSkill))), rage > 0 && h('span', { class: 'soft' }, ` for ${rage} rage`)],
+  SKILL_USE: ({ user, baseSkill, rage }, names) => [
+    names.pet(user),
+    ' uses ',
+    h('i', null, plain(String(baseSkill))),
+    rage > 0 && h('span', { class: 'soft' }, ` for ${rage} rage`),
+  ],
   SKILL_USE_FAIL: ({ user, reason }, names) => [names.pet(user), ' can’t act: ', FAILURES[reason] ?? String(reason)],
   SKILL_MISS: ({ target }, names) => ['It misses ', names.pet(target)],
   SKILL_USE_END: ({ user }, names) => [names.pet(user), ' finishes its move'],
   DAMAGE: ({ target, damage, currentHp, maxHp, isCrit, effectiveness }, names) => [
     names.pet(target),
     ` loses ${damage} HP`,
-    h('span', { class: 'soft' }, `, ${currentHp} of ${maxHp} left`, isCrit && ', critical', effectiveness > 1 && ', very effective', effectiveness < 1 && ', not very effective'),
+    h(
+      'span',
+      { class: 'soft' },
+      `, ${currentHp} of ${maxHp} left`,
+      isCrit && ', critical',
+      effectiveness > 1 && ', very effective',
+      effectiveness < 1 && ', not very effective',
+    ),
   ],
   RAGE_CHANGE: ({ player, before, after }, names) => [names.player(player), `: rage ${before} → ${after}`],
-  BATTLE_END: ({ winner, reason }, names) => (winner ? [names.player(winner), ' wins: ', ENDS[reason] ?? String(reason)] : 'The battle ends without a winner'),
+  BATTLE_END: ({ winner, reason }, names) =>
+    winner ? [names.player(winner), ' wins: ', ENDS[reason] ?? String(reason)] : 'The battle ends without a winner',
 }
 
 /** @param {string | string[]} players @param {Names} names */
@@ -53,7 +76,8 @@ const isListOf = (list, fits) => Array.isArray(list) && list.length > 0 && list.
 /** @param {any} pet */
 const isPet = pet => hasTexts(pet, 'id', 'name', 'speciesID', 'element') && [pet.currentHp, pet.maxHp].every(Number.isFinite)
 /** @param {any} player */
-const isFighter = player => hasTexts(player, 'id', 'name') && [player.rage, player.maxRage].every(Number.isFinite) && isListOf(player.team, isPet)
+const isFighter = player =>
+  hasTexts(player, 'id', 'name') && [player.rage, player.maxRage].every(Number.isFinite) && isListOf(player.team, isPet)
 
 /** Returns the players of a state in the built-in game's format, and none for any other JSON. @param {any} state @returns {import('./types.js').Fighter[]} */
 export const fightersOf = state => (isListOf(state?.players, isFighter) ? state.players : [])
@@ -61,7 +85,9 @@ export const fightersOf = state => (isListOf(state?.players, isFighter) ? state.
 /** Returns a sentence for a message of the built-in game's format, and otherwise its type and data. @param {Message} message @param {BattleState} state */
 export function tell({ type, data }, state) {
   const isKnown = fightersOf(state).length > 0 && Object.hasOwn(SENTENCES, type) && data?.constructor === Object
-  return isKnown ? SENTENCES[type](data, namesOf(state)) : [plain(type.toLowerCase()), h('span', { class: 'soft' }, ` ${JSON.stringify(data)}`)]
+  return isKnown
+    ? SENTENCES[type](data, namesOf(state))
+    : [plain(type.toLowerCase()), h('span', { class: 'soft' }, ` ${JSON.stringify(data)}`)]
 }
 
 /** Names by id, marked with the side that they are on. @param {BattleState} state @returns {Names} */

@@ -28,12 +28,24 @@ export function topology(overview) {
   const words = nodes.map(node => `${label(node)}: ${condition(node, overview).word}`).join(', ')
   return svg(
     'svg',
-    { class: 'topology', viewBox: `${-RADIUS - margin} ${top.toFixed(1)} ${2 * (RADIUS + margin)} ${height.toFixed(1)}`, role: 'img', 'aria-label': words },
+    {
+      class: 'topology',
+      viewBox: `${-RADIUS - margin} ${top.toFixed(1)} ${2 * (RADIUS + margin)} ${height.toFixed(1)}`,
+      role: 'img',
+      'aria-label': words,
+    },
     lead &&
       nodes.map(node => {
         const place = places.get(node.node)
         if (!place || node.node === leader) return null
-        return svg('line', { key: `to ${node.node}`, class: `way ${condition(node, overview).tone}`, x1: lead.x, y1: lead.y, x2: place.x, y2: place.y })
+        return svg('line', {
+          key: `to ${node.node}`,
+          class: `way ${condition(node, overview).tone}`,
+          x1: lead.x,
+          y1: lead.y,
+          x2: place.x,
+          y2: place.y,
+        })
       }),
     nodes.map(node => {
       const { x, y } = places.get(node.node) ?? { x: 0, y: 0 }
@@ -48,7 +60,13 @@ export function topology(overview) {
           node.load !== null &&
           tone !== 'bad' && [
             svg('circle', { class: 'track', r: radius + 4 }),
-            svg('circle', { class: 'load', r: radius + 4, pathLength: 100, 'stroke-dasharray': `${Math.min(node.load, 100).toFixed(1)} 100`, transform: 'rotate(-90)' }),
+            svg('circle', {
+              class: 'load',
+              r: radius + 4,
+              pathLength: 100,
+              'stroke-dasharray': `${Math.min(node.load, 100).toFixed(1)} 100`,
+              transform: 'rotate(-90)',
+            }),
           ],
         isRoomy && svg('text', { 'font-size': radius * 0.85, dy: '.35em' }, node.node),
       )

@@ -115,7 +115,8 @@ export function partners(now, before) {
   if (now === before) return now
   for (const key of IDENTITIES) {
     const known = new Map(before.map(thing => [isObject(thing) ? thing[key] : undefined, thing]))
-    if (known.size === before.length && !known.has(undefined)) return now.map(thing => (isObject(thing) ? known.get(thing[key]) : undefined))
+    if (known.size === before.length && !known.has(undefined))
+      return now.map(thing => (isObject(thing) ? known.get(thing[key]) : undefined))
   }
   if (now.length === before.length) return before
   const left = new Map(before.map(thing => [JSON.stringify(thing), thing]))

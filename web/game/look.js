@@ -77,7 +77,14 @@ export class Look {
       else if (data?.type === 'open' && /^https?:\/\//i.test(data.link)) open(data.link, '_blank', 'noopener,noreferrer')
       else if (data?.type === 'error') report(text(data.error))
       else if (data?.type === 'about') {
-        this.about = { title: text(data.title, 60), about: text(data.about), cover: text(data.cover, code.length * 8), teams: teams.map((_, at) => text(data.teams?.[at], 120)), offersChoices: data.offersChoices !== false, offersOptional: data.offersOptional === true }
+        this.about = {
+          title: text(data.title, 60),
+          about: text(data.about),
+          cover: text(data.cover, code.length * 8),
+          teams: teams.map((_, at) => text(data.teams?.[at], 120)),
+          offersChoices: data.offersChoices !== false,
+          offersOptional: data.offersOptional === true,
+        }
         report('')
       }
     }

@@ -10,7 +10,10 @@ import { hasOwn, isObject, same } from './json.js'
 /** Splits what the rules offer into listed choices and the schemas of forms. @param {Json[]} offered */
 function split(offered) {
   const isForm = (/** @type {Json} */ entry) => isObject(entry) && String(Object.keys(entry)) === '$form'
-  return { choices: offered.filter(entry => !isForm(entry)), forms: offered.filter(isForm).map(entry => /** @type {Schema} */ (/** @type {any} */ (entry).$form)) }
+  return {
+    choices: offered.filter(entry => !isForm(entry)),
+    forms: offered.filter(isForm).map(entry => /** @type {Schema} */ (/** @type {any} */ (entry).$form)),
+  }
 }
 
 /** @param {Json[]} moves From the rules' `choices`. @param {Json[]} others From their `optional`. @returns {Offers} */
@@ -26,7 +29,11 @@ function hasShape(schema, value) {
   if (schema.enum) return schema.enum.some(option => same(option, value))
   if (type === 'array') return Array.isArray(value) && value.every(item => hasShape(items, item))
   if (type !== 'object') return type === undefined || typeof value === (type === 'integer' ? 'number' : type)
-  return isObject(value) && required.every(key => hasOwn(value, key)) && Object.entries(value).every(([key, part]) => hasOwn(properties, key) && hasShape(properties[key], part))
+  return (
+    isObject(value) &&
+    required.every(key => hasOwn(value, key)) &&
+    Object.entries(value).every(([key, part]) => hasOwn(properties, key) && hasShape(properties[key], part))
+  )
 }
 
 /** Whether a value that a look has chosen is an optional choice. Listed choices come before forms, and moves first. @param {Offers} offers @param {Json} value */

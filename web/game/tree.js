@@ -39,7 +39,9 @@ function fields(value, before, path) {
   const gone = Object.keys(old).filter(key => !hasOwn(value, key))
   return [
     Object.entries(value).map(([key, part]) => row(key, part, hasOwn(old, key) ? old[key] : undefined, `${path}.${key}`)),
-    gone.map(key => h('div', { class: 'row named gone' }, h('span', { class: 'key' }, key), ' ', h('del', null, short(label(old[key]), CHIP_CHARS)))),
+    gone.map(key =>
+      h('div', { class: 'row named gone' }, h('span', { class: 'key' }, key), ' ', h('del', null, short(label(old[key]), CHIP_CHARS))),
+    ),
   ]
 }
 
@@ -68,7 +70,14 @@ export function row(key, value, before, path) {
   return h(
     'div',
     { class: 'branch' },
-    key !== '' && h('button', { type: 'button', class: 'fold', 'aria-expanded': String(open), onclick: fold }, h('span', { class: 'key' }, key), !open && [' ', h('span', { class: 'soft' }, many)], !open && !same(value, before) && h('ins', null, 'changed')),
+    key !== '' &&
+      h(
+        'button',
+        { type: 'button', class: 'fold', 'aria-expanded': String(open), onclick: fold },
+        h('span', { class: 'key' }, key),
+        !open && [' ', h('span', { class: 'soft' }, many)],
+        !open && !same(value, before) && h('ins', null, 'changed'),
+      ),
     open && h('div', { class: 'inside' }, body(inside, before, path)),
   )
 }
@@ -82,11 +91,15 @@ function inline(value, before, path) {
     return marked(text, same(value, before), isTree(before) && text !== label(before) ? label(before) : undefined)
   }
   if (value.length === 0) return marked('none', same(value, before), undefined, 'soft')
-  const isShort = (/** @type {Json} */ part) => !isTree(part) || (isObject(part) && !Object.values(part).some(isTree) && label(part).length <= CHIP_CHARS)
+  const isShort = (/** @type {Json} */ part) =>
+    !isTree(part) || (isObject(part) && !Object.values(part).some(isTree) && label(part).length <= CHIP_CHARS)
   if (!value.every(isShort)) return null
   const all = merged(value, Array.isArray(before) ? before : [])
   return [
-    cut(all, path).map(({ value: part, is }) => [h(is === 'new' ? 'ins' : is === 'gone' ? 'del' : 'span', { class: `chip ${kind(part)}` }, label(part)), ' ']),
+    cut(all, path).map(({ value: part, is }) => [
+      h(is === 'new' ? 'ins' : is === 'gone' ? 'del' : 'span', { class: `chip ${kind(part)}` }, label(part)),
+      ' ',
+    ]),
     more(all.length, path),
   ]
 }
@@ -123,8 +136,26 @@ function body(value, before, path) {
       h(
         'table',
         null,
-        h('thead', null, h('tr', null, columns.map(name => h('th', { scope: 'col' }, name)))),
-        h('tbody', null, shown.map((thing, at) => h('tr', null, columns.map(name => h('td', null, cell(thing, old[at], name)))))),
+        h(
+          'thead',
+          null,
+          h(
+            'tr',
+            null,
+            columns.map(name => h('th', { scope: 'col' }, name)),
+          ),
+        ),
+        h(
+          'tbody',
+          null,
+          shown.map((thing, at) =>
+            h(
+              'tr',
+              null,
+              columns.map(name => h('td', null, cell(thing, old[at], name))),
+            ),
+          ),
+        ),
       ),
     ),
     rest,
@@ -135,20 +166,54 @@ function body(value, before, path) {
 function cell(thing, before, name) {
   const [value, old] = [thing, before].map(from => (isObject(from) && hasOwn(from, name) ? from[name] : undefined))
   if (value === undefined) return old === undefined ? '' : h('del', null, label(old))
-  return h(same(value, old) ? 'span' : 'ins', { class: kind(value), title: old !== undefined && !same(value, old) && `was ${label(old)}` }, label(value))
+  return h(
+    same(value, old) ? 'span' : 'ins',
+    { class: kind(value), title: old !== undefined && !same(value, old) && `was ${label(old)}` },
+    label(value),
+  )
 }
 
 /** Rows of the same length, with one value on each place. @param {Json[]} value @returns {value is Json[][]} */
 const isBoard = value =>
-  value.length > 1 && value.every(line => Array.isArray(line) && line.length > 1 && line.length === /** @type {Json[]} */ (value[0]).length && line.every(place => !isTree(place) && word(place).length <= 12))
+  value.length > 1 &&
+  value.every(
+    line =>
+      Array.isArray(line) &&
+      line.length > 1 &&
+      line.length === /** @type {Json[]} */ (value[0]).length &&
+      line.every(place => !isTree(place) && word(place).length <= 12),
+  )
 
 /** @param {Json[]} lines @param {(Json | undefined)[]} before */
 function board(lines, before) {
-  const place = (/** @type {Json} */ value, /** @type {Json | undefined} */ old) => h('td', null, h(value === old ? 'span' : 'ins', { class: kind(value), title: value !== old && old !== undefined && `was ${label(old)}` }, value === null ? '·' : word(value)))
+  const place = (/** @type {Json} */ value, /** @type {Json | undefined} */ old) =>
+    h(
+      'td',
+      null,
+      h(
+        value === old ? 'span' : 'ins',
+        { class: kind(value), title: value !== old && old !== undefined && `was ${label(old)}` },
+        value === null ? '·' : word(value),
+      ),
+    )
   return h(
     'div',
     { class: 'wide' },
-    h('table', { class: 'board' }, h('tbody', null, lines.map((line, y) => h('tr', null, /** @type {Json[]} */ (line).map((value, x) => place(value, /** @type {Json[] | undefined} */ (before[y])?.[x])))))),
+    h(
+      'table',
+      { class: 'board' },
+      h(
+        'tbody',
+        null,
+        lines.map((line, y) =>
+          h(
+            'tr',
+            null,
+            /** @type {Json[]} */ (line).map((value, x) => place(value, /** @type {Json[] | undefined} */ (before[y])?.[x])),
+          ),
+        ),
+      ),
+    ),
   )
 }
 
@@ -171,5 +236,9 @@ function more(length, path) {
     trees.folds.set(`${path}+`, !all)
     trees.redraw()
   }
-  return h('button', { type: 'button', class: 'fold', 'aria-expanded': String(all), onclick: turn }, all ? 'fewer' : `${length - LIST_MAX} more`)
+  return h(
+    'button',
+    { type: 'button', class: 'fold', 'aria-expanded': String(all), onclick: turn },
+    all ? 'fewer' : `${length - LIST_MAX} more`,
+  )
 }

@@ -1,6 +1,7 @@
 // Runs a pack's look inside its frame. This file can import nothing.
 
-const BASE = 'body { display: flow-root; overflow-wrap: anywhere; background: none } input, select, textarea { min-height: 2.5rem; max-width: 100%; padding: .4rem .75rem; border: 1px solid var(--line); border-radius: .6rem; background: var(--card); color: var(--ink); font: inherit }'
+const BASE =
+  'body { display: flow-root; overflow-wrap: anywhere; background: none } input, select, textarea { min-height: 2.5rem; max-width: 100%; padding: .4rem .75rem; border: 1px solid var(--line); border-radius: .6rem; background: var(--card); color: var(--ink); font: inherit }'
 /** For a look that was written for a blank page. */
 const BLANK = ':root { color-scheme: light } body { display: flow-root; margin: 0; padding: 8px }'
 
@@ -39,7 +40,15 @@ export async function start({ dom, theme, code, teams }, port, load) {
   if (typeof look.default !== 'function') throw new TypeError('a look must have a function as its default export')
   document.head.append(h('style', null, look.theme === false ? BLANK : [theme, BASE]), h('style', null, look.css))
   const { title, about, cover, offersChoices, offersOptional } = look
-  port.postMessage({ type: 'about', title, about, cover, offersChoices, offersOptional, teams: teams.map(team => team !== null && look.teamName?.(team)) })
+  port.postMessage({
+    type: 'about',
+    title,
+    about,
+    cover,
+    offersChoices,
+    offersOptional,
+    teams: teams.map(team => team !== null && look.teamName?.(team)),
+  })
 
   const measure = () => port.postMessage({ type: 'height', height: Math.ceil(document.body.getBoundingClientRect().height) })
   new ResizeObserver(measure).observe(document.body)
@@ -60,7 +69,18 @@ export async function start({ dom, theme, code, teams }, port, load) {
   let showsClocks = false
   const redraw = () => {
     document.documentElement.lang = picture.language
-    render(document.body, () => look.default({ ...picture, choose, redraw, h, svg, get clocks() { return (showsClocks = true) && clocks } }))
+    render(document.body, () =>
+      look.default({
+        ...picture,
+        choose,
+        redraw,
+        h,
+        svg,
+        get clocks() {
+          return (showsClocks = true) && clocks
+        },
+      }),
+    )
     measure()
     if (hasFailed) port.postMessage({ type: 'error', error: '' })
     hasFailed = false

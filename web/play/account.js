@@ -42,7 +42,9 @@ export function drawAccount(guest, { canBind, become, changed }) {
   /** @param {string} code @param {NonNullable<typeof sent>} to */
   const confirm = (code, { email, playerId }) =>
     run(async () => {
-      const account = await (playerId ? bindEmail(SERVER, { email, code, playerId, token }, options) : logInByEmail(SERVER, { email, code }, options))
+      const account = await (playerId
+        ? bindEmail(SERVER, { email, code, playerId, token }, options)
+        : logInByEmail(SERVER, { email, code }, options))
       sent = undefined
       await become({ ...account, email })
     })
@@ -54,20 +56,39 @@ export function drawAccount(guest, { canBind, become, changed }) {
     }
     return h('form', { key, class: 'form', 'aria-busy': String(isBusy), onsubmit }, parts)
   }
-  const field = (/** @type {string} */ title, /** @type {import('../web/dom.js').Attributes} */ attributes) => h('label', { class: 'field' }, h('span', null, title), h('input', { required: true, ...attributes }))
+  const field = (/** @type {string} */ title, /** @type {import('../web/dom.js').Attributes} */ attributes) =>
+    h('label', { class: 'field' }, h('span', null, title), h('input', { required: true, ...attributes }))
 
   function parts() {
-    if (email || isExternal) return [h('p', null, email ? say.bound(email) : say.loggedIn(name)), h('button', { type: 'button', onclick: () => run(() => become(undefined)) }, say.logOut)]
+    if (email || isExternal)
+      return [
+        h('p', null, email ? say.bound(email) : say.loggedIn(name)),
+        h('button', { type: 'button', onclick: () => run(() => become(undefined)) }, say.logOut),
+      ]
     const to = sent
     if (to) {
       const code = field(say.code, { inputmode: 'numeric', autocomplete: 'one-time-code', pattern: '\\s*[0-9]{6}\\s*' })
       const back = h('button', { type: 'button', onclick: () => run(async () => (sent = undefined)) }, say.withdraw)
-      return [h('p', null, say.codeSent(to.email)), form('code', value => confirm(value, to), code, h('button', { class: 'first' }, say.confirm), back)]
+      return [
+        h('p', null, say.codeSent(to.email)),
+        form('code', value => confirm(value, to), code, h('button', { class: 'first' }, say.confirm), back),
+      ]
     }
     const address = field(say.email, { type: 'email', autocomplete: 'email', maxlength: 254 })
     const recover = (/** @type {any} */ { target: { form } }) => form.reportValidity() && sendCode(form.elements[0].value.trim())
-    const buttons = [h('button', { class: 'first' }, canBind ? say.bind : say.recover), canBind && h('button', { type: 'button', onclick: recover }, say.recover)]
-    return [h('p', null, canBind ? say.whyBind : say.whyRecover), form('email', value => sendCode(value, canBind ? guest.stored?.playerId : undefined), address, buttons)]
+    const buttons = [
+      h('button', { class: 'first' }, canBind ? say.bind : say.recover),
+      canBind && h('button', { type: 'button', onclick: recover }, say.recover),
+    ]
+    return [
+      h('p', null, canBind ? say.whyBind : say.whyRecover),
+      form('email', value => sendCode(value, canBind ? guest.stored?.playerId : undefined), address, buttons),
+    ]
   }
-  show(at('account'), h('summary', null, email || isExternal ? say.account : canBind ? say.otherDevice : say.byEmail), parts(), problem && h('p', { key: 'problem', role: 'alert' }, problem))
+  show(
+    at('account'),
+    h('summary', null, email || isExternal ? say.account : canBind ? say.otherDevice : say.byEmail),
+    parts(),
+    problem && h('p', { key: 'problem', role: 'alert' }, problem),
+  )
 }

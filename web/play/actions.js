@@ -40,7 +40,8 @@ export const guest = new Guest(client => {
 })
 
 /** Whether this visitor would have to be a guest, on a server that has none. */
-export const needsLogin = () => page.state.game?.hasGuests === false && (!guest.stored || page.state.status.closed?.code === 'GUESTS_DISABLED')
+export const needsLogin = () =>
+  page.state.game?.hasGuests === false && (!guest.stored || page.state.status.closed?.code === 'GUESTS_DISABLED')
 
 /** @param {unknown} error */
 export const codeOf = error => (error instanceof BattleError ? error.code : '')
@@ -169,7 +170,9 @@ export async function request(action, failed = fail) {
     // The screen follows a little later.
     await pause(0)
   }
-  await run().finally(() => dispatch({ type: 'busy', isBusy: false })).catch(failed)
+  await run()
+    .finally(() => dispatch({ type: 'busy', isBusy: false }))
+    .catch(failed)
 }
 
 /** Handles the press of a button that starts something. @param {Action} action */

@@ -13,7 +13,15 @@ import { absenceOf } from './versus.js'
 import { named, nameOf, words } from './words.js'
 
 /** How long a message stays before the next one. @type {Partial<Record<BattleMessage['type'], number>>} */
-const SHOWN_MS = { BATTLE_START: 900, SKILL_USE: 800, DAMAGE: 900, SKILL_MISS: 900, SKILL_USE_FAIL: 900, PET_SWITCH: 900, PET_DEFEATED: 1000 }
+const SHOWN_MS = {
+  BATTLE_START: 900,
+  SKILL_USE: 800,
+  DAMAGE: 900,
+  SKILL_MISS: 900,
+  SKILL_USE_FAIL: 900,
+  PET_SWITCH: 900,
+  PET_DEFEATED: 1000,
+}
 const QUICK = 0.06
 
 /** @type {BattleClient} */
@@ -134,7 +142,14 @@ function showSide(place, player, owner) {
     side.style.setProperty('--hue', String(HUES[pet.element]))
     const fighter = make('div', { className: 'fighter' }, creature(pet.speciesID, pet.element))
     side.replaceChildren(make('div', { className: 'plate' }), fighter)
-    move(fighter, [{ transform: 'translateY(-1.5rem)', opacity: 0 }, { transform: 'none', opacity: 1 }], 400)
+    move(
+      fighter,
+      [
+        { transform: 'translateY(-1.5rem)', opacity: 0 },
+        { transform: 'none', opacity: 1 },
+      ],
+      400,
+    )
   }
   const say = words()
   const plate = /** @type {HTMLElement} */ (side.firstElementChild)
@@ -145,11 +160,16 @@ function showSide(place, player, owner) {
     make('p', { className: 'owner' }, make('span', {}, owner), pips(player)),
     make('h2', {}, nameOf(pet), make('small', { className: 'soft' }, say.level(pet.level))),
   ]
-  const marks = make('p', { className: 'marks' }, chip(named(pet.element), 'element'), ...pet.marks.map(mark => {
-    const count = mark.stack > 1 ? ` ×${mark.stack}` : ''
-    const turns = mark.duration > 0 ? ` (${mark.duration})` : ''
-    return chip(`${named(mark.baseId)}${count}${turns}`)
-  }))
+  const marks = make(
+    'p',
+    { className: 'marks' },
+    chip(named(pet.element), 'element'),
+    ...pet.marks.map(mark => {
+      const count = mark.stack > 1 ? ` ×${mark.stack}` : ''
+      const turns = mark.duration > 0 ? ` (${mark.duration})` : ''
+      return chip(`${named(mark.baseId)}${count}${turns}`)
+    }),
+  )
   if (bars.length === 0) return plate.replaceChildren(...rest, life, energy, marks)
   for (const [at, fresh] of [life, energy].entries()) {
     const bar = bars[at]
@@ -167,7 +187,15 @@ const chip = (text, look = '') => make('span', { className: `chip ${look}` }, te
 /** @param {string} look @param {string} name @param {number} value @param {number} most */
 function meter(look, name, value, most) {
   const part = most > 0 ? value / most : 0
-  const bar = make('div', { className: `meter ${look}`, title: name, role: 'meter', 'aria-label': name, 'aria-valuemin': '0', 'aria-valuemax': `${most}`, 'aria-valuenow': `${value}` })
+  const bar = make('div', {
+    className: `meter ${look}`,
+    title: name,
+    role: 'meter',
+    'aria-label': name,
+    'aria-valuemin': '0',
+    'aria-valuemax': `${most}`,
+    'aria-valuenow': `${value}`,
+  })
   if (look === 'life') bar.dataset.state = part > 0.5 ? 'good' : part > 0.2 ? 'warn' : 'bad'
   bar.dataset.text = `${value} / ${most}`
   bar.style.setProperty('--part', String(part))
@@ -182,7 +210,8 @@ function pips({ team, teamAlives }) {
 
 /** @param {BattleMessage} message */
 function animate({ type, data }) {
-  const fighter = (/** @type {string} */ pet) => /** @type {HTMLElement | null} */ (at('arena').querySelector(`[data-pet="${pet}"] .fighter`))
+  const fighter = (/** @type {string} */ pet) =>
+    /** @type {HTMLElement | null} */ (at('arena').querySelector(`[data-pet="${pet}"] .fighter`))
   if (type === 'SKILL_USE') {
     const element = fighter(data.user)
     const ahead = element?.parentElement?.classList.contains('ours') ? 1 : -1
@@ -192,7 +221,16 @@ function animate({ type, data }) {
     move(element, [{}, { transform: 'translateX(-.5rem) rotate(-3deg)' }, { transform: 'translateX(.5rem) rotate(3deg)' }, {}], 350)
     const loss = make('b', { className: data.isCrit ? 'loss critical' : 'loss', 'aria-hidden': 'true' }, `−${data.damage}`)
     element?.parentElement?.append(loss)
-    move(loss, [{ opacity: 0, transform: 'translateY(.6rem)' }, { opacity: 1, offset: 0.2 }, { opacity: 1, offset: 0.7 }, { opacity: 0, transform: 'translateY(-1.4rem)' }], 900)
+    move(
+      loss,
+      [
+        { opacity: 0, transform: 'translateY(.6rem)' },
+        { opacity: 1, offset: 0.2 },
+        { opacity: 1, offset: 0.7 },
+        { opacity: 0, transform: 'translateY(-1.4rem)' },
+      ],
+      900,
+    )
     setTimeout(() => loss.remove(), 900)
   } else if (type === 'PET_DEFEATED') fighter(data.pet)?.classList.add('fainted')
 }
@@ -259,7 +297,14 @@ function skillButton(skill, at) {
     make('b', {}, named(skill.baseId)),
     make('span', { className: 'cost', title: say.cost(skill.rage), 'aria-label': say.cost(skill.rage) }, String(skill.rage)),
     // Each of them stays in one line.
-    make('small', {}, facts.filter(Boolean).map(fact => fact.replaceAll(' ', '\u00a0')).join(' · ')),
+    make(
+      'small',
+      {},
+      facts
+        .filter(Boolean)
+        .map(fact => fact.replaceAll(' ', '\u00a0'))
+        .join(' · '),
+    ),
   )
   if (chosen?.type === 'use-skill' && chosen.skill === skill.id) button.setAttribute('aria-pressed', 'true')
   button.dataset.key = String(at + 1)
@@ -335,5 +380,8 @@ addEventListener('keydown', event => {
     const along = x * dx + y * dy
     return { button, along, cost: along + 3 * Math.abs(x * dy + y * dx) }
   })
-  ahead.filter(({ along }) => along > 4).sort((a, b) => a.cost - b.cost)[0]?.button.focus()
+  ahead
+    .filter(({ along }) => along > 4)
+    .sort((a, b) => a.cost - b.cost)[0]
+    ?.button.focus()
 })

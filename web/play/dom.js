@@ -23,7 +23,12 @@ export function make(tag, properties, ...parts) {
 /** Copies a field's text, and resolves to whether it did. Without HTTPS there is no clipboard, and the text stays selected. @param {HTMLInputElement} field */
 export async function copy(field) {
   field.select()
-  return (await navigator.clipboard?.writeText(field.value).then(() => true, () => false)) ?? false
+  return (
+    (await navigator.clipboard?.writeText(field.value).then(
+      () => true,
+      () => false,
+    )) ?? false
+  )
 }
 
 /**

@@ -37,7 +37,9 @@ export async function fetchGame(battle) {
   const query = new URLSearchParams({ ...(battle && { battle }), ...(known && { known: known.digest }) })
   try {
     /** @type {Game | undefined} */
-    const game = await withTimeout(REQUEST_MS, signal => fetch(`api/game?${query}`, { signal }).then(response => (response.ok ? response.json() : undefined)))
+    const game = await withTimeout(REQUEST_MS, signal =>
+      fetch(`api/game?${query}`, { signal }).then(response => (response.ok ? response.json() : undefined)),
+    )
     if (!game) return undefined
     return (latest = game.digest === known?.digest ? { ...game, look: known.look } : game)
   } catch {
@@ -50,7 +52,13 @@ export function loadLook({ look: code, hasAssets, digest, teams, id }) {
   const assetsOf = code && hasAssets ? digest : undefined
   if ((code ?? undefined) === look?.code && assetsOf === look?.assetsOf) return
   look?.remove()
-  look = code ? new Look(at('look'), { code, assetsOf, teams, title: id }, { choose: (choice, turn) => listeners.choose(choice, turn), changed: () => listeners.changed() }) : undefined
+  look = code
+    ? new Look(
+        at('look'),
+        { code, assetsOf, teams, title: id },
+        { choose: (choice, turn) => listeners.choose(choice, turn), changed: () => listeners.changed() },
+      )
+    : undefined
 }
 
 /** Whether the game is shown in the arena of the built-in game. @param {Game} game */

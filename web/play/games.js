@@ -27,14 +27,26 @@ export function drawGames(list, game, me, { open, cancel, changed }) {
   if (!list || list.battles.length + list.tickets.length === 0) return show(at('games'))
   const say = words()
   const modeOf = (/** @type {string} */ id) => game?.ruleSets.find(ruleSet => ruleSet.id === id)?.name ?? id
-  const line = (/** @type {string} */ title, /** @type {string} */ ruleSetId) => h('span', null, h('b', null, title), h('small', { class: 'soft' }, modeOf(ruleSetId)))
+  const line = (/** @type {string} */ title, /** @type {string} */ ruleSetId) =>
+    h('span', null, h('b', null, title), h('small', { class: 'soft' }, modeOf(ruleSetId)))
 
   /** @param {CorrespondenceBattle} battle */
   const battleRow = ({ roomId, ruleSetId, opponentName, isYourTurn, deadline, msLeft, result }) => {
     const state = result ? resultOf({ winner: result.winnerId, reason: result.reason }, me) : isYourTurn ? say.yourTurn : say.theirTurn
     const seconds = Math.max((msLeft ?? 0) - (performance.now() - list.at), 0) / 1_000
-    const left = deadline && h('time', { class: 'soft', datetime: deadline, title: new Date(deadline).toLocaleString(document.documentElement.lang) }, say.left(duration(seconds)))
-    const button = h('button', { type: 'button', class: isYourTurn && 'asked', onclick: () => open(roomId) }, line(opponentName, ruleSetId), h('span', { class: 'state' }, h('b', null, state), left))
+    const left =
+      deadline &&
+      h(
+        'time',
+        { class: 'soft', datetime: deadline, title: new Date(deadline).toLocaleString(document.documentElement.lang) },
+        say.left(duration(seconds)),
+      )
+    const button = h(
+      'button',
+      { type: 'button', class: isYourTurn && 'asked', onclick: () => open(roomId) },
+      line(opponentName, ruleSetId),
+      h('span', { class: 'state' }, h('b', null, state), left),
+    )
     return h('li', { key: roomId }, button)
   }
 
@@ -45,8 +57,21 @@ export function drawGames(list, game, me, { open, cancel, changed }) {
       if (link && (await copy(target.parentNode.querySelector('input')))) copied = link
       changed()
     }
-    const share = link && h('div', { class: 'share' }, h('input', { class: 'entry', readonly: true, value: link, 'aria-label': say.link }), h('button', { type: 'button', class: 'first', onclick }, link === copied ? say.copied : say.copy))
-    return h('li', { key: ticketId, class: 'ticket' }, line(link ? say.sendLink : say.looking, ruleSetId), h('button', { type: 'button', class: 'quiet danger', onclick: () => cancel(ticketId) }, say.withdraw), share)
+    const share =
+      link &&
+      h(
+        'div',
+        { class: 'share' },
+        h('input', { class: 'entry', readonly: true, value: link, 'aria-label': say.link }),
+        h('button', { type: 'button', class: 'first', onclick }, link === copied ? say.copied : say.copy),
+      )
+    return h(
+      'li',
+      { key: ticketId, class: 'ticket' },
+      line(link ? say.sendLink : say.looking, ruleSetId),
+      h('button', { type: 'button', class: 'quiet danger', onclick: () => cancel(ticketId) }, say.withdraw),
+      share,
+    )
   }
 
   const ended = list.battles.filter(({ result }) => result).map(battleRow)

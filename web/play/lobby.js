@@ -47,7 +47,8 @@ function ruleSetsOf({ ruleSets, wire }) {
 }
 
 /** @param {Game} game */
-export const ruleSetOf = game => ruleSetsOf(game).find(({ id }) => id === tab.get('ruleSet')) ?? game.ruleSets.find(({ isDefault }) => isDefault) ?? game.ruleSets[0]
+export const ruleSetOf = game =>
+  ruleSetsOf(game).find(({ id }) => id === tab.get('ruleSet')) ?? game.ruleSets.find(({ isDefault }) => isDefault) ?? game.ruleSets[0]
 
 /** Requests the ratings. If that fails, the previous ones stay. @param {Game} game @param {string} [me] */
 export async function loadRatings(game, me) {
@@ -65,7 +66,19 @@ function select(id, title, options, changed) {
     tab.set(id, target.value)
     changed()
   }
-  return options.length > 1 && h('label', { key: id }, title, h('select', { id, class: 'entry', onchange }, options.map(({ text, ...option }) => h('option', option, text))))
+  return (
+    options.length > 1 &&
+    h(
+      'label',
+      { key: id },
+      title,
+      h(
+        'select',
+        { id, class: 'entry', onchange },
+        options.map(({ text, ...option }) => h('option', option, text)),
+      ),
+    )
+  )
 }
 
 /** Shows a game's title and icon in the header and in the browser's tab. @param {string} title @param {string} icon A URL. */
@@ -84,7 +97,9 @@ const imageUrl = source => `data:image/svg+xml,${encodeURIComponent(source)}`
 /** Draws the icon of a game that has no cover. @param {string} letter */
 function initialIcon(letter) {
   const text = svg('text', { x: 16, y: 23, fill: '#fff', 'font-size': 20, 'font-family': 'sans-serif', 'text-anchor': 'middle' }, letter)
-  return new XMLSerializer().serializeToString(svg('svg', { viewBox: '0 0 32 32' }, svg('rect', { width: 32, height: 32, rx: 7, fill: '#4456d6' }), text))
+  return new XMLSerializer().serializeToString(
+    svg('svg', { viewBox: '0 0 32 32' }, svg('rect', { width: 32, height: 32, rx: 7, fill: '#4456d6' }), text),
+  )
 }
 
 /**
@@ -102,7 +117,18 @@ export function drawLobby(game, me, { isInvited, watch, changed }) {
   if (hasCreatures) {
     brand('ServerV2', 'icon.svg')
     teamOf(game)
-    show(at('team'), creatures.map(species => h('li', { key: species }, creature(species, elementOf(species)), h('b', null, named(species)), h('small', null, named(elementOf(species))))))
+    show(
+      at('team'),
+      creatures.map(species =>
+        h(
+          'li',
+          { key: species },
+          creature(species, elementOf(species)),
+          h('b', null, named(species)),
+          h('small', null, named(elementOf(species))),
+        ),
+      ),
+    )
   } else {
     const title = about?.title || named(game.id.replaceAll('-', '_'))
     brand(title, imageUrl(about?.cover || initialIcon([...title][0])))
@@ -110,21 +136,65 @@ export function drawLobby(game, me, { isInvited, watch, changed }) {
     show(at('about'), about?.about || say.anyGame)
     show(at('cover'), about?.cover ? h('img', { alt: '', src: imageUrl(about.cover) }) : h('span', { 'aria-hidden': true }, [...title][0]))
   }
-  const teams = game.teams.map((team, value) => ({ value, text: about?.teams[value] || (team === null ? '–' : short(label(team), 60)), selected: value === teamIndex(game) }))
-  const ruleSets = ruleSetsOf(game).map(({ id, name, isBuiltIn }) => ({ value: id, text: isBuiltIn ? (id.startsWith('casual') ? say.casual : say.competitive) : name, selected: id === ruleSetOf(game).id }))
+  const teams = game.teams.map((team, value) => ({
+    value,
+    text: about?.teams[value] || (team === null ? '–' : short(label(team), 60)),
+    selected: value === teamIndex(game),
+  }))
+  const ruleSets = ruleSetsOf(game).map(({ id, name, isBuiltIn }) => ({
+    value: id,
+    text: isBuiltIn ? (id.startsWith('casual') ? say.casual : say.competitive) : name,
+    selected: id === ruleSetOf(game).id,
+  }))
   // The host of a room has chosen its mode.
-  show(at('options'), select('teamIndex', say.team, teams, changed), !isInvited && [select('ruleSet', say.mode, ruleSets, changed), ruleSetOf(game).isCorrespondence && h('p', { class: 'soft' }, say.waitsForYou)])
+  show(
+    at('options'),
+    select('teamIndex', say.team, teams, changed),
+    !isInvited && [
+      select('ruleSet', say.mode, ruleSets, changed),
+      ruleSetOf(game).isCorrespondence && h('p', { class: 'soft' }, say.waitsForYou),
+    ],
+  )
 
   const battles = game.battles.filter(({ players }) => players.every(({ id }) => id !== me))
   show(
     at('community'),
-    battles.length > 0 && h('section', { key: 'live', id: 'live' }, h('h2', null, say.live), h('ul', null, battles.map(({ id, players }) => h('li', { key: id }, h('span', null, players.map(({ name }) => name).join(' – ')), h('button', { type: 'button', onclick: () => watch(id) }, say.watch))))),
+    battles.length > 0 &&
+      h(
+        'section',
+        { key: 'live', id: 'live' },
+        h('h2', null, say.live),
+        h(
+          'ul',
+          null,
+          battles.map(({ id, players }) =>
+            h(
+              'li',
+              { key: id },
+              h('span', null, players.map(({ name }) => name).join(' – ')),
+              h('button', { type: 'button', onclick: () => watch(id) }, say.watch),
+            ),
+          ),
+        ),
+      ),
     leaders.length > 0 &&
       h(
         'section',
         { key: 'ratings', id: 'ratings' },
         h('h2', null, say.ratings),
-        h('ol', null, leaders.map((row, place) => h('li', { class: row.player_id === me ? 'own' : '' }, h('span', null, `${place + 1}. ${row.player_name}`), h('small', { class: 'soft' }, `${row.wins} : ${row.losses}`), h('b', null, row.elo_rating)))),
+        h(
+          'ol',
+          null,
+          leaders.map((row, place) =>
+            h(
+              'li',
+              { class: row.player_id === me ? 'own' : '' },
+              h('span', null, `${place + 1}. ${row.player_name}`),
+              h('small', { class: 'soft' }, `${row.wins} : ${row.losses}`),
+              h('b', null, row.elo_rating),
+            ),
+          ),
+        ),
         rating && h('p', { class: 'soft' }, say.yourRating(rating.elo_rating)),
       ),
   )

@@ -62,7 +62,10 @@ export const elementOf = species => others?.get(species)?.element ?? SPECIES[spe
  * @param {{id: string, isDefault: boolean}} ruleSet
  * @returns {[any, any]}
  */
-export const joining = (game, name, team, ruleSet) => [team === undefined ? undefined : { name, team }, game.species && ruleSet.isDefault ? undefined : { ruleSetId: ruleSet.id }]
+export const joining = (game, name, team, ruleSet) => [
+  team === undefined ? undefined : { name, team },
+  game.species && ruleSet.isDefault ? undefined : { ruleSetId: ruleSet.id },
+]
 
 /**
  * A team as `joinMatchmaking` takes it.
@@ -72,7 +75,15 @@ export const joining = (game, name, team, ruleSet) => [team === undefined ? unde
 export function schemaOf(team) {
   const all = (/** @type {number} */ value) => ({ hp: value, atk: value, def: value, spa: value, spd: value, spe: value })
   return team.map(species => {
-    const pet = /** @type {const} */ ({ name: species.slice(4), species, gender: genders.get(species) ?? 'Male', level: 100, nature: 'Hardy', evs: all(85), ivs: all(31) })
+    const pet = /** @type {const} */ ({
+      name: species.slice(4),
+      species,
+      gender: genders.get(species) ?? 'Male',
+      level: 100,
+      nature: 'Hardy',
+      evs: all(85),
+      ivs: all(31),
+    })
     const other = others?.get(species)
     if (other) return { ...pet, skills: other.skills }
     const [, ability, emblem, ...skills] = SPECIES[species.slice(4)]

@@ -51,7 +51,12 @@ export async function advance(client, game) {
     if (room.config.hostPlayerId !== me.playerId) {
       if (!me.isReady) await client.setReady(teamOf(game))
     } else if (rival?.isReady && !isAway(rival)) await client.startBattle(teamOf(game))
-    else if (isBotRoom(room)) await client.addBot(/** @type {any} */ (usesCreatures(game) ? schemaOf(drawTeam()) : (game.teams[Math.floor(Math.random() * game.teams.length)] ?? undefined)))
+    else if (isBotRoom(room))
+      await client.addBot(
+        /** @type {any} */ (
+          usesCreatures(game) ? schemaOf(drawTeam()) : (game.teams[Math.floor(Math.random() * game.teams.length)] ?? undefined)
+        ),
+      )
   } catch (error) {
     // The other player may just have left.
     if (!hasCode(error, 'INVALID_STATE')) throw error
@@ -79,9 +84,16 @@ export function drawRoom(room, me) {
   show(at('room-state'), state())
   at('share').hidden = isBotRoom(room)
   at('link').setAttribute('value', linkTo('room', room.config.roomCode))
-  show(at('members'), players.map(player => h('li', { class: isAway(player) && 'soft' }, player.playerName)), spectators.map(({ playerName }) => h('li', { class: 'soft' }, say.watcher(playerName))))
+  show(
+    at('members'),
+    players.map(player => h('li', { class: isAway(player) && 'soft' }, player.playerName)),
+    spectators.map(({ playerName }) => h('li', { class: 'soft' }, say.watcher(playerName))),
+  )
   at('sit').hidden = isPlayer || !hasFreeSeat
   at('ready').hidden = !isPlayer || wantsBattle(room)
   // Below the result. The server does not tell whether the host is ready.
-  show(at('rematch'), !isBotRoom(room) && (!isPlayer ? say.watchNext : !rival ? say.rivalLeft : rival.isReady && say.wantsRematch(rival.playerName)))
+  show(
+    at('rematch'),
+    !isBotRoom(room) && (!isPlayer ? say.watchNext : !rival ? say.rivalLeft : rival.isReady && say.wantsRematch(rival.playerName)),
+  )
 }

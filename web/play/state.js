@@ -51,7 +51,9 @@ export function screenOf(state) {
   const { connection, closed, battle, result, queue, room } = state.status
   if (state.phase !== 'ready' || closed?.reason === 'replaced') return 'pause'
   if (connection === 'closed') return 'lobby'
-  const isShown = playsByCorrespondence(state.status) ? Boolean(battle?.id) && battle?.id === state.address.game : !result || result !== state.dismissed.result
+  const isShown = playsByCorrespondence(state.status)
+    ? Boolean(battle?.id) && battle?.id === state.address.game
+    : !result || result !== state.dismissed.result
   if (battle && isShown) return 'battle'
   if (state.awaitedRoom) return 'busy'
   if (isInvited(state)) return 'lobby'
@@ -96,7 +98,8 @@ const transitions = {
   counts: (state, { counts }) => ({ ...state, counts }),
 
   /** A tab that another has replaced stays so, and a page that has started does not go back. @param {State} state @param {{ phase: State['phase'] }} event */
-  phase: (state, { phase }) => (state.phase === 'otherTab' || (state.phase === 'ready' && phase !== 'otherTab') ? state : { ...state, phase }),
+  phase: (state, { phase }) =>
+    state.phase === 'otherTab' || (state.phase === 'ready' && phase !== 'otherTab') ? state : { ...state, phase },
 
   /** @param {State} state @param {{ address: Address }} event */
   address: (state, { address }) => withAddress(state, address),
@@ -123,7 +126,10 @@ const transitions = {
   failed(state, { code, message }) {
     const known = Object.hasOwn(FAILURES, code) ? FAILURES[/** @type {keyof typeof FAILURES} */ (code)] : undefined
     const key = message === 'Failed to validate player data' ? 'otherPack' : known
-    return { ...(key === 'roomGone' || key === 'ownInvitation' ? declined(state) : state), notice: key ? { key } : { key: 'failed', message } }
+    return {
+      ...(key === 'roomGone' || key === 'ownInvitation' ? declined(state) : state),
+      notice: key ? { key } : { key: 'failed', message },
+    }
   },
 
   declined,

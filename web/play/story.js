@@ -42,7 +42,9 @@ export function sentence({ type, data }, { players }, me) {
       return [say.hurt(pet(data.target), data.damage), data.isCrit && say.critical, factor].filter(Boolean).join(' ')
     }
     case 'PET_SWITCH':
-      return data.player === me ? say.youSend(plain(data.toPet)) : say.sends(players.find(({ id }) => id === data.player)?.name ?? rival, plain(data.toPet))
+      return data.player === me
+        ? say.youSend(plain(data.toPet))
+        : say.sends(players.find(({ id }) => id === data.player)?.name ?? rival, plain(data.toPet))
     case 'PET_DEFEATED':
       return say.faints(pet(data.pet))
     default:

@@ -70,9 +70,12 @@ export function update(next) {
   // A choice's result arrives before its ack. Drawing it now would show the next turn with the last turn's choices.
   if (before.isSending && next.isSending) return
   // The client adds the number of the last message.
-  const view = /** @type {Json} */ (isObject(/** @type {Json} */ (next.view)) ? { .../** @type {object} */ (next.view), sequenceId: undefined } : next.view)
+  const view = /** @type {Json} */ (
+    isObject(/** @type {Json} */ (next.view)) ? { .../** @type {object} */ (next.view), sequenceId: undefined } : next.view
+  )
   const text = JSON.stringify(view)
-  if (text !== JSON.stringify(battle.view)) Object.assign(battle, { before: battle.view ?? JSON.parse(text), view: text && JSON.parse(text) })
+  if (text !== JSON.stringify(battle.view))
+    Object.assign(battle, { before: battle.view ?? JSON.parse(text), view: text && JSON.parse(text) })
   rewrite()
   if (before.messages !== next.messages) at('log').scrollTop = at('log').scrollHeight
   const field = /** @type {HTMLElement | null} */ (at('choices').querySelector(':scope > .form :is(input, select, textarea)'))
@@ -111,9 +114,16 @@ const refusalOf = error => (error instanceof BattleError && error.code === 'CHOI
 
 /** The choices that the player need not make. @param {Offers} offers */
 function optionalChoices({ optional, optionalForms: schemas }) {
-  const listed = optional.slice(0, CHOICES_MAX).map(choice => h('button', { key: JSON.stringify(choice), type: 'button', onclick: () => sendOptional(choice) }, short(label(choice), 140)))
+  const listed = optional
+    .slice(0, CHOICES_MAX)
+    .map(choice =>
+      h('button', { key: JSON.stringify(choice), type: 'button', onclick: () => sendOptional(choice) }, short(label(choice), 140)),
+    )
   const parts = [optionalForms.draw(schemas, sendOptional, words()), listed.length > 0 && h('div', { class: 'offers' }, listed)]
-  return listed.length + schemas.length > 0 && h('section', { key: 'optional', id: 'optional' }, h('h2', { class: 'soft' }, words().optional), parts)
+  return (
+    listed.length + schemas.length > 0 &&
+    h('section', { key: 'optional', id: 'optional' }, h('h2', { class: 'soft' }, words().optional), parts)
+  )
 }
 
 /** @param {Json[]} choices */
@@ -124,8 +134,25 @@ function buttons(choices) {
     rewrite()
   }
   return [
-    choices.length > CHOICES_MAX && h('input', { key: `search ${turn}`, type: 'search', class: 'entry', placeholder: words().search(choices.length), 'aria-label': words().search(choices.length), oninput }),
-    choices.length > 0 && h('div', { key: 'offers', class: 'offers' }, found.slice(0, CHOICES_MAX).map(({ choice, text }) => h('button', { type: 'button', 'aria-disabled': String(status.isSending), onclick: () => send(choice) }, short(text, 140)))),
+    choices.length > CHOICES_MAX &&
+      h('input', {
+        key: `search ${turn}`,
+        type: 'search',
+        class: 'entry',
+        placeholder: words().search(choices.length),
+        'aria-label': words().search(choices.length),
+        oninput,
+      }),
+    choices.length > 0 &&
+      h(
+        'div',
+        { key: 'offers', class: 'offers' },
+        found
+          .slice(0, CHOICES_MAX)
+          .map(({ choice, text }) =>
+            h('button', { type: 'button', 'aria-disabled': String(status.isSending), onclick: () => send(choice) }, short(text, 140)),
+          ),
+      ),
   ]
 }
 
@@ -137,7 +164,11 @@ function surrenderButton() {
   const onclick = () => (battle.isGivingUp ? client.surrender().catch(() => {}) : ask(true))
   // Removing the button blurs it in the middle of a redraw.
   const onblur = () => setTimeout(ask, 0, false)
-  return h('div', { key: 'others', class: 'others' }, h('button', { type: 'button', class: 'danger quiet', onclick, onblur }, battle.isGivingUp ? words().really : words().surrender))
+  return h(
+    'div',
+    { key: 'others', class: 'others' },
+    h('button', { type: 'button', class: 'danger quiet', onclick, onblur }, battle.isGivingUp ? words().really : words().surrender),
+  )
 }
 
 /** Draws everything again. */
@@ -146,7 +177,9 @@ export function rewrite() {
   const say = words()
   const { view, before, refusal } = battle
   const { players, result, seat = 'spectator' } = status
-  const messages = status.messages.filter(({ type }) => !UNLISTED.includes(type)).map(({ type, data }) => ({ type, data: /** @type {Json} */ (data) }))
+  const messages = status.messages
+    .filter(({ type }) => !UNLISTED.includes(type))
+    .map(({ type, data }) => ({ type, data: /** @type {Json} */ (data) }))
   const offers = offered()
   const drawn = look?.error ? undefined : look
   if (view !== undefined) {
@@ -159,13 +192,33 @@ export function rewrite() {
   // Without the log.
   at('battle').classList.toggle('alone', Boolean(drawn) || messages.length === 0)
   at('battle').classList.toggle('plain', !drawn)
-  show(at('view'), look?.error && h('p', { class: 'soft' }, say.lookFailed(look.error)), !drawn && view !== undefined && tree('view', view, before))
-  show(at('log'), messages.map(({ type, data }) => h('p', null, h('b', null, named(type)), ' ', data !== null && data !== undefined && JSON.stringify(data) !== '{}' && short(label(data), 300))))
+  show(
+    at('view'),
+    look?.error && h('p', { class: 'soft' }, say.lookFailed(look.error)),
+    !drawn && view !== undefined && tree('view', view, before),
+  )
+  show(
+    at('log'),
+    messages.map(({ type, data }) =>
+      h(
+        'p',
+        null,
+        h('b', null, named(type)),
+        ' ',
+        data !== null && data !== undefined && JSON.stringify(data) !== '{}' && short(label(data), 300),
+      ),
+    ),
+  )
   show(at('refusal'), refusal)
   tick()
   if (result) return showEnd(result, client.playerId, players, named(result.reason.toLowerCase()))
   const isOurs = !drawn || drawn.about?.offersChoices === false
-  show(at('choices'), isOurs && [forms.draw(offers.forms, send, say), buttons(offers.choices)], !drawn?.about?.offersOptional && optionalChoices(offers), seat !== 'spectator' && surrenderButton())
+  show(
+    at('choices'),
+    isOurs && [forms.draw(offers.forms, send, say), buttons(offers.choices)],
+    !drawn?.about?.offersOptional && optionalChoices(offers),
+    seat !== 'spectator' && surrenderButton(),
+  )
 }
 
 /** Says whose turn it is, and gives the look the clocks. */

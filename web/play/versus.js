@@ -22,7 +22,9 @@ export function duration(time) {
 /** @param {Clock} clock @param {boolean} isCorrespondence */
 function timer({ running, turn, total }, isCorrespondence) {
   // The time of a turn that is over means nothing.
-  const left = running ? Math.min(turn ?? Number.POSITIVE_INFINITY, total ?? Number.POSITIVE_INFINITY) : (total ?? (isCorrespondence ? undefined : turn))
+  const left = running
+    ? Math.min(turn ?? Number.POSITIVE_INFINITY, total ?? Number.POSITIVE_INFINITY)
+    : (total ?? (isCorrespondence ? undefined : turn))
   if (left === undefined || !Number.isFinite(left)) return undefined
   const rest = total !== undefined && total > left && h('small', { class: 'soft' }, ` / ${duration(total)}`)
   return h('time', { role: 'timer', class: running && left <= SOON_S && 'soon' }, duration(left), rest)
@@ -31,11 +33,14 @@ function timer({ running, turn, total }, isCorrespondence) {
 /** @param {Status<any>} status @param {boolean} namesSeats Plain views and messages refer to players by seat. */
 export function drawVersus(status, namesSeats) {
   const [say, clocks] = [words(), clocksOf(status)]
-  show(at('versus'), status.players.map(({ name }, seat) => {
-    const note = [seat === status.seat && say.you, namesSeats && say.seat(seat)].filter(Boolean).join(' · ')
-    const who = h('span', null, h('b', null, name), note !== '' && h('small', { class: 'soft' }, note))
-    return h('div', { class: clocks[seat]?.running && 'asked' }, who, clocks[seat] && timer(clocks[seat], status.isCorrespondence))
-  }))
+  show(
+    at('versus'),
+    status.players.map(({ name }, seat) => {
+      const note = [seat === status.seat && say.you, namesSeats && say.seat(seat)].filter(Boolean).join(' · ')
+      const who = h('span', null, h('b', null, name), note !== '' && h('small', { class: 'soft' }, note))
+      return h('div', { class: clocks[seat]?.running && 'asked' }, who, clocks[seat] && timer(clocks[seat], status.isCorrespondence))
+    }),
+  )
 }
 
 /** Says how long the opponent has to reconnect, if they are away. @param {Status<any>} status */

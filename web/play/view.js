@@ -27,7 +27,8 @@ let drawn
 /** Returns what the lobby says first. @param {State} state */
 function noticeOf({ status: { closed, result, battle }, notice, dismissed }) {
   const say = words()
-  const until = closed?.until && new Date(closed.until).toLocaleString(document.documentElement.lang, { dateStyle: 'medium', timeStyle: 'short' })
+  const until =
+    closed?.until && new Date(closed.until).toLocaleString(document.documentElement.lang, { dateStyle: 'medium', timeStyle: 'short' })
   const reason = closed?.message ? ` ${say.because(closed.message)}` : ''
   if (closed?.reason === 'banned' || closed?.code === 'BANNED') return say.banned(until) + reason
   if (closed?.code === 'DISCONNECTED') return say.ended + reason
@@ -87,7 +88,12 @@ export function draw(state) {
   at('second').setAttribute('href', `?player=2${shared}`)
   const me = guest.client?.playerId
   drawRoom(status.room, me)
-  if (game) drawLobby(game, me, { isInvited: hasInvitation, watch: id => start(client => client.watch(id)), changed: () => (redraw(), refreshRatings()) })
+  if (game)
+    drawLobby(game, me, {
+      isInvited: hasInvitation,
+      watch: id => start(client => client.watch(id)),
+      changed: () => (redraw(), refreshRatings()),
+    })
   const cancel = (/** @type {string} */ id) => request(client => client.correspondence.cancel(id))
   if (isShown.games) drawGames(status.correspondence, game, me ?? '', { open: openGame, cancel, changed: redraw })
   if (isShown.account) drawAccount(guest, { canBind: status.connection === 'online' && !address.game, become, changed: redraw })

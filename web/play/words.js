@@ -112,7 +112,8 @@ const ENGLISH = {
   next: 'Choose your next creature.',
   may: 'You may switch now.',
   wait: (/** @type {string} */ player) => `Waiting for ${player}…`,
-  away: (/** @type {string} */ player, /** @type {number} */ seconds) => `${player} is disconnected and has ${seconds} seconds to reconnect.`,
+  away: (/** @type {string} */ player, /** @type {number} */ seconds) =>
+    `${player} is disconnected and has ${seconds} seconds to reconnect.`,
   back: (/** @type {string} */ player) => `${player} is back.`,
   resumed: 'You are back in your battle.',
   days: (/** @type {number} */ days, /** @type {number} */ hours) => (hours ? `${days} d ${hours} h` : `${days} d`),
@@ -357,7 +358,10 @@ export function named(id) {
   const chosen = chinese && CHINESE.get(bare)
   if (chosen) return chosen
   const capital = (/** @type {string} */ word) => word.charAt(0).toUpperCase() + word.slice(1)
-  return bare.split('_').map((word, at) => (at > 0 && /^(at|of|the|without)$/.test(word) ? word : capital(word))).join(' ')
+  return bare
+    .split('_')
+    .map((word, at) => (at > 0 && /^(at|of|the|without)$/.test(word) ? word : capital(word)))
+    .join(' ')
 }
 
 /** What a creature is called: by its owner, or as its species. @param {PetView} pet */

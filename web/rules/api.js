@@ -16,7 +16,8 @@ export async function ask(path, { body, signal } = {}) {
   const deadline = AbortSignal.timeout(DEADLINE_MS)
   /** @type {RequestInit} */
   const request = { cache: 'no-store', signal: signal ? AbortSignal.any([signal, deadline]) : deadline }
-  if (body !== undefined) Object.assign(request, { method: 'POST', headers: { 'content-type': 'application/json' }, body: JSON.stringify(body) })
+  if (body !== undefined)
+    Object.assign(request, { method: 'POST', headers: { 'content-type': 'application/json' }, body: JSON.stringify(body) })
   let status = 0
   let answer
   try {
@@ -24,7 +25,13 @@ export async function ask(path, { body, signal } = {}) {
     status = response.status
     answer = await response.json()
   } catch {
-    throw new Error(status ? `Unexpected response, possibly from a proxy (HTTP ${status}).` : deadline.aborted ? 'The request timed out.' : 'The connection failed.')
+    throw new Error(
+      status
+        ? `Unexpected response, possibly from a proxy (HTTP ${status}).`
+        : deadline.aborted
+          ? 'The request timed out.'
+          : 'The connection failed.',
+    )
   }
   if (status >= 400) throw new Refusal(answer.error ?? `The server returned HTTP ${status}.`)
   return answer

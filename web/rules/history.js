@@ -27,7 +27,13 @@ export function timeline(look) {
     steps.slice(from, from + STEPS_MAX).map((step, index) => {
       const at = from + index
       const text = tellStep(step)
-      const attributes = { type: 'button', class: `seat-${step.seat ?? 'none'} ${at > shown ? 'later' : ''}`, 'aria-current': at === shown && 'step', title: `Step ${at}: ${text}`, onclick: () => look(at) }
+      const attributes = {
+        type: 'button',
+        class: `seat-${step.seat ?? 'none'} ${at > shown ? 'later' : ''}`,
+        'aria-current': at === shown && 'step',
+        title: `Step ${at}: ${text}`,
+        onclick: () => look(at),
+      }
       return h('li', null, h('button', attributes, h('span', { class: 'step' }, at), ' ', short(text, 32)))
     }),
   )
@@ -40,5 +46,15 @@ export function printed() {
   const logs = steps.slice(0, shown + 1).map(({ log }, number) => ({ number, log }))
   if (fault && app.at === null) logs.push({ number: fault.step ?? 0, log: fault.log })
   const lines = logs.flatMap(({ number, log }) => log.map(text => ({ number, text })))
-  return lines.slice(-LINES_MAX).reverse().map(({ number, text }) => h('div', { class: number === shown ? '' : 'past' }, h('span', { class: 'step', title: `Step ${number}` }, number), h('span', null, text)))
+  return lines
+    .slice(-LINES_MAX)
+    .reverse()
+    .map(({ number, text }) =>
+      h(
+        'div',
+        { class: number === shown ? '' : 'past' },
+        h('span', { class: 'step', title: `Step ${number}` }, number),
+        h('span', null, text),
+      ),
+    )
 }

@@ -29,8 +29,16 @@ async function load(choose) {
   if (answer.look === looks[0]?.code && assetsOf === looks[0]?.assetsOf) return
   for (const look of looks) look.remove()
   const seats = answer.look === null ? [] : SEATS
-  const send = (/** @type {Seat} */ seat, /** @type {Json} */ choice) => choose(seat, isOptional(offersAt(seat), choice) ? asOptional(choice) : choice)
-  looks = seats.map(seat => new Look(place(`look-${seat}`), { code: answer.look, assetsOf, teams: [], title: `Look for ${nameOf(seat)}` }, { choose: choice => send(seat, choice), changed: app.redraw }))
+  const send = (/** @type {Seat} */ seat, /** @type {Json} */ choice) =>
+    choose(seat, isOptional(offersAt(seat), choice) ? asOptional(choice) : choice)
+  looks = seats.map(
+    seat =>
+      new Look(
+        place(`look-${seat}`),
+        { code: answer.look, assetsOf, teams: [], title: `Look for ${nameOf(seat)}` },
+        { choose: choice => send(seat, choice), changed: app.redraw },
+      ),
+  )
   app.redraw()
 }
 
@@ -46,7 +54,10 @@ export function drawLooks(choose) {
   if (!scene || !moment) return
   const told = scene.steps.slice(0, shownStep() + 1).flatMap(step => step.messages)
   for (const seat of SEATS) {
-    const messages = told.filter(({ to }) => to === 'all' || to === seat).slice(-MESSAGES_MAX).map(({ type, data }) => ({ type, data }))
+    const messages = told
+      .filter(({ to }) => to === 'all' || to === seat)
+      .slice(-MESSAGES_MAX)
+      .map(({ type, data }) => ({ type, data }))
     show(/** @type {Element} */ (place(`look-${seat}`).firstElementChild), `What ${nameOf(seat)} sees`)
     const { view } = moment.seats[seat]
     looks[seat]?.draw({ view, seat, names: SEATS.map(nameOf), ...offersAt(seat), messages, end: moment.end, language: 'en', turn })

@@ -171,7 +171,9 @@ const playToEnd = () =>
 /** @param {string} [seed] */
 const begin = seed =>
   act(async () => {
-    const teams = [.../** @type {NodeListOf<HTMLSelectElement>} */ (document.querySelectorAll('#bar select'))].map(({ value }) => Number(value))
+    const teams = [.../** @type {NodeListOf<HTMLSelectElement>} */ (document.querySelectorAll('#bar select'))].map(({ value }) =>
+      Number(value),
+    )
     await tell('new', { ...(seed && { seed }), ...(teams.length === 2 && { teams }) })
     app.at = null
     app.dropped = null
@@ -209,7 +211,12 @@ function look(step) {
 
 /** @param {string} word @param {() => void} onclick @param {{key?: string, look?: string, off?: boolean}} [more] */
 const button = (word, onclick, { key, look = '', off = false } = {}) =>
-  h('button', { type: 'button', class: look, onclick, disabled: off, 'aria-keyshortcuts': key }, word, key && h('kbd', { 'aria-hidden': true }, key))
+  h(
+    'button',
+    { type: 'button', class: look, onclick, disabled: off, 'aria-keyshortcuts': key },
+    word,
+    key && h('kbd', { 'aria-hidden': true }, key),
+  )
 
 /** @param {Scene} scene */
 function bar({ pack, seed, teams, players, end, replayed }) {
@@ -219,15 +226,25 @@ function bar({ pack, seed, teams, players, end, replayed }) {
     event.preventDefault()
     begin(String(new FormData(event.target).get('seed')).trim())
   }
-  const reloaded = app.reloaded && `Reloaded at ${clock(app.reloaded)}${replayed && replayed.steps > 1 ? `, ${count(replayed.steps - 1, 'step')} replayed in ${span(replayed.ms)}` : ''}`
+  const reloaded =
+    app.reloaded &&
+    `Reloaded at ${clock(app.reloaded)}${replayed && replayed.steps > 1 ? `, ${count(replayed.steps - 1, 'step')} replayed in ${span(replayed.ms)}` : ''}`
   return [
-    h('h1', null, pack?.id ?? 'Rules', ' ', h('small', { class: 'soft', title: pack && `Digest ${pack.digest}, loaded in ${span(pack.loaded)}` }, pack?.version)),
+    h(
+      'h1',
+      null,
+      pack?.id ?? 'Rules',
+      ' ',
+      h('small', { class: 'soft', title: pack && `Digest ${pack.digest}, loaded in ${span(pack.loaded)}` }, pack?.version),
+    ),
     // It flashes each time.
     h('p', { id: 'note', class: 'soft small', role: 'status' }, reloaded && h('span', { key: String(app.reloaded?.getTime()) }, reloaded)),
     h(
       'div',
       { class: 'buttons' },
-      app.running ? button('Stop', () => (app.running = false)) : [button('Random step', random, { key: 'R', off }), button('Play to end', playToEnd, { key: 'E', off })],
+      app.running
+        ? button('Stop', () => (app.running = false))
+        : [button('Random step', random, { key: 'R', off }), button('Play to end', playToEnd, { key: 'E', off })],
       button('New battle', () => begin(), { key: 'N', look: end ? 'first' : '' }),
     ),
     h(
@@ -239,10 +256,27 @@ function bar({ pack, seed, teams, players, end, replayed }) {
             'label',
             { key: `${seat} ${JSON.stringify(team)}` },
             h('span', null, name),
-            h('select', { title: 'Team for the next battle' }, teams.map((one, at) => h('option', { value: at, selected: same(one, team) }, short(label(one), 40)))),
+            h(
+              'select',
+              { title: 'Team for the next battle' },
+              teams.map((one, at) => h('option', { value: at, selected: same(one, team) }, short(label(one), 40))),
+            ),
           ),
         ),
-      h('label', { key: seed }, h('span', null, 'Seed'), h('input', { name: 'seed', value: seed, required: true, pattern: '\\s*[0-9a-fA-F]{32}\\s*', title: '32 hex digits', spellcheck: 'false', autocomplete: 'off' })),
+      h(
+        'label',
+        { key: seed },
+        h('span', null, 'Seed'),
+        h('input', {
+          name: 'seed',
+          value: seed,
+          required: true,
+          pattern: '\\s*[0-9a-fA-F]{32}\\s*',
+          title: '32 hex digits',
+          spellcheck: 'false',
+          autocomplete: 'off',
+        }),
+      ),
       h('button', { title: 'Restart the battle with this seed' }, 'Restart'),
     ),
   ]
@@ -259,9 +293,24 @@ function where() {
     'div',
     { id: 'where' },
     h('span', null, h('b', null, tellStep(scene?.steps[step])), outcome),
-    at !== null && [button('Continue from here', playOn, { key: 'Enter', look: 'quiet' }), button('Go to last step', () => look(Number.POSITIVE_INFINITY), { key: 'Esc', look: 'quiet' })],
+    at !== null && [
+      button('Continue from here', playOn, { key: 'Enter', look: 'quiet' }),
+      button('Go to last step', () => look(Number.POSITIVE_INFINITY), { key: 'Esc', look: 'quiet' }),
+    ],
     at === null && by === 'rules' && h('span', { class: 'soft' }, 'Highlights show what the reloaded rules changed'),
-    at === null && dropped && dropped.steps.length > 0 && dropped.number === scene?.number && [h('span', { class: 'soft' }, dropped.setup ? `A new battle has started; the previous one had ${count(dropped.steps.length, 'step')}` : `${count(dropped.steps.length, 'later step')} discarded`), button('Restore', bringBack, { look: 'quiet' })],
+    at === null &&
+      dropped &&
+      dropped.steps.length > 0 &&
+      dropped.number === scene?.number && [
+        h(
+          'span',
+          { class: 'soft' },
+          dropped.setup
+            ? `A new battle has started; the previous one had ${count(dropped.steps.length, 'step')}`
+            : `${count(dropped.steps.length, 'later step')} discarded`,
+        ),
+        button('Restore', bringBack, { look: 'quiet' }),
+      ],
   )
 }
 
@@ -278,7 +327,8 @@ function battle() {
   }
   return [
     h('nav', { key: 'history', 'aria-label': 'Steps' }, timeline(look), where()),
-    lines.length > 0 && h('div', { key: 'console', class: 'console card', tabindex: 0, role: 'region', 'aria-label': 'Console output of the rules' }, lines),
+    lines.length > 0 &&
+      h('div', { key: 'console', class: 'console card', tabindex: 0, role: 'region', 'aria-label': 'Console output of the rules' }, lines),
     why && h('div', { key: 'unseen', class: 'notice card warn' }, h('p', null, why)),
     moment && h('div', { key: 'seats', id: 'seats' }, player(0, { choose, timeout }), player(1, { choose, timeout })),
     moment &&
@@ -317,7 +367,9 @@ function announce() {
   const last = (scene?.steps.length ?? 0) - 1
   const moment = moments[last]
   if (!moment || app.running) return
-  const who = /** @type {Seat[]} */ ([0, 1]).filter(seat => movesAt(seat, last) > 0).map(seat => `${nameOf(seat)} has ${count(movesAt(seat, last), 'choice')}`)
+  const who = /** @type {Seat[]} */ ([0, 1])
+    .filter(seat => movesAt(seat, last) > 0)
+    .map(seat => `${nameOf(seat)} has ${count(movesAt(seat, last), 'choice')}`)
   const { end } = moment
   const text = `${tellStep(scene?.steps[last])}. ${end ? `${end.winner === null ? 'A draw' : `${nameOf(end.winner)} has won`}: ${end.reason}` : who.join(', ')}.`
   if (place('said').textContent !== text) place('said').textContent = text

@@ -24,7 +24,9 @@ export const asked = () => /** @type {Seat[]} */ ([0, 1]).find(seat => movesAt(s
 export function offered(seat) {
   const { choices } = offersAt(seat)
   const wanted = app.filters[seat].toLowerCase().split(/\s+/)
-  return choices.map(choice => ({ choice, text: label(choice) })).filter(({ text }) => wanted.every(part => text.toLowerCase().includes(part)))
+  return choices
+    .map(choice => ({ choice, text: label(choice) }))
+    .filter(({ text }) => wanted.every(part => text.toLowerCase().includes(part)))
 }
 
 /**
@@ -42,11 +44,27 @@ export function player(seat, act) {
       null,
       h('h2', { id: `name-${seat}` }, nameOf(seat)),
       h('span', { class: 'stand' }, stand(seat)),
-      isAsked && app.at === null && h('button', { type: 'button', class: 'quiet', title: 'Continue as if this player had run out of time', onclick: () => act.timeout(seat) }, 'Time out'),
+      isAsked &&
+        app.at === null &&
+        h(
+          'button',
+          { type: 'button', class: 'quiet', title: 'Continue as if this player had run out of time', onclick: () => act.timeout(seat) },
+          'Time out',
+        ),
     ),
-    h('div', { class: 'choices', role: 'group', 'aria-label': `Choices of ${nameOf(seat)}` }, moment && [choices(seat, act.choose), optionalChoices(seat, act.choose)]),
+    h(
+      'div',
+      { class: 'choices', role: 'group', 'aria-label': `Choices of ${nameOf(seat)}` },
+      moment && [choices(seat, act.choose), optionalChoices(seat, act.choose)],
+    ),
     h('div', { class: 'told', tabindex: 0, role: 'region', 'aria-label': `Messages to ${nameOf(seat)}` }, messages(seat)),
-    moment ? h('div', { class: 'view', role: 'region', 'aria-label': `View of ${nameOf(seat)}` }, tree(`seat-${seat}`, moment.seats[seat].view, before(seat, moment.seats[seat].view))) : h('div'),
+    moment
+      ? h(
+          'div',
+          { class: 'view', role: 'region', 'aria-label': `View of ${nameOf(seat)}` },
+          tree(`seat-${seat}`, moment.seats[seat].view, before(seat, moment.seats[seat].view)),
+        )
+      : h('div'),
   )
 }
 
@@ -85,7 +103,13 @@ function choices(seat, choose) {
         const digit = hasKeys && at < 10 ? String((at + 1) % 10) : null
         return h(
           'button',
-          { type: 'button', class: isTaken(choice) ? 'taken' : '', title: isTaken(choice) ? 'Chosen at this step' : JSON.stringify(choice), 'aria-keyshortcuts': digit, onclick: () => choose(seat, choice) },
+          {
+            type: 'button',
+            class: isTaken(choice) ? 'taken' : '',
+            title: isTaken(choice) ? 'Chosen at this step' : JSON.stringify(choice),
+            'aria-keyshortcuts': digit,
+            onclick: () => choose(seat, choice),
+          },
           digit !== null && h('kbd', { 'aria-hidden': true }, digit),
           short(text, 140),
         )
@@ -100,9 +124,14 @@ function choices(seat, choose) {
 function optionalChoices(seat, choose) {
   const { optional, optionalForms: schemas } = offersAt(seat)
   const send = (/** @type {Json} */ value) => choose(seat, asOptional(value))
-  const listed = optional.slice(0, CHOICES_MAX).map(choice => h('button', { type: 'button', title: JSON.stringify(choice), onclick: () => send(choice) }, short(label(choice), 140)))
+  const listed = optional
+    .slice(0, CHOICES_MAX)
+    .map(choice => h('button', { type: 'button', title: JSON.stringify(choice), onclick: () => send(choice) }, short(label(choice), 140)))
   const title = h('p', { class: 'soft small' }, 'Optional')
-  return listed.length + schemas.length > 0 && h('div', { key: 'optional', class: 'optional' }, title, optionalForms[seat].draw(schemas, send), h('div', { class: 'offers' }, listed))
+  return (
+    listed.length + schemas.length > 0 &&
+    h('div', { key: 'optional', class: 'optional' }, title, optionalForms[seat].draw(schemas, send), h('div', { class: 'offers' }, listed))
+  )
 }
 
 /** @param {Seat} seat @param {number} all @param {number} found @param {(seat: Seat, choice: Json) => void} choose */
@@ -122,7 +151,15 @@ function filter(seat, all, found, choose) {
   return h(
     'label',
     { key: `filter-${app.turn}`, class: 'filter' },
-    h('input', { type: 'search', placeholder: `Search ${all} choices`, 'aria-label': `Search the choices of ${nameOf(seat)}`, 'aria-keyshortcuts': '/', autocomplete: 'off', oninput, onkeydown }),
+    h('input', {
+      type: 'search',
+      placeholder: `Search ${all} choices`,
+      'aria-label': `Search the choices of ${nameOf(seat)}`,
+      'aria-keyshortcuts': '/',
+      autocomplete: 'off',
+      oninput,
+      onkeydown,
+    }),
     h('span', { class: 'soft small', role: 'status' }, found < all && count(found, 'choice')),
   )
 }
@@ -130,7 +167,9 @@ function filter(seat, all, found, choose) {
 /** What this player was told: the newest step first, and in each step what came first. @param {Seat} seat */
 function messages(seat) {
   const shown = shownStep()
-  const steps = (app.scene?.steps ?? []).slice(0, shown + 1).map(({ messages }, number) => ({ number, told: messages.filter(({ to }) => to === 'all' || to === seat) }))
+  const steps = (app.scene?.steps ?? [])
+    .slice(0, shown + 1)
+    .map(({ messages }, number) => ({ number, told: messages.filter(({ to }) => to === 'all' || to === seat) }))
   const telling = steps.filter(({ told }) => told.length > 0).reverse()
   if (telling.length === 0) return h('p', { class: 'soft small' }, 'No messages yet')
   return [
@@ -139,7 +178,11 @@ function messages(seat) {
         'div',
         { key: number, class: `telling ${number === shown ? '' : 'past'}` },
         h('span', { class: 'step', title: `Step ${number}` }, number),
-        h('div', null, told.map(({ type, data }, at) => message(type, data, `told-${seat}.${number}.${at}`))),
+        h(
+          'div',
+          null,
+          told.map(({ type, data }, at) => message(type, data, `told-${seat}.${number}.${at}`)),
+        ),
       ),
     ),
     telling.length > TELLING_MAX && h('p', { class: 'soft small' }, 'Earlier messages are not shown.'),
@@ -149,5 +192,7 @@ function messages(seat) {
 /** @param {string} type @param {Json} data @param {string} path */
 function message(type, data, path) {
   const text = isTree(data) && Object.keys(data).length === 0 ? '' : label(data)
-  return text.length > MESSAGE_CHARS ? row(type, data, data, path) : h('div', { class: 'row' }, h('span', { class: 'key' }, type), ' ', text)
+  return text.length > MESSAGE_CHARS
+    ? row(type, data, data, path)
+    : h('div', { class: 'row' }, h('span', { class: 'key' }, type), ' ', text)
 }

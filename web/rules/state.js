@@ -60,7 +60,10 @@ function unwrapped(entry) {
 /** What a seat is offered after a step. @param {Seat} seat */
 export function offersAt(seat, step = shownStep()) {
   const entries = app.moments[step]?.seats[seat].choices ?? []
-  return offersOf(entries.filter(entry => unwrapped(entry) === undefined), entries.map(unwrapped).filter(entry => entry !== undefined))
+  return offersOf(
+    entries.filter(entry => unwrapped(entry) === undefined),
+    entries.map(unwrapped).filter(entry => entry !== undefined),
+  )
 }
 
 /** How many listed choices and forms a seat has for its move. @param {Seat} seat @param {number} [step] */
@@ -124,7 +127,12 @@ export function comparison() {
   const step = shownStep()
   const now = app.moments[step]
   const { former } = app
-  if (former && now && app.at === null && !(same(former.report, now.report) && former.seats.every((seen, seat) => same(seen.view, now.seats[seat].view)))) {
+  if (
+    former &&
+    now &&
+    app.at === null &&
+    !(same(former.report, now.report) && former.seats.every((seen, seat) => same(seen.view, now.seats[seat].view)))
+  ) {
     return { moment: former, by: 'rules' }
   }
   return { moment: app.moments[step - 1], by: 'step' }

@@ -9,14 +9,26 @@ export function wrong() {
   const { scene, lost, refused } = app
   const stopped = scene?.stopped
   return [
-    lost !== null && h('div', { class: 'notice card warn' }, h('h2', null, 'The server is not responding'), h('p', null, `${lost} This page resumes automatically when the server responds.`)),
+    lost !== null &&
+      h(
+        'div',
+        { class: 'notice card warn' },
+        h('h2', null, 'The server is not responding'),
+        h('p', null, `${lost} This page resumes automatically when the server responds.`),
+      ),
     scene?.fault && fault(scene.fault),
     stopped &&
       h(
         'div',
         { class: 'notice card warn' },
         h('h2', null, 'The new rules no longer offer a choice'),
-        h('p', null, `Step ${stopped.step} was ${nameOf(stopped.seat)}: `, h('b', null, stopped.choice === null ? 'timeout' : choiceLabel(stopped.choice)), '. The replay stopped before that step.'),
+        h(
+          'p',
+          null,
+          `Step ${stopped.step} was ${nameOf(stopped.seat)}: `,
+          h('b', null, stopped.choice === null ? 'timeout' : choiceLabel(stopped.choice)),
+          '. The replay stopped before that step.',
+        ),
         h('p', { class: 'soft' }, stopped.why),
       ),
     refused !== null && h('div', { class: 'notice card warn' }, h('p', null, refused)),
@@ -32,7 +44,19 @@ function fault({ message, where, stack, excerpt, step }) {
     { id: 'fault', class: 'notice card bad' },
     h('p', { class: 'small' }, when, where && [': ', h('code', null, where)]),
     h('h2', null, message),
-    excerpt && h('pre', { class: 'excerpt' }, excerpt.map(({ line: number, text }) => h('div', { class: number === Number(line) ? 'here' : '' }, h('span', { class: 'step' }, number), number === Number(line) ? pointed(text, Number(column)) : text || ' '))),
+    excerpt &&
+      h(
+        'pre',
+        { class: 'excerpt' },
+        excerpt.map(({ line: number, text }) =>
+          h(
+            'div',
+            { class: number === Number(line) ? 'here' : '' },
+            h('span', { class: 'step' }, number),
+            number === Number(line) ? pointed(text, Number(column)) : text || ' ',
+          ),
+        ),
+      ),
     stack.length > 1 && h('details', null, h('summary', null, 'Stack trace'), h('pre', null, stack.join('\n'))),
   )
 }
