@@ -33,13 +33,13 @@ const HARBOUR: Files = files![
     "look.js",
     "pack.json",
     "package.json",
-    "rules.d.ts",
     "rules.js",
     "rules.js.map",
     "src/rules.test.mjs",
     "src/rules.ts",
     "tsconfig.json",
 ];
+const API: Files = files!["rules/", "": "rules.d.ts"];
 const BOARDGAME_IO: Files = files![
     "examples/boardgame-io/", "":
     ".gitignore",
@@ -198,7 +198,7 @@ fn write(
     let absolute = dir.canonicalize().map_err(unwritable(dir))?;
     let title = absolute.file_name().unwrap_or_default().to_string_lossy().into_owned();
     let files: &[Files] = match template {
-        Template::Harbour => &[HARBOUR],
+        Template::Harbour => &[HARBOUR, API],
         Template::BoardgameIo => &[BOARDGAME_IO, ADAPTER],
     };
     for (name, bytes) in files.iter().copied().flatten() {
@@ -265,7 +265,8 @@ mod tests {
             let listed = String::from_utf8(listed.stdout).unwrap();
             let ours =
                 files.iter().map(|it| it.0.trim_start_matches("vendor/serverv2-boardgame-io/"));
-            assert_eq!(listed.lines().collect::<Vec<_>>(), ours.collect::<Vec<_>>());
+            let listed = listed.lines().filter(|name| *name != API[0].0);
+            assert_eq!(listed.collect::<Vec<_>>(), ours.collect::<Vec<_>>());
         }
     }
 
