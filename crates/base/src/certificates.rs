@@ -1,5 +1,5 @@
 //! Mutual TLS between the nodes of a cluster. The certificate of the player port is handled in `public.rs`, and those
-//! of external services are verified in `verifier.rs`.
+//! of external services in `client.rs`.
 //!
 //! The files are in one directory, with the names that Kubernetes uses: `ca.crt` holds the trusted CAs, and `tls.crt`
 //! and `tls.key` are this node's own. Any peer with a certificate from a trusted CA is accepted as a node. Names in
@@ -24,6 +24,7 @@ use tokio_rustls::rustls::version::TLS13;
 use tokio_rustls::rustls::{self, ClientConfig, RootCertStore, ServerConfig};
 use tokio_rustls::{TlsAcceptor, TlsConnector};
 
+pub mod client;
 pub mod expiry;
 pub mod fields;
 mod file;

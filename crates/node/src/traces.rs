@@ -190,7 +190,7 @@ impl Exporter {
 /// Logs unusable certificates, which would otherwise be noticed only at the first event.
 pub(crate) fn check_certificates(options: &TraceSettings) {
     if let Some(url) = options.url()
-        && let Err(error) = collector::connector(&url, options)
+        && let Err(error) = crate::outbound::tls_config(&url, options)
     {
         log_failure(&collector::redacted(&url), &error);
     }

@@ -208,7 +208,7 @@ pub struct CodeHash(pub [u8; 32]);
 impl CodeHash {
     /// Compares two hashes in constant time.
     pub(crate) fn constant_time_eq(&self, other: &Self) -> bool {
-        self.0.iter().zip(other.0).fold(0, |differing, (a, b)| differing | (a ^ b)) == 0
+        subtle::ConstantTimeEq::ct_eq(&self.0[..], &other.0[..]).into()
     }
 }
 

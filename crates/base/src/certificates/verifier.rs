@@ -1,4 +1,4 @@
-//! Verification of the certificates of databases and SMTP relays, with configurable strictness.
+//! Verification of the certificates of other services, with configurable strictness.
 
 use std::sync::Arc;
 
@@ -31,13 +31,15 @@ pub enum VerifyMode {
     Authority,
     /// Also verify the host name.
     Name,
-    /// Like `Name`, but accept a pinned certificate without further checks.
+    /// Like `Name`, but only by the certificate's alternative names, as HTTPS requires.
+    AlternativeName,
+    /// Like `AlternativeName`, but accept a pinned certificate without further checks.
     NameUnlessPinned,
 }
 
 /// Verifier for the server certificates of external services.
 #[derive(Debug)]
-pub struct ServiceCertVerifier {
+pub(super) struct ServiceCertVerifier {
     provider: Arc<CryptoProvider>,
     roots: Arc<RootCertStore>,
     authorities: Option<Arc<WebPkiServerVerifier>>,
@@ -48,7 +50,7 @@ pub struct ServiceCertVerifier {
 
 impl ServiceCertVerifier {
     /// Creates a verifier that trusts the CAs in `roots` and the pinned certificates in `pinned`.
-    pub fn new(
+    pub(super) fn new(
         provider: Arc<CryptoProvider>,
         roots: RootCertStore,
         pinned: Vec<CertificateDer<'static>>,

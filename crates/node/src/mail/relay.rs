@@ -18,8 +18,9 @@ use mail_send::smtp::AssertReply as _;
 use mail_send::smtp::message::Parameters;
 use mail_send::{Credentials, Error, SmtpClient};
 use rustls_pki_types::{CertificateDer, ServerName};
-use serverv2_base::certificates::verifier::{ServiceCertVerifier, VerifyMode};
-use serverv2_base::certificates::{CertificateFile, crypto_provider};
+use serverv2_base::certificates::CertificateFile;
+use serverv2_base::certificates::client::{self, Authorities};
+use serverv2_base::certificates::verifier::VerifyMode;
 use serverv2_config::MailSettings;
 use serverv2_raft::Stream;
 use smtp_proto::{AUTH_LOGIN, AUTH_PLAIN, EXT_SMTP_UTF8, EXT_START_TLS, EhloResponse};
@@ -27,7 +28,6 @@ use tokio::io::AsyncReadExt as _;
 use tokio::net::{TcpStream, lookup_host};
 use tokio::time::timeout;
 use tokio_rustls::TlsConnector;
-use tokio_rustls::rustls::{ClientConfig, RootCertStore};
 
 use super::{MailError, MailSetupError, TIMEOUT, greeting};
 
@@ -108,7 +108,9 @@ impl SmtpRelay {
         let trusted = settings.smtp_ca_file.as_ref().map(|file| certificates(Path::new(file)));
         let verify_mode =
             if is_local && !has_ca_file { VerifyMode::Skip } else { VerifyMode::NameUnlessPinned };
-        let tls = connector(trusted.transpose()?.unwrap_or_default(), verify_mode)?;
+        let trusted = trusted.transpose()?.unwrap_or_default();
+        let tls =
+            Arc::new(client::config(Authorities::Bundled, trusted, verify_mode, None)?).into();
         let (host, port) = (host.to_owned(), settings.smtp_port);
         let greeting = greeting::name(settings);
         Ok(Self { host, port, greeting, credentials, tls_mode, tls })
@@ -239,27 +241,6 @@ fn with_advice(message: &str) -> String {
         ""
     };
     format!("{message}{advice}")
-}
-
-/// Builds a TLS connector that trusts the public CAs and the given certificates.
-fn connector(
-    trusted: Vec<CertificateDer<'static>>,
-    verify_mode: VerifyMode,
-) -> Result<TlsConnector, MailSetupError> {
-    let provider = crypto_provider();
-    let mut roots = RootCertStore { roots: webpki_roots::TLS_SERVER_ROOTS.to_vec() };
-    roots.add_parsable_certificates(trusted.iter().cloned());
-    let config = ClientConfig::builder_with_provider(provider.clone())
-        .with_safe_default_protocol_versions()?
-        .dangerous()
-        .with_custom_certificate_verifier(Arc::new(ServiceCertVerifier::new(
-            provider,
-            roots,
-            trusted,
-            verify_mode,
-        )))
-        .with_no_client_auth();
-    Ok(Arc::new(config).into())
 }
 
 /// Reads the certificates in a file.

@@ -12,6 +12,7 @@ use serverv2_machine::{
 };
 use serverv2_raft::ProposeError;
 use sha2::{Digest as _, Sha256};
+use subtle::ConstantTimeEq as _;
 use utoipa::ToSchema;
 
 use super::auth::{CHOSEN_NAME_UNITS_MAX, new_player_id};
@@ -105,11 +106,8 @@ fn check_secret(app: &App, headers: &HeaderMap) -> Result<(), ApiError> {
     }
     // Compares hashes, so that the time does not depend on the secret's length either.
     let given = Sha256::digest(guard::bearer(headers).unwrap_or_default());
-    let matches = secrets.iter().flatten().map(|secret| {
-        let pairs = Sha256::digest(secret.reveal()).into_iter().zip(given);
-        pairs.fold(0, |differing, (a, b)| differing | (a ^ b)) == 0
-    });
-    if matches.filter(|is_equal| *is_equal).count() > 0 {
+    let hashes = secrets.iter().flatten().map(|secret| Sha256::digest(secret.reveal()));
+    if hashes.filter(|hash| hash[..].ct_eq(&given[..]).into()).count() > 0 {
         return Ok(());
     }
     let text = "Send EXTERNAL_LOGIN_SECRET as `Authorization: Bearer <secret>`";

@@ -18,7 +18,6 @@ use serverv2_base::text::secret::hide;
 use serverv2_config::TraceSettings;
 use serverv2_raft::log_limited;
 use tokio::runtime::Handle;
-use tokio_rustls::TlsConnector;
 
 use crate::outbound;
 
@@ -31,6 +30,7 @@ pub(super) struct Collector {
     /// The full URL, including the path.
     url: Uri,
     options: TraceSettings,
+    client: outbound::HttpClient,
     /// Provides timers and I/O readiness. Requests run on the exporter's thread.
     runtime: Handle,
     /// The start of the current batch's first attempt.
@@ -42,7 +42,8 @@ pub(super) struct Collector {
 impl Collector {
     pub(super) fn new(url: Uri, options: TraceSettings, runtime: Handle) -> Self {
         let batch_started = Mutex::new(Instant::now());
-        Self { url, options, runtime, batch_started, last_error: Mutex::new(None) }
+        let client = outbound::HttpClient::new(options.clone());
+        Self { url, options, client, runtime, batch_started, last_error: Mutex::new(None) }
     }
 
     /// Returns the URL without its credentials and query, which may be secret.
@@ -65,7 +66,7 @@ impl Collector {
     /// its own from the environment even if a flag overrides them.
     fn request(&self, message: &Request<Bytes>) -> Result<Request<Full<Bytes>>, HttpError> {
         let mut body = message.body().clone();
-        let mut request = outbound::post(&self.url);
+        let mut request = Request::post(&self.url);
         if let Some(agent) = message.headers().get(USER_AGENT) {
             request = request.header(USER_AGENT, agent);
         }
@@ -84,8 +85,7 @@ impl Collector {
     }
 
     async fn exchange(&self, message: &Request<Bytes>) -> Result<Response<Bytes>, HttpError> {
-        let (request, connector) = (self.request(message)?, connector(&self.url, &self.options)?);
-        outbound::send(&self.url, connector, request).await
+        self.client.send(self.request(message)?).await
     }
 
     /// Makes one attempt, within the rest of the batch's timeout. Blocks the calling thread.
@@ -130,14 +130,6 @@ impl Collector {
 pub(super) fn redacted(url: &Uri) -> String {
     let scheme = url.scheme_str().unwrap_or_default();
     format!("{scheme}://{}{}", outbound::host_and_port(url), url.path())
-}
-
-/// Returns a TLS connector if the URL requires one.
-pub(super) fn connector(
-    url: &Uri,
-    options: &TraceSettings,
-) -> Result<Option<TlsConnector>, String> {
-    (url.scheme_str() == Some("https")).then(|| outbound::tls::connector(options)).transpose()
 }
 
 #[async_trait::async_trait]

@@ -5,8 +5,8 @@ use std::time::Duration;
 use base64::prelude::{BASE64_STANDARD, Engine as _};
 use hmac::{Hmac, KeyInit as _, Mac as _};
 use http_body_util::Full;
-use hyper::Uri;
 use hyper::header::{CONTENT_TYPE, USER_AGENT};
+use hyper::{Request, Uri};
 use serde_json::json;
 use serverv2_base::system::random::wall_ms;
 use serverv2_base::text::secret::hide;
@@ -16,7 +16,7 @@ use serverv2_gateway::sockets::correspondence::CorrespondenceResult;
 use serverv2_machine::{PlayerId, Records, Webhook, WebhookEvent, external_id};
 use sha2::Sha256;
 
-use crate::outbound::{self, SendError};
+use crate::outbound::{HttpClient, SendError};
 
 /// Time that the receiver has for its response.
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(15);
@@ -52,12 +52,14 @@ pub(super) fn body(records: &dyn Records, webhook: &Webhook) -> String {
 pub(super) struct Receiver {
     url: Uri,
     keys: Vec<Hmac<Sha256>>,
+    client: HttpClient,
 }
 
 impl Receiver {
     pub(super) fn new(settings: &WebhookSettings) -> Option<Self> {
         let keys = settings.keys().filter_map(|key| Hmac::new_from_slice(&key).ok()).collect();
-        Some(Self { url: settings.url.as_ref()?.reveal().parse().ok()?, keys })
+        let url = settings.url.as_ref()?.reveal().parse().ok()?;
+        Some(Self { url, keys, client: HttpClient::new(TraceSettings::default()) })
     }
 
     /// Sends one request. The error has no part of the URL, because some services put the token into the host name.
@@ -74,17 +76,14 @@ impl Receiver {
             let signature = key.clone().chain_update(&signed).finalize().into_bytes();
             format!("v1,{}", BASE64_STANDARD.encode(signature))
         };
-        let request = outbound::post(&self.url)
+        let request = Request::post(&self.url)
             .header(CONTENT_TYPE, "application/json")
             .header(USER_AGENT, concat!("ServerV2/", env!("CARGO_PKG_VERSION")))
             .header("webhook-id", id)
             .header("webhook-timestamp", timestamp)
             .header("webhook-signature", self.keys.iter().map(sign).collect::<Vec<_>>().join(" "))
             .body(Full::from(body))?;
-        let is_tls = self.url.scheme_str() == Some("https");
-        let connector = is_tls.then(|| outbound::tls::connector(&TraceSettings::default()));
-        let sent = outbound::send(&self.url, connector.transpose()?, request);
-        let response = tokio::time::timeout(RESPONSE_TIMEOUT, sent).await;
+        let response = tokio::time::timeout(RESPONSE_TIMEOUT, self.client.send(request)).await;
         let seconds = RESPONSE_TIMEOUT.as_secs();
         let status = response.map_err(|_| format!("no response within {seconds} s"))??.status();
         if status.is_success() { Ok(()) } else { Err(format!("the response was {status}").into()) }

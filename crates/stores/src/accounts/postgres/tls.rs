@@ -4,20 +4,20 @@
 use std::io;
 use std::path::Path;
 use std::pin::Pin;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, OnceLock};
 use std::task::{Context, Poll};
 
 use futures::future::BoxFuture;
-use serverv2_base::certificates::verifier::{ServiceCertVerifier, VerifyMode};
-use serverv2_base::certificates::{self, CertificateFile, crypto_provider, fields};
+use serverv2_base::certificates::client::{self, Authorities};
+use serverv2_base::certificates::verifier::VerifyMode;
+use serverv2_base::certificates::{self, CertificateFile, fields};
 use serverv2_config::addresses::postgres::{PostgresTlsOptions, RootCertificates, SslMode};
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio_postgres::tls::{ChannelBinding, MakeTlsConnect, TlsConnect, TlsStream};
 use tokio_rustls::TlsConnector;
 use tokio_rustls::rustls::pki_types::ServerName;
-use tokio_rustls::rustls::sign::SingleCertAndKey;
-use tokio_rustls::rustls::{self, CertificateError, ClientConfig, RootCertStore};
+use tokio_rustls::rustls::{self, CertificateError, ClientConfig};
 
 /// Error in setting up TLS with a database server.
 #[derive(Debug, thiserror::Error)]
@@ -62,37 +62,22 @@ pub(super) fn connector(options: &PostgresTlsOptions) -> Result<PgTlsConnector, 
         Some(file) => file.certificates().map_err(|error| file_error("sslrootcert", &error))?,
         None => Vec::new(),
     };
-    let mut roots = RootCertStore::empty();
-    if file.is_some() {
-        // A certificate that is not a CA certificate may still be the server's own.
-        roots.add_parsable_certificates(own.iter().cloned());
-    } else {
-        roots = default_roots(options.authorities == Some(RootCertificates::System)).clone();
-    }
+    let authorities = match (&file, &options.authorities) {
+        (Some(_), _) => Authorities::None,
+        (None, Some(RootCertificates::System)) => Authorities::System,
+        (None, _) => Authorities::All,
+    };
     let verify_mode = match options.mode {
         SslMode::VerifyFull => VerifyMode::Name,
         _ if options.mode.must_verify() || file.is_some() => VerifyMode::Authority,
         _ => VerifyMode::Skip,
     };
-    let provider = crypto_provider();
-    let config = ClientConfig::builder_with_provider(provider.clone())
-        .with_safe_default_protocol_versions()
-        .map_err(|error| PgTlsError::new(error.to_string()))?
-        .dangerous()
-        .with_custom_certificate_verifier(Arc::new(ServiceCertVerifier::new(
-            provider,
-            roots,
-            own,
-            verify_mode,
-        )));
-    let mut config = match &options.client {
-        None => config.with_no_client_auth(),
-        Some((certificate, key)) => {
-            let own = certificates::identity(&load("sslcert", certificate)?, &load("sslkey", key)?);
-            let own = own.map_err(|error| file_error("sslcert and sslkey", &error))?;
-            config.with_client_cert_resolver(Arc::new(SingleCertAndKey::from(own)))
-        }
-    };
+    let identity = options.client.as_ref().map(|(certificate, key)| {
+        let own = certificates::identity(&load("sslcert", certificate)?, &load("sslkey", key)?);
+        own.map_err(|error| file_error("sslcert and sslkey", &error))
+    });
+    let mut config = client::config(authorities, own, verify_mode, identity.transpose()?)
+        .map_err(|error| PgTlsError::new(error.to_string()))?;
     if options.is_direct {
         config.alpn_protocols = vec![b"postgresql".to_vec()];
     }
@@ -119,20 +104,6 @@ fn load(parameter: &str, value: &str) -> Result<CertificateFile, PgTlsError> {
 
 fn file_error(parameter: &str, error: &certificates::CertificateError) -> PgTlsError {
     PgTlsError::new(format!("{parameter}: {error}"))
-}
-
-/// Returns the system's trusted roots. Adds the bundled web PKI roots if the system has none, as in a minimal image, or
-/// if `only_system` is false.
-fn default_roots(only_system: bool) -> &'static RootCertStore {
-    static ROOTS: [OnceLock<RootCertStore>; 2] = [OnceLock::new(), OnceLock::new()];
-    ROOTS[usize::from(only_system)].get_or_init(|| {
-        let mut roots = RootCertStore::empty();
-        roots.add_parsable_certificates(rustls_native_certs::load_native_certs().certs);
-        if !only_system || roots.is_empty() {
-            roots.extend(webpki_roots::TLS_SERVER_ROOTS.iter().cloned());
-        }
-        roots
-    })
 }
 
 /// TLS connector for the PostgreSQL driver.
