@@ -211,7 +211,7 @@ sim: ## Run one simulated cluster per seed: SEEDS=A..B (default 1 to 100), SEED=
 	"$(TARGET_DIR)/debug/sim" --seeds $(SEEDS) $(if $(SEED),--seed $(SEED)) \
 		$(if $(filter command% environment%,$(origin FOR)),--for $(FOR)) $(if $(SHOW),--show) $(if $(PLANTED),--planted $(PLANTED))
 
-package: ## Build a tarball, a .deb and an image in target/dist. ARCH=aarch64 cross-compiles; PACKAGE_BINARY=… packs an existing binary.
+package: ## Build a tarball, a .deb, an image and the npm packages in target/dist. ARCH=aarch64 cross-compiles; PACKAGE_BINARY=… packs an existing binary.
 	bash packaging/build.sh "$(TARGET_DIR)/dist"
 
 package-test: package ## Check the packages, then install, use, upgrade and remove the .deb in a clean Debian. Needs root on Debian.

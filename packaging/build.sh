@@ -112,6 +112,15 @@ tarball() {
     bill "$name.tar.gz"
 }
 
+npm_packages() {
+    local dir
+    for dir in client boardgame-io; do
+        git -C "web/$dir" ls-files ':!types.mjs' | tar -C "web/$dir" -c --files-from=- --transform='s,^,package/,' \
+            --owner=0 --group=0 --numeric-owner --mode=644 --mtime="@$SOURCE_DATE_EPOCH" |
+            gzip --no-name >"$out/serverv2-$dir-$version.tgz"
+    done
+}
+
 debian() {
     local name=serverv2_${version}_$machine.deb root=$work/debian page
     local share=$root/usr/share
@@ -222,6 +231,7 @@ strip_to "$work/serverv2"
 manual
 python3 packaging/parts.py licences --target "$target" >"$work/THIRD-PARTY"
 tarball
+npm_packages
 debian
 image
 (cd "$out" && rm -f SHA256SUMS && find . -maxdepth 1 -type f -printf '%P\n' | sort | xargs sha256sum >"$work/sums")

@@ -77,7 +77,7 @@ test('what is vendored for browsers is what npm has', async () => {
   assert.deepEqual(others, [])
 })
 
-test('the packed client works in an empty project', async t => {
+test('the client that the server provides works in an empty project', async t => {
   const project = join(folder, 'project')
   const modules = join(project, 'node_modules')
   const inProject = (program, args) =>
@@ -85,7 +85,8 @@ test('the packed client works in an empty project', async t => {
   const npm = (...args) => inProject('npm', [...args, '--offline', '--cache', join(folder, 'cache')])
   await cp(join(here, 'echo'), project, { recursive: true })
   await writeFile(join(project, 'package.json'), '{}')
-  const [{ filename }] = Object.values(JSON.parse((await npm('pack', '--json', join(web, 'client'))).stdout))
+  const filename = 'serverv2-client.tgz'
+  await writeFile(join(project, filename), (await fetch(`${server.url}/web/${filename}`)).body)
   // Without a registry, the peer dependency and Node's types are linked instead of installed.
   await npm('install', '--legacy-peer-deps', '--no-audit', `./${filename}`)
   for (const name of ['socket.io-client', '@types']) await symlink(join(here, 'node_modules', name), join(modules, name))

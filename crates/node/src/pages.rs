@@ -5,5 +5,6 @@ pub mod console;
 mod download;
 mod files;
 mod game;
+mod packages;
 pub(crate) mod play;
 pub mod workbench;

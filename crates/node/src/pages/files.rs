@@ -72,10 +72,10 @@ pub(super) fn frame_with_assets() -> Option<Response> {
     Some(response)
 }
 
-/// `GET /web/…`: assets shared by the pages. Each page has its own route.
+/// `GET /web/…`: assets shared by the pages, and the npm packages. Each page has its own route.
 pub(crate) async fn shared(Path(path): Path<String>) -> Response {
     let is_page = ["play/", "console/", "rules/"].iter().any(|page| path.starts_with(page));
-    let found = file(&path).filter(|_| !is_page);
+    let found = file(&path).filter(|_| !is_page).or_else(|| super::packages::tarball(&path));
     found.unwrap_or_else(|| StatusCode::NOT_FOUND.into_response())
 }
 
