@@ -132,7 +132,7 @@ test('a bot fills in forms', async () => {
 })
 
 test('rules test passes the example and the game in the manual', async () => {
-  const manual = await readFile(new URL('../../../docs/rules.md', import.meta.url), 'utf8')
+  const manual = await readFile(new URL('../../../docs/tutorial.md', import.meta.url), 'utf8')
   const [, source] = /```js\n(.*?)```/s.exec(manual.split('## Write a game from scratch')[1])
   for (const path of [WORDS, writePack('secret', source)]) {
     const { stdout } = await rules('test', path, '--battles', '8', '--seed', '1')

@@ -1,4 +1,4 @@
-// Scripted games in /play/, in a real browser. The first test takes its files and commands from docs/rules.md.
+// Scripted games in /play/, in a real browser. The first test takes its files and commands from docs/tutorial.md.
 
 import assert from 'node:assert/strict'
 import { appendFile, mkdir, readdir, readFile, writeFile } from 'node:fs/promises'
@@ -19,7 +19,7 @@ const MARKUP = '<img src=x onerror=alert(1)>'
 
 const WORDS = fileURLToPath(new URL('../../../examples/words', import.meta.url))
 
-const manual = await readFile(new URL('../../../docs/rules.md', import.meta.url), 'utf8')
+const manual = await readFile(new URL('../../../docs/tutorial.md', import.meta.url), 'utf8')
 const home = process.cwd()
 /** @type {Browser} */
 let browser
