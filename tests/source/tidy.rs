@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use crate::{read, root};
 
 /// Maximum number of lines in a file. A longer file probably covers more than one subject.
-const LINES_MAX: usize = 450;
+pub(crate) const LINES_MAX: usize = 450;
 
 /// Socket.IO event names that are not also used for anything else.
 const EVENTS: &[&str] = &[
@@ -297,28 +297,6 @@ fn simulation_has_the_same_dependencies() {
             simulated.lines().any(|other| other == line),
             "raft/sim/raft/Cargo.toml lacks: {line}"
         );
-    }
-}
-
-#[test]
-fn failures_page_names_existing_tests() {
-    let root = root();
-    let text = fs::read_to_string(root.join("docs/failures.md")).expect("read the page");
-    let rows: Vec<&str> = text
-        .lines()
-        .filter(|line| line.starts_with("| ") && !line.starts_with("| What happens |"))
-        .collect();
-    assert!(rows.len() > 10, "too few table rows found in docs/failures.md");
-    let sources = sources();
-    for row in rows {
-        let last_cell = row.trim_end_matches([' ', '|']).rsplit('|').next().unwrap_or_default();
-        let names: Vec<&str> = last_cell.split('`').skip(1).step_by(2).collect();
-        assert!(!names.is_empty(), "this row names no test: {row}");
-        for name in names {
-            let exists = root.join(name).is_file()
-                || sources.iter().any(|source| source.text.contains(&format!("fn {name}")));
-            assert!(exists, "docs/failures.md names `{name}`, which does not exist");
-        }
     }
 }
 

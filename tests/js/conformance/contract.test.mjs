@@ -66,6 +66,7 @@ const texts = await Promise.all(
 )
 const everything = texts.join()
 const migrate = await readFile(new URL('../../../docs/migrate.md', import.meta.url), 'utf8')
+const checklist = await readFile(new URL('checklist.md', import.meta.url), 'utf8')
 
 test('10 every row of the checklist has a test', () => {
   const rows = new Set(everything.match(/\(rows? [0-9, ]+\)/g).flatMap(title => title.match(/[0-9]+/g).map(Number)))
@@ -73,9 +74,9 @@ test('10 every row of the checklist has a test', () => {
   assert.deepEqual(missing, [])
 })
 
-test('0.1 every test that docs/migrate.md names is here', () => {
+test('0.1 every test that checklist.md names is here', () => {
   // Names begin with the numbers of their paragraphs.
-  const named = [...migrate.matchAll(/`([0-9][0-9.]*,? [^`\n]+)`/g)].map(([, name]) => name)
+  const named = [...checklist.matchAll(/`([0-9][0-9.]*,? [^`\n]+)`/g)].map(([, name]) => name)
   assert.ok(named.length > 30)
   assert.deepEqual(
     named.filter(name => !everything.includes(name)),
