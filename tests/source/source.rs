@@ -6,6 +6,7 @@ mod internal_bounds;
 mod layers;
 mod limits;
 mod manifests;
+mod manual;
 mod pages;
 mod tidy;
 
