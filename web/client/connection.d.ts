@@ -13,10 +13,10 @@ export type Owner = {
     /**
      * Returns the query of a handshake.
      */
-    query: () => Record<string, unknown>;
+    handshake: () => Record<string, unknown>;
     token: () => string | undefined;
     connected: () => void;
-    lost: (why: string) => void;
+    dropped: (why: string) => void;
     /**
      * The server does not want this client. The owner calls `close`.
      */

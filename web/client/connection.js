@@ -12,10 +12,10 @@ import { deferred, ignore, pause, randomId } from './util.js'
 
 /**
  * @typedef {object} Owner
- * @property {() => Record<string, unknown>} query Returns the query of a handshake.
+ * @property {() => Record<string, unknown>} handshake Returns the query of a handshake.
  * @property {() => string | undefined} token
  * @property {() => void} connected
- * @property {(why: string) => void} lost
+ * @property {(why: string) => void} dropped
  * @property {(error: BattleError) => void} refused The server does not want this client. The owner calls `close`.
  * @property {(name: string) => boolean} isEarly Whether this event must wait for code that awaits an ack.
  * @property {(name: string, args: any[]) => void} heard
@@ -112,7 +112,7 @@ export class Connection {
     const wait = Math.min(RETRY_MS * 2 ** this.#tries, RETRY_MS_MAX) * (0.5 + Math.random() / 2)
     this.#tries += 1
     this.#timer = setTimeout(() => this.#connect(), wait)
-    this.#owner.lost(why)
+    this.#owner.dropped(why)
   }
 
   /**
@@ -176,7 +176,7 @@ export class Connection {
     }
     const socket = this.#io(origin, {
       path: `${pathname.replace(/\/$/, '')}/socket.io/`,
-      query: this.#owner.query(),
+      query: this.#owner.handshake(),
       auth: send => void this.#login.update(url).finally(() => authenticate(send)),
       // Polling needs a load balancer that sends each request to the same node.
       transports: isPolling ? ['polling', 'websocket'] : ['websocket'],

@@ -59,7 +59,7 @@ const transitions = {
   roomChanged,
 
   /** @param {State} state @param {{ name: string, argument: any }} event @param {number} now @returns {State} */
-  server: (state, { name, argument }, now) => (Object.hasOwn(serverEvents, name) ? serverEvents[name](state, argument, now) : state),
+  server: (state, { name, argument }, now) => (Object.keys(serverEvents).includes(name) ? serverEvents[name](state, argument, now) : state),
 
   /** `connect` has been called on a closed client. @param {State} state @returns {State} */
   connecting: state => ({ ...state, connection: 'connecting', closed: undefined, hasSession: false }),

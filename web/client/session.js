@@ -60,7 +60,7 @@ export class Session {
     this.state = initialState(client.playerId)
     this.#changed = changed
     this.connection = new Connection(io, options, {
-      query: () => ({
+      handshake: () => ({
         playerId: client.playerId,
         sessionId: client.sessionId,
         lang: language,
@@ -69,7 +69,7 @@ export class Session {
       }),
       token: () => client.token,
       connected: () => this.dispatch({ type: 'connected' }),
-      lost: why => this.dispatch({ type: 'lost', why }),
+      dropped: why => this.dispatch({ type: 'lost', why }),
       refused: error => this.stop(error),
       isEarly: name => name === 'matchSuccess' && this.state.search.phase === 'joining',
       heard: (name, args) => {

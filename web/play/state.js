@@ -124,7 +124,7 @@ const transitions = {
 
   /** @param {State} state @param {{ code: string, message: string }} event */
   failed(state, { code, message }) {
-    const known = Object.hasOwn(FAILURES, code) ? FAILURES[/** @type {keyof typeof FAILURES} */ (code)] : undefined
+    const known = Object.keys(FAILURES).includes(code) ? FAILURES[/** @type {keyof typeof FAILURES} */ (code)] : undefined
     const key = message === 'Failed to validate player data' ? 'otherPack' : known
     return {
       ...(key === 'roomGone' || key === 'ownInvitation' ? declined(state) : state),
