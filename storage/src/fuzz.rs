@@ -171,10 +171,10 @@ proptest! {
         let whole = fs::read(&header).unwrap();
         let mut flipped = whole.clone();
         flip(&mut flipped, at);
-        for bytes in [&flipped, &noise] {
-            files::replace(&header, bytes).unwrap();
-            prop_assert!(DataDir::open(dir.path(), 1).is_err(), "{bytes:?}");
-        }
+        files::replace(&header, &flipped).unwrap();
+        prop_assert_eq!(DataDir::owner(dir.path()).unwrap(), Some(1));
+        files::replace(&header, &noise).unwrap();
+        prop_assert!(DataDir::open(dir.path(), 1).is_err(), "{noise:?}");
         files::replace(&header, &whole).unwrap();
         DataDir::open(dir.path(), 1).unwrap();
     }

@@ -120,9 +120,11 @@ impl Wal {
                 }
             };
             return Err(StorageError::Corrupt(format!(
-                "the Raft log has lost its most recent writes: {cause} (the log has {} frames, but {} were written)",
+                "the Raft log has lost its most recent writes: {cause} (the log has {} frames, but {} were written). \
+                 A single node starts without them, from its snapshot and the rest of its log, if you remove {}",
                 recovered.state.number,
-                high_water_mark.frame_count()
+                high_water_mark.frame_count(),
+                dir.high_water_mark_path().display()
             )));
         }
         let missing = recovered.locations.last_missing();

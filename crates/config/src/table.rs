@@ -289,7 +289,7 @@ const CORE: &[Setting] = &[
     row("ERASURE_SCRUB_INTERVAL", "erasure-scrub-interval", RAFT, Always("1h"),
         text(LIFETIME, |s, v| Lifetime::parse(v).map(|v| s.erasure_scrub_interval = Duration::from_millis(v.ms))),
         "Longest time for which a node postpones removing an erased player from its files. It does so at most once \
-         per interval, because it copies all records and purges the Raft log."),
+         per interval, because it rewrites tables and purges the Raft log."),
     row("WAITING_PROPOSALS_MAX", "waiting-proposals-max", RAFT, Always("4096"),
         number("", 16, 16_384, |s, n| s.proposals_waiting_max = n as usize),
         "Maximum number of this node's requests waiting to be committed. Further requests are rejected as busy."),

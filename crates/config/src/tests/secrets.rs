@@ -109,7 +109,7 @@ fn secret_that_has_strayed_into_another_setting_is_not_quoted() {
     for (name, value) in [
         ("DATA_DIR", "data\rJWT_SECRET=nobody"),
         ("PACKS_DIR", "packs JWT_SECRET=nobody"),
-        ("REDIS_HOST", ":nobody@cache.example"),
+        ("REDIS_HOST", ":nobody@cache.example:6380"),
         ("PORT", "http://game.example/?key=nobody"),
     ] {
         let text = load_error(Mode::Dev, &[], &[(name, value)], None);
