@@ -113,6 +113,17 @@ test('a client that was away at the end is told the result once, and can play ag
   assert.equal(ann.ends.length, 1)
 })
 
+test('a listener that throws does not keep the client from coming back online', async t => {
+  const [ann] = await fighting()
+  const reported = t.mock.method(globalThis, 'queueMicrotask', () => {})
+  const stop = ann.on('state', () => (stop(), assert.fail('a mistake in a listener')))
+  ann.goOffline()
+  ann.goOnline()
+  await until('a report', () => reported.mock.callCount() > 0)
+  await within('the sync', ann.connect())
+  assert.throws(reported.mock.calls[0].arguments[0], /a mistake in a listener/)
+})
+
 test('after a restore, a client returns to the battle of the backup', async t => {
   const [folder, [port]] = [temporary(), await freePorts(1)]
   const start = async name => {

@@ -14,7 +14,7 @@ import { userLanguage } from './rest.js'
 import { isNotLegal, Session } from './session.js'
 import { activeBattle, isFighting, isWatching } from './state.js'
 import { clockOf, StatusStore } from './status.js'
-import { bareTeam, ignore, randomId, wrapped } from './util.js'
+import { bareTeam, ignore, isolated, randomId, wrapped } from './util.js'
 
 export { BattleError }
 export { claimGuest, createGuest, rename } from './guests.js'
@@ -100,7 +100,7 @@ export class BattleClient {
    * @param {(status: Status<Rules, Messages>) => void} listener
    */
   subscribe(listener) {
-    const subscriber = (/** @type {any} */ status) => listener(status)
+    const subscriber = (/** @type {any} */ status) => isolated(() => listener(status))
     this.#store.subscribers.add(subscriber)
     return () => void this.#store.subscribers.delete(subscriber)
   }
@@ -390,7 +390,7 @@ export class BattleClient {
 
   /** @param {string} name @param {any[]} args */
   #emit(name, args) {
-    for (const listener of this.#listeners.get(name) ?? []) listener(...args)
+    for (const listener of this.#listeners.get(name) ?? []) isolated(() => listener(...args))
   }
 }
 

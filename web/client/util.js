@@ -29,6 +29,17 @@ export function deferred() {
 /** Discards an error that is reported elsewhere. */
 export const ignore = () => {}
 
+/** Calls a listener. Its exception is reported as uncaught, and does not interrupt the client. @param {() => void} call */
+export function isolated(call) {
+  try {
+    call()
+  } catch (error) {
+    queueMicrotask(() => {
+      throw error
+    })
+  }
+}
+
 /** @param {any} value */
 export const isObject = value => Object(value) === value && !Array.isArray(value)
 
