@@ -149,9 +149,12 @@ const matchIds = {
   name: 'match-ids',
   setup({ onLoad }) {
     onLoad(
-      { filter: /node_modules.(lodash|underscore).*(uniqueId|lodash|core|uniqueid.index|underscore[\w-]*)\.[cm]?js$/ },
+      { filter: /node_modules.(lodash|underscore).*(uniqueId|lodash|core|uniqueid.index|underscore[\w-]*)(\.min)?\.[cm]?js$/ },
       ({ path }) => ({
-        contents: readFileSync(path, 'utf8').replace('++idCounter', `(globalThis.${NEXT_ID}?.(idCounter) ?? ++idCounter)`),
+        contents: readFileSync(path.replace(/[.-]min\.js$/, '.js'), 'utf8').replace(
+          '++idCounter',
+          `(globalThis.${NEXT_ID}?.(idCounter) ?? ++idCounter)`,
+        ),
         loader: 'js',
       }),
     )

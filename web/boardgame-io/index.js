@@ -124,7 +124,10 @@ export function toRules(game, options = {}) {
     },
 
     /** Below feature level 12, the move runs again, and can fail if it reads `Math.random`. @param {State} state @param {number} seat @param {Action} choice */
-    choose: (state, seat, choice) => void apply(state, seat, choice),
+    choose(state, seat, choice) {
+      // The move has been acknowledged, so the battle must not go on without it.
+      if (!apply(state, seat, choice)) throw new Error(`the game refuses ${choice.action}, which it had accepted`)
+    },
 
     /** @param {State} state @param {number} seat */
     suggest: ({ match }, seat) => enumerated(match, PLAYERS[seat]),

@@ -47,13 +47,20 @@ test("the random plugin draws ChaCha20's key stream, and the same numbers after 
 
 test("lodash's uniqueId counts within each battle, after the ids that the game took while it was loaded", async () => {
   const game = `import _ from 'lodash'
+    import fp from 'lodash/fp'
     const board = _.uniqueId()
-    export default { setup: () => ({ ids: [board, _.uniqueId()] }), moves: { spawn({ G }) { G.ids.push(_.uniqueId()) } } }`
+    export default { setup: () => ({ ids: [board, _.uniqueId()] }), moves: { spawn({ G }) { G.ids.push(fp.uniqueId('')) } } }`
   const runtime = new Runtime(readFileSync(join(await built(project(game)), 'rules.js'), 'utf8'))
   for (const battle of [await runtime.start([{}, {}]), await runtime.start([{}, {}])]) {
     const { views } = await battle.call('choose', { seat: 0, choice: { action: 'moves.spawn', args: '[]' } })
     assert.deepEqual(views[0].G.ids, ['1', '2', '3'])
   }
+})
+
+test('an accepted move that the game then refuses fails the battle instead of vanishing', async () => {
+  const game = "export default { setup: () => ({}), moves: { go: () => 'INVALID_MOVE' } }"
+  const battle = await new Runtime(readFileSync(join(await built(project(game)), 'rules.js'), 'utf8')).start([{}, {}])
+  await assert.rejects(battle.call('choose', { seat: 0, choice: { action: 'moves.go', args: '[]' } }), /which it had accepted/)
 })
 
 test('the build says why a game cannot run', async () => {

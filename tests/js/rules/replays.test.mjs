@@ -101,7 +101,7 @@ describe('rules that are not deterministic', { concurrency: true }, () => {
 
   test('commit a large state, and a slow choice although the opponent keeps choosing', async t => {
     const large = `start: () => ({ words: [], map: Array.from({ length: 12000 }, Math.random) }), view: ({ words }) => ({ words: words.filter(it => /slow/.test(it)) }),`
-    const { nodes } = await serve(t, `${STATE} ...{ ${large} },`, startCluster)
+    const { nodes } = await serve(t, `${STATE}, ...{ ${large} },`, startCluster)
     const [ann, bob] = await writers(nodes[0], nodes[1])
     await meet([ann, bob])
     let isDone = false
