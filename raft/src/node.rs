@@ -160,7 +160,9 @@ impl RaftNode {
 
     pub(crate) async fn shutdown(&self) {
         let (raft, wanted) = (self.raft.clone(), wanted_at_shutdown(&self.shared_state));
+        let stores = self.stores.clone();
         let stopping = self.handle.spawn(async move {
+            consensus::repair::before_shutdown(&raft, stores).await;
             snapshot_before_shutdown(&raft, wanted).await;
             raft.shutdown().await
         });

@@ -45,7 +45,7 @@ impl HighWaterMark {
         let mut found = if dir.is_new() { [None; 2] } else { read(&path, id)? };
         if found == [None; 2] {
             if !dir.is_new() {
-                tracing::warn!(path = %path.display(), "replacing a missing or damaged high-water mark");
+                tracing::warn!(path = %path.display(), "replacing a missing or damaged high-water mark; a loss of the last writes would go unnoticed");
             }
             found = [Some(0); 2];
             let bytes = slot(id, 0);

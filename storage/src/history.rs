@@ -66,8 +66,9 @@ impl HistoryStore {
                 previous = key;
             }
             Ok(db)
-        })?;
+        });
         fs::remove_file(path.join(OPENING))?;
+        let db = db?;
         // sled syncs neither its configuration file nor its directory.
         File::open(path.join("conf"))?.sync_all()?;
         files::sync_dir(&path)

@@ -109,7 +109,9 @@ impl Wal {
         }
         let high_water_mark = HighWaterMark::open(dir)?;
         let segments = Segments::in_dir(path);
-        let recovered = RecoveredWal::read(&segments, dir.id(), high_water_mark.frame_count())?;
+        // Without a mark, any frame may have been acknowledged.
+        let durable = Some(high_water_mark.frame_count()).filter(|count| *count > 0);
+        let recovered = RecoveredWal::read(&segments, dir.id(), durable.unwrap_or(u64::MAX))?;
         if recovered.state.number < high_water_mark.frame_count() {
             let [last, next] = [0, 1].map(|by| segments.path(recovered.segment.saturating_add(by)));
             let cause = match (recovered.end >= SEGMENT_BYTES, next.exists()) {

@@ -18,6 +18,8 @@ use crate::types::TypeConfig;
 use crate::types::error::StopReason;
 
 const CHECK_INTERVAL: Duration = Duration::from_millis(250);
+/// Longest time for which a repair delays a shutdown.
+const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Runs until the node stops.
 pub(crate) async fn run(
@@ -51,6 +53,24 @@ pub(crate) async fn run(
         }
         sleep(CHECK_INTERVAL).await;
     }
+}
+
+/// Replaces a snapshot file that has been damaged since its last verification, while the state is still in memory.
+pub(crate) async fn before_shutdown(raft: &Raft, stores: Weak<Stores>) {
+    let Some(stores) = stores.upgrade() else { return };
+    let verifying = tokio::task::spawn_blocking(move || {
+        stores.find_snapshot();
+        stores.verify_snapshot();
+        stores
+    });
+    let Ok(stores) = verifying.await else { return };
+    let replacing = async {
+        while stores.snapshot_damage().is_some() && raft.trigger().snapshot().await.is_ok() {
+            sleep(CHECK_INTERVAL).await;
+        }
+    };
+    // Otherwise the next start reports the damage.
+    let _ = tokio::time::timeout(SHUTDOWN_TIMEOUT, replacing).await;
 }
 
 /// Takes the next step. `last` is the last entry in a damaged file, which may not be committed yet.

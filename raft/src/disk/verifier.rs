@@ -82,6 +82,10 @@ fn verify_state(stores: &Stores) -> Result<Option<Duration>, StorageError> {
 }
 
 fn verify_log(stores: &Stores) -> Result<Option<Duration>, StorageError> {
+    if let Some(path) = stores.records.active().removed_table() {
+        let path = path.display();
+        crate::log_limited!(warn, ""; %path, "a file of the records has been removed; take a backup before this node stops");
+    }
     if let Err(error) = stores.log.verify_next() {
         super::log::log_unreadable(&error);
     }

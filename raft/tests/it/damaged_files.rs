@@ -111,6 +111,19 @@ async fn scrub_keeps_the_complete_log_that_damaged_records_need() {
     assert_eq!(players(&node), 1);
 }
 
+#[tokio::test]
+async fn damaged_snapshot_is_replaced_before_a_shutdown() {
+    let dir = tempfile::tempdir().unwrap();
+    let (node, _feed) = start(&config(dir.path())).await;
+    create_marked(&node).await;
+    back_up(&node).await.unwrap();
+    let files = fs::read_dir(dir.path().join("snapshots")).unwrap().map(|it| it.unwrap().path());
+    let file = files.into_iter().find(|path| path.extension().is_some()).unwrap();
+    damage_marker(&file);
+    node.shutdown().await;
+    assert!(!file.exists());
+}
+
 /// The leader needs this follower for its quorum, and no snapshot covers the entry yet.
 #[tokio::test(flavor = "multi_thread")]
 async fn follower_gets_a_snapshot_instead_of_a_damaged_entry() {

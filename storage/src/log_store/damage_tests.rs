@@ -116,3 +116,13 @@ fn lost_newest_segment_is_named() {
     fs::remove_file(dir.path().join("wal/3.wal")).unwrap();
     assert!(error().contains("3.wal is missing"), "{}", error());
 }
+
+#[test]
+fn damage_in_the_newest_segment_is_not_taken_for_its_end_without_the_mark() {
+    let dir = tempfile::tempdir().unwrap();
+    drop(filled(dir.path()));
+    change(dir.path(), 3, 38, |bytes, at| bytes[at] ^= 1);
+    fs::remove_file(dir.path().join("witness")).unwrap();
+    let log = open(dir.path()).unwrap();
+    assert_eq!((log.damaged_entry().unwrap().0, log.range().end), (38, LAST + 1));
+}

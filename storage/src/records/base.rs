@@ -132,7 +132,23 @@ impl RecordBase {
     /// size. Call it after each [`Self::redo`]. Blocks on disk I/O.
     pub fn compact(&self) -> Result<(), StorageError> {
         while merge::is_overdue(&self.view().version) && self.merge_next()? {}
-        Ok(())
+        // A step that finds no room has changed nothing. The background task repeats it, and reports its error.
+        while self.is_crowded() && matches!(self.merge_next(), Ok(true)) {}
+        self.check()
+    }
+
+    fn is_crowded(&self) -> bool {
+        merge::is_crowded(&self.view().version, || {
+            let disk = rustix::fs::statvfs(&self.0.tree.path);
+            disk.map_or(u64::MAX, |disk| disk.f_bavail.saturating_mul(disk.f_frsize))
+        })
+    }
+
+    /// Returns the file of a current table that something else has removed, if any. Blocks on disk I/O.
+    pub fn removed_table(&self) -> Option<std::path::PathBuf> {
+        let view = self.view();
+        let table = view.version.tables().find(|it| matches!(it.path.try_exists(), Ok(false)))?;
+        (!self.is_retired()).then(|| table.path.to_path_buf())
     }
 
     /// Writes a batch, with the position if it is known. Does nothing in a retired generation, which will not be read.
@@ -184,11 +200,7 @@ impl RecordBase {
             return Ok(false);
         }
         self.check()?;
-        let free_bytes = || {
-            let disk = rustix::fs::statvfs(&self.0.tree.path);
-            disk.map_or(u64::MAX, |disk| disk.f_bavail.saturating_mul(disk.f_frsize))
-        };
-        if !merges.is_full_pending() && merge::is_crowded(&self.view().version, free_bytes) {
+        if !merges.is_full_pending() && self.is_crowded() {
             merges.request_full();
         }
         if merges.first_input(&self.view().version).is_some() {

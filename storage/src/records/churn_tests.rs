@@ -234,7 +234,17 @@ fn full_merge_is_due_early_on_a_disk_with_little_room() {
     let is_crowded = |churn: &Churn, free: u64| {
         super::merge::is_crowded(&churn.store.active().view().version, || free)
     };
-    assert!(!is_crowded(&churn, 1_000_000) && is_crowded(&churn, 500_000));
+    assert!(!is_crowded(&churn, 2_000_000) && is_crowded(&churn, 1_000_000));
     churn.store.rewrite(|| false).unwrap();
     assert!(!is_crowded(&churn, 0), "a merge that would free nothing is not repeated");
+}
+
+#[test]
+fn removed_table_is_noticed_without_a_read() {
+    let mut churn = Churn::new();
+    churn.write_range(1, 0..10, Some(10));
+    assert_eq!(churn.store.active().removed_table(), None);
+    let table = churn.dir.records_path().join("0/tables/0");
+    fs::remove_file(&table).unwrap();
+    assert_eq!(churn.store.active().removed_table(), Some(table));
 }

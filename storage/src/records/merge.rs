@@ -32,7 +32,7 @@ pub(super) fn is_overdue(version: &Version) -> bool {
 /// Returns whether removed and replaced values have to go before the usual time, because the disk is filling up.
 pub(super) fn is_crowded(version: &Version, free_bytes: impl FnOnce() -> u64) -> bool {
     let garbage = version.bytes().saturating_sub(version.live_bytes);
-    garbage > TABLE_BYTES / 2 && 2 * garbage > free_bytes()
+    garbage > TABLE_BYTES / 2 && 4 * garbage > free_bytes()
 }
 
 /// The merges in progress in one tree.

@@ -3,6 +3,7 @@
 
 use std::collections::BTreeSet;
 use std::io;
+use std::io::ErrorKind::{QuotaExceeded, StorageFull};
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::sync::mpsc::Receiver;
@@ -35,7 +36,14 @@ pub(super) enum Request {
 
 /// Starts the thread. It ends when the history is closed or dropped.
 pub(super) fn spawn(data_dir: PathBuf, series: Arc<Mutex<AllSeries>>, requests: Receiver<Request>) {
-    let mut writer = Writer { data_dir, series, store: None, failed_at: None, is_stale: false };
+    let mut writer = Writer {
+        data_dir,
+        series,
+        store: None,
+        failed_at: None,
+        is_stale: false,
+        is_unread: false,
+    };
     let spawned = std::thread::Builder::new().name("history".into()).spawn(move || {
         writer.load();
         // A sender that no longer waits for its reply has timed out, or wants none.
@@ -73,13 +81,20 @@ struct Writer {
     failed_at: Option<Instant>,
     /// Whether files are left that could not be deleted.
     is_stale: bool,
+    /// Whether the stored history is still to be read, because opening it needs space on the disk.
+    is_unread: bool,
 }
 
 impl Writer {
     fn load(&mut self) {
         let mut stored = AllSeries::default();
+        self.is_unread = false;
         match HistoryStore::open(&self.data_dir, |series, value| stored.decode(series, value)) {
             Ok(store) => self.store = Some(store),
+            Err(error) if matches!(error.kind(), StorageFull | QuotaExceeded) => {
+                self.is_unread = true;
+                return;
+            }
             Err(error) => {
                 log_discarded(&error);
                 stored = AllSeries::default();
@@ -98,7 +113,10 @@ impl Writer {
     }
 
     fn save(&mut self) {
-        if self.failed_at.is_some_and(|at| at.elapsed() < RETRY_DELAY) {
+        if self.is_unread {
+            self.load();
+        }
+        if self.is_unread || self.failed_at.is_some_and(|at| at.elapsed() < RETRY_DELAY) {
             return;
         }
         if let Err(error) = self.write() {
@@ -141,7 +159,7 @@ impl Writer {
         erased.retain(|player| is_erased(*player));
         let is_listed = |player| erased.contains(&player);
         let has_removed = self.series.lock().events.remove(|event| event.names(&is_listed));
-        if has_removed || is_scrub || self.is_stale {
+        if has_removed || is_scrub || self.is_stale || self.is_unread {
             let discarded = self.discard();
             discarded.map_err(|error| format!("cannot delete the console's history: {error}"))?;
         }
