@@ -45,7 +45,8 @@ impl RedisAddress {
             rest.rsplit_once('@').map_or(("", rest), |(credentials, rest)| (credentials, rest));
         let (hosts, path) = rest.split_once('/').unwrap_or((rest, ""));
         // The library would take a part of the password for the host, which messages name.
-        if credentials.contains(['#', '?', '/']) {
+        let is_query = credentials.contains('=') && !credentials.contains('#');
+        if credentials.contains(['#', '?', '/']) && !is_query {
             return Err(bad("write #, ? and / in the password as %23, %3F and %2F"));
         }
         if hosts.split('?').next().is_some_and(|hosts| hosts.contains('=')) {
@@ -134,6 +135,8 @@ mod tests {
         assert!(!format!("{:?}", InvalidRedisAddress("x".into())).contains("s3cret"));
         let user = address.servers()[1].redis_settings().username();
         assert_eq!(user, Some("ann"), "the user applies to all hosts");
+        let named = RedisAddress::parse("redis://one:6379/0?client_name=game@eu").unwrap();
+        assert_eq!(named.to_string(), "one:6379");
     }
 
     #[test]

@@ -117,7 +117,9 @@ fn filter(settings: &Settings) -> EnvFilter {
     let level = log_targets::expand(settings.log_level.as_str());
     let directives =
         if level.contains("openraft") { level } else { format!("openraft=off,{level}") };
-    EnvFilter::builder().parse_lossy(directives)
+    // The HTTP client logs the host of a webhook's URL, which may be a secret.
+    let silent = "hyper_util=off".parse().into_iter();
+    silent.fold(EnvFilter::builder().parse_lossy(directives), EnvFilter::add_directive)
 }
 
 /// Logs a panic as an error, on any thread. The thread then unwinds as usual.
@@ -255,6 +257,12 @@ mod tests {
         let stopped = || tracing::error!(target: "openraft", "raft stopped");
         assert_eq!(written("pretty", "error", stopped), "");
         assert!(written("pretty", "warn,openraft=info", step).contains("a step"));
+    }
+
+    #[test]
+    fn http_client_is_silent_at_any_level() {
+        let pooling = || tracing::debug!(target: "hyper_util::client::legacy::pool", "a host");
+        assert_eq!(written("pretty", "trace", pooling), "");
     }
 
     #[test]

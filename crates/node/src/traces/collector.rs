@@ -146,9 +146,9 @@ impl HttpClient for Collector {
                 }
             }
             Ok(response) => {
-                // A refusal may quote the credentials in any encoding.
-                let is_refusal = matches!(response.status().as_u16(), 401 | 403 | 407);
-                let body = (!is_refusal).then(|| format!(": {}", self.excerpt(response.body())));
+                // An error may quote the credentials in any encoding.
+                let is_safe = self.options.headers().is_empty() && self.url.query().is_none();
+                let body = is_safe.then(|| format!(": {}", self.excerpt(response.body())));
                 let (status, body) = (response.status(), body.unwrap_or_default());
                 let error = format!("the collector responded with {status}{body}");
                 *self.last_error.lock() = Some(error);

@@ -10,6 +10,7 @@ use std::error::Error as _;
 use std::io;
 use std::sync::atomic::{AtomicBool, Ordering};
 
+use serverv2_base::text::secret::{Secret, hide};
 use serverv2_machine::Rejection;
 use serverv2_raft::OngoingCondition;
 use tokio_postgres::Error;
@@ -24,8 +25,8 @@ use crate::accounts::StoreError;
 pub(crate) enum QueryError {
     /// The request was rejected.
     Rejected(Rejection),
-    /// Connecting failed.
-    Connect(Error),
+    /// Connecting with this password failed. A proxy may quote it.
+    Connect(Error, Option<Secret>),
     /// The required TLS connection could not be established.
     Tls(PgTlsError),
     /// The database or the connection failed before anything was committed.
@@ -74,8 +75,8 @@ impl QueryError {
             Self::Rejected(_) => ErrorClass::Bug,
             Self::Timeout | Self::CommitUnknown(_) => ErrorClass::Transient,
             Self::Tls(problem) => classify_tls(problem),
-            Self::Connect(error) | Self::Sql(error) => {
-                let is_connecting = matches!(self, Self::Connect(_));
+            Self::Connect(error, _) | Self::Sql(error) => {
+                let is_connecting = matches!(self, Self::Connect(..));
                 if let Some(error) = error.as_db_error() {
                     return classify(error.code().code(), error.message(), is_connecting);
                 }
@@ -100,7 +101,7 @@ impl QueryError {
                 let is_conflict = error.code().is_some_and(|code| code.code().starts_with("40"));
                 is_conflict || self.is_connection_error()
             }
-            Self::Rejected(_) | Self::Connect(_) | Self::Tls(_) | Self::Timeout => false,
+            Self::Rejected(_) | Self::Connect(..) | Self::Tls(_) | Self::Timeout => false,
         }
     }
 
@@ -132,20 +133,19 @@ impl QueryError {
             Self::Rejected(rejection) => rejection.to_string(),
             Self::Timeout => "timed out".into(),
             Self::Tls(problem) => problem.to_string(),
-            Self::Connect(error) | Self::Sql(error) | Self::CommitUnknown(error) => describe(error),
+            Self::Connect(error, password) => {
+                hide(&describe(error), password.as_ref().map(Secret::reveal))
+            }
+            Self::Sql(error) | Self::CommitUnknown(error) => describe(error),
         }
     }
 }
 
 fn describe(error: &Error) -> String {
-    const WRONG_PASSWORD: &str = "password authentication failed";
     if let Some(error) = error.as_db_error() {
         let constraint = error.constraint().map(|name| format!(", constraint {name}"));
         let (code, constraint) = (error.code().code(), constraint.unwrap_or_default());
-        // PostgreSQL's own text names only the user. A proxy's may quote the password.
-        let is_unusual = code == "28P01" && !error.message().starts_with(WRONG_PASSWORD);
-        let message = if is_unusual { WRONG_PASSWORD } else { error.message() };
-        return format!("{message} (SQLSTATE {code}{constraint})");
+        return format!("{} (SQLSTATE {code}{constraint})", error.message());
     }
     match error.source() {
         Some(source) => format!("{error}: {source}"),
@@ -268,7 +268,7 @@ impl Reachability {
             error!(error = reason, advice, times, "the database rejected a valid request");
         }
         match error {
-            QueryError::Connect(_) | QueryError::Tls(_) => {
+            QueryError::Connect(..) | QueryError::Tls(_) => {
                 self.last_failed.store(true, Ordering::Relaxed);
                 Err(StoreError::NoDatabase)
             }
