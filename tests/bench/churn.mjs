@@ -26,6 +26,7 @@ const [PERIODS, PACKS_PER_PERIOD, BANS_PER_PERIOD, GAMES_PER_PERIOD, MOVES, AT_O
 const DRAIN_MS = 1000 * (2 * SECONDS + Math.max(SECONDS, 60) + 60)
 /** Part of every move, and so of every report. */
 const MARKER = 'in-a-report'
+const LOGIN_SECRET = randomBytes(32).toString('hex')
 
 /** Returns the paths of all files in a directory. @param {string} dir */
 const files = dir => readdirSync(dir, { recursive: true, withFileTypes: true }).filter(it => it.isFile()).map(it => join(it.parentPath, it.name))
@@ -57,6 +58,7 @@ const node = await devNode({
   ...STEADY,
   ...UNLIMITED,
   PACKS_DIR: pack,
+  EXTERNAL_LOGIN_SECRET: LOGIN_SECRET,
   RATE_LIMIT_AUTH: '0',
   EMAIL_CODES_PER_IP: '0',
   PLAYER_EVENTS_PER_SECOND: '0',
@@ -89,20 +91,18 @@ async function play() {
   for (const player of pair) player.close()
 }
 
-/** Two players who stay for the whole run. They need no token, which would expire. */
-const regulars = await Promise.all([0, 1].map(async () => {
-  const { playerId } = (await rest(node, '/auth/create-guest', { json: {} })).data
-  return Writer.create(node.url, { query: { playerId, sessionId: 'regular', extended: 'true' }, reconnection: false })
-}))
+/** Logs in one of two players who stay for the whole run. @param {string} externalId */
+const regular = async externalId => Writer.at(node, (await rest(node, '/external-login', { token: LOGIN_SECRET, json: { externalId } })).data)
 
 /** Plays a correspondence battle, and cancels an invitation. */
 async function correspond() {
-  const [host, friend] = regulars
+  const [host, friend] = await Promise.all(['ann', 'bob'].map(regular))
   const roomId = await invite(host, friend)
   await host.write(roomId, randomBytes(16).toString('hex'))
   await friend.write(roomId, 'win')
   const { ticketId } = await host.ok('requestCorrespondence', { ruleSetId: 'days', invite: true })
   await host.ok('cancelCorrespondence', { ticketId })
+  for (const player of [host, friend]) player.close()
 }
 
 /** Deploys the versions of one period, and bans some networks. @param {number} period */
@@ -133,7 +133,7 @@ try {
   console.log('| Period | State, MiB | Raft log | Records | Directory | Its peak | Bound | Written so far |')
   console.log('|---|---|---|---|---|---|---|---|')
   for (let period = 1; period <= PERIODS; period++) {
-    await Promise.all([repeat(BATTLES, AT_ONCE, play), repeat(GAMES_PER_PERIOD, 1, correspond), operate(period), sleep(1000 * SECONDS)])
+    await Promise.all([repeat(BATTLES, AT_ONCE, play), operate(period).then(() => repeat(GAMES_PER_PERIOD, 1, correspond)), sleep(1000 * SECONDS)])
     await measure(period)
     if (period === 1) assert.ok(files(node.dir).some(hasMarker), 'the reports are on disk')
   }
@@ -147,7 +147,6 @@ try {
 } finally {
   clearInterval(sampler)
   receiver.close()
-  for (const player of regulars) player.close()
   await node.kill()
   for (const dir of [node.dir, pack, scratch]) remove(dir)
 }
