@@ -89,7 +89,9 @@ async fn failing_services_reveal_no_secret() {
         assert_eq!(response.status, status);
         assert_clean("a response", &response.json().to_string());
     }
-    for failure in ["failed to deliver a webhook", "refused Some", "unknown command", "code 535"] {
+    for failure in
+        ["failed to deliver a webhook", "responded with 401", "unknown command", "code 535"]
+    {
         server.wait_for_log(failure).await;
     }
     let (_, token) = console_token(&server, &[]).await;

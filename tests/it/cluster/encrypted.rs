@@ -58,7 +58,9 @@ async fn running_cluster_enables_tls_and_then_rejects_plaintext_peers() {
     certificates(dir.path()).await;
     let certs_of =
         |index: usize| dir.path().join(format!("node-{}", index + 1)).display().to_string();
-    let mut cluster = TestCluster::start().await;
+    // One turn spans six restarts.
+    let mut cluster =
+        TestCluster::start_with(|_, options| options.env("TURN_TIME_LIMIT", "600")).await;
     let mut battle = TestBattle::started_on(&cluster.nodes[0], &cluster.nodes[2]).await;
     let prompt = battle.attack_once(-1).await;
 
