@@ -154,7 +154,7 @@ export class Load {
 
   async stop() {
     this.#isStopped = true
-    await this.#playing?.catch(() => {})
+    await this.#playing?.catch(error => console.error(`the load had stopped: ${error.message}`))
     for (const { socket } of this.pairs.flat()) socket.close()
   }
 

@@ -6,7 +6,7 @@
 //! member that is down with an older build could never rejoin.
 //!
 //! A new cluster has nothing to roll back to, so the node that initialised it raises the level as soon as all members
-//! support it.
+//! are live, to the highest that they all support.
 
 use std::collections::BTreeMap;
 use std::sync::Weak;
@@ -47,10 +47,14 @@ pub struct FeatureLevels {
 }
 
 impl FeatureLevels {
+    /// Returns the highest level that all members support, or `None` if one of them is not live.
+    fn common(&self) -> Option<u32> {
+        self.members.values().copied().min().flatten()
+    }
+
     /// Returns the highest level that all members support, if it is above the active level.
     pub fn available_upgrade(&self) -> Option<u32> {
-        let known = self.members.values().copied().min().flatten()?;
-        (known > self.active).then_some(known)
+        self.common().filter(|level| *level > self.active)
     }
 }
 
@@ -105,7 +109,11 @@ impl RaftNode {
                 Some(_) => {}
             }
         }
-        self.propose(RaiseLevel { level: wanted }, None).await?;
+        Ok(self.raise_level(wanted).await?)
+    }
+
+    async fn raise_level(&self, level: u32) -> Result<u32, ProposeError> {
+        self.propose(RaiseLevel { level }, None).await?;
         let active_level = self.levels().active;
         tracing::info!(level = active_level, "raised the feature level");
         Ok(active_level)
@@ -197,15 +205,12 @@ fn is_node_table_nearly_full(nodes: usize) -> bool {
     nodes + FREE_NODE_SLOTS > NODES_MAX
 }
 
-/// Tries to raise a new cluster to the newest feature level. Returns true once it is raised, or if a member does not
-/// support it.
+/// Tries to raise a new cluster to the highest feature level that all members support. Returns true once it has that
+/// level.
 async fn try_initial_upgrade(node: &RaftNode, levels: &FeatureLevels) -> bool {
-    if levels.members.values().any(|knows| knows.is_some_and(|knows| knows < max_supported_level()))
-    {
-        return true;
-    }
-    let all_live = levels.members.values().all(Option::is_some);
-    all_live && (levels.active >= max_supported_level() || node.upgrade().await.is_ok())
+    let Some(common) = levels.common() else { return false };
+    let level = common.min(levels.supported);
+    levels.active >= level || node.raise_level(level).await.is_ok()
 }
 
 /// Forgets the removed node with the lowest id, if the node table is nearly full. A node that is neither a member nor

@@ -104,6 +104,15 @@ async fn raise_level_and_reject_old_node(cluster: &mut TestCluster) {
 }
 
 #[tokio::test]
+async fn new_cluster_starts_at_highest_level_that_all_nodes_support() {
+    let mixed = |at, options: Options| if at == 2 { options.env(PRETEND, "8") } else { options };
+    let cluster = TestCluster::start_with(mixed).await;
+    let status =
+        || async { success_output(&run_cli(&cluster.nodes[0], &["cluster", "status"]).await) };
+    eventually("feature level 8", status, |text| text.contains("; feature level 8;")).await;
+}
+
+#[tokio::test]
 async fn rolling_upgrade_keeps_battle_running_then_rejects_old_nodes() {
     upgrade_one_by_one(|options| options.env(PRETEND, "1"), true).await;
 }
