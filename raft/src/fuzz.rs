@@ -166,7 +166,7 @@ fn command() -> impl Strategy<Value = Command> {
             CreatePlayer { player: PlayerId(player), name: name.into() }.into()
         }),
         (session(), ".{0,300}", any::<u32>()).prop_map(|(session, team, turn_s)| {
-            let clocks = Clocks { turn_s, total_s: turn_s, animation_max_ms: 1 };
+            let clocks = Clocks::live(turn_s, turn_s, 1);
             let socket = "socket".parse().unwrap();
             JoinQueue { session, socket, team: team.into(), clocks }.into()
         }),

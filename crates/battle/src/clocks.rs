@@ -176,33 +176,32 @@ impl Clocks {
 
     /// Starts an animation. Returns `false` if a limit is reached. Call `settle` first.
     pub(crate) fn start_animation(&mut self, id: NanoId, by: Seat, expected_ms: u32) -> bool {
+        let Some(animation_max_ms) = self.limits.animation_max_ms() else { return false };
         let left_ms = PAUSE_PER_TURN_MAX_MS.saturating_sub(self.paused_ms);
         if self.animations.len() >= ANIMATIONS_MAX
             || self.animations_started[by.index()] >= ANIMATIONS_PER_TURN_MAX
             || left_ms == 0
-            || self.is_correspondence()
         {
             return false;
         }
         self.animations_started[by.index()] += 1;
-        let longest_ms =
-            u64::from(expected_ms.min(self.limits.animation_max_ms)) + ANIMATION_GRACE_MS;
+        let longest_ms = u64::from(expected_ms.min(animation_max_ms)) + ANIMATION_GRACE_MS;
         let ends = self.settled.plus_ms(longest_ms.min(left_ms));
         self.animations.push(Animation { id, ends });
         true
     }
 
-    /// Pauses the clocks like an animation with this id, but without the limits on client animations. A duration of 0
-    /// ends the pause. In a correspondence battle, leaves each running clock at least this long instead, even if it has
-    /// run out. Call `settle` first.
-    pub(crate) fn pause(&mut self, id: NanoId, ms: u32) {
-        if self.is_correspondence() {
-            for seat in self.seats.iter_mut().filter(|seat| seat.phase == TimerPhase::Running) {
-                seat.turn_ms = seat.turn_ms.max(ms.into());
-                seat.total_ms = seat.total_ms.max(ms.into());
-            }
-            return;
+    /// Leaves each running clock at least this long, even if it has run out. Call `settle` first.
+    pub(crate) fn extend(&mut self, ms: u32) {
+        for seat in self.seats.iter_mut().filter(|seat| seat.phase == TimerPhase::Running) {
+            seat.turn_ms = seat.turn_ms.max(ms.into());
+            seat.total_ms = seat.total_ms.max(ms.into());
         }
+    }
+
+    /// Pauses the clocks like an animation with this id, but without the limits on client animations. A duration of 0
+    /// ends the pause. Call `settle` first.
+    pub(crate) fn pause(&mut self, id: NanoId, ms: u32) {
         if ms == 0 {
             return self.end_animation(id);
         }

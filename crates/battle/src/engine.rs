@@ -312,6 +312,9 @@ pub trait Battle: Visible + Send {
     /// scripted battles.
     fn pause(&mut self, _seat: Seat, _ms: u32, _call: CallContext) {}
 
+    /// Leaves each running clock at least `ms`. Only called for correspondence battles, which are scripted.
+    fn extend_clocks(&mut self, _ms: u32, _call: CallContext) {}
+
     /// Returns the reason that the rules gave for ending with [`EndReason::Rules`].
     fn scripted_end_reason(&self) -> Option<&str> {
         None

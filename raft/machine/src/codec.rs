@@ -5,7 +5,7 @@
 //! an error means: a peer's frame is rejected, while a Raft log on disk is corrupt.
 //!
 //! A released struct gains a field as an [`Added`]. A value that uses such a field has the top bit of its format byte
-//! set, followed by a byte with its layout.
+//! set, followed by a byte with its layout. `released.rs` converts the values that have no bytes of their own.
 
 mod added;
 mod blob;
@@ -30,6 +30,12 @@ const MEMORY_FACTOR: usize = 16;
 
 /// The bit of the format byte that announces a layout.
 const HAS_LAYOUT: u8 = 0x80;
+
+/// Format of a snapshot whose layout has no released version.
+const SNAPSHOT_FORMAT: u8 = 1;
+
+/// The released versions of snapshots, each with the layout that it stands for.
+const SNAPSHOT_VERSIONS: [(u8, u32); 6] = [(1, 0), (2, 3), (3, 5), (4, 7), (5, 8), (6, 11)];
 
 /// Error returned when bytes cannot be decoded. It is deterministic: the same bytes give the same error.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -60,19 +66,32 @@ pub enum CodecError {
 
 /// Encodes a value, prefixed with its format byte.
 pub(crate) fn encode(format: u8, value: &impl Serialize) -> Vec<u8> {
-    let (mut bytes, mut level) = (VecWriter(vec![format]), 0);
+    encode_from(0, value, |level| header(format, level))
+}
+
+/// Encodes a snapshot in a layout of at least `level`.
+pub(crate) fn encode_snapshot(level: u32, value: &impl Serialize) -> Vec<u8> {
+    encode_from(level, value, |level| match SNAPSHOT_VERSIONS.iter().find(|it| it.1 == level) {
+        Some((version, _)) => vec![*version],
+        None => header(SNAPSHOT_FORMAT, level),
+    })
+}
+
+fn encode_from(mut level: u32, value: &impl Serialize, header: impl Fn(u32) -> Vec<u8>) -> Vec<u8> {
     loop {
+        let mut bytes = VecWriter(header(level));
         match with_layout(Layout::Level(level), || try_write(value, &mut bytes)) {
             (Err(_), Layout::Level(needed)) if needed > level => level = needed,
             (written, _) => return written.map(|()| bytes.0).expect(CANNOT_FAIL),
         }
-        bytes.0 = vec![format | HAS_LAYOUT, u8::try_from(level).expect("a level fits in a byte")];
     }
 }
 
-/// Returns the format of an encoded value.
-pub(crate) fn format_of(bytes: &[u8]) -> Option<u8> {
-    bytes.first().map(|first| first & !HAS_LAYOUT)
+fn header(format: u8, level: u32) -> Vec<u8> {
+    match level {
+        0 => vec![format],
+        _ => vec![format | HAS_LAYOUT, u8::try_from(level).expect("a level fits in a byte")],
+    }
 }
 
 /// Returns a value's encoded size in the latest layout, without the format byte.
@@ -87,10 +106,16 @@ pub(crate) fn decode_entry<T: DeserializeOwned>(format: u8, bytes: &[u8]) -> Res
     decode::<T, { ENTRY_BYTES_MAX * MEMORY_FACTOR }>(format, bytes)
 }
 
-pub(crate) fn decode_snapshot<T: DeserializeOwned>(
-    format: u8,
-    bytes: &[u8],
-) -> Result<T, CodecError> {
+pub(crate) fn decode_snapshot<T: DeserializeOwned>(bytes: &[u8]) -> Result<T, CodecError> {
+    check_len(bytes.len(), SNAPSHOT_BYTES_MAX)?;
+    let (level, rest) = match SNAPSHOT_VERSIONS.iter().find(|it| bytes.first() == Some(&it.0)) {
+        Some((_, level)) => (*level, &bytes[1..]),
+        None => split_header(SNAPSHOT_FORMAT, bytes)?,
+    };
+    decode_body::<T, { SNAPSHOT_BYTES_MAX * MEMORY_FACTOR }>(level, rest)
+}
+
+pub(crate) fn decode_room<T: DeserializeOwned>(format: u8, bytes: &[u8]) -> Result<T, CodecError> {
     check_len(bytes.len(), SNAPSHOT_BYTES_MAX)?;
     decode::<T, { SNAPSHOT_BYTES_MAX * MEMORY_FACTOR }>(format, bytes)
 }
@@ -126,15 +151,25 @@ fn decode<T: DeserializeOwned, const LIMIT: usize>(
     format: u8,
     bytes: &[u8],
 ) -> Result<T, CodecError> {
+    let (level, rest) = split_header(format, bytes)?;
+    decode_body::<T, LIMIT>(level, rest)
+}
+
+/// Returns the layout of an encoded value, and the bytes after its header.
+fn split_header(format: u8, bytes: &[u8]) -> Result<(u32, &[u8]), CodecError> {
+    match bytes {
+        [first, ..] if first & !HAS_LAYOUT != format => Err(CodecError::UnknownVersion(*first)),
+        [first, rest @ ..] if *first == format => Ok((0, rest)),
+        [_, level, rest @ ..] => Ok((u32::from(*level), rest)),
+        _ => Err(CodecError::Malformed("empty input".into())),
+    }
+}
+
+fn decode_body<T: DeserializeOwned, const LIMIT: usize>(
+    level: u32,
+    rest: &[u8],
+) -> Result<T, CodecError> {
     let malformed = |error: String| CodecError::Malformed(error);
-    let (level, rest) = match bytes {
-        [first, ..] if format_of(bytes) != Some(format) => {
-            return Err(CodecError::UnknownVersion(*first));
-        }
-        [first, rest @ ..] if *first == format => (0, rest),
-        [_, level, rest @ ..] => (u32::from(*level), rest),
-        _ => return Err(malformed("empty input".into())),
-    };
     if level > LATEST_LEVEL {
         return Err(CodecError::UnknownLevel { level, known: LATEST_LEVEL });
     }

@@ -16,6 +16,7 @@ use crate::limits::{ENDED_GAMES_PER_PLAYER_MAX, RECORD_BYTES_MAX};
 use crate::packs::PacksWriter;
 use crate::queues::BattleMode;
 use crate::records::{self, Counter, KeyKind, Order, Records, number, read_number};
+use crate::released;
 use crate::reports::ReportReader as _;
 
 /// Format version of a row and of a stored room.
@@ -191,8 +192,10 @@ impl GamesWriter<'_> {
             bytes.extend_from_slice(&chunk);
             self.0.set(key, None);
         }
-        let decoded = codec::decode_snapshot(FORMAT, &bytes);
-        Some(decoded.unwrap_or_else(|error| self.0.unreadable(&error)))
+        let decoded = codec::decode_room(FORMAT, &bytes);
+        let mut stored: StoredRoom = decoded.unwrap_or_else(|error| self.0.unreadable(&error));
+        released::interpret_inputs(&stored.setup, &mut stored.inputs);
+        Some(stored)
     }
 
     pub(crate) fn remove_ended(&mut self, room: RoomId) {

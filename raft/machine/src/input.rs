@@ -51,6 +51,7 @@ impl NumberedInput {
 
 /// An event that advances a battle. Append-only: variants and their fields never change.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(remote = "Self")] // `released.rs` wraps the derived functions.
 pub enum Input {
     /// A player is ready to start.
     Ready(Seat),
@@ -78,8 +79,7 @@ pub enum Input {
     Leave(Seat, LeaveReason),
     /// Time passed: the engine's next deadline (`wake_at`) was reached.
     Tick,
-    /// Pauses the clocks while a player waits for their node to rebuild the battle. Requires feature level 7. In a
-    /// correspondence battle, it instead leaves each running clock at least this much time, after a restore.
+    /// Pauses the clocks while a player waits for their node to rebuild the battle. Requires feature level 7.
     Pause {
         /// The waiting player's seat.
         seat: Seat,
@@ -91,6 +91,18 @@ pub enum Input {
     /// Starts a battle whose steps are stored with their results, once both players are ready. Requires feature level
     /// 12.
     Start,
+    /// Replaces a timeout in a correspondence battle after a restore. Requires feature level 11.
+    ExtendClocks {
+        /// The time that each running clock has left at least, in milliseconds.
+        ms: u32,
+    },
+}
+
+impl Input {
+    /// Returns whether the server appends this input by itself, and not because of what a player did.
+    pub fn is_from_server(&self) -> bool {
+        matches!(self, Self::Tick | Self::Start | Self::Pause { .. } | Self::ExtendClocks { .. })
+    }
 }
 
 impl fmt::Display for Input {
@@ -109,6 +121,7 @@ impl fmt::Display for Input {
             Self::Tick => f.write_str("tick"),
             Self::Start => f.write_str("start"),
             Self::Pause { seat, ms } => write!(f, "pause {seat} {ms}ms"),
+            Self::ExtendClocks { ms } => write!(f, "extend-clocks {ms}ms"),
             Self::Surrender(seat) => write!(f, "surrender {seat}"),
         }
     }
@@ -280,17 +293,44 @@ pub struct Clocks {
     pub turn_s: u32,
     /// Time limit for all selections of a battle, in seconds.
     pub total_s: u32,
-    /// Time after which an animation is treated as finished, in milliseconds, or [`Self::CORRESPONDENCE`].
-    pub animation_max_ms: u32,
+    /// Whether the battle is live or played by correspondence.
+    #[serde(rename = "animation_max_ms")]
+    pub kind: ClockKind,
+}
+
+/// The kind of battle that [`Clocks`] are for.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum ClockKind {
+    /// The players stay connected, and their animations pause the clocks.
+    Live {
+        /// Time after which an animation is treated as finished, in milliseconds.
+        animation_max_ms: u32,
+    },
+    /// The players come and go, and nothing pauses the clocks. Requires feature level 11.
+    Correspondence,
 }
 
 impl Clocks {
-    /// Marks the clocks of a correspondence battle, which no animation pauses. The released encoding of tickets and
-    /// rooms has no other place for that. Requires feature level 11.
-    pub const CORRESPONDENCE: u32 = u32::MAX;
+    /// Creates the clocks of a live battle.
+    pub const fn live(turn_s: u32, total_s: u32, animation_max_ms: u32) -> Self {
+        Self { turn_s, total_s, kind: ClockKind::Live { animation_max_ms } }
+    }
+
+    /// Creates the clocks of a correspondence battle.
+    pub const fn correspondence(turn_s: u32, total_s: u32) -> Self {
+        Self { turn_s, total_s, kind: ClockKind::Correspondence }
+    }
 
     /// Returns whether these are the clocks of a correspondence battle.
     pub fn is_correspondence(self) -> bool {
-        self.animation_max_ms == Self::CORRESPONDENCE
+        self.kind == ClockKind::Correspondence
+    }
+
+    /// Returns the time for which an animation can pause the clocks, in milliseconds, if it can.
+    pub fn animation_max_ms(self) -> Option<u32> {
+        match self.kind {
+            ClockKind::Live { animation_max_ms } => Some(animation_max_ms),
+            ClockKind::Correspondence => None,
+        }
     }
 }

@@ -48,9 +48,9 @@
 //! # Module layering
 //!
 //! Each module uses only those listed before it: `limits`, `ids`, `networks`, `clock`, `levels`, `codec`, `steps`,
-//! `input`, `queues`, `records`, `checkpoints`, `bans`, `blocks`, `guests`, `links`, `ratings`, `assets`, `packs`,
-//! `uploads`, `reports`, `webhooks`, `erasures`, `visits`, `invitations`, `correspondence`, `private_rooms`, `effect`,
-//! `applied`, `state`, `snapshot`, `view`, `commands`, `entry`, `apply`.
+//! `input`, `released`, `queues`, `records`, `checkpoints`, `bans`, `blocks`, `guests`, `links`, `ratings`, `assets`,
+//! `packs`, `uploads`, `reports`, `webhooks`, `erasures`, `visits`, `invitations`, `correspondence`, `private_rooms`,
+//! `effect`, `applied`, `state`, `snapshot`, `view`, `commands`, `entry`, `apply`.
 //!
 //! # Adding a command
 //!
@@ -90,6 +90,7 @@ mod private_rooms;
 mod queues;
 mod ratings;
 mod records;
+mod released;
 mod reports;
 mod snapshot;
 mod state;
@@ -120,7 +121,7 @@ pub use ids::{
     RequestId, RoomId, RuleSetId, Seat, SessionId, SessionKey, SocketId, TokenId,
 };
 pub use input::{
-    BattleResult, BattleSetup, Clocks, CodeHash, Digest, EndReason, Input, LeaveReason,
+    BattleResult, BattleSetup, ClockKind, Clocks, CodeHash, Digest, EndReason, Input, LeaveReason,
     NumberedInput, Outcome, PackRef, SetupSeat,
 };
 pub use levels::{
@@ -148,9 +149,7 @@ pub use reports::{
     ERASED_NAME, MissingReason, PendingReport, PlayerStats, RULES_FAILED, ReportDetails, ReportEnd,
     ReportId, ReportMessages, ReportResult, ReportRow, ReportStatistics, ReportsView,
 };
-pub use snapshot::{
-    Snapshot, SnapshotV1, SnapshotV2, SnapshotV3, SnapshotV4, SnapshotV5, SnapshotV6,
-};
+pub use snapshot::Snapshot;
 pub use state::accounts::AccountsLocation;
 pub use state::codes::{CodeLimits, Purpose};
 pub use state::dedup::{DedupFloor, KeyScope, ScopedKey};

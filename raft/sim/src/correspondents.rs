@@ -7,8 +7,8 @@ use rand::seq::IndexedRandom as _;
 use serverv2_machine::limits::GAME_LINGER_MS;
 use serverv2_machine::{
     AppendInput, Clocks, Command, Digest, EndBattle, EndReason, GamesView, Input, JoinChecked,
-    JoinQueue, JoinRuleSetQueue, LeaveGame, Machine, OpenGame, Outcome, PostTicket, QueueConfig,
-    RecordTurn, Records, RuleSetChoice, Seat, SessionKey, Turn, WantedOpponent,
+    JoinQueue, LeaveGame, Machine, OpenGame, Outcome, PostTicket, QueueConfig, RecordTurn, Records,
+    RuleSetChoice, Seat, SessionKey, Turn, WantedOpponent,
 };
 use serverv2_raft_simulated::{Cluster, simulation};
 
@@ -55,12 +55,12 @@ impl SimPlayer {
         let (pack, mut games) = self.shared.run_on(node, read).await?;
         games.retain(|(_, game)| game.end.is_none());
         if games.len() < GAMES_WANTED {
-            let clocks = Clocks { turn_s: 1, total_s: 0, animation_max_ms: Clocks::CORRESPONDENCE };
+            let clocks = Clocks::correspondence(1, 0);
             let (session, socket) = (session.clone(), socket(connection).ok()?);
             let join = JoinQueue { session, socket, team: "[]".into(), clocks };
-            let join = JoinRuleSetQueue { join, queue: QueueConfig::casual(), known: None };
-            let join = JoinChecked { join, pack: pack?, choice: RuleSetChoice::Default };
-            let post = PostTicket { join, opponent: WantedOpponent::Anyone };
+            let (queue, choice) = (QueueConfig::casual(), RuleSetChoice::Default);
+            let request = JoinChecked { join, queue, known: None, pack: pack?, choice };
+            let post = PostTicket { request, opponent: WantedOpponent::Anyone };
             self.submit_once(connection, post.into()).await;
         }
         if let Some((room, game)) = games.choose(&mut self.rng) {

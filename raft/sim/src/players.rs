@@ -205,7 +205,7 @@ impl SimPlayer {
             session: connection.session.clone(),
             socket,
             team: r#"{"name":"team","pets":[]}"#.into(),
-            clocks: Clocks { turn_s: 30, total_s: 300, animation_max_ms: 1_000 },
+            clocks: Clocks::live(30, 300, 1_000),
         };
         let command = Command::from(join);
         if self.rng.random_bool(0.4) {

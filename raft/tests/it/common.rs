@@ -67,6 +67,6 @@ pub(crate) fn join(number: u8) -> JoinQueue {
         session: session(number),
         socket: socket(number),
         team: "{}".into(),
-        clocks: Clocks { turn_s: 30, total_s: 600, animation_max_ms: 5000 },
+        clocks: Clocks::live(30, 600, 5000),
     }
 }

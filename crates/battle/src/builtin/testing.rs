@@ -15,7 +15,7 @@ pub(crate) static PACK: LazyLock<Arc<Pack>> = LazyLock::new(|| Arc::new(Pack::st
 pub(crate) static ENGINE: LazyLock<BuiltinEngine> =
     LazyLock::new(|| BuiltinEngine::new(PACK.clone()));
 
-pub(crate) const CLOCKS: Clocks = Clocks { turn_s: 30, total_s: 1500, animation_max_ms: 20_000 };
+pub(crate) const CLOCKS: Clocks = Clocks::live(30, 1500, 20_000);
 
 pub(crate) fn player(seat: Seat) -> PlayerId {
     seat.to_string().repeat(21).parse().unwrap()

@@ -2,7 +2,7 @@
 
 use super::*;
 
-const LIMITS: Limits = Limits { turn_s: 30, total_s: 100, animation_max_ms: 20_000 };
+const LIMITS: Limits = Limits::live(30, 100, 20_000);
 
 fn id(number: u8) -> NanoId {
     NanoId::from_entropy(&[number; 32])
@@ -125,7 +125,7 @@ fn animations_per_player_and_turn_are_limited() {
 fn paused_time_per_turn_is_limited() {
     let mut clocks = running();
     let (mut ms, mut started) = (0, 0);
-    while clocks.start_animation(id(started), Seat::A, LIMITS.animation_max_ms) {
+    while clocks.start_animation(id(started), Seat::A, LIMITS.animation_max_ms().unwrap()) {
         // The animation is never ended explicitly, so it runs until its deadline.
         ms = clocks.wake_at().unwrap().0;
         clocks.settle(at(ms));

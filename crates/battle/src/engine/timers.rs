@@ -30,13 +30,12 @@ pub struct TimerConfig {
 impl From<Clocks> for TimerConfig {
     fn from(clocks: Clocks) -> Self {
         let limit = |seconds: u32| (seconds > 0).then_some(seconds);
-        let pauses = !clocks.is_correspondence();
         Self {
             enabled: true,
             turn_time_limit: limit(clocks.turn_s),
             total_time_limit: limit(clocks.total_s),
-            animation_pause_enabled: pauses,
-            max_animation_duration: if pauses { clocks.animation_max_ms } else { 0 },
+            animation_pause_enabled: clocks.animation_max_ms().is_some(),
+            max_animation_duration: clocks.animation_max_ms().unwrap_or(0),
         }
     }
 }

@@ -16,7 +16,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use serverv2_base::traces::{self, TraceStage};
 use serverv2_machine::{
-    BattleSetup, Checkpoint, Digest, Input, NumberedInput, RoomId, RuleSetId, StateDigest,
+    BattleSetup, Checkpoint, Digest, NumberedInput, RoomId, RuleSetId, StateDigest,
 };
 use tracing::field::display;
 use tracing::{Span, debug, error, warn};
@@ -131,14 +131,10 @@ impl Worker {
             });
             let span = cause.map_or_else(Span::none, |(_, cause)| cause.span());
             let _cause = span.record("room.id", display(id)).clone().entered();
-            let trace = cause
-                .filter(|_| {
-                    !matches!(input.input, Input::Tick | Input::Start | Input::Pause { .. })
-                })
-                .and_then(|(_, cause)| {
-                    // `told` is the released name of the delivery span (docs/monitoring.md).
-                    traces::start_span(TraceStage::Delivered, "told", cause.request)
-                });
+            let trace = cause.filter(|_| !input.input.is_from_server()).and_then(|(_, cause)| {
+                // `told` is the released name of the delivery span (docs/monitoring.md).
+                traces::start_span(TraceStage::Delivered, "told", cause.request)
+            });
             inject_divergence(&mut room.replica);
             let play = || {
                 let computed = self.rooms.get_mut(&id).map(|room| room.replica.compute(input));

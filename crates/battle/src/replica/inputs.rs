@@ -164,6 +164,10 @@ fn advance(
             battle.pause(*seat, *ms, call);
             InputResult::Done
         }
+        Input::ExtendClocks { ms } => {
+            battle.extend_clocks(*ms, call);
+            InputResult::Done
+        }
         Input::Tick => {
             battle.tick(call, sink);
             InputResult::Done

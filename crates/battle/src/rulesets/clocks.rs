@@ -74,9 +74,9 @@ impl RawClocks {
     /// Returns the limits. Those that the table omits depend on the kind of battle.
     pub(super) fn limits(&self, is_correspondence: bool) -> Result<Clocks, &'static str> {
         let RawClocks { turn, total, longest_animation, .. } = self;
-        let (turn_s, total_s, animation_max_ms) = match is_correspondence {
-            true => (3 * DAY_S, 0, Clocks::CORRESPONDENCE),
-            false => (60, 1_800, longest_animation.map_or(20, |it| it.0) * 1_000),
+        let Clocks { turn_s, total_s, kind } = match is_correspondence {
+            true => Clocks::correspondence(3 * DAY_S, 0),
+            false => Clocks::live(60, 1_800, longest_animation.map_or(20, |it| it.0) * 1_000),
         };
         let (turn_s, total_s) = (turn.map_or(turn_s, |it| it.0), total.map_or(total_s, |it| it.0));
         if !is_correspondence && (turn_s > LIVE_TURN_S || total_s > LIVE_TOTAL_S) {
@@ -89,7 +89,7 @@ impl RawClocks {
         } else if total_s == 0 && self.rules().increment_s > 0 {
             Err("`increment` is added to the total time, so it needs a `total`")
         } else {
-            Ok(Clocks { turn_s, total_s, animation_max_ms })
+            Ok(Clocks { turn_s, total_s, kind })
         }
     }
 

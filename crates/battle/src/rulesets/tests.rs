@@ -28,7 +28,7 @@ fn casual_and_competitive_rule_sets_are_built_in() {
     let casual = built_in.get("casual_standard_ruleset").unwrap();
     assert_eq!((casual.name.as_str(), casual.describe().len()), ("休闲规则集", 6));
     assert_eq!(casual.queue(), QueueConfig::casual());
-    let clocks = Clocks { turn_s: 60, total_s: 1_800, animation_max_ms: 20_000 };
+    let clocks = Clocks::live(60, 1_800, 20_000);
     assert_eq!(casual.clocks(), clocks);
 
     let competitive = built_in.get("competitive_ruleset").unwrap();
@@ -41,7 +41,7 @@ fn casual_and_competitive_rule_sets_are_built_in() {
         battles_at_once: 1,
     };
     assert_eq!((competitive.queue(), competitive.window()), (queue, Some(window)));
-    let clocks = Clocks { turn_s: 30, total_s: 900, animation_max_ms: 10_000 };
+    let clocks = Clocks::live(30, 900, 10_000);
     assert_eq!(competitive.clocks(), clocks);
 }
 

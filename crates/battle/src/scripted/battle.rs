@@ -415,6 +415,11 @@ impl Battle for ScriptedBattle {
         }
     }
 
+    fn extend_clocks(&mut self, ms: u32, call: CallContext) {
+        self.clocks.settle(call.now);
+        self.clocks.extend(ms);
+    }
+
     fn scripted_end_reason(&self) -> Option<&str> {
         let is_rules_end = self.outcome?.reason == EndReason::Rules;
         self.end_reason.as_deref().filter(|_| is_rules_end)

@@ -121,7 +121,7 @@ impl TestBattle {
             pack: engine.reference().clone(),
             seed: [3; 16],
             players,
-            clocks: Clocks { turn_s: 30, total_s: 100, animation_max_ms: 20_000 },
+            clocks: Clocks::live(30, 100, 20_000),
             at: LogTime(0),
             wall: WallTime(1_000_000),
             level: Added(level),

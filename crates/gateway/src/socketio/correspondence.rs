@@ -86,8 +86,8 @@ impl Gateway {
         let admitted =
             admitted.map_err(|it| AckError::new("TEAM_VALIDATION_FAILED", it.to_string()))?;
         let sender = (session.clone(), req.socket.id.clone());
-        let join = self.join_checked(sender, admitted, active.pack, choice).await;
-        Ok(PostTicket { join, opponent }.into())
+        let request = self.join_checked(sender, admitted, active.pack, choice).await;
+        Ok(PostTicket { request, opponent }.into())
     }
 
     /// Looks up an invitation, which may just have been created through another node.

@@ -65,9 +65,7 @@ fn single_seat(seat: Seat, socket: Arc<LocalSocket>, returned: bool) -> SeatSock
 fn player_span_name(effect: &Effect) -> Option<&'static str> {
     match effect {
         Effect::TicketAdded { .. } => Some("applied: queued"),
-        Effect::InputAppended { input, .. }
-            if !matches!(input.input, Input::Tick | Input::Start | Input::Pause { .. }) =>
-        {
+        Effect::InputAppended { input, .. } if !input.input.is_from_server() => {
             Some("applied: input")
         }
         _ => None,

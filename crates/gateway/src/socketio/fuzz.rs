@@ -139,7 +139,7 @@ fn setup(text: &str) -> BattleSetup {
         pack: ENGINE.reference().clone(),
         seed: [3; 16],
         players: [seat(ann(), text), seat(opponent, &good)],
-        clocks: Clocks { turn_s: 30, total_s: 900, animation_max_ms: 20_000 },
+        clocks: Clocks::live(30, 900, 20_000),
         at: LogTime(0),
         wall: WallTime(0),
         level: Default::default(),

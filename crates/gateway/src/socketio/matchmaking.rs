@@ -65,7 +65,8 @@ impl Gateway {
         choice: RuleSetChoice,
     ) -> Command {
         let checked = self.join_checked(sender, admitted, pack, choice).await;
-        let (join_queue, join) = (checked.join.clone(), checked.join.join.clone());
+        let JoinChecked { join, queue, known, .. } = checked.clone();
+        let join_queue = JoinRuleSetQueue { join: join.clone(), queue, known };
         self.newest_supported([checked.into(), join_queue.into()], join.into())
     }
 
@@ -79,7 +80,7 @@ impl Gateway {
         let (queue, clocks) = (admitted.rule_set.queue(), self.clocks_for(&admitted));
         let known = self.reports.ratings.stored_rating(session.player, &queue.rule_set).await;
         let join = JoinQueue { session, socket, team: admitted.team, clocks };
-        JoinChecked { join: JoinRuleSetQueue { join, queue, known }, pack, choice }
+        JoinChecked { join, queue, known, pack, choice }
     }
 
     /// Whether the session was matched and has not responded yet. A client that joins again after reconnecting races

@@ -240,11 +240,11 @@ fn gateway_settings(settings: &Settings, connections: &LocalConnections) -> Gate
     let event_limits = settings.event_limits.iter();
     GatewaySettings {
         grace_ms: ms(settings.disconnect_grace),
-        clocks: Clocks {
-            turn_s: seconds(settings.turn_time_limit),
-            total_s: seconds(settings.total_time_limit),
-            animation_max_ms: ANIMATION_MAX_MS,
-        },
+        clocks: Clocks::live(
+            seconds(settings.turn_time_limit),
+            seconds(settings.total_time_limit),
+            ANIMATION_MAX_MS,
+        ),
         clocks_override: settings.has_explicit_time_limits,
         public_battles: settings.public_battles.then_some(settings.spectator_delay),
         invitation_ms: ms(settings.invitation_lifetime),

@@ -18,6 +18,13 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer};
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Added<T, const LEVEL: u32>(pub T);
 
+impl<T: Default + PartialEq, const LEVEL: u32> Added<T, LEVEL> {
+    /// Returns the lowest layout that holds this value.
+    pub(crate) fn layout(&self) -> u32 {
+        if self.0 == T::default() { 0 } else { LEVEL }
+    }
+}
+
 /// Decides which added fields are written or read.
 #[derive(Clone, Copy)]
 pub(super) enum Layout {

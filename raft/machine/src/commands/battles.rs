@@ -152,17 +152,21 @@ impl CommandHandler for TickBattle {
         if room.is_forfeited() {
             return Err(Rejection::BattleOver);
         }
-        let input = pause_after_restore(machine, room, ctx.now).unwrap_or(Input::Tick);
+        let input = extension_after_restore(machine, room, ctx.now).unwrap_or(Input::Tick);
         machine.append(ctx, self.room, input)?;
         Ok(Done)
     }
 }
 
 /// Returns the input that replaces a timeout while a restore has suspended them.
-pub(super) fn pause_after_restore(machine: &Machine, room: &Room, now: LogTime) -> Option<Input> {
+pub(super) fn extension_after_restore(
+    machine: &Machine,
+    room: &Room,
+    now: LogTime,
+) -> Option<Input> {
     let until = machine.restored_until.filter(|_| room.is_correspondence())?;
     let ms = u32::try_from(until.ms_since(now)).unwrap_or(u32::MAX);
-    Some(Input::Pause { seat: Seat::A, ms })
+    Some(Input::ExtendClocks { ms })
 }
 
 impl fmt::Display for TickBattle {

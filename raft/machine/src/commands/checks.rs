@@ -7,7 +7,7 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 use sha2::{Digest as _, Sha256};
 
-use super::{CommandHandler, JoinRuleSetQueue, StartPrivateRoom};
+use super::{CommandHandler, JoinQueue, StartPrivateRoom};
 use crate::applied::{Done, InPrivateRoom, Queued, Rejection};
 use crate::effect::Effect;
 use crate::ids::{PlayerId, SessionKey};
@@ -23,8 +23,12 @@ use crate::state::{ApplyContext, Machine};
 /// hold.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct JoinChecked {
-    /// The session, its team and the queue.
-    pub join: JoinRuleSetQueue,
+    /// The session and its team.
+    pub join: JoinQueue,
+    /// The queue to join.
+    pub queue: QueueConfig,
+    /// The player's rating from the external database, used if the cluster has none for the player.
+    pub known: Option<Rating>,
     /// The pack against which the team was validated, and which defines the queue.
     pub pack: PackRef,
     /// The rule set that the client requested.
@@ -41,8 +45,8 @@ impl CommandHandler for JoinChecked {
         machine: &mut Machine,
         ctx: &mut ApplyContext<'_>,
     ) -> Result<Queued, Rejection> {
-        let queued = self.join.apply(machine, ctx)?;
-        let session = &self.join.join.session;
+        let queued = self.join.add_to_queue(machine, ctx, &self.queue, self.known.as_ref())?;
+        let session = &self.join.session;
         if let Some(position) = machine.queue.get(session).map(|ticket| ticket.position) {
             let is_held = machine.active_pack() != Some(&self.pack);
             machine.queue.checks.put(session, position, self.choice.clone(), is_held);
@@ -54,7 +58,7 @@ impl CommandHandler for JoinChecked {
 
 impl fmt::Display for JoinChecked {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{} for={}", self.join, self.pack)
+        write!(f, "{} line={} for={}", self.join, self.queue.rule_set, self.pack)
     }
 }
 
@@ -82,7 +86,7 @@ pub struct Readmission {
     pub clocks: Clocks,
     /// The queue of that rule set.
     pub queue: QueueConfig,
-    /// The player's rating from the external database. See [`JoinRuleSetQueue::known`].
+    /// The player's rating from the external database. See [`JoinChecked::known`].
     pub known: Option<Rating>,
 }
 

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 
 use super::battles::battle_after;
-use super::{CommandHandler, JoinChecked, JoinQueue, JoinRuleSetQueue};
+use super::{CommandHandler, JoinChecked, JoinQueue};
 use crate::applied::{Done, Posted, Rejection};
 use crate::correspondence::{GamesView, GamesWriter, Turn};
 use crate::effect::Effect;
@@ -21,7 +21,7 @@ use crate::state::{ApplyContext, Machine};
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PostTicket {
     /// The player's session, their team and the queue.
-    pub join: JoinChecked,
+    pub request: JoinChecked,
     /// How the opponent is found.
     pub opponent: WantedOpponent,
 }
@@ -47,8 +47,7 @@ impl CommandHandler for PostTicket {
         machine: &mut Machine,
         ctx: &mut ApplyContext<'_>,
     ) -> Result<Posted, Rejection> {
-        let JoinChecked { join: JoinRuleSetQueue { join, queue, known }, pack, choice } =
-            &self.join;
+        let JoinChecked { join, queue, known, pack, choice } = &self.request;
         let JoinQueue { session, team, clocks, .. } = join;
         if let Some(ticket) = self.existing_ticket(machine) {
             return Ok(Posted { ticket, is_invitation: false, room: None });
@@ -87,7 +86,7 @@ impl CommandHandler for PostTicket {
 impl PostTicket {
     /// Returns the ticket that the player already has in this queue.
     fn existing_ticket(&self, machine: &Machine) -> Option<NanoId> {
-        let JoinRuleSetQueue { join, queue, .. } = &self.join.join;
+        let JoinChecked { join, queue, .. } = &self.request;
         let is_wanted = |key: &&SessionKey| {
             let entry = machine.queue.by_rule_set.get(key);
             self.opponent == WantedOpponent::Anyone
@@ -99,9 +98,9 @@ impl PostTicket {
     }
 
     fn check(&self, machine: &Machine, ctx: &ApplyContext<'_>) -> Result<(), Rejection> {
-        let JoinRuleSetQueue { join, queue, .. } = &self.join.join;
+        let JoinChecked { join, queue, .. } = &self.request;
         check_authenticated(machine, &join.session)?;
-        if machine.playable_pack(ctx.records) != Some(&self.join.pack) {
+        if machine.playable_pack(ctx.records) != Some(&self.request.pack) {
             return Err(PrivateRoomRejection::RulesChanged.into());
         }
         if !join.clocks.is_correspondence() || join.team.len() > TEAM_BYTES_MAX {
@@ -136,7 +135,7 @@ pub(super) fn check_authenticated(machine: &Machine, key: &SessionKey) -> Result
 
 impl fmt::Display for PostTicket {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "post-ticket {} ", self.join.join.join.session)?;
+        write!(f, "post-ticket {} ", self.request.join.session)?;
         match &self.opponent {
             WantedOpponent::Anyone => f.write_str("anyone"),
             WantedOpponent::Invited => f.write_str("invite"),

@@ -45,14 +45,29 @@ impl CommandHandler for JoinQueue {
         machine: &mut Machine,
         ctx: &mut ApplyContext<'_>,
     ) -> Result<Queued, Rejection> {
-        self.join(machine, ctx, |_| QueueConfig::casual())
+        self.add_ticket(machine, ctx, |_| QueueConfig::casual())
     }
 }
 
 impl JoinQueue {
+    /// Adds the ticket to the queue of a rule set. See [`JoinRuleSetQueue`].
+    pub(super) fn add_to_queue(
+        &self,
+        machine: &mut Machine,
+        ctx: &mut ApplyContext<'_>,
+        queue: &QueueConfig,
+        known: Option<&Rating>,
+    ) -> Result<Queued, Rejection> {
+        let known = known.filter(|_| machine.uses_external_database());
+        self.add_ticket(machine, ctx, |records| {
+            import_rating(records, self.session.player, queue, known);
+            queue.clone()
+        })
+    }
+
     /// Adds the ticket. If the feature level supports per-rule-set queues, `queue` selects the queue; it is only called
     /// once all checks have passed.
-    fn join(
+    fn add_ticket(
         &self,
         machine: &mut Machine,
         ctx: &mut ApplyContext<'_>,
@@ -155,11 +170,7 @@ impl CommandHandler for JoinRuleSetQueue {
         machine: &mut Machine,
         ctx: &mut ApplyContext<'_>,
     ) -> Result<Queued, Rejection> {
-        let known = self.known.as_ref().filter(|_| machine.uses_external_database());
-        self.join.join(machine, ctx, |records| {
-            import_rating(records, self.join.session.player, &self.queue, known);
-            self.queue.clone()
-        })
+        self.join.add_to_queue(machine, ctx, &self.queue, self.known.as_ref())
     }
 }
 

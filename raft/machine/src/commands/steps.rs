@@ -6,7 +6,7 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 
 use super::CommandHandler;
-use super::battles::{battle_after, live_battle, pause_after_restore, seat_of_sender};
+use super::battles::{battle_after, extension_after_restore, live_battle, seat_of_sender};
 use crate::applied::{Done, Numbered, Rejection};
 use crate::codec::Blob;
 use crate::ids::{RoomId, SessionKey};
@@ -98,12 +98,13 @@ impl CommandHandler for AppendStep {
         if stored.sum::<usize>() + result.0.len() > STEP_RESULTS_BYTES_MAX {
             return Err(Rejection::InputsFull);
         }
-        let pause = pause_after_restore(machine, room, ctx.now).filter(|_| *input == Input::Tick);
+        let extension =
+            extension_after_restore(machine, room, ctx.now).filter(|_| *input == Input::Tick);
         if let Some((room, seat)) = machine.rooms.edit(*id).zip(seat) {
             room.seat_mut(seat).bound = false;
         }
-        let number = match pause {
-            Some(pause) => machine.append(ctx, *id, pause)?,
+        let number = match extension {
+            Some(extension) => machine.append(ctx, *id, extension)?,
             None => machine.append_step(ctx, *id, input.clone(), Some(result.clone()))?,
         };
         Ok(Numbered { room: *id, number })

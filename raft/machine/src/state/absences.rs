@@ -24,10 +24,6 @@ use crate::limits::{ABSENCE_MIN_MS, INVITATIONS_MAX};
 pub(crate) struct Absences(#[serde(with = "crate::ord_map")] OrdMap<SessionKey, LogTime>);
 
 impl Absences {
-    pub(crate) fn is_empty(&self) -> bool {
-        self.0.is_empty()
-    }
-
     pub(crate) fn iter(&self) -> impl Iterator<Item = (SessionKey, LogTime)> {
         self.0.iter().map(|(key, deadline)| (key.clone(), *deadline))
     }

@@ -29,10 +29,6 @@ pub(crate) struct TicketChecks {
 }
 
 impl TicketChecks {
-    pub(crate) fn is_empty(&self) -> bool {
-        self.choices.is_empty() && self.held.is_empty()
-    }
-
     pub(crate) fn is_held(&self, position: u64) -> bool {
         self.held.contains(&position)
     }

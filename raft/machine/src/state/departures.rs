@@ -34,10 +34,6 @@ pub(crate) struct Departures {
 }
 
 impl Departures {
-    pub(crate) fn is_empty(&self) -> bool {
-        self.by_session.is_empty()
-    }
-
     pub(crate) fn reindex(&mut self) {
         self.by_time = self.by_session.iter().map(|(key, (at, _))| (*at, key.clone())).collect();
     }

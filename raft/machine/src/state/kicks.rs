@@ -15,10 +15,6 @@ pub(crate) struct Kicks(
 );
 
 impl Kicks {
-    pub(crate) fn is_empty(&self) -> bool {
-        self.0.is_empty()
-    }
-
     pub(crate) fn contains(&self, code: &PrivateRoomCode, player: PlayerId, now: LogTime) -> bool {
         let mut kicks = self.0.get(code).into_iter().flatten();
         kicks.any(|(kicked, until)| *kicked == player && *until > now)

@@ -18,10 +18,6 @@ pub(crate) struct LastOpponents {
 }
 
 impl LastOpponents {
-    pub(crate) fn is_empty(&self) -> bool {
-        self.last.is_empty()
-    }
-
     /// Records that two players' battle has ended, and evicts entries older than [`LAST_OPPONENT_TTL_MS`].
     pub(crate) fn record(&mut self, players: [PlayerId; 2], now: LogTime) {
         let [a, b] = players;

@@ -45,10 +45,6 @@ impl PrivateRooms {
         self.by_code.len()
     }
 
-    pub(crate) fn is_empty(&self) -> bool {
-        self.by_code.is_empty()
-    }
-
     pub(crate) fn get(&self, code: &PrivateRoomCode) -> Option<&Arc<PrivateRoom>> {
         self.by_code.get(code)
     }

@@ -24,6 +24,7 @@ use crate::input::{BattleSetup, Clocks, Digest, NumberedInput, Outcome, PackRef,
 use crate::levels::{SPREAD_LEVEL, STEPS_LEVEL};
 use crate::limits::ROOM_AGE_MAX_MS;
 use crate::queues::BattleMode;
+use crate::released;
 use crate::webhooks::WebhookEvent;
 
 /// All rooms.
@@ -266,12 +267,16 @@ impl Rooms {
         }
     }
 
+    /// Completes the decoding of a snapshot.
     pub(crate) fn reindex(&mut self) {
         self.by_player = OrdMap::new();
         self.coordinators = OrdMap::new();
         self.live = 0;
         let ids: Vec<RoomId> = self.by_id.keys().copied().collect();
         for id in ids {
+            if let Some(room) = self.edit(id) {
+                released::interpret_inputs(&room.setup, &mut room.inputs);
+            }
             self.index(id);
         }
     }

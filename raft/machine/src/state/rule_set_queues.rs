@@ -45,10 +45,6 @@ pub(crate) struct QueueEntry {
 }
 
 impl RuleSetQueues {
-    pub(crate) fn is_empty(&self) -> bool {
-        self.entries.is_empty()
-    }
-
     pub(crate) fn get(&self, session: &SessionKey) -> Option<&QueueEntry> {
         self.entries.get(session)
     }

@@ -21,10 +21,6 @@ use crate::ord_map::Retain as _;
 pub(crate) struct OlderSockets(#[serde(with = "crate::ord_map")] OrdMap<SessionKey, Vec<Session>>);
 
 impl OlderSockets {
-    pub(crate) fn is_empty(&self) -> bool {
-        self.0.is_empty()
-    }
-
     pub(crate) fn find(&self, key: &SessionKey, socket: &SocketId) -> Option<&Session> {
         self.of_session(key).iter().find(|older| older.socket == *socket)
     }

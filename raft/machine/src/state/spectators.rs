@@ -17,10 +17,6 @@ use crate::ord_map::Retain as _;
 pub(crate) struct Spectators(#[serde(with = "crate::ord_map")] OrdMap<SessionKey, RoomId>);
 
 impl Spectators {
-    pub(crate) fn is_empty(&self) -> bool {
-        self.0.is_empty()
-    }
-
     pub(crate) fn insert(&mut self, key: &SessionKey, room: RoomId) -> Result<(), Rejection> {
         if self.0.len() >= SESSIONS_MAX && !self.0.contains_key(key) {
             return Err(Rejection::SessionsFull);

@@ -241,7 +241,7 @@ fn join(key: &SessionKey) -> JoinQueue {
         session: key.clone(),
         socket: "k".parse().unwrap(),
         team: Arc::from("[]"),
-        clocks: Clocks { turn_s: 30, total_s: 900, animation_max_ms: 20_000 },
+        clocks: Clocks::live(30, 900, 20_000),
     }
 }
 

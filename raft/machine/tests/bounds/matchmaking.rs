@@ -218,7 +218,7 @@ fn private_room_settings_and_teams_are_size_limited() {
         |length| PrivateRoomChange::GetReady { team: text(length), rule_set: rule_set.clone() };
     world.assert_rejected(change(&keys[1], ready(TEAM_BYTES_MAX + 1)), &Rejection::TeamTooLarge);
     world.ok(change(&keys[1], ready(TEAM_BYTES_MAX)));
-    let clocks = Clocks { turn_s: 30, total_s: 900, animation_max_ms: 20_000 };
+    let clocks = Clocks::live(30, 900, 20_000);
     let start = |length| StartPrivateRoom {
         session: host.clone(),
         team: text(length),

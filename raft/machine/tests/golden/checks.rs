@@ -2,14 +2,13 @@
 
 use serverv2_machine::{
     ActivatePack, CheckedTeam, Clocks, Command, CreatePlayer, Digest, Entry, JoinChecked,
-    JoinQueue, JoinRuleSetQueue, Machine, MemoryRecords, NodeUp, OpenSession, PackRef, QueueConfig,
-    RaiseLevel, Readmission, RecheckTicket, RuleSetChoice, StartCheckedPrivateRoom,
-    StartPrivateRoom,
+    JoinQueue, Machine, MemoryRecords, NodeUp, OpenSession, PackRef, QueueConfig, RaiseLevel,
+    Readmission, RecheckTicket, RuleSetChoice, StartCheckedPrivateRoom, StartPrivateRoom,
 };
 
 use crate::{pack, player, proposal, session};
 
-const CLOCKS: Clocks = Clocks { turn_s: 30, total_s: 900, animation_max_ms: 10_000 };
+const CLOCKS: Clocks = Clocks::live(30, 900, 10_000);
 
 /// Returns an entry for every command and every variant of its fields.
 pub(crate) fn entries_with_checks() -> Vec<(&'static str, Entry)> {
@@ -78,10 +77,5 @@ fn cup() -> RuleSetChoice {
 fn join(name: &str, pack: PackRef, choice: RuleSetChoice) -> Command {
     let (session, socket) = (session(name, "1"), name.parse().unwrap());
     let join = JoinQueue { session, socket, team: "[1]".into(), clocks: CLOCKS };
-    JoinChecked {
-        join: JoinRuleSetQueue { join, queue: QueueConfig::casual(), known: None },
-        pack,
-        choice,
-    }
-    .into()
+    JoinChecked { join, queue: QueueConfig::casual(), known: None, pack, choice }.into()
 }

@@ -25,7 +25,7 @@ pub(crate) fn entries() -> Vec<(&'static str, Entry)> {
     let room: RoomId = "room-________________".parse().unwrap();
     let append = |input| AppendInput { session: session("ann", "tab-1"), room, input };
     let outcome = Outcome { winner: Some(Seat::B), reason: EndReason::TotalTimeTimeout };
-    let clocks = Clocks { turn_s: 30, total_s: 900, animation_max_ms: 20_000 };
+    let clocks = Clocks::live(30, 900, 20_000);
     let id = NanoId::from_entropy(&[4; 32]);
     let (owner, token) = (ann.player, TokenId(NanoId::from_entropy(&[6; 32])));
     let commands: Vec<(&'static str, Command)> = vec![

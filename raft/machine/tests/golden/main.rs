@@ -195,7 +195,7 @@ fn scripted_state_with(
     }
     for name in ["ann", "bob"] {
         let (session, socket) = (session(name, "1"), format!("{name}-1").parse().unwrap());
-        let clocks = Clocks { turn_s: 30, total_s: 900, animation_max_ms: 20_000 };
+        let clocks = Clocks::live(30, 900, 20_000);
         let joined = apply(JoinQueue { session, socket, team: "[1]".into(), clocks }.into());
         room = joined.effects.iter().find_map(|effect| match effect {
             Effect::RoomOpened { room, .. } => Some(*room),
@@ -322,7 +322,7 @@ fn populated_state() -> (Machine, MemoryRecords) {
     }
     let join = |name: &str| -> Command {
         let socket = format!("{name}-1").parse().unwrap();
-        let clocks = Clocks { turn_s: 30, total_s: 900, animation_max_ms: 20_000 };
+        let clocks = Clocks::live(30, 900, 20_000);
         JoinQueue { session: session(name, "1"), socket, team: "[1]".into(), clocks }.into()
     };
     let mut rooms = Vec::new();

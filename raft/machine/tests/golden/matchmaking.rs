@@ -13,7 +13,7 @@ use serverv2_machine::{
 
 use crate::{HASH, pack, player, proposal, session};
 
-const CLOCKS: Clocks = Clocks { turn_s: 30, total_s: 900, animation_max_ms: 10_000 };
+const CLOCKS: Clocks = Clocks::live(30, 900, 10_000);
 
 /// Returns an entry for every command and every variant of its fields.
 pub(crate) fn entries_of_level_5() -> Vec<(&'static str, Entry)> {

@@ -2,9 +2,9 @@
 
 use serverv2_machine::{
     ActivatePack, Clocks, Command, CreatePlayer, Effect, Entry, GamesView, JoinChecked, JoinQueue,
-    JoinRuleSetQueue, LeaveGame, LinkPlayer, LogInLinked, LogTime, Machine, MemoryRecords, NodeUp,
-    OpenGame, OpenInvitation, OpenPrivateRoom, OpenSession, PostTicket, QueueConfig, RaiseLevel,
-    RecordTurn, RemoveWebhooks, RoomId, RuleSetChoice, SetWebhooks, Tick, Turn, WantedOpponent,
+    LeaveGame, LinkPlayer, LogInLinked, LogTime, Machine, MemoryRecords, NodeUp, OpenGame,
+    OpenInvitation, OpenPrivateRoom, OpenSession, PostTicket, QueueConfig, RaiseLevel, RecordTurn,
+    RemoveWebhooks, RoomId, RuleSetChoice, SetWebhooks, Tick, Turn, WantedOpponent,
 };
 
 use crate::matchmaking::config;
@@ -80,9 +80,9 @@ fn link() -> Command {
 
 fn post(name: &str, opponent: WantedOpponent) -> Command {
     let (session, socket) = (session(name, "1"), name.parse().unwrap());
-    let clocks = Clocks { turn_s: 259_200, total_s: 0, animation_max_ms: Clocks::CORRESPONDENCE };
+    let clocks = Clocks::correspondence(259_200, 0);
     let join = JoinQueue { session, socket, team: "[1]".into(), clocks };
-    let join = JoinRuleSetQueue { join, queue: QueueConfig::casual(), known: None };
-    let join = JoinChecked { join, pack: pack(), choice: RuleSetChoice::Default };
-    PostTicket { join, opponent }.into()
+    let (queue, choice) = (QueueConfig::casual(), RuleSetChoice::Default);
+    let request = JoinChecked { join, queue, known: None, pack: pack(), choice };
+    PostTicket { request, opponent }.into()
 }

@@ -3,16 +3,15 @@
 use proptest::prelude::*;
 use proptest::test_runner::TestCaseError;
 use serverv2_machine::{
-    Clocks, Command, GamesView, JoinChecked, JoinQueue, JoinRuleSetQueue, LeaveGame, LinkPlayer,
-    Machine, MemoryRecords, OpenGame, PostTicket, RecordTurn, Records, RemoveWebhooks, RoomId,
+    Clocks, Command, GamesView, JoinChecked, JoinQueue, LeaveGame, LinkPlayer, Machine,
+    MemoryRecords, OpenGame, PostTicket, RecordTurn, Records, RemoveWebhooks, RoomId,
     RuleSetChoice, SessionKey, SetWebhooks, Turn, WantedOpponent, WebhooksView,
 };
 
 use crate::steps::{Actor, actor};
 
 pub(crate) const DAY_MS: u64 = 24 * 3_600_000;
-pub(crate) const CLOCKS: Clocks =
-    Clocks { turn_s: 259_200, total_s: 0, animation_max_ms: Clocks::CORRESPONDENCE };
+pub(crate) const CLOCKS: Clocks = Clocks::correspondence(259_200, 0);
 
 /// A step that affects correspondence battles, webhooks or links.
 #[derive(Clone, Copy, Debug)]
@@ -43,9 +42,9 @@ pub(crate) fn command(
         // As on a real node, no live battle uses this rule set.
         let mut queue = crate::queues::queue_config(u8::from(choice.is_multiple_of(3)) * 2);
         queue.rule_set = format!("days-{}", queue.rule_set).parse().unwrap();
-        let join = JoinRuleSetQueue { join, queue, known: None };
         let pack = machine.active_pack().unwrap().clone();
-        PostTicket { join: JoinChecked { join, pack, choice: RuleSetChoice::Default }, opponent }
+        let choice = RuleSetChoice::Default;
+        PostTicket { request: JoinChecked { join, queue, known: None, pack, choice }, opponent }
     };
     match action {
         0..4 => post(WantedOpponent::Anyone).into(),

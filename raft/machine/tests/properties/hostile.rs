@@ -25,7 +25,7 @@ pub(crate) fn command(
     let by = if selector.is_multiple_of(2) { Seat::A } else { Seat::B };
     let input = |input| AppendInput { session: session.clone(), room, input }.into();
     let unknown_player: PlayerId = "nobody_______________".parse().unwrap();
-    let clocks = Clocks { turn_s: 0, total_s: u32::MAX, animation_max_ms: u32::MAX };
+    let clocks = Clocks::correspondence(0, u32::MAX);
     let join = |length: usize| {
         let (session, socket) = (session.clone(), socket.clone());
         JoinQueue { session, socket, team: text(length), clocks }

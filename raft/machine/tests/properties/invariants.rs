@@ -299,6 +299,7 @@ fn fits(input: &Input) -> bool {
         | Input::Leave(..)
         | Input::Tick
         | Input::Start
+        | Input::ExtendClocks { .. }
         | Input::Pause { .. } => true,
     }
 }

@@ -105,7 +105,7 @@ pub(crate) fn command(
                 .into();
         }
         10..15 => {
-            let clocks = Clocks { turn_s: 30, total_s: 900, animation_max_ms: 1 };
+            let clocks = Clocks::live(30, 900, 1);
             let clocks = if step.action == 10 { crate::games::CLOCKS } else { clocks };
             let (session, team) = (host().unwrap_or(session), Some(team(is_invalid)));
             return StartPrivateRoom { session, team, rule_set: current_rule_set, clocks }.into();

@@ -56,7 +56,7 @@ pub(crate) fn command(
     target: PlayerId,
     machine: &Machine,
 ) -> Command {
-    let clocks = Clocks { turn_s: 30, total_s: 900, animation_max_ms: 1 };
+    let clocks = Clocks::live(30, 900, 1);
     let join = |queue_index| {
         let (session, socket) = (session.clone(), socket.clone());
         let join = JoinQueue { session, socket, team: "[]".into(), clocks };
@@ -69,7 +69,8 @@ pub(crate) fn command(
         QueueAction::Join { queue } => join(queue).into(),
         QueueAction::JoinChecked { queue, is_current } => {
             let pack = if is_current { active } else { other_pack };
-            JoinChecked { join: join(queue), pack, choice: RuleSetChoice::Default }.into()
+            let JoinRuleSetQueue { join, queue, known } = join(queue);
+            JoinChecked { join, queue, known, pack, choice: RuleSetChoice::Default }.into()
         }
         QueueAction::Recheck { queue: queue_index } => {
             let held = machine.held_tickets().next().map(|it| (it.session.clone(), it.position));

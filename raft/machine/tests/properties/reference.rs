@@ -126,7 +126,7 @@ impl Reference {
                     scope: KeyScope::Player(session.player),
                     key: format!("k{key}").parse::<ClientKey>().unwrap(),
                 });
-                let clocks = Clocks { turn_s: 30, total_s: 900, animation_max_ms: 1 };
+                let clocks = Clocks::live(30, 900, 1);
                 (node, JoinQueue { session, socket, team: "[]".into(), clocks }.into())
             }
             Step::Leave { actor } => {

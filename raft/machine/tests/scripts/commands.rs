@@ -169,7 +169,7 @@ impl World {
                     None => args.take_key("team").unwrap_or("[]").into(),
                 };
                 let turn_s = args.take_key("turn").map_or(Ok(30), number)?;
-                let clocks = Clocks { turn_s, total_s: 900, animation_max_ms: 20_000 };
+                let clocks = Clocks::live(turn_s, 900, 20_000);
                 JoinQueue { session, socket, team, clocks }.into()
             }
             "abandon" => AbandonBattle { session, socket }.into(),

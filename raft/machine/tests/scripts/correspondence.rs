@@ -7,17 +7,15 @@ use std::fmt::Write as _;
 
 use goldenscript::ArgumentConsumer;
 use serverv2_machine::{
-    Clocks, Command, GamesView, JoinChecked, JoinQueue, JoinRuleSetQueue, LeaveGame, LinkPlayer,
-    LogInLinked, LogTime, OpenGame, PostTicket, RecordTurn, RemoveWebhooks, RuleSetChoice,
-    SessionKey, SetWebhooks, TokenLifetimes, Turn, WantedOpponent, Webhook, WebhooksView,
-    external_id,
+    Clocks, Command, GamesView, JoinChecked, JoinQueue, LeaveGame, LinkPlayer, LogInLinked,
+    LogTime, OpenGame, PostTicket, RecordTurn, RemoveWebhooks, RuleSetChoice, SessionKey,
+    SetWebhooks, TokenLifetimes, Turn, WantedOpponent, Webhook, WebhooksView, external_id,
 };
 
 use crate::matchmaking::queue_config;
 use crate::world::{ScriptError, World, number, positional};
 
-const CLOCKS: Clocks =
-    Clocks { turn_s: 259_200, total_s: 0, animation_max_ms: Clocks::CORRESPONDENCE };
+const CLOCKS: Clocks = Clocks::correspondence(259_200, 0);
 
 impl World {
     pub(crate) fn correspondence_command(
@@ -76,8 +74,8 @@ impl World {
         let pack = self.machine.active_pack().ok_or("no pack is active")?.clone();
         let choice = RuleSetChoice::Named(queue.rule_set.clone());
         let join = JoinQueue { session, socket: "any".parse()?, team: "[]".into(), clocks: CLOCKS };
-        let join = JoinRuleSetQueue { join, queue, known: None };
-        Ok(PostTicket { join: JoinChecked { join, pack, choice }, opponent }.into())
+        let request = JoinChecked { join, queue, known: None, pack, choice };
+        Ok(PostTicket { request, opponent }.into())
     }
 
     pub(crate) fn show_correspondence(

@@ -19,7 +19,7 @@ use serverv2_machine::{
 use crate::packs::pack;
 use crate::world::{ScriptError, World, number, positional};
 
-const CLOCKS: Clocks = Clocks { turn_s: 30, total_s: 900, animation_max_ms: 10_000 };
+const CLOCKS: Clocks = Clocks::live(30, 900, 10_000);
 
 pub(crate) fn queue_config(name: &str) -> Result<QueueConfig, ScriptError> {
     let window = RatingWindow { initial: 100, per_second: 15, max: 400, timeout_s: 180 };
@@ -125,10 +125,9 @@ impl World {
         let known = args.take_key("known").map(number::<u32>).transpose()?;
         let known = known.map(|value| Rating { value, wins: 40, ..Rating::new(WallTime(1)) });
         let choice = RuleSetChoice::Named(queue.rule_set.clone());
-        let join = JoinRuleSetQueue { join, queue, known };
         Ok(match args.take_key("for").map(pack) {
-            Some(pack) => JoinChecked { join, pack, choice }.into(),
-            None => join.into(),
+            Some(pack) => JoinChecked { join, queue, known, pack, choice }.into(),
+            None => JoinRuleSetQueue { join, queue, known }.into(),
         })
     }
 

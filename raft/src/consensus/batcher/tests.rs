@@ -36,7 +36,7 @@ fn join(team_bytes: usize) -> Command {
         session: session(),
         socket: "k".parse().unwrap(),
         team: "x".repeat(team_bytes).into(),
-        clocks: serverv2_machine::Clocks { turn_s: 1, total_s: 1, animation_max_ms: 1 },
+        clocks: serverv2_machine::Clocks::live(1, 1, 1),
     })
 }
 

@@ -111,11 +111,11 @@ struct BattleSummary {
 fn play(seed: u64, check_level: CheckLevel) -> BattleSummary {
     let mut rng = BattleRng(ChaCha8Rng::seed_from_u64(seed));
     let teams = Seat::BOTH.map(|seat| rng.team(seat));
-    let clocks = Clocks {
-        turn_s: 1 + rng.below(30) as u32,
-        total_s: 20 + rng.below(400) as u32,
-        animation_max_ms: rng.below(20_000) as u32,
-    };
+    let clocks = Clocks::live(
+        1 + rng.below(30) as u32,
+        20 + rng.below(400) as u32,
+        rng.below(20_000) as u32,
+    );
     let mut battle = ENGINE.init(&setup(&ENGINE, &teams, seed, clocks)).unwrap();
     let mut clients = Clients::new(check_level);
     clients.check_initial_state(&*battle);

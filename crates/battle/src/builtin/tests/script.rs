@@ -68,11 +68,11 @@ impl ScriptBattle {
             Ok(args.take_key(key).map(str::parse).transpose()?.unwrap_or(default))
         };
         let seed = number("seed", 1)?;
-        clocks = Clocks {
-            turn_s: number("turn_s", clocks.turn_s)?,
-            total_s: number("total_s", clocks.total_s)?,
-            animation_max_ms: number("animation_max_ms", clocks.animation_max_ms)?,
-        };
+        clocks = Clocks::live(
+            number("turn_s", clocks.turn_s)?,
+            number("total_s", clocks.total_s)?,
+            number("animation_max_ms", clocks.animation_max_ms().unwrap())?,
+        );
         let mut teams = Vec::new();
         for seat in Seat::BOTH {
             let pets = args.take_key(&seat.to_string()).ok_or("no team")?;

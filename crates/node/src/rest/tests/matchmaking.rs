@@ -62,7 +62,7 @@ impl RestTestNode {
             };
             cluster.propose(open, None).await.unwrap();
         }
-        let clocks = Clocks { turn_s: 60, total_s: 600, animation_max_ms: 1_000 };
+        let clocks = Clocks::live(60, 600, 1_000);
         let join = JoinQueue { session, socket, team: team(id.parse().unwrap()), clocks };
         cluster
             .propose(JoinRuleSetQueue { join, queue: slow_queue(), known: None }, None)

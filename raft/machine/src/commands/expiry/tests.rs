@@ -97,7 +97,7 @@ fn open(name: &str) -> OpenSession {
 
 fn join(name: &str) -> JoinQueue {
     let OpenSession { session, socket, .. } = open(name);
-    let clocks = Clocks { turn_s: 30, total_s: 900, animation_max_ms: 1 };
+    let clocks = Clocks::live(30, 900, 1);
     JoinQueue { session, socket, team: "[]".into(), clocks }
 }
 

@@ -104,7 +104,7 @@ fn setup() -> BattleSetup {
         pack: PackRef { engine: "builtin/1".into(), digest: Digest([1; 32]) },
         seed: [0; 16],
         players: [seat("ann"), seat("bob")],
-        clocks: Clocks { turn_s: 0, total_s: 0, animation_max_ms: 0 },
+        clocks: Clocks::live(0, 0, 0),
         at: LogTime(0),
         wall: WallTime(0),
         level: Default::default(),

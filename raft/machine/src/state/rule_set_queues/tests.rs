@@ -29,7 +29,7 @@ fn add_ticket(machine: &mut Machine, name: &str, position: u64, search_at: Optio
         at: LogTime(0),
         wall: WallTime(0),
         team: "[]".into(),
-        clocks: Clocks { turn_s: 30, total_s: 900, animation_max_ms: 1_000 },
+        clocks: Clocks::live(30, 900, 1_000),
         key: None,
         suspended: None,
     };
