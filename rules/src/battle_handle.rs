@@ -175,17 +175,6 @@ impl BattleHandle {
         }
     }
 
-    /// Like [`Self::execute`], but deserialises the reply into `A`, which may be any subset of a [`RulesReply`].
-    pub(crate) fn execute_as<A: DeserializeOwned>(
-        &mut self,
-        command: &RulesCommand<'_>,
-        context: &RulesContext<'_>,
-    ) -> Result<A, RulesError> {
-        let reply = self.send(command, command.may_load(), context)?;
-        self.remember(command, context, Expected::Anything)?;
-        Ok(reply)
-    }
-
     fn send<A: DeserializeOwned>(
         &mut self,
         command: &impl Serialize,

@@ -58,7 +58,8 @@ impl LazyJson {
         Self(Arc::new(Node { text: Some((source, range)), parts: OnceLock::new() }))
     }
 
-    fn text(&self) -> Option<&str> {
+    /// Returns the text as the rules wrote it, unless the value has been edited.
+    pub(crate) fn text(&self) -> Option<&str> {
         self.0.text.as_ref().map(|(source, range)| &source.text[range.clone()])
     }
 

@@ -25,8 +25,18 @@ pub struct LocalBattle {
     record: Record,
     /// The replies to the start and to each step.
     replies: Vec<RulesReply>,
-    /// Whether views and checks are requested with each step.
-    is_observed: bool,
+    mode: Mode,
+}
+
+/// What a battle asks of the rules with each step.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Mode {
+    /// All views, the state and the author's checks.
+    Observed,
+    /// Nothing, as on a node with no viewers.
+    Unobserved,
+    /// Only warnings, and each is an error: the workbench stops at mistakes that a cluster would tolerate.
+    Workbench,
 }
 
 /// Error returned when a step cannot be played.
@@ -58,13 +68,14 @@ pub struct ReplayStop {
 }
 
 impl LocalBattle {
-    /// Starts a battle at time `at`.
-    pub fn start(
+    /// Starts a battle for the workbench at time `at`. Its replies have no views; see [`Self::views`].
+    pub(crate) fn for_workbench(
         pool: Arc<Pool>,
         players: [Player; 2],
         seed: [u8; 16],
         at: u64,
     ) -> Result<Self, RulesError> {
+        reject_warnings(&pool.info().warnings, &pool.info().log)?;
         let record = Record {
             format: RECORD_FORMAT,
             rules: pool.version(),
@@ -75,18 +86,18 @@ impl LocalBattle {
             steps: Vec::new(),
             error: None,
         };
-        Self::open(pool, record, true)
+        Self::open(pool, record, Mode::Workbench)
     }
 
     /// Starts the battle of a record that has no steps, without views or checks, as on a node with no viewers.
     pub(crate) fn unobserved(pool: Arc<Pool>, opening: &Record) -> Result<Self, RulesError> {
-        Self::open(pool, opening.clone(), false)
+        Self::open(pool, opening.clone(), Mode::Unobserved)
     }
 
     /// Saves the battle and continues with a loaded copy, whose reply has all views. Returns false if the rules did not
     /// save.
     pub(crate) fn restore(&mut self) -> Result<bool, RulesError> {
-        let last = self.record.steps.last().map_or(self.record.start, |step| step.moment);
+        let last = self.last_moment();
         let seed = input_seed(&self.seed, last.draw);
         let context = Wanted {
             seed: &seed,
@@ -110,7 +121,7 @@ impl LocalBattle {
     ) -> Result<(Self, Option<ReplayStop>), RulesError> {
         let opening =
             Record { rules: pool.version(), steps: Vec::new(), error: None, ..record.clone() };
-        let mut battle = Self::open(pool, opening, true)?;
+        let mut battle = Self::open(pool, opening, Mode::Observed)?;
         for (index, step) in record.steps.iter().enumerate() {
             if let Err(reason) = battle.apply(step.clone()) {
                 return Ok((battle, Some(ReplayStop { step: index, reason })));
@@ -119,7 +130,7 @@ impl LocalBattle {
         Ok((battle, None))
     }
 
-    fn open(pool: Arc<Pool>, record: Record, is_observed: bool) -> Result<Self, RulesError> {
+    fn open(pool: Arc<Pool>, record: Record, mode: Mode) -> Result<Self, RulesError> {
         let seed = record.battle_seed();
         let unwritable = |error: serde_json::Error| RulesError::RunnerLost(error.to_string());
         let players = to_raw_value(&record.players).map_err(unwritable)?;
@@ -127,54 +138,76 @@ impl LocalBattle {
         let rule_set = to_raw_value(&rule_set).map_err(unwritable)?;
         let start = record.start;
         let battle_handle = pool.battle_handle();
-        let mut battle =
-            Self { pool, battle_handle, seed, record, replies: Vec::new(), is_observed };
-        let reply = battle
-            .execute(&RulesCommand::Start { players: &players, rule_set: &rule_set }, start)?;
+        let mut battle = Self { pool, battle_handle, seed, record, replies: Vec::new(), mode };
+        let reply = battle.execute(
+            &RulesCommand::Start { players: &players, rule_set: &rule_set },
+            start,
+            &[],
+        )?;
         battle.replies.push(reply);
         Ok(battle)
     }
 
+    /// Calls the rules. `views` are those to compute if the mode does not ask for all.
     fn execute(
         &mut self,
         command: &RulesCommand<'_>,
         StepTime { draw, at }: StepTime,
+        views: &[Viewer],
     ) -> Result<RulesReply, RulesError> {
         let seed = input_seed(&self.seed, draw);
-        let context = Wanted {
-            seed: &seed,
-            now: at,
-            views: &ALL_VIEWERS,
-            state: true,
-            check: true,
-            lazy: false,
-        };
-        let unobserved = Wanted { views: &[], state: false, check: false, lazy: true, ..context };
-        self.battle_handle.execute(command, if self.is_observed { &context } else { &unobserved })
+        let (check, lazy) = (self.mode == Mode::Observed, self.mode == Mode::Unobserved);
+        let views = if check { &ALL_VIEWERS[..] } else { views };
+        let context = Wanted { seed: &seed, now: at, views, state: check, check, lazy };
+        let reply = self.battle_handle.execute(command, &context)?;
+        if self.mode == Mode::Workbench {
+            reject_warnings(&reply.warnings, &reply.log)?;
+        }
+        Ok(reply)
+    }
+
+    /// Computes the current views. An error does not affect the battle.
+    pub(crate) fn views(&mut self, viewers: &[Viewer]) -> Result<RulesReply, RulesError> {
+        self.execute(&RulesCommand::View, self.last_moment(), viewers)
     }
 
     /// Plays a recorded step. After an error in the rules, the record is unchanged, but the battle can only be rewound.
     pub fn apply(&mut self, step: Step) -> Result<(), StepRejection> {
+        let choice = self.check(&step)?;
+        Ok(self.apply_checked(step, choice.as_deref())?)
+    }
+
+    /// Checks that a step is allowed now, and returns its choice as the rules get it. An error does not affect the
+    /// battle.
+    pub(crate) fn check(&mut self, step: &Step) -> Result<Option<Box<RawValue>>, StepRejection> {
         let seat = step.seat;
-        let reply = match &step.action {
-            StepAction::Choose(choice) => {
-                let offered = match self.offered(seat, choice) {
-                    Some(offered) => offered,
-                    None => self.checked_value(seat, choice)?,
-                };
-                self.execute(&RulesCommand::Choose { seat, choice: &offered }, step.moment)?
-            }
+        match &step.action {
+            StepAction::Choose(choice) => match self.offered(seat, choice) {
+                Some(offered) => Ok(Some(offered)),
+                None => self.checked_value(seat, choice).map(Some),
+            },
             StepAction::Timeout(_)
                 if self.offers().get(seat).is_some_and(|it| !it.is_empty() && !is_prompted(it)) =>
             {
-                return Err(StepRejection::NotOffered { seat, choice: "timeout".into() });
+                Err(StepRejection::NotOffered { seat, choice: "timeout".into() })
             }
-            StepAction::Timeout(_) => self.execute(&RulesCommand::Timeout { seat }, step.moment)?,
-            StepAction::Leave(_) => {
-                let reason = step.reason.as_deref().unwrap_or("surrender");
-                self.execute(&RulesCommand::Leave { seat, reason }, step.moment)?
-            }
+            StepAction::Timeout(_) | StepAction::Leave(_) => Ok(None),
+        }
+    }
+
+    /// Plays a step with the choice that [`Self::check`] has returned for it.
+    pub(crate) fn apply_checked(
+        &mut self,
+        step: Step,
+        choice: Option<&RawValue>,
+    ) -> Result<(), RulesError> {
+        let (seat, reason) = (step.seat, step.reason.as_deref().unwrap_or("surrender"));
+        let command = match (choice, &step.action) {
+            (Some(choice), _) => RulesCommand::Choose { seat, choice },
+            (None, StepAction::Leave(_)) => RulesCommand::Leave { seat, reason },
+            (None, _) => RulesCommand::Timeout { seat },
         };
+        let reply = self.execute(&command, step.moment, &[])?;
         self.replies.push(reply);
         self.record.steps.push(step);
         Ok(())
@@ -182,9 +215,18 @@ impl LocalBattle {
 
     /// Plays a new step at time `at`.
     pub fn play(&mut self, seat: usize, action: StepAction, at: u64) -> Result<(), StepRejection> {
-        let last = self.record.steps.last().map_or(self.record.start, |step| step.moment);
+        self.apply(self.next_step(seat, action, at))
+    }
+
+    /// Returns the step that follows the last one, at time `at`.
+    pub(crate) fn next_step(&self, seat: usize, action: StepAction, at: u64) -> Step {
+        let last = self.last_moment();
         let moment = StepTime { draw: last.draw.wrapping_add(1), at: at.max(last.at) };
-        self.apply(Step { moment, seat, action, reason: None })
+        Step { moment, seat, action, reason: None }
+    }
+
+    fn last_moment(&self) -> StepTime {
+        self.record.steps.last().map_or(self.record.start, |step| step.moment)
     }
 
     /// Returns the offered choice that equals `choice`, if any.
@@ -202,10 +244,10 @@ impl LocalBattle {
         query: impl FnOnce(&mut BattleHandle, &Forms, &Wanted<'_>) -> T,
     ) -> Option<T> {
         let forms = Forms::among(seat, self.offers().get(seat)?.iter().map(|offer| offer.get()))?;
-        let last = self.record.steps.last().map_or(self.record.start, |step| step.moment);
-        let (seed, lazy) = (input_seed(&self.seed, last.draw), !self.is_observed);
-        let context =
-            Wanted { seed: &seed, now: last.at, views: &[], state: false, check: true, lazy };
+        let last = self.last_moment();
+        let (seed, lazy) = (input_seed(&self.seed, last.draw), self.mode == Mode::Unobserved);
+        let check = self.mode != Mode::Workbench;
+        let context = Wanted { seed: &seed, now: last.at, views: &[], state: false, check, lazy };
         Some(query(&mut self.battle_handle, &forms, &context))
     }
 
@@ -213,7 +255,7 @@ impl LocalBattle {
     fn checked_value(&mut self, seat: usize, value: &Json) -> Result<Box<RawValue>, StepRejection> {
         let not_offered = || StepRejection::NotOffered { seat, choice: value.clone() };
         let raw = to_raw_value(value).map_err(|_| not_offered())?;
-        let has_own_limit = !self.pool.info().replicates_state;
+        let has_own_limit = self.mode != Mode::Workbench && !self.pool.info().replicates_state;
         let checked = self.query_forms(seat, |rules, forms, context| {
             // A replay in a new process needs the usual limit.
             rules.warm_up()?;
@@ -281,4 +323,12 @@ impl LocalBattle {
     pub fn end(&self) -> Option<&BattleResult> {
         self.last().end.as_ref()
     }
+}
+
+fn reject_warnings(warnings: &[String], log: &[String]) -> Result<(), RulesError> {
+    if warnings.is_empty() {
+        return Ok(());
+    }
+    let (message, stack, log) = (warnings.join("\n"), String::new(), log.to_vec());
+    Err(RulesError::Thrown { message, stack, log })
 }

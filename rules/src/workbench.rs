@@ -7,9 +7,9 @@
 //! The caller supplies the time: `at` is the time that the rules see, in milliseconds since the Unix epoch.
 
 mod battle;
-mod live;
 mod rng;
 mod scene;
+mod setup;
 mod view_cache;
 
 use std::sync::Arc;
@@ -18,12 +18,12 @@ use std::time::{Duration, Instant};
 use serde_json::Value as Json;
 
 use battle::WorkbenchBattle;
-use live::BattleSetup;
 use rng::WorkbenchRng;
 pub use scene::{
     LoadedPack, ReplayStats, Scene, SceneError, SceneMessage, SceneStep, SeatView, SourceLine,
     StepKind, StepViews, StoppedStep,
 };
+use setup::BattleSetup;
 
 use crate::bundle::Bundle;
 use crate::interpreter::Limits;

@@ -6,16 +6,18 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use serde_json::Value as Json;
+use serde_json::value::RawValue;
 
-use super::live::{BattleSetup, LiveBattle, Move, OVER};
 use super::rng::WorkbenchRng;
 use super::scene::{SceneError, SceneStep, StepViews, StoppedStep};
+use super::setup::BattleSetup;
 use super::view_cache::ViewCache;
 use crate::bundle::Bundle;
 use crate::call::RulesError;
 use crate::form::{is_form, is_optional, is_prompted};
+use crate::local_battle::{LocalBattle, StepRejection};
 use crate::pool::Pool;
-use crate::record::StepTime;
+use crate::record::{Step, StepAction};
 
 /// Time limit for a replay, because the page is waiting. The battle stops at the step that it has reached.
 const REPLAY_TIME_LIMIT: Duration = Duration::from_secs(10);
@@ -27,7 +29,13 @@ const ATTEMPTS_MAX: u32 = 3;
 /// Number of steps before and after the requested one whose views are also cached, since they are likely to be
 /// requested next.
 const PREFETCH_STEPS: usize = 16;
+/// Maximum number of steps in a battle. The server ends a battle that exceeds it.
+const STEPS_MAX: usize = 5_000;
+/// Maximum total size of a battle's messages and console output, in MiB. Every scene includes all of them.
+const OUTPUT_MIB_MAX: usize = 32;
 
+/// Error message for a move after the end of the battle.
+const OVER: &str = "The battle is over.";
 /// Error message for a stuck battle, which throws no exception.
 const STUCK: &str = "Neither player has a choice, but the battle has not ended";
 /// Error message for an action on a battle that failed to start.
@@ -38,11 +46,14 @@ pub(super) struct WorkbenchBattle {
     pub(super) pool: Arc<Pool>,
     pub(super) setup: BattleSetup,
     /// The moves that have been played.
-    moves: Vec<Move>,
+    moves: Vec<Step>,
     /// The moves that the current rules did not allow, kept for the next version.
-    pending: Vec<Move>,
+    pending: Vec<Step>,
     /// `None` if the battle failed to start.
-    live: Option<LiveBattle>,
+    live: Option<LocalBattle>,
+    /// The live battle's steps, including the start, and the size of their output.
+    shown: Vec<Arc<SceneStep>>,
+    output_bytes: usize,
     view_cache: ViewCache,
     pub(super) error: Option<SceneError>,
     pub(super) stopped: Option<StoppedStep>,
@@ -60,10 +71,22 @@ impl WorkbenchBattle {
         Self::replay(pool, setup, [self.moves, self.pending].concat())
     }
 
-    fn replay(pool: Arc<Pool>, setup: BattleSetup, all: Vec<Move>) -> Self {
+    fn replay(pool: Arc<Pool>, setup: BattleSetup, all: Vec<Step>) -> Self {
         let (moves, pending, live) = (Vec::new(), Vec::new(), None);
         let (view_cache, error, stopped) = (ViewCache::default(), None, None);
-        let mut battle = Self { pool, setup, moves, pending, live, view_cache, error, stopped };
+        let (shown, output_bytes) = (Vec::new(), 0);
+        let mut battle = Self {
+            pool,
+            setup,
+            moves,
+            pending,
+            live,
+            shown,
+            output_bytes,
+            view_cache,
+            error,
+            stopped,
+        };
         battle.play(all);
         battle.refresh_views();
         battle
@@ -76,16 +99,15 @@ impl WorkbenchBattle {
 
     /// Returns the steps so far, including the start. Empty if the battle failed to start.
     pub(super) fn steps(&self) -> &[Arc<SceneStep>] {
-        self.live.as_ref().map_or(&[], |live| &live.steps)
+        if self.live.is_some() { &self.shown } else { &[] }
     }
 
     /// Advances the battle through `all`, of which the moves already played must be a prefix.
-    fn play(&mut self, mut all: Vec<Move>) {
+    fn play(&mut self, mut all: Vec<Step>) {
         (self.error, self.stopped) = (None, None);
         let mut possible = all.len();
         for _ in 0..ATTEMPTS_MAX {
-            let live =
-                self.live.take().map_or_else(|| LiveBattle::start(&self.pool, &self.setup), Ok);
+            let live = self.live.take().map_or_else(|| self.restart(), Ok);
             let taken = match live {
                 Ok(live) => self.advance(live, &all[..possible]),
                 Err(error) => {
@@ -107,20 +129,72 @@ impl WorkbenchBattle {
         self.view_cache.invalidate_after(possible);
     }
 
+    /// Starts the battle again from its set-up.
+    fn restart(&mut self) -> Result<LocalBattle, RulesError> {
+        let live = self.setup.start(&self.pool)?;
+        let mut start = SceneStep::new(None, None, live.last());
+        start.log = [&self.pool.info().log[..], &start.log].concat();
+        (self.output_bytes, self.shown) = (start.output_bytes(), vec![Arc::new(start)]);
+        Ok(live)
+    }
+
+    /// Checks that a move is allowed now, and returns its choice exactly as it was offered.
+    fn check(&self, live: &mut LocalBattle, step: &Step) -> Result<Option<Box<RawValue>>, String> {
+        let seat = self.setup.players.get(step.seat).zip(live.offers().get(step.seat));
+        let (player, offers) = seat.ok_or("The player must be 0 or 1.")?;
+        let (name, choices) = (&player.name, offers.len());
+        if live.end().is_some() {
+            Err(OVER.into())
+        } else if self.shown.len() > STEPS_MAX {
+            Err(format!("A battle has at most {STEPS_MAX} steps."))
+        } else if self.output_bytes > OUTPUT_MIB_MAX << 20 {
+            Err(format!(
+                "The rules have produced more than {OUTPUT_MIB_MAX} MiB of output in this battle."
+            ))
+        } else if choices == 0
+            || (matches!(step.action, StepAction::Timeout(_)) && !is_prompted(offers))
+        {
+            Err(format!("{name} has no choices now."))
+        } else {
+            live.check(step).map_err(|rejection| match rejection {
+                StepRejection::NotOffered { .. } => {
+                    format!("It is not among {name}’s current choices ({choices}).")
+                }
+                StepRejection::Refused(reason) => reason,
+                StepRejection::RulesFailed(error) => format!("validate() failed: {error}"),
+            })
+        }
+    }
+
+    /// Plays a move that is allowed. After an error, the battle cannot continue.
+    fn apply(
+        &mut self,
+        live: &mut LocalBattle,
+        step: &Step,
+        choice: Option<Box<RawValue>>,
+    ) -> Result<(), RulesError> {
+        live.apply_checked(step.clone(), choice.as_deref())?;
+        live.drop_history();
+        let shown = SceneStep::new(Some(step.seat), choice, live.last());
+        self.output_bytes += shown.output_bytes();
+        self.shown.push(Arc::new(shown));
+        Ok(())
+    }
+
     /// Plays the remaining moves and returns the total number played. After an error in the rules, the live battle is
     /// dropped.
-    fn advance(&mut self, mut live: LiveBattle, all: &[Move]) -> usize {
+    fn advance(&mut self, mut live: LocalBattle, all: &[Step]) -> usize {
         let deadline = Instant::now() + REPLAY_TIME_LIMIT;
-        let mut taken = live.steps.len() - 1;
+        let mut taken = live.record().steps.len();
         while let Some(step) = all.get(taken) {
             let is_late = Instant::now() > deadline;
             let allowed = if is_late {
                 Err("The replay took too long.".into())
             } else {
-                live.check_move(step)
+                self.check(&mut live, step)
             };
             let number = taken + 1;
-            match allowed.map(|choice| live.apply(step, choice)) {
+            match allowed.map(|choice| self.apply(&mut live, step, choice)) {
                 Ok(Ok(())) => taken = number,
                 Ok(Err(error)) => {
                     self.error =
@@ -128,7 +202,10 @@ impl WorkbenchBattle {
                     return taken;
                 }
                 Err(reason) => {
-                    let choice = step.choice.clone().unwrap_or_default();
+                    let choice = match &step.action {
+                        StepAction::Choose(choice) => choice.clone(),
+                        _ => Json::Null,
+                    };
                     self.stopped =
                         Some(StoppedStep { step: number, seat: step.seat, choice, why: reason });
                     break;
@@ -152,11 +229,12 @@ impl WorkbenchBattle {
     }
 
     fn step(&mut self, seat: usize, choice: Option<Json>, at: u64) -> Result<(), String> {
-        let Some(live) = &mut self.live else { return Err(NO_BATTLE.into()) };
-        let last = self.moves.last().map_or(self.setup.start, |step| step.moment);
-        let moment = StepTime { draw: last.draw + 1, at: at.max(last.at) };
-        let step = Move { moment, seat, choice };
-        live.check_move(&step)?;
+        let mut live = self.live.take().ok_or(NO_BATTLE)?;
+        let action = choice.map_or(StepAction::Timeout(true), StepAction::Choose);
+        let step = live.next_step(seat, action, at);
+        let checked = self.check(&mut live, &step);
+        self.live = Some(live);
+        checked?;
         let mut all = mem::take(&mut self.moves);
         all.push(step);
         self.play(all);
@@ -188,11 +266,11 @@ impl WorkbenchBattle {
     /// Picks a seat and its choice. The choice is `None`, a timeout, if no valid value is found for a form.
     fn random_choice(&mut self, rng: &mut WorkbenchRng) -> Result<(usize, Option<Json>), String> {
         let live = self.live.as_mut().ok_or(NO_BATTLE)?;
-        if live.end.is_some() {
+        if live.end().is_some() {
             return Err(OVER.into());
         }
         let active_seats =
-            (0..).zip(&live.offers).filter(|(_, offers)| is_prompted(offers)).collect::<Vec<_>>();
+            (0..).zip(live.offers()).filter(|(_, offers)| is_prompted(offers)).collect::<Vec<_>>();
         let (seat, offers) = rng.pick(&active_seats).ok_or("Neither player has a choice now.")?;
         let moves: Vec<_> = offers.iter().filter(|offer| !is_optional(offer.get())).collect();
         let (seat, offer) = (*seat, rng.pick(&moves).map_or("null", |offer| offer.get()));
@@ -200,11 +278,8 @@ impl WorkbenchBattle {
             return Ok((seat, Some(serde_json::from_str(offer).unwrap_or_default())));
         }
         let [a, b, c, d, ..] = rng.seed();
-        let draw = u32::from_le_bytes([a, b, c, d]);
-        let found = live
-            .query_forms(seat, |rules, forms, context| rules.random_value(forms, draw, context));
-        let found = found.transpose().map_err(|error| format!("suggest() failed: {error}"))?;
-        Ok((seat, found.flatten()))
+        let found = live.random_value(seat, u32::from_le_bytes([a, b, c, d]));
+        Ok((seat, found.map_err(|error| format!("suggest() failed: {error}"))?))
     }
 
     /// Undoes this step and all later ones.
@@ -228,8 +303,8 @@ impl WorkbenchBattle {
     fn refresh_views(&mut self) {
         let Some(live) = &mut self.live else { return };
         let last = self.moves.len();
-        let is_stuck = live.end.is_none() && live.offers.iter().all(Vec::is_empty);
-        match live.compute_views() {
+        let is_stuck = live.end().is_none() && live.offers().iter().all(Vec::is_empty);
+        match StepViews::of(live) {
             Ok(views) => self.view_cache.insert(last, Arc::new(views)),
             Err(error) => {
                 let to_scene_error =
@@ -244,7 +319,7 @@ impl WorkbenchBattle {
 
     /// Returns the current views, or only the result if the rules failed to compute them.
     pub(super) fn views(&self) -> Arc<StepViews> {
-        let end = self.live.as_ref().and_then(|live| live.end.clone());
+        let end = self.live.as_ref().and_then(|live| live.end().cloned());
         let unavailable = || Arc::new(StepViews { end, ..StepViews::default() });
         self.view_cache.get(self.moves.len()).unwrap_or_else(unavailable)
     }
@@ -260,17 +335,17 @@ impl WorkbenchBattle {
         let deadline = Instant::now() + REPLAY_TIME_LIMIT;
         let unavailable = |reason: &dyn Display| format!("Step {step} cannot be shown. {reason}");
         let failed = |error: RulesError| unavailable(&error);
-        let mut other = LiveBattle::start(&self.pool, &self.setup).map_err(failed)?;
+        let mut other = self.setup.start(&self.pool).map_err(failed)?;
         let mut wanted = None;
         for number in 0..=self.moves.len().min(step + PREFETCH_STEPS) {
             if let Some(taken) = number.checked_sub(1).and_then(|before| self.moves.get(before)) {
-                let choice = other.check_move(taken).map_err(|reason| unavailable(&reason))?;
-                other.apply(taken, choice).map_err(failed)?;
+                other.apply(taken.clone()).map_err(|reason| unavailable(&reason))?;
+                other.drop_history();
             }
             if number + PREFETCH_STEPS < step {
                 continue;
             }
-            let seen = other.compute_views().map(Arc::new);
+            let seen = StepViews::of(&mut other).map(Arc::new);
             if let Ok(views) = &seen {
                 self.view_cache.insert(number, views.clone());
             }

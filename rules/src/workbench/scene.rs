@@ -2,12 +2,13 @@
 
 use std::sync::Arc;
 
-use serde::{Deserialize, Serialize};
+use serde::Serialize;
 use serde_json::Value as Json;
 use serde_json::value::RawValue;
 
 use crate::bundle::Bundle;
-use crate::call::{BattleResult, RulesError};
+use crate::call::{BattleResult, RulesError, RulesMessage, RulesReply, Viewer};
+use crate::local_battle::LocalBattle;
 use crate::record::Player;
 
 /// The current state of the battle, with any error.
@@ -78,7 +79,7 @@ pub enum StepKind {
 }
 
 /// A message sent to players.
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Serialize)]
 pub struct SceneMessage {
     /// The recipient: `all`, 0 or 1.
     pub to: Json,
@@ -156,6 +157,47 @@ pub struct ReplayStats {
     pub steps: usize,
     /// Duration of the replay, in milliseconds.
     pub ms: u64,
+}
+
+impl SceneStep {
+    /// Describes the start, or a step of this seat, with the rules' reply to it.
+    pub(super) fn new(
+        seat: Option<usize>,
+        choice: Option<Box<RawValue>>,
+        reply: &RulesReply,
+    ) -> Self {
+        let kind = match (seat, &choice) {
+            (None, _) => StepKind::Start,
+            (_, Some(_)) => StepKind::Choose,
+            (_, None) => StepKind::Timeout,
+        };
+        let message = |it: &RulesMessage| SceneMessage {
+            to: it.recipient().map_or_else(|| "all".into(), Json::from),
+            kind: it.kind.clone(),
+            data: it.data.clone(),
+        };
+        let (messages, log) = (reply.messages.iter().map(message).collect(), reply.log.clone());
+        Self { kind, seat, choice, messages, log }
+    }
+
+    /// Returns the size of the messages and the console output.
+    pub(super) fn output_bytes(&self) -> usize {
+        let messages = self.messages.iter().map(|it| it.kind.len() + it.data.get().len());
+        messages.chain(self.log.iter().map(String::len)).sum()
+    }
+}
+
+impl StepViews {
+    /// Computes a battle's current views. They are kept as text, to preserve the author's key order.
+    pub(super) fn of(battle: &mut LocalBattle) -> Result<Self, RulesError> {
+        let seats = (0..battle.offers().len()).map(Viewer::Seat);
+        let viewers: Vec<Viewer> = seats.chain([Viewer::Report]).collect();
+        let RulesReply { choices, end, views, .. } = battle.views(&viewers)?;
+        let view = |of: Viewer| RawValue::from_string(views.get(of.name())?.text()?.into()).ok();
+        let seat = |(viewer, choices)| Some(SeatView { view: view(viewer)?, choices });
+        let seats = viewers.into_iter().zip(choices).filter_map(seat).collect();
+        Ok(Self { seats, report: view(Viewer::Report), end })
+    }
 }
 
 impl SceneError {
