@@ -9,6 +9,7 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 use serde_json::Value as Json;
 use serverv2_base::system::output::print;
+use serverv2_machine::Seat;
 use serverv2_node::control::client::ControlError;
 use serverv2_node::operator::{
     ActionResult, BattleList, BattleRow, PlayerDetails, PlayerList, QueueList, RoomList, RoomRow,
@@ -283,7 +284,8 @@ fn rooms(all: &RoomList) -> String {
 
 fn rooms_table(rooms: &[RoomRow]) -> String {
     let row = |room: &RoomRow| {
-        let [a, b] = room.players.each_ref().map(|player| match &*player.state {
+        let players = [Seat::A, room.players.after(Seat::A)].map(|seat| &room.players[seat]);
+        let [a, b] = players.map(|player| match &*player.state {
             "here" => player.player_name.clone(),
             "lost" => format!("{} (disconnected)", player.player_name),
             "gone" => format!("{} (left)", player.player_name),

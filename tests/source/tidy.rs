@@ -168,6 +168,24 @@ fn event_names_are_defined_in_one_file() {
 }
 
 #[test]
+fn only_code_for_two_players_names_a_seat() {
+    // The encoding, the built-in engine, and released formats with the columns A and B.
+    let exempt =
+        "src/seats.rs /released.rs /ids.rs /builtin /queries.rs /inspect.rs test fuzz /sim/";
+    let mut found = Vec::new();
+    for source in
+        sources().iter().filter(|it| !exempt.split(' ').any(|part| it.path.contains(part)))
+    {
+        let product = source.lines().take_while(|(_, line)| *line != "mod tests {");
+        let named = product.filter(|(_, line)| {
+            line.replace("::ALL", "").contains("Seat::A") || line.contains("Seat::B")
+        });
+        found.extend(named.map(|(number, _)| format!("{}:{number}", source.path)));
+    }
+    assert_no_violations("take a battle's seats from its `Seats`", &found);
+}
+
+#[test]
 fn every_route_has_an_openapi_description() {
     // Documented routes are added with `.routes(routes!(…))`. These are exempt: the API documents themselves, the
     // responses of a starting node at some of the same paths, the control socket, and the web pages with the routes

@@ -20,7 +20,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use serverv2_machine::{
-    BattleSetup, EndReason, LeaveReason, LogTime, NanoId, Outcome, PackRef, Seat, WallTime,
+    BattleSetup, EndReason, LeaveReason, LogTime, NanoId, Outcome, PackRef, Seat, Seats, WallTime,
 };
 
 use self::legality::{Choice, Prompt};
@@ -37,6 +37,22 @@ use super::rulesets::RuleSets;
 use super::team;
 use super::team::admission::TeamFormat;
 use super::view::{BattleView, MarkView, Phase, Status, View};
+
+/// The two seats of a battle under these rules. [`BuiltinEngine::init`] accepts no other number.
+trait TwoSeats: Sized {
+    /// Both seats, in the order in which they are always processed.
+    const BOTH: [Self; 2];
+
+    fn opponent(self) -> Self;
+}
+
+impl TwoSeats for Seat {
+    const BOTH: [Self; 2] = [Self::A, Self::B];
+
+    fn opponent(self) -> Self {
+        if self == Self::A { Self::B } else { Self::A }
+    }
+}
 
 /// Engine that creates battles with the built-in rules and one pack.
 pub struct BuiltinEngine {
@@ -70,7 +86,7 @@ impl BuiltinEngine {
         random: &mut RandomStream,
     ) -> Result<Side, SetupError> {
         let reject = |reason: &str| SetupError(format!("team of player {seat}: {reason}"));
-        let player = &setup.players[seat.index()];
+        let player = &setup.players[seat];
         let payload = serde_json::from_str(&player.team).map_err(|_| reject("not valid JSON"))?;
         let team = team::read(Some(&payload), &mut || random.id());
         let mut team = team.map_err(|error| reject(&error.to_string()))?;
@@ -104,6 +120,9 @@ impl BattleEngine for BuiltinEngine {
                 self.reference, setup.pack
             )));
         }
+        if setup.players.count() != 2 {
+            return Err(SetupError("the built-in rules need two players".into()));
+        }
         let mut random = RandomStream::new(&setup.seed, 0);
         let battle_id = random.id();
         let mut used_ids = BTreeSet::new();
@@ -120,7 +139,7 @@ impl BattleEngine for BuiltinEngine {
             sides: [a, b],
             prompts: [None; 2],
             chosen: [None; 2],
-            clocks: Clocks::new(setup.clocks, setup.at),
+            clocks: Clocks::new(setup.clocks, &setup.players, setup.at),
             outcome: None,
             no_marks: Arc::default(),
         }))
@@ -164,8 +183,7 @@ impl BuiltinBattle {
     /// player whose turn time has.
     fn time_out(&mut self, step: &mut Step<'_>) {
         if let Some(loser) = self.clocks.loser() {
-            let winner = Some(loser.opponent());
-            return self.end(Outcome { winner, reason: EndReason::TotalTimeTimeout }, step);
+            return self.end(Outcome::lost_by(2, loser, EndReason::TotalTimeTimeout), step);
         }
         for seat in Seat::BOTH {
             if self.clocks.is_turn_over(seat)
@@ -273,9 +291,8 @@ impl Battle for BuiltinBattle {
         if self.status != Status::Ended {
             self.clocks.settle(call.now);
             let mut step = self.step(call, sink);
-            let winner = Some(seat.opponent());
             step.sink.ending(ActualEnd { reason: DISCONNECT, protocol_reasons_only: true });
-            self.end(Outcome { winner, reason: EndReason::Surrender }, &mut step);
+            self.end(Outcome::lost_by(2, seat, EndReason::Surrender), &mut step);
         }
         self.progress()
     }
@@ -288,7 +305,7 @@ impl Battle for BuiltinBattle {
         // If it is the last missing choice, the phase resolves with the messages of docs/protocol §5.7.
         self.submit(seat, &Selection::Surrender, call, sink);
         if self.status != Status::Ended {
-            let outcome = Outcome { winner: Some(seat.opponent()), reason: EndReason::Surrender };
+            let outcome = Outcome::lost_by(2, seat, EndReason::Surrender);
             self.end(outcome, &mut self.step(call, sink));
         }
     }
@@ -307,8 +324,8 @@ impl Battle for BuiltinBattle {
         self.find_choice(seat, selection).map_or_else(|result| result, |_| ChoiceResult::Accepted)
     }
 
-    fn clocks(&self, now: LogTime, wall: WallTime) -> [ClockSnapshot; 2] {
-        self.clocks.snapshots(self.sides.each_ref().map(|side| side.player), now, wall)
+    fn clocks(&self, now: LogTime, wall: WallTime) -> Seats<ClockSnapshot> {
+        self.clocks.snapshots(&self.sides.each_ref().map(|side| side.player).into(), now, wall)
     }
 
     fn animations(&self) -> usize {

@@ -1,4 +1,4 @@
-//! Both players' clocks and the animations that pause them (docs/protocol §5.8), in log time.
+//! The players' clocks and the animations that pause them (docs/protocol §5.8), in log time.
 //!
 //! The clocks are passive: [`Clocks::settle`] advances them to a given time, and [`Clocks::wake_at`] returns when the
 //! battle next needs a tick. The accounting is exact even if that tick is late: an animation ends at its deadline, not
@@ -8,7 +8,9 @@
 //! number per turn and player, and the total paused time per turn. No animation starts once a limit is reached.
 
 use serde::{Deserialize, Serialize};
-use serverv2_machine::{Clocks as Limits, LogTime, NanoId, PlayerId, Seat, WallTime};
+use serverv2_machine::{
+    Clocks as Limits, LogTime, NanoId, PerSeat, PlayerId, Seat, Seats, WallTime,
+};
 
 use super::engine::{ClockSnapshot, PauseReason, TimerConfig, TimerPhase};
 
@@ -41,13 +43,13 @@ pub(crate) struct Clocks {
     pub(crate) rules: ClockRules,
     /// Time to which the fields below have been advanced.
     settled: LogTime,
-    seats: [SeatClock; 2],
+    seats: Seats<SeatClock>,
     animations: Vec<Animation>,
     /// Seats whose turn clocks are reset and started when the last animation ends.
-    deferred: [bool; 2],
+    deferred: PerSeat<bool>,
     /// Number of animations that each seat has started this turn.
     #[serde(rename = "begun")]
-    animations_started: [u32; 2],
+    animations_started: PerSeat<u32>,
     /// Time for which animations have paused the clocks this turn.
     paused_ms: u64,
 }
@@ -67,17 +69,17 @@ struct Animation {
 }
 
 impl Clocks {
-    pub(crate) fn new(limits: Limits, now: LogTime) -> Self {
+    pub(crate) fn new<T>(limits: Limits, seats: &Seats<T>, now: LogTime) -> Self {
         let (turn_ms, total_ms) = (limit_ms(limits.turn_s), limit_ms(limits.total_s));
         let seat = SeatClock { phase: TimerPhase::Stopped, turn_ms, total_ms };
         Self {
             limits,
             rules: ClockRules::default(),
             settled: now,
-            seats: [seat; 2],
+            seats: seats.map_seats(|_| seat),
             animations: Vec::new(),
-            deferred: [false; 2],
-            animations_started: [0; 2],
+            deferred: PerSeat::default(),
+            animations_started: PerSeat::default(),
             paused_ms: 0,
         }
     }
@@ -100,7 +102,7 @@ impl Clocks {
             from = until;
         }
         let elapsed = i64::try_from(now.ms_since(from)).unwrap_or(i64::MAX);
-        for seat in &mut self.seats {
+        for seat in self.seats.iter_mut() {
             if seat.phase == TimerPhase::Running {
                 seat.turn_ms = seat.turn_ms.saturating_sub(elapsed);
                 seat.total_ms = seat.total_ms.saturating_sub(elapsed);
@@ -109,20 +111,20 @@ impl Clocks {
     }
 
     /// Resets and starts the given seats' turn clocks, immediately or after the last animation.
-    pub(crate) fn reset(&mut self, active_seats: [bool; 2]) {
-        for seat in &mut self.seats {
+    pub(crate) fn reset(&mut self, active_seats: impl Into<PerSeat<bool>>) {
+        for seat in self.seats.iter_mut() {
             seat.phase = TimerPhase::Paused;
         }
-        self.deferred = active_seats;
+        self.deferred = active_seats.into();
         if self.animations.is_empty() {
             self.run_deferred();
         }
     }
 
-    /// Resets and starts one seat's turn clock, immediately or after the last animation. The other seat is unaffected.
+    /// Resets and starts one seat's turn clock, immediately or after the last animation. The other seats are unaffected.
     pub(crate) fn reset_seat(&mut self, seat: Seat) {
-        self.seats[seat.index()].phase = TimerPhase::Paused;
-        self.deferred[seat.index()] = true;
+        self.seats[seat].phase = TimerPhase::Paused;
+        self.deferred[seat] = true;
         if self.animations.is_empty() {
             self.run_deferred();
         }
@@ -130,13 +132,13 @@ impl Clocks {
 
     /// Resets the per-turn animation limits.
     pub(crate) fn new_turn(&mut self) {
-        self.animations_started = [0; 2];
+        self.animations_started = PerSeat::default();
         self.paused_ms = 0;
     }
 
     fn run_deferred(&mut self) {
         let deferred = std::mem::take(&mut self.deferred);
-        for (seat, is_running) in self.seats.iter_mut().zip(deferred) {
+        for (seat, &is_running) in self.seats.iter_mut().zip(deferred.iter()) {
             if is_running {
                 seat.turn_ms = limit_ms(self.limits.turn_s);
                 seat.phase = TimerPhase::Running;
@@ -146,8 +148,8 @@ impl Clocks {
 
     /// Stops a player's clock after they have chosen, or after the server has chosen for them.
     pub(crate) fn chosen(&mut self, seat: Seat, by_timeout: bool) {
-        self.deferred[seat.index()] = false;
-        self.seats[seat.index()].phase = match by_timeout {
+        self.deferred[seat] = false;
+        self.seats[seat].phase = match by_timeout {
             true => TimerPhase::Timeout,
             false => TimerPhase::Paused,
         };
@@ -155,7 +157,7 @@ impl Clocks {
 
     /// Adds the increment for a player's own choice, unless their time has already run out.
     pub(crate) fn add_increment(&mut self, seat: Seat) {
-        let total_ms = &mut self.seats[seat.index()].total_ms;
+        let total_ms = &mut self.seats[seat].total_ms;
         if *total_ms > 0 {
             *total_ms = total_ms.saturating_add(i64::from(self.rules.increment_s) * 1000);
         }
@@ -168,8 +170,8 @@ impl Clocks {
     /// Stops all clocks at the end of the battle.
     pub(crate) fn stop(&mut self) {
         self.animations.clear();
-        self.deferred = [false; 2];
-        for seat in &mut self.seats {
+        self.deferred = PerSeat::default();
+        for seat in self.seats.iter_mut() {
             seat.phase = TimerPhase::Stopped;
         }
     }
@@ -179,12 +181,12 @@ impl Clocks {
         let Some(animation_max_ms) = self.limits.animation_max_ms() else { return false };
         let left_ms = PAUSE_PER_TURN_MAX_MS.saturating_sub(self.paused_ms);
         if self.animations.len() >= ANIMATIONS_MAX
-            || self.animations_started[by.index()] >= ANIMATIONS_PER_TURN_MAX
+            || self.animations_started[by] >= ANIMATIONS_PER_TURN_MAX
             || left_ms == 0
         {
             return false;
         }
-        self.animations_started[by.index()] += 1;
+        self.animations_started[by] += 1;
         let longest_ms = u64::from(expected_ms.min(animation_max_ms)) + ANIMATION_GRACE_MS;
         let ends = self.settled.plus_ms(longest_ms.min(left_ms));
         self.animations.push(Animation { id, ends });
@@ -239,39 +241,39 @@ impl Clocks {
         Some(self.settled.plus_ms(u64::try_from(left_ms).unwrap_or(0)))
     }
 
-    /// Returns the seat that has lost on time first, or A on a tie.
+    /// Returns the seat that has lost on time first, or the earliest seat on a tie.
     pub(crate) fn loser(&self) -> Option<Seat> {
         let left_ms = |seat: Seat| {
-            let SeatClock { phase, turn_ms, total_ms } = self.seats[seat.index()];
+            let SeatClock { phase, turn_ms, total_ms } = self.seats[seat];
             let turn_counts = self.rules.loses_on_timeout && phase == TimerPhase::Running;
             if turn_counts { total_ms.min(turn_ms) } else { total_ms }
         };
-        let first = if left_ms(Seat::B) < left_ms(Seat::A) { Seat::B } else { Seat::A };
-        let stopped = self.seats[first.index()].phase == TimerPhase::Stopped;
+        let first = self.seats.seats().min_by_key(|seat| left_ms(*seat))?;
+        let stopped = self.seats[first].phase == TimerPhase::Stopped;
         (left_ms(first) <= 0 && !stopped).then_some(first)
     }
 
     /// Whether this player's turn time has run out.
     pub(crate) fn is_turn_over(&self, seat: Seat) -> bool {
-        let clock = self.seats[seat.index()];
+        let clock = self.seats[seat];
         clock.phase == TimerPhase::Running && clock.turn_ms <= 0 && self.animations.is_empty()
     }
 
-    /// Returns snapshots of both players' clocks at `now`, for sending to clients.
+    /// Returns snapshots of the players' clocks at `now`, for sending to clients.
     pub(crate) fn snapshots(
         &self,
-        players: [PlayerId; 2],
+        players: &Seats<PlayerId>,
         now: LogTime,
         WallTime(timestamp): WallTime,
-    ) -> [ClockSnapshot; 2] {
+    ) -> Seats<ClockSnapshot> {
         let advanced = self.at(now);
-        Seat::BOTH.map(|seat| {
-            let SeatClock { phase, turn_ms, total_ms } = advanced.seats[seat.index()];
-            let is_deferred = advanced.deferred[seat.index()];
+        players.map_seats(|seat| {
+            let SeatClock { phase, turn_ms, total_ms } = advanced.seats[seat];
+            let is_deferred = advanced.deferred[seat];
             let reason = if is_deferred { PauseReason::Animation } else { PauseReason::System };
             ClockSnapshot {
                 timestamp,
-                player_id: players[seat.index()],
+                player_id: players[seat],
                 state: phase,
                 remaining_turn_time: seconds(turn_ms),
                 remaining_total_time: seconds(total_ms),

@@ -14,7 +14,9 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 use serde_json::Value as Json;
 use serde_json::value::RawValue;
-use serverv2_machine::{BattleSetup, EndReason, LeaveReason, LogTime, Outcome, Seat, WallTime};
+use serverv2_machine::{
+    BattleSetup, EndReason, LeaveReason, LogTime, Outcome, Seat, Seats, WallTime,
+};
 use utoipa::ToSchema;
 
 pub use self::timers::{ClockSnapshot, PauseReason, TimerConfig, TimerPhase, TimerState};
@@ -138,7 +140,7 @@ pub trait Sink {
 
     /// Returns the viewers for which the state must be available with each message.
     fn viewers(&self) -> Vec<Viewer> {
-        vec![Viewer::Player(Seat::A), Viewer::Player(Seat::B), Viewer::Unrestricted]
+        Vec::new()
     }
 }
 
@@ -246,11 +248,11 @@ pub trait Battle: Visible + Send {
     /// Returns the result that [`Battle::submit`] would return, without storing the choice.
     fn check(&self, seat: Seat, selection: &Selection) -> ChoiceResult;
 
-    /// Returns both players' clocks at `now`, A first.
-    fn clocks(&self, now: LogTime, wall: WallTime) -> [ClockSnapshot; 2];
+    /// Returns the players' clocks at `now`.
+    fn clocks(&self, now: LogTime, wall: WallTime) -> Seats<ClockSnapshot>;
 
     /// Like `clocks`, in the format returned to clients that request their timers.
-    fn timers(&self, now: LogTime, wall: WallTime) -> [TimerState; 2] {
+    fn timers(&self, now: LogTime, wall: WallTime) -> Seats<TimerState> {
         self.clocks(now, wall).map(TimerState::from)
     }
 

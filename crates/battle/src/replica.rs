@@ -19,8 +19,8 @@ use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 use serverv2_machine::{
-    BattleSetup, Clocks, Digest, LogTime, Outcome, RULES_FAILED, Records, ReportId, ReportsView,
-    RoomId, RuleSetId, Seat, SocketId, Turn, WallTime,
+    BattleSetup, Clocks, Digest, LogTime, Outcome, PerSeat, RULES_FAILED, Records, ReportId,
+    ReportsView, RoomId, RuleSetId, Seat, Seats, SocketId, Turn, WallTime,
 };
 
 use self::fanout::Fanout;
@@ -70,7 +70,7 @@ pub trait BattleSubscriber: Send + Sync {
     /// Sends the full state, on which subsequent deltas are based.
     fn state(&self, room: RoomId, state: &View);
     /// Like `state`, but with both players' clocks, for a socket that rejoins an existing battle.
-    fn rejoined(&self, room: RoomId, state: &View, clocks: &[ClockSnapshot; 2]);
+    fn rejoined(&self, room: RoomId, state: &View, clocks: &[ClockSnapshot]);
     /// Replaces the player's offer after an input. Nothing is sent to the client.
     fn offered(&self, _offer: Option<Box<Offer>>) {}
 }
@@ -101,15 +101,15 @@ pub struct Replica {
     room: RoomId,
     setup: Arc<BattleSetup>,
     battle: Box<dyn Battle>,
-    ready: [bool; 2],
+    ready: Seats<bool>,
     /// Time at which the battle is aborted unless both players are ready.
     ready_by: LogTime,
     /// Result of each input, indexed by input number minus one.
     results: Vec<InputResult>,
     waiting: BTreeMap<u32, Vec<OnInput>>,
-    optional: [u32; 2],
+    optional: PerSeat<u32>,
     /// For each seat, the number of the input that ended its last prompt.
-    prompts: [u32; 2],
+    prompts: PerSeat<u32>,
     /// The last [`DIGESTS_KEPT`] digests with their input numbers, taken every [`DIGEST_EVERY`] inputs.
     digests: VecDeque<(u32, Digest)>,
     progress: Progress,
@@ -137,14 +137,14 @@ impl Replica {
         let progress = battle.progress();
         Ok(Self {
             room,
+            ready: setup.players.map_seats(|_| false),
             setup,
             battle,
-            ready: [false; 2],
             ready_by,
             results: Vec::new(),
             waiting: BTreeMap::new(),
-            optional: [0; 2],
-            prompts: [0; 2],
+            optional: PerSeat::default(),
+            prompts: PerSeat::default(),
             digests: VecDeque::new(),
             progress,
             fanout: Fanout::default(),
@@ -231,33 +231,38 @@ impl Replica {
 
     /// Whether this player has reported that they are ready.
     pub fn is_ready(&self, seat: Seat) -> bool {
-        self.ready[seat.index()]
+        self.ready[seat]
     }
 
-    /// Returns the time by which both players must be ready, until they are.
+    fn are_all_ready(&self) -> bool {
+        self.ready.iter().all(|is_ready| *is_ready)
+    }
+
+    /// Returns the time by which all players must be ready, until they are.
     pub fn ready_deadline(&self) -> Option<LogTime> {
-        (self.ready != [true; 2]).then_some(self.ready_by)
+        (!self.are_all_ready()).then_some(self.ready_by)
     }
 
     /// Returns the number of this seat's prompt. It changes when the player chooses, times out or loses their choices.
     pub fn prompt(&self, seat: Seat) -> u32 {
-        self.prompts[seat.index()]
+        self.prompts[seat]
     }
 
     /// Returns whose turn it is, for the record of a correspondence battle.
     pub fn turn(&self) -> Turn {
         let Progress { pending, wake_at, .. } = &self.progress;
         let Clocks { turn_s, total_s, .. } = self.setup.clocks;
+        let prompt = |seat| pending.contains(&seat).then(|| self.prompt(seat));
         Turn {
             after: self.last_input(),
-            prompts: Seat::BOTH.map(|seat| pending.contains(&seat).then(|| self.prompt(seat))),
+            prompts: self.setup.players.seats().map(prompt).collect(),
             deadline: wake_at.filter(|_| turn_s > 0 || total_s > 0),
         }
     }
 
     /// Whether another repeatable input may be proposed for this seat.
     pub fn admits_optional(&self, seat: Seat) -> bool {
-        self.optional[seat.index()] < SEAT_OPTIONAL_INPUTS_MAX
+        self.optional[seat] < SEAT_OPTIONAL_INPUTS_MAX
     }
 
     /// Calls `waiter` with an input's result: immediately if the input has been consumed, and otherwise when it is.
@@ -312,8 +317,8 @@ impl Replica {
         self.battle.available(seat)
     }
 
-    /// Returns both players' clocks at `now`.
-    pub fn timers(&self, now: LogTime, wall: WallTime) -> [TimerState; 2] {
+    /// Returns the players' clocks at `now`.
+    pub fn timers(&self, now: LogTime, wall: WallTime) -> Seats<TimerState> {
         self.battle.timers(now, wall)
     }
 }

@@ -7,5 +7,4 @@ pub(crate) mod stats;
 
 pub use condition::{Health, Instance, LocalCondition, NodeCondition};
 pub use readiness::{LocalReadiness, ReadinessState};
-pub use stats::has_started;
 pub use stats::{LocalStats, Stats};

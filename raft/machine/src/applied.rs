@@ -6,9 +6,10 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 
 use crate::effect::Effect;
-use crate::ids::{NanoId, PrivateRoomCode, RequestId, RoomId, Seat, TokenId};
+use crate::ids::{NanoId, PrivateRoomCode, RequestId, RoomId, TokenId};
 use crate::private_rooms::PrivateRoomRejection;
 use crate::records::Player;
+use crate::seats::Seat;
 
 /// The result of one proposal, which is the same on every node.
 #[derive(Clone, Debug, PartialEq, Eq)]

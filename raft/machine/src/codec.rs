@@ -18,6 +18,7 @@ use serde::de::DeserializeOwned;
 
 pub use self::added::Added;
 use self::added::{Layout, with_layout};
+pub(crate) use self::added::{reads_form_of, writes_form_of};
 pub use self::blob::Blob;
 use crate::levels::LATEST_LEVEL;
 use crate::limits::{

@@ -11,13 +11,15 @@ use crate::checkpoints::Checkpoint;
 use crate::clock::{LogTime, WallTime};
 use crate::codec;
 use crate::ids::{NANO_ID_LEN, PlayerId, RoomId, RuleSetId};
-use crate::input::{BattleResult, BattleSetup, Digest, NumberedInput, Outcome, PackRef};
+use crate::input::{BattleSetup, Digest, NumberedInput, PackRef};
 use crate::limits::{ENDED_GAMES_PER_PLAYER_MAX, RECORD_BYTES_MAX};
+use crate::outcome::{BattleResult, Outcome};
 use crate::packs::PacksWriter;
 use crate::queues::BattleMode;
 use crate::records::{self, Counter, KeyKind, Order, Records, number, read_number};
 use crate::released;
 use crate::reports::ReportReader as _;
+use crate::seats::{PerSeat, Seats};
 
 /// Format version of a row and of a stored room.
 const FORMAT: u8 = 1;
@@ -25,10 +27,10 @@ const FORMAT: u8 = 1;
 /// The summary of a correspondence battle. Fields never change once released.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Game {
-    /// Seat A, then seat B.
-    pub players: [PlayerId; 2],
+    /// The players.
+    pub players: Seats<PlayerId>,
     /// Their names at the start.
-    pub names: [Arc<str>; 2],
+    pub names: Seats<Arc<str>>,
     /// The rule set.
     pub rule_set: RuleSetId,
     /// The rules, which are stored for as long as this row exists.
@@ -51,7 +53,7 @@ pub struct Turn {
     /// Number of the input.
     pub after: u32,
     /// For each seat that has to choose, the number of its prompt.
-    pub prompts: [Option<u32>; 2],
+    pub prompts: PerSeat<Option<u32>>,
     /// Log time at which a clock runs out; `None` without clocks.
     pub deadline: Option<LogTime>,
 }
@@ -156,7 +158,7 @@ impl GamesWriter<'_> {
     pub(crate) fn end(&mut self, room: RoomId, end: (BattleResult, WallTime), now: LogTime) {
         let Some(game) = GamesView(self.0).get(room) else { return };
         records::count(self.0, Counter::RunningGames, -1);
-        for player in game.players {
+        for &player in &game.players {
             let index = GamesView(self.0).index(player);
             let ended: Vec<_> = index.filter(|(_, ended)| *ended > 0).collect();
             if ended.len() >= ENDED_GAMES_PER_PLAYER_MAX

@@ -9,10 +9,12 @@
 use std::fmt;
 use std::sync::Arc;
 
-use crate::ids::{NodeId, PlayerId, RoomId, Seat, SessionKey, SocketId, TokenId};
-use crate::input::{BattleSetup, Digest, NumberedInput, Outcome};
+use crate::ids::{NodeId, PlayerId, RoomId, SessionKey, SocketId, TokenId};
+use crate::input::{BattleSetup, Digest, NumberedInput};
+use crate::outcome::Outcome;
 use crate::private_rooms::PrivateRoomChanged;
 use crate::reports::ReportMessages;
+use crate::seats::{Seat, Seats};
 
 /// One consequence of a proposal. Effects are emitted in the order in which they happen.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -69,7 +71,7 @@ pub enum Effect {
         room: RoomId,
         /// The session's seat.
         seat: Seat,
-        /// The opponent.
+        /// The player in the next seat.
         opponent: PlayerId,
         /// The opponent's display name.
         opponent_name: Arc<str>,
@@ -91,8 +93,8 @@ pub enum Effect {
         seat: Seat,
         /// The player who disconnected.
         player: PlayerId,
-        /// The opponent's session, which must be notified.
-        opponent: SessionKey,
+        /// The sessions in the other seats, which must be notified.
+        others: Vec<SessionKey>,
         /// The grace period, in milliseconds.
         grace_ms: u64,
     },
@@ -104,8 +106,8 @@ pub enum Effect {
         seat: Seat,
         /// The player who reconnected.
         player: PlayerId,
-        /// The opponent's session, which must be notified.
-        opponent: SessionKey,
+        /// The sessions in the other seats, which must be notified.
+        others: Vec<SessionKey>,
     },
     /// A session has taken or left its seat in a correspondence battle.
     GameSeat {
@@ -119,7 +121,7 @@ pub enum Effect {
     /// A correspondence battle has started or ended, or it is another player's turn.
     GamesChanged {
         /// Its players.
-        players: [PlayerId; 2],
+        players: Seats<PlayerId>,
     },
     /// An input was appended to a battle.
     InputAppended {
@@ -149,8 +151,8 @@ pub enum Effect {
         outcome: Option<Outcome>,
         /// The recorded digest of the battle's events, or `None` if it was aborted.
         digest: Option<Digest>,
-        /// The sessions in the room, A then B.
-        sessions: [SessionKey; 2],
+        /// The sessions in the room.
+        sessions: Seats<SessionKey>,
         /// The resulting change to the battle's private room, if any. It is delivered before `roomClosed`.
         private_room: Option<PrivateRoomChanged>,
     },
@@ -225,11 +227,14 @@ impl fmt::Display for Effect {
             Self::TicketRechecked { session, rejection } => {
                 write!(f, "ticket-rechecked {session} kept={}", rejection.is_none())
             }
-            Self::RoomOpened { room, setup, coordinator } => write!(
-                f,
-                "room-opened {room} A={} B={} home={coordinator}",
-                setup.players[0].player, setup.players[1].player
-            ),
+            Self::RoomOpened { room, setup, coordinator } => {
+                write!(f, "room-opened {room}")?;
+                setup
+                    .players
+                    .entries()
+                    .try_for_each(|(seat, it)| write!(f, " {seat}={}", it.player))?;
+                write!(f, " home={coordinator}")
+            }
             Self::MatchFound { session, room, seat, opponent, .. } => {
                 write!(f, "match-found {session} {room} seat={seat} opponent={opponent}")
             }
@@ -241,7 +246,10 @@ impl fmt::Display for Effect {
             Self::GameSeat { room, session, is_taken } => {
                 write!(f, "game-{} {room} {session}", if *is_taken { "opened" } else { "left" })
             }
-            Self::GamesChanged { players: [a, b] } => write!(f, "games-changed {a} {b}"),
+            Self::GamesChanged { players } => {
+                f.write_str("games-changed")?;
+                players.iter().try_for_each(|player| write!(f, " {player}"))
+            }
             Self::InputAppended { room, input } => {
                 write!(f, "input {room} #{} {}", input.number, input.input)
             }

@@ -209,8 +209,12 @@ impl<'a> ErasuresView<'a> {
                 | MentionKind::Rating => Vec::from_iter(player_in(&key, 0)),
                 MentionKind::Block => (0..2).filter_map(|at| player_in(&key, at)).collect(),
                 MentionKind::Game => vec![ratings::read_game(self.0, &value).opponent],
-                MentionKind::Report => self.0.decode_row::<ReportRow>(&value).players.to_vec(),
-                MentionKind::Webhook => crate::webhooks::decode(self.0, &value).players.to_vec(),
+                MentionKind::Report => {
+                    self.0.decode_row::<ReportRow>(&value).players.into_iter().collect()
+                }
+                MentionKind::Webhook => {
+                    crate::webhooks::decode(self.0, &value).players.into_iter().collect()
+                }
             };
             Mention { key, players }
         };

@@ -10,6 +10,7 @@ use serde::de::Error as _;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
 use crate::limits::{EMAIL_LEN_MAX, KEY_LEN_MAX, RULE_SET_ID_LEN_MAX, SOCKET_ID_LEN_MAX};
+use crate::seats::Seat;
 
 /// Length of a [`NanoId`] in characters, on the wire and in storage.
 pub(crate) const NANO_ID_LEN: usize = 21;
@@ -118,18 +119,18 @@ nano_newtype!(
 const BOT_PREFIX: &str = "serverv2_bot_";
 
 impl PlayerId {
-    /// Returns the placeholder id that replaces an erased player in reports. No account has this id.
+    /// The placeholders for erased players: that of seat A, and that of all others. No account has these ids.
+    pub const ERASED: [Self; 2] =
+        [Self(NanoId(*b"deleted_player______A")), Self(NanoId(*b"deleted_player______B"))];
+
+    /// Returns the placeholder id that replaces an erased player in reports.
     pub fn erased(seat: Seat) -> Self {
-        let id = match seat {
-            Seat::A => *b"deleted_player______A",
-            Seat::B => *b"deleted_player______B",
-        };
-        Self(NanoId(id))
+        Self::ERASED[usize::from(seat != Seat::A)]
     }
 
     /// Returns whether this is a placeholder for an erased player.
     pub fn is_erased(self) -> bool {
-        Seat::BOTH.into_iter().any(|seat| self == Self::erased(seat))
+        Self::ERASED.contains(&self)
     }
 
     /// Returns the id of one of the server's bots. Ids sort by this number.
@@ -410,44 +411,5 @@ pub struct RequestId {
 impl fmt::Display for RequestId {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{}.{}.{}", self.node, self.incarnation.0, self.sequence)
-    }
-}
-
-/// One of the two sides of a battle.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-pub enum Seat {
-    /// The player with the older ticket.
-    A,
-    /// The player with the newer ticket.
-    B,
-}
-
-impl Seat {
-    /// Both seats, in the order in which they are always processed.
-    pub const BOTH: [Self; 2] = [Self::A, Self::B];
-
-    /// Returns the other seat.
-    pub fn opponent(self) -> Self {
-        match self {
-            Self::A => Self::B,
-            Self::B => Self::A,
-        }
-    }
-
-    /// Returns the seat's index in a two-element array.
-    pub fn index(self) -> usize {
-        match self {
-            Self::A => 0,
-            Self::B => 1,
-        }
-    }
-}
-
-impl fmt::Display for Seat {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(match self {
-            Self::A => "A",
-            Self::B => "B",
-        })
     }
 }

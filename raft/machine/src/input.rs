@@ -7,8 +7,9 @@ use serde::{Deserialize, Serialize};
 
 use crate::clock::{LogTime, WallTime};
 use crate::codec::Added;
-use crate::ids::{NanoId, PlayerId, Seat, SessionId};
+use crate::ids::{NanoId, PlayerId, SessionId};
 use crate::levels::STEPS_LEVEL;
+use crate::seats::{Seat, Seats};
 use crate::steps::{Fingerprint, StepRecord};
 
 /// One input of a battle. Numbers are consecutive per battle and start at 1 (0 is the set-up).
@@ -148,54 +149,6 @@ impl fmt::Display for LeaveReason {
     }
 }
 
-/// Result of a battle.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Outcome {
-    /// The winning seat; `None` for a draw.
-    pub winner: Option<Seat>,
-    /// Reason for the end.
-    pub reason: EndReason,
-}
-
-impl Outcome {
-    /// Returns whether the battle with these inputs ended because the loser left permanently.
-    pub fn is_disconnect(self, inputs: &[NumberedInput]) -> bool {
-        let loser_left = |last: &NumberedInput| matches!(last.input, Input::Leave(seat, _) if self.winner == Some(seat.opponent()));
-        self.reason == EndReason::Surrender && inputs.last().is_some_and(loser_left)
-    }
-}
-
-impl fmt::Display for Outcome {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self.winner {
-            Some(seat) => write!(f, "{seat} wins: {:?}", self.reason),
-            None => write!(f, "draw: {:?}", self.reason),
-        }
-    }
-}
-
-/// How a battle has ended, as players are told later.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct BattleResult {
-    /// `None` if the battle was aborted.
-    pub outcome: Option<Outcome>,
-    /// The reason, if the outcome does not have it: the rules' own, `disconnect`, `expired` or `rules_failed`.
-    pub reason: Option<Arc<str>>,
-}
-
-/// Reason for which a battle ended (docs/protocol §5.6 `BATTLE_END`).
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum EndReason {
-    /// All pets of one side have fainted, in the built-in game.
-    AllPetFainted,
-    /// A player surrendered or left.
-    Surrender,
-    /// A player's total clock ran out.
-    TotalTimeTimeout,
-    /// The scripted rules ended the battle. Requires feature level 4.
-    Rules,
-}
-
 /// SHA-256 digest of data that all nodes must agree on: a pack, the state machine or a battle's events.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Digest(pub [u8; 32]);
@@ -261,8 +214,8 @@ pub struct BattleSetup {
     pub pack: PackRef,
     /// Seed for all RNG streams of the battle.
     pub seed: [u8; 16],
-    /// Seat A, then seat B.
-    pub players: [SetupSeat; 2],
+    /// The players.
+    pub players: Seats<SetupSeat>,
     /// Clock limits, in force for the whole battle.
     pub clocks: Clocks,
     /// Log time of creation.
@@ -273,7 +226,14 @@ pub struct BattleSetup {
     pub level: Added<u32, STEPS_LEVEL>,
 }
 
-/// One side of a [`BattleSetup`].
+impl BattleSetup {
+    /// Returns the players' ids.
+    pub fn player_ids(&self) -> Seats<PlayerId> {
+        self.players.each_ref().map(|seat| seat.player)
+    }
+}
+
+/// One seat of a [`BattleSetup`].
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SetupSeat {
     /// The player in this seat.

@@ -136,3 +136,6 @@ pub const STEPS_LEVEL: u32 = 12;
 
 /// From this level on, each asset is stored once, and packs share it.
 pub const SHARED_ASSETS_LEVEL: u32 = 12;
+
+/// From this level on, stored data can have another number of seats than two.
+pub(crate) const SEATS_LEVEL: u32 = 12;

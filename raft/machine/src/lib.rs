@@ -24,8 +24,8 @@
 //! | session | a player's login context: (player, session id). It exists while it is connected |
 //! | socket | a connection of a session; the newest open one is the session's current socket |
 //! | ticket | a session's entry in the queue; *suspended* while the session is disconnected; *held* until it is validated against a new pack |
-//! | room | two seats, a battle's set-up and its inputs; *live* until an end is recorded |
-//! | seat | one side of a room; A is the older ticket. *Lost* during the grace period, *gone* after it |
+//! | room | the seats, a battle's set-up and its inputs; *live* until an end is recorded |
+//! | seat | one player's position in a room; A is the oldest ticket. *Lost* during the grace period, *gone* after it |
 //! | bound | describes a seat whose session replaced a lost one |
 //! | step | an input of a scripted battle that calls its rules; it is stored with a fingerprint or with its result |
 //! | coordinator | the node that is first to propose a battle's ticks and its end |
@@ -47,10 +47,10 @@
 //!
 //! # Module layering
 //!
-//! Each module uses only those listed before it: `limits`, `ids`, `networks`, `clock`, `levels`, `codec`, `steps`,
-//! `input`, `released`, `queues`, `records`, `checkpoints`, `bans`, `blocks`, `guests`, `links`, `ratings`, `assets`,
-//! `packs`, `uploads`, `reports`, `webhooks`, `erasures`, `visits`, `invitations`, `correspondence`, `private_rooms`,
-//! `effect`, `applied`, `state`, `snapshot`, `view`, `commands`, `entry`, `apply`.
+//! Each module uses only those listed before it: `limits`, `levels`, `codec`, `seats`, `ids`, `networks`, `clock`,
+//! `steps`, `input`, `outcome`, `released`, `queues`, `records`, `checkpoints`, `bans`, `blocks`, `guests`, `links`,
+//! `ratings`, `assets`, `packs`, `uploads`, `reports`, `webhooks`, `erasures`, `visits`, `invitations`,
+//! `correspondence`, `private_rooms`, `effect`, `applied`, `state`, `snapshot`, `view`, `commands`, `entry`, `apply`.
 //!
 //! # Adding a command
 //!
@@ -85,6 +85,7 @@ pub mod limits;
 mod links;
 mod networks;
 mod ord_map;
+mod outcome;
 mod packs;
 mod private_rooms;
 mod queues;
@@ -92,6 +93,7 @@ mod ratings;
 mod records;
 mod released;
 mod reports;
+mod seats;
 mod snapshot;
 mod state;
 mod steps;
@@ -118,11 +120,11 @@ pub use erasures::{ErasedId, ErasuresView, InvalidErasedId, Mention, MentionKind
 pub use guests::is_protected;
 pub use ids::{
     ClientKey, Email, FamilyId, Incarnation, InvalidId, NanoId, NodeId, PlayerId, PrivateRoomCode,
-    RequestId, RoomId, RuleSetId, Seat, SessionId, SessionKey, SocketId, TokenId,
+    RequestId, RoomId, RuleSetId, SessionId, SessionKey, SocketId, TokenId,
 };
 pub use input::{
-    BattleResult, BattleSetup, ClockKind, Clocks, CodeHash, Digest, EndReason, Input, LeaveReason,
-    NumberedInput, Outcome, PackRef, SetupSeat,
+    BattleSetup, ClockKind, Clocks, CodeHash, Digest, Input, LeaveReason, NumberedInput, PackRef,
+    SetupSeat,
 };
 pub use levels::{
     ASSETS_LEVEL, COMPLETE_ERASURE_LEVEL, CORRESPONDENCE_LEVEL, EXPIRY_LEVEL, FIRST_LEVEL,
@@ -131,6 +133,7 @@ pub use levels::{
 };
 pub use links::{external_id, linked_player};
 pub use networks::{InvalidNetwork, Network};
+pub use outcome::{BattleResult, EndReason, Outcome, Score, Standing};
 pub use packs::{PacksView, StoredPack};
 pub use private_rooms::{
     HashedPassword, Member, PRIVATE_ROOM_PLAYERS, PrivateRoom, PrivateRoomChanged,
@@ -142,13 +145,14 @@ pub use queues::{
     RatingWindow, RuleSetChoice, SearchResult,
 };
 pub use ratings::{
-    GlickoState, RATING_MAX, RATING_MIN, RATING_START, RatedGame, Rating, RatingsView, Score,
+    GlickoState, RATING_MAX, RATING_MIN, RATING_START, RatedGame, Rating, RatingsView,
 };
 pub use records::{KeyKind, KeyValue, MemoryRecords, Order, Player, RecordIter, Records, Value};
 pub use reports::{
     ERASED_NAME, MissingReason, PendingReport, PlayerStats, RULES_FAILED, ReportDetails, ReportEnd,
     ReportId, ReportMessages, ReportResult, ReportRow, ReportStatistics, ReportsView,
 };
+pub use seats::{PerSeat, Seat, Seats};
 pub use snapshot::Snapshot;
 pub use state::accounts::AccountsLocation;
 pub use state::codes::{CodeLimits, Purpose};

@@ -54,6 +54,9 @@ pub const OLDER_SOCKETS_MAX: usize = 15;
 pub const TICKETS_MAX: usize = 100_000;
 /// Maximum number of rooms, including ended ones. Pairing waits until one is removed.
 pub const ROOMS_MAX: usize = 50_000;
+/// Maximum number of seats in a battle. Stored data with more cannot be decoded.
+pub const SEATS_MAX: usize = 8;
+
 /// Maximum number of inputs per battle. One more aborts the battle.
 pub const INPUTS_MAX: u32 = 5_000;
 /// Maximum size of the result of one step. A larger one is rejected.

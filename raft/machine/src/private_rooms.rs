@@ -11,7 +11,9 @@ use serde::{Deserialize, Serialize};
 
 use crate::clock::{LogTime, WallTime};
 use crate::ids::{NanoId, PlayerId, PrivateRoomCode, RoomId, RuleSetId, SessionKey};
-use crate::input::{CodeHash, Outcome};
+use crate::input::CodeHash;
+use crate::outcome::Outcome;
+use crate::seats::Seats;
 
 /// Maximum number of players in a private room.
 pub const PRIVATE_ROOM_PLAYERS: usize = 2;
@@ -107,12 +109,12 @@ pub enum PrivateRoomStage {
 }
 
 /// Result of a private room's battle.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PrivateRoomResult {
     /// The room that held the battle.
     pub room: RoomId,
-    /// Seat A, then seat B.
-    pub players: [PlayerId; 2],
+    /// The players.
+    pub players: Seats<PlayerId>,
     /// `None` if the battle was aborted.
     pub outcome: Option<Outcome>,
     /// Wall time of the end, for display.
@@ -122,7 +124,7 @@ pub struct PrivateRoomResult {
 impl PrivateRoomResult {
     /// Returns the winner, if any.
     pub fn winner(&self) -> Option<PlayerId> {
-        Some(self.players[self.outcome?.winner?.index()])
+        self.players.get(self.outcome?.sole_winner()?).copied()
     }
 }
 

@@ -13,7 +13,7 @@ mod rows;
 mod view;
 
 pub use calculation::{RATING_MAX, RATING_MIN, RATING_START};
-pub use rows::{GlickoState, RatedGame, Rating, Score};
+pub use rows::{GlickoState, RatedGame, Rating};
 pub use view::RatingsView;
 
 pub(crate) use rows::{EndedBattle, RatingsWriter, read_game};

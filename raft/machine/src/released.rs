@@ -9,9 +9,10 @@ use std::sync::Arc;
 use serde::de::Error as _;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
-use crate::ids::{Away, InvalidId, Seat, SessionId};
+use crate::ids::{Away, InvalidId, SessionId};
 use crate::input::{BattleSetup, ClockKind, Input, NumberedInput};
 use crate::limits::SESSION_ID_LEN_MAX;
+use crate::seats::Seat;
 
 /// The animation limit that stands for [`ClockKind::Correspondence`].
 const CORRESPONDENCE: u32 = u32::MAX;

@@ -6,6 +6,7 @@ use std::fmt;
 use serde::{Deserialize, Serialize};
 
 use crate::codec::Blob;
+use crate::seats::PerSeat;
 
 /// What is stored with a step. Append-only.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -22,7 +23,7 @@ pub struct Fingerprint {
     /// The step's messages, and the choices and the result after it.
     pub events: Option<u64>,
     /// Each seat's view after the step.
-    pub views: [Option<u64>; 2],
+    pub views: PerSeat<Option<u64>>,
 }
 
 impl Fingerprint {
@@ -32,8 +33,8 @@ impl Fingerprint {
             own.zip(other).is_none_or(|(own, other)| own == other).then_some(own.or(other))
         };
         let mut views = self.views;
-        for (own, other) in views.iter_mut().zip(other.views) {
-            *own = merge(*own, other)?;
+        for (own, other) in views.iter_mut().zip(other.views.iter()) {
+            *own = merge(*own, *other)?;
         }
         Some(Self { events: merge(self.events, other.events)?, views })
     }
@@ -47,6 +48,7 @@ impl Fingerprint {
 impl fmt::Display for Fingerprint {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let text = |part: Option<u64>| part.map_or_else(|| "-".into(), |hash| format!("{hash:x}"));
-        write!(f, "events={} views={}", text(self.events), self.views.map(text).join("/"))
+        let views: Vec<String> = self.views.trimmed().iter().copied().map(text).collect();
+        write!(f, "events={} views={}", text(self.events), views.join("/"))
     }
 }

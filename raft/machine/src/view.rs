@@ -9,9 +9,11 @@ use std::sync::Arc;
 pub use self::matchmaking::{WaitReason, WaitStatus};
 use crate::applied::{Rejection, Reply};
 use crate::clock::{LogTime, WallTime};
-use crate::ids::{Incarnation, NodeId, PlayerId, RequestId, RoomId, Seat, SessionKey, SocketId};
-use crate::input::{BattleSetup, Clocks, Digest, NumberedInput, Outcome, PackRef};
+use crate::ids::{Incarnation, NodeId, PlayerId, RequestId, RoomId, SessionKey, SocketId};
+use crate::input::{BattleSetup, Clocks, Digest, Input, NumberedInput, PackRef};
+use crate::outcome::Outcome;
 use crate::queues::{BattleMode, QueueConfig};
+use crate::seats::{Seat, Seats};
 use crate::state::Machine;
 use crate::state::dedup::ScopedKey;
 use crate::state::nodes::{Node, Nodes, ProcessStatus};
@@ -40,7 +42,7 @@ pub struct SessionView<'a> {
 }
 
 /// A room, live or ended.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub struct RoomView<'a> {
     /// The room's id.
     pub id: RoomId,
@@ -50,8 +52,8 @@ pub struct RoomView<'a> {
     pub inputs: &'a [NumberedInput],
     /// The coordinator, which is first to propose ticks and the end.
     pub coordinator: NodeId,
-    /// Seat A, then seat B.
-    pub seats: [SeatView<'a>; 2],
+    /// The seats.
+    pub seats: Seats<SeatView<'a>>,
     /// `None` while the room is live.
     pub end: Option<EndView>,
     /// The battle's mode; `None` if it started below feature level 5.
@@ -75,13 +77,18 @@ impl<'a> RoomView<'a> {
         self.mode.is_some_and(|mode| mode.private_room.is_some())
     }
 
+    /// Returns whether all players are ready. Ready inputs come first in every battle, so this reads only a few inputs.
+    pub fn has_started(&self) -> bool {
+        self.seats.seats().all(|seat| self.inputs.iter().any(|it| it.input == Input::Ready(seat)))
+    }
+
     /// Returns one seat.
     pub fn seat(&self, seat: Seat) -> &SeatView<'a> {
-        &self.seats[seat.index()]
+        &self.seats[seat]
     }
 }
 
-/// One side of a room.
+/// One seat of a room.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct SeatView<'a> {
     /// The session in this seat.
@@ -354,7 +361,7 @@ impl Machine {
             tickets: self.queue.len(),
             active_tickets: self.queue.active(),
             rooms: self.rooms.len(),
-            players_in_rooms: 2 * self.rooms.live(),
+            players_in_rooms: self.rooms.live_seats,
         }
     }
 

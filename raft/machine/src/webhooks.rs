@@ -5,11 +5,12 @@ use serde::{Deserialize, Serialize};
 
 use crate::clock::{LogTime, WallTime};
 use crate::codec;
-use crate::ids::{PlayerId, RoomId, RuleSetId, Seat};
-use crate::input::BattleResult;
+use crate::ids::{PlayerId, RoomId, RuleSetId};
 use crate::limits::WEBHOOKS_MAX;
+use crate::outcome::BattleResult;
 use crate::records::{self, Counter, KeyKind, Order, Records, read_number};
 use crate::reports::ReportReader as _;
+use crate::seats::{Seat, Seats};
 
 /// Format version of an event.
 const FORMAT: u8 = 1;
@@ -19,8 +20,8 @@ const FORMAT: u8 = 1;
 pub struct Webhook {
     /// The battle's room.
     pub room: RoomId,
-    /// Seat A, then seat B.
-    pub players: [PlayerId; 2],
+    /// The players.
+    pub players: Seats<PlayerId>,
     /// The battle's rule set.
     pub rule_set: Option<RuleSetId>,
     /// Whether it is a correspondence battle.
@@ -105,8 +106,8 @@ pub(crate) fn remove(records: &mut dyn Records, number: u64, was_delivered: bool
 /// Anonymises a player in the event with this key.
 pub(crate) fn erase_player(records: &mut dyn Records, key: &[u8], player: PlayerId) {
     let Some(mut webhook) = records.get(key).map(|value| decode(records, &value)) else { return };
-    if let Some(seat) = Seat::BOTH.into_iter().find(|it| webhook.players[it.index()] == player) {
-        webhook.players[seat.index()] = PlayerId::erased(seat);
+    if let Some(seat) = webhook.players.find(|it| *it == player) {
+        webhook.players[seat] = PlayerId::erased(seat);
         records.set(key.to_vec(), Some(codec::encode(FORMAT, &webhook).into()));
     }
 }
@@ -121,7 +122,7 @@ mod tests {
         let mut records = MemoryRecords::default();
         let webhook = Webhook {
             room: "r".repeat(21).parse().unwrap(),
-            players: Seat::BOTH.map(PlayerId::erased),
+            players: [Seat::A, Seat::B].map(PlayerId::erased).into(),
             rule_set: None,
             is_correspondence: false,
             at: LogTime(0),

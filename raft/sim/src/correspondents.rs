@@ -64,7 +64,7 @@ impl SimPlayer {
             self.submit_once(connection, post.into()).await;
         }
         if let Some((room, game)) = games.choose(&mut self.rng) {
-            let seat = if game.players[0] == player { Seat::A } else { Seat::B };
+            let seat = game.players.find(|it| *it == player)?;
             let (room, input) = (*room, self.selection(seat));
             let commands: [Command; 3] = [
                 OpenGame { room, session: Some(session.clone()) }.into(),
@@ -92,11 +92,11 @@ fn replica_commands(machine: &Machine, records: &dyn Records) -> Vec<Command> {
         if turn.after != after {
             let is_move = |input: &Input| matches!(input, Input::Select(..));
             let moves = view.inputs.iter().filter(|it| is_move(&it.input)).count();
-            let prompts = [0, 1].map(|seat| (moves % 2 == seat).then_some(after));
+            let prompts = [0, 1].map(|seat| (moves % 2 == seat).then_some(after)).into();
             let turn = Turn { after, prompts, deadline: Some(now.plus_ms(TURN_MS)) };
             return Some(RecordTurn { room, turn }.into());
         }
-        let outcome = Outcome { winner: Some(Seat::A), reason: EndReason::TotalTimeTimeout };
+        let outcome = Outcome::new(2, Some(Seat::A), EndReason::TotalTimeTimeout);
         let end = EndBattle { room, after, outcome, digest: Digest([7; 32]) };
         (turn.deadline? <= now).then(|| end.into())
     });

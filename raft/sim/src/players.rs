@@ -261,7 +261,7 @@ impl SimPlayer {
         if self.rng.random_bool(0.7) {
             let after = move |machine: &Machine| machine.room(room).map(|room| room.last_number());
             if let Some(Some(after)) = self.read(connection.node, after).await {
-                let outcome = Outcome { winner: Some(seat), reason: EndReason::Surrender };
+                let outcome = Outcome::new(2, Some(seat), EndReason::Surrender);
                 let end = EndBattle { room, after, outcome, digest: Digest([7; 32]) };
                 self.submit_as(connection, end.into()).await;
             }

@@ -5,11 +5,11 @@
 
 use serverv2_machine::{EndReason, Outcome, Seat};
 
-use super::BuiltinBattle;
 use super::legality::{Choice, Prompt};
 use super::random::RandomStream;
 use super::state::RAGE_MAX;
 use super::stats::RAGE_PER_TURN;
+use super::{BuiltinBattle, TwoSeats as _};
 use crate::engine::{Sink, reason_on_wire};
 use crate::message::{Event, Message, RageReason};
 use crate::view::{Phase, Status};
@@ -141,7 +141,7 @@ impl BuiltinBattle {
             [false, true] => Some(Seat::B),
             [false, false] => None,
         };
-        self.end(Outcome { winner, reason: EndReason::AllPetFainted }, step);
+        self.end(Outcome::new(2, winner, EndReason::AllPetFainted), step);
     }
 
     fn prompt_for_replacements(&mut self, step: &mut Step<'_>) {
@@ -196,7 +196,7 @@ impl BuiltinBattle {
     fn end_by_surrender(&mut self, chosen: [Option<Choice>; 2], step: &mut Step<'_>) -> bool {
         let surrendered = |seat: &Seat| chosen[seat.index()] == Some(Choice::Surrender);
         let Some(loser) = Seat::BOTH.into_iter().find(surrendered) else { return false };
-        self.end(Outcome { winner: Some(loser.opponent()), reason: EndReason::Surrender }, step);
+        self.end(Outcome::lost_by(2, loser, EndReason::Surrender), step);
         true
     }
 
@@ -207,7 +207,7 @@ impl BuiltinBattle {
         self.chosen = [None; 2];
         self.clocks.stop();
         self.outcome = Some(outcome);
-        let winner = outcome.winner.map(|seat| self.sides[seat.index()].player);
+        let winner = outcome.sole_winner().map(|seat| self.sides[seat.index()].player);
         let reason = reason_on_wire(outcome.reason);
         self.emit(Event::BattleEnd { winner, reason }, step);
     }

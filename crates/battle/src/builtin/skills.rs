@@ -5,10 +5,10 @@
 
 use serverv2_machine::Seat;
 
-use super::BuiltinBattle;
 use super::damage::{Hit, SPREAD_MAX, SPREAD_MIN, damage};
 use super::phases::Step;
 use super::stats::{ACCURACY, CRIT_RATE, EVASION};
+use super::{BuiltinBattle, TwoSeats as _};
 use crate::engine::Target;
 use crate::message::{DamageType, Event, RageReason, SkillFailure};
 use crate::pack::Skill;

@@ -7,6 +7,7 @@ use std::sync::{Arc, LazyLock};
 use serde_json::Value;
 use serverv2_machine::{BattleSetup, Clocks, LogTime, NanoId, PlayerId, Seat, SetupSeat, WallTime};
 
+use super::TwoSeats as _;
 use crate::starter::sample_team;
 use crate::team::normalize;
 use crate::{BuiltinEngine, Pack};
@@ -49,7 +50,7 @@ pub(crate) fn setup(
     BattleSetup {
         pack: engine.reference().clone(),
         seed: bytes,
-        players,
+        players: players.into(),
         clocks,
         at: LogTime(0),
         wall: WallTime(1_750_000_000_000),

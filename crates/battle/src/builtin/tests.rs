@@ -28,14 +28,14 @@ fn invalid_setup_is_rejected_without_panic() {
     assert!(ENGINE.init(&good).is_ok());
     let rejection = |team: &str| {
         let mut bad = good.clone();
-        bad.players[1].team = team.into();
+        bad.players[Seat::B].team = team.into();
         assert!(!ENGINE.knows_team(team));
         ENGINE.init(&bad).err().expect("refused").0
     };
     for team in ["", "null", "[]", "{}", "{\"team\": []}", "\u{0}", &"[".repeat(16_384)] {
         assert!(rejection(team).starts_with("team of player B: "), "{team}");
     }
-    let text = &good.players[1].team;
+    let text = &good.players[Seat::B].team;
     assert_eq!(
         rejection(&text.replace("pet_", "pet_no_")),
         "team of player B: uses content that is not in this pack"
@@ -46,8 +46,8 @@ fn invalid_setup_is_rejected_without_panic() {
     assert_eq!(rejection(&mark), "team of player B: uses content that is not in this pack");
 
     let mut foreign = good.clone();
-    foreign.players.swap(0, 1);
-    foreign.players[0].player = player(Seat::A);
+    foreign.players = [Seat::B, Seat::A].map(|seat| foreign.players[seat].clone()).into();
+    foreign.players[Seat::A].player = player(Seat::A);
     let error = ENGINE.init(&foreign).err().expect("refused").0;
     assert_eq!(error, "team of player A: belongs to another player");
     let mut other = good;

@@ -12,8 +12,12 @@ fn at(ms: u64) -> LogTime {
     LogTime(ms)
 }
 
+fn players() -> Seats<PlayerId> {
+    ["A", "B"].map(|player| PlayerId(player.repeat(21).parse().unwrap())).into()
+}
+
 fn running() -> Clocks {
-    let mut clocks = Clocks::new(LIMITS, at(0));
+    let mut clocks = Clocks::new(LIMITS, &players(), at(0));
     clocks.new_turn();
     clocks.reset([true; 2]);
     clocks
@@ -21,8 +25,8 @@ fn running() -> Clocks {
 
 /// Returns both players' clock snapshots at `ms`, with wall time equal to log time.
 fn snapshots(clocks: &Clocks, ms: u64) -> [ClockSnapshot; 2] {
-    let players = ["A", "B"].map(|player| PlayerId(player.repeat(21).parse().unwrap()));
-    clocks.snapshots(players, at(ms), WallTime(ms))
+    let snapshots = clocks.snapshots(&players(), at(ms), WallTime(ms));
+    [Seat::A, Seat::B].map(|seat| snapshots[seat].clone())
 }
 
 /// Returns the remaining turn time and total time, in seconds.
@@ -31,12 +35,12 @@ fn left(clock: &ClockSnapshot) -> (f64, f64) {
 }
 
 fn phases(clocks: &Clocks) -> [TimerPhase; 2] {
-    clocks.seats.map(|seat| seat.phase)
+    [Seat::A, Seat::B].map(|seat| clocks.seats[seat].phase)
 }
 
 #[test]
 fn clocks_are_stopped_and_full_before_first_turn() {
-    let clocks = Clocks::new(LIMITS, at(7));
+    let clocks = Clocks::new(LIMITS, &players(), at(7));
     assert_eq!(clocks.wake_at(), None);
     for clock in snapshots(&clocks, 99_999) {
         assert_eq!((clock.state, left(&clock)), (TimerPhase::Stopped, (30.0, 100.0)));
@@ -140,7 +144,7 @@ fn paused_time_per_turn_is_limited() {
 #[test]
 fn zero_limit_never_expires() {
     let limits = Limits { turn_s: 0, total_s: 0, ..LIMITS };
-    let mut clocks = Clocks::new(limits, at(0));
+    let mut clocks = Clocks::new(limits, &players(), at(0));
     clocks.reset([true; 2]);
     clocks.settle(at(u64::from(u32::MAX)));
     assert!(clocks.loser().is_none() && !clocks.is_turn_over(Seat::A));
@@ -200,7 +204,7 @@ fn clock_deferred_by_animation_reports_that_pause_reason() {
 
 #[test]
 fn zero_limit_is_omitted_from_config() {
-    let clocks = Clocks::new(Limits { total_s: 0, ..LIMITS }, at(0));
+    let clocks = Clocks::new(Limits { total_s: 0, ..LIMITS }, &players(), at(0));
     let config = serde_json::to_value(snapshots(&clocks, 0)[0].config).unwrap();
     assert_eq!(config["turnTimeLimit"], 30);
     assert!(config.get("totalTimeLimit").is_none(), "{config}");

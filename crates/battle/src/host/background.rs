@@ -12,8 +12,8 @@ use std::sync::mpsc::{SendError, Sender, channel};
 use std::time::Duration;
 
 use serverv2_machine::{
-    BattleSetup, Checkpoint, Machine, NodeId, NumberedInput, PauseClocks, RoomId, SCRIPTED_LEVEL,
-    Seat,
+    BattleSetup, Checkpoint, Machine, NodeId, NumberedInput, PauseClocks, PerSeat, RoomId,
+    SCRIPTED_LEVEL, Seat,
 };
 use serverv2_raft::{Cluster, ProposeError};
 use tokio::sync::oneshot;
@@ -197,7 +197,7 @@ fn replay(
         // The inputs begin with the first and have no gap.
         _ = replica.replay(inputs);
         // Fills the view cache here: the players are about to ask, and a view can take as long as a turn.
-        for seat in Seat::BOTH.into_iter().filter(|_| !replica.is_broken()) {
+        for seat in replica.setup().players.seats().filter(|_| !replica.is_broken()) {
             replica.battle().view(Viewer::Player(seat));
         }
     };
@@ -213,9 +213,9 @@ fn replay(
 
 /// Keeps a battle's clocks paused while a player on this node waits for its replay.
 async fn pause_clocks(cluster: Cluster, room: RoomId, mut finished: oneshot::Receiver<()>) {
-    let mut renew_at: [Option<Instant>; 2] = [None; 2];
+    let mut renew_at = PerSeat::<Option<Instant>>::default();
     loop {
-        for (seat, renew_at) in Seat::BOTH.into_iter().zip(&mut renew_at) {
+        for (seat, renew_at) in Seat::ALL.into_iter().zip(renew_at.iter_mut()) {
             let is_waiting =
                 |machine: &Machine| has_local_player(machine, room, seat, cluster.node());
             if renew_at.is_none_or(|at| at <= Instant::now())
@@ -232,7 +232,7 @@ async fn pause_clocks(cluster: Cluster, room: RoomId, mut finished: oneshot::Rec
             break;
         }
     }
-    for (seat, _) in Seat::BOTH.into_iter().zip(renew_at).filter(|(_, at)| at.is_some()) {
+    for (seat, _) in renew_at.entries().filter(|(_, at)| at.is_some()) {
         if let Err(error) = cluster.propose(PauseClocks { room, seat, ms: 0 }, None).await {
             debug!(room.id = %room, %error, "failed to end a clock pause; it will expire on its own");
         }
@@ -242,8 +242,8 @@ async fn pause_clocks(cluster: Cluster, room: RoomId, mut finished: oneshot::Rec
 fn has_local_player(machine: &Machine, room: RoomId, seat: Seat, me: NodeId) -> bool {
     let room = machine.room(room).filter(|room| room.is_live() && room.setup.pack.is_scripted());
     let room = room.filter(|room| !room.setup.clocks.is_correspondence());
-    // No clock runs before both players are ready.
-    let room = room.filter(|room| room.inputs.len() >= Seat::BOTH.len());
-    let session = room.and_then(|room| machine.session(room.seat(seat).session));
+    // No clock runs before all players are ready.
+    let room = room.filter(|room| room.inputs.len() >= room.seats.count());
+    let session = room.and_then(|room| machine.session(room.seats.get(seat)?.session));
     machine.level() >= SCRIPTED_LEVEL && session.is_some_and(|session| session.node == me)
 }

@@ -6,7 +6,7 @@
 
 use std::time::Duration;
 
-use serverv2_machine::{ConfirmStep, Fingerprint, Machine, RoomId, STEPS_LEVEL, Seat};
+use serverv2_machine::{ConfirmStep, Fingerprint, Machine, RoomId, STEPS_LEVEL};
 use serverv2_raft::{Cluster, ProposeError};
 use tracing::debug;
 
@@ -35,7 +35,7 @@ impl Worker {
         let Some(room) = self.rooms.get_mut(&id).filter(|room| !room.needs_replay) else { return };
         // Only the coordinator can notice that players on two nodes would see different battles.
         if room.coordinator == self.cluster.node() && room.replica.unsettled().is_some() {
-            for seat in Seat::BOTH.into_iter().filter(|_| room.confirming.is_none()) {
+            for seat in room.replica.setup().players.seats().filter(|_| room.confirming.is_none()) {
                 room.replica.add_view(seat, ViewEffort::IfCheap);
             }
         }

@@ -22,7 +22,7 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use serverv2_machine::limits::ROOMS_MAX;
 use serverv2_machine::{
-    BattleSetup, Digest, NodeId, NumberedInput, RequestId, RoomId, Seat, SocketId,
+    BattleSetup, Digest, NodeId, NumberedInput, PerSeat, RequestId, RoomId, Seat, SocketId,
 };
 use tracing::field::Empty;
 use tracing::{Span, debug_span, error};
@@ -62,8 +62,8 @@ pub struct OpenReplica {
     pub inputs: Vec<NumberedInput>,
     /// The room's coordinator.
     pub coordinator: NodeId,
-    /// Local sockets to attach to seats A and B.
-    pub audience: [Option<SeatSocket>; 2],
+    /// Local sockets to attach to the seats.
+    pub audience: PerSeat<Option<SeatSocket>>,
 }
 
 /// A socket to attach to a seat.
@@ -135,9 +135,9 @@ pub(super) struct RoomWork {
     /// Callbacks waiting for the result of an input. At most [`QUERIES_MAX`].
     pub(super) waiters: Vec<(u32, OnInput)>,
     /// The latest socket to join each seat.
-    pub(super) joining_sockets: [Option<PendingSeatSocket>; 2],
+    pub(super) joining_sockets: PerSeat<Option<PendingSeatSocket>>,
     /// Sockets that left each seat and did not return. At most [`DEPARTED_SOCKETS_MAX`].
-    pub(super) left: [Vec<SocketId>; 2],
+    pub(super) left: PerSeat<Vec<SocketId>>,
     /// Inputs, in ascending order of number.
     pub(super) inputs: Vec<NumberedInput>,
     /// The proposal that caused each input, where known.
@@ -158,16 +158,15 @@ impl RoomWork {
     /// Merges in a request to open the replica. Pending work is kept, and a joining socket replaces the previous one in
     /// its seat.
     pub(super) fn open(&mut self, request: OpenReplica) {
-        let OpenReplica { setup, inputs, coordinator, audience } = request;
+        let OpenReplica { setup, inputs, coordinator, mut audience } = request;
         let after = inputs.last().map_or(0, |input| input.number);
         // `inputs` starts at the first input, and the pending inputs may extend beyond it.
         for later in std::mem::replace(&mut self.inputs, inputs) {
             self.input(later);
         }
-        for ((slot, left), seat_socket) in
-            self.joining_sockets.iter_mut().zip(&mut self.left).zip(audience)
-        {
-            let Some(seat_socket) = seat_socket else { continue };
+        for seat in setup.players.seats() {
+            let Some(seat_socket) = audience[seat].take() else { continue };
+            let (slot, left) = (&mut self.joining_sockets[seat], &mut self.left[seat]);
             let socket = seat_socket.subscriber.id();
             let has_left = left.contains(socket);
             left.retain(|other| other != socket);
@@ -215,7 +214,7 @@ impl RoomWork {
     }
 
     pub(super) fn leave(&mut self, seat: Seat, socket: SocketId) {
-        let left = &mut self.left[seat.index()];
+        let left = &mut self.left[seat];
         // The worker may know the first socket. Those between the first and the last were never attached, so they can
         // be dropped.
         left.truncate(DEPARTED_SOCKETS_MAX - 1);

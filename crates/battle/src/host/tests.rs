@@ -57,7 +57,7 @@ fn numbered(inputs: impl IntoIterator<Item = Input>) -> Vec<NumberedInput> {
 
 /// Inputs of a complete battle: both players are ready, then both surrender.
 fn battle() -> Vec<NumberedInput> {
-    let [a, b] = Seat::BOTH;
+    let [a, b] = [Seat::A, Seat::B];
     numbered([Input::Ready(a), Input::Ready(b), surrender(a), surrender(b)])
 }
 
@@ -105,7 +105,7 @@ impl BattleSubscriber for Socket {
         self.received.send(Received::State).unwrap();
     }
 
-    fn rejoined(&self, room: RoomId, state: &View, _: &[ClockSnapshot; 2]) {
+    fn rejoined(&self, room: RoomId, state: &View, _: &[ClockSnapshot]) {
         self.state(room, state);
     }
 }
@@ -155,7 +155,7 @@ impl HostFixture {
     }
 
     fn open(&self, inputs: &[NumberedInput], audience: [Option<&Arc<Socket>>; 2]) {
-        let audience = audience.map(|socket| Some(seat_socket(socket?.clone())));
+        let audience = audience.map(|socket| Some(seat_socket(socket?.clone()))).into();
         let (setup, inputs) = (Arc::new(sample_setup()), inputs.to_vec());
         self.host
             .open(room('r'), OpenReplica { setup, inputs, coordinator: COORDINATOR, audience });
@@ -270,7 +270,7 @@ async fn sockets_of_unplayable_battle_get_room_closed_once() {
     let setup = sample_setup();
     let pack = PackRef { engine: "unknown/1".into(), ..setup.pack };
     let setup = Arc::new(BattleSetup { pack, ..setup });
-    let audience = [Some(seat_socket(a.clone())), None];
+    let audience = [Some(seat_socket(a.clone())), None].into();
     fixture.host.open(
         room('r'),
         OpenReplica { setup, inputs: Vec::new(), coordinator: COORDINATOR, audience },
@@ -328,7 +328,7 @@ async fn append(
 }
 
 fn session_of(setup: &BattleSetup, seat: Seat) -> SessionKey {
-    let SetupSeat { player, session, .. } = &setup.players[seat.index()];
+    let SetupSeat { player, session, .. } = &setup.players[seat];
     SessionKey { player: *player, session: session.clone() }
 }
 
@@ -338,7 +338,7 @@ async fn replica_fetches_missed_inputs_from_state_machine() {
     let inputs = &battle()[..2];
     let (room, setup) = create_replicated_battle(&fixture, inputs).await;
     let (a, a_rx) = Socket::new("a");
-    let audience = [Some(seat_socket(a)), None];
+    let audience = [Some(seat_socket(a)), None].into();
     fixture
         .host
         .open(room, OpenReplica { setup, inputs: Vec::new(), coordinator: COORDINATOR, audience });
@@ -354,7 +354,7 @@ async fn end_after_feed_gap_follows_the_missed_messages() {
     let (room, setup) = create_replicated_battle(&fixture, &inputs).await;
     let (a, a_rx) = Socket::new("a");
     let release = fixture.block_worker();
-    let audience = [Some(seat_socket(a.clone())), None];
+    let audience = [Some(seat_socket(a.clone())), None].into();
     fixture
         .host
         .open(room, OpenReplica { setup, inputs: Vec::new(), coordinator: COORDINATOR, audience });
@@ -373,7 +373,7 @@ async fn callback_after_feed_gap_follows_the_missed_messages() {
     let (room, setup) = create_replicated_battle(&fixture, &inputs).await;
     let (a, a_rx) = Socket::new("a");
     let release = fixture.block_worker();
-    let audience = [Some(seat_socket(a.clone())), None];
+    let audience = [Some(seat_socket(a.clone())), None].into();
     fixture
         .host
         .open(room, OpenReplica { setup, inputs: Vec::new(), coordinator: COORDINATOR, audience });
@@ -423,7 +423,8 @@ fn open_keeps_newer_pending_inputs() {
     let mut work = RoomWork::default();
     battle().into_iter().skip(1).for_each(|input| work.input(input));
     let (setup, inputs) = (Arc::new(sample_setup()), battle()[..2].to_vec());
-    work.open(OpenReplica { setup, inputs, coordinator: COORDINATOR, audience: [None, None] });
+    let audience = Default::default();
+    work.open(OpenReplica { setup, inputs, coordinator: COORDINATOR, audience });
     assert_eq!(work.inputs, battle());
 }
 

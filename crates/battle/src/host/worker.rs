@@ -140,8 +140,8 @@ impl Worker {
         }
         self.settle(id);
         self.attach(id, &mut work);
-        for (seat, left) in Seat::BOTH.into_iter().zip(&work.left) {
-            if let Some(room) = self.rooms.get_mut(&id) {
+        if let Some(room) = self.rooms.get_mut(&id) {
+            for (seat, left) in work.left.entries() {
                 left.iter().for_each(|socket| room.replica.detach(seat, socket));
             }
         }
@@ -218,11 +218,11 @@ impl Worker {
     /// Attaches each joining socket right after the input at which it joined.
     fn attach(&mut self, id: RoomId, work: &mut RoomWork) {
         let RoomWork { joining_sockets, inputs, causes, .. } = work;
-        let mut seats = Seat::BOTH;
-        seats.sort_by_key(|seat| joining_sockets[seat.index()].as_ref().map(|it| it.after));
+        let mut seats = Seat::ALL;
+        seats.sort_by_key(|seat| joining_sockets[*seat].as_ref().map(|it| it.after));
         for seat in seats {
             let Some(PendingSeatSocket { after, reattach, seat_socket }) =
-                joining_sockets[seat.index()].take()
+                joining_sockets[seat].take()
             else {
                 continue;
             };
@@ -236,8 +236,7 @@ impl Worker {
                 self.settle(id);
             }
             if self.is_interrupted(id) {
-                joining_sockets[seat.index()] =
-                    Some(PendingSeatSocket { after, reattach, seat_socket });
+                joining_sockets[seat] = Some(PendingSeatSocket { after, reattach, seat_socket });
                 return;
             }
             let SeatSocket { subscriber, returned } = seat_socket;

@@ -6,7 +6,7 @@ use serde::ser::Error as _;
 use serde::{Deserialize, Serialize, Serializer};
 use serde_json::Value as Json;
 use serde_json::value::RawValue;
-use serverv2_machine::Seat;
+use serverv2_machine::{PerSeat, Seat};
 
 use super::{Event, Message, WireMessage};
 use crate::delta::Delta;
@@ -19,7 +19,7 @@ pub struct Recipients {
     pub only: Option<Seat>,
     /// Number of earlier messages that each player did not receive.
     #[serde(rename = "unheard")]
-    pub hidden_counts: [u64; 2],
+    pub hidden_counts: PerSeat<u64>,
 }
 
 /// An event of either kind of rules.

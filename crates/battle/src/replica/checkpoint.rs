@@ -12,7 +12,7 @@ use flate2::read::DeflateDecoder;
 use flate2::write::DeflateEncoder;
 use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
-use serverv2_machine::{BattleSetup, Checkpoint, Digest, RoomId, RuleSetId};
+use serverv2_machine::{BattleSetup, Checkpoint, Digest, PerSeat, RoomId, RuleSetId};
 use serverv2_raft::log_limited;
 
 use super::fanout::SavedFanout;
@@ -30,10 +30,10 @@ struct SavedReplica {
     fanout: SavedFanout,
     results: Vec<InputResult>,
     /// Number of optional inputs, such as a repeated `ready`, that each seat has used.
-    optional: [u32; 2],
+    optional: PerSeat<u32>,
     digests: VecDeque<(u32, Digest)>,
     #[serde(default)]
-    prompts: [u32; 2],
+    prompts: PerSeat<u32>,
 }
 
 impl Replica {
@@ -85,7 +85,8 @@ impl Replica {
             serde_json::from_str(&text).map_err(|error| error.to_string())?;
         self.battle.load(&battle)?;
         self.fanout.load(fanout)?;
-        (self.ready, self.results, self.optional) = ([true; 2], results, optional);
+        self.ready = self.ready.map_seats(|_| true);
+        (self.results, self.optional) = (results, optional);
         (self.digests, self.prompts, self.progress) = (digests, prompts, self.battle.progress());
         self.note_checkpoint();
         Ok(())

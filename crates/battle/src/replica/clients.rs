@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use serverv2_machine::{EndReason, LogTime, Seat, SocketId, WallTime};
+use serverv2_machine::{EndReason, LogTime, Score, Seat, Seats, SocketId, WallTime};
 
 use super::{AfterReady, BattleSubscriber, Replica};
 use crate::engine::Viewer;
@@ -37,9 +37,9 @@ impl Replica {
         after_ready: AfterReady,
         (now, wall): (LogTime, WallTime),
     ) {
-        let is_running = self.ready == [true; 2] && self.progress.result.is_none();
+        let is_running = self.are_all_ready() && self.progress.result.is_none();
         let clocks = is_running.then(|| self.battle.clocks(now, wall));
-        self.fanout.loaded(seat, client, clocks.as_ref(), (after_ready, now));
+        self.fanout.loaded(seat, client, clocks.as_ref().map(Seats::as_slice), (after_ready, now));
         self.resend_end(seat, client);
     }
 
@@ -58,7 +58,7 @@ impl Replica {
     /// Resends the state, when due, to players who reconnected and whose clients may not have recovered.
     pub fn resend_state(&mut self, now: LogTime) {
         if !self.broken {
-            self.fanout.resend_state(self.room, self.battle.as_ref(), self.ready, now);
+            self.fanout.resend_state(self.room, self.battle.as_ref(), &self.ready, now);
         }
     }
 
@@ -71,7 +71,7 @@ impl Replica {
     /// who gave up gets none: they may have left the page, and a state would bring them back.
     pub fn final_state(&self, seat: Seat, now: LogTime) -> Option<(Duration, View)> {
         let outcome = self.progress.result?;
-        if outcome.reason == EndReason::Surrender && outcome.winner != Some(seat) {
+        if outcome.reason == EndReason::Surrender && outcome.score(seat) != Some(Score::Won) {
             return None;
         }
         let delay = Duration::from_millis(self.fanout.state_wait_ms(seat, now)?);

@@ -9,7 +9,9 @@ use std::slice;
 use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
-use serverv2_machine::{Digest, LogTime, NanoId, NumberedInput, RoomId, Seat, SocketId};
+use serverv2_machine::{
+    Digest, LogTime, NanoId, NumberedInput, PerSeat, RoomId, Seat, Seats, SocketId,
+};
 use sha2::digest::common::hazmat::SerializableState as _;
 use sha2::{Digest as _, Sha256};
 
@@ -50,7 +52,7 @@ struct SeatSubscription {
 /// Sink that digests a replica's messages and sends them to the attached sockets and the observer.
 #[derive(Default)]
 pub(super) struct Fanout {
-    subscriptions: [Option<SeatSubscription>; 2],
+    subscriptions: PerSeat<Option<Box<SeatSubscription>>>,
     observer: Option<Observer>,
     /// Digest of all messages so far.
     events: Sha256,
@@ -76,14 +78,14 @@ pub(super) struct SavedFanout {
 fn shown<'a>(
     client: &dyn BattleSubscriber,
     seat: Seat,
-    clocks: &'a [ClockSnapshot; 2],
+    clocks: &'a [ClockSnapshot],
 ) -> &'a [ClockSnapshot] {
     if client.is_extended() { clocks } else { slice::from_ref(&clocks[seat.index()]) }
 }
 
 impl SeatSubscription {
     /// Sends the player their clocks, unless their client's countdown already matches.
-    fn send_clocks(&mut self, seat: Seat, clocks: &[ClockSnapshot; 2]) {
+    fn send_clocks(&mut self, seat: Seat, clocks: &[ClockSnapshot]) {
         let clocks = shown(&*self.subscriber, seat, clocks);
         let is_predicted = clocks.iter().enumerate().all(|(at, clock)| match self.clocks.get(at) {
             // The clocks are not running before the battle starts.
@@ -149,7 +151,7 @@ impl Fanout {
     }
 
     pub(super) fn is_watched_by(&self, seat: Seat, socket: &SocketId) -> bool {
-        let subscription = self.subscriptions[seat.index()].as_ref();
+        let subscription = self.subscriptions[seat].as_ref();
         subscription.is_some_and(|subscription| subscription.subscriber.id() == socket)
     }
 
@@ -161,7 +163,7 @@ impl Fanout {
         subscriber: Arc<dyn BattleSubscriber>,
         state: &dyn Visible,
         last_input: u32,
-        reconnected: Option<(LogTime, [ClockSnapshot; 2])>,
+        reconnected: Option<(LogTime, Seats<ClockSnapshot>)>,
     ) {
         let view = || state.view(Viewer::Player(seat));
         if let Some((_, clocks)) = &reconnected {
@@ -169,30 +171,30 @@ impl Fanout {
             for end in self.skill_ends.iter().filter_map(|end| end.for_seat(seat, None)) {
                 subscriber.battle_event(&end);
             }
-            subscriber.rejoined(room, &view(), clocks);
+            subscriber.rejoined(room, &view(), clocks.as_slice());
         }
         let (frozen, clocks) = match reconnected {
             Some((now, clocks)) => {
                 let frozen = (!subscriber.is_extended()).then(|| Frozen::new(now));
-                (frozen, shown(&*subscriber, seat, &clocks).to_vec())
+                (frozen, shown(&*subscriber, seat, clocks.as_slice()).to_vec())
             }
             None => (None, Vec::new()),
         };
         let last_view = (self.messages > 0).then(view);
         let messages_sent = self.messages;
-        self.subscriptions[seat.index()] = Some(SeatSubscription {
+        self.subscriptions[seat] = Some(Box::new(SeatSubscription {
             subscriber,
             last_view,
             messages_sent,
             last_input,
             clocks,
             frozen,
-        });
+        }));
     }
 
     pub(super) fn detach(&mut self, seat: Seat, socket: &SocketId) {
         if self.is_watched_by(seat, socket) {
-            self.subscriptions[seat.index()] = None;
+            self.subscriptions[seat] = None;
         }
     }
 
@@ -202,8 +204,8 @@ impl Fanout {
     }
 
     /// Called after all messages of an input have been sent, with the resulting clocks.
-    pub(super) fn finish_input(&mut self, input: &NumberedInput, clocks: &[ClockSnapshot; 2]) {
-        for (subscription, seat) in self.subscriptions.iter_mut().zip(Seat::BOTH) {
+    pub(super) fn finish_input(&mut self, input: &NumberedInput, clocks: &[ClockSnapshot]) {
+        for (subscription, seat) in self.subscriptions.iter_mut().zip(Seat::ALL) {
             // Skip sockets that already got this input from the replica that this one replaces.
             let Some(subscription) =
                 subscription.as_mut().filter(|it| it.last_input < input.number)
@@ -220,12 +222,12 @@ impl Fanout {
         &mut self,
         seat: Seat,
         client: &dyn BattleSubscriber,
-        clocks: Option<&[ClockSnapshot; 2]>,
+        clocks: Option<&[ClockSnapshot]>,
         (after_ready, now): (AfterReady, LogTime),
     ) {
         let clocks = clocks.map(|clocks| shown(client, seat, clocks));
         clocks.iter().for_each(|clocks| client.clocks(clocks));
-        let subscription = self.subscriptions[seat.index()].as_mut();
+        let subscription = self.subscriptions[seat].as_mut();
         if let Some(subscription) = subscription.filter(|it| it.subscriber.id() == client.id()) {
             subscription.frozen.iter_mut().for_each(|frozen| frozen.on_ready(after_ready, now));
             subscription.frozen.take_if(|frozen| frozen.has_recovered());
@@ -235,7 +237,7 @@ impl Fanout {
 
     /// Treats a seat's client as frozen from now on.
     pub(super) fn freeze(&mut self, seat: Seat, now: LogTime) {
-        if let Some(subscription) = &mut self.subscriptions[seat.index()]
+        if let Some(subscription) = &mut self.subscriptions[seat]
             && !subscription.subscriber.is_extended()
         {
             subscription.frozen.get_or_insert_with(|| Frozen::new(now));
@@ -247,13 +249,12 @@ impl Fanout {
         &mut self,
         room: RoomId,
         state: &dyn Visible,
-        ready: [bool; 2],
+        ready: &Seats<bool>,
         now: LogTime,
     ) {
-        for (seat, subscription) in Seat::BOTH.into_iter().zip(&mut self.subscriptions) {
+        for (seat, subscription) in ready.seats().zip(self.subscriptions.iter_mut()) {
             let Some(subscription) = subscription else { continue };
-            if subscription.frozen.as_mut().is_some_and(|it| it.take_due(ready[seat.index()], now))
-            {
+            if subscription.frozen.as_mut().is_some_and(|it| it.take_due(ready[seat], now)) {
                 let view = state.view(Viewer::Player(seat));
                 subscription.subscriber.state(room, &view);
                 subscription.last_view = (self.messages > 0).then_some(view);
@@ -264,7 +265,7 @@ impl Fanout {
 
     /// Returns the milliseconds until a frozen client accepts another state.
     pub(super) fn state_wait_ms(&self, seat: Seat, now: LogTime) -> Option<u64> {
-        Some(self.subscriptions[seat.index()].as_ref()?.frozen.as_ref()?.wait_ms(now))
+        Some(self.subscriptions[seat].as_ref()?.frozen.as_ref()?.wait_ms(now))
     }
 
     /// Sends `BATTLE_END` again, with a delta that sets the whole state. Returns whether there is such a message.
@@ -282,13 +283,13 @@ impl Fanout {
 
     /// Returns the attached sockets.
     pub(super) fn subscribers(&self) -> impl Iterator<Item = (Seat, &Arc<dyn BattleSubscriber>)> {
-        let subscriptions = Seat::BOTH.into_iter().zip(&self.subscriptions);
+        let subscriptions = self.subscriptions.entries();
         subscriptions.filter_map(|(seat, it)| Some((seat, &it.as_ref()?.subscriber)))
     }
 
     /// Returns the clients that may be frozen.
     pub(super) fn frozen(&self) -> impl Iterator<Item = (Seat, &Arc<dyn BattleSubscriber>)> {
-        let subscriptions = Seat::BOTH.into_iter().zip(&self.subscriptions);
+        let subscriptions = self.subscriptions.entries();
         subscriptions.filter_map(|(seat, subscription)| {
             let subscription = subscription.as_ref().filter(|it| it.frozen.is_some())?;
             Some((seat, &subscription.subscriber))
@@ -335,8 +336,8 @@ impl Sink for Fanout {
         if let Some(end) = self.actual_end {
             message.set_actual_end_reason(end);
         }
-        for seat in Seat::BOTH {
-            let Some(subscription) = &mut self.subscriptions[seat.index()] else { continue };
+        for seat in Seat::ALL {
+            let Some(subscription) = &mut self.subscriptions[seat] else { continue };
             if subscription.messages_sent >= self.messages {
                 // Already sent by the replica that this one replaces.
                 continue;
@@ -381,9 +382,9 @@ impl Sink for Fanout {
     fn viewers(&self) -> Vec<Viewer> {
         let needs_message =
             |subscription: &SeatSubscription| subscription.messages_sent <= self.messages;
-        let seats = Seat::BOTH
+        let seats = Seat::ALL
             .into_iter()
-            .filter(|seat| self.subscriptions[seat.index()].as_ref().is_some_and(needs_message));
+            .filter(|seat| self.subscriptions[*seat].as_deref().is_some_and(needs_message));
         let seats = seats.map(Viewer::Player);
         seats.chain(self.observer.as_ref().map(|observer| observer.viewer)).collect()
     }

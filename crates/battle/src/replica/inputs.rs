@@ -1,7 +1,7 @@
 //! How a replica consumes an input: the battle takes it, and then the sockets and the waiting acks get its outcome. A
 //! step of scripted rules is confirmed in between (`steps.rs`).
 
-use serverv2_machine::{Input, NumberedInput};
+use serverv2_machine::{Input, NumberedInput, PerSeat};
 use serverv2_rules::form::is_optional;
 
 use super::held::HeldMessages;
@@ -17,7 +17,7 @@ pub(super) struct Computed {
     input: NumberedInput,
     result: InputResult,
     /// For each seat, whether the input ends its prompt.
-    answered: [bool; 2],
+    answered: PerSeat<bool>,
     messages: Option<HeldMessages>,
 }
 
@@ -41,9 +41,10 @@ impl Replica {
         if input.number > next {
             return Err(InputGap);
         }
-        let mut answered = [false; 2];
+        let mut answered = PerSeat::default();
         if input.input == Input::Tick {
-            answered = self.timers(input.at, input.wall).map(|it| it.remaining_turn_time <= 0.0);
+            let timers = self.timers(input.at, input.wall);
+            answered = timers.iter().map(|it| it.remaining_turn_time <= 0.0).collect();
         }
         let starts = self.count(&input.input);
         let is_scripted = self.setup.pack.is_scripted();
@@ -54,7 +55,7 @@ impl Replica {
         };
         let result = advance(self.battle.as_mut(), input, starts, sink);
         if let Input::Select(seat, text) = &input.input {
-            answered[seat.index()] =
+            answered[*seat] =
                 result == InputResult::Choice(ChoiceResult::Accepted) && !is_optional(text);
         }
         self.note_step(input);
@@ -65,8 +66,8 @@ impl Replica {
     /// Counts a repeatable input towards its limit. Returns whether the input starts the battle.
     fn count(&mut self, input: &Input) -> bool {
         let repeated_by = match input {
-            Input::Ready(seat) if !std::mem::replace(&mut self.ready[seat.index()], true) => {
-                return self.ready == [true; 2];
+            Input::Ready(seat) if !std::mem::replace(&mut self.ready[*seat], true) => {
+                return self.are_all_ready();
             }
             Input::Select(seat, _) if !self.progress.pending.contains(seat) => seat,
             Input::Ready(by)
@@ -74,7 +75,7 @@ impl Replica {
             | Input::EndAnimation { by, .. } => by,
             _ => return false,
         };
-        self.optional[repeated_by.index()] += 1;
+        self.optional[*repeated_by] += 1;
         false
     }
 
@@ -97,12 +98,12 @@ impl Replica {
         self.results.push(result);
         let before = std::mem::replace(&mut self.progress, self.battle.progress());
         for seat in before.pending {
-            if answered[seat.index()] || !self.progress.pending.contains(&seat) {
-                self.prompts[seat.index()] = input.number;
+            if answered[seat] || !self.progress.pending.contains(&seat) {
+                self.prompts[seat] = input.number;
             }
         }
         if self.is_watched() && !has_diverged {
-            self.fanout.finish_input(&input, &self.battle.clocks(input.at, input.wall));
+            self.fanout.finish_input(&input, self.battle.clocks(input.at, input.wall).as_slice());
             self.publish_offers();
         }
         if input.number.is_multiple_of(DIGEST_EVERY) && !has_diverged {

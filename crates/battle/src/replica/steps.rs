@@ -42,7 +42,7 @@ impl Replica {
             let step = &mut self.last_step;
             (step.number, step.settled) = (input.number, Fingerprint::default());
             step.own = Fingerprint { events: Some(events), ..Fingerprint::default() };
-            Seat::BOTH.into_iter().for_each(|seat| self.add_view(seat, ViewEffort::Cached));
+            self.setup.players.seats().for_each(|seat| self.add_view(seat, ViewEffort::Cached));
         }
     }
 
@@ -54,7 +54,7 @@ impl Replica {
 
     /// Adds a player's view to the fingerprint of the last step.
     pub(crate) fn add_view(&mut self, seat: Seat, effort: ViewEffort) {
-        let view = &mut self.last_step.own.views[seat.index()];
+        let view = &mut self.last_step.own.views[seat];
         *view = view.or_else(|| self.battle.steps()?.view_fingerprint(seat, effort));
     }
 
@@ -88,13 +88,13 @@ impl Replica {
     /// Consumes the battle's inputs from its first, or skips those before a checkpoint. Besides each step's events, it
     /// compares the last view that each player has seen.
     pub fn replay(&mut self, inputs: &[NumberedInput]) -> Result<(), InputGap> {
-        let last_seen = Seat::BOTH.map(|seat| {
-            let seen = inputs.iter().rfind(|it| it.fingerprint().views[seat.index()].is_some());
+        let last_seen = self.setup.players.map_seats(|seat| {
+            let seen = inputs.iter().rfind(|it| it.fingerprint().views[seat].is_some());
             seen.map(|input| input.number)
         });
         for input in inputs {
             self.consume(input)?;
-            if last_seen.contains(&Some(input.number)) {
+            if last_seen.as_slice().contains(&Some(input.number)) {
                 self.compare_views(input);
             }
         }
@@ -107,7 +107,7 @@ impl Replica {
     pub fn compare_views(&mut self, input: &NumberedInput) {
         if (self.last_step.number..=self.last_input()).contains(&input.number) {
             let views = input.fingerprint().views;
-            for seat in Seat::BOTH.into_iter().filter(|seat| views[seat.index()].is_some()) {
+            for seat in self.setup.players.seats().filter(|seat| views[*seat].is_some()) {
                 self.add_view(seat, ViewEffort::Always);
             }
             self.compare(Fingerprint { events: None, views });

@@ -93,7 +93,7 @@ impl BattleSubscriber for Client {
         self.copies.lock().push((number, state));
     }
 
-    fn rejoined(&self, room: RoomId, state: &View, clocks: &[ClockSnapshot; 2]) {
+    fn rejoined(&self, room: RoomId, state: &View, clocks: &[ClockSnapshot]) {
         self.clocks.lock().push(clocks[0].clone());
         self.state(room, state);
     }
@@ -129,7 +129,7 @@ fn play_to_end(mut replica: Replica) -> (Vec<NumberedInput>, Replica) {
         replica.consume(&input).unwrap();
         inputs.push(input);
     };
-    for seat in Seat::BOTH {
+    for seat in [Seat::A, Seat::B] {
         add(&mut replica, Input::Ready(seat));
     }
     while let Some(seat) = replica.progress().pending.first().copied() {
@@ -166,7 +166,7 @@ fn offer_holds_only_what_the_replica_accepts_until_the_next_input() {
         replica.consume(&input).unwrap();
         let available = replica.available(Seat::A);
         let is_pending = replica.progress().pending.contains(&Seat::A);
-        seen.extend(Seat::BOTH.into_iter().flat_map(|seat| replica.available(seat)));
+        seen.extend([Seat::A, Seat::B].into_iter().flat_map(|seat| replica.available(seat)));
         for choice in &seen {
             let expected =
                 is_pending && available.contains(choice) && *choice != Selection::Surrender;
@@ -185,7 +185,7 @@ fn repeatable_inputs_are_limited_per_seat() {
         let (at, wall) = input_time(number);
         let input = Input::Ready(Seat::A);
         replica.consume(&NumberedInput::new(number, at, wall, input)).unwrap();
-        Seat::BOTH.map(|seat| replica.admits_optional(seat))
+        [Seat::A, Seat::B].map(|seat| replica.admits_optional(seat))
     };
     for _ in 0..SEAT_OPTIONAL_INPUTS_MAX {
         assert_eq!(ready(), [true; 2]);
@@ -253,7 +253,10 @@ fn battle_pinned_to_legacy_chart_keeps_its_outcome() {
     let pack = Pack::starter().legacy().unwrap().reference();
     let (_, legacy) = play_to_end(replica_of(&engines, BattleSetup { pack, ..sample_setup() }));
     let (outcome, digest) = legacy.end().unwrap();
-    assert_eq!((outcome.winner, digest.to_string().as_str()), (Some(Seat::A), "80e8c1126670"));
+    assert_eq!(
+        (outcome.sole_winner(), digest.to_string().as_str()),
+        (Some(Seat::A), "80e8c1126670")
+    );
     let (_, current) = play_to_end(replica(&engines));
     assert_ne!(current.end().unwrap().1, digest);
 }
@@ -292,7 +295,7 @@ fn client_countdown_always_matches_player_clock() {
         let (before, _) = client.clocks();
         replica.consume(input).unwrap();
         let (after, sent) = client.clocks();
-        let [_, own] = replica.battle().clocks(input.at, input.wall);
+        let own = replica.battle().clocks(input.at, input.wall)[Seat::B].clone();
         match sent {
             Some(sent) => assert!(sent.predicts(&own), "{sent:?} {own:?}"),
             None => assert_eq!(own.state, TimerPhase::Stopped),
@@ -312,7 +315,7 @@ fn surrender_ends_the_battle_at_any_input() {
         assert_eq!(replica.ready_deadline().is_some(), at < 2);
         let surrender = NumberedInput { input: Input::Surrender(Seat::B), ..inputs[at].clone() };
         replica.consume(&surrender).unwrap();
-        assert_eq!(replica.end().unwrap().0.winner, Some(Seat::A), "after {at} inputs");
+        assert_eq!(replica.end().unwrap().0.sole_winner(), Some(Seat::A), "after {at} inputs");
         // A player who returns before the room has ended gets the end, and not the state.
         replica.attach(Seat::A, client.clone(), Some((surrender.at, surrender.wall)));
         let end = client.messages.lock().pop().or_else(|| client.skill_ends.lock().pop()).unwrap();

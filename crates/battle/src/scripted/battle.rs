@@ -14,8 +14,8 @@ use serde_json::Value as Json;
 use serde_json::json;
 use serde_json::value::{RawValue, to_raw_value};
 use serverv2_machine::{
-    BattleSetup, EndReason, LeaveReason, LogTime, NanoId, Outcome, PlayerId, STEPS_LEVEL, Seat,
-    WallTime,
+    BattleSetup, EndReason, LeaveReason, LogTime, NanoId, Outcome, PerSeat, PlayerId, STEPS_LEVEL,
+    Seat, Seats, WallTime,
 };
 use serverv2_rules::rng::{BattleSeed, Generator};
 use serverv2_rules::{BattleHandle, Pool, RulesCommand};
@@ -59,7 +59,7 @@ pub(super) struct ScriptedBattle {
     battle_handle: Mutex<BattleHandle>,
     seed: BattleSeed,
     battle_id: NanoId,
-    players: [PlayerId; 2],
+    players: Seats<PlayerId>,
     /// The players, as JSON for the rules.
     setup: Box<RawValue>,
     /// The rule set's id and settings, as JSON for the rules.
@@ -68,21 +68,21 @@ pub(super) struct ScriptedBattle {
     cpu_factor: u32,
     clocks: Clocks,
     status: Lifecycle,
-    offers: [Vec<Arc<str>>; 2],
+    offers: PerSeat<Vec<Arc<str>>>,
     /// Number of each seat's choices so far, and of its optional ones.
-    chosen: [u32; 2],
-    optional_chosen: [u32; 2],
-    optional_budgets: Mutex<[RateBudget; 2]>,
+    chosen: PerSeat<u32>,
+    optional_chosen: PerSeat<u32>,
+    optional_budgets: Mutex<PerSeat<RateBudget>>,
     /// The reason why the last submitted choice was refused, if it was a value for a form.
     refusal: Option<String>,
-    refusal_budgets: Mutex<[RateBudget; 2]>,
+    refusal_budgets: Mutex<PerSeat<RateBudget>>,
     outcome: Option<Outcome>,
     /// The actual end reason, from the rules or from the server.
     end_reason: Option<String>,
     error: Option<String>,
     next_sequence: u64,
     /// Number of messages so far that each player did not receive.
-    hidden_counts: [u64; 2],
+    hidden_counts: PerSeat<u64>,
     /// Input number and time of the last call that advanced the rules. Computing a view changes neither.
     last: (u32, u64),
     views: Mutex<ViewCache>,
@@ -115,15 +115,15 @@ impl ScriptedBattle {
             battle_handle: Mutex::new(pool.battle_handle()),
             seed: BattleSeed { bytes: setup.seed, generator },
             battle_id: NanoId::from_entropy(&hash.finalize().into()),
-            players: setup.players.each_ref().map(|seat| seat.player),
+            players: setup.player_ids(),
             setup: players,
             rule_set: Box::default(),
             cpu_factor: 1,
-            clocks: Clocks::new(setup.clocks, setup.at),
+            clocks: Clocks::new(setup.clocks, &setup.players, setup.at),
             status: Lifecycle::Unstarted,
             offers: Default::default(),
-            chosen: [0; 2],
-            optional_chosen: [0; 2],
+            chosen: PerSeat::default(),
+            optional_chosen: PerSeat::default(),
             optional_budgets: Mutex::default(),
             refusal: None,
             refusal_budgets: Mutex::default(),
@@ -131,7 +131,7 @@ impl ScriptedBattle {
             end_reason: None,
             error: None,
             next_sequence: 0,
-            hidden_counts: [0; 2],
+            hidden_counts: PerSeat::default(),
             last: (0, 0),
             views: Mutex::default(),
             saved_at: Duration::ZERO,
@@ -151,7 +151,7 @@ impl ScriptedBattle {
     /// Returns the seats that have to choose.
     fn pending(&self) -> impl Iterator<Item = Seat> {
         let is_active = self.status == Lifecycle::On && self.error.is_none();
-        Seat::BOTH.into_iter().filter(move |seat| is_active && self.is_prompted(*seat))
+        self.players.seats().filter(move |seat| is_active && self.is_prompted(*seat))
     }
 
     /// Whether this player has to choose, and their turn is over by these clocks.
@@ -179,7 +179,7 @@ impl ScriptedBattle {
         }
         let started = self.status == Lifecycle::On;
         self.verification.is_forfeited = true;
-        let outcome = Outcome { winner: Some(seat.opponent()), reason };
+        let outcome = Outcome::lost_by(self.players.count(), seat, reason);
         sink.ending(ActualEnd {
             reason: actual_reason,
             protocol_reasons_only: self.has_battle_wire(),
@@ -204,7 +204,7 @@ impl ScriptedBattle {
         self.offers = Default::default();
         // The rules may already have ended the battle and emitted the message.
         if self.outcome.replace(outcome).is_none() {
-            self.emit_end(Some(seat.opponent().index()), reason_on_wire(reason), sink);
+            self.emit_end(reason_on_wire(reason), sink);
         }
     }
 }
@@ -271,7 +271,7 @@ impl Battle for ScriptedBattle {
             self.lose(loser, (reason, reason_on_wire(reason)), call, sink);
             return self.progress();
         }
-        for seat in Seat::BOTH {
+        for seat in self.players.seats() {
             if self.results.is_none() && self.has_timed_out(seat, &self.clocks) {
                 let command = RulesCommand::Timeout { seat: seat.index() };
                 self.play(&command, call, Some((seat, true)), sink);
@@ -349,8 +349,8 @@ impl Battle for ScriptedBattle {
             .map_or_else(|result| result, |_| ChoiceResult::Accepted)
     }
 
-    fn clocks(&self, now: LogTime, wall: WallTime) -> [ClockSnapshot; 2] {
-        self.clocks.snapshots(self.players, now, wall)
+    fn clocks(&self, now: LogTime, wall: WallTime) -> Seats<ClockSnapshot> {
+        self.clocks.snapshots(&self.players, now, wall)
     }
 
     fn animations(&self) -> usize {
@@ -370,7 +370,7 @@ impl Battle for ScriptedBattle {
             self.call_log.record(&self.pool, &self.seed, &self.setup, self.error.as_deref())?;
         record.rule_set = serde_json::from_str(self.rule_set.get()).ok();
         let mut record = serde_json::to_value(record).ok()?;
-        if let Some(Outcome { winner, .. }) = self.outcome {
+        if let Some(winner) = self.outcome.map(Outcome::sole_winner) {
             record["end"] = json!({"winner": winner.map(Seat::index), "reason": self.end_reason});
         }
         Some(record.to_string())

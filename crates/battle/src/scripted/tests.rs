@@ -77,7 +77,7 @@ impl BattleSubscriber for Client {
         *self.copy.lock() = json!(state);
     }
 
-    fn rejoined(&self, room: RoomId, state: &View, _: &[ClockSnapshot; 2]) {
+    fn rejoined(&self, room: RoomId, state: &View, _: &[ClockSnapshot]) {
         self.state(room, state);
     }
 }
@@ -111,7 +111,7 @@ impl TestBattle {
 
     /// Creates a battle that began at this feature level. Battles on one engine share an interpreter.
     fn on(engine: &ScriptedEngine, level: u32) -> Self {
-        let players = Seat::BOTH.map(|seat| SetupSeat {
+        let players = [Seat::A, Seat::B].map(|seat| SetupSeat {
             player: seat.to_string().repeat(21).parse().unwrap(),
             session: "session".parse().unwrap(),
             name: format!("Player {seat}").into(),
@@ -120,7 +120,7 @@ impl TestBattle {
         let setup = BattleSetup {
             pack: engine.reference().clone(),
             seed: [3; 16],
-            players,
+            players: players.into(),
             clocks: Clocks::live(30, 100, 20_000),
             at: LogTime(0),
             wall: WallTime(1_000_000),
@@ -129,7 +129,7 @@ impl TestBattle {
         let room = "r".repeat(21).parse().unwrap();
         let mut replica = Replica::new(room, Arc::new(setup), None, engine).unwrap();
         let clients = [Client::new("a"), Client::new("b")];
-        for (seat, client) in Seat::BOTH.into_iter().zip(&clients) {
+        for (seat, client) in [Seat::A, Seat::B].into_iter().zip(&clients) {
             replica.attach(seat, client.clone(), None);
         }
         Self { replica, clients, now: 0 }
@@ -161,7 +161,7 @@ impl TestBattle {
 
     /// Asserts that each client's copy equals its player's view.
     fn check_copies(&self) {
-        for (seat, client) in Seat::BOTH.into_iter().zip(&self.clients) {
+        for (seat, client) in [Seat::A, Seat::B].into_iter().zip(&self.clients) {
             let mut view = json!(self.replica.battle().view(Viewer::Player(seat)));
             view.as_object_mut().unwrap().remove("sequenceId");
             assert_eq!(*client.copy.lock(), view);
@@ -284,7 +284,10 @@ fn turn_timeout_picks_first_choice_and_total_timeout_loses() {
     game.now += 200_000;
     game.input(Input::Tick);
     let (outcome, _) = game.replica.end().unwrap();
-    assert_eq!((outcome.winner, outcome.reason), (Some(Seat::A), EndReason::TotalTimeTimeout));
+    assert_eq!(
+        (outcome.sole_winner(), outcome.reason),
+        (Some(Seat::A), EndReason::TotalTimeTimeout)
+    );
 }
 
 #[test]
@@ -292,10 +295,10 @@ fn player_loses_by_surrendering_or_leaving_in_any_game() {
     let mut game = TestBattle::started(COUNTING);
     assert_eq!(game.choose(Seat::B, &json!({"type": "surrender"})), ChoiceResult::Accepted);
     let (outcome, _) = game.replica.end().unwrap();
-    assert_eq!((outcome.winner, outcome.reason), (Some(Seat::A), EndReason::Surrender));
+    assert_eq!((outcome.sole_winner(), outcome.reason), (Some(Seat::A), EndReason::Surrender));
     let mut game = TestBattle::started(COUNTING);
     game.input(Input::Leave(Seat::A, LeaveReason::GraceExpired));
-    assert_eq!(game.replica.end().unwrap().0.winner, Some(Seat::B));
+    assert_eq!(game.replica.end().unwrap().0.sole_winner(), Some(Seat::B));
 }
 
 #[test]

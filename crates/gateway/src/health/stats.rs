@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 use parking_lot::Mutex;
 use serde::Serialize;
 use serverv2_base::system::random;
-use serverv2_machine::{Input, Machine, NodeId, RoomView, Seat, WallTime};
+use serverv2_machine::{Machine, NodeId, WallTime};
 use serverv2_raft::Cluster;
 use utoipa::ToSchema;
 
@@ -83,7 +83,7 @@ impl Stats {
             coordinator_rooms += usize::from(room.is_live() && room.coordinator == me);
             disconnected_players +=
                 room.seats.iter().filter(|seat| seat.lost_until.is_some()).count();
-            *(match (room.is_live(), has_started(&room)) {
+            *(match (room.is_live(), room.has_started()) {
                 (false, _) => &mut rooms.ended,
                 (true, true) => &mut rooms.active,
                 (true, false) => &mut rooms.waiting,
@@ -109,13 +109,6 @@ impl Stats {
             coordinated_rooms: coordinator_rooms,
         }
     }
-}
-
-/// Returns whether both players are ready. Ready inputs come first in every battle, so this reads only a few inputs.
-pub fn has_started(room: &RoomView<'_>) -> bool {
-    Seat::BOTH.iter().all(|seat| {
-        room.inputs.iter().any(|input| matches!(&input.input, Input::Ready(s) if s == seat))
-    })
 }
 
 /// This process's cache of the statistics.

@@ -166,9 +166,7 @@ impl Gateway {
         };
         let owner = self.query_replica(room, worker_deadline(), move |replica| {
             let replica = replica?;
-            let players = &replica.setup().players;
-            let owner =
-                Seat::BOTH.into_iter().find(|seat| players[seat.index()].player == owner_id)?;
+            let owner = replica.setup().players.find(|seat| seat.player == owner_id)?;
             replica.admits_optional(seat).then_some(owner)
         });
         match owner.await {

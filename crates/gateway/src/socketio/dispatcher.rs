@@ -20,8 +20,8 @@ use serverv2_battle::host::{
     BattleHost, BattleSubscriber, CommittedEnd, InputCause, OpenReplica, PeerDigest, SeatSocket,
 };
 use serverv2_machine::{
-    AppliedEntry, Digest, Effect, Input, LeaveReason, NodeId, PlayerId, PrivateRoomChanged, Reply,
-    RoomId, Seat, SessionKey, SocketId, TokenId,
+    AppliedEntry, Digest, Effect, Input, LeaveReason, NodeId, PerSeat, PlayerId,
+    PrivateRoomChanged, Reply, RoomId, Seat, Seats, SessionKey, SocketId, TokenId,
 };
 use serverv2_raft::{Cluster, EffectFeed, FeedItem};
 use serverv2_stores::accounts::Accounts;
@@ -51,13 +51,11 @@ pub const TRANSCRIPT: &str = "transcript";
 const ITEMS_PER_BATCH_MAX: usize = 32;
 
 /// This node's sockets in a room, by seat.
-type SeatSockets = [Option<SeatSocket>; 2];
-
-const NO_SOCKETS: SeatSockets = [None, None];
+type SeatSockets = PerSeat<Option<SeatSocket>>;
 
 fn single_seat(seat: Seat, socket: Arc<LocalSocket>, returned: bool) -> SeatSockets {
-    let mut sockets = NO_SOCKETS;
-    sockets[seat.index()] = Some(SeatSocket { subscriber: socket, returned });
+    let mut sockets = SeatSockets::default();
+    sockets[seat] = Some(SeatSocket { subscriber: socket, returned });
     sockets
 }
 
@@ -231,7 +229,7 @@ impl Dispatcher {
             }
             Effect::CoordinatorMoved { room, coordinator } => {
                 if *coordinator == self.me() {
-                    self.open_room(*room, NO_SOCKETS);
+                    self.open_room(*room, SeatSockets::default());
                     self.reports.opened(*room);
                 }
                 self.host.coordinator_moved(*room, *coordinator);
@@ -258,12 +256,14 @@ impl Dispatcher {
                 rejection.iter().for_each(|reason| self.notify_ticket_rejected(session, reason));
             }
             Effect::PrivateRoomChanged(changed) => self.notify_private_room(changed),
-            Effect::SeatLost { room, player, opponent, grace_ms, .. } => {
-                self.notify_presence(opponent, *room, *player, Some(*grace_ms));
+            Effect::SeatLost { room, player, others, grace_ms, .. } => {
+                others
+                    .iter()
+                    .for_each(|it| self.notify_presence(it, *room, *player, Some(*grace_ms)));
             }
-            Effect::SeatReconnected { room, player, opponent, .. } => {
+            Effect::SeatReconnected { room, player, others, .. } => {
                 self.returned(*room, true);
-                self.notify_presence(opponent, *room, *player, None);
+                others.iter().for_each(|it| self.notify_presence(it, *room, *player, None));
             }
             Effect::SessionEnded { socket, .. } => {
                 if let Some(local) = self.sessions.socket(socket) {
@@ -375,7 +375,7 @@ impl Dispatcher {
         &self,
         room: RoomId,
         digest: Option<Digest>,
-        sessions: &[SessionKey; 2],
+        sessions: &Seats<SessionKey>,
         private_room: Option<&PrivateRoomChanged>,
     ) {
         let local_audience =
@@ -413,7 +413,7 @@ impl Dispatcher {
                 .collect::<Vec<_>>()
         });
         for room in rooms.value {
-            self.open_room(room, NO_SOCKETS);
+            self.open_room(room, SeatSockets::default());
             self.reports.opened(room);
         }
     }

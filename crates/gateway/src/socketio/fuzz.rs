@@ -99,7 +99,7 @@ fn check_team(payload: &Value) -> Result<(), TestCaseError> {
         let mut battle = ENGINE.init(&setup(&text)).unwrap();
         battle.start(call(1), &mut NullSink);
         for number in 2..6 {
-            for seat in Seat::BOTH {
+            for seat in [Seat::A, Seat::B] {
                 if let Some(choice) = battle.available(seat).first() {
                     battle.submit(seat, choice, call(number), &mut NullSink);
                 }
@@ -138,7 +138,7 @@ fn setup(text: &str) -> BattleSetup {
     BattleSetup {
         pack: ENGINE.reference().clone(),
         seed: [3; 16],
-        players: [seat(ann(), text), seat(opponent, &good)],
+        players: [seat(ann(), text), seat(opponent, &good)].into(),
         clocks: Clocks::live(30, 900, 20_000),
         at: LogTime(0),
         wall: WallTime(0),

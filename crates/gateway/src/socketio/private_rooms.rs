@@ -358,8 +358,8 @@ impl Gateway {
             && !req.socket.is_extended
             && self.sessions.room(&session).is_none()
             && let Some(private_room) = private_room.filter(|it| it.is_waiting())
-            && let Some(result) = private_room.last_result
-            && result.players.contains(&session.player)
+            && let Some(result) = &private_room.last_result
+            && result.players.as_slice().contains(&session.player)
         {
             req.socket.room_closed(result.room);
         }

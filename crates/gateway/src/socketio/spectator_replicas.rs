@@ -25,7 +25,9 @@ use serverv2_battle::engines::Engines;
 use serverv2_battle::host::BattleSubscriber as _;
 use serverv2_battle::replica::Replica;
 use serverv2_battle::view::View;
-use serverv2_machine::{Checkpoint, LogTime, NumberedInput, Outcome, PlayerId, RoomId, WallTime};
+use serverv2_machine::{
+    Checkpoint, LogTime, NumberedInput, Outcome, PlayerId, RoomId, Seats, WallTime,
+};
 use serverv2_raft::Cluster;
 use tokio::sync::oneshot;
 use tracing::{debug, error};
@@ -258,11 +260,11 @@ struct FullStateMessage<'a> {
 /// `rules_reason` is the reason that scripted rules gave, if it is known.
 pub(super) fn send_result(
     socket: &LocalSocket,
-    players: [PlayerId; 2],
+    players: &Seats<PlayerId>,
     outcome: Option<Outcome>,
     rules_reason: Option<&str>,
 ) {
-    let winner = outcome.and_then(|outcome| outcome.winner).map(|seat| players[seat.index()]);
+    let winner = outcome.and_then(Outcome::sole_winner).map(|seat| players[seat]);
     let reason = outcome.map_or("abandoned", |outcome| reason_on_wire(outcome.reason));
     let data = json!({"winner": winner, "reason": rules_reason.unwrap_or(reason)});
     socket.push(Push::BattleEvent, &json!({"type": "BATTLE_END", "data": data}));
@@ -325,7 +327,7 @@ impl SpectatorReplica {
     fn send_clocks(&self, socket: &LocalSocket, now: LogTime) {
         if socket.is_extended {
             let at = LogTime(now.0.saturating_sub(self.view.delay_ms));
-            socket.clocks(&self.replica.battle().clocks(at, WallTime(wall_ms())));
+            socket.clocks(self.replica.battle().clocks(at, WallTime(wall_ms())).as_slice());
         }
     }
 
@@ -350,10 +352,10 @@ impl SpectatorReplica {
             });
             // The battle's last message was sent before this spectator arrived.
             if let Some((outcome, _)) = self.replica.end() {
-                let players = self.replica.setup().players.each_ref().map(|seat| seat.player);
+                let players = self.replica.setup().player_ids();
                 let reason = self.replica.battle().scripted_end_reason();
                 socket
-                    .while_watching(room, || send_result(&socket, players, Some(outcome), reason));
+                    .while_watching(room, || send_result(&socket, &players, Some(outcome), reason));
             }
             self.spectators.push(socket);
             // The caller may not be waiting.
@@ -426,9 +428,9 @@ impl SpectatorReplica {
         let reason = self.replica.abort_reason();
         // The web page ignores `roomClosed` while it watches, so it needs an end even if the battle was aborted.
         if self.view.is_private && self.over && self.replica.end().is_none() {
-            let players = self.replica.setup().players.each_ref().map(|seat| seat.player);
+            let players = self.replica.setup().player_ids();
             for socket in &sockets {
-                socket.while_watching(room, || send_result(socket, players, None, reason));
+                socket.while_watching(room, || send_result(socket, &players, None, reason));
             }
         }
         self.on_end.take().into_iter().for_each(|callback| callback());

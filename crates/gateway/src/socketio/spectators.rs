@@ -114,7 +114,7 @@ impl Spectators {
             }
             let private = recent_result(machine, session);
             let Some(room) =
-                private.map(|it| it.room).or_else(|| machine.last_spectated_by(session))
+                private.as_ref().map(|it| it.room).or_else(|| machine.last_spectated_by(session))
             else {
                 return;
             };
@@ -125,13 +125,13 @@ impl Spectators {
             }
             let public = || {
                 let room = machine.room(room)?;
-                let players = room.setup.players.each_ref().map(|seat| seat.player);
+                let players = room.setup.player_ids();
                 Some((players, Some(room.end?.result?.0)))
             };
             if let Some((players, outcome)) =
                 private.map(|it| (it.players, it.outcome)).or_else(public)
             {
-                send_result(socket, players, outcome, None);
+                send_result(socket, &players, outcome, None);
             }
             socket.room_closed(room);
         });
@@ -176,10 +176,10 @@ fn battle_to_watch(machine: &Machine, session: &SessionKey) -> Option<RoomId> {
 fn recent_result(machine: &Machine, session: &SessionKey) -> Option<PrivateRoomResult> {
     let private_room = machine.private_room_of(session)?;
     let member = private_room.spectators.iter().find(|member| member.session == *session)?;
-    private_room.last_result.filter(|result| {
+    private_room.last_result.clone().filter(|result| {
         member.joined <= result.at
             && wall_ms().saturating_sub(result.at.0) < MISSED_END_MS
-            && !result.players.contains(&session.player)
+            && !result.players.as_slice().contains(&session.player)
     })
 }
 

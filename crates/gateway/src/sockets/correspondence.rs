@@ -9,7 +9,7 @@ use serverv2_battle::engine::reason_on_wire;
 use serverv2_battle::schema::NanoIdText;
 use serverv2_machine::limits::GAMES_PER_PLAYER_MAX;
 use serverv2_machine::{
-    BattleResult, Game, GamesView, LogTime, Machine, NanoId, PlayerId, Records, RoomId, Seat,
+    BattleResult, Game, GamesView, LogTime, Machine, NanoId, PlayerId, Records, RoomId, Seats,
     SessionKey, WallTime,
 };
 use utoipa::ToSchema;
@@ -99,11 +99,11 @@ pub(crate) fn parse_invitation(code: &str) -> Option<SessionKey> {
 
 impl CorrespondenceResult {
     /// Describes the end of a battle between these players.
-    pub fn new(players: [PlayerId; 2], result: &BattleResult, at: WallTime) -> Self {
+    pub fn new(players: &Seats<PlayerId>, result: &BattleResult, at: WallTime) -> Self {
         let BattleResult { outcome, reason } = result;
         let fallback = outcome.map_or("aborted", |it| reason_on_wire(it.reason));
         Self {
-            winner_id: outcome.and_then(|it| it.winner).map(|seat| players[seat.index()]),
+            winner_id: outcome.and_then(|it| it.sole_winner()).map(|seat| players[seat]),
             reason: reason.as_deref().unwrap_or(fallback).to_owned(),
             is_aborted: outcome.is_none(),
             ended_at: iso_timestamp(at),
@@ -116,23 +116,24 @@ impl Correspondence {
     pub fn of(machine: &Machine, records: &dyn Records, player: PlayerId, now: LogTime) -> Self {
         let wall = serverv2_base::system::random::wall_ms();
         let battle = |(room_id, game): (RoomId, Game)| {
-            let seat = if game.players[0] == player { Seat::A } else { Seat::B };
+            let seat = game.players.find(|it| *it == player)?;
+            let opponent = game.players.after(seat);
             let ms_left = game.end.is_none().then(|| machine.game_deadline(&game).ms_since(now));
             let result = game.end.as_ref();
-            CorrespondenceBattle {
+            Some(CorrespondenceBattle {
                 room_id,
                 rule_set_id: game.rule_set.to_string(),
-                opponent_id: game.players[seat.opponent().index()],
-                opponent_name: game.names[seat.opponent().index()].clone(),
+                opponent_id: game.players[opponent],
+                opponent_name: game.names[opponent].clone(),
                 started_at: iso_timestamp(game.started),
-                is_your_turn: result.is_none() && game.turn.prompts[seat.index()].is_some(),
+                is_your_turn: result.is_none() && game.turn.prompts[seat].is_some(),
                 deadline: ms_left.map(|ms| iso_timestamp(WallTime(wall.saturating_add(ms)))),
                 ms_left,
-                result: result.map(|(it, at)| CorrespondenceResult::new(game.players, it, *at)),
-            }
+                result: result.map(|(it, at)| CorrespondenceResult::new(&game.players, it, *at)),
+            })
         };
         let games = GamesView::new(records).of_player(player);
-        let mut battles: Vec<_> = games.into_iter().map(battle).collect();
+        let mut battles: Vec<_> = games.into_iter().filter_map(battle).collect();
         battles.sort_by_cached_key(|it| {
             let ended_at = it.result.as_ref().map(|result| Reverse(result.ended_at.clone()));
             (ended_at, !it.is_your_turn, it.ms_left)

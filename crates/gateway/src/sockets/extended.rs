@@ -3,7 +3,7 @@
 use serde::Serialize;
 use serverv2_base::text::time::iso_timestamp;
 use serverv2_battle::schema::NanoIdText;
-use serverv2_machine::{Ban, BattleSetup, RoomId};
+use serverv2_machine::{Ban, BattleSetup, RoomId, Seats};
 use utoipa::ToSchema;
 
 use super::wire::Opponent;
@@ -70,7 +70,7 @@ pub(crate) struct BattleDetails<'a> {
     room_id: RoomId,
     /// In the order of their seats.
     #[schema(value_type = Vec<Opponent>, min_items = 2, max_items = 2)]
-    players: [Opponent<'a>; 2],
+    players: Seats<Opponent<'a>>,
     /// Whether players may leave and come back at any time.
     is_correspondence: bool,
 }

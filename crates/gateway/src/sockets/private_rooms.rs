@@ -136,8 +136,8 @@ pub(crate) struct ResultInfo {
     battle_room_id: RoomId,
 }
 
-impl From<PrivateRoomResult> for ResultInfo {
-    fn from(result: PrivateRoomResult) -> Self {
+impl From<&PrivateRoomResult> for ResultInfo {
+    fn from(result: &PrivateRoomResult) -> Self {
         Self {
             winner: result.winner(),
             reason: result.outcome.map_or("aborted", |outcome| reason_on_wire(outcome.reason)),
@@ -268,7 +268,7 @@ impl<'a> PrivateRoomInfo<'a> {
                 .battle_host()
                 .filter(|_| !private_room.is_waiting())
                 .map(|host| SessionInfo::new(host, viewer)),
-            last_battle_result: private_room.last_result.map(Into::into),
+            last_battle_result: private_room.last_result.as_ref().map(Into::into),
         };
         if viewer.is_none() && private_room.config.password.is_some() {
             info.locked()
@@ -416,7 +416,7 @@ fn event<'a>(
             }
         }
         PrivateRoomNotice::BattleEnded(result) => {
-            PrivateRoomEvent::BattleFinished { battle_result: ResultInfo::from(*result) }
+            PrivateRoomEvent::BattleFinished { battle_result: ResultInfo::from(result) }
         }
         // The room update already reports this.
         PrivateRoomNotice::Started => return None,

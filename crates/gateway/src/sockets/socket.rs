@@ -280,7 +280,7 @@ impl BattleSubscriber for LocalSocket {
         self.push(Push::BattleReconnect, &BattleReconnect::new(room, state));
     }
 
-    fn rejoined(&self, room: RoomId, state: &View, clocks: &[ClockSnapshot; 2]) {
+    fn rejoined(&self, room: RoomId, state: &View, clocks: &[ClockSnapshot]) {
         self.clocks(clocks);
         self.state(room, state);
         self.push(

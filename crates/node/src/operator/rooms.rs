@@ -6,9 +6,8 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
 use serverv2_base::text::time::iso_timestamp;
-use serverv2_gateway::health::has_started;
 use serverv2_machine::{
-    LogTime, Machine, Records, ReportId, ReportsView, RoomId, RoomView, Seat, SeatView,
+    LogTime, Machine, Records, ReportId, ReportsView, RoomId, RoomView, Seat, SeatView, Seats,
 };
 use serverv2_stores::reports::{ReplaySource, ReportBody, end_reason, watch};
 
@@ -40,8 +39,8 @@ pub struct RoomRow {
     pub inputs: usize,
     /// Start time, in UTC.
     pub started_at: String,
-    /// Players A and B.
-    pub players: [SeatRow; 2],
+    /// The players.
+    pub players: Seats<SeatRow>,
     /// The result, once the battle has ended.
     pub end: Option<RoomEnd>,
 }
@@ -125,7 +124,7 @@ pub(super) async fn details(app: &App, id: &str, from: u64) -> Result<RoomDetail
 }
 
 pub(super) fn row(machine: &Machine, records: &dyn Records, room: &RoomView<'_>) -> RoomRow {
-    let state = match (room.is_live(), has_started(room)) {
+    let state = match (room.is_live(), room.has_started()) {
         (false, _) => "ended",
         (true, true) => "active",
         (true, false) => "waiting",
@@ -138,7 +137,7 @@ pub(super) fn row(machine: &Machine, records: &dyn Records, room: &RoomView<'_>)
             details.disconnected = outcome.is_disconnect(room.inputs);
             details.reason.get_or_insert_with(|| "finished".into());
             RoomEnd {
-                winner: outcome.winner.map(|seat| player(room, seat)),
+                winner: outcome.sole_winner().map(|seat| player(room, seat)),
                 reason: end_reason(outcome.reason, &details).into_owned(),
             }
         }
@@ -154,13 +153,13 @@ pub(super) fn row(machine: &Machine, records: &dyn Records, room: &RoomView<'_>)
         pack: room.setup.pack.to_string(),
         inputs: room.inputs.len(),
         started_at: iso_timestamp(room.setup.wall),
-        players: Seat::BOTH.map(|seat| seat_row(machine, room, seat)),
+        players: room.seats.map_seats(|seat| seat_row(machine, room, seat)),
         end,
     }
 }
 
 fn player(room: &RoomView<'_>, seat: Seat) -> String {
-    room.setup.players[seat.index()].player.as_str().to_owned()
+    room.setup.players[seat].player.as_str().to_owned()
 }
 
 fn seat_row(machine: &Machine, room: &RoomView<'_>, seat: Seat) -> SeatRow {
@@ -174,7 +173,7 @@ fn seat_row(machine: &Machine, room: &RoomView<'_>, seat: Seat) -> SeatRow {
     };
     SeatRow {
         player_id: player(room, seat),
-        player_name: room.setup.players[seat.index()].name.to_string(),
+        player_name: room.setup.players[seat].name.to_string(),
         state: state.to_owned(),
         node: machine.session(session).map(|open| open.node.0),
         grace_ms: lost_until.map(remaining_ms),

@@ -8,7 +8,7 @@ use axum::response::Response;
 use serde::{Deserialize, Serialize};
 use serverv2_base::text::time::iso_timestamp;
 use serverv2_battle::schema::NanoIdText;
-use serverv2_machine::{RoomId, RoomView, SetupSeat};
+use serverv2_machine::{RoomId, RoomView, Seats, SetupSeat};
 use utoipa::{IntoParams, ToSchema};
 
 use super::App;
@@ -38,7 +38,8 @@ struct LiveBattle {
     #[schema(nullable = false)]
     rule_set_id: Option<String>,
     /// The players, in the order in which they joined.
-    players: [LivePlayer; 2],
+    #[schema(value_type = [LivePlayer; 2])]
+    players: Seats<LivePlayer>,
     started_at: String,
 }
 

@@ -274,7 +274,7 @@ async fn query_waits_for_replica_of_live_battle() {
         (room.setup.clone(), room.inputs.to_vec(), room.coordinator)
     });
     let (setup, inputs, coordinator) = known.value;
-    host.open(room, OpenReplica { setup, inputs, coordinator, audience: [None, None] });
+    host.open(room, OpenReplica { setup, inputs, coordinator, audience: Default::default() });
     let (_, state) = response.await;
     assert_eq!(state["data"]["status"], "On", "{state}");
 }

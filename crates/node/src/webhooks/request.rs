@@ -28,17 +28,17 @@ pub(super) fn body(records: &dyn Records, webhook: &Webhook) -> String {
         "roomId": webhook.room,
         "ruleSetId": webhook.rule_set,
         "isCorrespondence": webhook.is_correspondence,
-        "players": webhook.players.map(player),
+        "players": webhook.players.clone().map(player),
     });
     let kind = match &webhook.event {
         WebhookEvent::Started => "battle.started",
         WebhookEvent::Turn(seat, deadline) => {
-            data["player"] = player(webhook.players[seat.index()]);
+            data["player"] = player(webhook.players[*seat]);
             data["deadline"] = json!(deadline.map(iso_timestamp));
             "turn.started"
         }
         WebhookEvent::Ended(result) => {
-            let result = CorrespondenceResult::new(webhook.players, result, webhook.wall);
+            let result = CorrespondenceResult::new(&webhook.players, result, webhook.wall);
             data["winner"] = json!(result.winner_id.map(player));
             data["reason"] = result.reason.into();
             data["isAborted"] = result.is_aborted.into();

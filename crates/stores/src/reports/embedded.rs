@@ -64,7 +64,7 @@ impl EmbeddedReports {
         });
         let (rows, total) = page.value;
         let for_player = |row: ReportRow| {
-            let own_side = usize::from(row.players[1] == player);
+            let own_side = usize::from(row.players.iter().next() != Some(&player));
             PlayerReport { report: self.report(&row), own_side }
         };
         Page { rows: rows.into_iter().map(for_player).collect(), total }

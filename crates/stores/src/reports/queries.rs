@@ -155,13 +155,13 @@ impl Report {
     pub(crate) fn from_row(row: &ReportRow, details: &ReportDetails) -> Self {
         let (result, reason, winner) = match row.end.map(|end| end.result) {
             Some(ReportResult::Played(outcome)) => (
-                match outcome.winner {
+                match outcome.sole_winner() {
                     Some(Seat::A) => "player_a_wins",
                     Some(Seat::B) => "player_b_wins",
-                    None => "draw",
+                    _ => "draw",
                 },
                 end_reason(outcome.reason, details),
-                outcome.winner.map(Seat::index),
+                outcome.sole_winner().map(Seat::index).filter(|side| *side < 2),
             ),
             Some(ReportResult::Abandoned { timeout: true }) => {
                 ("abandoned", "timeout".into(), None)
@@ -178,15 +178,13 @@ impl Report {
             })) => Some(reason_on_wire(it).to_owned()),
             _ => (!END_REASON_VALUES.contains(&&*reason)).then(|| reason.to_string()),
         };
-        let [a, b] = row.players;
-        let [name_a, name_b] = &row.names;
-        let side = |player: PlayerId, name: &str| ReportSide {
-            player: player.as_str().to_owned(),
-            name: name.to_owned(),
+        let side = |seat: Seat| ReportSide {
+            player: row.players[seat].as_str().to_owned(),
+            name: row.names[seat].to_string(),
         };
         Self {
             id: row.id().to_string(),
-            sides: [side(a, name_a), side(b, name_b)],
+            sides: [Seat::A, row.players.after(Seat::A)].map(side),
             started: row.started,
             created: row.started,
             end: row.end.map(|end| ReportEndTime { at: end.at, seconds: end.seconds }),

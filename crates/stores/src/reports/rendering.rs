@@ -169,7 +169,7 @@ mod tests {
 
     fn battle() -> (BattleSetup, Vec<NumberedInput>) {
         let surrender = |seat| Input::Select(seat, r#"{"type":"surrender"}"#.into());
-        let [a, b] = Seat::BOTH;
+        let [a, b] = [Seat::A, Seat::B];
         let inputs = [Input::Ready(a), Input::Ready(b), surrender(a), surrender(b)];
         let numbered = |(number, input)| NumberedInput::new(number, LogTime(0), WallTime(0), input);
         (sample_setup(), (1..).zip(inputs).map(numbered).collect())
@@ -238,7 +238,7 @@ mod tests {
         unknown_pack.pack.digest = Digest([1; 32]);
         assert!(matches!(attempt(&pending, &unknown_pack, &inputs), RenderError::NoEngine(_)));
         let mut broken = setup;
-        broken.players[0].team = "no team".into();
+        broken.players[Seat::A].team = "no team".into();
         assert_eq!(
             attempt(&pending, &broken, &inputs).log(pending.room),
             MissingReason::ReplayFailed

@@ -2,14 +2,15 @@
 //!
 //! bincode writes a struct's fields without names or a count, so a decoder has to know which ones are present. Each
 //! encoded value therefore has a *layout*: the feature level whose fields it contains, or 0 for none. The encoder takes
-//! the lowest layout that loses nothing, so a value that uses no added field keeps its released bytes.
+//! the lowest layout that loses nothing, so a value that uses no added field keeps its released bytes. A type
+//! whose form has changed, such as [`Seats`](crate::Seats), chooses between its forms in the same way.
 //!
 //! serde passes no context to a field, so the layout is in a thread-local that only this module sets.
 
 use std::cell::Cell;
 use std::ops::{Deref, DerefMut};
 
-use serde::ser::Error as _;
+use serde::ser::Error;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
 /// A field that exists from feature level `LEVEL` on. It has its default value in older data.
@@ -46,25 +47,39 @@ pub(super) fn with_layout<T>(layout: Layout, run: impl FnOnce() -> T) -> (T, Lay
     (result, LAYOUT.replace(outer))
 }
 
+/// Returns whether a value is to be written in the form that this level has introduced. `fits_older` is whether the
+/// form before it loses nothing. An error makes the encoder start again with a higher layout.
+pub(crate) fn writes_form_of<E: Error>(level: u32, fits_older: bool) -> Result<bool, E> {
+    match LAYOUT.get() {
+        Layout::Level(current) if current >= level => Ok(true),
+        _ if fits_older => Ok(false),
+        Layout::Sparse => Ok(true),
+        Layout::Level(_) => {
+            LAYOUT.set(Layout::Level(level));
+            Err(E::custom("the value needs a later layout"))
+        }
+    }
+}
+
+/// Returns whether the data that is being decoded has the forms that this level has introduced.
+pub(crate) fn reads_form_of(level: u32) -> bool {
+    matches!(LAYOUT.get(), Layout::Level(current) if current >= level)
+}
+
 impl<T: Default + PartialEq + Serialize, const LEVEL: u32> Serialize for Added<T, LEVEL> {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        match LAYOUT.get() {
-            Layout::Level(level) if level >= LEVEL => self.0.serialize(serializer),
-            _ if self.0 == T::default() => serializer.serialize_unit(),
-            Layout::Sparse => self.0.serialize(serializer),
-            Layout::Level(_) => {
-                LAYOUT.set(Layout::Level(LEVEL));
-                Err(S::Error::custom("the value needs a later layout"))
-            }
+        match writes_form_of::<S::Error>(LEVEL, self.layout() == 0)? {
+            true => self.0.serialize(serializer),
+            false => serializer.serialize_unit(),
         }
     }
 }
 
 impl<'de, T: Default + Deserialize<'de>, const LEVEL: u32> Deserialize<'de> for Added<T, LEVEL> {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        match LAYOUT.get() {
-            Layout::Level(level) if level >= LEVEL => T::deserialize(deserializer).map(Self),
-            _ => Ok(Self::default()),
+        match reads_form_of(LEVEL) {
+            true => T::deserialize(deserializer).map(Self),
+            false => Ok(Self::default()),
         }
     }
 }

@@ -16,11 +16,13 @@ use super::CommandHandler;
 use crate::applied::{Abandoned, Done, Numbered, Rejection};
 use crate::clock::LogTime;
 use crate::effect::Effect;
-use crate::ids::{RoomId, Seat, SessionKey, SocketId};
-use crate::input::{Digest, EndReason, Input, LeaveReason, Outcome};
+use crate::ids::{RoomId, SessionKey, SocketId};
+use crate::input::{Digest, Input, LeaveReason};
 use crate::levels::{PACKS_LEVEL, PRESENCE_LEVEL};
 use crate::limits::{ANIMATION_TEXT_MAX, FAILURE_BYTES_MAX, SELECTION_BYTES_MAX, truncated};
+use crate::outcome::{EndReason, Outcome};
 use crate::reports::{RULES_FAILED, ReportId, ReportReader as _, ReportsWriter};
+use crate::seats::Seat;
 use crate::state::rooms::Room;
 use crate::state::{ApplyContext, Machine};
 
@@ -119,6 +121,9 @@ pub(super) fn seat_of_sender(
     input: &Input,
 ) -> Result<Seat, Rejection> {
     let seat = room.seat_of(session).ok_or(Rejection::NotSeated)?;
+    if matches!(input, Input::StartAnimation { owner, .. } if room.seats.get(*owner).is_none()) {
+        return Err(Rejection::InputInvalid);
+    }
     if sender(input)? == seat { Ok(seat) } else { Err(Rejection::NotSeated) }
 }
 
@@ -183,7 +188,7 @@ pub struct EndBattle {
     pub room: RoomId,
     /// Number of the last input that the replica had applied.
     pub after: u32,
-    /// The winner and the reason.
+    /// The standings and the reason.
     pub outcome: Outcome,
     /// Digest of all events of the battle.
     pub digest: Digest,
@@ -200,9 +205,21 @@ impl CommandHandler for EndBattle {
     }
 
     fn apply(&self, machine: &mut Machine, ctx: &mut ApplyContext<'_>) -> Result<Done, Rejection> {
-        battle_after(machine, self.room, self.after)?;
+        self.check(machine)?;
         machine.finish(ctx, self.room, Some((self.outcome, self.digest)));
         Ok(Done)
+    }
+}
+
+impl EndBattle {
+    /// Checks that the command is not stale, and that its outcome has the battle's seats.
+    pub(super) fn check(&self, machine: &Machine) -> Result<(), Rejection> {
+        let seats = battle_after(machine, self.room, self.after)?.setup.players.count();
+        if self.outcome.standings().count() == seats {
+            Ok(())
+        } else {
+            Err(Rejection::InputInvalid)
+        }
     }
 }
 

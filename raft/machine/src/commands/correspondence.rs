@@ -10,7 +10,7 @@ use super::{CommandHandler, JoinChecked, JoinQueue};
 use crate::applied::{Done, Posted, Rejection};
 use crate::correspondence::{GamesView, GamesWriter, Turn};
 use crate::effect::Effect;
-use crate::ids::{NanoId, RoomId, Seat, SessionKey};
+use crate::ids::{NanoId, RoomId, SessionKey};
 use crate::levels::CORRESPONDENCE_LEVEL;
 use crate::limits::{AWAY_TICKET_MS, AWAY_TICKETS_MAX, ROOMS_MAX, TEAM_BYTES_MAX};
 use crate::private_rooms::PrivateRoomRejection;
@@ -162,8 +162,8 @@ impl CommandHandler for OpenGame {
         let game = GamesView::new(ctx.records).get(self.room).ok_or(Rejection::RoomUnknown)?;
         let mut taker = None;
         if let Some(session) = &self.session {
-            let is_own = |seat: &Seat| game.players[seat.index()] == session.player;
-            let seat = Seat::BOTH.into_iter().find(is_own).ok_or(Rejection::RoomUnknown)?;
+            let seat =
+                game.players.find(|it| *it == session.player).ok_or(Rejection::RoomUnknown)?;
             check_authenticated(machine, session)?;
             if machine.rooms.live_seat(session).is_some() {
                 return Err(PrivateRoomRejection::InBattle.into());

@@ -17,6 +17,7 @@ use crate::private_rooms::{
     Member, PRIVATE_ROOM_PLAYERS, PrivateRoomNotice, PrivateRoomRejection, PrivateRoomStage,
 };
 use crate::queues::BattleMode;
+use crate::seats::Seats;
 use crate::state::private_rooms::EditResult;
 use crate::state::rooms::RoomSide;
 use crate::state::{ApplyContext, Machine};
@@ -88,7 +89,7 @@ impl StartPrivateRoom {
             .iter()
             .map(side)
             .collect::<Result<Vec<_>, PrivateRoomRejection>>()?;
-        let sides: [RoomSide; 2] = sides.try_into().map_err(|_| PrivateRoomRejection::NotReady)?;
+        let sides = Seats::new(sides).ok_or(PrivateRoomRejection::NotReady)?;
         let battle = match private_room.config.is_among_peers {
             true => None,
             false => Some(self.open_battle(machine, ctx, &code, sides.clone())?),
@@ -109,7 +110,7 @@ impl StartPrivateRoom {
         machine: &mut Machine,
         ctx: &mut ApplyContext<'_>,
         code: &PrivateRoomCode,
-        mut sides: [RoomSide; 2],
+        mut sides: Seats<RoomSide>,
     ) -> Result<RoomId, Rejection> {
         let pack = machine.playable_pack(ctx.records).cloned().ok_or(Rejection::NoPack)?;
         if machine.rooms.len() >= ROOMS_MAX {
@@ -125,14 +126,14 @@ impl StartPrivateRoom {
             super::correspondence::check_authenticated(machine, &side.session)?;
             machine.check_game_limit(ctx.records, side.session.player)?;
         }
-        let last = machine.private_rooms.get(code).and_then(|it| it.last_result);
-        let keeps_seat = |last: [PlayerId; 2]| {
-            sides.iter().zip(last).any(|(side, player)| side.session.player == player)
+        let last = machine.private_rooms.get(code).and_then(|it| it.last_result.as_ref());
+        let keeps_seat = |last: &Seats<PlayerId>| {
+            sides.iter().zip(last).any(|(side, player)| side.session.player == *player)
         };
-        if last.is_some_and(|last| keeps_seat(last.players))
+        if last.is_some_and(|last| keeps_seat(&last.players))
             && invitations::wait_ms(ctx.records, code).is_some()
         {
-            sides.reverse();
+            sides = sides.map_seats(|seat| sides[sides.after(seat)].clone());
         }
         let rule_set = self.rule_set.clone();
         let mode = BattleMode { rule_set, rating: None, private_room: Some(code.clone()) };

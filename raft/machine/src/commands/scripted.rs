@@ -7,15 +7,16 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 
 use super::CommandHandler;
-use super::battles::{EndBattle, battle_after, live_battle};
+use super::battles::{EndBattle, live_battle};
 use crate::applied::{Done, Rejection};
 use crate::checkpoints;
 use crate::codec::Blob;
-use crate::ids::{RoomId, Seat};
+use crate::ids::RoomId;
 use crate::input::Input;
 use crate::levels::SCRIPTED_LEVEL;
 use crate::limits::{CHECKPOINT_BYTES_MAX, END_REASON_BYTES_MAX, PAUSES_MAX, truncated};
 use crate::reports::{ReportId, ReportReader as _, ReportsWriter};
+use crate::seats::Seat;
 use crate::state::{ApplyContext, Machine};
 
 /// [`EndBattle`] with the reason that the rules gave. The battle's report keeps it.
@@ -33,8 +34,8 @@ impl CommandHandler for EndBattleWithReason {
     const LEVEL: u32 = SCRIPTED_LEVEL;
 
     fn apply(&self, machine: &mut Machine, ctx: &mut ApplyContext<'_>) -> Result<Done, Rejection> {
-        let EndBattle { room, after, outcome, digest } = self.end;
-        battle_after(machine, room, after)?;
+        let EndBattle { room, outcome, digest, .. } = self.end;
+        self.end.check(machine)?;
         let reason = truncated(&self.reason, END_REASON_BYTES_MAX);
         machine.record_end(ctx, room, Some((outcome, digest)), Some(Arc::clone(&reason)));
         if let Some(report) = ctx.records.report_number(ReportId::for_room(self.end.room)) {
@@ -122,7 +123,8 @@ impl CommandHandler for PauseClocks {
             0 => earlier.last().is_some_and(|last| *last > 0),
             _ => earlier.len() < PAUSES_MAX,
         };
-        if !is_allowed || !room.setup.pack.is_scripted() || room.is_correspondence() {
+        let can_pause = room.setup.pack.is_scripted() && !room.is_correspondence();
+        if !is_allowed || !can_pause || room.seats.get(seat).is_none() {
             return Err(Rejection::InputInvalid);
         }
         machine.append(ctx, id, Input::Pause { seat, ms })?;

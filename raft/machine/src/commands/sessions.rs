@@ -11,7 +11,7 @@ use crate::applied::{Done, Ended, Opened, Rejection};
 use crate::bans::BansView;
 use crate::effect::Effect;
 use crate::guests::is_protected;
-use crate::ids::{PlayerId, Seat, SessionId, SessionKey, SocketId};
+use crate::ids::{PlayerId, SessionId, SessionKey, SocketId};
 use crate::input::LeaveReason;
 use crate::levels::CORRESPONDENCE_LEVEL;
 use crate::limits::{ADDRESS_LEN_MAX, GRACE_MAX_MS, truncated};
@@ -219,10 +219,9 @@ pub(super) fn expel(machine: &mut Machine, ctx: &mut ApplyContext<'_>, player: P
     tickets.iter().for_each(|key| machine.drop_ticket(ctx, key));
     let battles: Vec<_> = machine.rooms.live_of_player(player).map(|(id, _)| id).collect();
     for id in battles {
-        let is_players_seat = |seat: &Seat| {
-            machine.rooms.get(id).is_some_and(|room| room.seat(*seat).session.player == player)
-        };
-        if let Some(seat) = Seat::BOTH.into_iter().find(is_players_seat) {
+        let room = machine.rooms.get(id);
+        if let Some(seat) = room.and_then(|room| room.seats.find(|it| it.session.player == player))
+        {
             machine.leave_battle(ctx, id, seat, LeaveReason::Disconnected);
         }
     }

@@ -1,10 +1,11 @@
-//! Calculates the two new ratings after a battle.
+//! Calculates the new ratings after a battle.
 //!
 //! All nodes must get identical results on any hardware, so this module uses no platform maths functions. `libm` uses
 //! only basic arithmetic, and its version is pinned. A newer version must reproduce the digest in the tests below.
 
-use super::rows::{GlickoState, Rating, Score};
+use super::rows::{GlickoState, Rating};
 use crate::clock::WallTime;
+use crate::outcome::Score;
 use crate::queues::RatingSystem;
 
 /// Initial rating.
@@ -32,36 +33,46 @@ const PERIOD_MS: f64 = 7.0 * 86_400_000.0;
 const ITERATIONS_MAX: usize = 100;
 const CONVERGENCE_TOLERANCE: f64 = 0.000_001;
 
-/// Returns both ratings after a battle, each calculated from the two ratings before it.
+/// An opponent's rating before the battle, and the result against them.
+type Duel<'a> = (&'a Rating, Score);
+
+/// Returns a player's rating after a battle against one or more opponents.
 pub(super) fn after_battle(
     system: RatingSystem,
-    before: [&Rating; 2],
-    scores: [Score; 2],
+    own: &Rating,
+    duels: &[Duel<'_>],
     now: WallTime,
-) -> [Rating; 2] {
-    let [a, b] = before;
-    let new_rating = |own: &Rating, other: &Rating, score: Score| {
-        let (value, spread) = match system {
-            RatingSystem::Elo => (elo(own, other, score), None),
-            RatingSystem::Glicko2 => {
-                let spread = glicko(own, other, score, now);
-                (from_thousandths(spread.exact), Some(spread))
-            }
-        };
-        own.after_game(value, spread, score, now)
-    };
-    [new_rating(a, b, scores[0]), new_rating(b, a, scores[1])]
+) -> (u32, Option<GlickoState>) {
+    match system {
+        RatingSystem::Elo => (elo(own, duels), None),
+        RatingSystem::Glicko2 => {
+            let spread = glicko(own, duels, now);
+            (from_thousandths(spread.exact), Some(spread))
+        }
+    }
 }
 
-fn elo(own: &Rating, other: &Rating, score: Score) -> u32 {
-    let difference = f64::from(other.value) - f64::from(own.value);
-    let expected = 1.0 / (1.0 + libm::pow(10.0, difference / ELO_SCALE));
+fn points(score: Score) -> f64 {
+    match score {
+        Score::Won => 1.0,
+        Score::Lost => 0.0,
+        Score::Drew => 0.5,
+    }
+}
+
+/// Moves the rating by the mean of the changes against each opponent.
+fn elo(own: &Rating, duels: &[Duel<'_>]) -> u32 {
+    let error = |(other, score): &Duel<'_>| {
+        let difference = f64::from(other.value) - f64::from(own.value);
+        points(*score) - 1.0 / (1.0 + libm::pow(10.0, difference / ELO_SCALE))
+    };
+    let mean_error = duels.iter().map(error).sum::<f64>() / duels.len() as f64;
     let k_factor = match own.games() {
         ..30 => 32.0,
         30..100 => 24.0,
         _ => 16.0,
     };
-    rounded(f64::from(own.value) + k_factor * (score.points() - expected))
+    rounded(f64::from(own.value) + k_factor * mean_error)
 }
 
 /// Rounds halves up, like JavaScript.
@@ -101,13 +112,18 @@ impl ScaledRating {
     }
 }
 
-fn glicko(own: &Rating, other: &Rating, score: Score, now: WallTime) -> GlickoState {
+fn glicko(own: &Rating, duels: &[Duel<'_>], now: WallTime) -> GlickoState {
     use std::f64::consts::PI;
-    let (own, other) = (ScaledRating::new(own, now), ScaledRating::new(other, now));
-    let weight = 1.0 / libm::sqrt(1.0 + 3.0 * other.deviation * other.deviation / (PI * PI));
-    let expected = 1.0 / (1.0 + libm::exp(-weight * (own.mean - other.mean)));
-    let variance = 1.0 / (weight * weight * expected * (1.0 - expected)).max(f64::MIN_POSITIVE);
-    let weighted_error = weight * (score.points() - expected);
+    let own = ScaledRating::new(own, now);
+    let (mut information, mut weighted_error) = (0.0_f64, 0.0);
+    for (other, score) in duels {
+        let other = ScaledRating::new(other, now);
+        let weight = 1.0 / libm::sqrt(1.0 + 3.0 * other.deviation * other.deviation / (PI * PI));
+        let expected = 1.0 / (1.0 + libm::exp(-weight * (own.mean - other.mean)));
+        information += weight * weight * expected * (1.0 - expected);
+        weighted_error += weight * (points(*score) - expected);
+    }
+    let variance = 1.0 / information.max(f64::MIN_POSITIVE);
     let volatility = new_volatility(&own, variance, variance * weighted_error);
     let prior_variance = own.deviation * own.deviation + volatility * volatility;
     let deviation = 1.0 / libm::sqrt(1.0 / prior_variance + 1.0 / variance);
@@ -180,7 +196,7 @@ mod tests {
     }
 
     fn elo_after(own: (u32, u32), other: (u32, u32), score: Score) -> u32 {
-        elo(&rated(own.0, own.1), &rated(other.0, other.1), score)
+        elo(&rated(own.0, own.1), &[(&rated(other.0, other.1), score)])
     }
 
     #[test]
@@ -198,6 +214,15 @@ mod tests {
     }
 
     #[test]
+    fn elo_takes_the_mean_over_several_opponents() {
+        let equal = rated(1200, 0);
+        let after = |scores: [Score; 2]| elo(&equal, &scores.map(|score| (&equal, score)));
+        assert_eq!(after([Score::Won, Score::Won]), 1216);
+        assert_eq!(after([Score::Won, Score::Drew]), 1208);
+        assert_eq!(after([Score::Won, Score::Lost]), 1200);
+    }
+
+    #[test]
     fn elo_stays_within_bounds() {
         assert_eq!(elo_after((100, 0), (100, 0), Score::Lost), 100);
         assert_eq!(elo_after((3000, 0), (3000, 0), Score::Won), 3000);
@@ -205,18 +230,18 @@ mod tests {
 
     #[test]
     fn glicko_matches_example_from_paper() {
-        // The paper's example (rating 1500, deviation 200, volatility 0.06), with only the first of its three games.
-        let own = Rating {
-            spread: Some(GlickoState { exact: 1_500_000, deviation: 200_000, volatility: 60_000 }),
-            ..rated(1500, 0)
+        let player = |value: u32, deviation: u32| {
+            let (exact, deviation) = (value * 1_000, deviation * 1_000);
+            Rating {
+                spread: Some(GlickoState { exact, deviation, volatility: 60_000 }),
+                ..rated(value, 0)
+            }
         };
-        let other = Rating {
-            spread: Some(GlickoState { exact: 1_400_000, deviation: 30_000, volatility: 60_000 }),
-            ..rated(1400, 0)
-        };
+        let others = [player(1400, 30), player(1550, 100), player(1700, 300)];
+        let duels: Vec<_> = others.iter().zip([Score::Won, Score::Lost, Score::Lost]).collect();
         let GlickoState { exact, deviation, volatility } =
-            glicko(&own, &other, Score::Won, WallTime(0));
-        assert_eq!((exact / 1_000, deviation / 1_000), (1563, 175));
+            glicko(&player(1500, 200), &duels, WallTime(0));
+        assert_eq!((exact / 100, deviation / 100), (14_640, 1_515));
         assert!((59_000..61_000).contains(&volatility), "{volatility}");
     }
 
@@ -227,12 +252,12 @@ mod tests {
             for other in (RATING_MIN..=RATING_MAX).step_by(11) {
                 for score in [Score::Won, Score::Lost, Score::Drew] {
                     let (own, other) = (rated(own, own % 130), rated(other, 5));
-                    hash.update(elo(&own, &other, score).to_be_bytes());
+                    hash.update(elo(&own, &[(&other, score)]).to_be_bytes());
                     let week = WallTime(u64::from(own.value) * 1_000_000);
-                    let first = glicko(&own, &other, score, week);
+                    let first = glicko(&own, &[(&other, score)], week);
                     let second = Rating { spread: Some(first), ..own };
                     let GlickoState { exact, deviation, volatility } =
-                        glicko(&second, &other, score, WallTime(2 * week.0));
+                        glicko(&second, &[(&other, score)], WallTime(2 * week.0));
                     for number in [exact, deviation, volatility] {
                         hash.update(number.to_be_bytes());
                     }

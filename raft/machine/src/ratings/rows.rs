@@ -5,11 +5,12 @@ use serde::{Deserialize, Serialize};
 use super::{calculation, leaderboard};
 use crate::clock::WallTime;
 use crate::codec;
-use crate::ids::{PlayerId, RoomId, RuleSetId, Seat};
-use crate::input::Outcome;
+use crate::ids::{PlayerId, RoomId, RuleSetId};
 use crate::limits::RATING_HISTORY_MAX;
+use crate::outcome::{Outcome, Score};
 use crate::queues::RatingSystem;
 use crate::records::{KeyKind, KeyValue, Order, Records};
+use crate::seats::Seats;
 
 /// Format version of a stored rating and of a stored game.
 pub(super) const ROW_FORMAT: u8 = 1;
@@ -46,41 +47,12 @@ pub struct GlickoState {
     pub volatility: u32,
 }
 
-/// Result of a battle for one player.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Score {
-    /// The player won.
-    Won,
-    /// The player lost.
-    Lost,
-    /// The battle was a draw.
-    Drew,
-}
-
-impl Score {
-    fn for_seat(outcome: Outcome, seat: Seat) -> Self {
-        match outcome.winner {
-            None => Self::Drew,
-            Some(winner) if winner == seat => Self::Won,
-            Some(_) => Self::Lost,
-        }
-    }
-
-    pub(super) fn points(self) -> f64 {
-        match self {
-            Self::Won => 1.0,
-            Self::Lost => 0.0,
-            Self::Drew => 0.5,
-        }
-    }
-}
-
 /// A battle that changed a rating.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RatedGame {
     /// The room that held the battle.
     pub room: RoomId,
-    /// The opponent.
+    /// The opponent, or the best placed of several.
     pub opponent: PlayerId,
     /// The player's result.
     pub score: Score,
@@ -120,7 +92,7 @@ impl Rating {
         Self { value, highest, spread, ..self.clone() }
     }
 
-    pub(super) fn after_game(
+    fn after_game(
         &self,
         value: u32,
         spread: Option<GlickoState>,
@@ -163,7 +135,7 @@ pub(crate) struct EndedBattle<'a> {
     pub(crate) room: RoomId,
     pub(crate) rule_set: &'a RuleSetId,
     pub(crate) system: RatingSystem,
-    pub(crate) players: [PlayerId; 2],
+    pub(crate) players: Seats<PlayerId>,
     pub(crate) outcome: Outcome,
     pub(crate) at: WallTime,
     /// Whether the new ratings must be written to an external database.
@@ -174,26 +146,29 @@ pub(crate) struct EndedBattle<'a> {
 pub(crate) struct RatingsWriter<'a>(pub(crate) &'a mut dyn Records);
 
 impl RatingsWriter<'_> {
-    /// Updates the rating and history of both players.
+    /// Updates the rating and history of each player who had an opponent. The outcome must have the players' seats.
     pub(crate) fn rate(&mut self, ended: &EndedBattle<'_>) {
         let set_key = leaderboard::rule_set_key(ended.rule_set);
-        let existing = ended.players.map(|player| self.get(player, set_key));
-        let before =
-            existing.each_ref().map(|it| it.clone().unwrap_or_else(|| Rating::new(ended.at)));
-        let scores = Seat::BOTH.map(|seat| Score::for_seat(ended.outcome, seat));
-        let after = calculation::after_battle(ended.system, before.each_ref(), scores, ended.at);
-        for (at, seat) in Seat::BOTH.into_iter().enumerate() {
-            let player = ended.players[at];
-            self.put(player, ended.rule_set, existing[at].as_ref(), &after[at]);
+        let existing = ended.players.each_ref().map(|player| self.get(*player, set_key));
+        let before = existing.clone().map(|it| it.unwrap_or_else(|| Rating::new(ended.at)));
+        for (seat, own) in ended.outcome.standings() {
+            let others = || ended.outcome.standings().filter(move |(other, _)| *other != seat);
+            let Some((best, _)) = others().min_by_key(|(_, other)| other.place) else { continue };
+            let duels: Vec<_> = others().map(|(at, it)| (&before[at], own.against(it))).collect();
+            let (value, spread) =
+                calculation::after_battle(ended.system, &before[seat], &duels, ended.at);
+            let player = ended.players[seat];
+            let after = before[seat].after_game(value, spread, own.score, ended.at);
+            self.put(player, ended.rule_set, existing[seat].as_ref(), &after);
             let game = RatedGame {
                 room: ended.room,
-                opponent: ended.players[seat.opponent().index()],
-                score: scores[at],
-                before: before[at].value,
-                after: after[at].value,
+                opponent: ended.players[best],
+                score: own.score,
+                before: before[seat].value,
+                after: value,
                 at: ended.at,
             };
-            let number = before[at].games();
+            let number = before[seat].games();
             self.0.set(
                 game_key(player, set_key, number),
                 Some(codec::encode(ROW_FORMAT, &game).into()),
@@ -304,7 +279,7 @@ impl RatingsWriter<'_> {
     pub(crate) fn erase_opponent(&mut self, key: &[u8], player: PlayerId) {
         let game = self.0.get(key).map(|value| read_game(self.0, &value));
         if let Some(game) = game.filter(|game| game.opponent == player) {
-            let game = RatedGame { opponent: PlayerId::erased(Seat::A), ..game };
+            let game = RatedGame { opponent: PlayerId::ERASED[0], ..game };
             self.0.set(key.to_vec(), Some(codec::encode(ROW_FORMAT, &game).into()));
         }
     }

@@ -9,8 +9,10 @@ use serde::{Deserialize, Serialize};
 use sha1::{Digest as _, Sha1};
 
 use crate::clock::{LogTime, WallTime};
-use crate::ids::{NodeId, PlayerId, RoomId, RuleSetId, Seat};
-use crate::input::{Digest, Outcome};
+use crate::ids::{NodeId, PlayerId, RoomId, RuleSetId};
+use crate::input::Digest;
+use crate::outcome::{Outcome, Score};
+use crate::seats::{PerSeat, Seats};
 
 /// Format version of all values in this file.
 pub(super) const ROW_FORMAT: u8 = 1;
@@ -77,16 +79,16 @@ pub const RULES_FAILED: &str = "rules_failed";
 pub struct ReportRow {
     /// The room that held the battle.
     pub room: RoomId,
-    /// Seat A, then seat B.
-    pub players: [PlayerId; 2],
+    /// The players.
+    pub players: Seats<PlayerId>,
     /// The players' names at the time of pairing.
-    pub names: [Arc<str>; 2],
+    pub names: Seats<Arc<str>>,
     /// Wall time at which the room was created, for display.
     pub started: WallTime,
     /// Log time at which the room was created, used to measure age.
     pub opened: LogTime,
-    /// The report's per-player sequence numbers, for A and for B.
-    pub(crate) numbers: [u64; 2],
+    /// The report's per-player sequence numbers.
+    pub(crate) numbers: PerSeat<u64>,
     /// `None` while the battle runs.
     pub end: Option<ReportEnd>,
     /// Status of the report's messages.
@@ -97,6 +99,14 @@ impl ReportRow {
     /// Returns the report's public id.
     pub fn id(&self) -> ReportId {
         ReportId::for_room(self.room)
+    }
+
+    /// Replaces a player with the placeholder for their seat.
+    pub fn anonymise(&mut self, player: PlayerId) {
+        let seats = self.players.seats().zip(self.players.iter_mut().zip(self.names.iter_mut()));
+        for (seat, (id, name)) in seats.filter(|(_, (id, _))| **id == player) {
+            (*id, *name) = (PlayerId::erased(seat), ERASED_NAME.into());
+        }
     }
 
     /// Builds the report's end for a battle that ends at this time.
@@ -212,11 +222,11 @@ impl PlayerStats {
         self.wins.saturating_add(self.losses).saturating_add(self.draws)
     }
 
-    pub(crate) fn record(&mut self, outcome: Outcome, seat: Seat, at: WallTime) {
-        let counter = match outcome.winner {
-            None => &mut self.draws,
-            Some(winner) if winner == seat => &mut self.wins,
-            Some(_) => &mut self.losses,
+    pub(crate) fn record(&mut self, score: Score, at: WallTime) {
+        let counter = match score {
+            Score::Drew => &mut self.draws,
+            Score::Won => &mut self.wins,
+            Score::Lost => &mut self.losses,
         };
         *counter = counter.saturating_add(1);
         self.updated = self.updated.max(at);
@@ -230,7 +240,7 @@ pub(crate) struct PlayerReportIndex {
     pub(super) first: u64,
     /// Number of the next report.
     pub(super) next: u64,
-    /// Number of stored reports of ended battles, in seat A and in seat B.
+    /// Number of stored reports of ended battles, in seat A and in seat B, which the statistics count apart.
     pub(super) ended: [u64; 2],
     /// `None` until the player has completed a battle.
     pub(crate) stats: Option<PlayerStats>,

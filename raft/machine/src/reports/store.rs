@@ -5,12 +5,12 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 
 use super::rows::{
-    ERASED_NAME, MissingReason, PendingReport, PlayerReportIndex, ROW_FORMAT, ReportDetails,
-    ReportEnd, ReportId, ReportMessages, ReportResult, ReportRow,
+    MissingReason, PendingReport, PlayerReportIndex, ROW_FORMAT, ReportDetails, ReportEnd,
+    ReportId, ReportMessages, ReportResult, ReportRow,
 };
 use crate::clock::{LogTime, WallTime};
 use crate::codec;
-use crate::ids::{NodeId, PlayerId, Seat};
+use crate::ids::{NodeId, PlayerId};
 use crate::input::{BattleSetup, Digest, NumberedInput};
 use crate::limits::{
     PENDING_BYTES_MAX, PENDING_BYTES_WIDE_MAX, PENDING_REPORT_BYTES_MAX, PENDING_REPORTS_MAX,
@@ -50,8 +50,9 @@ fn id_key(id: ReportId) -> Vec<u8> {
 }
 
 /// Returns the report's players who have not been erased, with their per-player sequence numbers.
-fn unerased_players(row: &ReportRow) -> impl Iterator<Item = (PlayerId, u64)> + use<> {
-    row.players.into_iter().zip(row.numbers).filter(|(player, _)| !player.is_erased())
+fn unerased_players(row: &ReportRow) -> impl Iterator<Item = (PlayerId, u64)> {
+    let players = row.players.entries().filter(|(_, player)| !player.is_erased());
+    players.map(|(seat, player)| (*player, row.numbers[seat]))
 }
 
 /// Result of trying to delete the oldest report.
@@ -124,7 +125,7 @@ impl ReportsWriter<'_> {
     /// Appends a report. The caller must have checked that its room has none.
     pub(crate) fn insert(&mut self, mut row: ReportRow) {
         let report = self.records().counter(Counter::NextReport);
-        for (player, sequence) in row.players.into_iter().zip(&mut row.numbers) {
+        for (&player, sequence) in row.players.iter().zip(row.numbers.iter_mut()) {
             let mut index = self.records().player_index(player);
             *sequence = index.next;
             index.next += 1;
@@ -294,11 +295,7 @@ impl ReportsWriter<'_> {
         }
         self.0.set(key(KeyKind::REPORT_FAILURE, report), None);
         self.erase_reason(report);
-        let players = row.players;
-        for seat in Seat::BOTH.into_iter().filter(|seat| players[seat.index()] == player) {
-            row.players[seat.index()] = PlayerId::erased(seat);
-            row.names[seat.index()] = ERASED_NAME.into();
-        }
+        row.anonymise(player);
         if row.end.is_some() {
             self.count_players(&row, 1);
         }
@@ -394,11 +391,10 @@ impl ReportsWriter<'_> {
         self.count_players(row, delta);
     }
 
-    /// Updates the numbers of distinct players in each seat.
+    /// Updates the numbers of distinct players in seats A and B.
     fn count_players(&mut self, row: &ReportRow, delta: i64) {
         let sides = [Counter::ReportPlayersA, Counter::ReportPlayersB];
-        for (seat, (player, side)) in Seat::BOTH.into_iter().zip(row.players.into_iter().zip(sides))
-        {
+        for ((seat, &player), side) in row.players.entries().zip(sides) {
             if player.is_erased() {
                 continue;
             }

@@ -165,7 +165,7 @@ impl<'a> ReportsView<'a> {
             let (from, to) = kind.span(&[]);
             let rows = self.0.range(&from, &to, Order::Ascending);
             let mut rows = rows.filter_map(|(key, _)| self.row(read_number(&key[1..])));
-            rows.any(|row| row.players.contains(&player))
+            rows.any(|row| row.players.iter().any(|it| *it == player))
         })
     }
 

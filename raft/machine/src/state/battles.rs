@@ -12,13 +12,15 @@ use crate::clock::LogTime;
 use crate::codec::{Added, Blob};
 use crate::correspondence::GamesWriter;
 use crate::effect::Effect;
-use crate::ids::{RoomId, Seat};
-use crate::input::{BattleResult, Digest, Input, LeaveReason, NumberedInput, Outcome};
+use crate::ids::RoomId;
+use crate::input::{Digest, Input, LeaveReason, NumberedInput};
 use crate::levels::{PRESENCE_LEVEL, WEBHOOKS_LEVEL};
 use crate::limits::{ENDED_ROOM_LINGER_MS, INPUTS_MAX, LEFT_ROOM_LINGER_MS, ROOM_AGE_MAX_MS};
+use crate::outcome::{BattleResult, Outcome};
 use crate::private_rooms::PrivateRoomChanged;
 use crate::queues::BattleMode;
 use crate::ratings::{self, EndedBattle};
+use crate::seats::Seat;
 use crate::steps::StepRecord;
 use crate::webhooks::{self, Webhook, WebhookEvent, WebhooksView};
 
@@ -44,7 +46,9 @@ impl Room {
     /// Returns whether this player is ready and waits for an opponent who is not. Such a player may leave without
     /// losing.
     pub(crate) fn is_only_ready_player(&self, seat: Seat) -> bool {
-        !self.is_forfeited() && self.is_ready(seat) && !self.is_ready(seat.opponent())
+        !self.is_forfeited()
+            && self.is_ready(seat)
+            && self.seats.others(seat).any(|it| !self.is_ready(it))
     }
 }
 
@@ -111,7 +115,7 @@ impl Machine {
         reason: Option<Arc<str>>,
     ) {
         let Some(room) = self.rooms.get(id).filter(|room| room.is_live()) else { return };
-        for seat in Seat::BOTH {
+        for seat in room.seats.seats() {
             if let Some(lost) = room.seat(seat).lost() {
                 self.due.cancel(lost.deadline, Due::Grace(id, seat));
             }
@@ -126,7 +130,7 @@ impl Machine {
         let has_left = outcome.is_some_and(|outcome| outcome.is_disconnect(&room.inputs));
         let reason = reason.or_else(|| has_left.then(|| "disconnect".into()));
         let (setup, told) = (Arc::clone(&room.setup), BattleResult { outcome, reason });
-        let sessions = [room.seats[0].session.clone(), room.seats[1].session.clone()];
+        let sessions = room.sessions();
         self.rooms.end(id, RoomEnd { result, at: ctx.now, remove_at });
         self.due.add(remove_at, Due::RoomRemoval(id));
         self.push_webhook(ctx, id, WebhookEvent::Ended(told.clone()));
@@ -134,9 +138,7 @@ impl Machine {
             // Reports are deleted in order, so an open one would keep all later ones for months.
             self.open_report(ctx, id, &setup);
             GamesWriter(ctx.records).end(id, (told, ctx.wall), ctx.now);
-            ctx.emit(Effect::GamesChanged {
-                players: setup.players.each_ref().map(|it| it.player),
-            });
+            ctx.emit(Effect::GamesChanged { players: setup.player_ids() });
         } else if let Some(until) = last_grace {
             self.keep_ended_room(id, until);
         }
@@ -166,8 +168,10 @@ impl Machine {
         if let Some(code) = private_room {
             return self.end_private_battle(ctx, &code, id, outcome);
         }
-        let players = self.rooms.get(id)?.setup.players.each_ref().map(|seat| seat.player);
-        self.last_opponents.record(players, ctx.now);
+        let players = self.rooms.get(id)?.setup.player_ids();
+        if let [one, other] = *players.as_slice() {
+            self.last_opponents.record([one, other], ctx.now);
+        }
         if let (Some(outcome), Some(system)) = (outcome, rating) {
             let (at, has_external_database) = (ctx.wall, self.uses_external_database());
             let ended = EndedBattle {
@@ -192,7 +196,7 @@ impl Machine {
         {
             let webhook = Webhook {
                 room: id,
-                players: room.setup.players.each_ref().map(|seat| seat.player),
+                players: room.setup.player_ids(),
                 rule_set: self.rooms.modes.get(&id).map(|mode| mode.rule_set.clone()),
                 is_correspondence: room.is_correspondence(),
                 at: ctx.now,

@@ -2,7 +2,7 @@
 //!
 //! * **A seat can be vacant** for any length of time. It then belongs to an *away session*, an id of its player that no
 //!   client can open. Closing a session vacates its seat, and any authenticated session of the player may take it.
-//! * **An idle room leaves memory.** Once both seats are vacant and a replica has recorded whose turn it is, the room
+//! * **An idle room leaves memory.** Once all seats are vacant and a replica has recorded whose turn it is, the room
 //!   moves to the records (`correspondence.rs`). It is loaded when a player opens it or its deadline passes.
 //!
 //! A ticket for such a battle belongs to an away session too, so it waits while its player is offline. An invitation is
@@ -19,7 +19,7 @@ use crate::checkpoints::{self, Checkpoint};
 use crate::clock::{LogTime, WallTime};
 use crate::correspondence::{Game, GamesView, GamesWriter, StoredRoom, Turn};
 use crate::effect::Effect;
-use crate::ids::{PlayerId, RoomId, Seat, SessionKey};
+use crate::ids::{PlayerId, RoomId, SessionKey};
 use crate::input::{Input, LeaveReason};
 use crate::levels::CORRESPONDENCE_LEVEL;
 use crate::limits::{
@@ -29,6 +29,7 @@ use crate::limits::{
 use crate::queues::QueueConfig;
 use crate::records::{Counter, Records, counter_key, number};
 use crate::reports::ReportReader as _;
+use crate::seats::Seat;
 use crate::webhooks::WebhookEvent;
 
 impl Machine {
@@ -50,7 +51,7 @@ impl Machine {
         let Some(room) = self.rooms.get(id) else { return };
         let (setup, mode) = (&room.setup, self.rooms.modes.get(&id));
         let game = Game {
-            players: setup.players.each_ref().map(|seat| seat.player),
+            players: setup.player_ids(),
             names: setup.players.each_ref().map(|seat| Arc::clone(&seat.name)),
             rule_set: mode.map_or_else(|| QueueConfig::casual().rule_set, |it| it.rule_set.clone()),
             pack: setup.pack.clone(),
@@ -61,7 +62,7 @@ impl Machine {
             due: None,
         };
         GamesWriter(ctx.records).insert(id, &game);
-        for seat in Seat::BOTH {
+        for seat in game.players.seats() {
             if self.rooms.get(id).is_some_and(|room| room.seat(seat).session.is_away()) {
                 self.vacate(ctx, id, seat);
             }
@@ -136,7 +137,7 @@ impl Machine {
         }
     }
 
-    /// Moves an idle room into memory, with both seats vacant. Returns whether it was idle.
+    /// Moves an idle room into memory, with all seats vacant. Returns whether it was idle.
     fn load_room(&mut self, ctx: &mut ApplyContext<'_>, id: RoomId) -> bool {
         let Some(stored) = GamesWriter(ctx.records).take(id) else { return false };
         let StoredRoom { setup, inputs, mode, end, checkpoint } = stored;
@@ -149,9 +150,10 @@ impl Machine {
         if end.is_some() {
             self.due.add(remove_at, Due::RoomRemoval(id));
         }
+        let vacant = seats.seats();
         let room = Room { order: 0, setup, inputs, coordinator: ctx.request.node, seats, end };
         self.rooms.insert(id, room, mode);
-        for seat in Seat::BOTH {
+        for seat in vacant {
             self.keep_loaded(id, seat, ctx.now.plus_ms(GAME_LINGER_MS));
         }
         true
@@ -160,10 +162,11 @@ impl Machine {
     /// Handles the deadline of a vacant seat: removes the room from memory, unless something still needs it there.
     pub(crate) fn expire_vacancy(&mut self, ctx: &mut ApplyContext<'_>, id: RoomId, seat: Seat) {
         let Some(room) = self.rooms.get(id) else { return };
-        let (other, later) = (room.seat(seat.opponent()), ctx.now.plus_ms(GAME_LINGER_MS));
-        let other_deadline = other.lost().map(|lost| lost.deadline);
-        if other_deadline.is_none_or(|it| it > ctx.now && it != NEVER) {
-            // The other seat decides: it is occupied, or has a later deadline.
+        let later = ctx.now.plus_ms(GAME_LINGER_MS);
+        let deadline = |other: Seat| room.seat(other).lost().map(|lost| lost.deadline);
+        let decides = |other| deadline(other).is_none_or(|it| it > ctx.now && it != NEVER);
+        if room.seats.others(seat).any(decides) {
+            // Another seat decides: it is occupied, or has a later deadline.
             return self.keep_loaded(id, seat, NEVER);
         }
         let turn = GamesView::new(ctx.records).get(id).map(|game| game.turn).unwrap_or_default();
@@ -173,9 +176,9 @@ impl Machine {
         {
             return self.keep_loaded(id, seat, later);
         }
-        other_deadline
-            .into_iter()
-            .for_each(|at| self.due.cancel(at, Due::Grace(id, seat.opponent())));
+        for other in room.seats.others(seat) {
+            deadline(other).into_iter().for_each(|at| self.due.cancel(at, Due::Grace(id, other)));
+        }
         self.remove_room(ctx, id);
     }
 
@@ -249,9 +252,9 @@ impl Machine {
         GamesWriter(ctx.records).put(id, &game);
         let to_wall = |at: LogTime| WallTime(ctx.wall.0.saturating_add(at.ms_since(ctx.now)));
         let deadline = turn.deadline.map(to_wall);
-        for seat in Seat::BOTH {
-            let prompt = turn.prompts[seat.index()];
-            if prompt.is_some() && prompt != before.prompts[seat.index()] {
+        for seat in game.players.seats() {
+            let prompt = turn.prompts[seat];
+            if prompt.is_some() && prompt != before.prompts[seat] {
                 self.push_webhook(ctx, id, WebhookEvent::Turn(seat, deadline));
             }
         }

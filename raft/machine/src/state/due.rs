@@ -8,8 +8,9 @@ use imbl::OrdSet;
 
 use super::{ApplyContext, Machine};
 use crate::clock::LogTime;
-use crate::ids::{FamilyId, PrivateRoomCode, RoomId, Seat, SessionKey};
+use crate::ids::{FamilyId, PrivateRoomCode, RoomId, SessionKey};
 use crate::limits::ROOM_AGE_MAX_MS;
+use crate::seats::Seat;
 
 /// The deadline of a vacant seat whose opponent keeps the room in memory.
 pub(super) const NEVER: LogTime = LogTime(u64::MAX);
@@ -109,7 +110,7 @@ impl Machine {
             if !room.is_correspondence() {
                 self.due.add(room.setup.at.plus_ms(ROOM_AGE_MAX_MS), Due::RoomAge(id));
             }
-            for seat in Seat::BOTH {
+            for seat in room.seats.seats() {
                 if let Some(lost) = room.seat(seat).lost() {
                     self.due.add(lost.deadline, Due::Grace(id, seat));
                 }

@@ -44,7 +44,7 @@ impl Machine {
         }
         for private_room in self.private_rooms.iter() {
             players.extend(private_room.members().map(|member| member.session.player));
-            players.extend(private_room.last_result.iter().flat_map(|result| result.players));
+            players.extend(private_room.last_result.iter().flat_map(|result| &result.players));
         }
         players.extend(self.kicks.players());
         players.extend(self.departures.players());

@@ -17,8 +17,7 @@ use super::{ApplyContext, Machine};
 use crate::applied::Rejection;
 use crate::clock::LogTime;
 use crate::effect::Effect;
-use crate::ids::{NanoId, PlayerId, PrivateRoomCode, RoomId, Seat, SessionKey};
-use crate::input::Outcome;
+use crate::ids::{NanoId, PlayerId, PrivateRoomCode, RoomId, SessionKey};
 use crate::invitations;
 use crate::levels::PRESENCE_LEVEL;
 use crate::limits::{
@@ -26,6 +25,7 @@ use crate::limits::{
     PRIVATE_ROOMS_PER_PLAYER_MAX,
 };
 use crate::ord_map::Retain as _;
+use crate::outcome::Outcome;
 use crate::private_rooms::{
     Member, PRIVATE_ROOM_PLAYERS, PrivateRoom, PrivateRoomChanged, PrivateRoomConfig,
     PrivateRoomNotice, PrivateRoomRejection, PrivateRoomResult, PrivateRoomStage,
@@ -79,12 +79,11 @@ impl PrivateRooms {
     /// Anonymises a former member in the results of the last battles.
     pub(crate) fn forget(&mut self, player: PlayerId) {
         self.by_code.retain(|_, private_room| {
-            for seat in Seat::BOTH {
-                if private_room.last_result.is_some_and(|it| it.players[seat.index()] == player)
-                    && let Some(result) = &mut Arc::make_mut(private_room).last_result
-                {
-                    result.players[seat.index()] = PlayerId::erased(seat);
-                }
+            let last = private_room.last_result.as_ref();
+            if let Some(seat) = last.and_then(|result| result.players.find(|it| *it == player))
+                && let Some(result) = &mut Arc::make_mut(private_room).last_result
+            {
+                result.players[seat] = PlayerId::erased(seat);
             }
             true
         });
@@ -423,15 +422,14 @@ impl Machine {
         room: RoomId,
         outcome: Option<Outcome>,
     ) -> Option<PrivateRoomChanged> {
-        let setup = &self.rooms.get(room)?.setup;
-        let players = setup.players.each_ref().map(|seat| seat.player);
+        let players = self.rooms.get(room)?.setup.player_ids();
         let result = PrivateRoomResult { room, players, outcome, at: ctx.wall };
         let ended = self.edit_private_room(ctx, code, None, |private_room| {
             if private_room.stage != PrivateRoomStage::Fights(room) {
                 return Ok(EditResult::Unchanged);
             }
             reset_to_waiting(private_room);
-            private_room.last_result = Some(result);
+            private_room.last_result = Some(result.clone());
             Ok(EditResult::Changed(vec![PrivateRoomNotice::BattleEnded(result)]))
         });
         // The private room may have been closed in the meantime.

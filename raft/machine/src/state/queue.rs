@@ -189,7 +189,7 @@ impl Machine {
                 RoomSide { session: first, team: a.team },
                 RoomSide { session: second, team: b.team },
             ];
-            self.open_room(ctx, pack, sides, a.clocks, None);
+            self.open_room(ctx, pack, sides.into(), a.clocks, None);
         }
     }
 

@@ -6,14 +6,16 @@ use serde::{Deserialize, Serialize};
 
 use super::{ApplyContext, Machine};
 use crate::effect::Effect;
-use crate::ids::{RoomId, Seat};
-use crate::input::{BattleSetup, Digest, Outcome};
+use crate::ids::RoomId;
+use crate::input::{BattleSetup, Digest};
 use crate::levels::{BACKLOG_LEVEL, SCRIPTED_LEVEL};
 use crate::limits::{REPORTS_MAX, REPORTS_WAITING_MAX};
+use crate::outcome::Outcome;
 use crate::reports::{
     DeleteOutcome, PendingReport, ReportDetails, ReportId, ReportMessages, ReportReader as _,
     ReportResult, ReportRow, ReportsView, ReportsWriter,
 };
+use crate::seats::PerSeat;
 
 /// Whether battles get reports.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -22,7 +24,7 @@ pub(crate) struct Reports {
 }
 
 impl Machine {
-    /// Opens the report of a room and updates both players' last login time.
+    /// Opens the report of a room and updates its players' last login time.
     pub(crate) fn open_report(
         &self,
         ctx: &mut ApplyContext<'_>,
@@ -40,11 +42,11 @@ impl Machine {
         }
         let row = ReportRow {
             room,
-            players: setup.players.each_ref().map(|seat| seat.player),
+            players: setup.player_ids(),
             names: setup.players.each_ref().map(|seat| Arc::clone(&seat.name)),
             started: setup.wall,
             opened: setup.at,
-            numbers: [0; 2],
+            numbers: PerSeat::default(),
             end: None,
             messages: ReportMessages::None,
         };
@@ -78,10 +80,10 @@ impl Machine {
         let mut coordinator = ctx.request.node;
         let is_external = self.uses_external_database();
         if let Some((outcome, digest)) = result {
-            let counted = (!is_external).then_some(row.players).into_iter().flatten();
-            for (seat, player) in Seat::BOTH.into_iter().zip(counted) {
+            let counted = row.players.iter().zip(outcome.standings()).filter(|_| !is_external);
+            for (&player, (_, standing)) in counted {
                 let mut index = ctx.records.player_index(player);
-                index.stats.get_or_insert_default().record(outcome, seat, ctx.wall);
+                index.stats.get_or_insert_default().record(standing.score, ctx.wall);
                 ReportsWriter(ctx.records).put_player_index(player, &index);
             }
             // The room still exists, because ended rooms linger.

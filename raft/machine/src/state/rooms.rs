@@ -1,4 +1,4 @@
-//! Rooms: two seats, a set-up and the inputs so far. A room exists from pairing until a few seconds after its battle
+//! Rooms: the seats, a set-up and the inputs so far. A room exists from pairing until a few seconds after its battle
 //! ends.
 //!
 //! A session has at most one live room. Ended rooms stay readable for a while, so it may have several in total. Every
@@ -19,12 +19,14 @@ use crate::checkpoints;
 use crate::clock::LogTime;
 use crate::codec::Added;
 use crate::effect::Effect;
-use crate::ids::{NanoId, NodeId, PlayerId, RoomId, Seat, SessionId, SessionKey};
-use crate::input::{BattleSetup, Clocks, Digest, NumberedInput, Outcome, PackRef, SetupSeat};
+use crate::ids::{NanoId, NodeId, PlayerId, RoomId, SessionId, SessionKey};
+use crate::input::{BattleSetup, Clocks, Digest, NumberedInput, PackRef, SetupSeat};
 use crate::levels::{SPREAD_LEVEL, STEPS_LEVEL};
 use crate::limits::ROOM_AGE_MAX_MS;
+use crate::outcome::Outcome;
 use crate::queues::BattleMode;
 use crate::released;
+use crate::seats::{Seat, Seats};
 use crate::webhooks::WebhookEvent;
 
 /// All rooms.
@@ -40,8 +42,9 @@ pub(crate) struct Rooms {
     /// Live rooms by coordinator.
     #[serde(skip)]
     coordinators: OrdMap<NodeId, OrdSet<RoomId>>,
+    /// Number of seats in live rooms.
     #[serde(skip)]
-    live: usize,
+    pub(crate) live_seats: usize,
     /// The mode of each room, from feature level 5 on. Serialized separately because snapshot version 1 has no field
     /// for them.
     #[serde(skip)]
@@ -64,7 +67,7 @@ pub(crate) struct Room {
     /// Input number `n` is at index `n - 1`.
     pub(crate) inputs: Vec<NumberedInput>,
     pub(crate) coordinator: NodeId,
-    pub(crate) seats: [SeatState; 2],
+    pub(crate) seats: Seats<SeatState>,
     /// `None` while the room is live.
     pub(crate) end: Option<RoomEnd>,
 }
@@ -88,15 +91,15 @@ impl Room {
     }
 
     pub(crate) fn seat(&self, seat: Seat) -> &SeatState {
-        &self.seats[seat.index()]
+        &self.seats[seat]
     }
 
     pub(crate) fn seat_mut(&mut self, seat: Seat) -> &mut SeatState {
-        &mut self.seats[seat.index()]
+        &mut self.seats[seat]
     }
 
     pub(crate) fn seat_of(&self, session: &SessionKey) -> Option<Seat> {
-        Seat::BOTH.into_iter().find(|seat| self.seat(*seat).session == *session)
+        self.seats.find(|seat| seat.session == *session)
     }
 
     /// Returns the number of the last input, or 0 if there is none.
@@ -117,10 +120,6 @@ impl Rooms {
 
     pub(crate) fn len(&self) -> usize {
         self.by_id.len()
-    }
-
-    pub(crate) fn live(&self) -> usize {
-        self.live
     }
 
     pub(crate) fn iter(&self) -> impl Iterator<Item = (RoomId, &Room)> {
@@ -183,9 +182,9 @@ impl Rooms {
         if let Some(room) = self.edit(id)
             && room.end.is_none()
         {
-            let coordinator = room.coordinator;
+            let (coordinator, seats) = (room.coordinator, room.seats.count());
             room.end = Some(end);
-            self.live -= 1;
+            self.live_seats -= seats;
             self.unindex_coordinator(id, coordinator);
         }
     }
@@ -213,7 +212,7 @@ impl Rooms {
             self.unindex_seat(id, &seat.session);
         }
         if room.is_live() {
-            self.live -= 1;
+            self.live_seats -= room.seats.count();
             self.unindex_coordinator(id, room.coordinator);
         }
         Some(room)
@@ -233,7 +232,7 @@ impl Rooms {
             self.index_seat(id, &seat.session);
         }
         if room.is_live() {
-            self.live += 1;
+            self.live_seats += room.seats.count();
             self.coordinators.entry(room.coordinator).or_default().insert(id);
         }
     }
@@ -271,7 +270,7 @@ impl Rooms {
     pub(crate) fn reindex(&mut self) {
         self.by_player = OrdMap::new();
         self.coordinators = OrdMap::new();
-        self.live = 0;
+        self.live_seats = 0;
         let ids: Vec<RoomId> = self.by_id.keys().copied().collect();
         for id in ids {
             if let Some(room) = self.edit(id) {
@@ -283,12 +282,12 @@ impl Rooms {
 }
 
 impl Machine {
-    /// Creates a room for two sides, A first. Players paired by matchmaking are notified.
+    /// Creates a room. Players paired by matchmaking are notified.
     pub(crate) fn open_room(
         &mut self,
         ctx: &mut ApplyContext<'_>,
         pack: PackRef,
-        sides: [RoomSide; 2],
+        sides: Seats<RoomSide>,
         clocks: Clocks,
         mode: Option<BattleMode>,
     ) -> RoomId {
@@ -334,8 +333,8 @@ impl Machine {
         }
         self.due.add(ctx.now.plus_ms(ROOM_AGE_MAX_MS), Due::RoomAge(id));
         self.open_report(ctx, id, &setup);
-        for (seat, session) in Seat::BOTH.into_iter().zip(keys).filter(|_| is_matched) {
-            let opponent = &setup.players[seat.opponent().index()];
+        for (seat, session) in keys.seats().zip(keys).filter(|_| is_matched) {
+            let opponent = &setup.players[setup.players.after(seat)];
             ctx.emit(Effect::MatchFound {
                 session,
                 room: id,
@@ -374,7 +373,7 @@ impl Machine {
             .collect();
         for id in rooms {
             let Some(room) = self.rooms.get(id) else { continue };
-            let keys = [room.seats[0].session.clone(), room.seats[1].session.clone()];
+            let keys = room.sessions();
             let from = room.coordinator;
             if let Some(coordinator) = self.choose_coordinator(&keys, &room.setup.pack)
                 && coordinator != from
@@ -389,7 +388,7 @@ impl Machine {
     /// Chooses the coordinator of a live room that has just been loaded.
     pub(crate) fn assign_coordinator(&mut self, id: RoomId) -> Option<NodeId> {
         let room = self.rooms.get(id).filter(|room| room.is_live())?;
-        let keys = room.seats.each_ref().map(|seat| seat.session.clone());
+        let keys = room.sessions();
         let chosen = self.choose_coordinator(&keys, &room.setup.pack).unwrap_or(room.coordinator);
         self.rooms.set_coordinator(id, chosen);
         Some(chosen)
@@ -400,7 +399,7 @@ impl Machine {
     ///
     /// The coordinator of a scripted battle also records it and saves its checkpoints, so B's node is preferred if it
     /// coordinates fewer rooms than A's.
-    fn choose_coordinator(&self, keys: &[SessionKey; 2], pack: &PackRef) -> Option<NodeId> {
+    fn choose_coordinator(&self, keys: &Seats<SessionKey>, pack: &PackRef) -> Option<NodeId> {
         let socket_nodes = keys.iter().filter_map(|key| self.sessions.get(key)).map(|it| it.node);
         let load = |id: NodeId| self.rooms.coordinators.get(&id).map_or(0, OrdSet::len);
         let mut socket_nodes: Vec<NodeId> = socket_nodes.collect();

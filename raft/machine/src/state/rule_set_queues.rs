@@ -252,7 +252,7 @@ impl Machine {
                 RoomSide { session: a, team: first.team },
                 RoomSide { session: b, team: second.team },
             ];
-            self.open_room(ctx, pack, sides, clocks, Some(mode));
+            self.open_room(ctx, pack, sides.into(), clocks, Some(mode));
         }
     }
 

@@ -23,15 +23,17 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 
 use super::due::Due;
+use super::rooms::Room;
 use super::sessions::Session;
 use super::{ApplyContext, Machine};
 use crate::clock::LogTime;
 use crate::effect::Effect;
-use crate::ids::{RoomId, Seat, SessionId, SessionKey};
+use crate::ids::{RoomId, SessionId, SessionKey};
 use crate::input::LeaveReason;
 use crate::levels::PRESENCE_LEVEL;
+use crate::seats::{Seat, Seats};
 
-/// One side of a room.
+/// One seat of a room.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct SeatState {
     pub(crate) session: SessionKey,
@@ -82,6 +84,17 @@ impl SeatState {
     }
 }
 
+impl Room {
+    pub(crate) fn sessions(&self) -> Seats<SessionKey> {
+        self.seats.each_ref().map(|seat| seat.session.clone())
+    }
+
+    /// Returns the sessions in all seats but this one.
+    fn other_sessions(&self, seat: Seat) -> Vec<SessionKey> {
+        self.seats.others(seat).map(|other| self.seat(other).session.clone()).collect()
+    }
+}
+
 impl LostSeat {
     fn is_sibling(&self, key: &SessionKey) -> bool {
         self.siblings.contains(&key.session)
@@ -116,9 +129,9 @@ impl Machine {
         let deadline = ctx.now.plus_ms(grace_ms);
         let lost = LostSeat { deadline, address: Arc::clone(&closed.address), siblings };
         room.seat_mut(seat).presence = Presence::LostSeat(lost);
-        let opponent = room.seat(seat.opponent()).session.clone();
+        let others = room.other_sessions(seat);
         self.due.add(deadline, Due::Grace(id, seat));
-        ctx.emit(Effect::SeatLost { room: id, seat, player: key.player, opponent, grace_ms });
+        ctx.emit(Effect::SeatLost { room: id, seat, player: key.player, others, grace_ms });
     }
 
     /// Handles the end of a seat's grace period.
@@ -127,8 +140,11 @@ impl Machine {
         if room.is_correspondence() {
             return self.expire_vacancy(ctx, id, seat);
         }
-        let opponent = room.seat(seat.opponent()).lost().map(|lost| lost.deadline);
-        match opponent.filter(|_| self.level >= PRESENCE_LEVEL && !room.is_forfeited()) {
+        // The last deadline of the other seats, if they are all lost.
+        let deadlines =
+            room.seats.others(seat).map(|other| Some(room.seat(other).lost()?.deadline));
+        let others = deadlines.reduce(|one, other| Some(one?.max(other?))).flatten();
+        match others.filter(|_| self.level >= PRESENCE_LEVEL && !room.is_forfeited()) {
             None => self.leave_battle(ctx, id, seat, LeaveReason::GraceExpired),
             Some(deadline) if deadline <= ctx.now => self.finish(ctx, id, None),
             Some(deadline) => {
@@ -158,9 +174,9 @@ impl Machine {
         }
         if let Some(deadline) = room.seat(seat).lost().map(|lost| lost.deadline) {
             room.seat_mut(seat).presence = Presence::Here;
-            let opponent = room.seat(seat.opponent()).session.clone();
+            let others = room.other_sessions(seat);
             self.due.cancel(deadline, Due::Grace(id, seat));
-            ctx.emit(Effect::SeatReconnected { room: id, seat, player: key.player, opponent });
+            ctx.emit(Effect::SeatReconnected { room: id, seat, player: key.player, others });
         }
         Some((id, seat))
     }
@@ -213,7 +229,7 @@ impl Machine {
     ) -> Option<(RoomId, Seat)> {
         let mut newest = None;
         for (id, room) in self.rooms.live_of_player(key.player) {
-            for seat in Seat::BOTH {
+            for seat in room.seats.seats() {
                 let state = room.seat(seat);
                 if state.session.player == key.player
                     && state.lost().is_some_and(&allows)

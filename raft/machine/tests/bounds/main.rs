@@ -125,7 +125,7 @@ fn room_and_ticket_limits_apply_until_capacity_is_freed() {
 
     // An ended room still counts. Removing it frees a slot for the oldest pair of distinct players.
     world.now = 1_000;
-    let draw = Outcome { winner: None, reason: EndReason::AllPetFainted };
+    let draw = Outcome::new(2, None, EndReason::AllPetFainted);
     let digest = Digest([3; 32]);
     assert_eq!(
         opened(&world.ok(EndBattle { room: rooms[0], after: 0, outcome: draw, digest })),
@@ -137,8 +137,8 @@ fn room_and_ticket_limits_apply_until_capacity_is_freed() {
         panic!("expected one new room for the one free slot: {applied}")
     };
     let setup = world.machine.room(room).unwrap().setup;
-    assert_eq!(setup.players[0].player, spare[0].player);
-    assert_eq!(setup.players[1].player, spare[SESSIONS_PER_PLAYER_MAX].player);
+    assert_eq!(setup.players[Seat::A].player, spare[0].player);
+    assert_eq!(setup.players[Seat::B].player, spare[SESSIONS_PER_PLAYER_MAX].player);
     world.ok(join(last));
 }
 
@@ -271,7 +271,7 @@ fn reports_get_no_messages_when_backlog_is_full() {
     let play_battle = |world: &mut Fixture| {
         world.ok(join(a));
         let room = opened(&world.ok(join(b))).remove(0);
-        let outcome = Outcome { winner: Some(Seat::A), reason: EndReason::Surrender };
+        let outcome = Outcome::new(2, Some(Seat::A), EndReason::Surrender);
         let applied = world.ok(EndBattle { room, after: 0, outcome, digest: Digest([3; 32]) });
         world.now += 10_000;
         let closed = applied.effects.iter().find_map(|effect| match effect {
@@ -343,7 +343,7 @@ fn pack_over_limit_evicts_oldest_unused_pack() {
     assert_eq!(stored(&world)[..3], [0, 2, 4]);
 
     // A pending report might need any of the packs.
-    let outcome = Outcome { winner: Some(Seat::A), reason: EndReason::Rules };
+    let outcome = Outcome::new(2, Some(Seat::A), EndReason::Rules);
     world.ok(EndBattle { room, after: 0, outcome, digest: Digest([3; 32]) });
     let before = stored(&world);
     world.assert_rejected(part(18, 0, 1), &Rejection::PacksFull);
@@ -376,7 +376,7 @@ fn deferred_reports_retain_their_packs_up_to_the_limit() {
         world.ok(ActivatePack { pack: scripted_pack(number) });
         world.ok(join(&keys[0]));
         let room = opened(&world.ok(join(&keys[SESSIONS_PER_PLAYER_MAX]))).remove(0);
-        let outcome = Outcome { winner: Some(Seat::A), reason: EndReason::Rules };
+        let outcome = Outcome::new(2, Some(Seat::A), EndReason::Rules);
         world.ok(EndBattle { room, after: 0, outcome, digest: Digest([3; 32]) });
         let defer = StoreReport { room, rendered: Rendered::Deferred };
         if number < PACKS_RETAINED_MAX {

@@ -94,7 +94,7 @@ fn rating_history_keeps_only_newest_battles() {
     for _ in 0..battles {
         world.ok(join(&keys[0]));
         let room = opened(&world.ok(join(&keys[1])))[0];
-        let outcome = Outcome { winner: Some(Seat::A), reason: EndReason::Surrender };
+        let outcome = Outcome::new(2, Some(Seat::A), EndReason::Surrender);
         world.ok(EndBattle { room, after: 0, outcome, digest: Digest([3; 32]) });
         rooms.push(room);
     }

@@ -24,7 +24,7 @@ pub(crate) fn entries() -> Vec<(&'static str, Entry)> {
     let socket = || "sock-17".parse().unwrap();
     let room: RoomId = "room-________________".parse().unwrap();
     let append = |input| AppendInput { session: session("ann", "tab-1"), room, input };
-    let outcome = Outcome { winner: Some(Seat::B), reason: EndReason::TotalTimeTimeout };
+    let outcome = Outcome::new(2, Some(Seat::B), EndReason::TotalTimeTimeout);
     let clocks = Clocks::live(30, 900, 20_000);
     let id = NanoId::from_entropy(&[4; 32]);
     let (owner, token) = (ann.player, TokenId(NanoId::from_entropy(&[6; 32])));
@@ -214,7 +214,7 @@ pub(crate) fn entries_of_level_10() -> Vec<(&'static str, Entry)> {
 /// Returns the entries for commands added in feature level 4.
 pub(crate) fn entries_of_level_4() -> Vec<(&'static str, Entry)> {
     let room: RoomId = "room-________________".parse().unwrap();
-    let outcome = Outcome { winner: Some(Seat::A), reason: EndReason::Rules };
+    let outcome = Outcome::new(2, Some(Seat::A), EndReason::Rules);
     let commands: [(&str, Command); 3] = [
         (
             "end-battle-by-rules",

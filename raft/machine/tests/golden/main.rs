@@ -346,7 +346,7 @@ fn populated_state() -> (Machine, MemoryRecords) {
         input: Input::Select(Seat::A, "{}".into()),
     };
     apply(2, Some("retry-1"), input.into());
-    let outcome = Outcome { winner: None, reason: EndReason::AllPetFainted };
+    let outcome = Outcome::new(2, None, EndReason::AllPetFainted);
     let end = EndBattle { room: second, after: 1, outcome, digest: Digest([8; 32]) };
     apply(2, None, end.into());
     apply(2, None, StoreReport { room: second, rendered: blob(b"messages") }.into());

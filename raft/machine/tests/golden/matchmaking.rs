@@ -178,7 +178,7 @@ impl World {
     }
 
     fn end(&mut self, room: RoomId) {
-        let outcome = Outcome { winner: Some(Seat::A), reason: EndReason::Surrender };
+        let outcome = Outcome::new(2, Some(Seat::A), EndReason::Surrender);
         self.apply(EndBattle { room, after: 0, outcome, digest: Digest([6; 32]) });
     }
 }

@@ -10,8 +10,9 @@ use serverv2_machine::{
 use crate::matchmaking::config;
 use crate::{LIFETIMES, pack, player, proposal, registered, session};
 
-const TURN: Turn =
-    Turn { after: 2, prompts: [Some(1), None], deadline: Some(LogTime(259_200_000)) };
+fn turn() -> Turn {
+    Turn { after: 2, prompts: [Some(1), None].into(), deadline: Some(LogTime(259_200_000)) }
+}
 
 pub(crate) fn entries_of_level_11() -> Vec<(&'static str, Entry)> {
     let open = OpenPrivateRoom { session: session("ann", "1"), config: config("casual") };
@@ -23,7 +24,7 @@ pub(crate) fn entries_of_level_11() -> Vec<(&'static str, Entry)> {
         ("accept-invitation", post("ann", WantedOpponent::Inviter(session("bob", "1")))),
         ("open-game", OpenGame { room, session: Some(session("ann", "1")) }.into()),
         ("leave-game", LeaveGame { session: session("ann", "1") }.into()),
-        ("record-turn", RecordTurn { room, turn: TURN }.into()),
+        ("record-turn", RecordTurn { room, turn: turn() }.into()),
         ("set-webhooks", SetWebhooks { enabled: true }.into()),
         ("remove-webhooks", RemoveWebhooks { events: vec![(3, true), (300, false)] }.into()),
         ("link-player", link()),
@@ -67,7 +68,7 @@ pub(crate) fn state_with_idle_game() -> (Machine, MemoryRecords) {
     }
     commands.extend([post("ann", WantedOpponent::Invited), link()]);
     let rooms: Vec<_> = (1..).zip(commands).filter_map(|(at, it)| apply(at, it)).collect();
-    apply(20, RecordTurn { room: rooms[0], turn: TURN }.into());
+    apply(20, RecordTurn { room: rooms[0], turn: turn() }.into());
     apply(60, Tick.into());
     assert!(GamesView::new(&records).get(rooms[0]).unwrap().due.is_some());
     assert!(machine.mark_restored());

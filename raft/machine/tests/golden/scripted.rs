@@ -8,7 +8,7 @@ use serverv2_machine::{
 use crate::{proposal, scripted_state_with};
 
 fn commands(room: RoomId) -> [(&'static str, Command); 3] {
-    let outcome = Outcome { winner: Some(Seat::A), reason: EndReason::Rules };
+    let outcome = Outcome::new(2, Some(Seat::A), EndReason::Rules);
     let end = EndBattle { room, after: 1, outcome, digest: Digest([6; 32]) };
     [
         ("pause-clocks", PauseClocks { room, seat: Seat::B, ms: 30_000 }.into()),

@@ -10,7 +10,7 @@ use crate::{proposal, scripted_state_with, session};
 fn commands(room: RoomId) -> [(&'static str, Command); 4] {
     let (ann, result) = (session("ann", "1"), Blob([7; 9].into()));
     let choice = Input::Select(Seat::A, "1".into());
-    let fingerprint = Fingerprint { events: Some(u64::MAX), views: [None, Some(3)] };
+    let fingerprint = Fingerprint { events: Some(u64::MAX), views: [None, Some(3)].into() };
     let start = AppendStep { session: None, room, after: 1, input: Input::Start, result };
     let step =
         AppendStep { session: Some(ann.clone()), after: 2, input: choice.clone(), ..start.clone() };
@@ -34,7 +34,7 @@ pub(crate) fn entries() -> Vec<(&'static str, Entry)> {
 pub(crate) fn state() -> (Machine, MemoryRecords) {
     let up = NodeUp { packs: Vec::new(), level: 12, grace_ms: 0 };
     scripted_state_with([up.into(), RaiseLevel { level: 12 }.into()], |room| {
-        let outcome = Outcome { winner: None, reason: EndReason::Rules };
+        let outcome = Outcome::new(2, None, EndReason::Rules);
         let end = EndBattle { room, after: 3, outcome, digest: Digest([6; 32]) };
         commands(room).into_iter().map(|(_, command)| command).chain([end.into()]).collect()
     })

@@ -60,7 +60,8 @@ pub(crate) fn command(
         13..19 => {
             let after = machine.room(room).map_or(0, |room| room.last_number());
             let deadline = (action > 14).then(|| machine.last_at().plus_ms(3 * DAY_MS));
-            RecordTurn { room, turn: Turn { after, prompts: [Some(after), None], deadline } }.into()
+            RecordTurn { room, turn: Turn { after, prompts: [Some(after), None].into(), deadline } }
+                .into()
         }
         19 => SetWebhooks { enabled: !choice.is_multiple_of(4) }.into(),
         20 => RemoveWebhooks { events: vec![(choice as u64 % 6, true)] }.into(),
@@ -82,7 +83,7 @@ pub(crate) fn check(
         prop_assert!(room.is_some() != game.due.is_some(), "{id} is not in exactly one place");
         prop_assert!(room.is_none_or(|room| room.is_live() == game.end.is_none()));
         prop_assert!(game.due.is_none() || machine.next_deadline(records).is_some());
-        for player in game.players {
+        for &player in &game.players {
             prop_assert!(view.of_player(player).iter().any(|(it, _)| *it == id));
             prop_assert!(records.player(player).is_some(), "{id} has an erased player");
         }

@@ -37,7 +37,7 @@ pub(crate) fn command(
         3 => input(animation(by, ANIMATION_TEXT_MAX)),
         4 => input(Input::EndAnimation { by, id: NanoId::from_entropy(&[selector; 32]) }),
         5 => input(Input::Leave(by, LeaveReason::GraceExpired)),
-        6 => input(Input::Leave(by.opponent(), LeaveReason::Disconnected)),
+        6 => input(Input::Leave(Seat::ALL[1 - by.index()], LeaveReason::Disconnected)),
         7 => join(TEAM_BYTES_MAX + 1).into(),
         8 => join(TEAM_BYTES_MAX).into(),
         9 => open(session, socket, ADDRESS_LEN_MAX + 1).into(),
@@ -90,7 +90,7 @@ pub(crate) fn command(
         }
         29 => FailBattle { room, after: u32::MAX, why: text(usize::from(selector)) }.into(),
         30 => {
-            let outcome = Outcome { winner: None, reason: EndReason::Rules };
+            let outcome = Outcome::new(2, None, EndReason::Rules);
             EndBattle { room, after: u32::MAX, outcome, digest: Digest([9; 32]) }.into()
         }
         31 => JoinRuleSetQueue {
@@ -120,7 +120,8 @@ pub(crate) fn command(
         37 => PauseClocks { room, seat: by, ms: u32::MAX }.into(),
         38 => SaveCheckpoint { room, after: u32::MAX, bytes: Blob([selector].into()) }.into(),
         39 if selector / 40 % 3 == 1 => {
-            let fingerprint = Fingerprint { events: Some(selector.into()), views: [None; 2] };
+            let fingerprint =
+                Fingerprint { events: Some(selector.into()), views: Default::default() };
             ConfirmStep { room, number: u32::from(selector / 80), fingerprint }.into()
         }
         39 if selector / 40 % 3 == 2 => {
@@ -128,7 +129,7 @@ pub(crate) fn command(
             AppendStep { session: Some(session), room, after: u32::MAX, input, result }.into()
         }
         _ => {
-            let outcome = Outcome { winner: Some(by), reason: EndReason::AllPetFainted };
+            let outcome = Outcome::new(2, Some(by), EndReason::AllPetFainted);
             EndBattle { room, after: u32::MAX, outcome, digest: Digest([9; 32]) }.into()
         }
     }
@@ -153,7 +154,12 @@ fn text(length: usize) -> std::sync::Arc<str> {
 }
 
 fn animation(by: Seat, length: usize) -> Input {
-    Input::StartAnimation { by, source: text(length), expected_ms: u32::MAX, owner: by.opponent() }
+    Input::StartAnimation {
+        by,
+        source: text(length),
+        expected_ms: u32::MAX,
+        owner: Seat::ALL[1 - by.index()],
+    }
 }
 
 /// The address consists of two-byte characters, to check that truncation does not split one.

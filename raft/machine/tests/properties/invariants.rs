@@ -55,7 +55,7 @@ pub(crate) fn check_all(
 fn session_is_in_at_most_one_live_room(machine: &Machine) -> CheckResult {
     let mut seated = BTreeSet::new();
     for room in machine.rooms().filter(|room| room.is_live()) {
-        for (seat, view) in Seat::BOTH.into_iter().zip(&room.seats) {
+        for (seat, view) in room.seats.entries() {
             if view.session.is_away() {
                 continue;
             }
@@ -103,17 +103,17 @@ fn matched_ticket_is_removed(machine: &Machine, applied: &Applied) -> CheckResul
 
 fn seats_belong_to_different_players(machine: &Machine) -> CheckResult {
     for room in machine.rooms() {
-        let [a, b] = room.seats.map(|seat| seat.session.player);
+        let [a, b] = [Seat::A, Seat::B].map(|seat| room.seat(seat).session.player);
         prop_assert_ne!(a, b);
         // A seat may pass to another session, but never to another player.
-        prop_assert_eq!([a, b], room.setup.players.each_ref().map(|seat| seat.player));
+        prop_assert_eq!(room.setup.player_ids(), [a, b].into());
     }
     Ok(())
 }
 
 fn seat_is_lost_iff_session_is_disconnected(machine: &Machine) -> CheckResult {
     for room in machine.rooms().filter(|room| room.is_live()) {
-        for seat in room.seats {
+        for seat in &room.seats {
             let connected = machine.session(seat.session).is_some();
             let here = seat.lost_until.is_none() && !seat.session.is_away();
             prop_assert!(seat.gone || here == connected, "{} here={here}", seat.session);

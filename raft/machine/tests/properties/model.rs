@@ -49,7 +49,7 @@ impl EffectModel {
                 );
             }
             Effect::RoomOpened { room, setup, .. } => {
-                prop_assert!(setup.players[0].player != setup.players[1].player);
+                prop_assert!(setup.players[Seat::A].player != setup.players[Seat::B].player);
                 prop_assert!(self.live.insert(*room), "opened twice");
                 self.inputs.insert(*room, 0);
                 if setup.clocks.is_correspondence() {

@@ -138,7 +138,7 @@ impl QueueModel {
         for effect in &applied.effects {
             match effect {
                 Effect::RoomOpened { room, setup, .. } => {
-                    let players = setup.players.each_ref().map(|seat| seat.player);
+                    let players = [Seat::A, Seat::B].map(|seat| setup.players[seat].player);
                     let mode = machine.room(*room).and_then(|view| view.mode).cloned();
                     if let Some(mode) = mode.as_ref().filter(|mode| mode.private_room.is_none())
                         && !setup
@@ -159,9 +159,9 @@ impl QueueModel {
                     let Some(outcome) = outcome.filter(|_| mode.rating.is_some()) else {
                         continue;
                     };
-                    for (seat, player) in Seat::BOTH.into_iter().zip(players) {
+                    for (seat, player) in [Seat::A, Seat::B].into_iter().zip(players) {
                         let result_index =
-                            outcome.winner.map_or(2, |winner| usize::from(winner != seat));
+                            outcome.sole_winner().map_or(2, |winner| usize::from(winner != seat));
                         let key = (mode.rule_set.clone(), player);
                         self.scores.entry(key).or_default()[result_index] += 1;
                     }

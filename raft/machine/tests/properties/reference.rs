@@ -143,7 +143,7 @@ impl Reference {
                 let (room, by) = own.unwrap_or_else(|| (self.room(room), Seat::A));
                 let input = match kind {
                     0 => Input::Select(by, "{}".into()),
-                    1 => Input::Select(by.opponent(), "{}".into()),
+                    1 => Input::Select(Seat::ALL[1 - by.index()], "{}".into()),
                     2 => Input::Tick,
                     3 => Input::Surrender(by),
                     _ => Input::Ready(by),
@@ -156,8 +156,8 @@ impl Reference {
             }
             Step::End { room, wrong_after, winner } => {
                 let (room, after) = self.room_after(room, wrong_after);
-                let winner = Seat::BOTH.get(usize::from(winner)).copied();
-                let outcome = Outcome { winner, reason: EndReason::AllPetFainted };
+                let winner = [Seat::A, Seat::B].get(usize::from(winner)).copied();
+                let outcome = Outcome::new(2, winner, EndReason::AllPetFainted);
                 (self.live(2), EndBattle { room, after, outcome, digest: Digest([1; 32]) }.into())
             }
             Step::Abort { room, wrong_after, with_message } => {

@@ -67,17 +67,17 @@ impl ReportModel {
         for effect in &applied.effects {
             match effect {
                 Effect::RoomOpened { room, setup, .. } => {
-                    let players = setup.players.each_ref().map(|seat| seat.player);
+                    let players = [Seat::A, Seat::B].map(|seat| setup.players[seat].player);
                     self.players.insert(*room, players);
                 }
                 Effect::BattleEnded { room, outcome, .. } => {
-                    self.results.insert(*room, outcome.map(|outcome| outcome.winner));
+                    self.results.insert(*room, outcome.map(|outcome| outcome.sole_winner()));
                 }
                 Effect::ReportClosed { room, .. } => {
                     let result = self.results.get(room).copied();
                     prop_assert!(result.is_some(), "a report was closed before its battle");
                     let Some(Some(winner)) = result else { continue };
-                    for (seat, player) in Seat::BOTH.into_iter().zip(self.players[room]) {
+                    for (seat, player) in [Seat::A, Seat::B].into_iter().zip(self.players[room]) {
                         let result_index = winner.map_or(2, |winner| usize::from(winner != seat));
                         self.stats.entry(player).or_default()[result_index] += 1;
                     }
@@ -105,7 +105,8 @@ fn recount(records: &MemoryRecords) -> Result<(), TestCaseError> {
     prop_assert_eq!(view.count(), rows.len() as u64);
     let ended: Vec<&ReportRow> = rows.iter().filter(|row| row.end.is_some()).collect();
     let side = |at: usize| {
-        let players = ended.iter().map(|row| row.players[at]).filter(|player| !player.is_erased());
+        let players =
+            ended.iter().map(|row| row.players[Seat::ALL[at]]).filter(|player| !player.is_erased());
         players.collect::<BTreeSet<_>>().len()
     };
     let statistics = ReportStatistics {
@@ -155,7 +156,8 @@ fn recount(records: &MemoryRecords) -> Result<(), TestCaseError> {
         );
     }
     // Each report has one row, one id and one index entry per unerased player, and there are no orphaned chunks.
-    let unerased = rows.iter().flat_map(|row| row.players).filter(|player| !player.is_erased());
+    let unerased =
+        rows.iter().flat_map(|row| row.players.clone()).filter(|player| !player.is_erased());
     let count = |tag: u8| records.all().filter(|(key, _)| key[0] == tag).count();
     prop_assert_eq!(
         [count(b'r'), count(b'i'), count(b'b')],

@@ -185,7 +185,7 @@ impl World {
         let session = self.session(positional(args)?)?;
         let room = self.room(positional(args)?)?;
         let own = self.machine.room(room).and_then(|view| {
-            Seat::BOTH.into_iter().find(|seat| *view.seat(*seat).session == session)
+            [Seat::A, Seat::B].into_iter().find(|seat| *view.seat(*seat).session == session)
         });
         let by = match args.take_key("seat") {
             Some(text) => seat(text)?,
@@ -276,7 +276,7 @@ impl World {
                     Some("rules") => EndReason::Rules,
                     _ => EndReason::Surrender,
                 };
-                let outcome = Outcome { winner, reason };
+                let outcome = Outcome::new(2, winner, reason);
                 let end = EndBattle { room, after, outcome, digest: Digest([9; 32]) };
                 match args.take_key("because") {
                     Some(reason) => EndBattleWithReason { end, reason: reason.into() }.into(),

@@ -8,7 +8,7 @@ use std::fmt::Write as _;
 use goldenscript::ArgumentConsumer;
 use serverv2_machine::{
     Clocks, Command, GamesView, JoinChecked, JoinQueue, LeaveGame, LinkPlayer, LogInLinked,
-    LogTime, OpenGame, PostTicket, RecordTurn, RemoveWebhooks, RuleSetChoice, SessionKey,
+    LogTime, OpenGame, PostTicket, RecordTurn, RemoveWebhooks, RuleSetChoice, Seat, SessionKey,
     SetWebhooks, TokenLifetimes, Turn, WantedOpponent, Webhook, WebhooksView, external_id,
 };
 
@@ -34,7 +34,7 @@ impl World {
             "turn" => {
                 let deadline = args.take_key("deadline").map(number).transpose()?.map(LogTime);
                 let mut key = |name| args.take_key(name).map(number::<u32>).transpose();
-                let (after, prompts) = (key("after")?.unwrap_or(0), [key("A")?, key("B")?]);
+                let (after, prompts) = (key("after")?.unwrap_or(0), [key("A")?, key("B")?].into());
                 RecordTurn { room: self.room(first)?, turn: Turn { after, prompts, deadline } }
                     .into()
             }
@@ -86,7 +86,8 @@ impl World {
         let mut out = String::new();
         if what == "webhooks" {
             let view = WebhooksView::new(&self.records);
-            for (number, Webhook { room, players: [a, b], event, .. }) in view.list(0, 99) {
+            for (number, Webhook { room, players, event, .. }) in view.list(0, 99) {
+                let (a, b) = (players[Seat::A], players[Seat::B]);
                 writeln!(out, "{number} {room} {a} {b} {event:?}")?;
             }
             writeln!(out, "pending={} dropped={}", view.pending(), view.dropped())?;

@@ -5,7 +5,7 @@ use std::fmt::Write as _;
 use goldenscript::ArgumentConsumer;
 use serverv2_machine::{
     Blob, CloseStaleReports, Command, ExpireReports, MissingReason, PlayerId, Rendered,
-    ReportResult, ReportsView, SetReports, StoreReport, WallTime,
+    ReportResult, ReportsView, Seat, SetReports, StoreReport, WallTime,
 };
 
 use crate::world::{ScriptError, World, number, positional};
@@ -51,7 +51,7 @@ impl World {
     pub(crate) fn show_reports(&self, out: &mut String) -> Result<(), ScriptError> {
         let view = ReportsView::new(&self.records);
         for row in view.newest(0, usize::MAX) {
-            let [a, b] = row.players;
+            let [a, b] = [Seat::A, Seat::B].map(|seat| row.players[seat]);
             write!(out, "{} A={a} B={b} ", row.room)?;
             match row.end {
                 None => write!(out, "open")?,

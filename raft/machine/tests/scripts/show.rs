@@ -87,7 +87,7 @@ impl World {
             "names" => {
                 let room = self.room(positional(args)?)?;
                 let room = self.machine.room(room).ok_or("no such room")?;
-                let [a, b] = &room.setup.players;
+                let [a, b] = [Seat::A, Seat::B].map(|seat| &room.setup.players[seat]);
                 writeln!(out, "A={:?} B={:?}", a.name, b.name)?;
             }
             "codes" => {
@@ -157,7 +157,7 @@ impl World {
             },
         };
         writeln!(out, "{id} home={} turn={}s {state}", room.coordinator, room.setup.clocks.turn_s)?;
-        for (name, seat) in Seat::BOTH.into_iter().zip(room.seats) {
+        for (name, seat) in room.seats.entries() {
             let bound = if seat.bound { " bound" } else { "" };
             let gone = if seat.gone { " gone" } else { "" };
             let lost = seat.lost_until.map_or(String::new(), |at| format!(" lost until {at}"));

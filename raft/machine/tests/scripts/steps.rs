@@ -16,7 +16,7 @@ impl World {
         let mut key = |key| args.take_key(key).map(number::<u32>).transpose();
         if name == "confirm" {
             let [events, a, b] = [key("events")?, key("A")?, key("B")?].map(|it| it.map(u64::from));
-            let fingerprint = Fingerprint { events, views: [a, b] };
+            let fingerprint = Fingerprint { events, views: [a, b].into() };
             return Ok(ConfirmStep { room, number: number(what)?, fingerprint }.into());
         }
         let (session, input) = match what {

@@ -107,7 +107,7 @@ impl Clients {
         let view = state.view(Viewer::Unrestricted).into_pets().unwrap();
         assert_eq!(view.sequence_id, None);
         self.revealed.extend(view.players.iter().map(|player| player.active_pet));
-        for (seat, player) in Seat::BOTH.into_iter().zip(&view.players) {
+        for (seat, player) in [Seat::A, Seat::B].into_iter().zip(&view.players) {
             let secret = player.team.iter().filter(|pet| pet.name.starts_with("secret"));
             let secret = secret.map(|pet| (seat, pet.id, pet.name.to_string()));
             self.secrets.extend(secret);
@@ -120,13 +120,14 @@ impl Clients {
     /// Asserts that a message to a player does not name an opposing pet that has not appeared yet.
     fn check_text(&self, viewer: Viewer, sent: &str) {
         for (seat, id, name) in &self.secrets {
-            let hidden = viewer == Viewer::Player(seat.opponent()) && !self.revealed.contains(id);
+            let hidden = viewer == Viewer::Player(Seat::ALL[1 - seat.index()])
+                && !self.revealed.contains(id);
             assert!(!hidden || !sent.contains(name.as_str()), "{sent}");
         }
     }
 
     fn check_hidden(&self, viewer: Viewer, view: &BattleView) {
-        for (seat, player) in Seat::BOTH.into_iter().zip(&view.players) {
+        for (seat, player) in [Seat::A, Seat::B].into_iter().zip(&view.players) {
             let own = viewer == Viewer::Unrestricted || viewer == Viewer::Player(seat);
             assert_eq!(player.modifier_state.is_some(), own);
             for pet in &player.team {

@@ -32,7 +32,7 @@ fn one_turn(pets: usize, skills: [&str; 2]) -> (Vec<Event>, Progress) {
     }
     let engine = BuiltinEngine::new(Arc::new(Pack::from_dir(dir.path()).unwrap()));
     let points = json!({"hp": 0, "atk": 0, "def": 0, "spa": 0, "spd": 0, "spe": 0});
-    let teams = Seat::BOTH.map(|seat| {
+    let teams = [Seat::A, Seat::B].map(|seat| {
         let pets: Vec<_> = ["pet_x", "pet_y"][..pets]
             .iter()
             .map(|species| {
@@ -46,7 +46,7 @@ fn one_turn(pets: usize, skills: [&str; 2]) -> (Vec<Event>, Progress) {
     let mut clients = Clients::new(CheckLevel::Patch);
     clients.check_initial_state(&*battle);
     let mut progress = battle.start(call(0, 1), &mut clients);
-    for (input, seat) in (2..).zip(Seat::BOTH) {
+    for (input, seat) in (2..).zip([Seat::A, Seat::B]) {
         let choice = battle.available(seat).swap_remove(0);
         assert!(matches!(choice, Selection::UseSkill { .. }));
         (_, progress) = battle.submit(seat, &choice, call(0, input), &mut clients);
@@ -71,7 +71,7 @@ fn names(events: &[Event]) -> Vec<&str> {
 #[test]
 fn battle_is_a_draw_if_both_last_pets_faint() {
     let (events, progress) = one_turn(1, ["skill_burst"; 2]);
-    let draw = Outcome { winner: None, reason: EndReason::AllPetFainted };
+    let draw = Outcome::new(2, None, EndReason::AllPetFainted);
     assert_eq!(progress.result, Some(draw));
     let end = Event::BattleEnd { winner: None, reason: "all_pet_fainted" };
     assert_eq!(events.last(), Some(&end));
@@ -83,8 +83,8 @@ fn battle_is_a_draw_if_both_last_pets_faint() {
 #[test]
 fn double_faint_forces_both_to_switch_without_follow_up() {
     let (events, progress) = one_turn(2, ["skill_burst"; 2]);
-    assert_eq!(progress.pending, Seat::BOTH);
-    let forced = Event::ForcedSwitch { player: Seat::BOTH.map(player).to_vec() };
+    assert_eq!(progress.pending, [Seat::A, Seat::B]);
+    let forced = Event::ForcedSwitch { player: [Seat::A, Seat::B].map(player).to_vec() };
     assert_eq!(events.last(), Some(&forced));
 }
 

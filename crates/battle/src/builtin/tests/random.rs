@@ -36,7 +36,7 @@ impl BattleRng {
     }
 
     fn seat(&mut self) -> Seat {
-        *self.pick(&Seat::BOTH)
+        *self.pick(&[Seat::A, Seat::B])
     }
 
     /// Generates a team of arbitrary pets and skills. The rules do not check that a pet can learn its skills.
@@ -110,7 +110,7 @@ struct BattleSummary {
 
 fn play(seed: u64, check_level: CheckLevel) -> BattleSummary {
     let mut rng = BattleRng(ChaCha8Rng::seed_from_u64(seed));
-    let teams = Seat::BOTH.map(|seat| rng.team(seat));
+    let teams = [Seat::A, Seat::B].map(|seat| rng.team(seat));
     let clocks = Clocks::live(
         1 + rng.below(30) as u32,
         20 + rng.below(400) as u32,
@@ -196,7 +196,7 @@ fn check_between_calls(battle: &dyn Battle, progress: &Progress, now_ms: u64) {
     );
     assert_eq!(status == Status::On, progress.wake_at.is_some(), "a running battle has a deadline");
     assert_eq!(status == Status::Ended, progress.result.is_some());
-    for seat in Seat::BOTH {
+    for seat in [Seat::A, Seat::B] {
         let available = battle.available(seat);
         assert!(!available.is_empty() || !progress.pending.contains(&seat));
         for selection in available {
@@ -214,7 +214,7 @@ fn check_after_the_end(battle: &mut dyn Battle, clients: &mut Clients, input: u3
     let end = battle.progress();
     let messages = clients.messages;
     let call = call(now_ms + 100_000, input + 1);
-    for seat in Seat::BOTH {
+    for seat in [Seat::A, Seat::B] {
         assert_eq!(battle.available(seat), []);
         let (result, _) = battle.submit(seat, &Selection::Surrender, call, clients);
         assert_eq!(result, ChoiceResult::NotLegal);
@@ -276,8 +276,8 @@ fn sample_team_battles_last_5_to_40_turns() {
 /// turns.
 fn play_typical_battle(seed: u64) -> u32 {
     let mut rng = BattleRng(ChaCha8Rng::seed_from_u64(seed));
-    let teams =
-        Seat::BOTH.map(|seat| sample_team_from(&PACK, player(seat), "sample", rng.below(16), 3));
+    let teams = [Seat::A, Seat::B]
+        .map(|seat| sample_team_from(&PACK, player(seat), "sample", rng.below(16), 3));
     let mut battle = ENGINE.init(&setup(&ENGINE, &teams, seed, CLOCKS)).unwrap();
     let mut clients = Clients::new(CheckLevel::ViewsOnly);
     clients.check_initial_state(&*battle);

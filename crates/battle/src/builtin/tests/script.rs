@@ -74,7 +74,7 @@ impl ScriptBattle {
             number("animation_max_ms", clocks.animation_max_ms().unwrap())?,
         );
         let mut teams = Vec::new();
-        for seat in Seat::BOTH {
+        for seat in [Seat::A, Seat::B] {
             let pets = args.take_key(&seat.to_string()).ok_or("no team")?;
             teams.push(json!({"name": seat.to_string(), "id": player(seat),
                 "team": pets.split(',').map(pet).collect::<ScriptResult<Vec<_>>>()?}));
@@ -102,7 +102,7 @@ impl ScriptBattle {
     fn assign_short_names(&mut self) -> String {
         let view = self.battle.view(Viewer::Unrestricted).into_pets().unwrap();
         let mut output = String::new();
-        for (seat, side) in Seat::BOTH.into_iter().zip(&view.players) {
+        for (seat, side) in [Seat::A, Seat::B].into_iter().zip(&view.players) {
             self.names.insert(side.id.to_string(), seat.to_string());
             for (index, pet) in side.team.iter().enumerate() {
                 let name = format!("{seat}{}", index + 1);
@@ -272,7 +272,7 @@ impl ScriptBattle {
                 .collect();
             format!("{seat}: {}\n", choices.join(", "))
         };
-        Seat::BOTH.map(list).concat()
+        [Seat::A, Seat::B].map(list).concat()
     }
 
     fn timers(&self) -> ScriptResult<String> {
@@ -288,7 +288,7 @@ impl ScriptBattle {
 }
 
 fn seat(name: &str) -> ScriptResult<Seat> {
-    let found = Seat::BOTH.into_iter().find(|seat| seat.to_string() == name);
+    let found = [Seat::A, Seat::B].into_iter().find(|seat| seat.to_string() == name);
     found.ok_or_else(|| format!("no seat: {name}").into())
 }
 

@@ -20,8 +20,10 @@ async fn other_rooms_are_served_while_a_scripted_one_is_busy() {
     let pack = engines.packs().iter().find(|pack| pack.is_scripted()).unwrap().clone();
     let fixture = HostFixture::with_engines(&engines).await;
     let (a, a_rx) = Socket::new("a");
-    let (setup, audience) =
-        (Arc::new(BattleSetup { pack, ..sample_setup() }), [Some(seat_socket(a.clone())), None]);
+    let (setup, audience) = (
+        Arc::new(BattleSetup { pack, ..sample_setup() }),
+        [Some(seat_socket(a.clone())), None].into(),
+    );
     fixture.host.open(
         room('r'),
         OpenReplica { setup, inputs: Vec::new(), coordinator: COORDINATOR, audience },

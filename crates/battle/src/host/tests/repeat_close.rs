@@ -36,7 +36,7 @@ async fn end_after_rejoin(fixture: &HostFixture, sockets: [&Arc<Socket>; 2]) {
     let inputs = battle();
     let (room, setup) = create_replicated_battle(fixture, &inputs[..2]).await;
     let returned = |socket: &Arc<Socket>| SeatSocket { subscriber: socket.clone(), returned: true };
-    let audience = sockets.map(|socket| Some(returned(socket)));
+    let audience = sockets.map(|socket| Some(returned(socket))).into();
     let request = OpenReplica {
         setup: setup.clone(),
         inputs: inputs[..2].to_vec(),
@@ -86,7 +86,7 @@ async fn room_closed_is_not_repeated_after_player_queues_again() {
     closed(&frozen_rx).await;
     let setup = sample_setup();
     let session = session_of(&setup, Seat::A);
-    let (socket, team) = (socket_of(session.player), setup.players[0].team.clone());
+    let (socket, team) = (socket_of(session.player), setup.players[Seat::A].team.clone());
     let join = JoinQueue { session, socket, team, clocks: setup.clocks };
     fixture.node.cluster.propose(join, None).await.unwrap();
     // The task that would repeat the event holds a weak reference to the socket until it exits.

@@ -64,7 +64,7 @@ fn rejoin(fixture: &HostFixture, socket: &Arc<Socket>) {
             setup,
             inputs,
             coordinator: COORDINATOR,
-            audience: [Some(seat_socket), None],
+            audience: [Some(seat_socket), None].into(),
         },
     );
 }

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use serde_json::{Value as Json, json};
 use serverv2_machine::limits::SELECTION_BYTES_MAX;
-use serverv2_machine::{EndReason, LogTime, Outcome, PlayerId, Seat};
+use serverv2_machine::{EndReason, LogTime, Outcome, PlayerId, Seat, Seats};
 use serverv2_raft::log_limited;
 use serverv2_rules::fingerprint;
 use serverv2_rules::form::is_form;
@@ -96,11 +96,11 @@ impl ScriptedBattle {
         wall_start.0 + now.ms_since(log_start)
     }
 
-    /// Returns the CPU limit of a call that computes this many views. The base limit covers both players' views, and
+    /// Returns the CPU limit of a call that computes this many views. The base limit covers the players' views, and
     /// the report's view gets extra time.
     pub(super) fn limit(&self, views: usize) -> Duration {
         let limit = CALL_MAX * self.cpu_factor;
-        if views > Seat::BOTH.len() { limit + limit / 2 } else { limit }
+        if views > self.players.count() { limit + limit / 2 } else { limit }
     }
 
     pub(super) fn call_rules(
@@ -142,8 +142,11 @@ impl ScriptedBattle {
         let is_start = matches!(command, RulesCommand::Start { .. });
         self.log_output(warnings, log);
         self.views.get_mut().advance(views);
-        let was_prompted = Seat::BOTH.map(|seat| self.is_prompted(seat));
-        self.offers = choices.map(|offers| offers.iter().map(|offer| offer.get().into()).collect());
+        let was_prompted = self.players.map_seats(|seat| self.is_prompted(seat));
+        self.offers = choices
+            .iter()
+            .map(|offers| offers.iter().map(|it| it.get().into()).collect())
+            .collect();
         let is_long = |offer: &&Arc<str>| offer.len() > SELECTION_BYTES_MAX && !is_form(offer);
         if let Some(long) = self.offers.iter().flatten().find(is_long) {
             let bytes = long.len();
@@ -156,14 +159,15 @@ impl ScriptedBattle {
         if let Some(end) = &end {
             self.status = Lifecycle::Ended;
             self.clocks.stop();
-            let winner = end.winner.map(|seat| Seat::BOTH[seat.min(1)]);
-            self.outcome = Some(Outcome { winner, reason: parse_end_reason(&end.reason) });
+            let winner = end.winner.map(|seat| self.seat_at(seat));
+            self.outcome =
+                Some(Outcome::new(self.players.count(), winner, parse_end_reason(&end.reason)));
             self.end_reason = Some(end.reason.clone());
-        } else if !Seat::BOTH.into_iter().any(|seat| self.is_prompted(seat)) {
+        } else if !self.players.seats().any(|seat| self.is_prompted(seat)) {
             self.error = Some("no player has a choice, but the battle has not ended".into());
             return;
         } else {
-            self.update_clocks(was_prompted, actor);
+            self.update_clocks(&was_prompted, actor);
         }
         let emits_end = messages.iter().any(|message| message.kind == "BATTLE_END");
         let end = end.filter(|_| !emits_end);
@@ -184,28 +188,27 @@ impl ScriptedBattle {
             IntermediateViews::new(self.views.get_mut(), viewers, &messages, has_server_message);
         for (at, mut message) in messages.into_iter().enumerate() {
             intermediate.step(at, &mut message);
-            let only = message.recipient().map(|seat| Seat::BOTH[seat]);
+            let only = message.recipient().map(|seat| self.seat_at(seat));
             let message = self.next_message(only, &message.kind, message.data.get().into());
             sink.message(message, &BattleAtMessage { battle: self, intermediate: &intermediate });
         }
         if let Some(end) = end {
-            self.emit_end(end.winner, &end.reason, sink);
+            self.emit_end(&end.reason, sink);
         } else if prompts {
-            let prompted: Vec<PlayerId> =
-                self.pending().map(|seat| self.players[seat.index()]).collect();
+            let prompted: Vec<PlayerId> = self.pending().map(|seat| self.players[seat]).collect();
             self.emit("TURN_ACTION", &json!({"player": prompted}), sink);
         }
     }
 
     /// A player who is prompted again gets their full turn time. The clock of a player who is no longer prompted stops.
-    fn update_clocks(&mut self, was_prompted: [bool; 2], actor: Option<(Seat, bool)>) {
-        for seat in Seat::BOTH {
+    fn update_clocks(&mut self, was_prompted: &Seats<bool>, actor: Option<(Seat, bool)>) {
+        for seat in self.players.seats() {
             let acted = actor.filter(|(by, _)| *by == seat);
             if acted.is_some_and(|(_, by_timeout)| !by_timeout) {
                 self.clocks.add_increment(seat);
             }
             let is_prompted = self.is_prompted(seat);
-            if is_prompted && (!was_prompted[seat.index()] || acted.is_some()) {
+            if is_prompted && (!was_prompted[seat] || acted.is_some()) {
                 self.clocks.new_turn();
                 self.clocks.reset_seat(seat);
             } else if !is_prompted {
@@ -214,8 +217,14 @@ impl ScriptedBattle {
         }
     }
 
-    pub(super) fn emit_end(&mut self, winner: Option<usize>, reason: &str, sink: &mut dyn Sink) {
-        let winner = winner.map(|seat| self.players[seat.min(1)]);
+    /// Returns the seat with a number from the rules, whose contract has checked it.
+    fn seat_at(&self, number: usize) -> Seat {
+        Seat::ALL[number.min(self.players.count() - 1)]
+    }
+
+    /// Emits `BATTLE_END`, once the outcome is set.
+    pub(super) fn emit_end(&mut self, reason: &str, sink: &mut dyn Sink) {
+        let winner = self.outcome.and_then(Outcome::sole_winner).map(|seat| self.players[seat]);
         self.emit("BATTLE_END", &json!({"winner": winner, "reason": reason}), sink);
     }
 
@@ -232,7 +241,7 @@ impl ScriptedBattle {
             (self.next_sequence, AnyEvent::Scripted { kind: kind.into(), data });
         self.next_sequence += 1;
         if let Some(only) = only {
-            self.hidden_counts[only.opponent().index()] += 1;
+            self.players.others(only).for_each(|other| self.hidden_counts[other] += 1);
         }
         Message { sequence_id, battle_id: self.battle_id, event, recipients, end_reason: None }
     }

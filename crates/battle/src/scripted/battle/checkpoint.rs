@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 use serde_json::value::{RawValue, to_raw_value};
+use serverv2_machine::PerSeat;
 use serverv2_raft::log_limited;
 use serverv2_rules::rng::input_seed;
 
@@ -25,13 +26,13 @@ const INTERVAL_PER_SAVE: u32 = 20;
 struct SavedBattle {
     rules: Box<RawValue>,
     clocks: Clocks,
-    offers: [Vec<Arc<str>>; 2],
-    chosen: [u32; 2],
+    offers: PerSeat<Vec<Arc<str>>>,
+    chosen: PerSeat<u32>,
     #[serde(default)]
-    optional_chosen: [u32; 2],
+    optional_chosen: PerSeat<u32>,
     next_sequence: u64,
     #[serde(rename = "unheard")]
-    hidden_counts: [u64; 2],
+    hidden_counts: PerSeat<u64>,
     /// Input number and time of the last call that advanced the rules.
     last: (u32, u64),
     #[serde(rename = "diary")]
@@ -104,7 +105,7 @@ impl ScriptedBattle {
         let reply = loaded.map_err(|error| describe_error(&error, self.pool.bundle()))?;
         let offered =
             reply.choices.iter().map(|seat_choices| seat_choices.iter().map(|it| it.get()));
-        if !offered.zip(&offers).all(|(now, before)| now.eq(before.iter().map(|it| &**it))) {
+        if !offered.zip(offers.iter()).all(|(now, before)| now.eq(before.iter().map(|it| &**it))) {
             return Err(
                 "the rules offer different choices after load() than before save()".to_owned()
             );

@@ -96,7 +96,7 @@ impl ScriptedBattle {
 
     /// Checks a value before it is proposed. Whatever the rules do with it, the battle continues.
     fn check_proposed_value(&self, seat: Seat, forms: &Forms, value: &str) -> Result<(), String> {
-        if self.refusal_budgets.lock()[seat.index()].is_exhausted(Instant::now()) {
+        if self.refusal_budgets.lock()[seat].is_exhausted(Instant::now()) {
             return Err("Too many invalid choices. Wait a few seconds and try again.".to_owned());
         }
         if self.results.is_some() {
@@ -112,7 +112,7 @@ impl ScriptedBattle {
                 CANNOT_CHECK.to_owned()
             }
         };
-        self.refusal_budgets.lock()[seat.index()].charge(cpu.min(CHECK_MAX), Instant::now());
+        self.refusal_budgets.lock()[seat].charge(cpu.min(CHECK_MAX), Instant::now());
         Err(refusal)
     }
 
@@ -175,7 +175,7 @@ impl BattleForms for ScriptedBattle {
         selection: &Selection,
     ) -> Option<Result<Selection, String>> {
         let Selection::Own(text) = selection else { return None };
-        let offers = &self.offers[seat.index()];
+        let offers = &self.offers[seat];
         let listed = match self.is_optional(text) {
             true => find(offers, text),
             // A listed choice needs no wrapper, unless it is also a move.
@@ -188,10 +188,10 @@ impl BattleForms for ScriptedBattle {
         if !self.is_within_limit(seat, true) {
             return Some(Err(format!("A battle allows only {OPTIONAL_CHOICES_MAX} such choices.")));
         }
-        if budgets[seat.index()].is_exhausted(now) {
+        if budgets[seat].is_exhausted(now) {
             return Some(Err("That was too fast. Wait a moment and try again.".to_owned()));
         }
-        budgets[seat.index()].charge(OPTIONAL_CHARGE, now);
+        budgets[seat].charge(OPTIONAL_CHARGE, now);
         Some(match (listed, self.open_forms(seat, true)) {
             (Some(offer), _) => Ok(Selection::Own(offer)),
             (None, Some(forms)) => {

@@ -27,7 +27,7 @@ impl ScriptedBattle {
 
     /// Returns a player's optional offers, or the others.
     pub(super) fn offers_of(&self, seat: Seat, optional: bool) -> impl Iterator<Item = &Arc<str>> {
-        self.offers[seat.index()].iter().filter(move |offer| self.is_optional(offer) == optional)
+        self.offers[seat].iter().filter(move |offer| self.is_optional(offer) == optional)
     }
 
     pub(super) fn is_prompted(&self, seat: Seat) -> bool {
@@ -37,8 +37,8 @@ impl ScriptedBattle {
     /// Whether a player is within the limit on optional choices, or on the others.
     pub(super) fn is_within_limit(&self, seat: Seat, optional: bool) -> bool {
         let has_choices_left = match optional {
-            true => self.optional_chosen[seat.index()] < OPTIONAL_CHOICES_MAX,
-            false => self.chosen[seat.index()] < CHOICES_MAX,
+            true => self.optional_chosen[seat] < OPTIONAL_CHOICES_MAX,
+            false => self.chosen[seat] < CHOICES_MAX,
         };
         has_choices_left && !self.is_out_of_results(seat)
     }
@@ -47,7 +47,7 @@ impl ScriptedBattle {
     pub(super) fn count_choice(&mut self, seat: Seat, choice: &str) -> Option<(Seat, bool)> {
         let is_optional = self.is_optional(choice);
         let count = if is_optional { &mut self.optional_chosen } else { &mut self.chosen };
-        count[seat.index()] += 1;
+        count[seat] += 1;
         (!is_optional).then_some((seat, false))
     }
 
@@ -61,7 +61,7 @@ impl ScriptedBattle {
         if self.status != Lifecycle::On || self.error.is_some() {
             return Err(ChoiceResult::NotLegal);
         }
-        if let Some(offer) = find(&self.offers[seat.index()], choice) {
+        if let Some(offer) = find(&self.offers[seat], choice) {
             let is_within_limit = self.is_within_limit(seat, self.is_optional(&offer));
             return if is_within_limit { Ok(Some(offer)) } else { Err(ChoiceResult::NotLegal) };
         }
@@ -76,16 +76,16 @@ impl ScriptedBattle {
             return false;
         }
         if !self.has_battle_wire() {
-            return find(&self.offers[seat.index()], choice).is_none();
+            return find(&self.offers[seat], choice).is_none();
         }
         let payload: Json = serde_json::from_str(choice).unwrap_or_default();
         payload == json!({"type": SURRENDER})
-            || selection::parse(&payload, self.players[seat.index()]).is_ok()
+            || selection::parse(&payload, self.players[seat]).is_ok()
     }
 
     /// Returns the surrender among the choices that the rules offer.
     pub(super) fn offered_surrender(&self, seat: Seat) -> Option<Arc<str>> {
-        self.offers[seat.index()].iter().find(|offer| has_surrender_type(offer)).cloned()
+        self.offers[seat].iter().find(|offer| has_surrender_type(offer)).cloned()
     }
 
     /// See [`Battle::resolve`](super::Battle::resolve). The Raft log gets the offer's own text, which every build
@@ -104,9 +104,9 @@ impl ScriptedBattle {
             return validated.map(|_| selection);
         }
         // Legacy clients get the same results as from the built-in engine.
-        let parsed = selection::parse(&payload, self.players[seat.index()]);
+        let parsed = selection::parse(&payload, self.players[seat]);
         let parsed = parsed.map_err(|_| ChoiceResult::Malformed)?;
-        if let Some(offer) = with_other_target(&self.offers[seat.index()], &payload) {
+        if let Some(offer) = with_other_target(&self.offers[seat], &payload) {
             let selection = Selection::Own(offer);
             return self.validate_choice(seat, &selection).map(|_| selection);
         }

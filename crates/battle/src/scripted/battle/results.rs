@@ -9,7 +9,7 @@ use std::time::Instant;
 use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
 use serverv2_machine::limits::{FAILURE_BYTES_MAX, STEP_RESULT_BYTES_MAX, STEP_RESULTS_BYTES_MAX};
-use serverv2_machine::{Blob, Input, LogTime, Seat};
+use serverv2_machine::{Blob, Input, LogTime, PerSeat, Seat};
 use serverv2_rules::form::{Forms, VALUE_BYTES_MAX, too_long};
 use serverv2_rules::record::StepTime;
 use serverv2_rules::rng::input_seed;
@@ -41,7 +41,7 @@ pub(super) struct Results {
     /// The document of the last step that was taken (`result_codec.rs`).
     document: String,
     /// Total size of the results of each player's steps.
-    bytes: [usize; 2],
+    bytes: PerSeat<usize>,
     /// Number of steps that this replica has computed. It varies their seeds, so that a refusal reveals nothing about the
     /// random numbers of the next attempt.
     computed: u16,
@@ -82,7 +82,7 @@ fn parse(document: &str) -> Option<(StepHeader<'_>, &str)> {
 impl ScriptedBattle {
     /// Whether this player's steps have used up their share of the battle's results.
     pub(super) fn is_out_of_results(&self, seat: Seat) -> bool {
-        self.results.as_ref().is_some_and(|it| it.bytes[seat.index()] >= SEAT_RESULTS_BYTES_MAX)
+        self.results.as_ref().is_some_and(|it| it.bytes[seat] >= SEAT_RESULTS_BYTES_MAX)
     }
 
     /// Returns the time since which the battle waits for the result of its start.
@@ -120,7 +120,7 @@ impl ScriptedBattle {
             }
         };
         let cpu = self.battle_handle.get_mut().cpu().saturating_sub(before);
-        self.refusal_budgets.get_mut()[seat.index()].charge(cpu, Instant::now());
+        self.refusal_budgets.get_mut()[seat].charge(cpu, Instant::now());
         Err(refusal)
     }
 
@@ -133,7 +133,7 @@ impl ScriptedBattle {
         }
         let mut clocks = self.clocks.clone();
         clocks.settle(call.now);
-        let seat = Seat::BOTH.into_iter().find(|seat| self.has_timed_out(*seat, &clocks));
+        let seat = self.players.seats().find(|seat| self.has_timed_out(*seat, &clocks));
         let seat = seat.filter(|_| self.loser(&clocks).is_none())?;
         let command = RulesCommand::Timeout { seat: seat.index() };
         Some((Input::Tick, self.result_or_failure(&command, Some(seat), call)))
@@ -239,7 +239,7 @@ impl ScriptedBattle {
             self.error = Some(format!("the result of input {} cannot be decoded", call.input));
             return ChoiceResult::NotLegal;
         };
-        header.seat.iter().for_each(|seat| results.bytes[seat.index()] += result.len());
+        header.seat.iter().for_each(|seat| results.bytes[*seat] += result.len());
         let (players, rule_set) = (self.setup.clone(), self.rule_set.clone());
         let (command, actor) = match (input, header.seat) {
             (Input::Start, _) if self.start_due_at().is_some() => {

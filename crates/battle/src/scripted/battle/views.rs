@@ -124,7 +124,7 @@ impl Visible for BattleAtMessage<'_> {
 impl ScriptedBattle {
     fn wrap_view(&self, viewer: Viewer, state: LazyJson) -> View {
         let hidden_count = match viewer {
-            Viewer::Player(seat) => self.hidden_counts[seat.index()],
+            Viewer::Player(seat) => self.hidden_counts[seat],
             Viewer::Spectator => self.hidden_counts.iter().sum(),
             Viewer::Unrestricted => 0,
         };

@@ -198,7 +198,7 @@ fn battle_resumed_from_checkpoint_matches_the_original() {
     let replica = Replica::resume(room, setup, None, &engine, Some(&checkpoint)).unwrap();
     assert_eq!(replica.last_input(), 3);
     let mut resumed = TestBattle { replica, clients: original.clients.clone(), now: original.now };
-    for seat in Seat::BOTH {
+    for seat in [Seat::A, Seat::B] {
         assert_eq!(resumed.replica.progress(), original.replica.progress());
         original.choose(seat, &hit(seat));
         resumed.choose(seat, &hit(seat));

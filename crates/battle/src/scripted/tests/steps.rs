@@ -35,7 +35,7 @@ impl TestBattle {
 
     /// Plays these choices in turns, and returns all inputs with their fingerprints.
     fn confirmed(&mut self, choices: &[Value]) -> Vec<NumberedInput> {
-        let seats = Seat::BOTH.into_iter().cycle();
+        let seats = [Seat::A, Seat::B].into_iter().cycle();
         let moves = seats.zip(choices).map(|(seat, it)| Input::Select(seat, it.to_string().into()));
         let play = |input| {
             let (mut input, sent) = (self.numbered(input, None), self.clients[0].types());
@@ -46,7 +46,7 @@ impl TestBattle {
             *input.step = fingerprint.map(|it| Arc::new(StepRecord::Fingerprint(it)));
             input
         };
-        Seat::BOTH.map(Input::Ready).into_iter().chain(moves).map(play).collect()
+        [Seat::A, Seat::B].map(Input::Ready).into_iter().chain(moves).map(play).collect()
     }
 
     /// Consumes the input that a command would append.
@@ -61,7 +61,7 @@ impl TestBattle {
     }
 
     fn command(&mut self, seat: Seat, choice: &Value) -> Result<Command, String> {
-        let player = self.replica.setup().players[seat.index()].player;
+        let player = self.replica.setup().players[seat].player;
         let session = SessionKey { player, session: "session".parse().unwrap() };
         let input = Input::Select(seat, choice.to_string().into());
         self.replica.command_for(session, input, (LogTime(self.now), WallTime(0)))
@@ -111,7 +111,7 @@ fn replay_compares_the_last_view_that_an_absent_player_has_seen() {
     let mut inputs = TestBattle::on(&first, STEPS_LEVEL).confirmed(&choices);
     for input in &mut inputs[3..] {
         let mut seen = input.fingerprint();
-        seen.views[0] = None;
+        seen.views[Seat::A] = None;
         *input.step = Some(Arc::new(StepRecord::Fingerprint(seen)));
     }
     for (engine, has_diverged) in [(first, true), (engine(""), false)] {
@@ -127,7 +127,7 @@ fn replay_notices_an_acknowledged_value_that_it_refuses() {
     let (engine, choices) = (engine(""), [json!("draw"), json!("wait"), json!(1)]);
     let mut inputs = TestBattle::on(&engine, STEPS_LEVEL).confirmed(&choices);
     for input in &mut inputs {
-        let events = Fingerprint { views: [None; 2], ..input.fingerprint() };
+        let events = Fingerprint { views: [None; 2].into(), ..input.fingerprint() };
         *input.step = Some(Arc::new(StepRecord::Fingerprint(events)));
     }
     let mut other = TestBattle::on(&engine, STEPS_LEVEL);
@@ -145,7 +145,7 @@ fn stored_results_give_every_replica_the_same_battle() {
     inputs.push(game.deadline());
     assert_eq!(game.command(Seat::A, &json!(1)).unwrap_err(), "You have no such card.");
     inputs.extend([game.step(Seat::A, &json!(2)), game.step(Seat::B, &json!("show"))]);
-    assert_eq!(Seat::BOTH.map(|seat| game.hand(seat)), [json!([]), json!([3])]);
+    assert_eq!([Seat::A, Seat::B].map(|seat| game.hand(seat)), [json!([]), json!([3])]);
 
     let mut other = TestBattle::on(&engine, STEPS_LEVEL);
     other.replica.replay(&inputs).unwrap();
@@ -201,5 +201,8 @@ fn player_who_uses_up_their_share_of_the_results_loses_on_time() {
     assert_eq!(bytes >> 20, 2);
     game.deadline();
     let (outcome, _) = game.replica.end().unwrap();
-    assert_eq!((outcome.winner, outcome.reason), (Some(Seat::B), EndReason::TotalTimeTimeout));
+    assert_eq!(
+        (outcome.sole_winner(), outcome.reason),
+        (Some(Seat::B), EndReason::TotalTimeTimeout)
+    );
 }

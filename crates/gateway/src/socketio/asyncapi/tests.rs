@@ -101,7 +101,8 @@ fn exceeds_ev_limit(team: &Value) -> bool {
 
 #[test]
 fn team_without_player_id_fails_both_parser_and_schema() {
-    let mut team: Value = serde_json::from_str(&sample_setup().players[0].team).unwrap();
+    let mut team: Value =
+        serde_json::from_str(&sample_setup().players[serverv2_machine::Seat::A].team).unwrap();
     let player = team["id"].as_str().unwrap().parse().unwrap();
     let accepted = |team: &Value| {
         team::normalize(Some(team), player, &mut || NanoId::from_entropy(&[7; 32])).is_ok()
@@ -118,7 +119,7 @@ fn team_without_player_id_fails_both_parser_and_schema() {
 proptest! {
     #[test]
     fn team_parser_agrees_with_schema(changes in mutations()) {
-        let sample: Value = serde_json::from_str(&sample_setup().players[0].team).unwrap();
+        let sample: Value = serde_json::from_str(&sample_setup().players[serverv2_machine::Seat::A].team).unwrap();
         let form = mutate(&sample, &changes);
         prop_assume!(!exceeds_ev_limit(&form));
         let player = sample["id"].as_str().unwrap().parse().unwrap();

@@ -14,7 +14,7 @@ fn picks_best() -> bool {
 
 /// Picks a choice that does not give up. The value for a form comes from the rules' `suggest`, or from its schema.
 pub(super) fn choose(replica: &Replica, seat: Seat, has_forms: bool) -> Option<Selection> {
-    let (battle, player) = (replica.battle(), replica.setup().players[seat.index()].player);
+    let (battle, player) = (replica.battle(), replica.setup().players[seat].player);
     if !replica.progress().pending.contains(&seat) {
         return None;
     }

@@ -10,7 +10,7 @@ use serverv2_base::events::Push;
 use serverv2_battle::host::{CommittedEnd, SeatSocket};
 use serverv2_machine::{BattleSetup, Digest, Input, Machine, RoomId, Seat, SessionKey, SetupSeat};
 
-use super::{Dispatcher, NO_SOCKETS, SeatSockets, single_seat};
+use super::{Dispatcher, SeatSockets, single_seat};
 use crate::socketio::spectators::Subscribe;
 use crate::sockets::extended::{BattleDetails, SessionOpened};
 use crate::sockets::socket::{LocalSocket, Spectating};
@@ -86,7 +86,7 @@ impl Dispatcher {
     ) {
         let SeatInfo { room, seat, ended, .. } = *info;
         let SetupSeat { player: opponent, ref name, .. } =
-            info.setup.players[seat.opponent().index()];
+            info.setup.players[info.setup.players.after(seat)];
         let (session, returned) = (&local.session, attachment == Attachment::Returned);
         let is_new = self.sessions.seated(local, room, seat);
         if returned && !is_new && ended.is_none() {
@@ -105,7 +105,7 @@ impl Dispatcher {
         // After the end, only a socket that has missed the whole battle in a gap is attached.
         let should_attach = ended.is_none() || (is_new && !returned);
         let sockets = should_attach.then(|| single_seat(seat, local.clone(), returned));
-        self.open_room(room, sockets.unwrap_or(NO_SOCKETS));
+        self.open_room(room, sockets.unwrap_or_default());
         let Some(digest) = ended else {
             if returned && info.has_opponent_returned {
                 // The client may still show the opponent as disconnected, so it must be told that they are back.
@@ -121,8 +121,7 @@ impl Dispatcher {
 
     /// Seats the local sockets of a new room's players, who stop watching other battles, and returns them.
     pub(super) fn take_seats(&self, room: RoomId, setup: &BattleSetup) -> SeatSockets {
-        Seat::BOTH.map(|seat| {
-            let player = &setup.players[seat.index()];
+        let take_seat = |(seat, player): (Seat, &SetupSeat)| {
             let session = SessionKey { player: player.player, session: player.session.clone() };
             for socket in self.sessions.of_session(&session) {
                 *socket.spectating.lock() = Spectating::No;
@@ -132,7 +131,8 @@ impl Dispatcher {
             local.record_match();
             local.push_extended(Push::BattleDetails, &BattleDetails::new(room, setup));
             Some(SeatSocket { subscriber: local, returned: false })
-        })
+        };
+        setup.players.entries().map(take_seat).collect()
     }
 
     /// Starts or stops sending a battle to a session's sockets, according to what it may watch now.
@@ -150,8 +150,8 @@ impl Dispatcher {
 pub(super) fn seat_info(machine: &Machine, session: &SessionKey) -> Option<SeatInfo> {
     let (id, seat) = machine.seat_of(session)?;
     let room = machine.room(id)?;
-    let lost_until = room.seat(seat.opponent()).lost_until;
-    let opponent_session = machine.session(room.seat(seat.opponent()).session);
+    let opponent = room.seat(room.seats.after(seat));
+    let (lost_until, opponent_session) = (opponent.lost_until, machine.session(opponent.session));
     let was_ready = room.inputs.iter().any(|input| input.input == Input::Ready(seat));
     Some(SeatInfo {
         room: id,

@@ -77,7 +77,7 @@ impl RestTestNode {
             machine.rooms().find(|room| room.is_live()).map(|room| (room.id, room.last_number()))
         };
         let (room, after) = cluster.read(|machine, _| live(machine)).value.unwrap();
-        let outcome = Outcome { winner, reason: EndReason::Surrender };
+        let outcome = Outcome::new(2, winner, EndReason::Surrender);
         let end = EndBattle { room, after, outcome, digest: Digest([0; 32]) };
         cluster.propose(end, None).await.unwrap();
     }

@@ -9,7 +9,7 @@
 
 use std::sync::Arc;
 
-use serverv2_machine::{ERASED_NAME, ErasedId, PlayerId, Seat};
+use serverv2_machine::{ERASED_NAME, ErasedId, PlayerId, Seat, Seats};
 use tokio_postgres::Row;
 
 use super::error::QueryError;
@@ -24,8 +24,8 @@ pub(super) async fn player(pool: &Arc<PgPool>, player: PlayerId) -> Result<u64, 
     let mut tx = pool.begin().await?;
     tx.run(SET_STATEMENT_TIMEOUT, &[]).await?;
     let mut battles = 0;
-    for seat in Seat::BOTH {
-        battles += anonymise_battles(&mut tx, &id, seat).await?;
+    for (seat, side) in Seat::ALL.into_iter().zip(["player_a", "player_b"]) {
+        battles += anonymise_battles(&mut tx, &id, seat, side).await?;
     }
     let sql = "insert into serverv2.requests (scope, key, kind, player, at) \
                values ('erased', $1, 'erasure', '', 'infinity') on conflict do nothing";
@@ -52,11 +52,11 @@ pub(super) async fn player(pool: &Arc<PgPool>, player: PlayerId) -> Result<u64, 
 /// Returns for each player whether they have a tombstone.
 pub(crate) async fn are_erased(
     tx: &mut PgTransaction,
-    players: [PlayerId; 2],
-) -> Result<[bool; 2], QueryError> {
-    let hashes = players.map(|player| ErasedId::from(player).to_string());
+    players: &Seats<PlayerId>,
+) -> Result<Seats<bool>, QueryError> {
+    let hashes = players.each_ref().map(|player| ErasedId::from(*player).to_string());
     let sql = "select key from serverv2.requests where scope = 'erased' and key = any($1)";
-    let found = texts(tx.rows(sql, &[hashes.to_vec().into()]).await?)?;
+    let found = texts(tx.rows(sql, &[hashes.as_slice().to_vec().into()]).await?)?;
     Ok(hashes.map(|hash| found.contains(&hash)))
 }
 
@@ -87,12 +87,9 @@ async fn anonymise_battles(
     tx: &mut PgTransaction,
     id: &str,
     seat: Seat,
+    side: &str,
 ) -> Result<u64, QueryError> {
     let placeholder = PlayerId::erased(seat).to_string();
-    let side = match seat {
-        Seat::A => "player_a",
-        Seat::B => "player_b",
-    };
     let sql = format!("select 1 from battle_records where {side}_id = $1 limit 1");
     if tx.row(&sql, &[id.into()]).await?.is_none() {
         return Ok(0);

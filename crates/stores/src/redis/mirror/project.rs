@@ -2,9 +2,7 @@
 //! result at the same index.
 
 use serde_json::json;
-use serverv2_machine::{
-    Input, Login, Machine, NodeId, PlayerId, Records, RoomId, RoomView, Seat, TokenPair,
-};
+use serverv2_machine::{Login, Machine, NodeId, PlayerId, Records, RoomId, TokenPair};
 
 use super::dirty::MirrorEntity;
 use crate::redis::keys;
@@ -89,7 +87,7 @@ pub(super) fn project(
 fn room(machine: &Machine, names: &MirrorNames, id: RoomId) -> MirrorWrite {
     let key = keys::room(&names.prefix, &id);
     let Some(room) = machine.room(id) else { return MirrorWrite::Delete { key } };
-    let status = match (room.is_live(), has_started(&room)) {
+    let status = match (room.is_live(), room.has_started()) {
         (false, _) => "ended",
         (true, true) => "active",
         (true, false) => "waiting",
@@ -97,11 +95,11 @@ fn room(machine: &Machine, names: &MirrorNames, id: RoomId) -> MirrorWrite {
     let created = room.setup.wall.0;
     let active = room.inputs.last().map_or(created, |input| input.wall.0);
     let players = room.setup.players.each_ref().map(|seat| seat.player.to_string());
-    let sessions = room.seats.map(|seat| seat.session.session.as_str().to_owned());
+    let sessions = room.seats.each_ref().map(|seat| seat.session.session.as_str().to_owned());
     let outcome = room.end.map(|end| match end.result {
         Some((outcome, _)) => json!({
             "reason": outcome.reason,
-            "winner": outcome.winner.map(|seat| players[seat.index()].clone()),
+            "winner": outcome.sole_winner().map(|seat| players[seat].clone()),
         }),
         None => json!({"reason": "aborted"}),
     });
@@ -115,13 +113,6 @@ fn room(machine: &Machine, names: &MirrorNames, id: RoomId) -> MirrorWrite {
         ("metadata", json!({"createdAt": created, "outcome": outcome}).to_string()),
     ];
     MirrorWrite::Hash { key, fields, ttl_ms: None }
-}
-
-/// Ready inputs come first in every battle, so this reads only a few inputs.
-fn has_started(room: &RoomView<'_>) -> bool {
-    Seat::BOTH.iter().all(|seat| {
-        room.inputs.iter().any(|input| matches!(&input.input, Input::Ready(s) if s == seat))
-    })
 }
 
 /// Projects a player's newest connection, or their disconnection if a battle is waiting for them.

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use serde_json::value::RawValue;
-use serverv2_machine::{PlayerId, PlayerStats, ReportStatistics, Seat, WallTime};
+use serverv2_machine::{PlayerId, PlayerStats, ReportStatistics, WallTime};
 use tokio_postgres::Row;
 
 use crate::accounts::postgres::error::QueryError;
@@ -226,7 +226,7 @@ pub(super) async fn named(
         return Ok(Vec::new());
     }
     let sql = "select id from players where name = $1 and id <> all ($3) order by id limit $2";
-    let placeholders = Seat::BOTH.map(|seat| PlayerId::erased(seat).to_string()).to_vec();
+    let placeholders = PlayerId::ERASED.map(|id| id.to_string()).to_vec();
     let values = [name.into(), offset_and_limit(0, limit).1.into(), placeholders.into()];
     let mut found = Vec::new();
     for row in rows(pool, sql, &values).await? {
@@ -249,7 +249,7 @@ pub(super) async fn search(
                from players p left join player_stats s on s.player_id = p.id \
                where position(lower($1) in lower(p.name)) > 0 and p.id <> all ($3) \
                order by s.wins desc nulls last, p.name, p.id limit $2";
-    let placeholders = Seat::BOTH.map(|seat| PlayerId::erased(seat).to_string()).to_vec();
+    let placeholders = PlayerId::ERASED.map(|id| id.to_string()).to_vec();
     let values = [term.into(), offset_and_limit(0, limit).1.into(), placeholders.into()];
     let rows = rows(pool, sql, &values).await?;
     let found = |row: &Row| {

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use serde_json::json;
 use serverv2_machine::{
-    ERASED_NAME, MissingReason, PlayerId, ReportDetails, ReportEnd, ReportResult, ReportRow, Seat,
+    MissingReason, PlayerId, ReportDetails, ReportEnd, ReportResult, ReportRow, Score, Seats,
 };
 
 use crate::accounts::postgres::erase;
@@ -30,13 +30,12 @@ pub(crate) enum ReportWrite {
 /// Returns the report with placeholders for the players who were erased from the database. The cluster may not know of
 /// them, if it was restored from an older backup.
 async fn without_erased(tx: &mut PgTransaction, row: &ReportRow) -> Result<ReportRow, QueryError> {
-    let are_erased = erase::are_erased(tx, row.players).await?;
-    let mut row = row.clone();
-    for seat in Seat::BOTH.into_iter().filter(|seat| are_erased[seat.index()]) {
-        row.players[seat.index()] = PlayerId::erased(seat);
-        row.names[seat.index()] = ERASED_NAME.into();
+    let are_erased = erase::are_erased(tx, &row.players).await?;
+    let mut anonymised = row.clone();
+    for (_, player) in row.players.entries().filter(|(seat, _)| are_erased[*seat]) {
+        anonymised.anonymise(*player);
     }
-    Ok(row)
+    Ok(anonymised)
 }
 
 /// Inserts the rows of the battle's players if they were deleted in the meantime (docs/protocol §6.1).
@@ -51,8 +50,8 @@ async fn ensure_players(
          select id, name from unnest($1::text[], $2::text[]) as p (id, name) order by id \
          on conflict (id) do {conflict_action}"
     );
-    let players = row.players.map(|player| player.to_string()).to_vec();
-    let names = row.names.each_ref().map(|name| name.to_string()).to_vec();
+    let players = row.players.iter().map(ToString::to_string).collect::<Vec<_>>();
+    let names = row.names.iter().map(ToString::to_string).collect::<Vec<_>>();
     tx.run(&sql, &[players.into(), names.into()]).await?;
     Ok(())
 }
@@ -147,21 +146,21 @@ pub(super) async fn close(
         _ => ReportWrite::Written,
     };
     if written == ReportWrite::Written {
-        update_stats(&mut tx, row.players, end).await?;
+        update_stats(&mut tx, &row.players, end).await?;
     }
     tx.commit().await?;
     Ok(written)
 }
 
-/// Adds a battle that was played to its end to both players' statistics.
+/// Adds a battle that was played to its end to its players' statistics.
 async fn update_stats(
     tx: &mut PgTransaction,
-    players: [PlayerId; 2],
+    players: &Seats<PlayerId>,
     end: ReportEnd,
 ) -> Result<(), QueryError> {
     let ReportResult::Played(outcome) = end.result else { return Ok(()) };
-    let column = |predicate: fn(Option<Seat>, Seat) -> bool| {
-        Seat::BOTH.map(|seat| i32::from(predicate(outcome.winner, seat))).to_vec()
+    let column = |score: Score| {
+        outcome.standings().map(|(_, it)| i32::from(it.score == score)).collect::<Vec<_>>()
     };
     // Rows are locked in ID order, regardless of seat, so that two battles cannot deadlock.
     let sql = "insert into player_stats as s (player_id, total_battles, wins, losses, draws, updated_at) \
@@ -175,12 +174,12 @@ async fn update_stats(
                draws = coalesce(s.draws, 0) + excluded.draws, \
                updated_at = greatest(s.updated_at, excluded.updated_at)";
     let values = [
-        players.map(|player| player.to_string()).to_vec().into(),
-        column(|winner, seat| winner == Some(seat)).into(),
-        column(|winner, seat| winner == Some(seat.opponent())).into(),
-        column(|winner, _| winner.is_none()).into(),
+        players.iter().map(ToString::to_string).collect::<Vec<_>>().into(),
+        column(Score::Won).into(),
+        column(Score::Lost).into(),
+        column(Score::Drew).into(),
         seconds(end.at.0).into(),
-        Seat::BOTH.map(|seat| PlayerId::erased(seat).to_string()).to_vec().into(),
+        PlayerId::ERASED.map(|id| id.to_string()).to_vec().into(),
     ];
     tx.run(sql, &values).await?;
     Ok(())

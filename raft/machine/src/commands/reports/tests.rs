@@ -15,14 +15,14 @@ const DAY_MS: u64 = 86_400_000;
 /// Inserts an open report without a room, as a bug could leave it.
 fn insert_orphaned_report(records: &mut MemoryRecords, number: usize, opened: u64) {
     let room = format!("{:-<21}", format!("room{number}")).parse().unwrap();
-    let players = ["ann", "bob"].map(|name| format!("{name:_<21}").parse().unwrap());
+    let players = ["ann", "bob"].map(|name| format!("{name:_<21}").parse().unwrap()).into();
     ReportsWriter(records).insert(ReportRow {
         room,
         players,
-        names: ["Ann".into(), "Bob".into()],
+        names: ["Ann".into(), "Bob".into()].into(),
         started: WallTime(opened),
         opened: LogTime(opened),
-        numbers: [0; 2],
+        numbers: Default::default(),
         end: None,
         messages: ReportMessages::None,
     });
@@ -44,7 +44,7 @@ fn old_orphaned_report_is_closed_as_abandoned() {
     assert_eq!((end.at, end.seconds), (WallTime(DAY_MS + 9), 86_400));
     assert_eq!(view.open_count(10), 2);
     assert_eq!(
-        view.stats(oldest.players[0]),
+        view.stats(oldest.players[crate::Seat::A]),
         None,
         "an abandoned battle does not count in the statistics"
     );
@@ -103,7 +103,7 @@ fn setup() -> BattleSetup {
     BattleSetup {
         pack: PackRef { engine: "builtin/1".into(), digest: Digest([1; 32]) },
         seed: [0; 16],
-        players: [seat("ann"), seat("bob")],
+        players: [seat("ann"), seat("bob")].into(),
         clocks: Clocks::live(0, 0, 0),
         at: LogTime(0),
         wall: WallTime(0),
