@@ -7,8 +7,9 @@ use serde::{Deserialize, Serialize};
 
 use crate::clock::{LogTime, WallTime};
 use crate::codec::Added;
-use crate::ids::{NanoId, PlayerId, Seat, SessionId};
+use crate::ids::{NanoId, PlayerId, SessionId};
 use crate::levels::STEPS_LEVEL;
+use crate::seats::{Seat, Seats};
 use crate::steps::{Fingerprint, StepRecord};
 
 /// One input of a battle. Numbers are consecutive per battle and start at 1 (0 is the set-up).
@@ -51,6 +52,7 @@ impl NumberedInput {
 
 /// An event that advances a battle. Append-only: variants and their fields never change.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(remote = "Self")] // `released.rs` wraps the derived functions.
 pub enum Input {
     /// A player is ready to start.
     Ready(Seat),
@@ -78,8 +80,7 @@ pub enum Input {
     Leave(Seat, LeaveReason),
     /// Time passed: the engine's next deadline (`wake_at`) was reached.
     Tick,
-    /// Pauses the clocks while a player waits for their node to rebuild the battle. Requires feature level 7. In a
-    /// correspondence battle, it instead leaves each running clock at least this much time, after a restore.
+    /// Pauses the clocks while a player waits for their node to rebuild the battle. Requires feature level 7.
     Pause {
         /// The waiting player's seat.
         seat: Seat,
@@ -91,6 +92,18 @@ pub enum Input {
     /// Starts a battle whose steps are stored with their results, once both players are ready. Requires feature level
     /// 12.
     Start,
+    /// Replaces a timeout in a correspondence battle after a restore. Requires feature level 11.
+    ExtendClocks {
+        /// The time that each running clock has left at least, in milliseconds.
+        ms: u32,
+    },
+}
+
+impl Input {
+    /// Returns whether the server appends this input by itself, and not because of what a player did.
+    pub fn is_from_server(&self) -> bool {
+        matches!(self, Self::Tick | Self::Start | Self::Pause { .. } | Self::ExtendClocks { .. })
+    }
 }
 
 impl fmt::Display for Input {
@@ -109,6 +122,7 @@ impl fmt::Display for Input {
             Self::Tick => f.write_str("tick"),
             Self::Start => f.write_str("start"),
             Self::Pause { seat, ms } => write!(f, "pause {seat} {ms}ms"),
+            Self::ExtendClocks { ms } => write!(f, "extend-clocks {ms}ms"),
             Self::Surrender(seat) => write!(f, "surrender {seat}"),
         }
     }
@@ -133,54 +147,6 @@ impl fmt::Display for LeaveReason {
             Self::QueuedAgain => "queued-again",
         })
     }
-}
-
-/// Result of a battle.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Outcome {
-    /// The winning seat; `None` for a draw.
-    pub winner: Option<Seat>,
-    /// Reason for the end.
-    pub reason: EndReason,
-}
-
-impl Outcome {
-    /// Returns whether the battle with these inputs ended because the loser left permanently.
-    pub fn is_disconnect(self, inputs: &[NumberedInput]) -> bool {
-        let loser_left = |last: &NumberedInput| matches!(last.input, Input::Leave(seat, _) if self.winner == Some(seat.opponent()));
-        self.reason == EndReason::Surrender && inputs.last().is_some_and(loser_left)
-    }
-}
-
-impl fmt::Display for Outcome {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self.winner {
-            Some(seat) => write!(f, "{seat} wins: {:?}", self.reason),
-            None => write!(f, "draw: {:?}", self.reason),
-        }
-    }
-}
-
-/// How a battle has ended, as players are told later.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct BattleResult {
-    /// `None` if the battle was aborted.
-    pub outcome: Option<Outcome>,
-    /// The reason, if the outcome does not have it: the rules' own, `disconnect`, `expired` or `rules_failed`.
-    pub reason: Option<Arc<str>>,
-}
-
-/// Reason for which a battle ended (docs/protocol §5.6 `BATTLE_END`).
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum EndReason {
-    /// All pets of one side have fainted, in the built-in game.
-    AllPetFainted,
-    /// A player surrendered or left.
-    Surrender,
-    /// A player's total clock ran out.
-    TotalTimeTimeout,
-    /// The scripted rules ended the battle. Requires feature level 4.
-    Rules,
 }
 
 /// SHA-256 digest of data that all nodes must agree on: a pack, the state machine or a battle's events.
@@ -248,8 +214,8 @@ pub struct BattleSetup {
     pub pack: PackRef,
     /// Seed for all RNG streams of the battle.
     pub seed: [u8; 16],
-    /// Seat A, then seat B.
-    pub players: [SetupSeat; 2],
+    /// The players.
+    pub players: Seats<SetupSeat>,
     /// Clock limits, in force for the whole battle.
     pub clocks: Clocks,
     /// Log time of creation.
@@ -260,7 +226,14 @@ pub struct BattleSetup {
     pub level: Added<u32, STEPS_LEVEL>,
 }
 
-/// One side of a [`BattleSetup`].
+impl BattleSetup {
+    /// Returns the players' ids.
+    pub fn player_ids(&self) -> Seats<PlayerId> {
+        self.players.each_ref().map(|seat| seat.player)
+    }
+}
+
+/// One seat of a [`BattleSetup`].
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SetupSeat {
     /// The player in this seat.
@@ -280,17 +253,44 @@ pub struct Clocks {
     pub turn_s: u32,
     /// Time limit for all selections of a battle, in seconds.
     pub total_s: u32,
-    /// Time after which an animation is treated as finished, in milliseconds, or [`Self::CORRESPONDENCE`].
-    pub animation_max_ms: u32,
+    /// Whether the battle is live or played by correspondence.
+    #[serde(rename = "animation_max_ms")]
+    pub kind: ClockKind,
+}
+
+/// The kind of battle that [`Clocks`] are for.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum ClockKind {
+    /// The players stay connected, and their animations pause the clocks.
+    Live {
+        /// Time after which an animation is treated as finished, in milliseconds.
+        animation_max_ms: u32,
+    },
+    /// The players come and go, and nothing pauses the clocks. Requires feature level 11.
+    Correspondence,
 }
 
 impl Clocks {
-    /// Marks the clocks of a correspondence battle, which no animation pauses. The released encoding of tickets and
-    /// rooms has no other place for that. Requires feature level 11.
-    pub const CORRESPONDENCE: u32 = u32::MAX;
+    /// Creates the clocks of a live battle.
+    pub const fn live(turn_s: u32, total_s: u32, animation_max_ms: u32) -> Self {
+        Self { turn_s, total_s, kind: ClockKind::Live { animation_max_ms } }
+    }
+
+    /// Creates the clocks of a correspondence battle.
+    pub const fn correspondence(turn_s: u32, total_s: u32) -> Self {
+        Self { turn_s, total_s, kind: ClockKind::Correspondence }
+    }
 
     /// Returns whether these are the clocks of a correspondence battle.
     pub fn is_correspondence(self) -> bool {
-        self.animation_max_ms == Self::CORRESPONDENCE
+        self.kind == ClockKind::Correspondence
+    }
+
+    /// Returns the time for which an animation can pause the clocks, in milliseconds, if it can.
+    pub fn animation_max_ms(self) -> Option<u32> {
+        match self.kind {
+            ClockKind::Live { animation_max_ms } => Some(animation_max_ms),
+            ClockKind::Correspondence => None,
+        }
     }
 }

@@ -7,8 +7,8 @@ use rand::seq::IndexedRandom as _;
 use serverv2_machine::limits::GAME_LINGER_MS;
 use serverv2_machine::{
     AppendInput, Clocks, Command, Digest, EndBattle, EndReason, GamesView, Input, JoinChecked,
-    JoinQueue, JoinRuleSetQueue, LeaveGame, Machine, OpenGame, Outcome, PostTicket, QueueConfig,
-    RecordTurn, Records, RuleSetChoice, Seat, SessionKey, Turn, WantedOpponent,
+    JoinQueue, LeaveGame, Machine, OpenGame, Outcome, PostTicket, QueueConfig, RecordTurn, Records,
+    RuleSetChoice, Seat, SessionKey, Turn, WantedOpponent,
 };
 use serverv2_raft_simulated::{Cluster, simulation};
 
@@ -55,16 +55,16 @@ impl SimPlayer {
         let (pack, mut games) = self.shared.run_on(node, read).await?;
         games.retain(|(_, game)| game.end.is_none());
         if games.len() < GAMES_WANTED {
-            let clocks = Clocks { turn_s: 1, total_s: 0, animation_max_ms: Clocks::CORRESPONDENCE };
+            let clocks = Clocks::correspondence(1, 0);
             let (session, socket) = (session.clone(), socket(connection).ok()?);
             let join = JoinQueue { session, socket, team: "[]".into(), clocks };
-            let join = JoinRuleSetQueue { join, queue: QueueConfig::casual(), known: None };
-            let join = JoinChecked { join, pack: pack?, choice: RuleSetChoice::Default };
-            let post = PostTicket { join, opponent: WantedOpponent::Anyone };
+            let (queue, choice) = (QueueConfig::casual(), RuleSetChoice::Default);
+            let request = JoinChecked { join, queue, known: None, pack: pack?, choice };
+            let post = PostTicket { request, opponent: WantedOpponent::Anyone };
             self.submit_once(connection, post.into()).await;
         }
         if let Some((room, game)) = games.choose(&mut self.rng) {
-            let seat = if game.players[0] == player { Seat::A } else { Seat::B };
+            let seat = game.players.find(|it| *it == player)?;
             let (room, input) = (*room, self.selection(seat));
             let commands: [Command; 3] = [
                 OpenGame { room, session: Some(session.clone()) }.into(),
@@ -92,11 +92,11 @@ fn replica_commands(machine: &Machine, records: &dyn Records) -> Vec<Command> {
         if turn.after != after {
             let is_move = |input: &Input| matches!(input, Input::Select(..));
             let moves = view.inputs.iter().filter(|it| is_move(&it.input)).count();
-            let prompts = [0, 1].map(|seat| (moves % 2 == seat).then_some(after));
+            let prompts = [0, 1].map(|seat| (moves % 2 == seat).then_some(after)).into();
             let turn = Turn { after, prompts, deadline: Some(now.plus_ms(TURN_MS)) };
             return Some(RecordTurn { room, turn }.into());
         }
-        let outcome = Outcome { winner: Some(Seat::A), reason: EndReason::TotalTimeTimeout };
+        let outcome = Outcome::new(2, Some(Seat::A), EndReason::TotalTimeTimeout);
         let end = EndBattle { room, after, outcome, digest: Digest([7; 32]) };
         (turn.deadline? <= now).then(|| end.into())
     });

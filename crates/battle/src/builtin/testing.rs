@@ -7,6 +7,7 @@ use std::sync::{Arc, LazyLock};
 use serde_json::Value;
 use serverv2_machine::{BattleSetup, Clocks, LogTime, NanoId, PlayerId, Seat, SetupSeat, WallTime};
 
+use super::TwoSeats as _;
 use crate::starter::sample_team;
 use crate::team::normalize;
 use crate::{BuiltinEngine, Pack};
@@ -15,7 +16,7 @@ pub(crate) static PACK: LazyLock<Arc<Pack>> = LazyLock::new(|| Arc::new(Pack::st
 pub(crate) static ENGINE: LazyLock<BuiltinEngine> =
     LazyLock::new(|| BuiltinEngine::new(PACK.clone()));
 
-pub(crate) const CLOCKS: Clocks = Clocks { turn_s: 30, total_s: 1500, animation_max_ms: 20_000 };
+pub(crate) const CLOCKS: Clocks = Clocks::live(30, 1500, 20_000);
 
 pub(crate) fn player(seat: Seat) -> PlayerId {
     seat.to_string().repeat(21).parse().unwrap()
@@ -49,7 +50,7 @@ pub(crate) fn setup(
     BattleSetup {
         pack: engine.reference().clone(),
         seed: bytes,
-        players,
+        players: players.into(),
         clocks,
         at: LogTime(0),
         wall: WallTime(1_750_000_000_000),

@@ -42,7 +42,7 @@ impl Replica {
             let step = &mut self.last_step;
             (step.number, step.settled) = (input.number, Fingerprint::default());
             step.own = Fingerprint { events: Some(events), ..Fingerprint::default() };
-            Seat::BOTH.into_iter().for_each(|seat| self.add_view(seat, ViewEffort::Cached));
+            self.setup.players.seats().for_each(|seat| self.add_view(seat, ViewEffort::Cached));
         }
     }
 
@@ -54,7 +54,7 @@ impl Replica {
 
     /// Adds a player's view to the fingerprint of the last step.
     pub(crate) fn add_view(&mut self, seat: Seat, effort: ViewEffort) {
-        let view = &mut self.last_step.own.views[seat.index()];
+        let view = &mut self.last_step.own.views[seat];
         *view = view.or_else(|| self.battle.steps()?.view_fingerprint(seat, effort));
     }
 
@@ -101,7 +101,7 @@ impl Replica {
     pub fn compare_views(&mut self, input: &NumberedInput) {
         if (self.last_step.number..=self.last_input()).contains(&input.number) {
             let views = input.fingerprint().views;
-            for seat in Seat::BOTH.into_iter().filter(|seat| views[seat.index()].is_some()) {
+            for seat in self.setup.players.seats().filter(|seat| views[*seat].is_some()) {
                 self.add_view(seat, ViewEffort::Always);
             }
             self.compare(Fingerprint { events: None, views });

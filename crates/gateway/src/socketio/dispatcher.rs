@@ -20,8 +20,8 @@ use serverv2_battle::host::{
     BattleHost, BattleSubscriber, CommittedEnd, InputCause, OpenReplica, PeerDigest, SeatSocket,
 };
 use serverv2_machine::{
-    AppliedEntry, Digest, Effect, Input, LeaveReason, NodeId, PlayerId, PrivateRoomChanged,
-    Rejection, Reply, RoomId, Seat, SessionKey, SocketId, TokenId,
+    AppliedEntry, Digest, Effect, Input, LeaveReason, NodeId, PerSeat, PlayerId,
+    PrivateRoomChanged, Rejection, Reply, RoomId, Seat, Seats, SessionKey, SocketId, TokenId,
 };
 use serverv2_raft::{Cluster, EffectFeed, FeedItem};
 use serverv2_stores::accounts::Accounts;
@@ -52,13 +52,11 @@ pub const TRANSCRIPT: &str = "transcript";
 const ITEMS_PER_BATCH_MAX: usize = 32;
 
 /// This node's sockets in a room, by seat.
-type SeatSockets = [Option<SeatSocket>; 2];
-
-const NO_SOCKETS: SeatSockets = [None, None];
+type SeatSockets = PerSeat<Option<SeatSocket>>;
 
 fn single_seat(seat: Seat, socket: Arc<LocalSocket>, returned: bool) -> SeatSockets {
-    let mut sockets = NO_SOCKETS;
-    sockets[seat.index()] = Some(SeatSocket { subscriber: socket, returned });
+    let mut sockets = SeatSockets::default();
+    sockets[seat] = Some(SeatSocket { subscriber: socket, returned });
     sockets
 }
 
@@ -66,9 +64,7 @@ fn single_seat(seat: Seat, socket: Arc<LocalSocket>, returned: bool) -> SeatSock
 fn player_span_name(effect: &Effect) -> Option<&'static str> {
     match effect {
         Effect::TicketAdded { .. } => Some("applied: queued"),
-        Effect::InputAppended { input, .. }
-            if !matches!(input.input, Input::Tick | Input::Start | Input::Pause { .. }) =>
-        {
+        Effect::InputAppended { input, .. } if !input.input.is_from_server() => {
             Some("applied: input")
         }
         _ => None,
@@ -241,7 +237,7 @@ impl Dispatcher {
             }
             Effect::CoordinatorMoved { room, coordinator } => {
                 if *coordinator == self.me() {
-                    self.open_room(*room, NO_SOCKETS);
+                    self.open_room(*room, SeatSockets::default());
                     self.reports.opened(*room);
                 }
                 self.host.coordinator_moved(*room, *coordinator);
@@ -268,12 +264,14 @@ impl Dispatcher {
                 rejection.iter().for_each(|reason| self.notify_ticket_rejected(session, reason));
             }
             Effect::PrivateRoomChanged(changed) => self.notify_private_room(changed),
-            Effect::SeatLost { room, player, opponent, grace_ms, .. } => {
-                self.notify_presence(opponent, *room, *player, Some(*grace_ms));
+            Effect::SeatLost { room, player, others, grace_ms, .. } => {
+                others
+                    .iter()
+                    .for_each(|it| self.notify_presence(it, *room, *player, Some(*grace_ms)));
             }
-            Effect::SeatReconnected { room, player, opponent, .. } => {
+            Effect::SeatReconnected { room, player, others, .. } => {
                 self.returned(*room, true);
-                self.notify_presence(opponent, *room, *player, None);
+                others.iter().for_each(|it| self.notify_presence(it, *room, *player, None));
             }
             Effect::SessionEnded { socket, .. } => {
                 if let Some(local) = self.sessions.socket(socket) {
@@ -385,7 +383,7 @@ impl Dispatcher {
         &self,
         room: RoomId,
         digest: Option<Digest>,
-        sessions: &[SessionKey; 2],
+        sessions: &Seats<SessionKey>,
         private_room: Option<&PrivateRoomChanged>,
     ) {
         let local_audience =
@@ -423,7 +421,7 @@ impl Dispatcher {
                 .collect::<Vec<_>>()
         });
         for room in rooms.value {
-            self.open_room(room, NO_SOCKETS);
+            self.open_room(room, SeatSockets::default());
             self.reports.opened(room);
         }
     }

@@ -45,10 +45,6 @@ pub(crate) struct QueueEntry {
 }
 
 impl RuleSetQueues {
-    pub(crate) fn is_empty(&self) -> bool {
-        self.entries.is_empty()
-    }
-
     pub(crate) fn get(&self, session: &SessionKey) -> Option<&QueueEntry> {
         self.entries.get(session)
     }
@@ -256,7 +252,7 @@ impl Machine {
                 RoomSide { session: a, team: first.team },
                 RoomSide { session: b, team: second.team },
             ];
-            self.open_room(ctx, pack, sides, clocks, Some(mode));
+            self.open_room(ctx, pack, sides.into(), clocks, Some(mode));
         }
     }
 

@@ -13,7 +13,7 @@ use serverv2_machine::{
 
 use crate::{HASH, pack, player, proposal, session};
 
-const CLOCKS: Clocks = Clocks { turn_s: 30, total_s: 900, animation_max_ms: 10_000 };
+const CLOCKS: Clocks = Clocks::live(30, 900, 10_000);
 
 /// Returns an entry for every command and every variant of its fields.
 pub(crate) fn entries_of_level_5() -> Vec<(&'static str, Entry)> {
@@ -178,7 +178,7 @@ impl World {
     }
 
     fn end(&mut self, room: RoomId) {
-        let outcome = Outcome { winner: Some(Seat::A), reason: EndReason::Surrender };
+        let outcome = Outcome::new(2, Some(Seat::A), EndReason::Surrender);
         self.apply(EndBattle { room, after: 0, outcome, digest: Digest([6; 32]) });
     }
 }

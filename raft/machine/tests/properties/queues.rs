@@ -56,7 +56,7 @@ pub(crate) fn command(
     target: PlayerId,
     machine: &Machine,
 ) -> Command {
-    let clocks = Clocks { turn_s: 30, total_s: 900, animation_max_ms: 1 };
+    let clocks = Clocks::live(30, 900, 1);
     let join = |queue_index| {
         let (session, socket) = (session.clone(), socket.clone());
         let join = JoinQueue { session, socket, team: "[]".into(), clocks };
@@ -69,7 +69,8 @@ pub(crate) fn command(
         QueueAction::Join { queue } => join(queue).into(),
         QueueAction::JoinChecked { queue, is_current } => {
             let pack = if is_current { active } else { other_pack };
-            JoinChecked { join: join(queue), pack, choice: RuleSetChoice::Default }.into()
+            let JoinRuleSetQueue { join, queue, known } = join(queue);
+            JoinChecked { join, queue, known, pack, choice: RuleSetChoice::Default }.into()
         }
         QueueAction::Recheck { queue: queue_index } => {
             let held = machine.held_tickets().next().map(|it| (it.session.clone(), it.position));
@@ -137,7 +138,7 @@ impl QueueModel {
         for effect in &applied.effects {
             match effect {
                 Effect::RoomOpened { room, setup, .. } => {
-                    let players = setup.players.each_ref().map(|seat| seat.player);
+                    let players = [Seat::A, Seat::B].map(|seat| setup.players[seat].player);
                     let mode = machine.room(*room).and_then(|view| view.mode).cloned();
                     if let Some(mode) = mode.as_ref().filter(|mode| mode.private_room.is_none())
                         && !setup
@@ -158,9 +159,9 @@ impl QueueModel {
                     let Some(outcome) = outcome.filter(|_| mode.rating.is_some()) else {
                         continue;
                     };
-                    for (seat, player) in Seat::BOTH.into_iter().zip(players) {
+                    for (seat, player) in [Seat::A, Seat::B].into_iter().zip(players) {
                         let result_index =
-                            outcome.winner.map_or(2, |winner| usize::from(winner != seat));
+                            outcome.sole_winner().map_or(2, |winner| usize::from(winner != seat));
                         let key = (mode.rule_set.clone(), player);
                         self.scores.entry(key).or_default()[result_index] += 1;
                     }

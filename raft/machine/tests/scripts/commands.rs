@@ -169,7 +169,7 @@ impl World {
                     None => args.take_key("team").unwrap_or("[]").into(),
                 };
                 let turn_s = args.take_key("turn").map_or(Ok(30), number)?;
-                let clocks = Clocks { turn_s, total_s: 900, animation_max_ms: 20_000 };
+                let clocks = Clocks::live(turn_s, 900, 20_000);
                 JoinQueue { session, socket, team, clocks }.into()
             }
             "abandon" => AbandonBattle { session, socket }.into(),
@@ -185,7 +185,7 @@ impl World {
         let session = self.session(positional(args)?)?;
         let room = self.room(positional(args)?)?;
         let own = self.machine.room(room).and_then(|view| {
-            Seat::BOTH.into_iter().find(|seat| *view.seat(*seat).session == session)
+            [Seat::A, Seat::B].into_iter().find(|seat| *view.seat(*seat).session == session)
         });
         let by = match args.take_key("seat") {
             Some(text) => seat(text)?,
@@ -276,7 +276,7 @@ impl World {
                     Some("rules") => EndReason::Rules,
                     _ => EndReason::Surrender,
                 };
-                let outcome = Outcome { winner, reason };
+                let outcome = Outcome::new(2, winner, reason);
                 let end = EndBattle { room, after, outcome, digest: Digest([9; 32]) };
                 match args.take_key("because") {
                     Some(reason) => EndBattleWithReason { end, reason: reason.into() }.into(),

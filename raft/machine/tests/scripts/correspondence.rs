@@ -7,17 +7,15 @@ use std::fmt::Write as _;
 
 use goldenscript::ArgumentConsumer;
 use serverv2_machine::{
-    Clocks, Command, GamesView, JoinChecked, JoinQueue, JoinRuleSetQueue, LeaveGame, LinkPlayer,
-    LogInLinked, LogTime, OpenGame, PostTicket, RecordTurn, RemoveWebhooks, RuleSetChoice,
-    SessionKey, SetWebhooks, TokenLifetimes, Turn, WantedOpponent, Webhook, WebhooksView,
-    external_id,
+    Clocks, Command, GamesView, JoinChecked, JoinQueue, LeaveGame, LinkPlayer, LogInLinked,
+    LogTime, OpenGame, PostTicket, RecordTurn, RemoveWebhooks, RuleSetChoice, Seat, SessionKey,
+    SetWebhooks, TokenLifetimes, Turn, WantedOpponent, Webhook, WebhooksView, external_id,
 };
 
 use crate::matchmaking::queue_config;
 use crate::world::{ScriptError, World, number, positional};
 
-const CLOCKS: Clocks =
-    Clocks { turn_s: 259_200, total_s: 0, animation_max_ms: Clocks::CORRESPONDENCE };
+const CLOCKS: Clocks = Clocks::correspondence(259_200, 0);
 
 impl World {
     pub(crate) fn correspondence_command(
@@ -36,7 +34,7 @@ impl World {
             "turn" => {
                 let deadline = args.take_key("deadline").map(number).transpose()?.map(LogTime);
                 let mut key = |name| args.take_key(name).map(number::<u32>).transpose();
-                let (after, prompts) = (key("after")?.unwrap_or(0), [key("A")?, key("B")?]);
+                let (after, prompts) = (key("after")?.unwrap_or(0), [key("A")?, key("B")?].into());
                 RecordTurn { room: self.room(first)?, turn: Turn { after, prompts, deadline } }
                     .into()
             }
@@ -76,8 +74,8 @@ impl World {
         let pack = self.machine.active_pack().ok_or("no pack is active")?.clone();
         let choice = RuleSetChoice::Named(queue.rule_set.clone());
         let join = JoinQueue { session, socket: "any".parse()?, team: "[]".into(), clocks: CLOCKS };
-        let join = JoinRuleSetQueue { join, queue, known: None };
-        Ok(PostTicket { join: JoinChecked { join, pack, choice }, opponent }.into())
+        let request = JoinChecked { join, queue, known: None, pack, choice };
+        Ok(PostTicket { request, opponent }.into())
     }
 
     pub(crate) fn show_correspondence(
@@ -88,7 +86,8 @@ impl World {
         let mut out = String::new();
         if what == "webhooks" {
             let view = WebhooksView::new(&self.records);
-            for (number, Webhook { room, players: [a, b], event, .. }) in view.list(0, 99) {
+            for (number, Webhook { room, players, event, .. }) in view.list(0, 99) {
+                let (a, b) = (players[Seat::A], players[Seat::B]);
                 writeln!(out, "{number} {room} {a} {b} {event:?}")?;
             }
             writeln!(out, "pending={} dropped={}", view.pending(), view.dropped())?;

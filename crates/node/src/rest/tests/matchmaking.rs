@@ -62,7 +62,7 @@ impl RestTestNode {
             };
             cluster.propose(open, None).await.unwrap();
         }
-        let clocks = Clocks { turn_s: 60, total_s: 600, animation_max_ms: 1_000 };
+        let clocks = Clocks::live(60, 600, 1_000);
         let join = JoinQueue { session, socket, team: team(id.parse().unwrap()), clocks };
         cluster
             .propose(JoinRuleSetQueue { join, queue: slow_queue(), known: None }, None)
@@ -77,7 +77,7 @@ impl RestTestNode {
             machine.rooms().find(|room| room.is_live()).map(|room| (room.id, room.last_number()))
         };
         let (room, after) = cluster.read(|machine, _| live(machine)).value.unwrap();
-        let outcome = Outcome { winner, reason: EndReason::Surrender };
+        let outcome = Outcome::new(2, winner, EndReason::Surrender);
         let end = EndBattle { room, after, outcome, digest: Digest([0; 32]) };
         cluster.propose(end, None).await.unwrap();
     }
