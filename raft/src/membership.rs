@@ -87,7 +87,7 @@ async fn request_from_peer(
 ) -> Option<ChangeResponse> {
     let timeout_ms = u64::try_from(timeout.as_millis()).unwrap_or(u64::MAX);
     let request = PeerRequest::Change { change: change.clone(), timeout_ms };
-    match peers.link(leader)?.call(&request, timeout + ROUND_TRIP_ALLOWANCE).await {
+    match peers.client(leader)?.call(&request, timeout + ROUND_TRIP_ALLOWANCE).await {
         Ok(PeerResponse::Change(response)) => Some(response),
         Ok(_) => None,
         Err(error) => {

@@ -13,10 +13,10 @@
 //! connection, and the client reconnects for its next request.
 
 pub(crate) mod address_book;
+pub(crate) mod client;
 pub(crate) mod frame;
 pub(crate) mod handshake;
 pub(crate) mod keep_alive;
-pub(crate) mod link;
 pub(crate) mod message;
 pub(crate) mod notices;
 pub(crate) mod peers;

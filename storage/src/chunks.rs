@@ -4,7 +4,7 @@
 //! values of 24 KiB. Small pieces keep every page far below that limit.
 //!
 //! The first piece starts with the value's length and checksum, which detects both a partially written value and a
-//! corrupt one. The checksum can be chained to the previous value's checksum (its *link*), which also detects a value
+//! corrupt one. The checksum can be chained to the previous value's checksum, which also detects a value
 //! that is out of sequence.
 
 /// Maximum size of a stored piece, including its header.
@@ -19,7 +19,7 @@ const _: () = assert!(VALUE_BYTES_MAX / PIECE_BYTES_MAX < u16::MAX as usize);
 /// Result of joining a value's pieces.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) enum JoinResult {
-    /// The intact value and its link.
+    /// The intact value and its CRC.
     Complete(Vec<u8>, u32),
     /// Trailing pieces are missing: the process crashed while writing the value.
     Incomplete,
@@ -28,18 +28,18 @@ pub(crate) enum JoinResult {
 }
 
 /// The initial checksum for a value that is not chained to another.
-pub(crate) const NO_LINK: u32 = 0;
+pub(crate) const NO_CRC: u32 = 0;
 
-/// Computes a value's link, given the link of the previous value.
-pub(crate) fn link(previous_link: u32, value: &[u8]) -> u32 {
-    let mut hash = crc32fast::Hasher::new_with_initial(previous_link);
+/// Computes a value's CRC, given the CRC of the previous value.
+pub(crate) fn chained_crc(previous_crc: u32, value: &[u8]) -> u32 {
+    let mut hash = crc32fast::Hasher::new_with_initial(previous_crc);
     hash.update(value);
     hash.finalize()
 }
 
 /// Splits a value into its pieces, in order. Returns `None` if it is too large.
 #[cfg(test)]
-pub(crate) fn split(previous_link: u32, value: &[u8]) -> Option<Vec<Vec<u8>>> {
+pub(crate) fn split(previous_crc: u32, value: &[u8]) -> Option<Vec<Vec<u8>>> {
     if value.len() > VALUE_BYTES_MAX {
         return None;
     }
@@ -47,7 +47,7 @@ pub(crate) fn split(previous_link: u32, value: &[u8]) -> Option<Vec<Vec<u8>>> {
     let (start, rest) = value.split_at(value.len().min(PIECE_BYTES_MAX - HEADER_BYTES));
     let mut first = Vec::with_capacity(HEADER_BYTES + start.len());
     first.extend_from_slice(&length.to_be_bytes());
-    first.extend_from_slice(&link(previous_link, value).to_be_bytes());
+    first.extend_from_slice(&chained_crc(previous_crc, value).to_be_bytes());
     first.extend_from_slice(start);
     let mut pieces = vec![first];
     pieces.extend(rest.chunks(PIECE_BYTES_MAX).map(<[u8]>::to_vec));
@@ -56,7 +56,7 @@ pub(crate) fn split(previous_link: u32, value: &[u8]) -> Option<Vec<Vec<u8>>> {
 
 /// Joins pieces, which must be in order.
 pub(crate) fn join<'a>(
-    previous_link: u32,
+    previous_crc: u32,
     pieces: impl IntoIterator<Item = &'a [u8]>,
 ) -> JoinResult {
     let mut pieces = pieces.into_iter();
@@ -80,7 +80,7 @@ pub(crate) fn join<'a>(
     }
     match value.len().cmp(&length) {
         std::cmp::Ordering::Less => JoinResult::Incomplete,
-        std::cmp::Ordering::Equal if link(previous_link, &value) == crc => {
+        std::cmp::Ordering::Equal if chained_crc(previous_crc, &value) == crc => {
             JoinResult::Complete(value, crc)
         }
         std::cmp::Ordering::Equal | std::cmp::Ordering::Greater => JoinResult::Corrupt,
@@ -105,11 +105,11 @@ mod tests {
             let pieces = split(7, &value(length)).unwrap();
             assert!(pieces.iter().all(|piece| piece.len() <= PIECE_BYTES_MAX), "{length}");
             let whole = value(length);
-            let link = link(7, &whole);
-            assert_eq!(joined(&pieces), JoinResult::Complete(whole, link), "{length}");
+            let crc = chained_crc(7, &whole);
+            assert_eq!(joined(&pieces), JoinResult::Complete(whole, crc), "{length}");
             if length > 0 {
                 let out_of_sequence = join(8, pieces.iter().map(Vec::as_slice));
-                assert_eq!(out_of_sequence, JoinResult::Corrupt, "the previous link differs");
+                assert_eq!(out_of_sequence, JoinResult::Corrupt, "the previous CRC differs");
             }
         }
     }

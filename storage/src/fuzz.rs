@@ -60,10 +60,10 @@ fn corruption() -> impl Strategy<Value = Corruption> {
 }
 
 /// The chained checksum of the previous value.
-const PREVIOUS_LINK: u32 = 7;
+const PREVIOUS_CRC: u32 = 7;
 
 fn joined(pieces: &[Vec<u8>]) -> JoinResult {
-    chunks::join(PREVIOUS_LINK, pieces.iter().map(Vec::as_slice))
+    chunks::join(PREVIOUS_CRC, pieces.iter().map(Vec::as_slice))
 }
 
 proptest! {
@@ -74,9 +74,9 @@ proptest! {
         damage in corruption(),
     ) {
         let value = seed.repeat(times);
-        let mut pieces = chunks::split(PREVIOUS_LINK, &value).unwrap();
+        let mut pieces = chunks::split(PREVIOUS_CRC, &value).unwrap();
         prop_assert!(pieces.iter().all(|piece| piece.len() <= PIECE_BYTES_MAX));
-        prop_assert_eq!(joined(&pieces), JoinResult::Complete(value.clone(), chunks::link(PREVIOUS_LINK, &value)));
+        prop_assert_eq!(joined(&pieces), JoinResult::Complete(value.clone(), chunks::chained_crc(PREVIOUS_CRC, &value)));
         let whole = pieces.clone();
         damage.apply(&mut pieces);
         match joined(&pieces) {

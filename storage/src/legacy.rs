@@ -51,15 +51,15 @@ pub(crate) fn migrate(dir: &DataDir) -> Result<(), StorageError> {
 /// Copies the old log into a new WAL and returns the number of entries.
 fn copy(dir: &DataDir) -> Result<u64, StorageError> {
     let legacy = LegacyLog::open(dir)?;
-    let Tail { number, boots, start, end, base, link, vote, committed, purged } = legacy.tail;
+    let Tail { number, boots, start, end, base, crc, vote, committed, purged } = legacy.tail;
     let state = WalState { number, boots, vote, committed, purged };
     let mut wal = Wal::create(dir, state, EntryLocations::starting_at(start))?;
-    let (mut previous_link, mut unsynced) = (base, 0);
+    let (mut previous_crc, mut unsynced) = (base, 0);
     let mut last_progress = Instant::now();
     for index in start..end {
-        let (entry, next) = entry(&legacy.segments, previous_link, index)?;
+        let (entry, next) = entry(&legacy.segments, previous_crc, index)?;
         wal.append(index, &entry)?;
-        previous_link = next;
+        previous_crc = next;
         unsynced += entry.len();
         if unsynced >= SYNC_BYTES {
             wal.sync_copy()?;
@@ -71,7 +71,7 @@ fn copy(dir: &DataDir) -> Result<u64, StorageError> {
             }
         }
     }
-    if previous_link != link {
+    if previous_crc != crc {
         return Err(missing(end));
     }
     wal.sync_copy()?;
@@ -115,13 +115,13 @@ impl LegacyLog {
 /// Reads the entry at `index`, given the previous entry's chained checksum. Returns the entry and its own checksum.
 fn entry(
     segments: &BTreeMap<u64, Table>,
-    previous_link: u32,
+    previous_crc: u32,
     index: u64,
 ) -> Result<(Vec<u8>, u32), StorageError> {
     let table = segments.get(&keys::segment_of(index)).ok_or_else(|| missing(index))?;
     let pieces = table::values(table.prefix(index.to_be_bytes()))?;
-    match chunks::join(previous_link, pieces.iter().map(AsRef::as_ref)) {
-        JoinResult::Complete(bytes, link) => Ok((bytes, link)),
+    match chunks::join(previous_crc, pieces.iter().map(AsRef::as_ref)) {
+        JoinResult::Complete(bytes, crc) => Ok((bytes, crc)),
         JoinResult::Incomplete => Err(missing(index)),
         JoinResult::Corrupt => Err(StorageError::Corrupt(format!("entry {index} is corrupt"))),
     }

@@ -64,7 +64,7 @@ pub(crate) struct Wal {
     /// Allocated length of the file.
     length: u64,
     /// The chained checksum of the last frame.
-    link: u32,
+    crc: u32,
     /// Frames that have not been written yet.
     buffer: Vec<u8>,
 }
@@ -94,7 +94,7 @@ impl Wal {
             first_unsealed: 0,
             at: 0,
             length,
-            link: 0,
+            crc: 0,
             buffer: Vec::new(),
         };
         wal.write_header()?;
@@ -161,7 +161,7 @@ impl Wal {
             first_unsealed: 0,
             at: recovered.end,
             length: recovered.length,
-            link: recovered.link,
+            crc: recovered.crc,
             buffer: Vec::new(),
         })
     }
@@ -268,13 +268,13 @@ impl Wal {
         if self.at + self.buffer.len() as u64 >= SEGMENT_BYTES {
             self.next_segment()?;
         }
-        let (start, previous_link) = (self.buffer.len(), self.link);
-        self.link = frame.encode(previous_link, &mut self.buffer);
+        let (start, previous_crc) = (self.buffer.len(), self.crc);
+        self.crc = frame.encode(previous_crc, &mut self.buffer);
         let location = EntryLocation {
             segment: self.segment,
             offset: u32::try_from(self.at + start as u64).expect("files are bounded"),
             length: u32::try_from(self.buffer.len() - start).expect("entries are bounded"),
-            previous_link,
+            previous_crc,
         };
         if self.state.apply(&mut self.reader.locations.lock(), frame, location) {
             Ok(())
@@ -285,8 +285,8 @@ impl Wal {
 
     /// Writes the first frame of a segment.
     fn write_header(&mut self) -> Result<(), StorageError> {
-        let state = self.state.encode(&self.reader.locations.lock(), self.link);
-        self.link = seed(self.dir, self.segment);
+        let state = self.state.encode(&self.reader.locations.lock(), self.crc);
+        self.crc = seed(self.dir, self.segment);
         self.push_frame(&Frame::SegmentHeader(&state))
     }
 
@@ -295,7 +295,7 @@ impl Wal {
         self.write()?;
         self.sync_file()?;
         let index = SegmentIndex::of(&self.reader.locations.lock(), self.segment);
-        self.reader.segments.write_index(self.segment, &index.encode(self.link));
+        self.reader.segments.write_index(self.segment, &index.encode(self.crc));
         self.segment += 1;
         (self.file, self.length) = self.reader.segments.create(self.segment)?;
         self.at = 0;

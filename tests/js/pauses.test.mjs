@@ -9,7 +9,7 @@ import { startServer } from './server.mjs'
 import { within } from './wait.mjs'
 
 const ROUNDS = 5
-/** The gateway's and the battle host's part of the path from `joinMatchmaking` to `matchSuccess`, but the outbox. */
+/** The gateway's and the battle host's part of the path from `joinMatchmaking` to `matchSuccess`, but the send queue. */
 const MATCH_PATH = [
   'gateway/src/socketio/inbox.rs',
   'gateway/src/socketio/matchmaking.rs',
@@ -27,7 +27,7 @@ let server
 before(async () => (server = await startServer()))
 after(() => (closeAll(), server?.stop()))
 
-// The outbox holds events during a pause, but not acks. The ack of the next log entry would therefore overtake a
+// The send queue holds events during a pause, but not acks. The ack of the next log entry would therefore overtake a
 // delayed match, and can never overtake one that is sent at once.
 for (const transport of ['websocket', 'polling']) {
   test(`the match of a bare join is sent before the ack of the next request, by ${transport}`, async () => {

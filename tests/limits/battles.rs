@@ -7,7 +7,7 @@ use serverv2_battle::replica::SEAT_OPTIONAL_INPUTS_MAX;
 use serverv2_gateway::socketio::spectator_replicas::{SPECTATOR_REPLICAS_MAX, SPECTATORS_MAX};
 use serverv2_machine::limits::{
     BANS_MAX, BLOCKS_MAX, CLIENT_KEYS_PER_SCOPE_MAX, CODE_RESEND_MS, CODE_TRIES_MAX,
-    CODE_WINDOWS_MAX, CODES_MAX, EXTERNAL_ID_BYTES_MAX, GAMES_PER_PLAYER_MAX, INPUTS_MAX,
+    CODE_WINDOWS_MAX, CODES_MAX, CORRESPONDENCE_PER_PLAYER_MAX, EXTERNAL_ID_BYTES_MAX, INPUTS_MAX,
     LOGINS_PER_PLAYER_MAX, OLDER_SOCKETS_MAX, PLAYERS_MAX, PRIVATE_ROOM_SPECTATORS_MAX,
     PRIVATE_ROOMS_MAX, PRIVATE_ROOMS_PER_PLAYER_MAX, REVOCATIONS_MAX, ROOMS_MAX, SESSIONS_MAX,
     SESSIONS_PER_PLAYER_MAX, TICKETS_MAX, TOKEN_FAMILIES_MAX,
@@ -30,7 +30,7 @@ pub(super) fn rows() -> Vec<LimitRow> {
             "1,260 for the same battle played on both clients",
             "the battle is aborted"),
         ("Sessions of a player", count(SESSIONS_PER_PLAYER_MAX), "one per tab and device", "the client is disconnected"),
-        ("Correspondence battles of a player, and requests for them", count(GAMES_PER_PLAYER_MAX), "five to twenty", "`GAMES_FULL`"),
+        ("Correspondence battles of a player, and requests for them", count(CORRESPONDENCE_PER_PLAYER_MAX), "five to twenty", "`GAMES_FULL`"),
         ("External id of a player", bytes(EXTERNAL_ID_BYTES_MAX), "a UUID has 36", "400 `VALIDATION_ERROR`"),
         ("Players blocked by one player", count(BLOCKS_MAX), "a few", "409 `BLOCKS_FULL`"),
         ("Failed attempts for one verification code", count(CODE_TRIES_MAX), "one", "the code becomes invalid"),

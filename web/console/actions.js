@@ -15,15 +15,15 @@ import { app } from './state.js'
  * @property {string} path
  * @property {(text: string, picked: number | null) => object} [body] from the text that was written, and what was picked
  * @property {string} [field] name of the text to write, if one is needed
- * @property {boolean} [isOptional] whether that text may be empty
+ * @property {boolean} [mayBeEmpty] whether that text may be empty
  * @property {{name: string, options: [string, number | null][]}} [pick] one of these, the first if nobody picks
  * @property {(refusal: Refusal, sent: object) => Question | null} [next] the question to ask if the node refuses
  */
 
 /** @param {Question} question */
-function confirm({ title, means, warning, yes, path, body = () => ({}), field, isOptional, pick, next }) {
+function confirm({ title, means, warning, yes, path, body = () => ({}), field, mayBeEmpty, pick, next }) {
   const trouble = h('p', { class: 'trouble', role: 'alert' })
-  const text = /** @type {HTMLTextAreaElement} */ (h('textarea', { rows: 3, required: !isOptional, maxlength: 2000, id: 'written' }))
+  const text = /** @type {HTMLTextAreaElement} */ (h('textarea', { rows: 3, required: !mayBeEmpty, maxlength: 2000, id: 'written' }))
   const picked = /** @type {HTMLSelectElement} */ (
     h(
       'select',
@@ -133,7 +133,7 @@ export function kick(playerId, name) {
       'The player can connect again: their tokens stay valid, and a running battle waits for them as after any lost connection.',
     ],
     field: 'Reason (optional)',
-    isOptional: true,
+    mayBeEmpty: true,
     yes: 'Disconnect',
     path: `players/${encodeURIComponent(byId(playerId))}/kick`,
     body: reason => ({ reason }),

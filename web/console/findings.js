@@ -39,7 +39,7 @@ export function findings(overview, serving) {
 function waiting(overview, serves) {
   const reasons = overview.waitsFor
   const { voters, here, needed, spare } = majority(overview)
-  const away = overview.nodes.filter(node => isMissing(node, overview))
+  const missing = overview.nodes.filter(node => isMissing(node, overview))
   if (spare < 0) {
     return [
       {
@@ -47,7 +47,7 @@ function waiting(overview, serves) {
         what: 'The cluster has lost quorum',
         means: `${here} of ${voters} voters ${here === 1 ? 'is' : 'are'} reachable; a quorum needs ${needed}. Battles are paused and players cannot connect. The pause does not cost players clock time or battles.`,
         steps: [
-          `Start ${list(away.map(label))} on ${places(away)}. If a process exits immediately, read its last log line for the cause.`,
+          `Start ${list(missing.map(label))} on ${places(missing)}. If a process exits immediately, read its last log line for the cause.`,
           'Do not run `serverv2 cluster recover` unless a majority of the voters is permanently lost. In that case, run it on one surviving node (docs/backup.md).',
         ],
         reasons,
@@ -75,21 +75,21 @@ function waiting(overview, serves) {
 
 /** @param {Overview} overview @returns {Finding[]} */
 function missing(overview) {
-  const away = overview.nodes.filter(node => isMissing(node, overview))
+  const missing = overview.nodes.filter(node => isMissing(node, overview))
   const { voters, here, spare } = majority(overview)
-  if (away.length === 0 || spare < 0) return []
-  const isAtRisk = spare === 0 && away.some(node => node.role !== 'learner')
+  if (missing.length === 0 || spare < 0) return []
+  const isAtRisk = spare === 0 && missing.some(node => node.role !== 'learner')
   return [
     {
       tone: 'bad',
-      what: `${list(away.map(label))} ${away.length === 1 ? 'is' : 'are'} unreachable`.replace(/^n/, 'N'),
+      what: `${list(missing.map(label))} ${missing.length === 1 ? 'is' : 'are'} unreachable`.replace(/^n/, 'N'),
       means: isAtRisk
         ? `Players continue on the other nodes. Only ${here} of ${voters} voters are reachable: if one more fails, the cluster loses quorum and all battles pause.`
         : 'Players continue on the other nodes.',
       steps: [
-        `Start ${list(away.map(label))} on ${places(away)}. If a process exits immediately, read its last log line for the cause.`,
+        `Start ${list(missing.map(label))} on ${places(missing)}. If a process exits immediately, read its last log line for the cause.`,
         ...(isAtRisk
-          ? [`Do not restart or drain any other node until ${list(away.map(label))} ${away.length === 1 ? 'is' : 'are'} back.`]
+          ? [`Do not restart or drain any other node until ${list(missing.map(label))} ${missing.length === 1 ? 'is' : 'are'} back.`]
           : []),
         'If an unreachable node has lost its disk, add a node with a new ID, then remove the failed node (docs/cluster.md).',
       ],
@@ -151,17 +151,17 @@ const SERVICES = { redis: 'Redis', mirror: 'The Redis mirror', database: 'The da
 /** @param {import('./types.js').Service} service @returns {Finding[]} */
 function service({ name, state }) {
   if (state === 'off' || state === 'up') return []
-  const isAway = state === 'away'
+  const isUnreachable = state === 'away'
   return [
     {
       tone: name === 'database' ? 'bad' : 'warn',
-      what: `${SERVICES[name]} ${isAway ? 'is unreachable' : 'is rejecting writes'}`,
+      what: `${SERVICES[name]} ${isUnreachable ? 'is unreachable' : 'is rejecting writes'}`,
       means:
         name === 'database'
           ? 'Players cannot log in or register. Battles continue.'
           : 'Other services read stale data. Players are not affected.',
       steps: [
-        isAway
+        isUnreachable
           ? 'Check that it is running and that the nodes can reach it. They reconnect automatically.'
           : 'Check whether it is out of memory or disk space, or has become a read-only replica.',
       ],

@@ -34,7 +34,7 @@ async function follow() {
     const { signal } = waiting
     const former = app.lost === null ? null : app.scene
     try {
-      // A server that was away may count anew.
+      // A server that has restarted may count from 0 again.
       const seen = app.scene && app.lost === null ? `?seen=${app.scene.number}` : ''
       const scene = await ask(`scene${seen}`, { signal })
       if (signal.aborted) continue

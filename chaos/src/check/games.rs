@@ -75,9 +75,9 @@ mod tests {
                 .map(|line| serde_json::from_value(line).expect("a valid history line"));
             let mut evidence = Evidence::from_lines(lines.collect());
             let log_lines = [
-                (10, "room-opened r A=ann B=bob home=n1"),
+                (10, "room-opened r A=ann B=bob coordinator=n1"),
                 (40, "battle-ended r A wins"),
-                (70, "room-opened s A=cid B=dan home=n1"),
+                (70, "room-opened s A=cid B=dan coordinator=n1"),
             ];
             evidence.logs =
                 vec![log_lines.into_iter().map(|(at, text)| line(1, at, text)).collect()];

@@ -177,7 +177,7 @@ mod tests {
         let log_lines = [
             "ticket-added ann:1",
             "ticket-added bob:1",
-            "room-opened r A=ann B=bob home=n1",
+            "room-opened r A=ann B=bob coordinator=n1",
             "match-found ann:1 r seat=A opponent=bob",
             "match-found bob:1 r seat=B opponent=ann",
         ];

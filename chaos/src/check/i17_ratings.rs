@@ -259,7 +259,7 @@ mod tests {
     const MATCH: &[&str] = &[
         "ticket-added ann:1",
         "ticket-added bob:1",
-        "room-opened r A=ann B=bob home=n1",
+        "room-opened r A=ann B=bob coordinator=n1",
         "match-found ann:1 r seat=A opponent=bob",
         "match-found bob:1 r seat=B opponent=ann",
     ];
@@ -299,9 +299,10 @@ mod tests {
     fn aborted_and_private_room_battles_do_not_count() {
         let ranked = [Some(COMPETITIVE); 2];
         assert_eq!(count_violations(&[], &[MATCH, &["battle-aborted r"], LATER], ranked), 0);
-        let private_room: &[&str] = &["room-opened r A=ann B=bob home=n1", "party-changed p"];
+        let private_room: &[&str] =
+            &["room-opened r A=ann B=bob coordinator=n1", "private-room-changed p"];
         let private_end: &[&str] =
-            &["battle-ended r A wins: Surrender, party-changed p fought in r"];
+            &["battle-ended r A wins: Surrender, private-room-changed p fought in r"];
         assert_eq!(count_violations(&[], &[private_room, private_end, LATER], ranked), 0);
         let counted = [row(COMPETITIVE, 1216, [1, 0, 0])];
         assert_eq!(count_violations(&counted, &[private_room, private_end, LATER], ranked), 1);

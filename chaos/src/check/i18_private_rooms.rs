@@ -9,7 +9,7 @@ use crate::evidence::{Evidence, Op};
 use crate::record::{Call, Nanos, PrivateRoomAction, ServerEvent};
 
 /// Prefixes of the logged effects for a private room change and for the start of a battle.
-const CHANGED: &str = "party-changed ";
+const CHANGED: &str = "private-room-changed ";
 const OPENED: &str = "room-opened ";
 /// Tolerance for the delay in reading a node's log lines and responses.
 const LAG: Nanos = 2_000_000_000;
@@ -186,13 +186,13 @@ mod tests {
     fn violations(more: &[Value], log: &[&str]) -> Vec<String> {
         let op = |id: u64, player: &str, f: &str, action: &str, out: Value| {
             let invoke = json!({"ev": "invoke", "t": id * 10, "op": id, "actor": 1, "node": 0, "f": f, "player": player,
-                                "session": "1", "party": "p", "deed": action, "request": format!("q{id}")});
+                                "session": "1", "private-room": "p", "deed": action, "request": format!("q{id}")});
             [invoke, json!({"ev": "return", "t": id * 10 + 9, "op": id, "class": "ok", "out": out})]
         };
         let lines = [
             op(1, "bob", "connect", "open", json!({"socket": "x"})),
-            op(2, "ann", "party", "open", json!({"roomCode": "p"})),
-            op(3, "bob", "party", "join", json!({"status": "JOINED"})),
+            op(2, "ann", "private-room", "open", json!({"roomCode": "p"})),
+            op(3, "bob", "private-room", "join", json!({"status": "JOINED"})),
         ];
         let lines = [&lines.concat()[..], more].concat();
         let lines = lines
@@ -206,12 +206,12 @@ mod tests {
 
     fn host(t: u64, host: &str) -> Value {
         json!({"ev": "heard", "t": t, "actor": 1, "node": 0, "player": "bob", "session": "1", "socket": "x",
-               "what": "party", "code": "p", "host": host, "players": ["ann", "bob"], "ready": [], "spectators": [],
+               "what": "private-room", "code": "p", "host": host, "players": ["ann", "bob"], "ready": [], "spectators": [],
                "status": "waiting"})
     }
 
-    const JOINED: &str = "party-changed p joined=bob:1";
-    const HOST_TRANSFERRED: &str = "party-changed p host=bob after=ann inherited=false";
+    const JOINED: &str = "private-room-changed p joined=bob:1";
+    const HOST_TRANSFERRED: &str = "private-room-changed p host=bob after=ann inherited=false";
     const LATER: &str = "session-closed q:s";
 
     #[test]
@@ -235,7 +235,7 @@ mod tests {
     #[test]
     fn detects_an_update_after_the_room_was_closed() {
         let mut closed = host(60, "ann");
-        (closed["what"], closed["kind"]) = (json!("party-news"), json!("roomClosed"));
+        (closed["what"], closed["kind"]) = (json!("private-room-news"), json!("roomClosed"));
         let log = [JOINED, LATER];
         assert_eq!(violations(&[host(50, "ann"), closed.clone()], &log), [""; 0]);
         assert_eq!(violations(&[host(50, "ann"), closed, host(70, "ann")], &log).len(), 1);
@@ -243,12 +243,15 @@ mod tests {
 
     #[test]
     fn detects_a_first_host_that_did_not_create_the_room() {
-        assert_eq!(violations(&[], &[JOINED, "party-changed p configured by=bob", LATER]).len(), 1);
+        assert_eq!(
+            violations(&[], &[JOINED, "private-room-changed p configured by=bob", LATER]).len(),
+            1
+        );
     }
 
     #[test]
     fn acknowledged_join_must_be_in_the_log() {
         assert_eq!(violations(&[], &[JOINED, LATER]), [""; 0]);
-        assert_eq!(violations(&[], &["party-changed p joined=cid:1", LATER]).len(), 1);
+        assert_eq!(violations(&[], &["private-room-changed p joined=cid:1", LATER]).len(), 1);
     }
 }

@@ -67,11 +67,12 @@ mod tests {
     use crate::evidence::applied_log::tests::line;
 
     const PUBLIC: [&str; 3] = [
-        "room-opened r A=ann B=bob home=n1",
+        "room-opened r A=ann B=bob coordinator=n1",
         "match-found ann:1 r seat=A opponent=bob",
         "match-found bob:1 r seat=B opponent=ann",
     ];
-    const PRIVATE: [&str; 2] = ["room-opened r A=ann B=bob home=n1", "party-changed p"];
+    const PRIVATE: [&str; 2] =
+        ["room-opened r A=ann B=bob coordinator=n1", "private-room-changed p"];
 
     fn line_of(player: &str, what: &Value) -> Value {
         let mut line = json!({"ev": "heard", "t": 1, "actor": 1, "node": 0, "player": player, "session": "1", "socket": player,

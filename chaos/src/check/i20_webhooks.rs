@@ -59,7 +59,7 @@ mod tests {
             serde_json::from_value(line).expect("a valid history line")
         });
         let mut evidence = Evidence::from_lines(lines.collect());
-        evidence.logs = vec![vec![line(1, 1, "room-opened r A=ann B=bob home=n1")]];
+        evidence.logs = vec![vec![line(1, 1, "room-opened r A=ann B=bob coordinator=n1")]];
         evidence.analyse_logs();
         examine(&evidence).violations.len()
     }

@@ -115,7 +115,7 @@ mod tests {
     const ADDED: &[&str] = &["ticket-added bob:1"];
     const MATCHED: &[&str] = &[
         "ticket-added bob:1",
-        "room-opened r A=ann B=bob home=n1",
+        "room-opened r A=ann B=bob coordinator=n1",
         "match-found ann:1 r seat=A opponent=bob",
         "match-found bob:1 r seat=B opponent=ann",
     ];

@@ -195,7 +195,7 @@ mod tests {
                 .into_iter()
                 .map(|line| serde_json::from_value(line).expect("a valid history line"));
             let mut evidence = Evidence::from_lines(lines.collect());
-            let effects = ["room-opened r A=ann B=bob home=n1", "battle-aborted r"];
+            let effects = ["room-opened r A=ann B=bob coordinator=n1", "battle-aborted r"];
             evidence.logs = vec![(30..).zip(effects).map(|(at, text)| line(1, at, text)).collect()];
             evidence.analyse_logs();
             let mut findings = Findings::default();
@@ -209,7 +209,7 @@ mod tests {
     #[test]
     fn unready_or_disconnected_players_excuse_an_abort() {
         let violations = |effects: &[&str], aborted_at: Nanos| {
-            let opened = ["room-opened r A=ann B=bob home=n1"];
+            let opened = ["room-opened r A=ann B=bob coordinator=n1"];
             let before = opened.iter().chain(effects).map(|text| line(1, 1, text));
             let after = [line(1, 2, "battle-aborted r"), line(1, 3, "room-removed r")];
             let log = before.chain(after.map(|it| LogLine { at: aborted_at, ..it })).collect();

@@ -186,7 +186,8 @@ impl AppliedLog {
 
 /// Splits a log message into effects. A battle's end can also contain a change to its private room.
 fn split_effects(message: &str) -> impl Iterator<Item = &str> {
-    let both = message.split_once(", party-changed ").filter(|_| message.starts_with("battle-"));
+    let both =
+        message.split_once(", private-room-changed ").filter(|_| message.starts_with("battle-"));
     let end = both.map_or(message, |(end, _)| end);
     // Skip only the separator, so that the second effect keeps its first word.
     std::iter::once(end).chain(both.map(|_| &message[end.len() + 2..]))
@@ -254,10 +255,17 @@ pub(crate) mod tests {
 
     #[test]
     fn battle_end_is_split_from_its_private_room_change() {
-        let log = vec![line(1, 1, "battle-ended r A wins: Surrender, party-changed p fought in r")];
+        let log = vec![line(
+            1,
+            1,
+            "battle-ended r A wins: Surrender, private-room-changed p fought in r",
+        )];
         let logged: Vec<_> =
             AppliedLog::read(&[log], true).merged[&1].iter().map(|it| it.text.clone()).collect();
-        assert_eq!(logged, ["battle-ended r A wins: Surrender", "party-changed p fought in r"]);
+        assert_eq!(
+            logged,
+            ["battle-ended r A wins: Surrender", "private-room-changed p fought in r"]
+        );
     }
 
     #[test]

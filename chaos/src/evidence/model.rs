@@ -1,8 +1,8 @@
 //! Independent reference model. It restates the rules for the queue, rooms and battles as simply as possible, and
 //! replays the logged effects against them. It shares no logic with the server.
 //!
-//! The effects are the `Display` output of `Effect` in `raft/machine/src/effect.rs`. There, `party` is a private room,
-//! `home` is a battle's coordinator, and `counted-out` means marked dead.
+//! The effects are the `Display` output of `Effect` in `raft/machine/src/effect.rs`. There, `counted-out`
+//! means marked dead.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -186,7 +186,7 @@ impl Replay {
                 let known = self.rooms.entry((*room).to_owned()).or_default();
                 known.aborted_by = Some(request.to_owned());
             }
-            ["party-changed", code, changes @ ..] => {
+            ["private-room-changed", code, changes @ ..] => {
                 // A private room's battle is opened directly before a change to that room is logged.
                 if let Some(room) = just_opened.and_then(|room| self.rooms.get_mut(&room)) {
                     room.private_room = Some((*code).to_owned());
@@ -197,7 +197,7 @@ impl Replay {
             ["tokens-revoked", token] => drop(self.revoked.insert((*token).to_owned())),
             [
                 "session-opened" | "session-closed" | "session-ended" | "digest-stated"
-                | "report-closed" | "home-moved" | "room-removed" | "node-counted-out"
+                | "report-closed" | "coordinator-moved" | "room-removed" | "node-counted-out"
                 | "player-proved" | "player-erased" | "ticket-rechecked",
                 ..,
             ] => {}
@@ -339,7 +339,7 @@ mod tests {
     const MATCH: [&str; 5] = [
         "ticket-added ann:1",
         "ticket-added bob:1",
-        "room-opened r A=ann B=bob home=n1",
+        "room-opened r A=ann B=bob coordinator=n1",
         "match-found ann:1 r seat=A opponent=bob",
         "match-found bob:1 r seat=B opponent=ann",
     ];
@@ -365,14 +365,13 @@ mod tests {
 
     #[test]
     fn private_room_battle_needs_no_match() {
-        let battle = "room-opened r A=ann B=bob home=n1";
-        let end =
-            "battle-ended r B wins: Surrender, party-changed p fought in r: B wins: Surrender";
-        let joined = "party-changed p joined=bob:1";
-        assert_eq!(replay(&[&[joined], &[battle, "party-changed p"], &[end]]), []);
+        let battle = "room-opened r A=ann B=bob coordinator=n1";
+        let end = "battle-ended r B wins: Surrender, private-room-changed p fought in r: B wins: Surrender";
+        let joined = "private-room-changed p joined=bob:1";
+        assert_eq!(replay(&[&[joined], &[battle, "private-room-changed p"], &[end]]), []);
         assert_eq!(replay(&[&[joined], &[battle]]), [ModelRule::MatchAtomic]);
         assert_eq!(
-            replay(&[&["party-changed p", battle]]),
+            replay(&[&["private-room-changed p", battle]]),
             [ModelRule::MatchAtomic],
             "the change must follow the opening"
         );
@@ -382,8 +381,8 @@ mod tests {
     fn detects_a_violation_of_each_rule() {
         let cases: [(&[&str], ModelRule); 8] = [
             (&["match-found ann:1 r seat=A opponent=bob"], ModelRule::TicketOnce),
-            (&["room-opened r A=cid B=dan home=n1"], ModelRule::RoomIdOnce),
-            (&["room-opened s A=cid B=dan home=n1"], ModelRule::MatchAtomic),
+            (&["room-opened r A=cid B=dan coordinator=n1"], ModelRule::RoomIdOnce),
+            (&["room-opened s A=cid B=dan coordinator=n1"], ModelRule::MatchAtomic),
             (&["input r #2 ready A"], ModelRule::InputsContiguous),
             (&["input r #1 ready A", "input r #1 ready A"], ModelRule::InputsContiguous),
             (&["battle-ended r A wins", "input r #1 tick"], ModelRule::EndsOnce),
@@ -393,8 +392,11 @@ mod tests {
         for (then, rule) in cases {
             assert!(replay(&[&MATCH, then]).contains(&rule), "{then:?}");
         }
-        let again =
-            ["ticket-added ann:1", "ticket-added cid:1", "room-opened s A=ann B=cid home=n1"];
+        let again = [
+            "ticket-added ann:1",
+            "ticket-added cid:1",
+            "room-opened s A=ann B=cid coordinator=n1",
+        ];
         let both =
             ["match-found ann:1 s seat=A opponent=cid", "match-found cid:1 s seat=B opponent=ann"];
         let second: Vec<&str> = again.into_iter().chain(both).collect();

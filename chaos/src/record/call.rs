@@ -27,13 +27,13 @@ pub(crate) enum PrivateRoomAction {
 impl PrivateRoomAction {
     fn name(self) -> &'static str {
         match self {
-            Self::Open => "party-open",
-            Self::Join => "party-join",
-            Self::Watch => "party-watch",
-            Self::Ready => "party-ready",
-            Self::Start => "party-start",
-            Self::TransferHost => "party-hand-over",
-            Self::Leave => "party-leave",
+            Self::Open => "private-room-open",
+            Self::Join => "private-room-join",
+            Self::Watch => "private-room-watch",
+            Self::Ready => "private-room-ready",
+            Self::Start => "private-room-start",
+            Self::TransferHost => "private-room-hand-over",
+            Self::Leave => "private-room-leave",
         }
     }
 
@@ -111,23 +111,23 @@ pub(crate) enum Call {
         session: String,
     },
     /// Perform an action in a private room.
-    #[serde(rename = "party")]
+    #[serde(rename = "private-room")]
     PrivateRoom {
         player: String,
         session: String,
         /// The room code. Empty when creating a room.
-        #[serde(rename = "party")]
+        #[serde(rename = "private-room")]
         code: String,
         #[serde(rename = "deed")]
         action: PrivateRoomAction,
         request: String,
     },
     /// Read the state of a private room.
-    #[serde(rename = "party-info")]
+    #[serde(rename = "private-room-info")]
     PrivateRoomInfo {
         player: String,
         session: String,
-        #[serde(rename = "party")]
+        #[serde(rename = "private-room")]
         code: String,
     },
     /// Spectate a battle.
@@ -174,7 +174,7 @@ impl Call {
             Self::State { .. } => "state",
             Self::Choices { .. } => "choices",
             Self::PrivateRoom { action, .. } => action.name(),
-            Self::PrivateRoomInfo { .. } => "party-info",
+            Self::PrivateRoomInfo { .. } => "private-room-info",
             Self::Spectate { .. } => "spectate",
             Self::Verify { .. } => "verify",
             Self::ConnectWithToken { .. } => "enter",

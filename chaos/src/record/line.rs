@@ -55,10 +55,10 @@ pub(crate) enum ServerEvent {
         open: Vec<String>,
     },
     /// An update of the viewer's private room.
-    #[serde(rename = "party")]
+    #[serde(rename = "private-room")]
     PrivateRoom(PrivateRoomState),
     /// Any other private room event.
-    #[serde(rename = "party-news")]
+    #[serde(rename = "private-room-news")]
     PrivateRoomEvent {
         kind: String,
     },

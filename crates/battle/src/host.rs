@@ -1,4 +1,4 @@
-//! Runs this node's battle replicas on workers, each with its own thread (`host/runner.rs`).
+//! Runs this node's battle replicas on workers, each with its own thread (`host/thread.rs`).
 //!
 //! Each room belongs to one worker, which takes work from its mailbox (`host/mailbox.rs`). Callers never wait for a
 //! worker, and committed changes are not dropped on the way to it: pending work is merged per room. Slow rules
@@ -22,9 +22,9 @@ mod offload;
 mod repair;
 mod repeat_close;
 mod room;
-mod runner;
 #[cfg(test)]
 mod tests;
+mod thread;
 mod worker;
 
 use std::sync::Arc;
@@ -34,7 +34,7 @@ use serverv2_raft::Cluster;
 
 use self::mailbox::{Mailbox, WORK_ITEMS_MAX};
 use self::repair::ReplicaErrorCounts;
-use self::runner::{INLINE_STEPS_MAX, Runner};
+use self::thread::{INLINE_STEPS_MAX, WorkerThread};
 use self::worker::Worker;
 use super::engines::Engines;
 use super::recording::Recordings;
@@ -52,7 +52,7 @@ pub type EmitBatcher = Arc<dyn Fn(&mut dyn FnMut()) + Send + Sync>;
 pub struct BattleHost {
     cluster: Cluster,
     runtime: tokio::runtime::Handle,
-    workers: Vec<Arc<Runner>>,
+    workers: Vec<Arc<WorkerThread>>,
     /// How much work a sender may do itself.
     inline_steps: usize,
     errors: Arc<ReplicaErrorCounts>,
@@ -79,7 +79,7 @@ impl BattleHost {
                     errors.clone(),
                     batcher.clone(),
                 );
-                Runner::start(number, worker)
+                WorkerThread::start(number, worker)
             })
             .collect::<std::io::Result<_>>()?;
         Ok(Self {
@@ -92,7 +92,7 @@ impl BattleHost {
     }
 
     /// Runs `send`, and then has the workers process all the work that it sent. Light work is done on this thread before
-    /// the call returns (`host/runner.rs`), so the caller must hold no lock. `send` must not wait for a worker.
+    /// the call returns (`host/thread.rs`), so the caller must hold no lock. `send` must not wait for a worker.
     pub fn batched(&self, send: impl FnOnce()) {
         let written = mailbox::batched(send);
         let mut steps = self.inline_steps;

@@ -165,7 +165,7 @@ pub struct Settings {
     pub spectator_delay: Duration,
     /// Grace period for reconnecting to a battle. With zero, a disconnected player loses immediately.
     pub disconnect_grace: Duration,
-    /// How long an invitation waits for a host who is away.
+    /// How long a persistent room waits for a host who is away.
     pub invitation_lifetime: Duration,
     /// Sustained rate limit per socket, in events per second.
     pub socket_events_per_second: u32,

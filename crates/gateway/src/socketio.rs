@@ -50,8 +50,8 @@ use tokio::time::Instant;
 use tracing::debug;
 
 pub use crate::sockets::extended::SessionClosing;
-pub use crate::sockets::link::{CONNECT_TIMEOUT, UNSENT_MESSAGES_MAX, UNSENT_PACKETS_MAX};
 pub use crate::sockets::rate_limiter::EventRate;
+pub use crate::sockets::traffic::{CONNECT_TIMEOUT, UNSENT_MESSAGES_MAX, UNSENT_PACKETS_MAX};
 
 use self::arguments::{Arguments, BadArguments, arguments};
 use self::bots::RunningBots;
@@ -76,8 +76,8 @@ use serverv2_stores::reports::LocalReports;
 use crate::announce::Announcer;
 use crate::sockets::counters::{DisconnectReason, SocketCounters};
 use crate::sockets::disconnector::{Disconnector, PollingCloseQueue};
-use crate::sockets::outbox;
 use crate::sockets::rate_limiter::RateLimiters;
+use crate::sockets::send_queue;
 use crate::sockets::sessions::LocalSessions;
 use crate::sockets::socket::{LocalSocket, Responder};
 use crate::sockets::wire::AckError;
@@ -174,7 +174,7 @@ impl Gateway {
     ) -> std::io::Result<Arc<Self>> {
         let GatewayAuth { tokens, accounts, blacklist, codes } = auth;
         let runtime = tokio::runtime::Handle::current();
-        let batcher: EmitBatcher = Arc::new(move |emit| outbox::batched(&runtime, emit));
+        let batcher: EmitBatcher = Arc::new(move |emit| send_queue::batched(&runtime, emit));
         let host = Arc::new(BattleHost::start(cluster, &engines, &reports.recordings, &batcher)?);
         let (sessions, acks) = (Arc::<LocalSessions>::default(), Arc::<Acks>::default());
         let precedence = Arc::<Precedence>::default();

@@ -69,7 +69,7 @@ async fn load(cluster: &Cluster, engines: &Engines, tried: &mut Vec<PackRef>) {
     let (active, stored): (_, Vec<StoredPack>) = read.value;
     let newest = stored.iter().rev().find(|stored| stored.complete).map(|it| it.pack.clone());
     let wanted = [active, newest].into_iter().flatten();
-    let played = stored.into_iter().rev().filter(|stored| stored.has_games);
+    let played = stored.into_iter().rev().filter(|stored| stored.has_correspondence);
     let played = played.take(PLAYED_KEPT_MAX).map(|stored| stored.pack);
     let (kept, unloading): (Vec<_>, _) = (wanted.clone().chain(played).collect(), engines.clone());
     let _ = tokio::task::spawn_blocking(move || unloading.unload(&kept, UNLOAD_AFTER)).await;

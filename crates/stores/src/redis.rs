@@ -92,7 +92,7 @@ struct RedisInner {
     timeout: Duration,
     initial_backoff: Duration,
     /// The current connection, or `None` while the circuit is open.
-    link: RwLock<Option<RedisConnection>>,
+    connection: RwLock<Option<RedisConnection>>,
     call_permits: Semaphore,
     status: watch::Sender<RedisStatus>,
     /// Notified when a call finds that Redis is down or that another server should be used.
@@ -127,7 +127,7 @@ impl Redis {
             prefix: settings.key_prefix.clone(),
             timeout: settings.timeout,
             initial_backoff: reconnect::initial_backoff(settings.retry_delay),
-            link: RwLock::default(),
+            connection: RwLock::default(),
             call_permits: Semaphore::new(IN_FLIGHT_MAX),
             status: watch::Sender::default(),
             failed: Notify::default(),
@@ -183,8 +183,10 @@ impl Redis {
         operation: Operation,
         command: &Cmd,
     ) -> Result<T, RedisError> {
-        self.run_measured(operation, |mut link| async move { command.query_async(&mut link).await })
-            .await
+        self.run_measured(operation, |mut connection| async move {
+            command.query_async(&mut connection).await
+        })
+        .await
     }
 
     /// Runs an idempotent command. If the connection turns out to be dead, for example because a firewall dropped it,
@@ -214,10 +216,9 @@ impl Redis {
         operation: Operation,
         pipeline: &Pipeline,
     ) -> Result<T, RedisError> {
-        self.run_measured(
-            operation,
-            |mut link| async move { pipeline.query_async(&mut link).await },
-        )
+        self.run_measured(operation, |mut connection| async move {
+            pipeline.query_async(&mut connection).await
+        })
         .await
     }
 
@@ -235,11 +236,11 @@ impl Redis {
             arguments(command.arg(body));
             command
         };
-        let running = self.run_measured(operation, |mut link| async move {
+        let running = self.run_measured(operation, |mut connection| async move {
             let by_digest = build("EVALSHA", script.get_hash());
-            match by_digest.query_async(&mut link).await {
+            match by_digest.query_async(&mut connection).await {
                 Err(error) if error.kind() == ErrorKind::Server(ServerErrorKind::NoScript) => {
-                    build("EVAL", text).query_async(&mut link).await
+                    build("EVAL", text).query_async(&mut connection).await
                 }
                 result => result,
             }
@@ -258,8 +259,9 @@ impl Redis {
         let mut page = match page {
             Some(page) => page,
             None => {
-                let request =
-                    self.run_measured(operation, |mut link| async move { link.masters().await });
+                let request = self.run_measured(operation, |mut connection| async move {
+                    connection.masters().await
+                });
                 let masters = request
                     .await?
                     .map_or_else(|| vec![None], |masters| masters.into_iter().map(Some).collect());
@@ -269,8 +271,8 @@ impl Redis {
         let Some(master) = page.masters.last().cloned() else { return Ok((Vec::new(), None)) };
         let mut scan = redis::cmd("SCAN");
         scan.arg(page.cursor).arg("MATCH").arg(pattern).arg("COUNT").arg(SCAN_COUNT);
-        let found = self.run_measured(operation, |mut link| async move {
-            redis::from_redis_value(link.send_to(master, scan).await?).map_err(Into::into)
+        let found = self.run_measured(operation, |mut connection| async move {
+            redis::from_redis_value(connection.send_to(master, scan).await?).map_err(Into::into)
         });
         let (cursor, keys): (u64, Vec<String>) = found.await?;
         page.cursor = cursor;
@@ -302,10 +304,12 @@ impl Redis {
     where
         F: Future<Output = Result<T, redis::RedisError>>,
     {
-        let Some(link) = self.0.link.read().clone() else { return Err(RedisError::Unreachable) };
+        let Some(connection) = self.0.connection.read().clone() else {
+            return Err(RedisError::Unreachable);
+        };
         let Ok(_permit) = self.0.call_permits.try_acquire() else { return Err(RedisError::Busy) };
-        let number = link.number;
-        match tokio::time::timeout(self.0.timeout, request(link)).await {
+        let number = connection.number;
+        match tokio::time::timeout(self.0.timeout, request(connection)).await {
             Ok(Ok(value)) => Ok(value),
             Ok(Err(error)) => {
                 let class = RedisErrorClass::classify(&error);
@@ -327,18 +331,18 @@ impl RedisInner {
     /// Installs a new connection. The lock is held while the state is published; otherwise a connection that fails at
     /// once could be reported as up after its removal, and would never be replaced.
     fn set_connection(&self, connection: RedisConnection) {
-        let mut link = self.link.write();
+        let mut current = self.connection.write();
         let number = connection.number;
-        *link = Some(connection);
+        *current = Some(connection);
         self.status.send_modify(|now| *now = RedisStatus { up: true, connection: number });
     }
 
     /// Drops this connection, unless it has already been replaced.
     fn drop_connection(&self, number: u64, reason: &str) -> RedisError {
         let reason = self.address.describe(&reason);
-        let mut link = self.link.write();
-        if link.as_ref().is_some_and(|link| link.number == number) {
-            *link = None;
+        let mut current = self.connection.write();
+        if current.as_ref().is_some_and(|connection| connection.number == number) {
+            *current = None;
             self.status.send_modify(|status| status.up = false);
             self.failed.notify_one();
             if let Some(times) = self.log.unreachable.occurred(&reason) {

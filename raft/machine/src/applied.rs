@@ -80,10 +80,10 @@ impl fmt::Display for Reply {
             }
             Self::Issued(Issued { player, pair }) => write!(f, "issued {pair} to {}", player.id),
             Self::InPrivateRoom(InPrivateRoom { code, battle: None }) => {
-                write!(f, "in party {code}")
+                write!(f, "in private room {code}")
             }
             Self::InPrivateRoom(InPrivateRoom { code, battle: Some(room) }) => {
-                write!(f, "in party {code}, fights in {room}")
+                write!(f, "in private room {code}, fights in {room}")
             }
             Self::Posted(Posted { room: None, .. }) => f.write_str("posted"),
             Self::Posted(Posted { room: Some(room), .. }) => write!(f, "paired in {room}"),
@@ -322,7 +322,7 @@ pub enum Rejection {
     BansFull,
     /// The player or the cluster has reached the limit on correspondence battles.
     #[error("too many correspondence battles")]
-    GamesFull,
+    CorrespondenceFull,
     /// Another step was appended while this seat's choice was computed. Nodes let its next attempt go first.
     #[error("computed from an outdated state")]
     StepOutdated(RoomId, Seat),
@@ -383,7 +383,7 @@ impl Rejection {
             Self::BlocksFull => "BLOCKS_FULL",
             Self::Banned => "BANNED",
             Self::BansFull => "BANS_FULL",
-            Self::GamesFull => "GAMES_FULL",
+            Self::CorrespondenceFull => "GAMES_FULL",
         }
     }
 }

@@ -8,8 +8,7 @@
 //! **Append-only.** Rows of the table and fields of the structs are stored in Raft logs, so they must never be changed,
 //! moved or removed. To change a command, add a new one at the end. Golden bytes in `testdata/` enforce this.
 //!
-//! The `Display` forms keep some older words: `party` is a private room, `line` is a queue, and `outside` and
-//! `elsewhere` refer to the external database.
+//! In the `Display` forms, `outside` and `elsewhere` refer to the external database.
 
 use std::fmt;
 
@@ -30,8 +29,8 @@ mod erase;
 mod erasures;
 mod expiry;
 mod external_accounts;
+mod external_ids;
 mod guests;
-mod links;
 mod nodes;
 mod packs;
 mod players;
@@ -59,8 +58,8 @@ pub use erase::*;
 pub use erasures::*;
 pub use expiry::*;
 pub use external_accounts::*;
+pub use external_ids::*;
 pub use guests::*;
-pub use links::*;
 pub use nodes::*;
 pub use packs::*;
 pub use players::*;
@@ -141,10 +140,10 @@ table::commands! {
         SetGuestExpiry => Done,
         RecordVisit => Done,
         ExpireGuests => Swept,
-        OpenInvitation => InPrivateRoom,
+        OpenPersistentRoom => InPrivateRoom,
         PostTicket => Posted,
-        OpenGame => Done,
-        LeaveGame => Done,
+        OpenCorrespondence => Done,
+        LeaveCorrespondence => Done,
         RecordTurn => Done,
         SetWebhooks => Done,
         RemoveWebhooks => Done,

@@ -12,7 +12,7 @@ use crate::clock::{LogTime, WallTime};
 use crate::codec;
 use crate::ids::{NANO_ID_LEN, PlayerId, RoomId, RuleSetId};
 use crate::input::{BattleSetup, Digest, NumberedInput, PackRef};
-use crate::limits::{ENDED_GAMES_PER_PLAYER_MAX, RECORD_BYTES_MAX};
+use crate::limits::{ENDED_CORRESPONDENCE_PER_PLAYER_MAX, RECORD_BYTES_MAX};
 use crate::outcome::{BattleResult, Outcome};
 use crate::packs::PacksWriter;
 use crate::queues::BattleMode;
@@ -26,7 +26,7 @@ const FORMAT: u8 = 1;
 
 /// The summary of a correspondence battle. Fields never change once released.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Game {
+pub struct CorrespondenceBattle {
     /// The players.
     pub players: Seats<PlayerId>,
     /// Their names at the start.
@@ -70,15 +70,15 @@ pub(crate) struct StoredRoom {
 }
 
 fn row_key(room: RoomId) -> Vec<u8> {
-    KeyKind::GAME.key(&[room.as_str().as_bytes()])
+    KeyKind::CORRESPONDENCE.key(&[room.as_str().as_bytes()])
 }
 
 fn player_key(player: PlayerId, room: RoomId) -> Vec<u8> {
-    KeyKind::PLAYER_GAME.key(&[player.as_str().as_bytes(), room.as_str().as_bytes()])
+    KeyKind::PLAYER_CORRESPONDENCE.key(&[player.as_str().as_bytes(), room.as_str().as_bytes()])
 }
 
 fn due_key(at: LogTime, room: RoomId) -> Vec<u8> {
-    KeyKind::GAME_DUE.key(&[&at.0.to_be_bytes(), room.as_str().as_bytes()])
+    KeyKind::CORRESPONDENCE_DUE.key(&[&at.0.to_be_bytes(), room.as_str().as_bytes()])
 }
 
 fn name_key(player: PlayerId) -> Vec<u8> {
@@ -91,22 +91,22 @@ fn room_at_end_of(key: &[u8]) -> Option<RoomId> {
 
 /// A read-only view of the correspondence battles.
 #[derive(Clone, Copy)]
-pub struct GamesView<'a>(&'a dyn Records);
+pub struct CorrespondenceView<'a>(&'a dyn Records);
 
-impl<'a> GamesView<'a> {
+impl<'a> CorrespondenceView<'a> {
     /// Creates a view of these records.
     pub fn new(records: &'a dyn Records) -> Self {
         Self(records)
     }
 
     /// Returns a battle's summary.
-    pub fn get(self, room: RoomId) -> Option<Game> {
+    pub fn get(self, room: RoomId) -> Option<CorrespondenceBattle> {
         let decoded = codec::decode_record(FORMAT, &self.0.get(&row_key(room))?);
         Some(decoded.unwrap_or_else(|error| self.0.unreadable(&error)))
     }
 
     /// Returns a player's battles, running or ended.
-    pub fn of_player(self, player: PlayerId) -> Vec<(RoomId, Game)> {
+    pub fn of_player(self, player: PlayerId) -> Vec<(RoomId, CorrespondenceBattle)> {
         self.index(player).filter_map(|(room, _)| Some((room, self.get(room)?))).collect()
     }
 
@@ -121,14 +121,14 @@ impl<'a> GamesView<'a> {
 
     /// Returns a player's battles, each with a number that orders the ended ones and is 0 for the others.
     pub(crate) fn index(self, player: PlayerId) -> impl Iterator<Item = (RoomId, u64)> + use<'a> {
-        let (from, to) = KeyKind::PLAYER_GAME.span(&[player.as_str().as_bytes()]);
+        let (from, to) = KeyKind::PLAYER_CORRESPONDENCE.span(&[player.as_str().as_bytes()]);
         let found = self.0.range(&from, &to, Order::Ascending);
         found.filter_map(|(key, value)| Some((room_at_end_of(&key)?, read_number(&value))))
     }
 
     /// Returns the idle battles, the one that is due first at the front.
     pub(crate) fn by_due(self) -> impl Iterator<Item = (LogTime, RoomId)> + use<'a> {
-        let (from, to) = KeyKind::GAME_DUE.span(&[]);
+        let (from, to) = KeyKind::CORRESPONDENCE_DUE.span(&[]);
         let found = self.0.range(&from, &to, Order::Ascending);
         found.filter_map(|(key, value)| Some((LogTime(read_number(&value)), room_at_end_of(&key)?)))
     }
@@ -140,55 +140,62 @@ impl<'a> GamesView<'a> {
 }
 
 /// Writes correspondence battles.
-pub(crate) struct GamesWriter<'a>(pub(crate) &'a mut dyn Records);
+pub(crate) struct CorrespondenceWriter<'a>(pub(crate) &'a mut dyn Records);
 
-impl GamesWriter<'_> {
-    pub(crate) fn insert(&mut self, room: RoomId, game: &Game) {
-        game.players.iter().for_each(|it| self.0.set(player_key(*it, room), Some(number(0))));
-        PacksWriter(self.0).count_games(&game.pack, 1);
+impl CorrespondenceWriter<'_> {
+    pub(crate) fn insert(&mut self, room: RoomId, battle: &CorrespondenceBattle) {
+        battle.players.iter().for_each(|it| self.0.set(player_key(*it, room), Some(number(0))));
+        PacksWriter(self.0).count_correspondence(&battle.pack, 1);
         records::count(self.0, Counter::RunningGames, 1);
-        self.put(room, game);
+        self.put(room, battle);
     }
 
-    pub(crate) fn put(&mut self, room: RoomId, game: &Game) {
-        self.0.set(row_key(room), Some(codec::encode(FORMAT, game).into()));
+    pub(crate) fn put(&mut self, room: RoomId, battle: &CorrespondenceBattle) {
+        self.0.set(row_key(room), Some(codec::encode(FORMAT, battle).into()));
     }
 
     /// Records the end of a loaded battle, and deletes its players' oldest ended battles beyond the limit.
     pub(crate) fn end(&mut self, room: RoomId, end: (BattleResult, WallTime), now: LogTime) {
-        let Some(game) = GamesView(self.0).get(room) else { return };
+        let Some(battle) = CorrespondenceView(self.0).get(room) else { return };
         records::count(self.0, Counter::RunningGames, -1);
-        for &player in &game.players {
-            let index = GamesView(self.0).index(player);
+        for &player in &battle.players {
+            let index = CorrespondenceView(self.0).index(player);
             let ended: Vec<_> = index.filter(|(_, ended)| *ended > 0).collect();
-            if ended.len() >= ENDED_GAMES_PER_PLAYER_MAX
+            if ended.len() >= ENDED_CORRESPONDENCE_PER_PLAYER_MAX
                 && let Some((oldest, _)) = ended.iter().min_by_key(|(_, ended)| ended)
             {
                 self.remove_ended(*oldest);
             }
             self.0.set(player_key(player, room), Some(number(now.0.max(1))));
         }
-        self.put(room, &Game { end: Some(end), ..game });
+        self.put(room, &CorrespondenceBattle { end: Some(end), ..battle });
     }
 
     /// Stores the room of a loaded battle.
-    pub(crate) fn store(&mut self, room: RoomId, game: Game, stored: &StoredRoom, due: LogTime) {
+    pub(crate) fn store(
+        &mut self,
+        room: RoomId,
+        battle: CorrespondenceBattle,
+        stored: &StoredRoom,
+        due: LogTime,
+    ) {
         for (at, chunk) in
             (0..=u16::MAX).zip(codec::encode(FORMAT, stored).chunks(RECORD_BYTES_MAX))
         {
-            let key = KeyKind::GAME_CHUNK.key(&[room.as_str().as_bytes(), &at.to_be_bytes()]);
+            let key =
+                KeyKind::CORRESPONDENCE_CHUNK.key(&[room.as_str().as_bytes(), &at.to_be_bytes()]);
             self.0.set(key, Some(chunk.into()));
         }
         self.0.set(due_key(due, room), Some(number(due.0)));
-        self.put(room, &Game { due: Some(due), ..game });
+        self.put(room, &CorrespondenceBattle { due: Some(due), ..battle });
     }
 
     /// Removes and returns the room of an idle battle.
     pub(crate) fn take(&mut self, room: RoomId) -> Option<StoredRoom> {
-        let mut game = GamesView(self.0).get(room)?;
-        self.0.set(due_key(game.due.take()?, room), None);
-        self.put(room, &game);
-        let (from, to) = KeyKind::GAME_CHUNK.span(&[room.as_str().as_bytes()]);
+        let mut battle = CorrespondenceView(self.0).get(room)?;
+        self.0.set(due_key(battle.due.take()?, room), None);
+        self.put(room, &battle);
+        let (from, to) = KeyKind::CORRESPONDENCE_CHUNK.span(&[room.as_str().as_bytes()]);
         let mut bytes = Vec::new();
         for (key, chunk) in self.0.range(&from, &to, Order::Ascending).collect::<Vec<_>>() {
             bytes.extend_from_slice(&chunk);
@@ -201,10 +208,13 @@ impl GamesWriter<'_> {
     }
 
     pub(crate) fn remove_ended(&mut self, room: RoomId) {
-        let Some(game) = GamesView(self.0).get(room).filter(|it| it.end.is_some()) else { return };
+        let Some(battle) = CorrespondenceView(self.0).get(room).filter(|it| it.end.is_some())
+        else {
+            return;
+        };
         self.take(room);
-        game.players.iter().for_each(|player| self.0.set(player_key(*player, room), None));
-        PacksWriter(self.0).count_games(&game.pack, -1);
+        battle.players.iter().for_each(|player| self.0.set(player_key(*player, room), None));
+        PacksWriter(self.0).count_correspondence(&battle.pack, -1);
         self.0.set(row_key(room), None);
     }
 
@@ -214,10 +224,10 @@ impl GamesWriter<'_> {
 
     /// Deletes the data of a player who has no running battle.
     pub(crate) fn erase_player(&mut self, player: PlayerId) {
-        for (room, _) in GamesView(self.0).index(player).collect::<Vec<_>>() {
+        for (room, _) in CorrespondenceView(self.0).index(player).collect::<Vec<_>>() {
             self.remove_ended(room);
         }
-        if GamesView(self.0).away_name(player).is_some() {
+        if CorrespondenceView(self.0).away_name(player).is_some() {
             self.0.set(name_key(player), None);
         }
     }

@@ -3,8 +3,7 @@
 //!
 //! Effects are never persisted or sent to other nodes, so they may change between versions.
 //!
-//! The `Display` form appears in the expected output of test scripts, and keeps some older words: `home` is the
-//! coordinator, `party` is a private room, and `counted-out` means marked dead.
+//! The `Display` form appears in the expected output of test scripts. There, `counted-out` means marked dead.
 
 use std::fmt;
 use std::sync::Arc;
@@ -119,7 +118,7 @@ pub enum Effect {
         is_taken: bool,
     },
     /// A correspondence battle has started or ended, or it is another player's turn.
-    GamesChanged {
+    CorrespondenceChanged {
         /// Its players.
         players: Seats<PlayerId>,
     },
@@ -233,7 +232,7 @@ impl fmt::Display for Effect {
                     .players
                     .entries()
                     .try_for_each(|(seat, it)| write!(f, " {seat}={}", it.player))?;
-                write!(f, " home={coordinator}")
+                write!(f, " coordinator={coordinator}")
             }
             Self::MatchFound { session, room, seat, opponent, .. } => {
                 write!(f, "match-found {session} {room} seat={seat} opponent={opponent}")
@@ -244,10 +243,14 @@ impl fmt::Display for Effect {
             Self::SeatLost { room, seat, .. } => write!(f, "seat-lost {room} {seat}"),
             Self::SeatReconnected { room, seat, .. } => write!(f, "seat-back {room} {seat}"),
             Self::GameSeat { room, session, is_taken } => {
-                write!(f, "game-{} {room} {session}", if *is_taken { "opened" } else { "left" })
+                write!(
+                    f,
+                    "correspondence-{} {room} {session}",
+                    if *is_taken { "opened" } else { "left" }
+                )
             }
-            Self::GamesChanged { players } => {
-                f.write_str("games-changed")?;
+            Self::CorrespondenceChanged { players } => {
+                f.write_str("correspondence-changed")?;
                 players.iter().try_for_each(|player| write!(f, " {player}"))
             }
             Self::InputAppended { room, input } => {
@@ -265,10 +268,10 @@ impl fmt::Display for Effect {
             }
             Self::PrivateRoomChanged(changed) => write!(f, "{changed}"),
             Self::ReportClosed { room, coordinator, messages } => {
-                write!(f, "report-closed {room} home={coordinator} messages {messages}")
+                write!(f, "report-closed {room} coordinator={coordinator} messages {messages}")
             }
             Self::CoordinatorMoved { room, coordinator } => {
-                write!(f, "home-moved {room} to {coordinator}")
+                write!(f, "coordinator-moved {room} to {coordinator}")
             }
             Self::RoomRemoved { room } => write!(f, "room-removed {room}"),
             Self::NodeMarkedDead { node, incarnation } => {

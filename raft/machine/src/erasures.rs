@@ -70,8 +70,8 @@ pub struct PendingErasure {
     pub since: LogTime,
     /// The time at which the player's own data was gone from the cluster and the database.
     pub deleted: Option<LogTime>,
-    /// Whether opponents' rating histories may contain games that the player's own history no longer has.
-    pub has_old_games: bool,
+    /// Whether opponents' rating histories may contain battles that the player's own history no longer has.
+    pub has_old_battles: bool,
 }
 
 impl PendingErasure {
@@ -97,8 +97,8 @@ pub enum MentionKind {
     Rating,
     /// A block names both players.
     Block,
-    /// A game in a rating's history names the opponent.
-    Game,
+    /// A battle in a rating's history names the opponent.
+    RatedBattle,
     /// A report names both players.
     Report,
     /// An event in the outbox of webhooks.
@@ -196,7 +196,7 @@ impl<'a> ErasuresView<'a> {
             MentionKind::Visit => KeyKind::LAST_VISIT,
             MentionKind::Rating => KeyKind::RATING,
             MentionKind::Block => KeyKind::BLOCK,
-            MentionKind::Game => KeyKind::RATED_GAME,
+            MentionKind::RatedBattle => KeyKind::RATED_BATTLE,
             MentionKind::Report => KeyKind::REPORT,
             MentionKind::Webhook => KeyKind::WEBHOOK,
         };
@@ -208,7 +208,9 @@ impl<'a> ErasuresView<'a> {
                 | MentionKind::Visit
                 | MentionKind::Rating => Vec::from_iter(player_in(&key, 0)),
                 MentionKind::Block => (0..2).filter_map(|at| player_in(&key, at)).collect(),
-                MentionKind::Game => vec![ratings::read_game(self.0, &value).opponent],
+                MentionKind::RatedBattle => {
+                    vec![ratings::read_rated_battle(self.0, &value).opponent]
+                }
                 MentionKind::Report => {
                     self.0.decode_row::<ReportRow>(&value).players.into_iter().collect()
                 }
@@ -254,7 +256,7 @@ pub(crate) fn set_pending(records: &mut dyn Records, player: PlayerId, to: Optio
 pub(crate) fn remove_mention(records: &mut dyn Records, player: PlayerId, key: &[u8]) {
     if KeyKind::BLOCK.contains(key) && player_in(key, 1) == Some(player) {
         records.set(key.to_vec(), None);
-    } else if KeyKind::RATED_GAME.contains(key) {
+    } else if KeyKind::RATED_BATTLE.contains(key) {
         ratings::RatingsWriter(records).erase_opponent(key, player);
     } else if KeyKind::WEBHOOK.contains(key) {
         crate::webhooks::erase_player(records, key, player);

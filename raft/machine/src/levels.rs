@@ -38,11 +38,11 @@
 //! | 10 | 0.4.0 | logins and revocations are in the records, and refresh tokens are numbered ([`STORED_LOGINS_LEVEL`]) |
 //! | 10 | 0.4.0 | a spectator who disconnects just after the end gets the result on reconnecting ([`MISSED_END_LEVEL`]) |
 //! | 10 | 0.4.0 | [`Rendered::Deferred`](crate::Rendered::Deferred): a report is rendered when it is first read ([`DEFERRED_REPORTS_LEVEL`]) |
-//! | 11 | 0.4.0 | [`OpenInvitation`](crate::OpenInvitation): a private room waits for its host, and its rematches swap seats ([`INVITATIONS_LEVEL`]) |
+//! | 11 | 0.4.0 | [`OpenPersistentRoom`](crate::OpenPersistentRoom): a private room waits for its host, and its rematches swap seats ([`PERSISTENT_ROOMS_LEVEL`]) |
 //! | 11 | 0.4.0 | a battle against a bot is unrated ([`UNRATED_BOTS_LEVEL`]) |
-//! | 11 | 0.4.0 | [`PostTicket`](crate::PostTicket), [`OpenGame`](crate::OpenGame): correspondence battles, and clocks with an increment or a loss on timeout ([`CORRESPONDENCE_LEVEL`]) |
+//! | 11 | 0.4.0 | [`PostTicket`](crate::PostTicket), [`OpenCorrespondence`](crate::OpenCorrespondence): correspondence battles, and clocks with an increment or a loss on timeout ([`CORRESPONDENCE_LEVEL`]) |
 //! | 11 | 0.4.0 | [`SetWebhooks`](crate::SetWebhooks): events are written to an outbox ([`WEBHOOKS_LEVEL`]) |
-//! | 11 | 0.4.0 | [`LinkPlayer`](crate::LinkPlayer): a player can have an id in the studio's own login ([`LINKS_LEVEL`]) |
+//! | 11 | 0.4.0 | [`LinkPlayer`](crate::LinkPlayer): a player can have an id in the studio's own login ([`EXTERNAL_IDS_LEVEL`]) |
 //! | 11 | 0.4.0 | a stored pack has room for the assets of its look ([`ASSETS_LEVEL`]) |
 //! | 12 | 0.5.0 | [`ConfirmStep`](crate::ConfirmStep), [`AppendStep`](crate::AppendStep): the steps of scripted battles are stored with a fingerprint or their result ([`STEPS_LEVEL`]) |
 //! | 12 | 0.5.0 | a scripted battle's set-up has the level at which it began, which selects its random generator ([`STEPS_LEVEL`]) |
@@ -111,8 +111,8 @@ pub(crate) const MISSED_END_LEVEL: u32 = 10;
 /// From this level on, the report of a scripted battle can be deferred, and its pack is retained.
 pub(crate) const DEFERRED_REPORTS_LEVEL: u32 = 10;
 
-/// From this level on, a private room can be an invitation.
-pub(crate) const INVITATIONS_LEVEL: u32 = 11;
+/// From this level on, a private room can be persistent.
+pub(crate) const PERSISTENT_ROOMS_LEVEL: u32 = 11;
 
 /// From this level on, bots have no ratings, and their opponents' ratings stay as they are.
 pub(crate) const UNRATED_BOTS_LEVEL: u32 = 11;
@@ -125,7 +125,7 @@ pub const CORRESPONDENCE_LEVEL: u32 = 11;
 pub const WEBHOOKS_LEVEL: u32 = 11;
 
 /// From this level on, a player can have an external id.
-pub(crate) const LINKS_LEVEL: u32 = 11;
+pub(crate) const EXTERNAL_IDS_LEVEL: u32 = 11;
 
 /// From this level on, a stored pack can be larger, for its assets.
 pub const ASSETS_LEVEL: u32 = 11;

@@ -39,17 +39,18 @@
 //! | queue | the tickets of one rule set |
 //! | ban | bars a player, or all clients in a network, from playing |
 //! | private room | a lobby that players join by code; its *host* controls it |
-//! | invitation | a private room that waits for its host while they are away |
-//! | game | a correspondence battle; *idle* while its room is in the records instead of in memory |
-//! | away session | holds the seat or ticket of a game while no client does |
+//! | persistent room | a private room that waits for its host while they are away |
+//! | invitation | a ticket for a correspondence battle that only its recipient can accept |
+//! | correspondence battle | a battle whose players come and go; *idle* while its room is in the records instead of in memory |
+//! | away session | holds the seat or ticket of a correspondence battle while no client does |
 //! | report | the stored record of a battle; *open* while the battle runs, its messages *pending* until rendered |
 //! | due | an action scheduled for a log time; [`Machine::next_deadline`] returns the earliest such time |
 //!
 //! # Module layering
 //!
 //! Each module uses only those listed before it: `limits`, `levels`, `codec`, `seats`, `ids`, `networks`, `clock`,
-//! `steps`, `input`, `outcome`, `released`, `queues`, `records`, `checkpoints`, `bans`, `blocks`, `guests`, `links`,
-//! `ratings`, `assets`, `packs`, `uploads`, `reports`, `webhooks`, `erasures`, `visits`, `invitations`,
+//! `steps`, `input`, `outcome`, `released`, `queues`, `records`, `checkpoints`, `bans`, `blocks`, `guests`, `external_ids`,
+//! `ratings`, `assets`, `packs`, `uploads`, `reports`, `webhooks`, `erasures`, `visits`, `persistent_rooms`,
 //! `correspondence`, `private_rooms`, `effect`, `applied`, `state`, `snapshot`, `view`, `commands`, `entry`, `apply`.
 //!
 //! # Adding a command
@@ -76,17 +77,17 @@ mod correspondence;
 mod effect;
 mod entry;
 mod erasures;
+mod external_ids;
 mod guests;
 mod ids;
 mod input;
-mod invitations;
 mod levels;
 pub mod limits;
-mod links;
 mod networks;
 mod ord_map;
 mod outcome;
 mod packs;
+mod persistent_rooms;
 mod private_rooms;
 mod queues;
 mod ratings;
@@ -113,10 +114,11 @@ pub use checkpoints::Checkpoint;
 pub use clock::{LogTime, WallTime};
 pub use codec::{Added, Blob, CodecError};
 pub use commands::*;
-pub use correspondence::{Game, GamesView, Turn};
+pub use correspondence::{CorrespondenceBattle, CorrespondenceView, Turn};
 pub use effect::Effect;
 pub use entry::{Entry, Proposal, decode_entry, encode_entry, encoded_len};
 pub use erasures::{ErasedId, ErasuresView, InvalidErasedId, Mention, MentionKind, PendingErasure};
+pub use external_ids::{external_id, linked_player};
 pub use guests::is_protected;
 pub use ids::{
     ClientKey, Email, FamilyId, Incarnation, InvalidId, NanoId, NodeId, PlayerId, PrivateRoomCode,
@@ -131,7 +133,6 @@ pub use levels::{
     FORMS_LEVEL, LATEST_LEVEL, PACKS_LEVEL, PRESENCE_LEVEL, PROTECTION_LEVEL, SCRIPTED_LEVEL,
     SHARED_ASSETS_LEVEL, SPREAD_LEVEL, STEPS_LEVEL, WEBHOOKS_LEVEL,
 };
-pub use links::{external_id, linked_player};
 pub use networks::{InvalidNetwork, Network};
 pub use outcome::{BattleResult, EndReason, Outcome, Score, Standing};
 pub use packs::{PacksView, StoredPack};
@@ -145,7 +146,7 @@ pub use queues::{
     RatingWindow, RuleSetChoice, SearchResult,
 };
 pub use ratings::{
-    GlickoState, RATING_MAX, RATING_MIN, RATING_START, RatedGame, Rating, RatingsView,
+    GlickoState, RATING_MAX, RATING_MIN, RATING_START, RatedBattle, Rating, RatingsView,
 };
 pub use records::{KeyKind, KeyValue, MemoryRecords, Order, Player, RecordIter, Records, Value};
 pub use reports::{

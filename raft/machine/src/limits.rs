@@ -40,7 +40,7 @@ pub const NAME_CHARS_MAX: usize = 50;
 
 /// Maximum number of accounts in the records. Creating another is rejected (`PLAYERS_FULL`).
 pub const PLAYERS_MAX: u64 = 10_000_000;
-/// Number of guests examined, plus rated games and blocks deleted, after which a command stops expiring guests.
+/// Number of guests examined, plus rated battles and blocks deleted, after which a command stops expiring guests.
 pub const EXPIRY_WORK_MAX: u32 = 100;
 /// Maximum size of one record.
 pub const RECORD_BYTES_MAX: usize = 16 * 1024;
@@ -110,7 +110,7 @@ pub const NODES_MAX: usize = 64;
 pub const PACKS_PER_NODE_MAX: usize = 16;
 /// Maximum length in bytes of the engine name in a pack reference. A node that announces a longer one is rejected.
 pub const PACK_ENGINE_LEN_MAX: usize = 64;
-/// Maximum number of stored packs, including incomplete ones but not those retained for reports or games. Another one
+/// Maximum number of stored packs, including incomplete ones but not those retained for reports or correspondence battles. Another one
 /// evicts an unused pack or is rejected (`PACKS_FULL`).
 pub const PACKS_STORED_MAX: usize = 16;
 /// Maximum number of packs that are retained for deferred reports. The reports of further packs are rendered at once.
@@ -177,10 +177,10 @@ pub const PRIVATE_ROOMS_MAX: usize = 50_000;
 /// Maximum number of private rooms in which a player has sessions, including disconnected ones. Another is rejected
 /// (`PARTIES_FULL`).
 pub const PRIVATE_ROOMS_PER_PLAYER_MAX: usize = 64;
-/// Number of private rooms above which an invitation waits for its host only as long as any other private room.
-pub const INVITATIONS_MAX: usize = PRIVATE_ROOMS_MAX / 2;
-/// Longest time for which an invitation can wait for its host. A longer one is shortened.
-pub const INVITATION_MAX_MS: u64 = 30 * 24 * 3_600_000;
+/// Number of private rooms above which a persistent room waits for its host only as long as any other private room.
+pub const PERSISTENT_ROOMS_MAX: usize = PRIVATE_ROOMS_MAX / 2;
+/// Longest time for which a persistent room can wait for its host. A longer one is shortened.
+pub const HOST_WAIT_MAX_MS: u64 = 30 * 24 * 3_600_000;
 /// Maximum number of spectators per private room. Another is rejected.
 pub const PRIVATE_ROOM_SPECTATORS_MAX: usize = 100;
 /// Time for which the cluster remembers the ticket or private room that a session has lost, in log time.
@@ -200,19 +200,19 @@ pub const PRIVATE_ROOM_LOCK_BYTES_MAX: usize = 4 * 1024;
 pub const PRIVATE_ROOM_TRANSPORT_LEN_MAX: usize = 16;
 
 /// Maximum number of running correspondence battles. A further ticket is rejected (`GAMES_FULL`).
-pub const GAMES_MAX: u64 = 10_000_000;
+pub const CORRESPONDENCE_MAX: u64 = 10_000_000;
 /// Maximum number of a player's running correspondence battles and their tickets. Another is rejected (`GAMES_FULL`).
-pub const GAMES_PER_PLAYER_MAX: usize = 100;
+pub const CORRESPONDENCE_PER_PLAYER_MAX: usize = 100;
 /// Maximum number of ended correspondence battles that are kept per player. The oldest is deleted.
-pub const ENDED_GAMES_PER_PLAYER_MAX: usize = 100;
+pub const ENDED_CORRESPONDENCE_PER_PLAYER_MAX: usize = 100;
 /// Time for which an ended correspondence battle can be opened, in log time.
-pub const ENDED_GAME_MS: u64 = 14 * 24 * 3_600_000;
+pub const ENDED_CORRESPONDENCE_MS: u64 = 14 * 24 * 3_600_000;
 /// Log time without a move after which a correspondence battle without clocks is aborted.
-pub const GAME_IDLE_MAX_MS: u64 = 30 * 24 * 3_600_000;
+pub const CORRESPONDENCE_IDLE_MAX_MS: u64 = 30 * 24 * 3_600_000;
 /// Time for which a correspondence battle stays in memory after its last player has left.
-pub const GAME_LINGER_MS: u64 = 10_000;
+pub const CORRESPONDENCE_LINGER_MS: u64 = 10_000;
 /// Maximum number of idle battles that one tick loads, closes or deletes.
-pub const GAMES_WOKEN_MAX: usize = 8;
+pub const CORRESPONDENCE_WOKEN_MAX: usize = 8;
 /// Delay of the next such tick for each battle that was loaded. It bounds the replays after a long outage.
 pub const WAKE_INTERVAL_MS: u64 = 25;
 /// Log time after a restore during which no correspondence battle times out.

@@ -58,7 +58,7 @@ pub struct StoredPack {
     /// Whether all parts are stored.
     pub complete: bool,
     /// Whether a correspondence battle uses it.
-    pub has_games: bool,
+    pub has_correspondence: bool,
 }
 
 impl<'a> PacksView<'a> {
@@ -103,8 +103,8 @@ impl<'a> PacksView<'a> {
     /// Returns all packs, oldest first.
     pub fn list(self) -> Vec<StoredPack> {
         let stored = |row: PackRow| {
-            let (complete, has_games) = (row.is_complete(), self.has_games(&row));
-            StoredPack { pack: row.pack, bytes: row.bytes, complete, has_games }
+            let (complete, has_correspondence) = (row.is_complete(), self.has_correspondence(&row));
+            StoredPack { pack: row.pack, bytes: row.bytes, complete, has_correspondence }
         };
         self.rows().into_iter().map(stored).collect()
     }
@@ -131,8 +131,8 @@ impl<'a> PacksView<'a> {
     }
 
     /// Returns whether a correspondence battle uses this pack.
-    pub(crate) fn has_games(self, row: &PackRow) -> bool {
-        self.0.get(&games_key(row)).is_some()
+    pub(crate) fn has_correspondence(self, row: &PackRow) -> bool {
+        self.0.get(&correspondence_key(row)).is_some()
     }
 
     /// Returns whether this part of a pack is stored with exactly these bytes.
@@ -178,9 +178,9 @@ impl PacksWriter<'_> {
     }
 
     /// Adjusts the number of correspondence battles that use a pack.
-    pub(crate) fn count_games(&mut self, pack: &PackRef, delta: i64) {
+    pub(crate) fn count_correspondence(&mut self, pack: &PackRef, delta: i64) {
         if let Some(row) = PacksView::new(self.0).row(pack) {
-            records::adjust(self.0, games_key(&row), delta);
+            records::adjust(self.0, correspondence_key(&row), delta);
         }
     }
 
@@ -222,8 +222,8 @@ fn assets_key(row: &PackRow) -> Vec<u8> {
     KeyKind::PACK_ASSETS.key(&[&row.number.to_be_bytes()])
 }
 
-fn games_key(row: &PackRow) -> Vec<u8> {
-    KeyKind::PACK_GAMES.key(&[&row.number.to_be_bytes()])
+fn correspondence_key(row: &PackRow) -> Vec<u8> {
+    KeyKind::PACK_CORRESPONDENCE.key(&[&row.number.to_be_bytes()])
 }
 
 fn chunk_key(row: &PackRow, part: u16, at: usize) -> Vec<u8> {
@@ -248,13 +248,13 @@ mod tests {
             let (mut writer, at) = (PacksWriter(&mut records), LogTime(0));
             let row = PackRow { number, pack: pack(number), parts: 1, stored: 0, bytes: 0, at };
             writer.add(row, &[7], at);
-            writer.count_games(&pack(number), 1);
+            writer.count_correspondence(&pack(number), 1);
         }
         let make_room = |records: &mut MemoryRecords| {
             Machine::new().evict_pack_if_full(&mut test_context(records, 0))
         };
         assert_eq!(make_room(&mut records), Err(Rejection::PacksFull));
-        PacksWriter(&mut records).count_games(&pack(5), -1);
+        PacksWriter(&mut records).count_correspondence(&pack(5), -1);
         assert_eq!(make_room(&mut records), Ok(()));
         assert_eq!(PacksView::new(&records).rows().len(), PACKS_PLAYED_MAX);
     }

@@ -239,7 +239,7 @@ impl PrivateRoomChanged {
 
 impl fmt::Display for PrivateRoomChanged {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "party-changed {}", self.private_room.code)?;
+        write!(f, "private-room-changed {}", self.private_room.code)?;
         self.events.iter().try_for_each(|event| write!(f, " {event}"))
     }
 }

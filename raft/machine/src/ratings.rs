@@ -13,7 +13,7 @@ mod rows;
 mod view;
 
 pub use calculation::{RATING_MAX, RATING_MIN, RATING_START};
-pub use rows::{GlickoState, RatedGame, Rating};
+pub use rows::{GlickoState, RatedBattle, Rating};
 pub use view::RatingsView;
 
-pub(crate) use rows::{EndedBattle, RatingsWriter, read_game};
+pub(crate) use rows::{EndedBattle, RatingsWriter, read_rated_battle};

@@ -84,7 +84,7 @@ impl KeyKind {
     /// Number of players with a rating or in a block of ratings, by rule set.
     pub(crate) const RATING_COUNT: Self = Self::new(b'j', RULE_SET_KEY + 1 + 2);
     /// Rating history, by player, rule set and per-player sequence number.
-    pub(crate) const RATED_GAME: Self = Self::new(b'm', PLAYER_KEY + RULE_SET_KEY + 4);
+    pub(crate) const RATED_BATTLE: Self = Self::new(b'm', PLAYER_KEY + RULE_SET_KEY + 4);
     /// Blocks between players, by both player ids.
     pub(crate) const BLOCK: Self = Self::new(b'n', 2 * PLAYER_KEY);
     /// Ratings that have not been written to the external database yet.
@@ -115,18 +115,18 @@ impl KeyKind {
     pub(crate) const REVOCATION: Self = Self::new(b'R', FAMILY_ID_LEN);
     /// Expiry index of token families and revocations, by log time and family.
     pub(crate) const LOGIN_END: Self = Self::new(b'D', NUMBER_KEY + FAMILY_ID_LEN);
-    /// How long an invitation waits for its host, by the code of its private room.
-    pub(crate) const INVITATION: Self = Self::new(b'I', crate::ids::PRIVATE_ROOM_CODE_LEN);
+    /// How long a persistent room waits for its host, by the code of its private room.
+    pub(crate) const PERSISTENT_ROOM: Self = Self::new(b'I', crate::ids::PRIVATE_ROOM_CODE_LEN);
     /// Summaries of correspondence battles, by room.
-    pub(crate) const GAME: Self = Self::new(b'C', ROOM_KEY);
+    pub(crate) const CORRESPONDENCE: Self = Self::new(b'C', ROOM_KEY);
     /// Each player's correspondence battles, by player and room.
-    pub(crate) const PLAYER_GAME: Self = Self::new(b'B', PLAYER_KEY + ROOM_KEY);
+    pub(crate) const PLAYER_CORRESPONDENCE: Self = Self::new(b'B', PLAYER_KEY + ROOM_KEY);
     /// Idle correspondence battles, by the log time at which they are due and by room.
-    pub(crate) const GAME_DUE: Self = Self::new(b'T', NUMBER_KEY + ROOM_KEY);
+    pub(crate) const CORRESPONDENCE_DUE: Self = Self::new(b'T', NUMBER_KEY + ROOM_KEY);
     /// The rooms of idle correspondence battles, as blobs.
-    pub(crate) const GAME_CHUNK: Self = Self::new(b'H', ROOM_KEY + 2);
+    pub(crate) const CORRESPONDENCE_CHUNK: Self = Self::new(b'H', ROOM_KEY + 2);
     /// The number of correspondence battles that use a stored pack, by the pack's number.
-    pub(crate) const PACK_GAMES: Self = Self::new(b'J', NUMBER_KEY);
+    pub(crate) const PACK_CORRESPONDENCE: Self = Self::new(b'J', NUMBER_KEY);
     /// The names of players in an external database who have left a ticket, by id.
     pub(crate) const AWAY_NAME: Self = Self::new(b'N', PLAYER_KEY);
     /// The outbox of webhooks, by number.
@@ -156,15 +156,15 @@ impl KeyKind {
         Self::ASSET_ENTRY,
         Self::PACK_ASSETS,
         Self::UPLOADS,
-        Self::PLAYER_GAME,
-        Self::GAME,
+        Self::PLAYER_CORRESPONDENCE,
+        Self::CORRESPONDENCE,
         Self::LOGIN_END,
         Self::ERASED,
         Self::LOGIN,
         Self::PROTECTED_GUEST,
-        Self::GAME_CHUNK,
-        Self::INVITATION,
-        Self::PACK_GAMES,
+        Self::CORRESPONDENCE_CHUNK,
+        Self::PERSISTENT_ROOM,
+        Self::PACK_CORRESPONDENCE,
         Self::PACK_REPORT,
         Self::LAST_VISIT,
         Self::AWAY_NAME,
@@ -173,7 +173,7 @@ impl KeyKind {
         Self::DEFERRED_REPORT,
         Self::REVOCATION,
         Self::SCRUBBED,
-        Self::GAME_DUE,
+        Self::CORRESPONDENCE_DUE,
         Self::EXTERNAL_ID,
         Self::PLAYER_LINK,
         Self::WEBHOOK,
@@ -190,7 +190,7 @@ impl KeyKind {
         Self::RATING_COUNT,
         Self::PACK,
         Self::PACK_CHUNK,
-        Self::RATED_GAME,
+        Self::RATED_BATTLE,
         Self::BLOCK,
         Self::OPEN_REPORT,
         Self::PLAYER,

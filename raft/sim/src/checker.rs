@@ -19,7 +19,7 @@ use std::hash::{DefaultHasher, Hasher as _};
 
 use serverv2_machine::limits::CLIENT_KEY_MS;
 use serverv2_machine::{
-    Applied, Command, Digest, Effect, Entry, GamesView, Input, LogTime, NodeId, Proposal,
+    Applied, Command, CorrespondenceView, Digest, Effect, Entry, Input, LogTime, NodeId, Proposal,
     Rejection, Reply, RoomId, ScopedKey, SessionKey, encode_entry,
 };
 use serverv2_raft_simulated::simulation::ObservedEntry;
@@ -238,7 +238,9 @@ impl Checker {
     fn check_games(&mut self, observed: &ObservedEntry<'_>) {
         let is_whole = |id: &RoomId| match observed.machine.room(*id) {
             Some(room) => self.last_input_numbers.get(id) == Some(&room.last_number()),
-            None => GamesView::new(observed.records).get(*id).is_some_and(|it| it.due.is_some()),
+            None => CorrespondenceView::new(observed.records)
+                .get(*id)
+                .is_some_and(|it| it.due.is_some()),
         };
         if let Some(lost) = self.games.iter().find(|id| !is_whole(id)) {
             self.report_violation(format!("{lost} or one of its inputs is lost"));

@@ -4,11 +4,11 @@
 
 use rand::Rng as _;
 use rand::seq::IndexedRandom as _;
-use serverv2_machine::limits::GAME_LINGER_MS;
+use serverv2_machine::limits::CORRESPONDENCE_LINGER_MS;
 use serverv2_machine::{
-    AppendInput, Clocks, Command, Digest, EndBattle, EndReason, GamesView, Input, JoinChecked,
-    JoinQueue, LeaveGame, Machine, OpenGame, Outcome, PostTicket, QueueConfig, RecordTurn, Records,
-    RuleSetChoice, Seat, SessionKey, Turn, WantedOpponent,
+    AppendInput, Clocks, Command, CorrespondenceView, Digest, EndBattle, EndReason, Input,
+    JoinChecked, JoinQueue, LeaveCorrespondence, Machine, OpenCorrespondence, Outcome, PostTicket,
+    QueueConfig, RecordTurn, Records, RuleSetChoice, Seat, SessionKey, Turn, WantedOpponent,
 };
 use serverv2_raft_simulated::{Cluster, simulation};
 
@@ -37,7 +37,7 @@ impl SimPlayer {
             self.think(200).await;
             match self.rng.random_range(0..10) {
                 0 => simulation::skip_log_time(self.rng.random_range(DAY_MS..2 * DAY_MS)),
-                1..5 => simulation::skip_log_time(GAME_LINGER_MS),
+                1..5 => simulation::skip_log_time(CORRESPONDENCE_LINGER_MS),
                 _ => {}
             }
         }
@@ -48,7 +48,7 @@ impl SimPlayer {
         let player = session.player;
         let read = async move |cluster: Cluster| {
             let read = cluster.read(|machine, records| {
-                (machine.active_pack().cloned(), GamesView::new(records).of_player(player))
+                (machine.active_pack().cloned(), CorrespondenceView::new(records).of_player(player))
             });
             read.value
         };
@@ -67,9 +67,9 @@ impl SimPlayer {
             let seat = game.players.find(|it| *it == player)?;
             let (room, input) = (*room, self.selection(seat));
             let commands: [Command; 3] = [
-                OpenGame { room, session: Some(session.clone()) }.into(),
+                OpenCorrespondence { room, session: Some(session.clone()) }.into(),
                 AppendInput { session: session.clone(), room, input }.into(),
-                LeaveGame { session }.into(),
+                LeaveCorrespondence { session }.into(),
             ];
             for command in commands {
                 self.submit_once(connection, command).await;
@@ -88,7 +88,7 @@ fn replica_commands(machine: &Machine, records: &dyn Records) -> Vec<Command> {
     let now = machine.last_at();
     let commands = machine.rooms().filter(|room| room.is_live()).filter_map(|view| {
         let (room, after) = (view.id, view.last_number());
-        let turn = GamesView::new(records).get(room)?.turn;
+        let turn = CorrespondenceView::new(records).get(room)?.turn;
         if turn.after != after {
             let is_move = |input: &Input| matches!(input, Input::Select(..));
             let moves = view.inputs.iter().filter(|it| is_move(&it.input)).count();

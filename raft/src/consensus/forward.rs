@@ -13,7 +13,7 @@ use serverv2_machine::Entry;
 
 use super::Raft;
 use super::sequencer::WriteOutcome;
-use crate::transport::link::PeerLink;
+use crate::transport::client::PeerClient;
 use crate::transport::message::{PeerRequest, PeerResponse};
 use crate::transport::peers::Peers;
 
@@ -27,7 +27,7 @@ pub(crate) struct Forwarder {
     peers: Option<Peers>,
     node: u64,
     /// Idle connections. Each carries one request at a time.
-    idle: Mutex<Vec<PeerLink>>,
+    idle: Mutex<Vec<PeerClient>>,
 }
 
 impl Forwarder {
@@ -70,10 +70,10 @@ impl Forwarder {
         request: PeerRequest,
         timeout: Duration,
     ) -> Option<PeerResponse> {
-        let mut link = self.link(leader)?;
-        let result = link.call(&request, timeout).await;
-        // The link reconnects if necessary.
-        self.idle.lock().push(link);
+        let mut client = self.client(leader)?;
+        let result = client.call(&request, timeout).await;
+        // The client reconnects if necessary.
+        self.idle.lock().push(client);
         match result {
             Ok(response) => Some(response),
             Err(error) => {
@@ -84,10 +84,10 @@ impl Forwarder {
     }
 
     /// Returns a connection to this leader and closes those to previous leaders.
-    fn link(&self, leader: u64) -> Option<PeerLink> {
+    fn client(&self, leader: u64) -> Option<PeerClient> {
         let mut idle = self.idle.lock();
-        idle.retain(|link| link.peer() == leader);
-        idle.pop().or_else(|| self.peers.as_ref()?.link(leader))
+        idle.retain(|client| client.peer() == leader);
+        idle.pop().or_else(|| self.peers.as_ref()?.client(leader))
     }
 }
 

@@ -1,4 +1,4 @@
-//! openraft's network implementation. Each of its clients has its own [`PeerLink`].
+//! openraft's network implementation. Each of its clients has its own [`PeerClient`].
 //!
 //! A peer that cannot be reached or sends an invalid reply is *unreachable*: openraft backs off and counts neither a
 //! vote nor a pre-vote from it. A request that times out is retried immediately. A node never connects to itself,
@@ -27,7 +27,7 @@ use crate::disk::DiskSnapshot;
 use crate::disk::stores::Stores;
 use crate::disk::transfer::OutgoingSnapshot;
 use crate::log_limit::OngoingCondition;
-use crate::transport::link::{CallError, PeerLink};
+use crate::transport::client::{CallError, PeerClient};
 use crate::transport::message::{PeerRequest, PeerResponse};
 use crate::transport::peers::Peers;
 use crate::types::codec;
@@ -61,7 +61,7 @@ pub(crate) struct Network {
 
 /// openraft's network client for one peer.
 pub(crate) struct PeerClient {
-    link: PeerLink,
+    client: PeerClient,
     stores: Weak<Stores>,
     reachability: Arc<Reachability>,
     receivers: Arc<SnapshotReceivers>,
@@ -80,7 +80,7 @@ pub(crate) struct Reachability {
     /// Active while the peer is unreachable or times out.
     outage: OngoingCondition,
     /// A connection kept from the last vote request, because another is likely to follow soon.
-    spare: Mutex<Option<PeerLink>>,
+    spare: Mutex<Option<PeerClient>>,
 }
 
 impl Reachability {
@@ -117,11 +117,11 @@ impl RaftNetworkFactory<TypeConfig> for Network {
         // member to commit.
         self.peers.address_book.set_pending(target, &member.address);
         let reachability = self.reachability_by_peer.entry(target).or_default().clone();
-        let link = self.peers.lazy_link(target);
+        let client = self.peers.lazy_client(target);
         let (stores, receivers) = (self.stores.clone(), self.receivers.clone());
         let (unacked_snapshot, resend_delay, heartbeat_at) = (None, Duration::ZERO, None);
         PeerClient {
-            link,
+            client,
             stores,
             reachability,
             receivers,
@@ -172,8 +172,8 @@ impl RaftNetworkV2<TypeConfig> for PeerClient {
     where
         S: Stream<Item = AppendEntriesRequest<TypeConfig>> + OptionalSend + Unpin + 'static,
     {
-        let (peer, reachability) = (self.link.peer(), self.reachability.clone());
-        let own = self.link.own().node;
+        let (peer, reachability) = (self.client.peer(), self.reachability.clone());
+        let own = self.client.own().node;
         let to_rpc_error = move |error: &CallError| {
             to_rpc_error(RPCTypes::AppendEntries, error, own, option.hard_ttl())
         };
@@ -188,7 +188,7 @@ impl RaftNetworkV2<TypeConfig> for PeerClient {
         let stores = if self.heartbeat_at.is_none() { self.stores.clone() } else { Weak::new() };
         Box::pin(async move {
             self.pace_heartbeat().await;
-            let opened = self.link.pipeline(requests, APPEND_TIMEOUT).await;
+            let opened = self.client.pipeline(requests, APPEND_TIMEOUT).await;
             if opened.is_err() {
                 on_open.log_result(peer, &opened);
             }
@@ -274,18 +274,18 @@ impl RaftNetworkV2<TypeConfig> for PeerClient {
         let OutgoingSnapshot { header, parts } = match outgoing {
             Ok(outgoing) => outgoing,
             Err(error @ StorageError::Stopped(_)) => {
-                tracing::debug!(peer = self.link.peer(), %error, "cannot send a snapshot now");
+                tracing::debug!(peer = self.client.peer(), %error, "cannot send a snapshot now");
                 return Err(Unreachable::new(&error).into());
             }
             Err(error) => return Err(self.on_snapshot_failed(&CallError::Snapshot(error))),
         };
         let started = Instant::now();
         let request = PeerRequest::Snapshot { vote, meta, header };
-        let node = self.link.peer();
+        let node = self.client.peer();
         self.receivers.on_started(node);
         let mut receiving =
             SnapshotTransferGuard { receivers: self.receivers.clone(), node, is_received: false };
-        let sending = self.link.send_snapshot(&request, parts);
+        let sending = self.client.send_snapshot(&request, parts);
         tokio::select! {
             closed = cancel => Err(closed.into()),
             reply = sending => match reply {
@@ -325,7 +325,7 @@ impl Drop for SnapshotTransferGuard {
 impl PeerClient {
     /// Reports a failed transfer, and delays the next one unless only the connection has failed.
     fn on_snapshot_failed(&mut self, error: &CallError) -> StreamingError<TypeConfig> {
-        let peer = self.link.peer();
+        let peer = self.client.peer();
         self.receivers.set_failure(peer, error.to_string());
         if matches!(error, CallError::Failed(..) | CallError::Snapshot(_)) {
             self.resend_delay = (2 * self.resend_delay).clamp(RESEND_DELAY, RESEND_DELAY_MAX);
@@ -338,8 +338,8 @@ impl PeerClient {
     /// Delays a heartbeat to a learner. openraft merges the heartbeats that become due meanwhile.
     async fn pace_heartbeat(&mut self) {
         let Some(last) = self.heartbeat_at else { return };
-        let roster = self.link.own().shared_state.roster();
-        if roster.members.membership().learner_ids().any(|id| id == self.link.peer()) {
+        let roster = self.client.own().shared_state.roster();
+        if roster.members.membership().learner_ids().any(|id| id == self.client.peer()) {
             sleep_until(last + LEARNER_HEARTBEAT_INTERVAL).await;
         }
         self.heartbeat_at = Some(Instant::now());
@@ -366,8 +366,8 @@ impl PeerClient {
         request: &PeerRequest,
         timeout: Duration,
     ) -> Result<PeerResponse, CallError> {
-        let result = self.link.call(request, timeout).await;
-        self.reachability.log_result(self.link.peer(), &result);
+        let result = self.client.call(request, timeout).await;
+        self.reachability.log_result(self.client.peer(), &result);
         result
     }
 
@@ -385,15 +385,15 @@ impl PeerClient {
     ) -> Result<VoteResponse<TypeConfig>, RPCError<TypeConfig>> {
         let spare = self.reachability.spare.lock().take();
         if let Some(spare) = spare {
-            self.link = spare;
+            self.client = spare;
         }
         match self
             .call(&PeerRequest::Vote { pre_vote: is_pre_vote, request }, option.hard_ttl())
             .await
         {
             Ok(PeerResponse::Vote(response)) => {
-                let next = self.link.unconnected();
-                *self.reachability.spare.lock() = Some(std::mem::replace(&mut self.link, next));
+                let next = self.client.unconnected();
+                *self.reachability.spare.lock() = Some(std::mem::replace(&mut self.client, next));
                 Ok(response)
             }
             Ok(_) => Err(unexpected_reply().into()),
@@ -408,7 +408,7 @@ impl PeerClient {
         error: &CallError,
         option: &RPCOption,
     ) -> RPCError<TypeConfig> {
-        to_rpc_error(action, error, self.link.own().node, option.hard_ttl())
+        to_rpc_error(action, error, self.client.own().node, option.hard_ttl())
     }
 }
 

@@ -200,9 +200,9 @@ pub(crate) async fn wait_until_applied(
 
 /// Queries a node once, waiting at most until the deadline.
 async fn has_applied(peers: Option<&Peers>, node: NodeId, index: u64, deadline: Instant) -> bool {
-    let Some(mut link) = peers.and_then(|peers| peers.link(node.0)) else { return false };
+    let Some(mut client) = peers.and_then(|peers| peers.client(node.0)) else { return false };
     let left = deadline.saturating_duration_since(Instant::now());
-    match link.call(&PeerRequest::AwaitApplied(index), left).await {
+    match client.call(&PeerRequest::AwaitApplied(index), left).await {
         Ok(PeerResponse::Applied(applied)) => applied,
         Ok(_) => false,
         Err(error) => {

@@ -16,8 +16,8 @@ use crate::consensus::detached::run_detached;
 use crate::consensus::failover;
 use crate::consensus::snapshots::SnapshotReceivers;
 use crate::consensus::status;
+use crate::transport::client::CallError;
 use crate::transport::handshake::HandshakeError;
-use crate::transport::link::CallError;
 use crate::transport::peers::Peers;
 use crate::types::members::{
     ChangeApplied, ChangeError, ChangeResponse, MemberView, MembersView, MembershipChange, code,
@@ -110,8 +110,8 @@ impl MembershipChanger {
         if node == self.peers.own.node {
             return self.change_leader_address(&before, address, until).await;
         }
-        let mut link = self.peers.link_to(node, address.clone());
-        let hello = match link.handshake_with_joining_node().await {
+        let mut client = self.peers.client_to(node, address.clone());
+        let hello = match client.handshake_with_joining_node().await {
             Ok(hello) => hello,
             Err(CallError::Connect(_, _, error)) if !matches!(error, HandshakeError::Io(_)) => {
                 return Err(ChangeError::new(
@@ -136,7 +136,7 @@ impl MembershipChanger {
                 return Err(ChangeError::retryable(code::NODE_UNREACHABLE, text).into());
             }
         };
-        drop(link);
+        drop(client);
         let cluster = self.peers.own.cluster().unwrap_or_default();
         let member = Member { address: address.clone(), dir: hello.dir, cluster };
         match existing {

@@ -48,7 +48,7 @@ async fn collect_members(peers: &Peers) -> Option<BTreeMap<u64, Member>> {
         let dir = if *id == own.node {
             own.dir
         } else {
-            let handshake = peers.link_to(*id, address.clone()).handshake().await;
+            let handshake = peers.client_to(*id, address.clone()).handshake().await;
             let hello = match handshake {
                 Ok(hello) => hello,
                 Err(error) => {

@@ -64,7 +64,7 @@ impl RaftNode {
         };
         let request = async move {
             let leader = leader(&raft).filter(|leader| *leader != peers.own.node)?;
-            match peers.link(leader)?.call(&PeerRequest::Members, VIEW_TIMEOUT).await {
+            match peers.client(leader)?.call(&PeerRequest::Members, VIEW_TIMEOUT).await {
                 Ok(PeerResponse::Members(view)) => Some(view),
                 _ => None,
             }

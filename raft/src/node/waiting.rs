@@ -273,10 +273,10 @@ impl WaitMonitor {
     /// Returns whether a node is in a cluster, or why it could not be reached.
     async fn probe(&self, node: u64) -> Result<bool, String> {
         let at = self.address_of(node);
-        let Some(mut link) = self.peers.link(node) else {
+        let Some(mut client) = self.peers.client(node) else {
             return Err(format!("node {node}: address unknown"));
         };
-        match link.handshake().await {
+        match client.handshake().await {
             Ok(hello) => Ok(hello.in_cluster),
             Err(error) => Err(reason(&self.peers, node, &at, &error).await),
         }

@@ -13,7 +13,7 @@ use parking_lot::Mutex;
 use serverv2_machine::NodeId;
 use tokio::time::timeout;
 
-use super::link::{CallError, PeerLink};
+use super::client::{CallError, PeerClient};
 use super::message::{PeerRequest, PeerResponse};
 use super::peers::Peers;
 
@@ -23,12 +23,12 @@ pub const NOTICE_BYTES_MAX: usize = 64 * 1024;
 /// Handles a notice from another node and returns the reply. Runs on the blocking pool, and may read the state.
 pub type NoticeHandler = Box<dyn Fn(NodeId, &[u8]) -> Vec<u8> + Send + Sync>;
 
-/// This node's notice handler, and its notice links to peers.
+/// This node's notice handler, and its notice clients to peers.
 #[derive(Default)]
 pub(crate) struct Notices {
     handler: OnceLock<NoticeHandler>,
     /// Links by peer, bounded by the number of nodes that were ever members. Each is locked for one notice at a time.
-    links: Mutex<BTreeMap<u64, Arc<tokio::sync::Mutex<Option<PeerLink>>>>>,
+    clients: Mutex<BTreeMap<u64, Arc<tokio::sync::Mutex<Option<PeerClient>>>>>,
 }
 
 impl Notices {
@@ -89,23 +89,23 @@ impl Notices {
         notice: &[u8],
         timeout: Duration,
     ) -> Result<Option<Vec<u8>>, CallError> {
-        let slot = self.links.lock().entry(peer).or_default().clone();
+        let slot = self.clients.lock().entry(peer).or_default().clone();
         let mut slot = slot.lock().await;
         let request = PeerRequest::Notice(notice.to_vec());
         // A cached connection may have been closed by a restart of the peer.
-        if let Some(mut link) = slot.take() {
-            match link.call(&request, timeout).await {
+        if let Some(mut client) = slot.take() {
+            match client.call(&request, timeout).await {
                 Ok(response) => {
-                    *slot = Some(link);
+                    *slot = Some(client);
                     return notice_reply(peer, response);
                 }
                 Err(CallError::Io(..)) => {}
                 Err(error) => return Err(error),
             }
         }
-        let mut link = peers.link(peer).ok_or_else(|| unknown_address(peer))?;
-        let response = link.call(&request, timeout).await?;
-        *slot = Some(link);
+        let mut client = peers.client(peer).ok_or_else(|| unknown_address(peer))?;
+        let response = client.call(&request, timeout).await?;
+        *slot = Some(client);
         notice_reply(peer, response)
     }
 }

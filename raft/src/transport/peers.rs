@@ -1,13 +1,13 @@
-//! Creates links from this node to its peers.
+//! Creates clients from this node to its peers.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use super::address_book::AddressBook;
+use super::client::{PeerClient, PeerTarget};
 use super::handshake::NodeIdentity;
-use super::link::{LinkTarget, PeerLink};
 
-/// Factory for links to peers.
+/// Factory for clients to peers.
 #[derive(Clone)]
 pub(crate) struct Peers {
     pub(crate) own: Arc<NodeIdentity>,
@@ -22,20 +22,24 @@ impl Peers {
         Self { own, address_book }
     }
 
-    /// Returns a link that looks up the peer's address when it connects, or `None` if no address is known.
-    pub(crate) fn link(&self, target: u64) -> Option<PeerLink> {
+    /// Returns a client that looks up the peer's address when it connects, or `None` if no address is known.
+    pub(crate) fn client(&self, target: u64) -> Option<PeerClient> {
         self.address(target)?;
-        Some(self.lazy_link(target))
+        Some(self.lazy_client(target))
     }
 
-    /// Like [`Self::link`], but does not require an address to be known yet.
-    pub(crate) fn lazy_link(&self, target: u64) -> PeerLink {
-        PeerLink::new(self.own.clone(), target, LinkTarget::AddressBook(self.address_book.clone()))
+    /// Like [`Self::client`], but does not require an address to be known yet.
+    pub(crate) fn lazy_client(&self, target: u64) -> PeerClient {
+        PeerClient::new(
+            self.own.clone(),
+            target,
+            PeerTarget::AddressBook(self.address_book.clone()),
+        )
     }
 
-    /// Returns a link to the node with this id at a fixed address.
-    pub(crate) fn link_to(&self, target: u64, address: String) -> PeerLink {
-        PeerLink::new(self.own.clone(), target, LinkTarget::Fixed(address))
+    /// Returns a client to the node with this id at a fixed address.
+    pub(crate) fn client_to(&self, target: u64, address: String) -> PeerClient {
+        PeerClient::new(self.own.clone(), target, PeerTarget::Fixed(address))
     }
 
     /// Returns the first address that would be tried for a peer, if any is known.

@@ -13,13 +13,13 @@ use tokio::io::split;
 use tokio::sync::mpsc;
 use tokio::time::Instant;
 
-use super::link::{CONNECT_TIMEOUT, CallError, MIN_BYTES_PER_MS, PeerLink};
+use super::client::{CONNECT_TIMEOUT, CallError, MIN_BYTES_PER_MS, PeerClient};
 use super::message::{PeerRequest, PeerResponse};
 
 /// Maximum number of requests in flight. Further requests wait.
 pub(super) const IN_FLIGHT_MAX: usize = 16;
 
-impl PeerLink {
+impl PeerClient {
     /// Sends the requests and returns a stream of responses. The first error is final. Each response's timeout starts
     /// at the previous response. Does not connect until there is a request, because callers back off from an
     /// unreachable peer by delaying it.
@@ -34,7 +34,7 @@ impl PeerLink {
         }
         let connection = self.take_connection(Instant::now() + CONNECT_TIMEOUT).await?;
         let (reader, mut writer) = split(connection);
-        let link: &Self = self;
+        let client: &Self = self;
         let (in_flight_tx, in_flight_rx) = mpsc::channel(IN_FLIGHT_MAX);
         let finished_writer = Arc::new(Mutex::new(None));
         let writer_slot = finished_writer.clone();
@@ -42,8 +42,8 @@ impl PeerLink {
             while let Some(request) = requests.next().await {
                 let Ok(permit) = in_flight_tx.reserve().await else { return None };
                 let sent = async {
-                    link.check_supported(&request)?;
-                    link.send(&mut writer, &request, Instant::now() + timeout).await
+                    client.check_supported(&request)?;
+                    client.send(&mut writer, &request, Instant::now() + timeout).await
                 };
                 match sent.await {
                     Ok(bytes) => permit.send(bytes),
@@ -62,12 +62,13 @@ impl PeerLink {
                         let writer = finished_writer.lock().take();
                         // Nothing is in flight, so the connection can be reused.
                         if let Some(writer) = writer {
-                            link.store_idle(reader.unsplit(writer));
+                            client.store_idle(reader.unsplit(writer));
                         }
                         return None;
                     };
                     let timeout = timeout + Duration::from_millis(bytes / MIN_BYTES_PER_MS);
-                    let response = link.read_response(&mut reader, Instant::now() + timeout).await;
+                    let response =
+                        client.read_response(&mut reader, Instant::now() + timeout).await;
                     Some((response, (reader, in_flight_rx)))
                 }
             });
@@ -79,16 +80,16 @@ impl PeerLink {
 mod tests {
     use std::collections::BTreeSet;
 
+    use super::super::client::PeerTarget;
     use super::super::handshake::NodeIdentity;
-    use super::super::link::LinkTarget;
     use super::super::removal::RemovalFlag;
     use super::super::rtt::PeerRtts;
     use super::*;
     use crate::environment::Tcp;
     use crate::state::SharedState;
 
-    /// Returns a link to a closed port.
-    fn link_to_closed_port() -> PeerLink {
+    /// Returns a client to a closed port.
+    fn client_to_closed_port() -> PeerClient {
         let address = std::net::TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap();
         let own = NodeIdentity {
             node: 1,
@@ -102,15 +103,18 @@ mod tests {
             rtts: PeerRtts::default(),
             self_probe_nonce: Mutex::default(),
         };
-        PeerLink::new(Arc::new(own), 2, LinkTarget::Fixed(address.to_string()))
+        PeerClient::new(Arc::new(own), 2, PeerTarget::Fixed(address.to_string()))
     }
 
     #[tokio::test]
     async fn does_not_connect_before_the_first_request() {
-        let mut link = link_to_closed_port();
-        let none = link.pipeline(stream::empty(), CONNECT_TIMEOUT).await;
+        let mut client = client_to_closed_port();
+        let none = client.pipeline(stream::empty(), CONNECT_TIMEOUT).await;
         assert_eq!(none.unwrap_or_else(|error| panic!("{error}")).count().await, 0);
         let one = stream::iter([PeerRequest::AwaitApplied(1)]);
-        assert!(link.pipeline(one, CONNECT_TIMEOUT).await.is_err(), "nothing listens on the port");
+        assert!(
+            client.pipeline(one, CONNECT_TIMEOUT).await.is_err(),
+            "nothing listens on the port"
+        );
     }
 }

@@ -7,7 +7,7 @@ use futures::future::join_all;
 use tokio::sync::watch;
 use tokio::time::{Instant, timeout};
 
-use super::link::PeerLink;
+use super::client::PeerClient;
 use super::message::PeerRequest;
 use super::peers::Peers;
 use crate::types::error::StopReason;
@@ -21,7 +21,7 @@ const SLOW_RTT: Duration = Duration::from_millis(100);
 
 /// Probes one peer.
 struct Prober {
-    link: PeerLink,
+    client: PeerClient,
     /// The latest round-trip times. Their minimum is the sample, so that a pause of either process is not mistaken for a
     /// slow link.
     latest: [Duration; 3],
@@ -30,12 +30,12 @@ struct Prober {
 
 impl Prober {
     async fn probe(&mut self) {
-        if self.link.ensure_connected().await.is_err() {
+        if self.client.ensure_connected().await.is_err() {
             return;
         }
         let sent_at = Instant::now();
         // Every version answers this request at once.
-        if self.link.call(&PeerRequest::AwaitApplied(0), PROBE_TIMEOUT).await.is_ok() {
+        if self.client.call(&PeerRequest::AwaitApplied(0), PROBE_TIMEOUT).await.is_ok() {
             let [_, second, third] = self.latest;
             self.latest = [second, third, sent_at.elapsed()];
             let sample = second.min(third).min(self.latest[2]);
@@ -47,7 +47,7 @@ impl Prober {
 
     /// Updates the estimate, and logs when it crosses [`SLOW_RTT`].
     fn record(&mut self, sample: Duration) {
-        let (peer, rtts) = (self.link.peer(), &self.link.own().rtts);
+        let (peer, rtts) = (self.client.peer(), &self.client.own().rtts);
         rtts.record(peer, sample);
         let rtt = rtts.rtt(peer).min(sample);
         if !self.is_slow && rtt >= SLOW_RTT {
@@ -75,8 +75,11 @@ pub(crate) async fn probe_voters(peers: Peers, mut stop: watch::Receiver<Option<
             peers.own.shared_state.roster().members.membership().voter_ids().collect();
         probers.retain(|id, _| voters.contains(id));
         for id in voters.into_iter().filter(|id| *id != peers.own.node) {
-            let new =
-                || Prober { link: peers.lazy_link(id), latest: Default::default(), is_slow: false };
+            let new = || Prober {
+                client: peers.lazy_client(id),
+                latest: Default::default(),
+                is_slow: false,
+            };
             probers.entry(id).or_insert_with(new);
         }
         join_all(probers.values_mut().map(Prober::probe)).await;

@@ -76,9 +76,9 @@ pub(crate) async fn wait_until_removed(peers: &Peers) {
             };
             let next = others.get(probes % others.len().max(1));
             probes += 1;
-            if let Some(mut link) = next.and_then(|next| peers.link(*next)) {
+            if let Some(mut client) = next.and_then(|next| peers.client(*next)) {
                 // The handshake itself records a `Removed` response.
-                let _ = link.handshake().await;
+                let _ = client.handshake().await;
             }
         }
     }

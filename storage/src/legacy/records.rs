@@ -68,7 +68,7 @@ impl LegacyRecords {
                 pieces.push(piece);
             }
             // A broken record was being written when the node died. If not, a checksum will differ.
-            let value = chunks::join(chunks::NO_LINK, pieces.iter().map(AsRef::as_ref));
+            let value = chunks::join(chunks::NO_CRC, pieces.iter().map(AsRef::as_ref));
             if let (Some(key), JoinResult::Complete(value, _)) = (key, value) {
                 sum.add(key, &value);
                 put(key, &value)?;

@@ -19,7 +19,7 @@ pub(super) struct Tail {
     /// The chained checksum of the entry before the first one.
     pub(super) base: u32,
     /// The chained checksum of the last entry, or `base` if there are no entries.
-    pub(super) link: u32,
+    pub(super) crc: u32,
     /// The last vote.
     pub(super) vote: Option<Vec<u8>>,
     /// The last log id known to be committed.
@@ -37,10 +37,10 @@ impl Tail {
     fn parse(mut bytes: &[u8]) -> Option<Self> {
         let from = &mut bytes;
         let (number, boots) = (read_u64(from)?, read_u64(from)?);
-        let (start, end, base, link) =
+        let (start, end, base, crc) =
             (read_u64(from)?, read_u64(from)?, read_u32(from)?, read_u32(from)?);
         let (vote, committed, purged) = values::decode_metadata(from)?;
         let is_valid = start <= end && purged.as_ref().is_none_or(|purged| purged.index < start);
-        is_valid.then_some(Self { number, boots, start, end, base, link, vote, committed, purged })
+        is_valid.then_some(Self { number, boots, start, end, base, crc, vote, committed, purged })
     }
 }

@@ -45,16 +45,16 @@ fn write(path: &Path) {
     let mut dir = DataDir::open(path, 1).unwrap();
     let mut high_water_mark = HighWaterMark::open(&dir).unwrap();
     let db = Database::open(&dir.log_path(), DatabaseKind::Log).unwrap();
-    // Each entry's checksum is chained to the previous one's. `link` is the latest checksum, and `base` is that of the
+    // Each entry's checksum is chained to the previous one's. `crc` is the latest checksum, and `base` is that of the
     // purged entry before the first; its value is arbitrary.
-    let (mut link, base) = (9, 9);
+    let (mut crc, base) = (9, 9);
     for index in ENTRIES {
         let table = db.table(segment_name(keys::segment_of(index))).unwrap();
         let bytes = test_entry(index).encode().unwrap();
-        for (number, part) in chunks::split(link, &bytes).unwrap().into_iter().enumerate() {
+        for (number, part) in chunks::split(crc, &bytes).unwrap().into_iter().enumerate() {
             table.insert(piece(index, number as u16), part);
         }
-        link = chunks::link(link, &bytes);
+        crc = chunks::chained_crc(crc, &bytes);
     }
     // The log's metadata, in the field order of `Tail`: its sequence number (70, as in the high-water mark below), the
     // number of times that the directory was opened (4), the index range, the two checksums and the Raft metadata.
@@ -62,7 +62,7 @@ fn write(path: &Path) {
     for number in [70, 4, ENTRIES.start, ENTRIES.end] {
         tail.extend_from_slice(&u64::to_be_bytes(number));
     }
-    tail.extend([base, link].into_iter().flat_map(u32::to_be_bytes));
+    tail.extend([base, crc].into_iter().flat_map(u32::to_be_bytes));
     values::encode_metadata(Some(b"vote"), Some(b"committed"), Some(&purged()), &mut tail);
     let meta = db.table(keys::META).unwrap();
     meta.insert(keys::TAIL, tail);
@@ -152,7 +152,7 @@ fn with_records(path: &Path, progress: Progress, is_kept: fn(usize) -> bool) -> 
     meta.insert(keys::DIR, &dir.id().0);
     meta.insert(keys::generation_position(1), progress.encode());
     for (key, value) in RECORDS {
-        let pieces = chunks::split(chunks::NO_LINK, value).unwrap().into_iter().enumerate();
+        let pieces = chunks::split(chunks::NO_CRC, value).unwrap().into_iter().enumerate();
         for (at, piece) in pieces.filter(|(at, _)| is_kept(*at)) {
             table.insert(keys::record_piece(key, at), piece);
         }

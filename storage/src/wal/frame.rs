@@ -1,10 +1,10 @@
 //! The frames of a WAL segment, each chained to the previous one by its checksum.
 //!
 //! ```text
-//! length u32 (of kind and body) · link u32 · kind u8 · body
+//! length u32 (of kind and body) · crc u32 · kind u8 · body
 //! ```
 //!
-//! The link is a checksum of the rest of the frame, seeded with the previous link. A frame is therefore valid only
+//! The CRC is a checksum of the rest of the frame, seeded with the previous CRC. A frame is therefore valid only
 //! after the frame that it was written after, so stale frames in a reused file are ignored. A length of 0 marks
 //! unwritten space.
 
@@ -62,8 +62,8 @@ impl<'a> Frame<'a> {
         })
     }
 
-    /// Appends the encoded frame to `to`, and returns its link.
-    pub(crate) fn encode(&self, previous_link: u32, to: &mut Vec<u8>) -> u32 {
+    /// Appends the encoded frame to `to`, and returns its CRC.
+    pub(crate) fn encode(&self, previous_crc: u32, to: &mut Vec<u8>) -> u32 {
         let (kind, number, bytes) = self.parts();
         let start = to.len();
         to.extend_from_slice(&[0; HEADER_BYTES - 1]);
@@ -72,57 +72,57 @@ impl<'a> Frame<'a> {
         to.extend_from_slice(bytes);
         let length = u32::try_from(to.len() - start - HEADER_BYTES + 1);
         let length = length.expect("entries are bounded").to_be_bytes();
-        let link = link(previous_link, length, &to[start + HEADER_BYTES - 1..]);
+        let crc = chained_crc(previous_crc, length, &to[start + HEADER_BYTES - 1..]);
         to[start..start + 4].copy_from_slice(&length);
-        to[start + 4..start + 8].copy_from_slice(&link.to_be_bytes());
-        link
+        to[start + 4..start + 8].copy_from_slice(&crc.to_be_bytes());
+        crc
     }
 
-    /// Decodes the frame at the start of `bytes`, and returns it with its length and link. Returns `None` if there is
-    /// no frame that chains to `previous_link`.
-    pub(crate) fn decode(previous_link: u32, bytes: &'a [u8]) -> Option<(Self, usize, u32)> {
+    /// Decodes the frame at the start of `bytes`, and returns it with its length and CRC. Returns `None` if there is
+    /// no frame that chains to `previous_crc`.
+    pub(crate) fn decode(previous_crc: u32, bytes: &'a [u8]) -> Option<(Self, usize, u32)> {
         let (length, rest) = bytes.split_first_chunk::<4>()?;
         let (found, rest) = rest.split_first_chunk::<4>()?;
         let (payload, _) = rest.split_at_checked(u32::from_be_bytes(*length) as usize)?;
         let (kind, body) = payload.split_first()?;
-        let link = link(previous_link, *length, payload);
-        if u32::from_be_bytes(*found) != link {
+        let crc = chained_crc(previous_crc, *length, payload);
+        if u32::from_be_bytes(*found) != crc {
             return None;
         }
-        Some((Self::from_parts(*kind, body)?, HEADER_BYTES - 1 + payload.len(), link))
+        Some((Self::from_parts(*kind, body)?, HEADER_BYTES - 1 + payload.len(), crc))
     }
 
     /// Like [`Self::decode`], for a frame that is known to have been written here, but is damaged. Returns it if only
     /// one bit is wrong, in its header or in a small frame. Otherwise, if the next frame confirms its length, returns an entry or a committed
     /// position without its bytes. The log is valid without those, but not without a vote or a truncation.
     pub(crate) fn decode_damaged(
-        previous_link: u32,
+        previous_crc: u32,
         bytes: &'a mut [u8],
         next_index: u64,
     ) -> Option<(Self, usize, u32)> {
         let header = *bytes.first_chunk::<HEADER_BYTES>()?;
-        let [a, b, c, d, link @ .., kind] = header;
+        let [a, b, c, d, crc @ .., kind] = header;
         let length = HEADER_BYTES - 1 + u32::from_be_bytes([a, b, c, d]) as usize;
         let searched =
             if length <= CORRECTED_BYTES { length.max(HEADER_BYTES) } else { HEADER_BYTES };
         for bit in 0..8 * searched.min(bytes.len()) {
             bytes[bit / 8] ^= 1 << (bit % 8);
-            if Frame::decode(previous_link, bytes).is_some() {
-                return Self::decode(previous_link, bytes);
+            if Frame::decode(previous_crc, bytes).is_some() {
+                return Self::decode(previous_crc, bytes);
             }
             bytes[bit / 8] ^= 1 << (bit % 8);
         }
-        let link = u32::from_be_bytes(link);
-        Frame::decode(link, bytes.get(length..)?)?;
+        let crc = u32::from_be_bytes(crc);
+        Frame::decode(crc, bytes.get(length..)?)?;
         let is_kind = |frame: &Self| frame.parts().0 == kind;
         let frame =
             [Self::Entry(next_index, &[]), Self::Committed(&[])].into_iter().find(is_kind)?;
-        Some((frame, length, link))
+        Some((frame, length, crc))
     }
 }
 
-fn link(previous_link: u32, length: [u8; 4], rest: &[u8]) -> u32 {
-    let mut hash = crc32fast::Hasher::new_with_initial(previous_link);
+fn chained_crc(previous_crc: u32, length: [u8; 4], rest: &[u8]) -> u32 {
+    let mut hash = crc32fast::Hasher::new_with_initial(previous_crc);
     hash.update(&length);
     hash.update(rest);
     hash.finalize()
@@ -146,19 +146,19 @@ mod tests {
             Frame::Committed(b""),
             Frame::Opened(3),
         ];
-        let (mut bytes, mut link) = (Vec::new(), 5);
+        let (mut bytes, mut crc) = (Vec::new(), 5);
         for frame in &frames {
-            link = frame.encode(link, &mut bytes);
+            crc = frame.encode(crc, &mut bytes);
         }
         bytes.extend_from_slice(&[0; 100]);
-        let (mut rest, mut link) = (&bytes[..], 5);
+        let (mut rest, mut crc) = (&bytes[..], 5);
         for frame in &frames {
-            assert_eq!(Frame::decode(link + 1, rest), None, "the previous link differs");
-            let (found, length, next) = Frame::decode(link, rest).unwrap();
+            assert_eq!(Frame::decode(crc + 1, rest), None, "the previous CRC differs");
+            let (found, length, next) = Frame::decode(crc, rest).unwrap();
             assert_eq!(found, *frame);
-            (rest, link) = (&rest[length..], next);
+            (rest, crc) = (&rest[length..], next);
         }
-        assert_eq!(Frame::decode(link, rest), None, "unwritten space is not a frame");
+        assert_eq!(Frame::decode(crc, rest), None, "unwritten space is not a frame");
     }
 
     proptest! {

@@ -1,10 +1,10 @@
 //! The index file of a full segment, which saves reading the segment at startup.
 //!
 //! ```text
-//! first index u64 · for each entry: offset u32, length u32, previous link u32 · checksum u32
+//! first index u64 · for each entry: offset u32, length u32, previous crc u32 · checksum u32
 //! ```
 //!
-//! It lists the entries that were in the log when the segment was finished. Its checksum is seeded with the link of the
+//! It lists the entries that were in the log when the segment was finished. Its checksum is seeded with the CRC of the
 //! segment's last frame. The file is not synced: if it is missing or invalid, the segment is read instead.
 
 use super::state::{EntryLocation, EntryLocations};
@@ -31,19 +31,19 @@ impl SegmentIndex {
         self.locations.last().map_or(0, |last| u64::from(last.offset) + u64::from(last.length))
     }
 
-    pub(super) fn encode(&self, link: u32) -> Vec<u8> {
+    pub(super) fn encode(&self, crc: u32) -> Vec<u8> {
         let mut bytes = self.first.to_be_bytes().to_vec();
-        for EntryLocation { offset, length, previous_link, .. } in &self.locations {
-            bytes.extend([offset, length, previous_link].map(|it| it.to_be_bytes()).as_flattened());
+        for EntryLocation { offset, length, previous_crc, .. } in &self.locations {
+            bytes.extend([offset, length, previous_crc].map(|it| it.to_be_bytes()).as_flattened());
         }
-        bytes.extend(checksum(link, &bytes));
+        bytes.extend(checksum(crc, &bytes));
         bytes
     }
 
-    /// Returns `None` unless this is the index of the segment that ends with `link`.
-    pub(super) fn decode(bytes: &[u8], segment: u32, link: u32) -> Option<Self> {
+    /// Returns `None` unless this is the index of the segment that ends with `crc`.
+    pub(super) fn decode(bytes: &[u8], segment: u32, crc: u32) -> Option<Self> {
         let (mut bytes, _) =
-            bytes.split_last_chunk().filter(|(body, found)| checksum(link, body) == **found)?;
+            bytes.split_last_chunk().filter(|(body, found)| checksum(crc, body) == **found)?;
         let from = &mut bytes;
         let (first, mut locations) = (read_u64(from)?, Vec::new());
         while !from.is_empty() {
@@ -52,15 +52,15 @@ impl SegmentIndex {
                 segment,
                 offset,
                 length,
-                previous_link: read_u32(from)?,
+                previous_crc: read_u32(from)?,
             });
         }
         Some(Self { first, locations })
     }
 }
 
-fn checksum(link: u32, bytes: &[u8]) -> [u8; 4] {
-    let mut hash = crc32fast::Hasher::new_with_initial(link);
+fn checksum(crc: u32, bytes: &[u8]) -> [u8; 4] {
+    let mut hash = crc32fast::Hasher::new_with_initial(crc);
     hash.update(bytes);
     hash.finalize().to_be_bytes()
 }

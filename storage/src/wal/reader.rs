@@ -65,8 +65,8 @@ impl WalReader {
         let mut bytes = vec![0; location.length as usize];
         let read = |file: Arc<File>| file.read_exact_at(&mut bytes, location.offset.into());
         let why = match self.file(location).and_then(read) {
-            // A frame's checksum is seeded with that of the frame before it, `previous_link`.
-            Ok(()) => match Frame::decode(location.previous_link, &bytes) {
+            // A frame's checksum is seeded with that of the frame before it, `previous_crc`.
+            Ok(()) => match Frame::decode(location.previous_crc, &bytes) {
                 Some((Frame::Entry(found, entry), ..)) if found == index => {
                     return Ok(entry.to_vec());
                 }

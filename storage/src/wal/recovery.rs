@@ -28,7 +28,7 @@ pub(super) struct RecoveredWal {
     /// Offset after the last frame of the last segment. `length` is that file's length.
     pub(super) end: u64,
     pub(super) length: u64,
-    pub(super) link: u32,
+    pub(super) crc: u32,
     /// The damaged frames that were skipped: their locations, and their indexes if they are entries.
     pub(super) skipped: Vec<(EntryLocation, Option<u64>)>,
 }
@@ -73,9 +73,9 @@ impl RecoveredWal {
                 recovered = None;
                 continue;
             };
-            let (state, earlier, link) = WalState::decode(state).ok_or_else(unreadable)?;
+            let (state, earlier, crc) = WalState::decode(state).ok_or_else(unreadable)?;
             recovered.take_if(|before| {
-                (&before.state, before.link, &before.locations.range()) != (&state, link, &earlier)
+                (&before.state, before.crc, &before.locations.range()) != (&state, crc, &earlier)
             });
             let recovered = recovered.get_or_insert_with(|| Self {
                 state,
@@ -84,7 +84,7 @@ impl RecoveredWal {
                 segment: 0,
                 end: 0,
                 length: 0,
-                link: 0,
+                crc: 0,
                 skipped: Vec::new(),
             });
             recovered.segment = *number;
@@ -98,9 +98,9 @@ impl RecoveredWal {
                     let reason = format!("the entries in {} have a gap", path.display());
                     return Err(StorageError::Corrupt(reason));
                 }
-                if recovered.skipped.is_empty() && next.is_some_and(|it| it.2 == recovered.link) {
+                if recovered.skipped.is_empty() && next.is_some_and(|it| it.2 == recovered.crc) {
                     let index = SegmentIndex::of(&recovered.locations, *number);
-                    segments.write_index(*number, &index.encode(recovered.link));
+                    segments.write_index(*number, &index.encode(recovered.crc));
                 }
             }
         }
@@ -114,26 +114,26 @@ impl RecoveredWal {
 
     /// Takes the effect of a full segment from its index file and the next segment's header, if both are valid.
     fn skip_segment(&mut self, segments: &Segments, dir: DataDirId) -> Option<()> {
-        let (state, range, link) = header(segments, dir, self.segment.checked_add(1)?)?;
-        let index = SegmentIndex::decode(&segments.read_index(self.segment)?, self.segment, link)?;
+        let (state, range, crc) = header(segments, dir, self.segment.checked_add(1)?)?;
+        let index = SegmentIndex::decode(&segments.read_index(self.segment)?, self.segment, crc)?;
         if index.end() > self.length
             || !self.locations.end_with(range, index.first, &index.locations)
         {
             return None;
         }
-        (self.state, self.link) = (state, link);
+        (self.state, self.crc) = (state, crc);
         Some(())
     }
 
     /// Replays a segment's frames, up to the first that is invalid and cannot be skipped. Returns `None` if an entry
     /// would leave a gap.
     fn replay_segment(&mut self, seed: u32, bytes: &mut [u8], durable: u64) -> Option<()> {
-        let (mut offset, mut link) = (0, seed);
+        let (mut offset, mut crc) = (0, seed);
         loop {
             let (rest, next_index) = (&mut bytes[offset..], self.locations.range().end);
-            let (found, is_damaged) = match Frame::decode(link, rest) {
+            let (found, is_damaged) = match Frame::decode(crc, rest) {
                 None if self.state.number < durable => {
-                    (Frame::decode_damaged(link, rest, next_index), true)
+                    (Frame::decode_damaged(crc, rest, next_index), true)
                 }
                 found => (found, false),
             };
@@ -144,7 +144,7 @@ impl RecoveredWal {
                 segment: self.segment,
                 offset: at,
                 length: size,
-                previous_link: link,
+                previous_crc: crc,
             };
             if is_damaged {
                 let entry = if let Frame::Entry(index, _) = frame { Some(index) } else { None };
@@ -156,9 +156,9 @@ impl RecoveredWal {
             } else if !self.state.apply(&mut self.locations, &frame, location) {
                 return None;
             }
-            (offset, link) = (offset + length, next);
+            (offset, crc) = (offset + length, next);
         }
-        (self.end, self.link) = (offset as u64, link);
+        (self.end, self.crc) = (offset as u64, crc);
         Some(())
     }
 }

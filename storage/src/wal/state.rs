@@ -16,8 +16,8 @@ pub(crate) struct EntryLocation {
     pub(crate) offset: u32,
     /// The length of the frame.
     pub(crate) length: u32,
-    /// The link of the previous frame.
-    pub(crate) previous_link: u32,
+    /// The CRC of the previous frame.
+    pub(crate) previous_crc: u32,
 }
 
 /// The locations of all entries, from the first readable index to the last.
@@ -159,14 +159,14 @@ impl WalState {
         true
     }
 
-    /// Encodes the state for a new segment's header. `link` is that of the last frame before it.
-    pub(crate) fn encode(&self, locations: &EntryLocations, link: u32) -> Vec<u8> {
+    /// Encodes the state for a new segment's header. `crc` is that of the last frame before it.
+    pub(crate) fn encode(&self, locations: &EntryLocations, crc: u32) -> Vec<u8> {
         let Range { start, end } = locations.range();
         let mut bytes = Vec::with_capacity(160);
         for number in [self.number, self.boots, start, end] {
             bytes.extend_from_slice(&number.to_be_bytes());
         }
-        bytes.extend_from_slice(&link.to_be_bytes());
+        bytes.extend_from_slice(&crc.to_be_bytes());
         let [vote, committed] = [&self.vote, &self.committed].map(Option::as_deref);
         values::encode_metadata(vote, committed, self.purged.as_ref(), &mut bytes);
         bytes
@@ -177,12 +177,12 @@ impl WalState {
     pub(crate) fn decode(mut bytes: &[u8]) -> Option<(Self, Range<u64>, u32)> {
         let from = &mut bytes;
         let (number, boots) = (read_u64(from)?, read_u64(from)?);
-        let (start, end, link) = (read_u64(from)?, read_u64(from)?, read_u32(from)?);
+        let (start, end, crc) = (read_u64(from)?, read_u64(from)?, read_u32(from)?);
         let (vote, committed, purged) = values::decode_metadata(from)?;
         end.checked_sub(start).filter(|count| *count <= ENTRIES_MAX)?;
         let is_valid = purged.as_ref().is_none_or(|purged| purged.index < start);
         let state = Self { number, boots, vote, committed, purged };
-        is_valid.then_some((state, start..end, link))
+        is_valid.then_some((state, start..end, crc))
     }
 }
 
@@ -194,7 +194,7 @@ mod tests {
     use super::*;
 
     const LOCATION: EntryLocation =
-        EntryLocation { segment: 1, offset: 0, length: 9, previous_link: 0 };
+        EntryLocation { segment: 1, offset: 0, length: 9, previous_crc: 0 };
 
     fn filled() -> (WalState, EntryLocations) {
         let (mut state, mut locations) = (WalState::default(), EntryLocations::default());

@@ -118,7 +118,7 @@ proptest! {
         let (segments, expected) = (&wal.reader.segments, wal.reader.locations.lock().clone());
         let recover = || {
             let found = RecoveredWal::read(segments, dir.id(), 0).unwrap();
-            assert_eq!((&found.state, &found.locations, found.link), (&wal.state, &expected, wal.link));
+            assert_eq!((&found.state, &found.locations, found.crc), (&wal.state, &expected, wal.crc));
         };
         recover();
         for number in segments.numbers().unwrap() {

@@ -25,15 +25,15 @@ impl WalReader {
             Err(error) if is_damage(&error) => Vec::new(),
             Err(error) => return Err(StorageError::io("read", &path)(error)),
         };
-        let (mut offset, mut link) = (0, seed(self.dir, number));
-        while let Some((_, length, next)) = Frame::decode(link, &bytes[offset..]) {
-            (offset, link) = (offset + length, next);
+        let (mut offset, mut crc) = (0, seed(self.dir, number));
+        while let Some((_, length, next)) = Frame::decode(crc, &bytes[offset..]) {
+            (offset, crc) = (offset + length, next);
         }
         let is_whole = if number == newest {
             offset as u64 >= end
         } else {
             // An invalid header is found when its own segment is verified.
-            header(&self.segments, self.dir, number + 1).is_none_or(|(.., last)| last == link)
+            header(&self.segments, self.dir, number + 1).is_none_or(|(.., last)| last == crc)
         };
         // A purge may have removed the file meanwhile.
         if !is_whole && self.first_needed() <= number {

@@ -43,9 +43,9 @@ async fn websocket_player_who_never_reads_is_disconnected_and_loses() {
 }
 
 #[tokio::test]
-async fn non_reading_websocket_is_disconnected_before_outbox_is_full() {
+async fn non_reading_websocket_is_disconnected_before_send_queue_is_full() {
     let server = never_read(QUEUE_PACKETS_MAX - 100).await;
-    assert!(!server.has_logged("reads too slowly"), "the outbox must not have been full");
+    assert!(!server.has_logged("reads too slowly"), "the send queue must not have been full");
 }
 
 /// Runs a player who replies to every heartbeat and sends up to `requests` requests, slowly enough for any reasonable
@@ -104,7 +104,7 @@ async fn polling_player_who_never_polls_is_disconnected_and_loses() {
     let before = server.resident_kib();
     let mut requests = vec![STATE_EVENT; 20];
     requests.push(PONG);
-    // Keep sending until the outbox limit is exceeded. Each POST is handled before the next.
+    // Keep sending until the send queue limit is exceeded. Each POST is handled before the next.
     let post = || async { polling.post(&requests).await };
     eventually("disconnect of the session that never polls", post, |alive| !alive).await;
     assert_eq!(polling.poll().await, None, "the session must be unknown afterwards");

@@ -4,7 +4,9 @@ use std::cell::LazyCell;
 use std::time::{Duration, Instant};
 
 use serverv2_base::system::random::wall_ms;
-use serverv2_machine::{Command, GamesView, RoomId, SCRIPTED_LEVEL, StateDigest, WallTime};
+use serverv2_machine::{
+    Command, CorrespondenceView, RoomId, SCRIPTED_LEVEL, StateDigest, WallTime,
+};
 use serverv2_raft::Cluster;
 
 use super::failed;
@@ -56,7 +58,8 @@ impl Worker {
                 due.push(StateDigest { room: id, number, digest, rebuilt: room.rebuilt }.into());
             }
             if room.has_new_turn() {
-                let game = cluster.read(|_, records| GamesView::new(records).get(id)).value;
+                let game =
+                    cluster.read(|_, records| CorrespondenceView::new(records).get(id)).value;
                 room.turn_recorded = game.map_or(u32::MAX, |game| game.turn.after);
             }
             let rank = if room.coordinator == me {

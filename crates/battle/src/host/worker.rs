@@ -1,4 +1,4 @@
-//! A battle worker's rooms, and how it processes a work item. `host/runner.rs` decides on which thread that happens.
+//! A battle worker's rooms, and how it processes a work item. `host/thread.rs` decides on which thread that happens.
 
 use std::collections::{BTreeSet, HashMap};
 use std::sync::Arc;

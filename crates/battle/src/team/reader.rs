@@ -55,13 +55,14 @@ impl TeamParser {
         let skills = self.list(object.get("skills"), 0, SKILLS_MAX, |reader, skill| {
             reader.text(Some(skill)).map(str::to_owned)
         });
-        let gender = self
-            .optional(object, "gender", |reader, value| reader.one_of(Some(value), Gender::NAMES));
-        let height = self.optional(object, "height", |reader, value| reader.number(Some(value)));
-        let weight = self.optional(object, "weight", |reader, value| reader.number(Some(value)));
-        let max_hp = self.optional(object, "maxHp", Self::max_hp);
-        let ability = self.optional(object, "ability", |reader, value| reader.text(Some(value)));
-        let emblem = self.optional(object, "emblem", |reader, value| reader.text(Some(value)));
+        let gender = self.if_present(object, "gender", |reader, value| {
+            reader.one_of(Some(value), Gender::NAMES)
+        });
+        let height = self.if_present(object, "height", |reader, value| reader.number(Some(value)));
+        let weight = self.if_present(object, "weight", |reader, value| reader.number(Some(value)));
+        let max_hp = self.if_present(object, "maxHp", Self::max_hp);
+        let ability = self.if_present(object, "ability", |reader, value| reader.text(Some(value)));
+        let emblem = self.if_present(object, "emblem", |reader, value| reader.text(Some(value)));
         let id = id?;
         let pet = Pet {
             name: name?,
@@ -83,7 +84,7 @@ impl TeamParser {
         Some((id, pet))
     }
 
-    fn optional<'v, T>(
+    fn if_present<'v, T>(
         &mut self,
         object: &'v Map<String, Value>,
         key: &str,
@@ -132,7 +133,7 @@ impl TeamParser {
     }
 
     fn id(&mut self, object: &Map<String, Value>) -> Option<Option<NanoId>> {
-        self.optional(object, "id", |reader, value| {
+        self.if_present(object, "id", |reader, value| {
             let text = reader.text(Some(value))?;
             text.parse().ok().or_else(|| reader.fail("Invalid nanoid"))
         })

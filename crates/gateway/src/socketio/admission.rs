@@ -22,9 +22,9 @@ use tracing::warn;
 use super::Gateway;
 use crate::auth::access::{self, TokenRejection};
 use crate::sockets::counters::DisconnectReason;
-use crate::sockets::link::Link;
 use crate::sockets::sessions::LocalSessions;
 use crate::sockets::socket::{HeldToken, LocalSocket};
+use crate::sockets::traffic::Traffic;
 use crate::sockets::wire::{HandshakeAuth, HandshakeError};
 
 /// Time without contact with a majority after which a node disconnects token-authenticated sockets, because it may have
@@ -43,13 +43,13 @@ pub const CONNECT_ATTEMPTS_MAX: u32 = 16;
 #[derive(Clone, Default)]
 pub(super) struct Origin {
     pub(super) address: Option<IpAddr>,
-    pub(super) link: Arc<Link>,
+    pub(super) traffic: Arc<Traffic>,
     connect_attempts: Arc<AtomicU32>,
 }
 
 impl Origin {
-    pub(super) fn new(address: Option<IpAddr>, link: Arc<Link>) -> Self {
-        Self { address, link, connect_attempts: Arc::default() }
+    pub(super) fn new(address: Option<IpAddr>, traffic: Arc<Traffic>) -> Self {
+        Self { address, traffic, connect_attempts: Arc::default() }
     }
 
     /// Returns a socket's origin, which the interceptor gives every session.

@@ -105,7 +105,7 @@ pub(crate) fn serve(gateway: &Arc<Gateway>, io: &SocketIo) {
                 let admitted = gateway.admit(&socket, auth.unwrap_or_default()).await;
                 admitted.inspect_err(|refusal| {
                     gateway.counters.handshake_rejected(refusal.error);
-                    Origin::of(&socket).link.answer(false);
+                    Origin::of(&socket).traffic.answer(false);
                 })
             }
         }
@@ -201,13 +201,13 @@ impl Gateway {
 
     /// Registers a confirmed connection and opens its session.
     async fn activate_socket(self: &Arc<Self>, io: SocketRef) -> Option<ActiveSocket> {
-        let link = Origin::of(&io).link;
-        link.answer(true);
+        let traffic = Origin::of(&io).traffic;
+        traffic.answer(true);
         let handover = io.extensions.remove::<Handover>();
         let admitted = handover.and_then(|handover| handover.0.lock().take())?;
         let AdmittedSocket { account, client, mut inbox, closed, arrival, permit } = admitted;
         let disconnector = self.disconnector.clone();
-        let socket = Arc::new(LocalSocket::new(io, client, link, disconnector, closed.clone()));
+        let socket = Arc::new(LocalSocket::new(io, client, traffic, disconnector, closed.clone()));
         self.sessions.connected(&socket);
         self.heartbeat.register(&socket);
         let mut first = None;

@@ -5,10 +5,11 @@ use serde::Deserialize as _;
 use serde_json::json;
 use serverv2_base::events::Event;
 use serverv2_battle::team::admission::{SubmittedTeam, TeamPurpose};
-use serverv2_machine::limits::GAMES_PER_PLAYER_MAX;
+use serverv2_machine::limits::CORRESPONDENCE_PER_PLAYER_MAX;
 use serverv2_machine::{
-    Command, GamesView, LeaveGame, LeaveQueue, Machine, NanoId, OpenGame, PostTicket, Posted,
-    PrivateRoomRejection, Rejection, Reply, RoomId, RuleSetChoice, SessionKey, WantedOpponent,
+    Command, CorrespondenceView, LeaveCorrespondence, LeaveQueue, Machine, NanoId,
+    OpenCorrespondence, PostTicket, Posted, PrivateRoomRejection, Rejection, Reply, RoomId,
+    RuleSetChoice, SessionKey, WantedOpponent,
 };
 use serverv2_raft::ProposeError;
 use tokio::sync::oneshot;
@@ -123,7 +124,7 @@ impl Gateway {
         let room =
             room.map_err(|_| refusal(event, &ProposeError::Rejected(Rejection::RoomUnknown)))?;
         self.close_battle(session).await.map_err(|error| refusal(event, &error))?;
-        Ok(OpenGame { room, session: Some(session.clone()) }.into())
+        Ok(OpenCorrespondence { room, session: Some(session.clone()) }.into())
     }
 
     /// Leaves the correspondence battle that a session has open, and waits until its last message has been sent.
@@ -132,11 +133,14 @@ impl Gateway {
             let room = machine.room(machine.seat_of(session)?.0)?;
             room.setup.clocks.is_correspondence().then_some((room.id, room.is_live()))
         };
-        let Some((room, is_live)) = self.cluster.read(|machine, _| open_game(machine)).value else {
+        let Some((room, is_live)) =
+            self.cluster.read(|machine, _| open_correspondence(machine)).value
+        else {
             return Ok(());
         };
         if is_live {
-            self.commit_and_deliver(LeaveGame { session: session.clone() }.into()).await?;
+            self.commit_and_deliver(LeaveCorrespondence { session: session.clone() }.into())
+                .await?;
         }
         let (done, sent) = oneshot::channel();
         self.host.after(room, move || _ = done.send(()));
@@ -151,10 +155,11 @@ impl Gateway {
             // Without a leader, the local state is used.
             let _ = self.cluster.read_linearizable(|_, _| ()).await;
         }
-        let game = self.cluster.read(|_, records| GamesView::new(records).get(room)).value;
+        let game = self.cluster.read(|_, records| CorrespondenceView::new(records).get(room)).value;
         if game.is_some_and(|game| game.due.is_some()) {
             // After a failure, the caller finds no room.
-            let _ = self.commit_and_deliver(OpenGame { room, session: None }.into()).await;
+            let _ =
+                self.commit_and_deliver(OpenCorrespondence { room, session: None }.into()).await;
         }
     }
 }
@@ -180,9 +185,10 @@ fn refusal(event: Event, error: &ProposeError) -> AckError {
     let (code, details) = match rejection {
         Rejection::TokenRequired => ("AUTHENTICATION_REQUIRED", NEEDS_TOKEN),
         Rejection::RoomUnknown => ("ROOM_NOT_FOUND", "You have no such battle."),
-        Rejection::GamesFull => {
-            let details =
-                format!("You can have {GAMES_PER_PLAYER_MAX} battles and requests at once.");
+        Rejection::CorrespondenceFull => {
+            let details = format!(
+                "You can have {CORRESPONDENCE_PER_PLAYER_MAX} battles and requests at once."
+            );
             return AckError::new("GAMES_FULL", details);
         }
         Rejection::PrivateRoom(PrivateRoomRejection::Unknown) => {

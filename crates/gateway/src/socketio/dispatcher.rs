@@ -1,8 +1,8 @@
 //! Delivers the results of committed commands to this node's sockets, in log order. For each proposal it first sends
 //! the ack, if the request came from this node, and then the effects. `QUEUED` therefore arrives before `matchSuccess`.
 //!
-//! The dispatcher never blocks on a socket, a worker or the disk. Each socket has a bounded outbox and is disconnected
-//! when that is full. Work for a worker is queued, or done here if it is light (`crates/battle/src/host/runner.rs`).
+//! The dispatcher never blocks on a socket, a worker or the disk. Each socket has a bounded send queue and is disconnected
+//! when that is full. Work for a worker is queued, or done here if it is light (`crates/battle/src/host/thread.rs`).
 //! After a gap in the effect feed, sockets are reconciled with the state machine (`dispatcher/reconcile.rs`).
 
 mod acks;
@@ -255,7 +255,7 @@ impl Dispatcher {
                     self.notify_games(session.player);
                 }
             }
-            Effect::GamesChanged { players } => {
+            Effect::CorrespondenceChanged { players } => {
                 players.iter().for_each(|it| self.notify_games(*it));
             }
             Effect::GameSeat { session, is_taken: true, .. } => self.take_game_seat(session),

@@ -61,7 +61,8 @@ impl Heartbeat {
         let mut counts = None;
         while let Some(ScheduledBeat { at, socket, sends_counts }) = self.next(now) {
             let Some(local) = socket.upgrade().filter(|local| !local.is_closed()) else { continue };
-            if PERIOD * local.link().beat() >= SILENCE_TIMEOUT && at.elapsed() <= CHECK_DELAY_MAX {
+            if PERIOD * local.traffic().beat() >= SILENCE_TIMEOUT && at.elapsed() <= CHECK_DELAY_MAX
+            {
                 local.disconnect(DisconnectReason::HeartbeatTimeout);
                 continue;
             }

@@ -8,7 +8,7 @@
 //! * A poll that the client aborts may have lost packets, so the session is closed and the client opens a new one.
 //! * A polling session has no connection of its own that counts towards the connection limit, so polling sessions are
 //!   limited here.
-//! * Each session's traffic is reported to its [`Link`].
+//! * Each session's reads and writes are reported to its [`Traffic`].
 
 use std::convert::Infallible;
 use std::sync::{Arc, OnceLock};
@@ -40,7 +40,7 @@ use super::transport::retry_later;
 use super::upgrade::{SessionUpgrade, Upgrades, WebSocketGuard, await_upgrade};
 use crate::net::{Connection, client};
 use crate::sockets::disconnector::Disconnector;
-use crate::sockets::link::Link;
+use crate::sockets::traffic::Traffic;
 
 /// Timeout for a client to complete a WebSocket upgrade.
 pub const UPGRADE_TIMEOUT: Duration = Duration::from_secs(10);
@@ -120,9 +120,9 @@ impl TransportFrontend {
     }
 
     /// Prepares the initial request of a session.
-    fn initial_request(&self, request: Request, link: Arc<Link>) -> Request {
+    fn initial_request(&self, request: Request, traffic: Arc<Traffic>) -> Request {
         let (mut parts, body) = request.into_parts();
-        let origin = Origin::new(client::address(&parts, &self.proxies), link);
+        let origin = Origin::new(client::address(&parts, &self.proxies), traffic);
         parts.extensions.insert(origin);
         without_headers(Request::from_parts(parts, body))
     }
@@ -147,8 +147,8 @@ impl TransportFrontend {
         let Ok(permit) = self.polling_permits.clone().try_acquire_owned() else {
             return retry_later();
         };
-        let link = Arc::<Link>::default();
-        let mut request = self.initial_request(request, link.clone());
+        let traffic = Arc::<Traffic>::default();
+        let mut request = self.initial_request(request, traffic.clone());
         let session = Arc::new(PollingSession { _permit: permit, upgrade: OnceLock::new() });
         request.extensions_mut().insert(session.clone());
         let (mut parts, body) = self.call_library(request).await.into_parts();
@@ -158,8 +158,8 @@ impl TransportFrontend {
             session
                 .upgrade
                 .get_or_init(|| self.upgrades.get_or_create(&sid))
-                .link
-                .get_or_init(|| link);
+                .traffic
+                .get_or_init(|| traffic);
             if let Ok(value) = sid.parse() {
                 parts.headers.insert(SESSION_HEADER, value);
             }
@@ -174,7 +174,7 @@ impl TransportFrontend {
 
     async fn poll(&self, request: Request, sid: String) -> Response {
         let upgrade = self.upgrades.get_or_create(&sid);
-        upgrade.link.get().inspect(|link| link.received());
+        upgrade.traffic.get().inspect(|traffic| traffic.received());
         let poll = PollGuard { disconnector: &self.disconnector, sid: Some(sid) };
         let response = tokio::select! {
             biased;
@@ -183,15 +183,15 @@ impl TransportFrontend {
             () = upgrade.blocked_by_poll() => ([(CONTENT_TYPE, "text/plain; charset=UTF-8")], NOOP).into_response(),
         };
         poll.complete();
-        upgrade.link.get().inspect(|link| link.drained());
+        upgrade.traffic.get().inspect(|traffic| traffic.drained());
         response
     }
 
     async fn post(&self, mut request: Request, sid: &str) -> Response {
-        if let Some(link) = self.upgrades.get_or_create(sid).link.get() {
-            link.received();
-            if !link.is_connected() {
-                request = request.map(|body| delay_events(body, link.clone()));
+        if let Some(traffic) = self.upgrades.get_or_create(sid).traffic.get() {
+            traffic.received();
+            if !traffic.is_connected() {
+                request = request.map(|body| delay_events(body, traffic.clone()));
             }
         }
         self.call_library(request).await
@@ -202,12 +202,12 @@ impl TransportFrontend {
             return bad_request();
         };
         let upgrade = hyper::upgrade::on(&mut request);
-        let link = Arc::<Link>::default();
+        let traffic = Arc::<Traffic>::default();
         let (library, request) =
-            (self.library.clone(), self.initial_request(request, link.clone()));
+            (self.library.clone(), self.initial_request(request, traffic.clone()));
         tokio::spawn(async move {
             if let Some(stream) = stream(upgrade).await {
-                pass_to_library(library, ReplayStream::opening(stream, link), request).await;
+                pass_to_library(library, ReplayStream::opening(stream, traffic), request).await;
             }
         });
         accepted
@@ -263,8 +263,8 @@ impl TransportFrontend {
     }
 }
 
-/// Passes a body on packet by packet, each after its [`Link::delay_for`].
-fn delay_events(body: Body, link: Arc<Link>) -> Body {
+/// Passes a body on packet by packet, each after its [`Traffic::delay_for`].
+fn delay_events(body: Body, traffic: Arc<Traffic>) -> Body {
     let pieces = body.into_data_stream().map_ok(|mut chunk| {
         stream::iter(std::iter::from_fn(move || {
             let end = chunk.iter().position(|byte| *byte == SEPARATOR);
@@ -274,7 +274,7 @@ fn delay_events(body: Body, link: Arc<Link>) -> Body {
     });
     let mut starts_packet = true;
     Body::from_stream(pieces.try_flatten().and_then(move |piece| {
-        let delay = starts_packet.then(|| link.delay_for(&piece)).flatten();
+        let delay = starts_packet.then(|| traffic.delay_for(&piece)).flatten();
         starts_packet = piece.ends_with(&[SEPARATOR]);
         async move {
             if let Some(delay) = delay {

@@ -15,7 +15,7 @@ use std::sync::Arc;
 use serde::Deserialize;
 use serde_json::{Value as Json, json};
 use serverv2_machine::{
-    ChangePrivateRoom, Command, Departure, InPrivateRoom, JoinPrivateRoom, OpenInvitation,
+    ChangePrivateRoom, Command, Departure, InPrivateRoom, JoinPrivateRoom, OpenPersistentRoom,
     OpenPrivateRoom, PlayerId, PrivateRoom, PrivateRoomChange, PrivateRoomRejection, Rejection,
     Reply, SessionKey,
 };
@@ -70,7 +70,7 @@ impl Gateway {
             if matches!(
                 command,
                 Command::OpenPrivateRoom(_)
-                    | Command::OpenInvitation(_)
+                    | Command::OpenPersistentRoom(_)
                     | Command::JoinPrivateRoom(_)
             ) {
                 self.drop_inherited_ticket(&req).await;
@@ -111,9 +111,9 @@ impl Gateway {
                 let requested = RoomConfigUpdate::read(payload.get("config").unwrap_or(payload))?;
                 let config = requested.config(None, &self.codes, self.rule_set_resolver().await)?;
                 let open = OpenPrivateRoom { session, config };
-                let wait_ms = self.settings.invitation_ms;
-                let invitation = || OpenInvitation { open: open.clone(), wait_ms }.into();
-                return Ok(self.newest_supported(socket.is_extended.then(invitation), open.into()));
+                let wait_ms = self.settings.host_wait_ms;
+                let persistent = || OpenPersistentRoom { open: open.clone(), wait_ms }.into();
+                return Ok(self.newest_supported(socket.is_extended.then(persistent), open.into()));
             }
             Event::JoinPrivateRoom | Event::JoinPrivateRoomAsSpectator => {
                 return self.join_private_room(event, socket, payload).await;

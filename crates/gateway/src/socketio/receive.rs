@@ -75,7 +75,7 @@ fn receive(
             } else {
                 Envelope::Error(AckError::new(event.error_code(), "RATE_LIMIT_EXCEEDED"))
             };
-            // A full outbox here means a flood, and the next event will disconnect the socket.
+            // A full send queue here means a flood, and the next event will disconnect the socket.
             let _ = ack.send(&answer);
         }
         Admission::Flood => disconnect_flooder(inlet, disconnector, io),

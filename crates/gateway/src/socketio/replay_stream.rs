@@ -4,7 +4,7 @@
 //! The stream also reads ahead, into a buffer that exists only until it is drained. The library's own buffer stays
 //! allocated while the socket is idle, and can thus be small without costing more system calls.
 //!
-//! It reports the traffic to the session's [`Link`]. Until the session is connected, it passes on one frame at a time.
+//! It reports reads and writes to the session's [`Traffic`]. Until the session is connected, it passes on one frame at a time.
 
 use std::io;
 use std::mem::MaybeUninit;
@@ -18,7 +18,7 @@ use tokio_tungstenite::tungstenite::protocol::frame::FrameHeader;
 use tokio_tungstenite::tungstenite::protocol::frame::coding::{Data, OpCode};
 
 use super::upgrade::{PROBE_REPLY, WebSocketGuard};
-use crate::sockets::link::{Link, PACKET_HEAD_BYTES};
+use crate::sockets::traffic::{PACKET_HEAD_BYTES, Traffic};
 
 /// A server frame with the text `2`, a ping.
 const PING: &[u8] = &[0x81, 1, b'2'];
@@ -31,7 +31,7 @@ const READ_AHEAD_BYTES: usize = 1_024;
 /// A stream that replays buffered client frames and drops one server frame.
 pub(super) struct ReplayStream<S> {
     stream: S,
-    link: Arc<Link>,
+    traffic: Arc<Traffic>,
     /// Bytes that are read before any new data from the client.
     replay: Vec<u8>,
     /// Number of those bytes already read.
@@ -52,18 +52,18 @@ pub(super) struct ReplayStream<S> {
 
 impl<S> ReplayStream<S> {
     /// Wraps the WebSocket of a new session. The library's immediate first ping is answered here.
-    pub(super) fn opening(stream: S, link: Arc<Link>) -> Self {
-        Self::new(stream, link, PONG.to_vec(), PING, true, None)
+    pub(super) fn opening(stream: S, traffic: Arc<Traffic>) -> Self {
+        Self::new(stream, traffic, PONG.to_vec(), PING, true, None)
     }
 
     /// Wraps the WebSocket to which a session was upgraded, replaying the client's upgrade frames.
     pub(super) fn upgraded(stream: S, received: Vec<u8>, guard: WebSocketGuard) -> Self {
-        Self::new(stream, guard.link(), received, PROBE_REPLY, false, Some(guard))
+        Self::new(stream, guard.traffic(), received, PROBE_REPLY, false, Some(guard))
     }
 
     fn new(
         stream: S,
-        link: Arc<Link>,
+        traffic: Arc<Traffic>,
         replay: Vec<u8>,
         dropped: &'static [u8],
         waits_for_write: bool,
@@ -72,7 +72,7 @@ impl<S> ReplayStream<S> {
         let dropped = Some(dropped);
         Self {
             stream,
-            link,
+            traffic,
             replay,
             read: 0,
             frame_left: 0,
@@ -106,7 +106,7 @@ impl<S> ReplayStream<S> {
         if header.opcode == OpCode::Data(Data::Text) {
             let mask = header.mask.unwrap_or_default();
             let head: Vec<u8> = head.iter().zip(mask).map(|(byte, mask)| byte ^ mask).collect();
-            self.delay = self.link.delay_for(&head);
+            self.delay = self.traffic.delay_for(&head);
         }
         self.frame_left = start.saturating_add(length);
         true
@@ -124,7 +124,7 @@ impl<S: AsyncRead + Unpin> AsyncRead for ReplayStream<S> {
             return Poll::Pending;
         }
         let this = &mut *self;
-        let is_connected = this.link.is_connected();
+        let is_connected = this.traffic.is_connected();
         while this.replay.is_empty() || !(is_connected || this.enter_frame()) {
             let mut chunk = [MaybeUninit::<u8>::uninit(); READ_AHEAD_BYTES];
             let mut chunk = ReadBuf::uninit(&mut chunk);
@@ -132,7 +132,7 @@ impl<S: AsyncRead + Unpin> AsyncRead for ReplayStream<S> {
             if chunk.filled().is_empty() {
                 return Poll::Ready(Ok(()));
             }
-            this.link.received();
+            this.traffic.received();
             this.replay.drain(..std::mem::take(&mut this.read));
             this.replay.extend_from_slice(chunk.filled());
         }
@@ -188,8 +188,8 @@ impl<S: AsyncWrite + Unpin> AsyncWrite for ReplayStream<S> {
 
     /// The library flushes when it has written its whole queue, and so at a frame boundary.
     fn poll_flush(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<io::Result<()>> {
-        self.link.drained();
-        if self.probe.is_empty() && self.link.take_probe() {
+        self.traffic.drained();
+        if self.probe.is_empty() && self.traffic.take_probe() {
             self.probe = PING;
         }
         ready!(self.poll_write_probe(context))?;
@@ -213,12 +213,13 @@ mod tests {
         let (connect, event) = (b"\x81\x82\x01\x01\x01\x0151", b"\x81\x0542[1]");
         let sent = [&connect[..], event].concat();
         for split in 0..sent.len() {
-            let (link, mut received) = (Arc::<Link>::default(), Vec::new());
+            let (traffic, mut received) = (Arc::<Traffic>::default(), Vec::new());
             let parts = (&sent[..split]).chain(&sent[split..]);
-            let mut stream = ReplayStream::new(parts, link.clone(), Vec::new(), PING, false, None);
+            let mut stream =
+                ReplayStream::new(parts, traffic.clone(), Vec::new(), PING, false, None);
             assert!(stream.read_to_end(&mut received).now_or_never().is_none());
             assert_eq!(received, connect);
-            link.answer(true);
+            traffic.answer(true);
             stream.read_to_end(&mut received).await.unwrap();
             assert_eq!(received, sent);
         }
@@ -228,10 +229,10 @@ mod tests {
     async fn reads_of_any_size_return_the_replay_and_then_the_stream() {
         let sent: Vec<u8> = (0..=u8::MAX).cycle().take(3 * READ_AHEAD_BYTES + 7).collect();
         for size in [1, 100, READ_AHEAD_BYTES, 2 * READ_AHEAD_BYTES] {
-            let link = Arc::<Link>::default();
-            link.answer(true);
+            let traffic = Arc::<Traffic>::default();
+            traffic.answer(true);
             let mut stream =
-                ReplayStream::new(&sent[5..], link, sent[..5].to_vec(), PING, false, None);
+                ReplayStream::new(&sent[5..], traffic, sent[..5].to_vec(), PING, false, None);
             let (mut received, mut buffer) = (Vec::<u8>::new(), vec![0; size]);
             while let length @ 1.. = stream.read(&mut buffer).await.unwrap() {
                 received.extend_from_slice(&buffer[..length]);

@@ -24,8 +24,8 @@ pub struct GatewaySettings {
     pub clocks_override: bool,
     /// The spectator delay for matchmaking battles, or `None` if they are not open to spectators.
     pub public_battles: Option<Duration>,
-    /// How long an invitation waits for a host who is away, in milliseconds.
-    pub invitation_ms: u64,
+    /// How long a persistent room waits for a host who is away, in milliseconds.
+    pub host_wait_ms: u64,
     /// Number of bots that this node sends to players who wait alone in a queue.
     pub queue_bots: usize,
     /// How long such a player waits for a bot.

@@ -14,7 +14,7 @@ use tokio::sync::watch;
 use tokio_tungstenite::tungstenite::protocol::frame::FrameHeader;
 use tokio_tungstenite::tungstenite::protocol::frame::coding::{Data, OpCode};
 
-use crate::sockets::link::Link;
+use crate::sockets::traffic::Traffic;
 
 /// A server frame with the text `3probe`, the reply to a probe.
 pub(super) const PROBE_REPLY: &[u8] = b"\x81\x063probe";
@@ -33,7 +33,7 @@ pub(super) struct SessionUpgrade {
     all: Arc<Upgrades>,
     sid: String,
     /// Empty if there is no such session.
-    pub(super) link: OnceLock<Arc<Link>>,
+    pub(super) traffic: OnceLock<Arc<Traffic>>,
     has_websocket: AtomicBool,
     probed: watch::Sender<bool>,
 }
@@ -47,7 +47,7 @@ impl Upgrades {
         let upgrade = Arc::new(SessionUpgrade {
             all: self.clone(),
             sid: sid.to_owned(),
-            link: OnceLock::new(),
+            traffic: OnceLock::new(),
             has_websocket: AtomicBool::new(false),
             probed: watch::Sender::new(false),
         });
@@ -85,8 +85,8 @@ impl SessionUpgrade {
 pub(super) struct WebSocketGuard(Arc<SessionUpgrade>);
 
 impl WebSocketGuard {
-    pub(super) fn link(&self) -> Arc<Link> {
-        self.0.link.get().cloned().unwrap_or_default()
+    pub(super) fn traffic(&self) -> Arc<Traffic> {
+        self.0.traffic.get().cloned().unwrap_or_default()
     }
 
     /// Returns `None` if the session already has a WebSocket.

@@ -7,10 +7,10 @@ use serde::{Deserialize, Serialize};
 use serverv2_base::text::time::iso_timestamp;
 use serverv2_battle::engine::reason_on_wire;
 use serverv2_battle::schema::NanoIdText;
-use serverv2_machine::limits::GAMES_PER_PLAYER_MAX;
+use serverv2_machine::limits::CORRESPONDENCE_PER_PLAYER_MAX;
 use serverv2_machine::{
-    BattleResult, Game, GamesView, LogTime, Machine, NanoId, PlayerId, Records, RoomId, Seats,
-    SessionKey, WallTime,
+    BattleResult, CorrespondenceBattle, CorrespondenceView, LogTime, Machine, NanoId, PlayerId,
+    Records, RoomId, Seats, SessionKey, WallTime,
 };
 use utoipa::ToSchema;
 
@@ -115,10 +115,11 @@ impl Correspondence {
     /// Reads a player's list. `now` is the current log time, which may be well after the last entry's.
     pub fn of(machine: &Machine, records: &dyn Records, player: PlayerId, now: LogTime) -> Self {
         let wall = serverv2_base::system::random::wall_ms();
-        let battle = |(room_id, game): (RoomId, Game)| {
+        let battle = |(room_id, game): (RoomId, CorrespondenceBattle)| {
             let seat = game.players.find(|it| *it == player)?;
             let opponent = game.players.after(seat);
-            let ms_left = game.end.is_none().then(|| machine.game_deadline(&game).ms_since(now));
+            let ms_left =
+                game.end.is_none().then(|| machine.correspondence_deadline(&game).ms_since(now));
             let result = game.end.as_ref();
             Some(CorrespondenceBattle {
                 room_id,
@@ -132,7 +133,7 @@ impl Correspondence {
                 result: result.map(|(it, at)| CorrespondenceResult::new(&game.players, it, *at)),
             })
         };
-        let games = GamesView::new(records).of_player(player);
+        let games = CorrespondenceView::new(records).of_player(player);
         let mut battles: Vec<_> = games.into_iter().filter_map(battle).collect();
         battles.sort_by_cached_key(|it| {
             let ended_at = it.result.as_ref().map(|result| Reverse(result.ended_at.clone()));
@@ -145,6 +146,6 @@ impl Correspondence {
             let rule_set_id = ticket.queue?.0.rule_set.to_string();
             Some(CorrespondenceTicket { ticket_id, rule_set_id, invitation })
         });
-        Self { battles, tickets: tickets.collect(), max: GAMES_PER_PLAYER_MAX }
+        Self { battles, tickets: tickets.collect(), max: CORRESPONDENCE_PER_PLAYER_MAX }
     }
 }

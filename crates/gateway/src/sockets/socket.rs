@@ -25,8 +25,8 @@ use tracing::debug;
 
 use super::counters::DisconnectReason;
 use super::disconnector::Disconnector;
-use super::link::Link;
-use super::outbox::{Outbox, PendingAck};
+use super::send_queue::{PendingAck, SendQueue};
+use super::traffic::Traffic;
 use super::wire::{
     AckError, BattleReconnect, Envelope, ReconnectTest, RoomClosed, Status, TimerSnapshot,
     unavailable_error,
@@ -96,7 +96,7 @@ pub(crate) struct LocalSocket {
     was_matched: AtomicBool,
     /// The choices that the battle's replica last offered.
     offer: Mutex<Option<Box<Offer>>>,
-    outbox: Arc<Outbox>,
+    send_queue: Arc<SendQueue>,
 }
 
 impl LocalSocket {
@@ -104,7 +104,7 @@ impl LocalSocket {
     pub(crate) fn new(
         io: SocketRef,
         client: AdmittedClient,
-        link: Arc<Link>,
+        traffic: Arc<Traffic>,
         disconnector: Disconnector,
         closed: CancellationToken,
     ) -> Self {
@@ -112,7 +112,8 @@ impl LocalSocket {
             io.id.to_string().parse().expect("the library's ids are short and printable");
         let AdmittedClient { session, address, client_chose_id, token, language, is_extended } =
             client;
-        let outbox = Outbox::new(id.clone(), session.player, io, link, disconnector, closed);
+        let send_queue =
+            SendQueue::new(id.clone(), session.player, io, traffic, disconnector, closed);
         Self {
             id,
             session,
@@ -128,7 +129,7 @@ impl LocalSocket {
             knows_departure: AtomicBool::new(false),
             was_matched: AtomicBool::new(false),
             offer: Mutex::new(None),
-            outbox,
+            send_queue,
         }
     }
 
@@ -196,20 +197,20 @@ impl LocalSocket {
 
     /// Returns whether the connection is closed.
     pub(crate) fn is_closed(&self) -> bool {
-        self.outbox.is_closed()
+        self.send_queue.is_closed()
     }
 
     /// Returns the state of the socket's transport.
-    pub(crate) fn link(&self) -> &Link {
-        &self.outbox.link
+    pub(crate) fn traffic(&self) -> &Traffic {
+        &self.send_queue.traffic
     }
 
     /// Sends an event with one argument. A newer client's match is delayed until shortly after its queue ack.
     pub(crate) fn push<T: Serialize>(&self, push: Push, argument: &T) {
         if push == Push::MatchSuccess {
-            self.outbox.pause();
+            self.send_queue.pause();
         }
-        self.outbox.emit(push.name(), argument);
+        self.send_queue.emit(push.name(), argument);
         debug!(player.id = %self.session.player, socket.id = %self.id, event = push.name(), "sent an event");
     }
 
@@ -228,22 +229,22 @@ impl LocalSocket {
 
     /// Sends a non-game event with a tuple of arguments.
     pub(crate) fn announce<T: Serialize>(&self, event: &str, arguments: &T) {
-        self.outbox.emit_args(event, arguments);
+        self.send_queue.emit_args(event, arguments);
     }
 
     /// Sends the heartbeat, which has no argument.
     pub(crate) fn ping(&self) {
-        self.outbox.emit_args(Push::Ping.name(), &[(); 0]);
+        self.send_queue.emit_args(Push::Ping.name(), &[(); 0]);
     }
 
     /// Closes the transport, so that the client reconnects automatically.
     pub(crate) fn disconnect(&self, reason: DisconnectReason) {
-        self.outbox.disconnect(reason);
+        self.send_queue.disconnect(reason);
     }
 
     /// Disconnects the client so that it does not reconnect automatically.
     pub(crate) fn dismiss(&self, reason: DisconnectReason) {
-        self.outbox.dismiss(reason);
+        self.send_queue.dismiss(reason);
     }
 }
 
@@ -337,7 +338,7 @@ impl Responder {
             && self.socket.listens_late.load(Ordering::Acquire);
         self.send(&Envelope::Success { data: Some(data) });
         if needs_pause {
-            self.socket.outbox.queued();
+            self.socket.send_queue.queued();
         }
     }
 
@@ -389,7 +390,7 @@ impl Responder {
             self.span.fail(error.code, &error.details);
         }
         if let Some(ack) = self.ack.take() {
-            self.socket.outbox.send_ack(ack, envelope);
+            self.socket.send_queue.send_ack(ack, envelope);
         }
     }
 }

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::fmt;
 
 use serverv2_machine::{
-    AssetsView, BansView, Checkpoint, GamesView, Machine, PacksView, Records, ReportsView,
+    AssetsView, BansView, Checkpoint, CorrespondenceView, Machine, PacksView, Records, ReportsView,
     StoredPack, WaitReason, WebhooksView, limits,
 };
 
@@ -72,7 +72,7 @@ fn capacities(machine: &Machine, records: &dyn Records, members: usize) -> Vec<C
         if machine.uses_external_database() { (0, pending) } else { (reports.count(), 0) };
     let capacity = |name: &'static str, used: usize, max: usize| (name, used as u64, max as u64);
     let (played, stored_packs): (Vec<_>, Vec<_>) =
-        PacksView::new(records).list().into_iter().partition(|it| it.has_games);
+        PacksView::new(records).list().into_iter().partition(|it| it.has_correspondence);
     vec![
         ("players", records.player_count(), limits::PLAYERS_MAX),
         capacity("sessions", machine.session_count(), limits::SESSIONS_MAX),
@@ -91,7 +91,11 @@ fn capacities(machine: &Machine, records: &dyn Records, members: usize) -> Vec<C
         capacity("packs", packs_in_use(machine, &stored_packs), limits::PACKS_STORED_MAX),
         capacity("correspondence_packs", played.len(), limits::PACKS_PLAYED_MAX),
         ("asset_bytes", AssetsView::new(records).total_bytes(), limits::STORED_ASSETS_BYTES_MAX),
-        ("correspondence_battles", GamesView::new(records).running(), limits::GAMES_MAX),
+        (
+            "correspondence_battles",
+            CorrespondenceView::new(records).running(),
+            limits::CORRESPONDENCE_MAX,
+        ),
         ("webhooks", WebhooksView::new(records).pending(), limits::WEBHOOKS_MAX),
         // Count only members: the entries of removed nodes are evicted before the limit rejects a new one.
         capacity("nodes", members, limits::NODES_MAX),

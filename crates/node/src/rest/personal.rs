@@ -23,7 +23,7 @@ use serverv2_gateway::auth::bans::BanRow;
 use serverv2_gateway::sockets::correspondence::Correspondence;
 use serverv2_machine::limits::RATING_HISTORY_MAX;
 use serverv2_machine::{
-    BanTarget, BansView, BlocksView, Player, PlayerId, RatedGame, RatingsView, Rejection,
+    BanTarget, BansView, BlocksView, Player, PlayerId, RatedBattle, RatingsView, Rejection,
     RuleSetId, Score, WallTime, external_id,
 };
 use serverv2_stores::accounts::StoreError;
@@ -130,7 +130,7 @@ struct OwnRatedGame {
 }
 
 impl OwnRatedGame {
-    fn new(game: &RatedGame) -> Self {
+    fn new(game: &RatedBattle) -> Self {
         let result = match game.score {
             Score::Won => "win",
             Score::Lost => "loss",

@@ -248,7 +248,7 @@ fn gateway_settings(settings: &Settings, connections: &LocalConnections) -> Gate
         ),
         clocks_override: settings.has_explicit_time_limits,
         public_battles: settings.public_battles.then_some(settings.spectator_delay),
-        invitation_ms: ms(settings.invitation_lifetime),
+        host_wait_ms: ms(settings.invitation_lifetime),
         queue_bots: settings.pages.bots,
         bots_after: settings.pages.bots_after,
         has_room_bots: settings.pages.play || settings.pages.bots > 0,

@@ -61,18 +61,18 @@ impl RedisConnection {
         let (mut replica, mut last_error) = (None, None);
         let servers = sentinel::servers(address, timeout).await?;
         for server in &servers {
-            let link =
+            let connected =
                 |transport| Self { number, transport, server: Arc::new(server.addr().clone()) };
             match Self::transport(&servers, server, timeout, is_cluster).await {
                 Ok((transport, ServerRole { is_replica: true, .. })) => {
-                    replica.get_or_insert_with(|| link(transport));
+                    replica.get_or_insert_with(|| connected(transport));
                 }
-                Ok((transport, _)) => return Ok(link(transport)),
+                Ok((transport, _)) => return Ok(connected(transport)),
                 Err(error) => last_error = Some(error),
             }
         }
         match (replica, last_error) {
-            (Some(link), _) => Ok(link),
+            (Some(connection), _) => Ok(connection),
             (None, Some(error)) => Err(error),
             (None, None) => Err((ErrorKind::InvalidClientConfig, "no address").into()),
         }

@@ -57,15 +57,15 @@ pub(super) async fn maintain_connection(weak_inner: Weak<RedisInner>, initial_ba
         let Some(inner) = weak_inner.upgrade() else { return };
         inner.stale.store(false, Ordering::Relaxed);
         match connect(&inner, number + 1).await {
-            Ok((link, server)) => {
+            Ok((connection, server)) => {
                 number += 1;
                 let started = Instant::now();
                 if inner.log.unreachable.resolve() || number == 1 {
                     info!(redis = %inner.address, cluster = server.cluster, "connected to Redis");
                 }
                 *inner.info.write() = Some(server);
-                let server = link.server.clone();
-                inner.set_connection(link);
+                let server = connection.server.clone();
+                inner.set_connection(connection);
                 drop(inner);
                 let end = monitor(&weak_inner, &server, started + stale_backoff).await;
                 if started.elapsed() >= STABLE_AFTER {
@@ -113,10 +113,10 @@ async fn connect(
 ) -> Result<(RedisConnection, RedisServerInfo), String> {
     let probe = async {
         let is_cluster = inner.is_cluster.load(Ordering::Relaxed);
-        let mut link =
+        let mut connection =
             RedisConnection::open(&inner.address, number, inner.timeout, is_cluster).await?;
-        let server = query_info(inner, &mut link).await?;
-        RedisResult::Ok((link, server))
+        let server = query_info(inner, &mut connection).await?;
+        RedisResult::Ok((connection, server))
     };
     let started = Instant::now();
     let probed = match timeout(inner.timeout * CONNECT_TIMEOUT_FACTOR, probe).await {
@@ -140,9 +140,9 @@ async fn monitor(
         tokio::select! {
             () = inner.failed.notified() => {}
             () = sleep(HEARTBEAT_INTERVAL) => {
-                let heartbeat = redis.run_measured(Operation::Heartbeat, |mut link| {
+                let heartbeat = redis.run_measured(Operation::Heartbeat, |mut connection| {
                     let inner = Arc::clone(&inner);
-                    async move { query_info(&inner, &mut link).await }
+                    async move { query_info(&inner, &mut connection).await }
                 });
                 if let Ok(server) = heartbeat.await {
                     *inner.info.write() = Some(server);
@@ -168,17 +168,17 @@ async fn monitor(
 
 async fn query_info(
     inner: &RedisInner,
-    link: &mut RedisConnection,
+    connection: &mut RedisConnection,
 ) -> RedisResult<RedisServerInfo> {
     let started = Instant::now();
     // Every user may run `PING`, and a reply proves that the server is up.
-    let () = cmd("PING").query_async(link).await?;
+    let () = cmd("PING").query_async(connection).await?;
     let response = started.elapsed();
-    let cluster = link.is_cluster();
+    let cluster = connection.is_cluster();
     if cluster {
         return Ok(RedisServerInfo { response, cluster, ..RedisServerInfo::default() });
     }
-    let info: RedisResult<String> = cmd("INFO").query_async(link).await;
+    let info: RedisResult<String> = cmd("INFO").query_async(connection).await;
     let info = match info {
         Ok(info) => info,
         Err(error) if !is_server_reply(&error) => return Err(error),

@@ -14,7 +14,7 @@ use std::time::Duration;
 
 use serverv2_machine::limits::RATINGS_SYNCED_MAX;
 use serverv2_machine::{
-    Command, Machine, MarkRatingsStored, PlayerId, RatedGame, Rating, RatingsView, Records,
+    Command, Machine, MarkRatingsStored, PlayerId, RatedBattle, Rating, RatingsView, Records,
     RuleSetId,
 };
 use serverv2_raft::Cluster;
@@ -197,7 +197,7 @@ impl Ratings {
         player: PlayerId,
         rule_set: &RuleSetId,
         limit: usize,
-    ) -> Vec<RatedGame> {
+    ) -> Vec<RatedBattle> {
         let games =
             |_: &_, records: &dyn Records| RatingsView::new(records).games(player, rule_set, limit);
         self.read(games).await.unwrap_or_default()

@@ -49,7 +49,7 @@ impl CommandHandler for PutBan {
             BanTarget::Player(player) => {
                 let sessions = expel(machine, ctx, player);
                 if self.until.is_none() {
-                    machine.forfeit_games(ctx, player);
+                    machine.forfeit_correspondence(ctx, player);
                 }
                 sessions
             }

@@ -58,7 +58,7 @@ impl CommandHandler for JoinChecked {
 
 impl fmt::Display for JoinChecked {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{} line={} for={}", self.join, self.queue.rule_set, self.pack)
+        write!(f, "{} queue={} for={}", self.join, self.queue.rule_set, self.pack)
     }
 }
 
@@ -149,7 +149,7 @@ impl fmt::Display for RecheckTicket {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "recheck-ticket {} for={} ", self.session, self.pack)?;
         match &self.result {
-            Ok(Readmission { queue, .. }) => write!(f, "line={}", queue.rule_set),
+            Ok(Readmission { queue, .. }) => write!(f, "queue={}", queue.rule_set),
             Err(_) => f.write_str("refused"),
         }
     }

@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 use super::battles::battle_after;
 use super::{CommandHandler, JoinChecked, JoinQueue};
 use crate::applied::{Done, Posted, Rejection};
-use crate::correspondence::{GamesView, GamesWriter, Turn};
+use crate::correspondence::{CorrespondenceView, CorrespondenceWriter, Turn};
 use crate::effect::Effect;
 use crate::ids::{NanoId, RoomId, SessionKey};
 use crate::levels::CORRESPONDENCE_LEVEL;
@@ -55,7 +55,7 @@ impl CommandHandler for PostTicket {
         self.check(machine, ctx)?;
         let (player, ticket) = (session.player, NanoId::from_entropy(&ctx.derive_bytes(b"ticket")));
         if let Some(name) = machine.sessions.get(session).and_then(|it| it.name.as_ref()) {
-            GamesWriter(ctx.records).set_away_name(player, name);
+            CorrespondenceWriter(ctx.records).set_away_name(player, name);
         }
         let key = SessionKey::for_ticket(player, ticket, self.opponent != WantedOpponent::Anyone);
         let (position, at, wall) = (machine.queue.next_position(), ctx.now, ctx.wall);
@@ -146,24 +146,25 @@ impl fmt::Display for PostTicket {
 
 /// Loads a correspondence battle, running or ended, and seats one of its players.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct OpenGame {
+pub struct OpenCorrespondence {
     /// The battle's room.
     pub room: RoomId,
     /// The player's session. `None` only loads the battle, for a spectator or an operator.
     pub session: Option<SessionKey>,
 }
 
-impl CommandHandler for OpenGame {
+impl CommandHandler for OpenCorrespondence {
     const POSITION: u32 = 63;
     const KIND: u8 = 76;
     const LEVEL: u32 = CORRESPONDENCE_LEVEL;
 
     fn apply(&self, machine: &mut Machine, ctx: &mut ApplyContext<'_>) -> Result<Done, Rejection> {
-        let game = GamesView::new(ctx.records).get(self.room).ok_or(Rejection::RoomUnknown)?;
+        let battle =
+            CorrespondenceView::new(ctx.records).get(self.room).ok_or(Rejection::RoomUnknown)?;
         let mut taker = None;
         if let Some(session) = &self.session {
             let seat =
-                game.players.find(|it| *it == session.player).ok_or(Rejection::RoomUnknown)?;
+                battle.players.find(|it| *it == session.player).ok_or(Rejection::RoomUnknown)?;
             check_authenticated(machine, session)?;
             if machine.rooms.live_seat(session).is_some() {
                 return Err(PrivateRoomRejection::InBattle.into());
@@ -173,42 +174,42 @@ impl CommandHandler for OpenGame {
             }
             taker = Some((session, seat));
         }
-        if game.due.is_some() && machine.rooms.len() >= ROOMS_MAX {
+        if battle.due.is_some() && machine.rooms.len() >= ROOMS_MAX {
             return Err(PrivateRoomRejection::TooManyRooms.into());
         }
-        machine.open_game(ctx, self.room, taker);
+        machine.open_correspondence(ctx, self.room, taker);
         Ok(Done)
     }
 }
 
-impl fmt::Display for OpenGame {
+impl fmt::Display for OpenCorrespondence {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "open-game {}", self.room)?;
+        write!(f, "open-correspondence {}", self.room)?;
         self.session.iter().try_for_each(|session| write!(f, " {session}"))
     }
 }
 
 /// Vacates a session's seat in a correspondence battle. Succeeds even if it has none.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct LeaveGame {
+pub struct LeaveCorrespondence {
     /// The session.
     pub session: SessionKey,
 }
 
-impl CommandHandler for LeaveGame {
+impl CommandHandler for LeaveCorrespondence {
     const POSITION: u32 = 64;
     const KIND: u8 = 77;
     const LEVEL: u32 = CORRESPONDENCE_LEVEL;
 
     fn apply(&self, machine: &mut Machine, ctx: &mut ApplyContext<'_>) -> Result<Done, Rejection> {
-        machine.leave_game(ctx, &self.session);
+        machine.leave_correspondence(ctx, &self.session);
         Ok(Done)
     }
 }
 
-impl fmt::Display for LeaveGame {
+impl fmt::Display for LeaveCorrespondence {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "leave-game {}", self.session)
+        write!(f, "leave-correspondence {}", self.session)
     }
 }
 

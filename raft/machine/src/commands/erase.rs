@@ -8,7 +8,7 @@ use super::CommandHandler;
 use super::sessions::expel;
 use crate::applied::{Rejection, Swept};
 use crate::blocks;
-use crate::correspondence::{GamesView, GamesWriter};
+use crate::correspondence::{CorrespondenceView, CorrespondenceWriter};
 use crate::effect::Effect;
 use crate::ids::PlayerId;
 use crate::levels::ERASURE_LEVEL;
@@ -39,10 +39,10 @@ impl CommandHandler for ErasePlayer {
     fn apply(&self, machine: &mut Machine, ctx: &mut ApplyContext<'_>) -> Result<Swept, Rejection> {
         let player = self.player;
         expel(machine, ctx, player);
-        machine.forfeit_games(ctx, player);
+        machine.forfeit_correspondence(ctx, player);
         // Wait for the battle to end, because that writes data about the player again.
         if machine.live_rooms_of(player).next().is_some()
-            || !GamesView::new(ctx.records).running_of(player).is_empty()
+            || !CorrespondenceView::new(ctx.records).running_of(player).is_empty()
         {
             return Ok(Swept { reports: 0, next: Some(0) });
         }
@@ -51,8 +51,8 @@ impl CommandHandler for ErasePlayer {
             return Ok(Swept { reports, next: Some(0) });
         }
         ratings::RatingsWriter(ctx.records).erase_player(player);
-        GamesWriter(ctx.records).erase_player(player);
-        links::remove(ctx.records, player);
+        CorrespondenceWriter(ctx.records).erase_player(player);
+        external_ids::remove(ctx.records, player);
         blocks::remove_all(ctx.records, player);
         let logins: Vec<_> = machine.logins_of(ctx.records, player).collect();
         for login in logins {

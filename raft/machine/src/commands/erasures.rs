@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 use super::sessions::expel;
 use super::{CommandHandler, ErasePlayer};
 use crate::applied::{Done, Rejection};
-use crate::correspondence::GamesView;
+use crate::correspondence::CorrespondenceView;
 use crate::erasures::{self, ErasedId, ErasuresView, PendingErasure};
 use crate::ids::PlayerId;
 use crate::levels::COMPLETE_ERASURE_LEVEL;
@@ -83,13 +83,13 @@ fn begin(
     }
     if ErasuresView::new(ctx.records).pending_of(player).is_none() {
         let ratings = RatingsView::new(ctx.records).for_player(player);
-        // Battles that end because of the erasure also evict old games from the rating history.
+        // Battles that end because of the erasure also evict old battles from the rating history.
         let running = machine.live_rooms_of(player).count()
-            + GamesView::new(ctx.records).running_of(player).len();
+            + CorrespondenceView::new(ctx.records).running_of(player).len();
         let running = u32::try_from(running).unwrap_or(u32::MAX);
-        let has_old_games =
+        let has_old_battles =
             ratings.iter().any(|(_, it)| it.games().saturating_add(running) > RATING_HISTORY_MAX);
-        let pending = PendingErasure { since: ctx.now, deleted: None, has_old_games };
+        let pending = PendingErasure { since: ctx.now, deleted: None, has_old_battles };
         erasures::set_pending(ctx.records, player, Some(pending));
         erasures::add(ctx.records, player.into());
     }
@@ -97,7 +97,7 @@ fn begin(
         machine.codes.forget(&email, ctx.now);
     }
     expel(machine, ctx, player);
-    machine.forfeit_games(ctx, player);
+    machine.forfeit_correspondence(ctx, player);
     Ok(())
 }
 

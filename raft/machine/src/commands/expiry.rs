@@ -14,7 +14,7 @@ use super::CommandHandler;
 use crate::applied::{Done, Rejection, Swept};
 use crate::bans::{BanTarget, BansView};
 use crate::clock::{LogTime, WallTime};
-use crate::correspondence::{GamesView, GamesWriter};
+use crate::correspondence::{CorrespondenceView, CorrespondenceWriter};
 use crate::effect::Effect;
 use crate::erasures::ErasuresView;
 use crate::ids::PlayerId;
@@ -172,13 +172,13 @@ impl Machine {
         };
         view.is_inactive(player, now)
             && is_guest()
-            && links::external_id(records, player).is_none()
+            && external_ids::external_id(records, player).is_none()
             && !player.is_erased()
             && !view.is_expiring(player)
             && self.sessions.of_player(player).next().is_none()
             && self.queue.of_player(player).next().is_none()
             && self.rooms.ids_of_player(player).is_empty()
-            && GamesView::new(records).index(player).next().is_none()
+            && CorrespondenceView::new(records).index(player).next().is_none()
             && self.private_rooms.of_player(player).next().is_none()
             && ReportsView::new(records).count_of(player) == 0
             && BansView::new(records).get(BanTarget::Player(player), wall).is_none()
@@ -186,7 +186,7 @@ impl Machine {
     }
 }
 
-/// Deletes a guest's data. Returns the number of rated games and blocks in it.
+/// Deletes a guest's data. Returns the number of rated battles and blocks in it.
 fn delete(machine: &mut Machine, ctx: &mut ApplyContext<'_>, player: PlayerId) -> u32 {
     let ratings = RatingsView::new(ctx.records).for_player(player);
     let games = ratings.iter().map(|(_, rating)| rating.games().min(RATING_HISTORY_MAX));
@@ -195,7 +195,7 @@ fn delete(machine: &mut Machine, ctx: &mut ApplyContext<'_>, player: PlayerId) -
     // No report is left, so this only removes the statistics.
     ReportsWriter(ctx.records).erase_player(player, 1);
     RatingsWriter(ctx.records).erase_player(player);
-    GamesWriter(ctx.records).erase_player(player);
+    CorrespondenceWriter(ctx.records).erase_player(player);
     blocks::remove_all(ctx.records, player);
     // Revoking the logins would fill the revocation table, which logouts need. It is also unnecessary: the tokens now
     // belong to no account.

@@ -10,9 +10,9 @@ use super::private_rooms::{check_host, check_waiting};
 use crate::applied::{InPrivateRoom, Rejection};
 use crate::ids::{PlayerId, PrivateRoomCode, RoomId, RuleSetId, SessionKey};
 use crate::input::Clocks;
-use crate::invitations;
 use crate::levels::{CORRESPONDENCE_LEVEL, QUEUES_LEVEL};
 use crate::limits::{ROOMS_MAX, TEAM_BYTES_MAX};
+use crate::persistent_rooms;
 use crate::private_rooms::{
     Member, PRIVATE_ROOM_PLAYERS, PrivateRoomNotice, PrivateRoomRejection, PrivateRoomStage,
 };
@@ -131,7 +131,7 @@ impl StartPrivateRoom {
             sides.iter().zip(last).any(|(side, player)| side.session.player == *player)
         };
         if last.is_some_and(|last| keeps_seat(&last.players))
-            && invitations::wait_ms(ctx.records, code).is_some()
+            && persistent_rooms::wait_ms(ctx.records, code).is_some()
         {
             sides = sides.map_seats(|seat| sides[sides.after(seat)].clone());
         }
@@ -143,6 +143,6 @@ impl StartPrivateRoom {
 
 impl fmt::Display for StartPrivateRoom {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "start-party {} rules={}", self.session, self.rule_set)
+        write!(f, "start-private-room {} rules={}", self.session, self.rule_set)
     }
 }

@@ -10,12 +10,12 @@ use super::CommandHandler;
 use crate::applied::{Done, InPrivateRoom, Rejection};
 use crate::ids::{PlayerId, PrivateRoomCode, RuleSetId, SessionKey};
 use crate::input::CodeHash;
-use crate::invitations;
-use crate::levels::{INVITATIONS_LEVEL, QUEUES_LEVEL};
+use crate::levels::{PERSISTENT_ROOMS_LEVEL, QUEUES_LEVEL};
 use crate::limits::{
-    INVITATION_MAX_MS, PRIVATE_ROOM_LOCK_BYTES_MAX, PRIVATE_ROOM_SPECTATORS_MAX,
+    HOST_WAIT_MAX_MS, PRIVATE_ROOM_LOCK_BYTES_MAX, PRIVATE_ROOM_SPECTATORS_MAX,
     PRIVATE_ROOM_TRANSPORT_LEN_MAX, TEAM_BYTES_MAX,
 };
+use crate::persistent_rooms;
 use crate::private_rooms::{
     HashedPassword, Member, PRIVATE_ROOM_PLAYERS, PrivateRoom, PrivateRoomConfig,
     PrivateRoomNotice, PrivateRoomRejection,
@@ -50,23 +50,23 @@ impl CommandHandler for OpenPrivateRoom {
 
 impl fmt::Display for OpenPrivateRoom {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "open-party {} rules={}", self.session, self.config.rule_set)
+        write!(f, "open-private-room {} rules={}", self.session, self.config.rule_set)
     }
 }
 
-/// Creates a private room that is an invitation (`invitations.rs`).
+/// Creates a persistent private room (`persistent_rooms.rs`).
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct OpenInvitation {
+pub struct OpenPersistentRoom {
     /// The room and its host.
     pub open: OpenPrivateRoom,
-    /// How long the room waits for a host who is away, at most [`INVITATION_MAX_MS`].
+    /// How long the room waits for a host who is away, at most [`HOST_WAIT_MAX_MS`].
     pub wait_ms: u64,
 }
 
-impl CommandHandler for OpenInvitation {
+impl CommandHandler for OpenPersistentRoom {
     const POSITION: u32 = 61;
     const KIND: u8 = 74;
-    const LEVEL: u32 = INVITATIONS_LEVEL;
+    const LEVEL: u32 = PERSISTENT_ROOMS_LEVEL;
 
     fn apply(
         &self,
@@ -74,12 +74,12 @@ impl CommandHandler for OpenInvitation {
         ctx: &mut ApplyContext<'_>,
     ) -> Result<InPrivateRoom, Rejection> {
         let opened = self.open.apply(machine, ctx)?;
-        invitations::put(ctx.records, &opened.code, self.wait_ms.min(INVITATION_MAX_MS));
+        persistent_rooms::put(ctx.records, &opened.code, self.wait_ms.min(HOST_WAIT_MAX_MS));
         Ok(opened)
     }
 }
 
-impl fmt::Display for OpenInvitation {
+impl fmt::Display for OpenPersistentRoom {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{} wait={}ms", self.open, self.wait_ms)
     }
@@ -161,7 +161,7 @@ impl JoinPrivateRoom {
 
 impl fmt::Display for JoinPrivateRoom {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "join-party {} {} watches={}", self.session, self.code, self.watches)
+        write!(f, "join-private-room {} {} watches={}", self.session, self.code, self.watches)
     }
 }
 
@@ -358,7 +358,7 @@ pub(super) fn check_waiting(private_room: &PrivateRoom) -> Result<(), PrivateRoo
 
 impl fmt::Display for ChangePrivateRoom {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "change-party {} ", self.session)?;
+        write!(f, "change-private-room {} ", self.session)?;
         match &self.change {
             PrivateRoomChange::Leave => f.write_str("leave"),
             PrivateRoomChange::GetReady { team, .. } => write!(f, "ready={}", team.is_some()),

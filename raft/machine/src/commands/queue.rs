@@ -92,7 +92,7 @@ impl JoinQueue {
         if before.is_none() && machine.queue.len() >= TICKETS_MAX {
             return Err(Rejection::QueueFull);
         }
-        machine.leave_game(ctx, &self.session);
+        machine.leave_correspondence(ctx, &self.session);
         let again = before.is_some();
         let (position, at, wall) = match before {
             Some(Ticket { position, at, wall, suspended, .. })
@@ -188,7 +188,7 @@ pub(super) fn import_rating(
 
 impl fmt::Display for JoinRuleSetQueue {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{} line={}", self.join, self.queue.rule_set)
+        write!(f, "{} queue={}", self.join, self.queue.rule_set)
     }
 }
 

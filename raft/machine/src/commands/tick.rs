@@ -21,7 +21,7 @@ impl CommandHandler for Tick {
     /// Due deadlines fire before every command, so only background work is left.
     fn apply(&self, machine: &mut Machine, ctx: &mut ApplyContext<'_>) -> Result<Done, Rejection> {
         machine.maintain_logins(ctx);
-        machine.wake_games(ctx);
+        machine.wake_correspondence(ctx);
         uploads::expire(ctx.records, ctx.now);
         Ok(Done)
     }

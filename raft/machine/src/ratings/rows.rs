@@ -12,7 +12,7 @@ use crate::queues::RatingSystem;
 use crate::records::{KeyKind, KeyValue, Order, Records};
 use crate::seats::Seats;
 
-/// Format version of a stored rating and of a stored game.
+/// Format version of a stored rating and of a stored battle.
 pub(super) const ROW_FORMAT: u8 = 1;
 
 /// A player's rating in one rule set.
@@ -49,7 +49,7 @@ pub struct GlickoState {
 
 /// A battle that changed a rating.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct RatedGame {
+pub struct RatedBattle {
     /// The room that held the battle.
     pub room: RoomId,
     /// The opponent, or the best placed of several.
@@ -123,7 +123,7 @@ pub(super) fn rating_key(player: PlayerId, set_key: [u8; 8]) -> Vec<u8> {
 }
 
 pub(super) fn game_key(player: PlayerId, set_key: [u8; 8], number: u32) -> Vec<u8> {
-    KeyKind::RATED_GAME.key(&[player.as_str().as_bytes(), &set_key, &number.to_be_bytes()])
+    KeyKind::RATED_BATTLE.key(&[player.as_str().as_bytes(), &set_key, &number.to_be_bytes()])
 }
 
 pub(super) fn unsynced_key(player: PlayerId, set_key: [u8; 8]) -> Vec<u8> {
@@ -160,7 +160,7 @@ impl RatingsWriter<'_> {
             let player = ended.players[seat];
             let after = before[seat].after_game(value, spread, own.score, ended.at);
             self.put(player, ended.rule_set, existing[seat].as_ref(), &after);
-            let game = RatedGame {
+            let battle = RatedBattle {
                 room: ended.room,
                 opponent: ended.players[best],
                 score: own.score,
@@ -171,7 +171,7 @@ impl RatingsWriter<'_> {
             let number = before[seat].games();
             self.0.set(
                 game_key(player, set_key, number),
-                Some(codec::encode(ROW_FORMAT, &game).into()),
+                Some(codec::encode(ROW_FORMAT, &battle).into()),
             );
             if let Some(old) = number.checked_sub(RATING_HISTORY_MAX) {
                 self.0.set(game_key(player, set_key, old), None);
@@ -236,14 +236,18 @@ impl RatingsWriter<'_> {
         for number in retained {
             let key = game_key(player, set_key, number);
             if let Some(value) = self.0.get(&key) {
-                games.push((number, read_game(self.0, &value)));
+                games.push((number, read_rated_battle(self.0, &value)));
                 self.0.set(key, None);
             }
         }
-        for (number, game) in games {
-            let game = RatedGame { before: rebase(game.before), after: rebase(game.after), ..game };
+        for (number, battle) in games {
+            let battle = RatedBattle {
+                before: rebase(battle.before),
+                after: rebase(battle.after),
+                ..battle
+            };
             let key = game_key(player, set_key, number.saturating_add(earlier));
-            self.0.set(key, Some(codec::encode(ROW_FORMAT, &game).into()));
+            self.0.set(key, Some(codec::encode(ROW_FORMAT, &battle).into()));
         }
     }
 
@@ -254,9 +258,9 @@ impl RatingsWriter<'_> {
             let RatingRow { rule_set, rating } = read_row(self.0, &value);
             let set_key = leaderboard::rule_set_key(&rule_set);
             for (key, value) in
-                self.collect_range(KeyKind::RATED_GAME.span(&[player_key, &set_key]))
+                self.collect_range(KeyKind::RATED_BATTLE.span(&[player_key, &set_key]))
             {
-                self.erase_from_opponent(player, set_key, &read_game(self.0, &value));
+                self.erase_from_opponent(player, set_key, &read_rated_battle(self.0, &value));
                 self.0.set(key, None);
             }
             leaderboard::remove(self.0, player, set_key, &rating);
@@ -266,21 +270,21 @@ impl RatingsWriter<'_> {
     }
 
     /// Erases the player's id from the opponent's entry for the same battle, if it is still stored.
-    fn erase_from_opponent(&mut self, player: PlayerId, set_key: [u8; 8], game: &RatedGame) {
-        let span = KeyKind::RATED_GAME.span(&[game.opponent.as_str().as_bytes(), &set_key]);
-        let is_same = |(_, value): &KeyValue| read_game(self.0, value).room == game.room;
+    fn erase_from_opponent(&mut self, player: PlayerId, set_key: [u8; 8], battle: &RatedBattle) {
+        let span = KeyKind::RATED_BATTLE.span(&[battle.opponent.as_str().as_bytes(), &set_key]);
+        let is_same = |(_, value): &KeyValue| read_rated_battle(self.0, value).room == battle.room;
         let found = self.0.range(&span.0, &span.1, Order::Descending).find(is_same);
         if let Some((key, _)) = found {
             self.erase_opponent(&key, player);
         }
     }
 
-    /// Anonymises the opponent in the game with this key, if it is this player.
+    /// Anonymises the opponent in the battle with this key, if it is this player.
     pub(crate) fn erase_opponent(&mut self, key: &[u8], player: PlayerId) {
-        let game = self.0.get(key).map(|value| read_game(self.0, &value));
-        if let Some(game) = game.filter(|game| game.opponent == player) {
-            let game = RatedGame { opponent: PlayerId::ERASED[0], ..game };
-            self.0.set(key.to_vec(), Some(codec::encode(ROW_FORMAT, &game).into()));
+        let battle = self.0.get(key).map(|value| read_rated_battle(self.0, &value));
+        if let Some(battle) = battle.filter(|battle| battle.opponent == player) {
+            let battle = RatedBattle { opponent: PlayerId::ERASED[0], ..battle };
+            self.0.set(key.to_vec(), Some(codec::encode(ROW_FORMAT, &battle).into()));
         }
     }
 
@@ -315,7 +319,7 @@ impl RatingsWriter<'_> {
     }
 }
 
-pub(crate) fn read_game(records: &dyn Records, value: &[u8]) -> RatedGame {
+pub(crate) fn read_rated_battle(records: &dyn Records, value: &[u8]) -> RatedBattle {
     codec::decode_record(ROW_FORMAT, value).unwrap_or_else(|error| records.unreadable(&error))
 }
 

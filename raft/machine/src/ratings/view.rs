@@ -1,7 +1,7 @@
 //! Rating queries. Each one reads a few records by key, however many ratings are stored.
 
 use super::leaderboard;
-use super::rows::{self, RatedGame, Rating, RatingRow, rating_key, unsynced_key};
+use super::rows::{self, RatedBattle, Rating, RatingRow, rating_key, unsynced_key};
 use crate::ids::{PlayerId, RuleSetId};
 use crate::records::{KeyKind, Order, PLAYER_KEY, Records};
 
@@ -55,11 +55,11 @@ impl<'a> RatingsView<'a> {
     }
 
     /// Returns the latest battles that changed a player's rating, newest first.
-    pub fn games(self, player: PlayerId, rule_set: &RuleSetId, limit: usize) -> Vec<RatedGame> {
+    pub fn games(self, player: PlayerId, rule_set: &RuleSetId, limit: usize) -> Vec<RatedBattle> {
         let set_key = leaderboard::rule_set_key(rule_set);
-        let (from, to) = KeyKind::RATED_GAME.span(&[player.as_str().as_bytes(), &set_key]);
+        let (from, to) = KeyKind::RATED_BATTLE.span(&[player.as_str().as_bytes(), &set_key]);
         let games = self.0.range(&from, &to, Order::Descending).take(limit);
-        games.map(|(_, value)| rows::read_game(self.0, &value)).collect()
+        games.map(|(_, value)| rows::read_rated_battle(self.0, &value)).collect()
     }
 
     /// Returns ratings that have not been written to the external database yet.

@@ -9,10 +9,10 @@ use crate::records::{self, Counter};
 use crate::state::rooms::RoomSide;
 use crate::state::test_context;
 use crate::{
-    BattleMode, Clocks, Digest, EndBattle, EndReason, Fingerprint, GamesView, LATEST_LEVEL,
-    Machine, MemoryRecords, Outcome, PackRef, PauseClocks, PlayerId, PrivateRoomResult,
-    RatingSystem, Records as _, Rejection, ReportId, ReportResult, ReportsView, RoomId, Score,
-    SessionKey, Snapshot, Standing, Turn, WallTime, WebhooksView,
+    BattleMode, Clocks, CorrespondenceView, Digest, EndBattle, EndReason, Fingerprint,
+    LATEST_LEVEL, Machine, MemoryRecords, Outcome, PackRef, PauseClocks, PlayerId,
+    PrivateRoomResult, RatingSystem, Records as _, Rejection, ReportId, ReportResult, ReportsView,
+    RoomId, Score, SessionKey, Snapshot, Standing, Turn, WallTime, WebhooksView,
 };
 
 fn player(seat: Seat) -> PlayerId {
@@ -61,13 +61,13 @@ proptest! {
         let turn = Turn { after, prompts: (0..after).map(Some).collect(), deadline: None };
         machine.record_turn(&mut ctx, room, turn);
         machine.remove_room(&mut ctx, room);
-        machine.open_game(&mut ctx, room, None);
+        machine.open_correspondence(&mut ctx, room, None);
         let end = EndBattle { room, after, outcome, digest: Digest([2; 32]) };
         end.apply(&mut machine, &mut ctx).unwrap();
 
-        let game = GamesView::new(&records).get(room).unwrap();
-        prop_assert_eq!((&game.players, game.turn), (&players, turn));
-        prop_assert_eq!(game.end.unwrap().0.outcome, Some(outcome));
+        let battle = CorrespondenceView::new(&records).get(room).unwrap();
+        prop_assert_eq!((&battle.players, battle.turn), (&players, turn));
+        prop_assert_eq!(battle.end.unwrap().0.outcome, Some(outcome));
         let report = ReportsView::new(&records).find(ReportId::for_room(room)).unwrap();
         prop_assert_eq!(&report.players, &players);
         prop_assert_eq!(report.end.unwrap().result, ReportResult::Played(outcome));

@@ -2,7 +2,7 @@
 //!
 //! A disconnected session keeps its ticket, its place in a private room and the battle that it watches, for the grace
 //! period and at least [`ABSENCE_MIN_MS`]. Reconnecting to any node restores all of them. Seats have their own grace
-//! period (`state/seats.rs`), and the host of an invitation keeps their place for longer (`invitations.rs`).
+//! period (`state/seats.rs`), and the host of a persistent room keeps their place for longer (`persistent_rooms.rs`).
 
 use std::sync::Arc;
 
@@ -14,9 +14,9 @@ use super::sessions::Session;
 use super::{ApplyContext, Machine};
 use crate::clock::LogTime;
 use crate::ids::SessionKey;
-use crate::invitations;
 use crate::levels::{MISSED_END_LEVEL, PRESENCE_LEVEL};
-use crate::limits::{ABSENCE_MIN_MS, INVITATIONS_MAX};
+use crate::limits::{ABSENCE_MIN_MS, PERSISTENT_ROOMS_MAX};
+use crate::persistent_rooms;
 
 /// The deadlines of disconnected sessions that are in a private room or watch a battle. A suspended ticket stores its
 /// own deadline.
@@ -74,9 +74,10 @@ impl Machine {
             self.spectators.remove(key);
         }
         let private_room = self.private_rooms.of_session(key);
-        let may_wait = cause != CloseCause::Ended && self.private_rooms.len() <= INVITATIONS_MAX;
+        let may_wait =
+            cause != CloseCause::Ended && self.private_rooms.len() <= PERSISTENT_ROOMS_MAX;
         let hosted = private_room.filter(|it| may_wait && it.host == key.player);
-        let wait_ms = hosted.and_then(|it| invitations::wait_ms(ctx.records, &it.code));
+        let wait_ms = hosted.and_then(|it| persistent_rooms::wait_ms(ctx.records, &it.code));
         if private_room.is_some() || keeps_watching {
             self.set_absence(key, deadline.max(ctx.now.plus_ms(wait_ms.unwrap_or(0))));
         }

@@ -11,7 +11,7 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 
 use super::Machine;
-use crate::correspondence::GamesView;
+use crate::correspondence::CorrespondenceView;
 use crate::ids::SessionKey;
 use crate::records::Records;
 
@@ -49,7 +49,7 @@ impl Machine {
     pub fn display_name(&self, records: &dyn Records, key: &SessionKey) -> Arc<str> {
         let external_name = self.sessions.get(key).and_then(|session| session.name.clone());
         let name = external_name.or_else(|| records.player(key.player).map(|player| player.name));
-        match name.or_else(|| GamesView::new(records).away_name(key.player)) {
+        match name.or_else(|| CorrespondenceView::new(records).away_name(key.player)) {
             Some(name) => name,
             None => format!("Player {}", &key.player.as_str()[..8]).into(),
         }

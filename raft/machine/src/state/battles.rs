@@ -10,7 +10,7 @@ use super::{ApplyContext, Machine};
 use crate::applied::Rejection;
 use crate::clock::LogTime;
 use crate::codec::{Added, Blob};
-use crate::correspondence::GamesWriter;
+use crate::correspondence::CorrespondenceWriter;
 use crate::effect::Effect;
 use crate::ids::RoomId;
 use crate::input::{Digest, Input, LeaveReason, NumberedInput};
@@ -137,8 +137,8 @@ impl Machine {
         if setup.clocks.is_correspondence() {
             // Reports are deleted in order, so an open one would keep all later ones for months.
             self.open_report(ctx, id, &setup);
-            GamesWriter(ctx.records).end(id, (told, ctx.wall), ctx.now);
-            ctx.emit(Effect::GamesChanged { players: setup.player_ids() });
+            CorrespondenceWriter(ctx.records).end(id, (told, ctx.wall), ctx.now);
+            ctx.emit(Effect::CorrespondenceChanged { players: setup.player_ids() });
         } else if let Some(until) = last_grace {
             self.keep_ended_room(id, until);
         }

@@ -17,14 +17,17 @@ use super::{ApplyContext, Machine};
 use crate::applied::Rejection;
 use crate::checkpoints::{self, Checkpoint};
 use crate::clock::{LogTime, WallTime};
-use crate::correspondence::{Game, GamesView, GamesWriter, StoredRoom, Turn};
+use crate::correspondence::{
+    CorrespondenceBattle, CorrespondenceView, CorrespondenceWriter, StoredRoom, Turn,
+};
 use crate::effect::Effect;
 use crate::ids::{PlayerId, RoomId, SessionKey};
 use crate::input::{Input, LeaveReason};
 use crate::levels::CORRESPONDENCE_LEVEL;
 use crate::limits::{
-    ENDED_GAME_MS, ENDED_ROOM_LINGER_MS, GAME_IDLE_MAX_MS, GAME_LINGER_MS, GAMES_MAX,
-    GAMES_PER_PLAYER_MAX, GAMES_WOKEN_MAX, RESTORE_GRACE_MS, ROOMS_MAX, WAKE_INTERVAL_MS,
+    CORRESPONDENCE_IDLE_MAX_MS, CORRESPONDENCE_LINGER_MS, CORRESPONDENCE_MAX,
+    CORRESPONDENCE_PER_PLAYER_MAX, CORRESPONDENCE_WOKEN_MAX, ENDED_CORRESPONDENCE_MS,
+    ENDED_ROOM_LINGER_MS, RESTORE_GRACE_MS, ROOMS_MAX, WAKE_INTERVAL_MS,
 };
 use crate::queues::QueueConfig;
 use crate::records::{Counter, Records, counter_key, number};
@@ -39,18 +42,18 @@ impl Machine {
         records: &dyn Records,
         player: PlayerId,
     ) -> Result<(), Rejection> {
-        let view = GamesView::new(records);
+        let view = CorrespondenceView::new(records);
         let tickets = self.queue.of_player(player).filter(|(key, _)| key.is_away()).count();
-        let is_full = view.running_of(player).len() + tickets >= GAMES_PER_PLAYER_MAX
-            || view.running() >= GAMES_MAX;
-        if is_full { Err(Rejection::GamesFull) } else { Ok(()) }
+        let is_full = view.running_of(player).len() + tickets >= CORRESPONDENCE_PER_PLAYER_MAX
+            || view.running() >= CORRESPONDENCE_MAX;
+        if is_full { Err(Rejection::CorrespondenceFull) } else { Ok(()) }
     }
 
     /// Starts the battle of a new room, without waiting for its players.
-    pub(crate) fn start_game(&mut self, ctx: &mut ApplyContext<'_>, id: RoomId) {
+    pub(crate) fn start_correspondence(&mut self, ctx: &mut ApplyContext<'_>, id: RoomId) {
         let Some(room) = self.rooms.get(id) else { return };
         let (setup, mode) = (&room.setup, self.rooms.modes.get(&id));
-        let game = Game {
+        let battle = CorrespondenceBattle {
             players: setup.player_ids(),
             names: setup.players.each_ref().map(|seat| Arc::clone(&seat.name)),
             rule_set: mode.map_or_else(|| QueueConfig::casual().rule_set, |it| it.rule_set.clone()),
@@ -61,14 +64,14 @@ impl Machine {
             end: None,
             due: None,
         };
-        GamesWriter(ctx.records).insert(id, &game);
-        for seat in game.players.seats() {
+        CorrespondenceWriter(ctx.records).insert(id, &battle);
+        for seat in battle.players.seats() {
             if self.rooms.get(id).is_some_and(|room| room.seat(seat).session.is_away()) {
                 self.vacate(ctx, id, seat);
             }
             let _ = self.append(ctx, id, Input::Ready(seat));
         }
-        ctx.emit(Effect::GamesChanged { players: game.players });
+        ctx.emit(Effect::CorrespondenceChanged { players: battle.players });
     }
 
     /// Returns a seat to its player's away session.
@@ -77,7 +80,7 @@ impl Machine {
             return;
         };
         self.rooms.reseat(id, seat, &SessionKey::away(session.player));
-        self.keep_loaded(id, seat, ctx.now.plus_ms(GAME_LINGER_MS));
+        self.keep_loaded(id, seat, ctx.now.plus_ms(CORRESPONDENCE_LINGER_MS));
         if !session.is_away() {
             self.refresh_ticket(&session);
             ctx.emit(Effect::GameSeat { room: id, session, is_taken: false });
@@ -103,7 +106,11 @@ impl Machine {
     }
 
     /// Vacates a session's seat if it is in a running correspondence battle.
-    pub(crate) fn leave_game(&mut self, ctx: &mut ApplyContext<'_>, session: &SessionKey) {
+    pub(crate) fn leave_correspondence(
+        &mut self,
+        ctx: &mut ApplyContext<'_>,
+        session: &SessionKey,
+    ) {
         if let Some((id, seat)) = self.rooms.live_seat(session)
             && self.rooms.get(id).is_some_and(Room::is_correspondence)
         {
@@ -112,7 +119,7 @@ impl Machine {
     }
 
     /// Loads a battle if it is idle. `taker` takes the given seat, from whichever session has it.
-    pub(crate) fn open_game(
+    pub(crate) fn open_correspondence(
         &mut self,
         ctx: &mut ApplyContext<'_>,
         id: RoomId,
@@ -139,7 +146,7 @@ impl Machine {
 
     /// Moves an idle room into memory, with all seats vacant. Returns whether it was idle.
     fn load_room(&mut self, ctx: &mut ApplyContext<'_>, id: RoomId) -> bool {
-        let Some(stored) = GamesWriter(ctx.records).take(id) else { return false };
+        let Some(stored) = CorrespondenceWriter(ctx.records).take(id) else { return false };
         let StoredRoom { setup, inputs, mode, end, checkpoint } = stored;
         if let Some(Checkpoint { after, bytes }) = checkpoint {
             checkpoints::put(ctx.records, id, after, &bytes);
@@ -154,7 +161,7 @@ impl Machine {
         let room = Room { order: 0, setup, inputs, coordinator: ctx.request.node, seats, end };
         self.rooms.insert(id, room, mode);
         for seat in vacant {
-            self.keep_loaded(id, seat, ctx.now.plus_ms(GAME_LINGER_MS));
+            self.keep_loaded(id, seat, ctx.now.plus_ms(CORRESPONDENCE_LINGER_MS));
         }
         true
     }
@@ -162,14 +169,17 @@ impl Machine {
     /// Handles the deadline of a vacant seat: removes the room from memory, unless something still needs it there.
     pub(crate) fn expire_vacancy(&mut self, ctx: &mut ApplyContext<'_>, id: RoomId, seat: Seat) {
         let Some(room) = self.rooms.get(id) else { return };
-        let later = ctx.now.plus_ms(GAME_LINGER_MS);
+        let later = ctx.now.plus_ms(CORRESPONDENCE_LINGER_MS);
         let deadline = |other: Seat| room.seat(other).lost().map(|lost| lost.deadline);
         let decides = |other| deadline(other).is_none_or(|it| it > ctx.now && it != NEVER);
         if room.seats.others(seat).any(decides) {
             // Another seat decides: it is occupied, or has a later deadline.
             return self.keep_loaded(id, seat, NEVER);
         }
-        let turn = GamesView::new(ctx.records).get(id).map(|game| game.turn).unwrap_or_default();
+        let turn = CorrespondenceView::new(ctx.records)
+            .get(id)
+            .map(|battle| battle.turn)
+            .unwrap_or_default();
         if turn.after != room.last_number()
             || turn.deadline.is_some_and(|deadline| deadline <= later)
             || self.spectators.watch(id)
@@ -184,13 +194,14 @@ impl Machine {
 
     /// Writes a room that is leaving memory to the records.
     pub(crate) fn store_room(&self, ctx: &mut ApplyContext<'_>, id: RoomId) {
-        let (Some(room), Some(game)) = (self.rooms.get(id), GamesView::new(ctx.records).get(id))
+        let (Some(room), Some(battle)) =
+            (self.rooms.get(id), CorrespondenceView::new(ctx.records).get(id))
         else {
             return;
         };
         let due = match &room.end {
-            Some(end) => end.at.plus_ms(ENDED_GAME_MS),
-            None => game.turn.deadline.unwrap_or_else(|| self.closes_at(&game)),
+            Some(end) => end.at.plus_ms(ENDED_CORRESPONDENCE_MS),
+            None => battle.turn.deadline.unwrap_or_else(|| self.closes_at(&battle)),
         };
         let stored = StoredRoom {
             setup: Arc::clone(&room.setup),
@@ -199,42 +210,46 @@ impl Machine {
             end: room.end.as_ref().map(|end| (end.result, end.at)),
             checkpoint: Checkpoint::load(ctx.records, id),
         };
-        GamesWriter(ctx.records).store(id, game, &stored, due);
+        CorrespondenceWriter(ctx.records).store(id, battle, &stored, due);
     }
 
     /// Returns the time at which a battle without clocks is closed unless a player moves.
-    fn closes_at(&self, game: &Game) -> LogTime {
-        game.moved_at.plus_ms(GAME_IDLE_MAX_MS).max(self.restored_until.unwrap_or_default())
+    fn closes_at(&self, battle: &CorrespondenceBattle) -> LogTime {
+        battle
+            .moved_at
+            .plus_ms(CORRESPONDENCE_IDLE_MAX_MS)
+            .max(self.restored_until.unwrap_or_default())
     }
 
     /// Returns the time by which a player of this battle has to move, or else times out or has the battle closed.
-    pub fn game_deadline(&self, game: &Game) -> LogTime {
-        let deadline = game.turn.deadline.unwrap_or_else(|| self.closes_at(game));
+    pub fn correspondence_deadline(&self, battle: &CorrespondenceBattle) -> LogTime {
+        let deadline = battle.turn.deadline.unwrap_or_else(|| self.closes_at(battle));
         deadline.max(self.restored_until.unwrap_or_default())
     }
 
-    /// Returns the time at which [`Self::wake_games`] has work.
+    /// Returns the time at which [`Self::wake_correspondence`] has work.
     pub(crate) fn next_game_due(&self, records: &dyn Records) -> Option<LogTime> {
-        let (due, _) = GamesView::new(records).by_due().next()?;
+        let (due, _) = CorrespondenceView::new(records).by_due().next()?;
         (self.rooms.len() < ROOMS_MAX).then(|| due.max(LogTime(records.counter(Counter::NextWake))))
     }
 
     /// Loads, closes or deletes a few idle battles that are due. The replica of a loaded one then handles its timeout.
-    pub(crate) fn wake_games(&mut self, ctx: &mut ApplyContext<'_>) {
+    pub(crate) fn wake_correspondence(&mut self, ctx: &mut ApplyContext<'_>) {
         if self.next_game_due(ctx.records).is_none_or(|at| at > ctx.now) {
             return;
         }
         let mut loaded = 0;
-        let due = GamesView::new(ctx.records).by_due().take_while(|(at, _)| *at <= ctx.now);
-        for (_, id) in due.take(GAMES_WOKEN_MAX).collect::<Vec<_>>() {
-            let Some(game) = GamesView::new(ctx.records).get(id) else { continue };
-            if game.end.is_some() {
-                GamesWriter(ctx.records).remove_ended(id);
-            } else if game.turn.deadline.is_none() && self.closes_at(&game) <= ctx.now {
+        let due =
+            CorrespondenceView::new(ctx.records).by_due().take_while(|(at, _)| *at <= ctx.now);
+        for (_, id) in due.take(CORRESPONDENCE_WOKEN_MAX).collect::<Vec<_>>() {
+            let Some(battle) = CorrespondenceView::new(ctx.records).get(id) else { continue };
+            if battle.end.is_some() {
+                CorrespondenceWriter(ctx.records).remove_ended(id);
+            } else if battle.turn.deadline.is_none() && self.closes_at(&battle) <= ctx.now {
                 self.load_room(ctx, id);
                 self.abort_expired(ctx, id);
             } else {
-                self.open_game(ctx, id, None);
+                self.open_correspondence(ctx, id, None);
                 loaded += 1;
             }
         }
@@ -244,29 +259,29 @@ impl Machine {
 
     /// Stores whose turn it is, and notifies the players who have a new prompt.
     pub(crate) fn record_turn(&self, ctx: &mut ApplyContext<'_>, id: RoomId, turn: Turn) {
-        let Some(mut game) = GamesView::new(ctx.records).get(id) else { return };
-        let before = std::mem::replace(&mut game.turn, turn);
+        let Some(mut battle) = CorrespondenceView::new(ctx.records).get(id) else { return };
+        let before = std::mem::replace(&mut battle.turn, turn);
         if before.prompts != turn.prompts {
-            game.moved_at = ctx.now;
+            battle.moved_at = ctx.now;
         }
-        GamesWriter(ctx.records).put(id, &game);
+        CorrespondenceWriter(ctx.records).put(id, &battle);
         let to_wall = |at: LogTime| WallTime(ctx.wall.0.saturating_add(at.ms_since(ctx.now)));
         let deadline = turn.deadline.map(to_wall);
-        for seat in game.players.seats() {
+        for seat in battle.players.seats() {
             let prompt = turn.prompts[seat];
             if prompt.is_some() && prompt != before.prompts[seat] {
                 self.push_webhook(ctx, id, WebhookEvent::Turn(seat, deadline));
             }
         }
         if before.prompts != turn.prompts {
-            ctx.emit(Effect::GamesChanged { players: game.players });
+            ctx.emit(Effect::CorrespondenceChanged { players: battle.players });
         }
     }
 
     /// Makes a player lose all their running correspondence battles.
-    pub(crate) fn forfeit_games(&mut self, ctx: &mut ApplyContext<'_>, player: PlayerId) {
-        for id in GamesView::new(ctx.records).running_of(player) {
-            self.open_game(ctx, id, None);
+    pub(crate) fn forfeit_correspondence(&mut self, ctx: &mut ApplyContext<'_>, player: PlayerId) {
+        for id in CorrespondenceView::new(ctx.records).running_of(player) {
+            self.open_correspondence(ctx, id, None);
             let room = self.rooms.get(id);
             if let Some(seat) = room.and_then(|room| room.seat_of(&SessionKey::away(player))) {
                 self.leave_battle(ctx, id, seat, LeaveReason::Disconnected);
@@ -277,8 +292,8 @@ impl Machine {
     /// Marks this state as restored from a backup. Players may have moved since the backup was taken, and get a day to
     /// notice that it is their turn again. Returns whether the state has changed.
     pub fn mark_restored(&mut self) -> bool {
-        let has_games = self.level >= CORRESPONDENCE_LEVEL;
-        self.restored_until = has_games.then(|| self.now.plus_ms(RESTORE_GRACE_MS));
-        has_games
+        let has_correspondence = self.level >= CORRESPONDENCE_LEVEL;
+        self.restored_until = has_correspondence.then(|| self.now.plus_ms(RESTORE_GRACE_MS));
+        has_correspondence
     }
 }

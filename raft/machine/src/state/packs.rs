@@ -52,10 +52,10 @@ impl Machine {
     pub(crate) fn evict_pack_if_full(&self, ctx: &mut ApplyContext<'_>) -> Result<(), Rejection> {
         let view = PacksView::new(ctx.records);
         let mut rows = view.rows();
-        if rows.iter().filter(|row| view.has_games(row)).count() >= PACKS_PLAYED_MAX {
+        if rows.iter().filter(|row| view.has_correspondence(row)).count() >= PACKS_PLAYED_MAX {
             return Err(Rejection::PacksFull);
         }
-        rows.retain(|row| !view.is_retained(row) && !view.has_games(row));
+        rows.retain(|row| !view.is_retained(row) && !view.has_correspondence(row));
         if rows.len() < PACKS_STORED_MAX {
             return Ok(());
         }
@@ -76,7 +76,7 @@ impl Machine {
         let is_kept = |row: &PackRow| {
             self.nodes.active_pack.as_ref() == Some(&row.pack)
                 || view.is_retained(row)
-                || view.has_games(row)
+                || view.has_correspondence(row)
         };
         let (complete, mut evictable): (Vec<_>, Vec<_>) =
             rows.into_iter().filter(|row| !is_kept(row)).partition(PackRow::is_complete);

@@ -18,7 +18,6 @@ use crate::applied::Rejection;
 use crate::clock::LogTime;
 use crate::effect::Effect;
 use crate::ids::{NanoId, PlayerId, PrivateRoomCode, RoomId, SessionKey};
-use crate::invitations;
 use crate::levels::PRESENCE_LEVEL;
 use crate::limits::{
     PRIVATE_ROOM_SPECTATORS_MAX, PRIVATE_ROOM_TTL_MS, PRIVATE_ROOMS_MAX,
@@ -26,6 +25,7 @@ use crate::limits::{
 };
 use crate::ord_map::Retain as _;
 use crate::outcome::Outcome;
+use crate::persistent_rooms;
 use crate::private_rooms::{
     Member, PRIVATE_ROOM_PLAYERS, PrivateRoom, PrivateRoomChanged, PrivateRoomConfig,
     PrivateRoomNotice, PrivateRoomRejection, PrivateRoomResult, PrivateRoomStage,
@@ -335,15 +335,15 @@ impl Machine {
         self.remove_private_room(ctx, code);
     }
 
-    /// Returns whether this is an invitation whose host is away, and may still return.
+    /// Returns whether this is a persistent room whose host is away, and may still return.
     fn is_waiting_for_host(&self, ctx: &ApplyContext<'_>, code: &PrivateRoomCode) -> bool {
         let host = self.private_rooms.get(code).and_then(|it| it.member_of(it.host));
         host.is_some_and(|host| !host.is_connected())
-            && invitations::wait_ms(ctx.records, code).is_some()
+            && persistent_rooms::wait_ms(ctx.records, code).is_some()
     }
 
     fn remove_private_room(&mut self, ctx: &mut ApplyContext<'_>, code: &PrivateRoomCode) {
-        invitations::remove(ctx.records, code);
+        persistent_rooms::remove(ctx.records, code);
         self.kicks.remove_room(code);
         if let Some(private_room) = self.private_rooms.by_code.remove(code) {
             self.due.cancel(expiry_of(&private_room), Due::PrivateRoomEnd(code.clone()));

@@ -328,7 +328,7 @@ impl Machine {
         self.push_webhook(ctx, id, WebhookEvent::Started);
         ctx.emit(Effect::RoomOpened { room: id, setup: Arc::clone(&setup), coordinator });
         if clocks.is_correspondence() {
-            self.start_game(ctx, id);
+            self.start_correspondence(ctx, id);
             return id;
         }
         self.due.add(ctx.now.plus_ms(ROOM_AGE_MAX_MS), Due::RoomAge(id));

@@ -116,7 +116,7 @@ impl Machine {
         siblings: BTreeSet<SessionId>,
         grace_ms: u64,
     ) {
-        self.leave_game(ctx, key);
+        self.leave_correspondence(ctx, key);
         let Some((id, seat)) = self.rooms.live_seat(key) else { return };
         if grace_ms == 0 {
             self.leave_battle(ctx, id, seat, LeaveReason::Disconnected);

@@ -1,10 +1,11 @@
 //! Fixtures for feature level 11.
 
 use serverv2_machine::{
-    ActivatePack, Clocks, Command, CreatePlayer, Effect, Entry, GamesView, JoinChecked, JoinQueue,
-    LeaveGame, LinkPlayer, LogInLinked, LogTime, Machine, MemoryRecords, NodeUp, OpenGame,
-    OpenInvitation, OpenPrivateRoom, OpenSession, PostTicket, QueueConfig, RaiseLevel, RecordTurn,
-    RemoveWebhooks, RoomId, RuleSetChoice, SetWebhooks, Tick, Turn, WantedOpponent,
+    ActivatePack, Clocks, Command, CorrespondenceView, CreatePlayer, Effect, Entry, JoinChecked,
+    JoinQueue, LeaveCorrespondence, LinkPlayer, LogInLinked, LogTime, Machine, MemoryRecords,
+    NodeUp, OpenCorrespondence, OpenPersistentRoom, OpenPrivateRoom, OpenSession, PostTicket,
+    QueueConfig, RaiseLevel, RecordTurn, RemoveWebhooks, RoomId, RuleSetChoice, SetWebhooks, Tick,
+    Turn, WantedOpponent,
 };
 
 use crate::matchmaking::config;
@@ -18,12 +19,12 @@ pub(crate) fn entries_of_level_11() -> Vec<(&'static str, Entry)> {
     let open = OpenPrivateRoom { session: session("ann", "1"), config: config("casual") };
     let room: RoomId = "room-________________".parse().unwrap();
     let commands: [(&str, Command); 11] = [
-        ("open-invitation", OpenInvitation { open, wait_ms: 86_400_000 }.into()),
+        ("open-invitation", OpenPersistentRoom { open, wait_ms: 86_400_000 }.into()),
         ("post-ticket", post("ann", WantedOpponent::Anyone)),
         ("post-invitation", post("ann", WantedOpponent::Invited)),
         ("accept-invitation", post("ann", WantedOpponent::Inviter(session("bob", "1")))),
-        ("open-game", OpenGame { room, session: Some(session("ann", "1")) }.into()),
-        ("leave-game", LeaveGame { session: session("ann", "1") }.into()),
+        ("open-game", OpenCorrespondence { room, session: Some(session("ann", "1")) }.into()),
+        ("leave-game", LeaveCorrespondence { session: session("ann", "1") }.into()),
         ("record-turn", RecordTurn { room, turn: turn() }.into()),
         ("set-webhooks", SetWebhooks { enabled: true }.into()),
         ("remove-webhooks", RemoveWebhooks { events: vec![(3, true), (300, false)] }.into()),
@@ -70,7 +71,7 @@ pub(crate) fn state_with_idle_game() -> (Machine, MemoryRecords) {
     let rooms: Vec<_> = (1..).zip(commands).filter_map(|(at, it)| apply(at, it)).collect();
     apply(20, RecordTurn { room: rooms[0], turn: turn() }.into());
     apply(60, Tick.into());
-    assert!(GamesView::new(&records).get(rooms[0]).unwrap().due.is_some());
+    assert!(CorrespondenceView::new(&records).get(rooms[0]).unwrap().due.is_some());
     assert!(machine.mark_restored());
     (machine, records)
 }

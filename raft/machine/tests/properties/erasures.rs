@@ -80,9 +80,11 @@ fn command(reference: &Reference, player: PlayerId, selector: u8) -> Command {
 
 /// Returns the keys of all records that name the player.
 fn mentions(reference: &Reference, player: PlayerId) -> Vec<Vec<u8>> {
-    use MentionKind::{Account, Block, Game, Login, Protection, Rating, Report, Visit, Webhook};
+    use MentionKind::{
+        Account, Block, Login, Protection, RatedBattle, Rating, Report, Visit, Webhook,
+    };
     let view = ErasuresView::new(&reference.records);
-    let kinds = [Account, Protection, Login, Visit, Rating, Block, Game, Report, Webhook];
+    let kinds = [Account, Protection, Login, Visit, Rating, Block, RatedBattle, Report, Webhook];
     let all = kinds.into_iter().flat_map(|kind| view.mentions(kind, None, usize::MAX));
     all.filter(|found| found.players.contains(&player)).map(|found| found.key).collect()
 }

@@ -8,9 +8,9 @@
 
 mod bans;
 mod codes;
+mod correspondence;
 mod damage;
 mod erasures;
-mod games;
 mod hostile;
 mod invariants;
 mod model;

@@ -5,8 +5,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use proptest::prelude::*;
 use proptest::test_runner::TestCaseError;
 use serverv2_machine::{
-    Applied, Effect, FamilyId, GamesView, Issued, Machine, PlayerId, Records, Reply, RoomId, Seat,
-    SessionKey, TokenId, TokenPair,
+    Applied, CorrespondenceView, Effect, FamilyId, Issued, Machine, PlayerId, Records, Reply,
+    RoomId, Seat, SessionKey, TokenId, TokenPair,
 };
 
 /// Model built only from the effects.
@@ -91,7 +91,7 @@ impl EffectModel {
             }
             Effect::SeatBound { .. }
             | Effect::GameSeat { .. }
-            | Effect::GamesChanged { .. }
+            | Effect::CorrespondenceChanged { .. }
             | Effect::CoordinatorMoved { .. }
             | Effect::NodeMarkedDead { .. }
             | Effect::PlayerVerified { .. }
@@ -133,7 +133,7 @@ impl EffectModel {
         expected.retain(|room, _| is_loaded(room));
         prop_assert_eq!(&rooms, &expected);
         for room in self.games.intersection(&self.live) {
-            prop_assert!(GamesView::new(records).get(*room).is_some(), "{room} is lost");
+            prop_assert!(CorrespondenceView::new(records).get(*room).is_some(), "{room} is lost");
         }
         for (token, _) in machine.revocations_after(records, None, usize::MAX) {
             prop_assert!(

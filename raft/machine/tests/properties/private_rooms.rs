@@ -11,7 +11,7 @@ use serverv2_machine::limits::{
 };
 use serverv2_machine::{
     Applied, ChangePrivateRoom, Clocks, CodeHash, Command, Effect, HashedPassword, InPrivateRoom,
-    JoinPrivateRoom, Machine, Member, OpenInvitation, OpenPrivateRoom, PRIVATE_ROOM_PLAYERS,
+    JoinPrivateRoom, Machine, Member, OpenPersistentRoom, OpenPrivateRoom, PRIVATE_ROOM_PLAYERS,
     PlayerId, PrivateRoom, PrivateRoomChange, PrivateRoomChanged, PrivateRoomCode,
     PrivateRoomConfig, PrivateRoomStage, Reply, RuleSetId, SessionKey, StartPrivateRoom,
 };
@@ -91,7 +91,7 @@ pub(crate) fn command(
     let (session, change) = match step.action {
         0..4 => {
             let open = OpenPrivateRoom { session, config: config(step.private_room, is_invalid) };
-            let invitation = OpenInvitation { open: open.clone(), wait_ms: 200_000 };
+            let invitation = OpenPersistentRoom { open: open.clone(), wait_ms: 200_000 };
             return if step.action < 3 { open.into() } else { invitation.into() };
         }
         4..10 => {
@@ -106,7 +106,7 @@ pub(crate) fn command(
         }
         10..15 => {
             let clocks = Clocks::live(30, 900, 1);
-            let clocks = if step.action == 10 { crate::games::CLOCKS } else { clocks };
+            let clocks = if step.action == 10 { crate::correspondence::CLOCKS } else { clocks };
             let (session, team) = (host().unwrap_or(session), Some(team(is_invalid)));
             return StartPrivateRoom { session, team, rule_set: current_rule_set, clocks }.into();
         }

@@ -203,9 +203,12 @@ impl Reference {
                 let (node, session, _) = self.route(step.actor);
                 (node, private_rooms::command(step, session, player_id(step.target), &self.machine))
             }
-            Step::Game(step) => {
+            Step::Correspondence(step) => {
                 let (node, session, _) = self.route(step.actor);
-                (node, games::command(step, session, self.room(step.choice), &self.machine))
+                (
+                    node,
+                    correspondence::command(step, session, self.room(step.choice), &self.machine),
+                )
             }
             Step::Ban(player, step) => {
                 (self.live(1), bans::command(step, player_id(player), wall(self.now).0))
@@ -338,7 +341,7 @@ impl Reference {
         self.queue_model.compare(&self.machine, &self.records)?;
         self.private_rooms.observe(applied, &self.machine);
         self.private_rooms.compare(&self.machine)?;
-        games::check(&self.rooms, &self.machine, &self.records)?;
+        correspondence::check(&self.rooms, &self.machine, &self.records)?;
         bans::check_no_banned_sessions(&self.machine, &self.records)?;
         invariants::check_all(&self.machine, &self.records, applied, handling)
     }
@@ -411,7 +414,7 @@ impl Reference {
 
 /// Returns the wall time for a log time. It stays within the first day, as the model of reports assumes.
 pub(crate) fn wall(now: u64) -> WallTime {
-    WallTime(now.min(games::DAY_MS - 1))
+    WallTime(now.min(correspondence::DAY_MS - 1))
 }
 
 fn lifetimes() -> TokenLifetimes {

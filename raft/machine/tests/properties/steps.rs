@@ -5,7 +5,7 @@ use proptest::prelude::*;
 
 use crate::bans::{self, BanStep};
 use crate::codes::{self, CodeStep};
-use crate::games::{self, DAY_MS, GameStep};
+use crate::correspondence::{self, CorrespondenceStep, DAY_MS};
 use crate::packs::{self, PackStep};
 use crate::private_rooms::{self, PrivateRoomStep};
 use crate::queues::{self, QueueStep};
@@ -99,7 +99,7 @@ pub(crate) enum Step {
     /// Private rooms.
     PrivateRoom(PrivateRoomStep),
     /// Correspondence battles, webhooks and links.
-    Game(GameStep),
+    Correspondence(CorrespondenceStep),
     /// Bans, player erasure and guest expiry.
     Ban(u8, BanStep),
     Tick,
@@ -245,7 +245,7 @@ pub(crate) fn correspondence_steps() -> impl Strategy<Value = Vec<TimedStep>> {
     let step = prop_oneof![
         8 => step(),
         3 => actor().prop_map(|actor| open(actor, true)),
-        24 => games::step().prop_map(Step::Game),
+        24 => correspondence::step().prop_map(Step::Correspondence),
         4 => (actor(), any::<usize>()).prop_map(|(actor, room)| Step::Input { actor, room, kind: 0 }),
         1 => (0..4u8, bans::step()).prop_map(|(player, step)| Step::Ban(player, step)),
         2 => (any::<usize>(), 0..3u8)

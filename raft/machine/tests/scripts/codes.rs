@@ -22,7 +22,7 @@ impl World {
                 let email = positional(args)?.parse()?;
                 let hash = hash(positional(args)?);
                 let player = args.take_key("of").map(|name| self.player(name));
-                let source = args.take_key("from").unwrap_or("home").into();
+                let source = args.take_key("from").unwrap_or("default").into();
                 let limits = CodeLimits {
                     per_address: args.take_key("per-address").map_or(Ok(0), number)?,
                     per_source: args.take_key("per-source").map_or(Ok(0), number)?,

@@ -90,14 +90,20 @@ impl World {
             "tick-battle" | "end" | "abort" | "fail" | "state-digest" | "checkpoint" | "pause" => {
                 self.battle_command(name, args)?
             }
-            "post" | "open-game" | "leave-game" | "turn" | "webhooks" | "deliver" | "give-up"
-            | "link" | "log-in" => self.correspondence_command(name, args)?,
+            "post"
+            | "open-correspondence"
+            | "leave-correspondence"
+            | "turn"
+            | "webhooks"
+            | "deliver"
+            | "give-up"
+            | "link"
+            | "log-in" => self.correspondence_command(name, args)?,
             "confirm" | "step" => self.step_command(name, args)?,
             "store-pack" => store_pack(args)?,
-            "line" | "block" | "unblock" | "keep-ratings" | "found-rating" | "open-party"
-            | "join-party" | "start-party" | "party" | "recheck" => {
-                self.matchmaking_command(name, args)?
-            }
+            "queue" | "block" | "unblock" | "keep-ratings" | "found-rating"
+            | "open-private-room" | "join-private-room" | "start-private-room" | "private-room"
+            | "recheck" => self.matchmaking_command(name, args)?,
             _ => return Err(format!("unknown command {name}").into()),
         })
     }
@@ -148,7 +154,7 @@ impl World {
         };
         Ok(match name {
             "open" => {
-                let address = args.take_key("from").unwrap_or("home").into();
+                let address = args.take_key("from").unwrap_or("default").into();
                 let flags: Vec<&str> = std::iter::from_fn(|| args.next_pos()).collect();
                 OpenSession {
                     session,

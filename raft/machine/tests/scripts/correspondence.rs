@@ -7,9 +7,10 @@ use std::fmt::Write as _;
 
 use goldenscript::ArgumentConsumer;
 use serverv2_machine::{
-    Clocks, Command, GamesView, JoinChecked, JoinQueue, LeaveGame, LinkPlayer, LogInLinked,
-    LogTime, OpenGame, PostTicket, RecordTurn, RemoveWebhooks, RuleSetChoice, Seat, SessionKey,
-    SetWebhooks, TokenLifetimes, Turn, WantedOpponent, Webhook, WebhooksView, external_id,
+    Clocks, Command, CorrespondenceView, JoinChecked, JoinQueue, LeaveCorrespondence, LinkPlayer,
+    LogInLinked, LogTime, OpenCorrespondence, PostTicket, RecordTurn, RemoveWebhooks,
+    RuleSetChoice, Seat, SessionKey, SetWebhooks, TokenLifetimes, Turn, WantedOpponent, Webhook,
+    WebhooksView, external_id,
 };
 
 use crate::matchmaking::queue_config;
@@ -26,11 +27,11 @@ impl World {
         let first = positional(args)?;
         Ok(match name {
             "post" => self.post_ticket(first, args)?,
-            "open-game" => {
+            "open-correspondence" => {
                 let session = args.next_pos().map(|text| self.session(text)).transpose()?;
-                OpenGame { room: self.room(first)?, session }.into()
+                OpenCorrespondence { room: self.room(first)?, session }.into()
             }
-            "leave-game" => LeaveGame { session: self.session(first)? }.into(),
+            "leave-correspondence" => LeaveCorrespondence { session: self.session(first)? }.into(),
             "turn" => {
                 let deadline = args.take_key("deadline").map(number).transpose()?.map(LogTime);
                 let mut key = |name| args.take_key(name).map(number::<u32>).transpose();
@@ -97,13 +98,14 @@ impl World {
         if what == "link" {
             return Ok(format!("{:?}\n", external_id(&self.records, player)));
         }
-        let view = GamesView::new(&self.records);
+        let view = CorrespondenceView::new(&self.records);
         for (room, game) in view.of_player(player) {
             let place = game.due.map_or_else(|| "loaded".into(), |due| format!("idle until {due}"));
             match &game.end {
                 Some((result, _)) => writeln!(out, "{room} {place} {result:?}")?,
                 None => {
-                    let (prompts, by) = (game.turn.prompts, self.machine.game_deadline(&game));
+                    let (prompts, by) =
+                        (game.turn.prompts, self.machine.correspondence_deadline(&game));
                     writeln!(out, "{room} {place} {prompts:?} by {by}")?;
                 }
             }

@@ -31,7 +31,7 @@ impl World {
                 let open = OpenSession {
                     session: self.session(text)?,
                     socket: text.replace('/', "-").parse()?,
-                    address: "home".into(),
+                    address: "default".into(),
                     client_chose_id: true,
                     authenticated: false,
                 };

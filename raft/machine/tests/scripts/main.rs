@@ -17,10 +17,7 @@
 //!
 //! | Word | Meaning |
 //! |---|---|
-//! | `party` | private room |
-//! | `line` | the queue of a rule set |
 //! | `place` | a ticket's position in the queue |
-//! | `home` | a battle's coordinator, or the default client address |
 //! | `outside`, `elsewhere` | in the external database |
 //! | `keep-ratings`, `unkept` | marks ratings as written to that database; ratings that are not written yet |
 //! | `create-holder` | creates a guest with tokens |

@@ -1,6 +1,6 @@
 //! Parses the script commands for queues, ratings, blocks and private rooms.
 //!
-//! `line ann/1 ranked` joins the queue of that rule set. `casual` is first come, first served; `ranked` pairs by rating
+//! `queue ann/1 ranked` joins the queue of that rule set. `casual` is first come, first served; `ranked` pairs by rating
 //! and allows one battle per player at a time; `steady` uses Glicko-2. Private rooms are named p1, p2, … in creation
 //! order. With `for=PACK`, a join or a start names the pack against which its teams were validated.
 
@@ -10,7 +10,7 @@ use goldenscript::ArgumentConsumer;
 use serverv2_machine::{
     BlockPlayer, ChangePrivateRoom, CheckedTeam, Clocks, CodeHash, Command, HashedPassword,
     JoinChecked, JoinPrivateRoom, JoinQueue, JoinRuleSetQueue, Machine, MarkRatingsStored,
-    OpenInvitation, OpenPrivateRoom, Pairing, PrivateRoomChange, PrivateRoomCode,
+    OpenPersistentRoom, OpenPrivateRoom, Pairing, PrivateRoomChange, PrivateRoomCode,
     PrivateRoomConfig, QueueConfig, Rating, RatingSystem, RatingWindow, RatingsView, Readmission,
     RecheckTicket, RuleSetChoice, RuleSetId, SessionKey, StartCheckedPrivateRoom, StartPrivateRoom,
     WallTime,
@@ -69,21 +69,21 @@ impl World {
         }
         let session = self.session(first)?;
         Ok(match name {
-            "line" => self.join_queue(session, args)?,
-            "open-party" => {
+            "queue" => self.join_queue(session, args)?,
+            "open-private-room" => {
                 let wait = args.take_key("wait").map(number).transpose()?;
                 let open = OpenPrivateRoom { session, config: config(args)? };
                 let Some(wait_ms) = wait else { return Ok(open.into()) };
-                OpenInvitation { open, wait_ms }.into()
+                OpenPersistentRoom { open, wait_ms }.into()
             }
-            "join-party" => {
+            "join-private-room" => {
                 let code = self.private_room_code(positional(args)?)?;
                 let password = args.take_key("password").map(password);
                 let packs = args.take_key("packs").map(Into::into);
                 let watches = args.next_pos().is_some();
                 JoinPrivateRoom { session, code, password, packs, assets: None, watches }.into()
             }
-            "start-party" => {
+            "start-private-room" => {
                 let team = args.take_key("team").map(Into::into);
                 let rule_set = args.take_key("rules").unwrap_or("casual").parse()?;
                 let start = StartPrivateRoom { session, team, rule_set, clocks: CLOCKS };
@@ -187,7 +187,7 @@ impl World {
                 let session = self.session(positional(args)?)?;
                 writeln!(out, "{:?}", self.machine.departure_of(&session))?;
             }
-            "party" => {
+            "private-room" => {
                 let code = self.private_room_code(positional(args)?)?;
                 show_private_room(&mut out, &self.machine, &code)?;
             }
@@ -243,7 +243,7 @@ fn show_private_room(
     code: &PrivateRoomCode,
 ) -> Result<(), ScriptError> {
     let Some(private_room) = machine.private_room(code) else {
-        writeln!(out, "no such party")?;
+        writeln!(out, "no such private room")?;
         return Ok(());
     };
     writeln!(

@@ -11,7 +11,7 @@ impl World {
     pub(crate) fn show(&mut self, args: &mut ArgumentConsumer<'_>) -> Result<String, ScriptError> {
         let mut out = String::new();
         match positional(args)? {
-            what @ ("wait" | "departure" | "party" | "ratings" | "unkept" | "board") => {
+            what @ ("wait" | "departure" | "private-room" | "ratings" | "unkept" | "board") => {
                 out = self.show_matchmaking(what, args)?;
             }
             what @ ("games" | "webhooks" | "link") => out = self.show_correspondence(what, args)?,
@@ -156,7 +156,11 @@ impl World {
                 None => format!("aborted, removed at {}", end.remove_at),
             },
         };
-        writeln!(out, "{id} home={} turn={}s {state}", room.coordinator, room.setup.clocks.turn_s)?;
+        writeln!(
+            out,
+            "{id} coordinator={} turn={}s {state}",
+            room.coordinator, room.setup.clocks.turn_s
+        )?;
         for (name, seat) in room.seats.entries() {
             let bound = if seat.bound { " bound" } else { "" };
             let gone = if seat.gone { " gone" } else { "" };

@@ -5,8 +5,8 @@ use std::time::Duration;
 
 use tokio::time::timeout;
 
+use crate::transport::client::CallError;
 use crate::transport::handshake::{HandshakeError, NOT_A_MEMBER, WRONG_SECRET};
-use crate::transport::link::CallError;
 use crate::transport::peers::Peers;
 
 /// Timeout for the TCP connection probe.

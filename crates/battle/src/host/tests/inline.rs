@@ -10,7 +10,7 @@ use super::{
     DEADLINE, HostFixture, Socket, assert_complete_sequence, battle, numbered,
     receive_until_marker, room,
 };
-use crate::host::runner::INLINE_STEPS_MAX;
+use crate::host::thread::INLINE_STEPS_MAX;
 
 /// Sends a batch with a query at its end. The receiver gets the thread that runs the query.
 fn send_batch(fixture: &HostFixture, send: impl FnOnce()) -> Receiver<ThreadId> {

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use serde::Serialize;
 use serverv2_base::text::time;
-use serverv2_machine::{PlayerId, RatedGame, Rating, ReportId, Score};
+use serverv2_machine::{PlayerId, RatedBattle, Rating, ReportId, Score};
 use serverv2_stores::reports::{LeaderboardRow, RankedRating, RatingStatistics};
 use utoipa::ToSchema;
 
@@ -136,7 +136,7 @@ enum GameResult {
 }
 
 impl GameRow {
-    pub(super) fn new(opponent: Option<&Arc<str>>, game: &RatedGame) -> Self {
+    pub(super) fn new(opponent: Option<&Arc<str>>, game: &RatedBattle) -> Self {
         Self {
             battle_id: ReportId::for_room(game.room).to_string(),
             opponent_id: game.opponent.to_string(),

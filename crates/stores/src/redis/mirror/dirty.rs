@@ -161,7 +161,7 @@ fn entities(effect: &Effect) -> (Option<MirrorEntity>, Option<MirrorEntity>) {
             (Some(MirrorEntity::Player(*player)), Some(MirrorEntity::Logins(*player)))
         }
         Effect::ReportClosed { .. }
-        | Effect::GamesChanged { .. }
+        | Effect::CorrespondenceChanged { .. }
         | Effect::DigestReported { .. }
         | Effect::NodeMarkedDead { .. }
         | Effect::PrivateRoomChanged(_)

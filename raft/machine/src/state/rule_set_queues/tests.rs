@@ -17,7 +17,7 @@ fn add_ticket(machine: &mut Machine, name: &str, position: u64, search_at: Optio
     let connected = Session {
         socket: "k".parse().unwrap(),
         node: NodeId(1),
-        address: "home".into(),
+        address: "default".into(),
         client_chose_id: true,
         authenticated: false,
         opened: WallTime(0),

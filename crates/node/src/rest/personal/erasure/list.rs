@@ -106,14 +106,14 @@ pub(crate) async fn apply(
         MentionKind::Visit,
         MentionKind::Rating,
         MentionKind::Block,
-        MentionKind::Game,
+        MentionKind::RatedBattle,
         MentionKind::Report,
     ];
     let mut games = BTreeMap::<PlayerId, Vec<Vec<u8>>>::new();
     for kind in kinds {
         for (player, key) in scan(app, kind, Arc::clone(&wanted)).await? {
             found.insert(player);
-            if matches!(kind, MentionKind::Game) {
+            if matches!(kind, MentionKind::RatedBattle) {
                 games.entry(player).or_default().push(key);
             }
         }

@@ -103,7 +103,7 @@ async fn finish_erasures(node: Weak<App>) {
 /// Takes the next step of each erasure. Returns the first error.
 async fn advance(app: &App, batch: &[(PlayerId, PendingErasure)]) -> Result<(), ErasePlayerError> {
     let now = app.cluster.log_time();
-    let (mut result, mut due, mut has_old_games) = (Ok(()), Vec::new(), false);
+    let (mut result, mut due, mut has_old_battles) = (Ok(()), Vec::new(), false);
     for (player, pending) in batch {
         check_database(app)?;
         if pending.deleted.is_none() && now.ms_since(pending.since) >= TAKEOVER_DELAY_MS {
@@ -111,7 +111,7 @@ async fn advance(app: &App, batch: &[(PlayerId, PendingErasure)]) -> Result<(), 
             result = result.and(deleted);
         } else if pending.can_finish(now) && !has_unwritten_report(app, *player) {
             due.push(*player);
-            has_old_games |= pending.has_old_games;
+            has_old_battles |= pending.has_old_battles;
         }
     }
     if due.is_empty() {
@@ -120,8 +120,8 @@ async fn advance(app: &App, batch: &[(PlayerId, PendingErasure)]) -> Result<(), 
     let wanted: Arc<BTreeSet<_>> = Arc::new(due.iter().copied().map(ErasedId::from).collect());
     let mut mentions = list::scan(app, MentionKind::Block, Arc::clone(&wanted)).await?;
     mentions.extend(list::scan(app, MentionKind::Webhook, Arc::clone(&wanted)).await?);
-    if has_old_games {
-        mentions.extend(list::scan(app, MentionKind::Game, wanted).await?);
+    if has_old_battles {
+        mentions.extend(list::scan(app, MentionKind::RatedBattle, wanted).await?);
     }
     for player in due {
         let own = mentions.iter().filter(|(named, _)| *named == player);

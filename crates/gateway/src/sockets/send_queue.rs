@@ -1,4 +1,4 @@
-//! The outbox of one client. Messages are delivered in the order in which they were sent, from any thread.
+//! The send queue of one client. Messages are delivered in the order in which they were sent, from any thread.
 //!
 //! A socket's writer wakes on the first message and writes it immediately. A turn produces about ten messages on
 //! another thread, each of which would cost its own wake-up and write. [`batched`] buffers the messages that its
@@ -29,7 +29,7 @@ use tracing::{debug, info};
 
 use super::counters::DisconnectReason;
 use super::disconnector::Disconnector;
-use super::link::{Link, UNSENT_MESSAGES_MAX};
+use super::traffic::{Traffic, UNSENT_MESSAGES_MAX};
 
 /// Number of messages for which an empty buffer keeps space.
 const RETAINED_CAPACITY: usize = 256;
@@ -39,8 +39,8 @@ const PAUSE_POLLING: Duration = Duration::from_millis(100);
 const PAUSE_WEBSOCKET: Duration = Duration::from_millis(20);
 
 thread_local! {
-    /// The outboxes in which this thread has buffered messages. `None` outside [`batched`].
-    static BATCHED_OUTBOXES: RefCell<Option<Vec<Arc<Outbox>>>> = const { RefCell::new(None) };
+    /// The send queues in which this thread has buffered messages. `None` outside [`batched`].
+    static BATCHED_QUEUES: RefCell<Option<Vec<Arc<SendQueue>>>> = const { RefCell::new(None) };
 }
 
 /// An ack that has not been sent yet.
@@ -63,7 +63,7 @@ impl PendingAck {
 }
 
 /// A buffered message.
-enum OutboxMessage {
+enum QueuedMessage {
     Event(Event),
     Ack(PendingAck, Box<RawValue>),
     /// Marks the start of events that must wait until the client has processed its queue ack.
@@ -71,15 +71,15 @@ enum OutboxMessage {
 }
 
 enum Event {
-    /// A game event with its single argument.
-    Game(&'static str, Box<RawValue>),
+    /// A battle event with its single argument.
+    Battle(&'static str, Box<RawValue>),
     Other(Box<str>, RawArguments),
 }
 
 impl Event {
     fn emit(&self, io: &SocketRef) -> Result<(), SendError> {
         match self {
-            Self::Game(name, argument) => io.emit(name, argument),
+            Self::Battle(name, argument) => io.emit(name, argument),
             Self::Other(name, arguments) => io.emit(name, arguments),
         }
     }
@@ -97,26 +97,26 @@ impl Serialize for RawArguments {
 }
 
 #[derive(Default)]
-struct OutboxBuffer {
+struct SendBuffer {
     /// Buffered messages in send order. At most [`UNSENT_MESSAGES_MAX`].
-    messages: Vec<OutboxMessage>,
+    messages: Vec<QueuedMessage>,
     /// Events held by the current pause, all older than the buffered messages. At most [`UNSENT_MESSAGES_MAX`]. `None` if
     /// there is no pause.
-    paused: Option<Vec<OutboxMessage>>,
+    paused: Option<Vec<QueuedMessage>>,
     /// The time by which the client will have processed its queue ack.
     pause_until: Option<Instant>,
 }
 
-/// The ordered outbox of one socket.
-pub(super) struct Outbox {
+/// The ordered send queue of one socket.
+pub(super) struct SendQueue {
     id: SocketId,
     player: PlayerId,
     io: SocketRef,
-    pub(super) link: Arc<Link>,
+    pub(super) traffic: Arc<Traffic>,
     disconnector: Disconnector,
     disconnect: AtomicBool,
     closed: CancellationToken,
-    buffer: Mutex<OutboxBuffer>,
+    buffer: Mutex<SendBuffer>,
     /// The runtime on which the timer of a pause runs.
     runtime: Handle,
 }
@@ -127,30 +127,42 @@ pub(crate) fn batched(runtime: &Handle, send: impl FnOnce()) {
     struct FlushGuard<'a>(&'a Handle);
     impl Drop for FlushGuard<'_> {
         fn drop(&mut self) {
-            let outboxes = BATCHED_OUTBOXES.take().unwrap_or_default();
-            if !outboxes.is_empty() {
-                self.0.spawn(async move { outboxes.iter().for_each(|outbox| outbox.flush()) });
+            let send_queues = BATCHED_QUEUES.take().unwrap_or_default();
+            if !send_queues.is_empty() {
+                self.0.spawn(async move {
+                    send_queues.iter().for_each(|send_queue| send_queue.flush())
+                });
             }
         }
     }
-    BATCHED_OUTBOXES.set(Some(Vec::new()));
+    BATCHED_QUEUES.set(Some(Vec::new()));
     let _flush = FlushGuard(runtime);
     send();
 }
 
-impl Outbox {
+impl SendQueue {
     /// Must be called on the runtime that writes to the sockets.
     pub(super) fn new(
         id: SocketId,
         player: PlayerId,
         io: SocketRef,
-        link: Arc<Link>,
+        traffic: Arc<Traffic>,
         disconnector: Disconnector,
         closed: CancellationToken,
     ) -> Arc<Self> {
         let (disconnect, buffer) = Default::default();
         let runtime = Handle::current();
-        Arc::new(Self { id, player, io, link, disconnector, disconnect, closed, buffer, runtime })
+        Arc::new(Self {
+            id,
+            player,
+            io,
+            traffic,
+            disconnector,
+            disconnect,
+            closed,
+            buffer,
+            runtime,
+        })
     }
 
     pub(super) fn is_closed(&self) -> bool {
@@ -159,7 +171,7 @@ impl Outbox {
 
     /// Counts a packet towards the limit of unread ones.
     fn count_unread(&self) {
-        if !self.link.try_queue() {
+        if !self.traffic.try_queue() {
             self.disconnect(DisconnectReason::SlowReader);
         }
     }
@@ -169,7 +181,7 @@ impl Outbox {
         if event != Push::BattleEvent.name() {
             self.count_unread();
         }
-        let later = || Some(OutboxMessage::Event(Event::Game(event, to_raw_json(argument)?)));
+        let later = || Some(QueuedMessage::Event(Event::Battle(event, to_raw_json(argument)?)));
         if !self.try_buffer(later) {
             self.send_event(|io| io.emit(event, argument), later);
         }
@@ -180,7 +192,7 @@ impl Outbox {
         self.count_unread();
         let later = || {
             let arguments = serde_json::from_str(to_raw_json(arguments)?.get()).ok()?;
-            Some(OutboxMessage::Event(Event::Other(event.into(), RawArguments(arguments))))
+            Some(QueuedMessage::Event(Event::Other(event.into(), RawArguments(arguments))))
         };
         self.send_event(|io| io.emit(event, arguments), later);
     }
@@ -189,7 +201,7 @@ impl Outbox {
     pub(super) fn send_ack<T: Serialize>(self: &Arc<Self>, ack: PendingAck, answer: &T) {
         self.count_unread();
         let mut ack = Some(ack);
-        if self.try_buffer(|| Some(OutboxMessage::Ack(ack.take()?, to_raw_json(answer)?))) {
+        if self.try_buffer(|| Some(QueuedMessage::Ack(ack.take()?, to_raw_json(answer)?))) {
             return;
         }
         if let Some(ack) = ack {
@@ -212,7 +224,7 @@ impl Outbox {
 
     /// Holds all further events until a newer client has processed its queue ack.
     pub(super) fn pause(self: &Arc<Self>) {
-        if !self.try_buffer(|| Some(OutboxMessage::Pause)) {
+        if !self.try_buffer(|| Some(QueuedMessage::Pause)) {
             let mut buffer = self.buffer.lock();
             let before = self.flush_locked(&mut buffer);
             self.start_pause(&mut buffer);
@@ -221,17 +233,17 @@ impl Outbox {
         }
     }
 
-    fn start_pause(self: &Arc<Self>, buffer: &mut OutboxBuffer) {
+    fn start_pause(self: &Arc<Self>, buffer: &mut SendBuffer) {
         if let Some(paused) = &mut buffer.paused {
-            return paused.push(OutboxMessage::Pause);
+            return paused.push(QueuedMessage::Pause);
         }
         let until = buffer.pause_until.take().filter(|until| *until > Instant::now());
         if let Some(until) = until {
             buffer.paused = Some(Vec::new());
-            let outbox = self.clone();
+            let send_queue = self.clone();
             self.runtime.spawn(async move {
                 sleep_until(until).await;
-                outbox.end_pause();
+                send_queue.end_pause();
             });
         }
     }
@@ -247,12 +259,12 @@ impl Outbox {
     }
 
     /// Buffers a message if this thread is inside [`batched`], and returns whether it is.
-    fn try_buffer(self: &Arc<Self>, message: impl FnOnce() -> Option<OutboxMessage>) -> bool {
-        let fits = BATCHED_OUTBOXES.with_borrow_mut(|held| {
-            let outboxes = held.as_mut()?;
+    fn try_buffer(self: &Arc<Self>, message: impl FnOnce() -> Option<QueuedMessage>) -> bool {
+        let fits = BATCHED_QUEUES.with_borrow_mut(|held| {
+            let send_queues = held.as_mut()?;
             let Some(message) = message() else { return Some(true) };
-            if !outboxes.iter().any(|outbox| Arc::ptr_eq(outbox, self)) {
-                outboxes.push(Arc::clone(self));
+            if !send_queues.iter().any(|send_queue| Arc::ptr_eq(send_queue, self)) {
+                send_queues.push(Arc::clone(self));
             }
             let mut buffer = self.buffer.lock();
             let fits = buffer.messages.len() < UNSENT_MESSAGES_MAX;
@@ -271,7 +283,7 @@ impl Outbox {
     fn send_event(
         self: &Arc<Self>,
         now: impl FnOnce(&SocketRef) -> Result<(), SendError>,
-        later: impl FnOnce() -> Option<OutboxMessage>,
+        later: impl FnOnce() -> Option<QueuedMessage>,
     ) {
         // The lock keeps concurrent senders in order. Sending only enqueues, so it is held briefly.
         let mut buffer = self.buffer.lock();
@@ -290,16 +302,16 @@ impl Outbox {
     }
 
     /// Enqueues all buffered messages on the socket, stopping at the first failure.
-    fn flush_locked(self: &Arc<Self>, buffer: &mut OutboxBuffer) -> Result<(), SendError> {
+    fn flush_locked(self: &Arc<Self>, buffer: &mut SendBuffer) -> Result<(), SendError> {
         let mut all = std::mem::take(&mut buffer.messages);
         let result = all.drain(..).try_for_each(|message| match message {
-            OutboxMessage::Ack(ack, answer) => ack.send(&answer),
-            OutboxMessage::Pause => {
+            QueuedMessage::Ack(ack, answer) => ack.send(&answer),
+            QueuedMessage::Pause => {
                 self.start_pause(buffer);
                 Ok(())
             }
-            OutboxMessage::Event(event) => match &mut buffer.paused {
-                Some(paused) => hold(paused, OutboxMessage::Event(event)),
+            QueuedMessage::Event(event) => match &mut buffer.paused {
+                Some(paused) => hold(paused, QueuedMessage::Event(event)),
                 None => event.emit(&self.io),
             },
         });
@@ -355,7 +367,7 @@ fn to_raw_json<T: Serialize>(value: &T) -> Option<Box<RawValue>> {
 }
 
 /// Holds an event until the pause ends.
-fn hold(paused: &mut Vec<OutboxMessage>, message: OutboxMessage) -> Result<(), SendError> {
+fn hold(paused: &mut Vec<QueuedMessage>, message: QueuedMessage) -> Result<(), SendError> {
     if paused.len() >= UNSENT_MESSAGES_MAX {
         return Err(SendError::Socket(SocketError::InternalChannelFull));
     }

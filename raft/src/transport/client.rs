@@ -48,9 +48,9 @@ pub(crate) enum CallError {
     Snapshot(StorageError),
 }
 
-/// Source of a link's peer address.
+/// Source of a client's peer address.
 #[derive(Clone)]
-pub(crate) enum LinkTarget {
+pub(crate) enum PeerTarget {
     /// One fixed address.
     Fixed(String),
     /// Addresses looked up in the address book on each connection attempt.
@@ -58,10 +58,10 @@ pub(crate) enum LinkTarget {
 }
 
 /// Client connection to one peer. Responses arrive in request order.
-pub(crate) struct PeerLink {
+pub(crate) struct PeerClient {
     own: Arc<NodeIdentity>,
     peer: u64,
-    target: LinkTarget,
+    target: PeerTarget,
     /// The connection, while it is not in use.
     idle: Mutex<Option<BufStream<Stream>>>,
     /// The versions that the peer reported on the latest connection, and the negotiated protocol.
@@ -70,8 +70,8 @@ pub(crate) struct PeerLink {
 
 type SnapshotPartResult = Result<SnapshotPart, StorageError>;
 
-impl PeerLink {
-    pub(crate) fn new(own: Arc<NodeIdentity>, peer: u64, target: LinkTarget) -> Self {
+impl PeerClient {
+    pub(crate) fn new(own: Arc<NodeIdentity>, peer: u64, target: PeerTarget) -> Self {
         Self {
             own,
             peer,
@@ -91,7 +91,7 @@ impl PeerLink {
         &self.own
     }
 
-    /// Returns a new, unconnected link to the same target.
+    /// Returns a new, unconnected client to the same target.
     pub(crate) fn unconnected(&self) -> Self {
         Self::new(self.own.clone(), self.peer, self.target.clone())
     }
@@ -273,8 +273,8 @@ impl PeerLink {
         role: PeerRole,
     ) -> Result<(BufStream<Stream>, PeerInfo), CallError> {
         let addresses = match &self.target {
-            LinkTarget::Fixed(address) => vec![address.clone()],
-            LinkTarget::AddressBook(address_book) => address_book.addresses(self.peer),
+            PeerTarget::Fixed(address) => vec![address.clone()],
+            PeerTarget::AddressBook(address_book) => address_book.addresses(self.peer),
         };
         let mut failed = None;
         for address in addresses {
@@ -341,10 +341,10 @@ impl PeerLink {
 struct ConnectAttempt(Option<(Arc<AddressBook>, u64, String)>);
 
 impl ConnectAttempt {
-    fn start(target: &LinkTarget, peer: u64, address: &str) -> Self {
+    fn start(target: &PeerTarget, peer: u64, address: &str) -> Self {
         Self(match target {
-            LinkTarget::Fixed(_) => None,
-            LinkTarget::AddressBook(address_book) => {
+            PeerTarget::Fixed(_) => None,
+            PeerTarget::AddressBook(address_book) => {
                 Some((address_book.clone(), peer, address.to_owned()))
             }
         })

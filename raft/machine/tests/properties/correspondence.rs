@@ -3,9 +3,9 @@
 use proptest::prelude::*;
 use proptest::test_runner::TestCaseError;
 use serverv2_machine::{
-    Clocks, Command, GamesView, JoinChecked, JoinQueue, LeaveGame, LinkPlayer, Machine,
-    MemoryRecords, OpenGame, PostTicket, RecordTurn, Records, RemoveWebhooks, RoomId,
-    RuleSetChoice, SessionKey, SetWebhooks, Turn, WantedOpponent, WebhooksView,
+    Clocks, Command, CorrespondenceView, JoinChecked, JoinQueue, LeaveCorrespondence, LinkPlayer,
+    Machine, MemoryRecords, OpenCorrespondence, PostTicket, RecordTurn, Records, RemoveWebhooks,
+    RoomId, RuleSetChoice, SessionKey, SetWebhooks, Turn, WantedOpponent, WebhooksView,
 };
 
 use crate::steps::{Actor, actor};
@@ -15,14 +15,14 @@ pub(crate) const CLOCKS: Clocks = Clocks::correspondence(259_200, 0);
 
 /// A step that affects correspondence battles, webhooks or links.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct GameStep {
+pub(crate) struct CorrespondenceStep {
     pub(crate) actor: Actor,
     pub(crate) choice: usize,
     action: u8,
 }
 
-pub(crate) fn step() -> impl Strategy<Value = GameStep> {
-    (actor(), any::<usize>(), 0..22u8).prop_map(|(actor, choice, action)| GameStep {
+pub(crate) fn step() -> impl Strategy<Value = CorrespondenceStep> {
+    (actor(), any::<usize>(), 0..22u8).prop_map(|(actor, choice, action)| CorrespondenceStep {
         actor,
         choice,
         action,
@@ -31,7 +31,7 @@ pub(crate) fn step() -> impl Strategy<Value = GameStep> {
 
 /// Converts the step to a command from this session, about this room.
 pub(crate) fn command(
-    GameStep { choice, action, .. }: GameStep,
+    CorrespondenceStep { choice, action, .. }: CorrespondenceStep,
     session: SessionKey,
     room: RoomId,
     machine: &Machine,
@@ -54,9 +54,9 @@ pub(crate) fn command(
             let inviter = keys.find(|key| key.is_invitation()).unwrap_or(&session);
             post(WantedOpponent::Inviter(inviter.clone())).into()
         }
-        6..10 => OpenGame { room, session: Some(session) }.into(),
-        10 => OpenGame { room, session: None }.into(),
-        11..13 => LeaveGame { session }.into(),
+        6..10 => OpenCorrespondence { room, session: Some(session) }.into(),
+        10 => OpenCorrespondence { room, session: None }.into(),
+        11..13 => LeaveCorrespondence { session }.into(),
         13..19 => {
             let after = machine.room(room).map_or(0, |room| room.last_number());
             let deadline = (action > 14).then(|| machine.last_at().plus_ms(3 * DAY_MS));
@@ -76,7 +76,7 @@ pub(crate) fn check(
     machine: &Machine,
     records: &MemoryRecords,
 ) -> Result<(), TestCaseError> {
-    let (view, mut running) = (GamesView::new(records), 0);
+    let (view, mut running) = (CorrespondenceView::new(records), 0);
     for &id in rooms {
         let Some(game) = view.get(id) else { continue };
         let room = machine.room(id);

@@ -1,4 +1,4 @@
-//! Commands for a studio's own login. Storage is in [`crate::links`].
+//! Commands for a studio's own login. Storage is in [`crate::external_ids`].
 //!
 //! The link is committed before the account is created, so concurrent first logins agree on the player, and a crash in
 //! between leaves no account that works without a token.
@@ -13,7 +13,7 @@ use super::external_accounts::check_size;
 use crate::applied::{Done, Issued, Rejection};
 use crate::effect::Effect;
 use crate::ids::PlayerId;
-use crate::levels::LINKS_LEVEL;
+use crate::levels::EXTERNAL_IDS_LEVEL;
 use crate::limits::EXTERNAL_ID_BYTES_MAX;
 use crate::records::Player;
 use crate::state::tokens::TokenLifetimes;
@@ -32,20 +32,20 @@ pub struct LinkPlayer {
 impl CommandHandler for LinkPlayer {
     const POSITION: u32 = 68;
     const KIND: u8 = 81;
-    const LEVEL: u32 = LINKS_LEVEL;
+    const LEVEL: u32 = EXTERNAL_IDS_LEVEL;
 
     fn apply(&self, _machine: &mut Machine, ctx: &mut ApplyContext<'_>) -> Result<Done, Rejection> {
         if !(1..=EXTERNAL_ID_BYTES_MAX).contains(&self.external_id.len()) {
             return Err(Rejection::InputInvalid);
         }
-        if links::linked_player(ctx.records, &self.external_id).is_some() {
+        if external_ids::linked_player(ctx.records, &self.external_id).is_some() {
             return Ok(Done);
         }
         super::check_not_erased(ctx, self.player)?;
-        if links::external_id(ctx.records, self.player).is_some() {
+        if external_ids::external_id(ctx.records, self.player).is_some() {
             return Err(Rejection::PlayerExists);
         }
-        links::put(ctx.records, self.player, &self.external_id);
+        external_ids::put(ctx.records, self.player, &self.external_id);
         guests::set_protected(ctx.records, self.player, true);
         ctx.emit(Effect::PlayerVerified { player: self.player });
         Ok(Done)
@@ -70,7 +70,7 @@ pub struct LogInLinked {
 impl CommandHandler for LogInLinked {
     const POSITION: u32 = 69;
     const KIND: u8 = 82;
-    const LEVEL: u32 = LINKS_LEVEL;
+    const LEVEL: u32 = EXTERNAL_IDS_LEVEL;
 
     fn apply(
         &self,
@@ -79,7 +79,7 @@ impl CommandHandler for LogInLinked {
     ) -> Result<Issued, Rejection> {
         check_size(&self.player)?;
         super::check_not_erased(ctx, self.player.id)?;
-        links::external_id(ctx.records, self.player.id).ok_or(Rejection::PlayerUnknown)?;
+        external_ids::external_id(ctx.records, self.player.id).ok_or(Rejection::PlayerUnknown)?;
         Ok(machine.issue(ctx, self.player.clone(), self.lifetimes))
     }
 }

@@ -16,14 +16,14 @@ pub const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
 pub const UNSENT_PACKETS_MAX: usize = 1_024;
 /// The same limit for all packets. It has room for three calls of scripted rules with the most messages.
 pub const UNSENT_MESSAGES_MAX: usize = 32_768;
-/// Number of bytes of a packet that [`Link::delay_for`] needs.
+/// Number of bytes of a packet that [`Traffic::delay_for`] needs.
 pub(crate) const PACKET_HEAD_BYTES: usize = 4;
 /// Time that a rejected client has to read the reason, before its next packet closes the connection.
 const REJECTION_DELAY: Duration = Duration::from_secs(1);
 
 /// The transport state of one session.
 #[derive(Default)]
-pub(crate) struct Link {
+pub(crate) struct Traffic {
     silent_beats: AtomicU32,
     needs_probe: AtomicBool,
     unread_packets: AtomicUsize,
@@ -32,7 +32,7 @@ pub(crate) struct Link {
     answered: CancellationToken,
 }
 
-impl Link {
+impl Traffic {
     /// Records that the client has sent something.
     pub(crate) fn received(&self) {
         self.silent_beats.store(0, Relaxed);
@@ -82,12 +82,12 @@ impl Link {
                 None
             }
             [b'4', ..] if self.has_sent_connect.load(Relaxed) && !self.is_connected() => {
-                let link = self.clone();
+                let traffic = self.clone();
                 Some(Box::pin(async move {
-                    let _ = timeout(CONNECT_TIMEOUT, link.answered.cancelled()).await;
-                    if !link.is_connected() {
+                    let _ = timeout(CONNECT_TIMEOUT, traffic.answered.cancelled()).await;
+                    if !traffic.is_connected() {
                         sleep(REJECTION_DELAY).await;
-                        link.has_sent_connect.store(false, Relaxed);
+                        traffic.has_sent_connect.store(false, Relaxed);
                     }
                 }))
             }

@@ -24,7 +24,7 @@ const IDLE_SLEEP: Duration = Duration::from_secs(5);
 pub(super) const INLINE_STEPS_MAX: usize = 32;
 
 /// A worker, its mailbox and its thread.
-pub(super) struct Runner {
+pub(super) struct WorkerThread {
     pub(super) mailbox: Arc<Mailbox>,
     /// The worker, and the time until which its thread sleeps. The thread holds the lock while it is awake.
     state: Mutex<(Worker, Instant)>,
@@ -32,16 +32,18 @@ pub(super) struct Runner {
     replicas: AtomicUsize,
 }
 
-impl Runner {
+impl WorkerThread {
     /// Starts the worker's thread, which runs until the mailbox is closed.
     pub(super) fn start(number: usize, worker: Worker) -> std::io::Result<Arc<Self>> {
         let (mailbox, batcher) = (worker.mailbox.clone(), worker.batcher.clone());
         let state = Mutex::new((worker, Instant::now()));
-        let runner = Arc::new(Self { mailbox, state, replicas: AtomicUsize::new(0) });
-        let own = runner.clone();
+        let worker_thread = Arc::new(Self { mailbox, state, replicas: AtomicUsize::new(0) });
+        let own = worker_thread.clone();
         let builder = std::thread::Builder::new().name(format!("battles-{number}"));
-        runner.mailbox.set_worker(builder.spawn(move || own.run(&batcher))?.thread().clone());
-        Ok(runner)
+        worker_thread
+            .mailbox
+            .set_worker(builder.spawn(move || own.run(&batcher))?.thread().clone());
+        Ok(worker_thread)
     }
 
     pub(super) fn replicas(&self) -> usize {

@@ -1,14 +1,14 @@
-//! Invitations: private rooms that are shared as a link. The host may be away for long, while they send the link or
+//! Persistent private rooms, which are shared as a link. The host may be away for long, while they send the link or
 //! wait for their friend to open it, and the players swap seats for each rematch.
 
 use crate::ids::PrivateRoomCode;
 use crate::records::{KeyKind, Records, number, read_number};
 
 fn key(code: &PrivateRoomCode) -> Vec<u8> {
-    KeyKind::INVITATION.key(&[code.as_str().as_bytes()])
+    KeyKind::PERSISTENT_ROOM.key(&[code.as_str().as_bytes()])
 }
 
-/// Returns how long a private room waits for its host, in milliseconds, if it is an invitation.
+/// Returns how long a private room waits for its host, in milliseconds, if it is persistent.
 pub(crate) fn wait_ms(records: &dyn Records, code: &PrivateRoomCode) -> Option<u64> {
     records.get(&key(code)).map(|value| read_number(&value))
 }
