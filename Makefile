@@ -82,7 +82,7 @@ test: prepare ## Install what the tests need, then test every feature. SUITES="j
 test-all: prepare ## Run every check, including the slow suites. Needs root on Debian.
 	@$(RUNNER) all "$(TARGET_DIR)/test-logs/all" $(SUITES)
 
-test-share: prepare ## Run the share of the slow suites that SEED=N chooses.
+test-share: prepare ## Run the slow suites that the changes since BASE=… affect, and the share of the rest that SEED=N chooses.
 	@$(RUNNER) share "$(TARGET_DIR)/test-logs/share" $(SUITES)
 
 test-rust: ## Run all Rust tests, including the slow ones.
@@ -97,8 +97,7 @@ check-source: ## Check formatting, conventions and docs, without building the se
 	cargo test --locked --quiet -p serverv2-source-checks
 
 check: check-source ## Also check lints, types and licences. Changes no file.
-	@# Not --all-targets: that would check the unit tests of `raft` again in the simulation's copy of the library.
-	cargo clippy --locked --workspace --lib --bins --tests --benches -- -D warnings
+	@bash tests/setup/clippy.sh
 	@bash tests/setup/deny.sh
 	@bash tests/setup/lint.sh
 

@@ -1,16 +1,11 @@
 #!/usr/bin/env bash
 # Runs the unit and script tests of the crates that changed. Needs no root and no services.
 #
-#   quick.sh [BASE]     Compares the working tree with BASE: by default HEAD, or HEAD~ if nothing is uncommitted.
+#   quick.sh [BASE]     See changed.sh for BASE.
 set -euo pipefail
 
 cd "$(dirname "$0")/../.."
-changed_since() {
-    git diff --name-only "$1"
-    git ls-files --others --exclude-standard
-}
-changed=$(changed_since "${1:-HEAD}")
-[[ -n $changed || -n ${1:-} ]] || changed=$(changed_since HEAD~)
+changed=$(bash tests/setup/changed.sh "${1:-}")
 
 declare -A libs=() targets=()
 while read -r file; do

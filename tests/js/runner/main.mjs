@@ -1,12 +1,15 @@
 // Runs a group of test suites and prints one summary. The Makefile calls it.
 //
 // Usage: SERVERV2_BIN=… node main.mjs test|share|all LOG_DIRECTORY [SUITE]…
-// A SUITE is the beginning of a name. SEED chooses the share, and seeds the randomised suites.
+// A SUITE is the beginning of a name. SEED chooses the share, and seeds the randomised suites. A share also has the
+// slow tests that the changes since the commit BASE affect.
 
+import { execFileSync } from 'node:child_process'
 import { mkdirSync, writeFileSync } from 'node:fs'
 
+import { affectedBy } from './changes.mjs'
 import { execute } from './execute.mjs'
-import { allSuites, SHARES, share } from './suites.mjs'
+import { allSuites, ROOT, SHARES, share } from './suites.mjs'
 import { summary, times } from './summary.mjs'
 
 /** @param {string} message */
@@ -21,8 +24,19 @@ if (!Number.isSafeInteger(seed) || seed < 0) refuse(`SEED must be a whole number
 // The suites must not inherit the variables and job server of the calling make.
 for (const name of ['MAKEFLAGS', 'MFLAGS', 'MAKELEVEL', ...(selection === 'share' ? ['SEED'] : [])]) delete process.env[name]
 
+/** @returns {string[]} */
+function changedPaths() {
+  const [base = '', options] = [process.env.BASE, { cwd: ROOT, encoding: 'utf8', stdio: ['ignore', 'pipe', 'inherit'] }]
+  try {
+    return execFileSync('bash', ['tests/setup/changed.sh', base], options).split('\n').filter(Boolean)
+  } catch {
+    return refuse(`BASE must name a commit of this repository, and is "${base}"`)
+  }
+}
+
+const changed = selection === 'share' ? changedPaths() : []
 const all = allSuites(seed, selection === 'share')
-const group = { test: all.filter(suite => suite.group === 'test'), share: share(all, seed), all }[selection]
+const group = { test: all.filter(suite => suite.group === 'test'), share: share(all, seed, affectedBy(changed, ROOT)), all }[selection]
 if (!group || !logs) refuse('usage: main.mjs test|share|all LOG_DIRECTORY [SUITE]…')
 const unknown = wanted.filter(start => !group.some(({ name }) => name.startsWith(start)))
 if (unknown.length > 0) refuse(`no suite begins with ${unknown.join(' or ')}. The suites are:\n${group.map(({ name }) => name).join('\n')}`)
@@ -30,7 +44,7 @@ const suites = group.filter(({ name }) => wanted.length === 0 || wanted.some(sta
 
 console.log(`=== running ${suites.length} suites; their output is in ${logs}`)
 if (selection === 'share') {
-  console.log(`=== share ${(seed % SHARES) + 1} of ${SHARES}, from SEED=${seed}. Left to \`make test-all\`:`)
+  console.log(`=== share ${(seed % SHARES) + 1} of ${SHARES}, from SEED=${seed}, and what ${changed.length} changed paths affect. Left to \`make test-all\`:`)
   for (const { name, only } of all.filter(suite => suite.group !== 'test')) {
     const chosen = suites.find(suite => suite.name === name)
     const left = only ? only.filter(test => !chosen?.only.includes(test)).map(test => ` ${test}`) : chosen ? [] : ['']

@@ -5,6 +5,7 @@ import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'n
 import { tmpdir } from 'node:os'
 import { test } from 'node:test'
 
+import { affectedBy, unusedPatterns } from './changes.mjs'
 import { execute } from './execute.mjs'
 import { allSuites, packages, ROOT, SHARES, share, withSlow } from './suites.mjs'
 import { summary, testsOf, times } from './summary.mjs'
@@ -21,6 +22,7 @@ const read = path => readFileSync(`${ROOT}${path}`, 'utf8')
 const suites = allSuites(0, false)
 /** The Makefile's targets, each with its recipe. */
 const recipes = new Map([...read('Makefile').matchAll(/^([a-z-]+):.*\n((?:(?:\t|if|endif).*\n)*)/gm)].map(([, name, text]) => [name, text]))
+const names = list => list.flatMap(({ name, only = [''] }) => only.map(test => `${name} ${test}`)).sort()
 const isSuite = target => suites.some(({ command }) => command?.[0] === 'make' && command.includes(target))
 
 /**
@@ -63,9 +65,21 @@ test('every Rust test is run by a suite, and every benchmark by a target', () =>
 })
 
 test('the shares together contain each slow suite and test once', () => {
-  const names = list => list.flatMap(({ name, only = [''] }) => only.map(test => `${name} ${test}`)).sort()
   const shares = Array.from({ length: SHARES }, (_, seed) => share(suites, seed))
   assert.deepEqual(names(shares.flat()), names(suites.filter(suite => suite.group === 'slow')))
+})
+
+test('every share has the slow tests of the changed files, crates and areas', () => {
+  const inEveryShare = (...paths) => {
+    const [first, ...others] = Array.from({ length: SHARES }, (_, seed) => names(share(suites, seed, affectedBy(paths, ROOT))))
+    return [...new Set(first.filter(name => others.every(it => it.includes(name))).map(name => name.replace(/::.*| (?!\w+::).*/, '')))]
+  }
+  assert.deepEqual(inEveryShare('README.md'), [])
+  assert.deepEqual(inEveryShare('tests/js/migrate.test.mjs', 'tests/it/tabs.rs'), ['js/migrate.test.mjs', 'rust/serverv2/it-slow tabs'])
+  const storage = inEveryShare('storage/src/wal.rs')
+  for (const name of ['rust/storage/damage', 'rust/serverv2/it-slow powercut', 'test-damage']) assert.ok(storage.includes(name), name)
+  assert.ok(!storage.includes('rust/serverv2/it-slow redis'))
+  assert.deepEqual(unusedPatterns(files(/./), names(suites.filter(suite => suite.group === 'slow'))), [])
 })
 
 test('the list of slow tests cannot name an unknown suite or test', () => {

@@ -1,7 +1,7 @@
 // The test suites, and the group of each:
 //
 //   test     `make test`, the same on every commit
-//   slow     `make test-all`; `.ci/run` runs a share of them
+//   slow     `make test-all`; `.ci/run` runs those that a change affects (changes.mjs), and a share of the rest
 //   release  only `make test-all`, because they need more programs or take many minutes
 //
 // Rust and JavaScript tests are found automatically. They belong to `test`, unless tests/slow.txt lists them.
@@ -176,19 +176,20 @@ export function allSuites(seed, isShare) {
 export const SHARES = 12
 
 /**
- * Returns one share of the slow suites. The slow tests of a suite are dealt out one by one.
+ * Returns the affected slow suites, and one share of the rest. The slow tests of a suite are dealt out one by one.
  * @param {Suite[]} suites
  * @param {number} seed
+ * @param {(suite: Suite, test?: string) => boolean} [isAffected]
  * @returns {Suite[]}
  */
-export function share(suites, seed) {
+export function share(suites, seed, isAffected = () => false) {
   let dealt = 0
-  const isChosen = () => dealt++ % SHARES === seed % SHARES
+  const isChosen = (suite, test) => dealt++ % SHARES === seed % SHARES || isAffected(suite, test)
   return suites
     .filter(suite => suite.group === 'slow')
     .flatMap(suite => {
-      if (!suite.only) return isChosen() ? [suite] : []
-      const only = suite.only.filter(isChosen)
+      if (!suite.only) return isChosen(suite) ? [suite] : []
+      const only = suite.only.filter(test => isChosen(suite, test))
       return only.length > 0 ? [{ ...suite, only }] : []
     })
 }
