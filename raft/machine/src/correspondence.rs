@@ -26,7 +26,7 @@ const FORMAT: u8 = 1;
 
 /// The summary of a correspondence battle. Fields never change once released.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct CorrespondenceBattle {
+pub struct CorrespondenceRow {
     /// The players.
     pub players: Seats<PlayerId>,
     /// Their names at the start.
@@ -100,13 +100,13 @@ impl<'a> CorrespondenceView<'a> {
     }
 
     /// Returns a battle's summary.
-    pub fn get(self, room: RoomId) -> Option<CorrespondenceBattle> {
+    pub fn get(self, room: RoomId) -> Option<CorrespondenceRow> {
         let decoded = codec::decode_record(FORMAT, &self.0.get(&row_key(room))?);
         Some(decoded.unwrap_or_else(|error| self.0.unreadable(&error)))
     }
 
     /// Returns a player's battles, running or ended.
-    pub fn of_player(self, player: PlayerId) -> Vec<(RoomId, CorrespondenceBattle)> {
+    pub fn of_player(self, player: PlayerId) -> Vec<(RoomId, CorrespondenceRow)> {
         self.index(player).filter_map(|(room, _)| Some((room, self.get(room)?))).collect()
     }
 
@@ -143,14 +143,14 @@ impl<'a> CorrespondenceView<'a> {
 pub(crate) struct CorrespondenceWriter<'a>(pub(crate) &'a mut dyn Records);
 
 impl CorrespondenceWriter<'_> {
-    pub(crate) fn insert(&mut self, room: RoomId, battle: &CorrespondenceBattle) {
+    pub(crate) fn insert(&mut self, room: RoomId, battle: &CorrespondenceRow) {
         battle.players.iter().for_each(|it| self.0.set(player_key(*it, room), Some(number(0))));
         PacksWriter(self.0).count_correspondence(&battle.pack, 1);
         records::count(self.0, Counter::RunningGames, 1);
         self.put(room, battle);
     }
 
-    pub(crate) fn put(&mut self, room: RoomId, battle: &CorrespondenceBattle) {
+    pub(crate) fn put(&mut self, room: RoomId, battle: &CorrespondenceRow) {
         self.0.set(row_key(room), Some(codec::encode(FORMAT, battle).into()));
     }
 
@@ -168,14 +168,14 @@ impl CorrespondenceWriter<'_> {
             }
             self.0.set(player_key(player, room), Some(number(now.0.max(1))));
         }
-        self.put(room, &CorrespondenceBattle { end: Some(end), ..battle });
+        self.put(room, &CorrespondenceRow { end: Some(end), ..battle });
     }
 
     /// Stores the room of a loaded battle.
     pub(crate) fn store(
         &mut self,
         room: RoomId,
-        battle: CorrespondenceBattle,
+        battle: CorrespondenceRow,
         stored: &StoredRoom,
         due: LogTime,
     ) {
@@ -187,7 +187,7 @@ impl CorrespondenceWriter<'_> {
             self.0.set(key, Some(chunk.into()));
         }
         self.0.set(due_key(due, room), Some(number(due.0)));
-        self.put(room, &CorrespondenceBattle { due: Some(due), ..battle });
+        self.put(room, &CorrespondenceRow { due: Some(due), ..battle });
     }
 
     /// Removes and returns the room of an idle battle.

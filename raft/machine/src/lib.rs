@@ -114,7 +114,7 @@ pub use checkpoints::Checkpoint;
 pub use clock::{LogTime, WallTime};
 pub use codec::{Added, Blob, CodecError};
 pub use commands::*;
-pub use correspondence::{CorrespondenceBattle, CorrespondenceView, Turn};
+pub use correspondence::{CorrespondenceRow, CorrespondenceView, Turn};
 pub use effect::Effect;
 pub use entry::{Entry, Proposal, decode_entry, encode_entry, encoded_len};
 pub use erasures::{ErasedId, ErasuresView, InvalidErasedId, Mention, MentionKind, PendingErasure};

@@ -112,7 +112,7 @@ impl fmt::Display for Outcome {
         match self.sole_winner() {
             Some(seat) => write!(f, "{seat} wins")?,
             None if self.standings().all(|(_, it)| it.score == Score::Drew) => {
-                f.write_str("draw")?
+                f.write_str("draw")?;
             }
             None => {
                 f.write_str("places")?;

@@ -60,7 +60,7 @@ pub(crate) struct Network {
 }
 
 /// openraft's network client for one peer.
-pub(crate) struct PeerClient {
+pub(crate) struct RaftClient {
     client: PeerClient,
     stores: Weak<Stores>,
     reachability: Arc<Reachability>,
@@ -110,9 +110,9 @@ impl Network {
 }
 
 impl RaftNetworkFactory<TypeConfig> for Network {
-    type Network = PeerClient;
+    type Network = RaftClient;
 
-    async fn new_client(&mut self, target: u64, member: &Member) -> PeerClient {
+    async fn new_client(&mut self, target: u64, member: &Member) -> RaftClient {
         // Record the address now: the membership change that adds this member may not be applied yet, and may need this
         // member to commit.
         self.peers.address_book.set_pending(target, &member.address);
@@ -120,7 +120,7 @@ impl RaftNetworkFactory<TypeConfig> for Network {
         let client = self.peers.lazy_client(target);
         let (stores, receivers) = (self.stores.clone(), self.receivers.clone());
         let (unacked_snapshot, resend_delay, heartbeat_at) = (None, Duration::ZERO, None);
-        PeerClient {
+        RaftClient {
             client,
             stores,
             reachability,
@@ -132,8 +132,8 @@ impl RaftNetworkFactory<TypeConfig> for Network {
         }
     }
 
-    async fn new_heartbeat_client(&mut self, target: u64, member: &Member) -> PeerClient {
-        PeerClient { heartbeat_at: Some(Instant::now()), ..self.new_client(target, member).await }
+    async fn new_heartbeat_client(&mut self, target: u64, member: &Member) -> RaftClient {
+        RaftClient { heartbeat_at: Some(Instant::now()), ..self.new_client(target, member).await }
     }
 }
 
@@ -148,7 +148,7 @@ fn damage_after(stores: &Weak<Stores>, last: Option<LogId>) -> Option<StorageErr
     last.is_none_or(|last| last.index < index).then_some(error)
 }
 
-impl RaftNetworkV2<TypeConfig> for PeerClient {
+impl RaftNetworkV2<TypeConfig> for RaftClient {
     type SnapshotData = DiskSnapshot;
 
     async fn append_entries(
@@ -322,7 +322,7 @@ impl Drop for SnapshotTransferGuard {
     }
 }
 
-impl PeerClient {
+impl RaftClient {
     /// Reports a failed transfer, and delays the next one unless only the connection has failed.
     fn on_snapshot_failed(&mut self, error: &CallError) -> StreamingError<TypeConfig> {
         let peer = self.client.peer();

@@ -129,12 +129,11 @@ impl Gateway {
 
     /// Leaves the correspondence battle that a session has open, and waits until its last message has been sent.
     async fn close_battle(&self, session: &SessionKey) -> Result<(), ProposeError> {
-        let open_game = |machine: &Machine| {
+        let open_battle = |machine: &Machine| {
             let room = machine.room(machine.seat_of(session)?.0)?;
             room.setup.clocks.is_correspondence().then_some((room.id, room.is_live()))
         };
-        let Some((room, is_live)) =
-            self.cluster.read(|machine, _| open_correspondence(machine)).value
+        let Some((room, is_live)) = self.cluster.read(|machine, _| open_battle(machine)).value
         else {
             return Ok(());
         };

@@ -9,7 +9,7 @@ use serverv2_battle::engine::reason_on_wire;
 use serverv2_battle::schema::NanoIdText;
 use serverv2_machine::limits::CORRESPONDENCE_PER_PLAYER_MAX;
 use serverv2_machine::{
-    BattleResult, CorrespondenceBattle, CorrespondenceView, LogTime, Machine, NanoId, PlayerId,
+    BattleResult, CorrespondenceRow, CorrespondenceView, LogTime, Machine, NanoId, PlayerId,
     Records, RoomId, Seats, SessionKey, WallTime,
 };
 use utoipa::ToSchema;
@@ -115,7 +115,7 @@ impl Correspondence {
     /// Reads a player's list. `now` is the current log time, which may be well after the last entry's.
     pub fn of(machine: &Machine, records: &dyn Records, player: PlayerId, now: LogTime) -> Self {
         let wall = serverv2_base::system::random::wall_ms();
-        let battle = |(room_id, game): (RoomId, CorrespondenceBattle)| {
+        let battle = |(room_id, game): (RoomId, CorrespondenceRow)| {
             let seat = game.players.find(|it| *it == player)?;
             let opponent = game.players.after(seat);
             let ms_left =

@@ -130,7 +130,7 @@ pub(crate) fn batched(runtime: &Handle, send: impl FnOnce()) {
             let send_queues = BATCHED_QUEUES.take().unwrap_or_default();
             if !send_queues.is_empty() {
                 self.0.spawn(async move {
-                    send_queues.iter().for_each(|send_queue| send_queue.flush())
+                    send_queues.iter().for_each(|send_queue| send_queue.flush());
                 });
             }
         }

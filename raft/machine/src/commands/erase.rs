@@ -15,7 +15,7 @@ use crate::levels::ERASURE_LEVEL;
 use crate::limits::REPORTS_SWEPT_MAX;
 use crate::reports::ReportsWriter;
 use crate::state::{ApplyContext, Machine};
-use crate::{links, ratings};
+use crate::{external_ids, ratings};
 
 /// Erases a player incrementally. The caller repeats it until the reply's `next` is `None`.
 ///

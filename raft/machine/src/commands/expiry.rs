@@ -25,7 +25,7 @@ use crate::records::Records;
 use crate::reports::{ReportsView, ReportsWriter};
 use crate::state::{ApplyContext, Machine};
 use crate::visits::{self, VisitsView};
-use crate::{blocks, guests, links};
+use crate::{blocks, external_ids, guests};
 
 /// Sets the time without a visit after which guests expire. Enabling expiry or shortening the period counts as a visit
 /// of every player.

@@ -18,7 +18,7 @@ use crate::limits::EXTERNAL_ID_BYTES_MAX;
 use crate::records::Player;
 use crate::state::tokens::TokenLifetimes;
 use crate::state::{ApplyContext, Machine};
-use crate::{guests, links};
+use crate::{external_ids, guests};
 
 /// Links an external id to a player, who needs a token from then on. Does nothing if the id is already linked.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

@@ -18,7 +18,7 @@ use crate::applied::Rejection;
 use crate::checkpoints::{self, Checkpoint};
 use crate::clock::{LogTime, WallTime};
 use crate::correspondence::{
-    CorrespondenceBattle, CorrespondenceView, CorrespondenceWriter, StoredRoom, Turn,
+    CorrespondenceRow, CorrespondenceView, CorrespondenceWriter, StoredRoom, Turn,
 };
 use crate::effect::Effect;
 use crate::ids::{PlayerId, RoomId, SessionKey};
@@ -53,7 +53,7 @@ impl Machine {
     pub(crate) fn start_correspondence(&mut self, ctx: &mut ApplyContext<'_>, id: RoomId) {
         let Some(room) = self.rooms.get(id) else { return };
         let (setup, mode) = (&room.setup, self.rooms.modes.get(&id));
-        let battle = CorrespondenceBattle {
+        let battle = CorrespondenceRow {
             players: setup.player_ids(),
             names: setup.players.each_ref().map(|seat| Arc::clone(&seat.name)),
             rule_set: mode.map_or_else(|| QueueConfig::casual().rule_set, |it| it.rule_set.clone()),
@@ -214,7 +214,7 @@ impl Machine {
     }
 
     /// Returns the time at which a battle without clocks is closed unless a player moves.
-    fn closes_at(&self, battle: &CorrespondenceBattle) -> LogTime {
+    fn closes_at(&self, battle: &CorrespondenceRow) -> LogTime {
         battle
             .moved_at
             .plus_ms(CORRESPONDENCE_IDLE_MAX_MS)
@@ -222,7 +222,7 @@ impl Machine {
     }
 
     /// Returns the time by which a player of this battle has to move, or else times out or has the battle closed.
-    pub fn correspondence_deadline(&self, battle: &CorrespondenceBattle) -> LogTime {
+    pub fn correspondence_deadline(&self, battle: &CorrespondenceRow) -> LogTime {
         let deadline = battle.turn.deadline.unwrap_or_else(|| self.closes_at(battle));
         deadline.max(self.restored_until.unwrap_or_default())
     }

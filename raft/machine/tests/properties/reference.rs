@@ -19,7 +19,9 @@ use crate::model::EffectModel;
 use crate::no_records::NoRecords;
 use crate::packs::PackStep;
 use crate::steps::{Actor, NODES, RequestIdKind, Step, TimedStep};
-use crate::{bans, codes, games, hostile, invariants, packs, private_rooms, queues, reports};
+use crate::{
+    bans, codes, correspondence, hostile, invariants, packs, private_rooms, queues, reports,
+};
 
 /// Builds a log from steps by inspecting the reference state machine, and checks that state machine.
 pub(crate) struct Reference {
