@@ -115,13 +115,13 @@ test('a client that was away at the end is told the result once, and can play ag
 
 test('a listener that throws does not keep the client from coming back online', async t => {
   const [ann] = await fighting()
-  const reported = t.mock.method(globalThis, 'queueMicrotask', () => {})
+  const reported = t.mock.method(console, 'error', () => {})
   const stop = ann.on('state', () => (stop(), assert.fail('a mistake in a listener')))
   ann.goOffline()
   ann.goOnline()
   await until('a report', () => reported.mock.callCount() > 0)
   await within('the sync', ann.connect())
-  assert.throws(reported.mock.calls[0].arguments[0], /a mistake in a listener/)
+  assert.match(reported.mock.calls[0].arguments[0].message, /a mistake in a listener/)
 })
 
 test('after a restore, a client returns to the battle of the backup', async t => {

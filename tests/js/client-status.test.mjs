@@ -62,6 +62,19 @@ test('a choice answers only its own prompt, and the end has the new rating', asy
   assert.deepEqual([ann.status.result, ann.status.choices], [{ winner: ann.playerId, reason: 'surrender' }, []])
 })
 
+test('a choice that was not sent leaves the prompt open', async () => {
+  const [ann] = await inBattle()
+  await assert.rejects(ann.choose(3n), TypeError)
+  assert.ok(ann.status.choices.length > 0)
+  ann.close()
+  assert.equal(await ann.choose(3), false)
+  const offered = new Promise(resolve => ann.on('choose', resolve))
+  await ann.connect()
+  await holds(() => ann.status.choices.length > 0)
+  assert.deepEqual(await offered, ann.status.choices)
+  assert.equal(await ann.choose(3), true)
+})
+
 test('the status has the reasons for a kick and a ban', async () => {
   const ann = await Client.create(server.url)
   const operate = (...args) => server.node.cli(...args, ann.playerId, '--reason', 'rude “words”')

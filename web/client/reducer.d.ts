@@ -50,7 +50,7 @@ declare const transitions: {
         name: string;
         argument: any;
     }, now: number) => State;
-    /** `connect` has been called on a closed client. @param {State} state @returns {State} */
+    /** `connect` has been called on a closed client, whose last choice may not have arrived. @param {State} state @returns {State} */
     connecting: (state: State) => State;
     /** The server has accepted a socket. @param {State} state @returns {State} */
     connected(state: State): State;

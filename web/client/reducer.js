@@ -6,7 +6,7 @@
 /** @import { Closed } from './status.js' */
 
 import { battleEvents, battleTransitions, endOf, identify } from './battles.js'
-import { promptTransitions } from './prompts.js'
+import { nextDecision, promptTransitions } from './prompts.js'
 import { activeBattle, isSeated, isWatching, NO_SEARCH, resync, update } from './state.js'
 
 /** @typedef {typeof transitions} Transitions */
@@ -61,8 +61,8 @@ const transitions = {
   /** @param {State} state @param {{ name: string, argument: any }} event @param {number} now @returns {State} */
   server: (state, { name, argument }, now) => (Object.keys(serverEvents).includes(name) ? serverEvents[name](state, argument, now) : state),
 
-  /** `connect` has been called on a closed client. @param {State} state @returns {State} */
-  connecting: state => ({ ...state, connection: 'connecting', closed: undefined, hasSession: false }),
+  /** `connect` has been called on a closed client, whose last choice may not have arrived. @param {State} state @returns {State} */
+  connecting: state => ({ ...nextDecision(state), connection: 'connecting', closed: undefined, hasSession: false }),
 
   /** The server has accepted a socket. @param {State} state @returns {State} */
   connected(state) {

@@ -123,6 +123,8 @@ export class Session {
 
   /** Submits a choice for the open prompt. Resolves to false if it is too late. @param {unknown} choice */
   async choose(choice) {
+    // This throws for a value that cannot be sent, while the prompt is still open.
+    const text = JSON.stringify(choice)
     const { offer, decision } = this.state.prompt
     // After a lost connection, the next decision may be another one.
     const wanted = () => this.state.prompt.decision === decision
@@ -134,7 +136,6 @@ export class Session {
       return (await choosing) !== undefined
     } catch (error) {
       if (this.state.connection === 'closed') return false
-      const text = JSON.stringify(choice)
       refusal = { text, isLate: isNotLegal(error) && (Boolean(offer?.hasForm) || wasOffered(this.state, text)) }
       if (refusal.isLate) return false
       throw error

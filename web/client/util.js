@@ -29,14 +29,14 @@ export function deferred() {
 /** Discards an error that is reported elsewhere. */
 export const ignore = () => {}
 
-/** Calls a listener. Its exception is reported as uncaught, and does not interrupt the client. @param {() => void} call */
+/** Calls a listener. Its exception is logged, and interrupts neither the client nor the program. @param {() => void} call */
 export function isolated(call) {
   try {
     call()
   } catch (error) {
-    queueMicrotask(() => {
-      throw error
-    })
+    // Outside a browser, an uncaught exception would end the process.
+    if (typeof reportError === 'function' && 'document' in globalThis) reportError(error)
+    else console.error(error)
   }
 }
 
