@@ -111,6 +111,7 @@ fn dockerfile_copies_enough_for_every_cargo_call() {
                 let script = arguments.replace("/out", &out.to_string_lossy());
                 let mut run = Command::new("/bin/sh");
                 run.args(["-c", &script]).current_dir(&stage).env("PATH", &bin);
+                run.env_remove("RUSTC_WORKSPACE_WRAPPER");
                 let ran = run.output().expect("start a shell");
                 let stderr = String::from_utf8_lossy(&ran.stderr);
                 assert!(ran.status.success(), "RUN {arguments}\n{stderr}");
