@@ -1,5 +1,6 @@
 //! A string type that keeps secrets out of logs.
 
+use std::collections::BTreeSet;
 use std::fmt;
 
 /// A secret string. Its `Debug` output is `(hidden)`, so logging it by mistake reveals nothing.
@@ -33,10 +34,20 @@ impl From<&str> for Secret {
 /// Length from which a secret is also hidden inside a word. A shorter one occurs in ordinary words by chance.
 const UNIQUE_BYTES_MIN: usize = 8;
 
-/// Replaces each of the secrets in a text from another program, which may quote what it was sent.
+/// Replaces each of the secrets in a text from another program, which may quote what it was sent: whole, cut short, or
+/// with escapes.
 pub fn hide<'a>(text: &str, secrets: impl IntoIterator<Item = &'a str>) -> String {
     let mut is_hidden = vec![false; text.len()];
+    let (positions, letters) = letters_of(text);
     for secret in secrets {
+        let (_, own) = letters_of(secret);
+        let parts: BTreeSet<_> = own.windows(UNIQUE_BYTES_MIN).collect();
+        for (at, part) in positions.windows(UNIQUE_BYTES_MIN).zip(letters.windows(UNIQUE_BYTES_MIN))
+        {
+            if parts.contains(part) {
+                is_hidden[at[0]..=at[UNIQUE_BYTES_MIN - 1]].fill(true);
+            }
+        }
         for (at, found) in text.match_indices(secret) {
             let end = at + found.len();
             let is_in_word = text[..at].ends_with(char::is_alphanumeric)
@@ -57,6 +68,16 @@ pub fn hide<'a>(text: &str, secrets: impl IntoIterator<Item = &'a str>) -> Strin
     shown
 }
 
+/// Returns the positions and values of the ASCII letters and digits outside percent escapes. No quoting changes them.
+fn letters_of(text: &str) -> (Vec<usize>, Vec<u8>) {
+    let bytes = text.as_bytes();
+    let is_escape = |at: usize| matches!(bytes[at..], [b'%', a, b, ..] if a.is_ascii_hexdigit() && b.is_ascii_hexdigit());
+    let is_letter = |&(at, byte): &(usize, u8)| {
+        byte.is_ascii_alphanumeric() && !(at.saturating_sub(2)..at).any(is_escape)
+    };
+    text.bytes().enumerate().filter(is_letter).unzip()
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -66,5 +87,12 @@ mod tests {
         let secrets = ["a", "", "abcdéfgh", "défghijk"];
         let shown = hide("clé 'a', quota, %20abcdéfghijk", secrets);
         assert_eq!(shown, "clé '(hidden)', quota, %20(hidden)");
+    }
+
+    #[test]
+    fn secrets_are_hidden_when_cut_short_or_escaped() {
+        for quoted in ["Zk3/ab+c\"d9", "Zk3%2Fab%2Bc%22d9xy", "Zk3\\/ab+c\\\"d9xy"] {
+            assert_eq!(hide(&format!("key {quoted}..."), ["Zk3/ab+c\"d9xy"]), "key (hidden)...");
+        }
     }
 }

@@ -118,8 +118,9 @@ fn filter(settings: &Settings) -> EnvFilter {
     let directives =
         if level.contains("openraft") { level } else { format!("openraft=off,{level}") };
     // The HTTP client logs the host of a webhook's URL, which may be a secret.
-    let silent = "hyper_util=off".parse().into_iter();
-    silent.fold(EnvFilter::builder().parse_lossy(directives), EnvFilter::add_directive)
+    let allowed = directives.split(',').filter(|it| !it.trim_start().starts_with("hyper_util"));
+    EnvFilter::builder()
+        .parse_lossy(allowed.chain(["hyper_util=off"]).collect::<Vec<_>>().join(","))
 }
 
 /// Logs a panic as an error, on any thread. The thread then unwinds as usual.
@@ -263,6 +264,7 @@ mod tests {
     fn http_client_is_silent_at_any_level() {
         let pooling = || tracing::debug!(target: "hyper_util::client::legacy::pool", "a host");
         assert_eq!(written("pretty", "trace", pooling), "");
+        assert_eq!(written("pretty", "info,hyper_util::client=debug", pooling), "");
     }
 
     #[test]

@@ -68,9 +68,9 @@ impl PgConnector {
                     self.last_host.store(index, Ordering::Relaxed);
                     return Ok(connection);
                 }
-                Err(QueryError::Connect(error, password)) if is_read_only(&error) => {
+                Err(QueryError::Connect(error)) if is_read_only(&error) => {
                     read_only_host.get_or_insert(index);
-                    problem = Some(QueryError::Connect(error, password));
+                    problem = Some(QueryError::Connect(error));
                 }
                 Err(other) => {
                     problem.get_or_insert(other);
@@ -102,10 +102,10 @@ impl PgConnector {
         };
         let (connection, failure) =
             match (self.connect_with_mode(host, first, must_write).await, second) {
-                (Err(QueryError::Connect(error, password)), Some(second))
+                (Err(QueryError::Connect(error)), Some(second))
                     if should_try_other_tls_mode(&error) =>
                 {
-                    let error = QueryError::Connect(error, password);
+                    let error = QueryError::Connect(error);
                     match self.connect_with_mode(host, second, must_write).await {
                         Ok(connection) => (connection, Some(error.describe())),
                         // If the fallback fails too, the first error is more informative.
@@ -163,6 +163,7 @@ impl PgConnector {
             config.user(user);
         }
         if let Some(password) = &host.password {
+            super::error::hide_password(password);
             config.password(password.reveal());
         }
         if let Some(database) = &target.database {
@@ -175,7 +176,7 @@ impl PgConnector {
         let connector = super::tls::connector(&target.tls).map_err(QueryError::Tls)?;
         let is_encrypted = connector.is_encrypted.clone();
         let connected = config.connect(connector).await;
-        let connected = connected.map_err(|it| QueryError::Connect(it, host.password.clone()))?;
+        let connected = connected.map_err(QueryError::Connect)?;
         let (client, mut connection) = connected;
         let (close_on_drop, dropped) = oneshot::channel::<()>();
         tokio::spawn(async move {

@@ -10,6 +10,7 @@ use std::error::Error as _;
 use std::io;
 use std::sync::atomic::{AtomicBool, Ordering};
 
+use parking_lot::Mutex;
 use serverv2_base::text::secret::{Secret, hide};
 use serverv2_machine::Rejection;
 use serverv2_raft::OngoingCondition;
@@ -20,13 +21,24 @@ use tracing::{error, info, warn};
 use super::tls::PgTlsError;
 use crate::accounts::StoreError;
 
+/// The passwords that have been sent: at most one for each host in the settings. A proxy may quote them in any error.
+static PASSWORDS: Mutex<Vec<Secret>> = Mutex::new(Vec::new());
+
+/// Hides a password in the descriptions of all later errors.
+pub(super) fn hide_password(password: &Secret) {
+    let mut passwords = PASSWORDS.lock();
+    if !passwords.contains(password) {
+        passwords.push(password.clone());
+    }
+}
+
 /// Error of a database operation.
 #[derive(Debug)]
 pub(crate) enum QueryError {
     /// The request was rejected.
     Rejected(Rejection),
-    /// Connecting with this password failed. A proxy may quote it.
-    Connect(Error, Option<Secret>),
+    /// Connecting failed.
+    Connect(Error),
     /// The required TLS connection could not be established.
     Tls(PgTlsError),
     /// The database or the connection failed before anything was committed.
@@ -75,7 +87,7 @@ impl QueryError {
             Self::Rejected(_) => ErrorClass::Bug,
             Self::Timeout | Self::CommitUnknown(_) => ErrorClass::Transient,
             Self::Tls(problem) => classify_tls(problem),
-            Self::Connect(error, _) | Self::Sql(error) => {
+            Self::Connect(error) | Self::Sql(error) => {
                 let is_connecting = matches!(self, Self::Connect(..));
                 if let Some(error) = error.as_db_error() {
                     return classify(error.code().code(), error.message(), is_connecting);
@@ -133,10 +145,9 @@ impl QueryError {
             Self::Rejected(rejection) => rejection.to_string(),
             Self::Timeout => "timed out".into(),
             Self::Tls(problem) => problem.to_string(),
-            Self::Connect(error, password) => {
-                hide(&describe(error), password.as_ref().map(Secret::reveal))
+            Self::Connect(error) | Self::Sql(error) | Self::CommitUnknown(error) => {
+                hide(&describe(error), PASSWORDS.lock().iter().map(Secret::reveal))
             }
-            Self::Sql(error) | Self::CommitUnknown(error) => describe(error),
         }
     }
 }

@@ -151,11 +151,7 @@ impl PgPool {
 
     async fn begin_on_new(&self) -> Result<PgConnection, QueryError> {
         let connection = self.connector.connect().await?;
-        connection
-            .client
-            .batch_execute(BEGIN)
-            .await
-            .map_err(|error| QueryError::Connect(error, None))?;
+        connection.client.batch_execute(BEGIN).await.map_err(QueryError::Connect)?;
         Ok(connection)
     }
 
