@@ -71,12 +71,10 @@ use crate::transport::probe::probe_voters;
 use crate::transport::removal::RemovalFlag;
 use crate::transport::rtt::PeerRtts;
 use crate::transport::tls::TlsNet;
+use crate::types::INCARNATION_BITS;
 use crate::types::Member;
 use crate::types::error::{StartError, StopReason};
 
-/// Number of incarnation bits reserved for one process. It allows for more than the number of times that a process
-/// could ever be marked dead.
-pub(crate) const INCARNATION_BITS: u32 = 20;
 /// Timeout for startup, from the election to the announcement.
 const START_DEADLINE: Duration = Duration::from_secs(30);
 /// Timeout for closing the data directory at shutdown.
@@ -160,9 +158,9 @@ impl RaftNode {
 
     pub(crate) async fn shutdown(&self) {
         let (raft, wanted) = (self.raft.clone(), wanted_at_shutdown(&self.shared_state));
-        let stores = self.stores.clone();
+        let (stores, stop) = (self.stores.clone(), self.stop.clone());
         let stopping = self.handle.spawn(async move {
-            consensus::repair::before_shutdown(&raft, stores).await;
+            consensus::repair::before_shutdown(stores, stop).await;
             snapshot_before_shutdown(&raft, wanted).await;
             raft.shutdown().await
         });

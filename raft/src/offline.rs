@@ -8,10 +8,9 @@ mod recovery;
 mod restoration;
 
 use std::path::Path;
-use std::sync::mpsc;
 
 use serverv2_machine::NodeId;
-use serverv2_storage::{DataDir, StorageError, WriteCallback};
+use serverv2_storage::{DataDir, StorageError};
 
 pub use self::recovery::{inspect, recover};
 pub use self::restoration::{check_backup, restore};
@@ -69,19 +68,4 @@ pub enum OfflineError {
     /// The backup's contents could not be stored.
     #[error("write {0}: {1}; check the disk and its free space, and restore again")]
     Write(std::path::PathBuf, String),
-}
-
-/// Submits a write to the Raft log and waits until it is durable.
-fn write_durably(
-    write: impl FnOnce(WriteCallback) -> Result<(), StorageError>,
-) -> Result<(), StorageError> {
-    let (sender, durable) = mpsc::channel();
-    let done = Box::new(move |result| {
-        // Cannot fail: the receiver is waiting below.
-        let _ = sender.send(result);
-    });
-    write(done)?;
-    durable
-        .recv()
-        .unwrap_or_else(|_| Err(StorageError::Stopped("the Raft log was closed".to_owned())))
 }

@@ -65,3 +65,7 @@ pub(crate) struct Member {
     /// The cluster id, generated randomly when the cluster is formed.
     pub(crate) cluster: [u8; 16],
 }
+
+/// Number of incarnation bits reserved for one process. It allows for more than the number of times that a process
+/// could ever be marked dead.
+pub(crate) const INCARNATION_BITS: u32 = 20;

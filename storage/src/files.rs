@@ -64,3 +64,8 @@ pub(crate) fn read_small(path: &Path, bytes_max: u64) -> Result<Option<Vec<u8>>,
     file.take(bytes_max).read_to_end(&mut bytes).map_err(StorageError::io("read", path))?;
     Ok(Some(bytes))
 }
+
+/// Logs that a damaged or missing file is written again.
+pub(crate) fn warn_of_rewrite(path: &Path) {
+    tracing::warn!(path = %path.display(), "rewriting a damaged file from memory");
+}

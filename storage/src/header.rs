@@ -240,6 +240,17 @@ impl DataDir {
         paths.iter().try_for_each(|path| files::remove_dir(path))
     }
 
+    /// Writes the header again if its file is missing or corrupt. Blocks on disk I/O.
+    pub fn repair_header(&self) -> Result<(), StorageError> {
+        let path = self.path.join(HEADER);
+        let stored = files::read_small(&path, HEADER_BYTES_MAX)?;
+        if stored.is_some_and(|bytes| parse(&self.path, &bytes).is_ok()) {
+            return Ok(());
+        }
+        files::warn_of_rewrite(&path);
+        self.change_header(|_| {})
+    }
+
     fn change_header(&self, change: impl FnOnce(&mut Header)) -> Result<(), StorageError> {
         let mut header = *self.header.lock();
         change(&mut header);

@@ -251,6 +251,11 @@ impl<R: Record> LogStore<R> {
         self.reader.verify_next()
     }
 
+    /// Like [`Self::verify_next`], for the file with this entry and all later ones.
+    pub fn verify_from(&self, index: u64) -> Result<(), StorageError> {
+        self.reader.verify_from(index)
+    }
+
     /// Returns the damage that was found in the log's files, if any, and the index after their last entry. To remove
     /// those files, purge the entries before that index and call [`Self::flush_purges`].
     pub fn damage(&self) -> Option<(StorageError, u64)> {

@@ -55,17 +55,25 @@ pub(crate) async fn run(
     }
 }
 
-/// Replaces a snapshot file that has been damaged since its last verification, while the state is still in memory.
-pub(crate) async fn before_shutdown(raft: &Raft, stores: Weak<Stores>) {
+/// Verifies the files from which the next start reads the state, and waits for [`run`] to replace damaged ones.
+pub(crate) async fn before_shutdown(
+    stores: Weak<Stores>,
+    stop: watch::Receiver<Option<StopReason>>,
+) {
     let Some(stores) = stores.upgrade() else { return };
     let verifying = tokio::task::spawn_blocking(move || {
         stores.find_snapshot();
         stores.verify_snapshot();
+        stores.repair_small_files();
+        // The next start reports a file that cannot be read.
+        let _ = stores.log.verify_from(stores.snapshots.position() + 1);
         stores
     });
     let Ok(stores) = verifying.await else { return };
     let replacing = async {
-        while stores.snapshot_damage().is_some() && raft.trigger().snapshot().await.is_ok() {
+        while stop.borrow().is_none()
+            && (stores.snapshot_damage().is_some() || stores.log.damage().is_some())
+        {
             sleep(CHECK_INTERVAL).await;
         }
     };

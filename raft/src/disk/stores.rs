@@ -2,17 +2,19 @@
 
 use std::io;
 use std::path::PathBuf;
-use std::sync::{Arc, OnceLock};
+use std::sync::{Arc, OnceLock, mpsc};
 
 use parking_lot::Mutex;
 use serverv2_storage::{
     DataDir, DataDirId, LogStore, PurgedPosition, RecordStore, SnapshotStore, StorageError,
+    WriteCallback,
 };
 use tokio::sync::oneshot;
 
 use super::snapshot_format;
 use crate::types::codec::{self, LogRecord};
 use crate::types::status::SavedVote;
+use crate::types::{INCARNATION_BITS, Vote};
 
 /// The stores of a node's open data directory. They close in field order when the last reference is dropped.
 pub(crate) struct Stores {
@@ -45,6 +47,7 @@ impl Stores {
     ) -> Result<(Arc<Self>, oneshot::Receiver<()>), StorageError> {
         let log = LogStore::open_after(&mut dir, boots)?;
         let (snapshots, records) = open_state(&dir, &log)?;
+        let log = continue_after_snapshot(&mut dir, log, &snapshots)?;
         let (closed, wait_closed) = oneshot::channel();
         let (failed, damaged_snapshot) = Default::default();
         let stores =
@@ -79,6 +82,14 @@ impl Stores {
         if let Some(path) = current.filter(|path| matches!(path.try_exists(), Ok(false))) {
             let error = StorageError::Corrupt(format!("{} is missing", path.display()));
             *self.damaged_snapshot.lock() = Some((path, error));
+        }
+    }
+
+    /// Writes the small files again that are damaged, and whose content is in memory. Blocks on disk I/O.
+    pub(crate) fn repair_small_files(&self) {
+        let repaired = self.dir.repair_header().and_then(|()| self.records.active().repair_list());
+        if let Err(error) = repaired {
+            crate::log_limited!(warn, ""; %error, "cannot check or rewrite a file; retrying");
         }
     }
 
@@ -121,6 +132,37 @@ impl Stores {
     pub(crate) fn dir_id(&self) -> DataDirId {
         self.dir.id()
     }
+}
+
+/// Raises the vote and the boot count to those in the snapshot, if the Raft log ends before it. The log's lost end may have
+/// held them.
+fn continue_after_snapshot(
+    dir: &mut DataDir,
+    log: LogStore<LogRecord>,
+    snapshots: &SnapshotStore,
+) -> Result<LogStore<LogRecord>, StorageError> {
+    let end = log.range().end.max(log.purged().map_or(0, |purged| purged.index + 1));
+    let Some(file) = snapshots.current().filter(|_| end <= snapshots.position()) else {
+        return Ok(log);
+    };
+    let last = codec::decode_snapshot_meta(file.meta()).ok().and_then(|meta| meta.last_log_id);
+    let vote = log.vote().and_then(|bytes| codec::decode_vote(&bytes).ok());
+    if let Some(last) = last
+        && vote.is_none_or(|vote| vote.leader_id < last.leader_id)
+    {
+        let vote = codec::encode_vote(&Vote { leader_id: last.leader_id, committed: false });
+        write_durably(|done| log.save_vote(vote, done))?;
+    }
+    let read = snapshot_format::OpenSnapshot::open(&file).and_then(|opened| opened.read());
+    let (_, snapshot, _) = read.map_err(|error| snapshot_format::unreadable(&file, &error))?;
+    let (machine, _) = snapshot.restore();
+    let own = machine.nodes().find(|node| node.id.0 == dir.node());
+    let boots = own.map_or(0, |node| node.incarnation.0 >> INCARNATION_BITS);
+    if boots < log.boots() {
+        return Ok(log);
+    }
+    drop(log);
+    LogStore::open_after(dir, boots)
 }
 
 /// Opens the newest snapshot and its records. Corrupt state is rebuilt if the Raft log is complete.
@@ -173,4 +215,19 @@ fn open_records(dir: &DataDir, snapshots: &SnapshotStore) -> Result<RecordStore,
     RecordStore::open_with(dir, opened.header.generation, |base| {
         snapshot_format::catch_up(base, &file, snapshots.position())
     })
+}
+
+/// Submits a write to the Raft log and waits until it is durable.
+pub(crate) fn write_durably(
+    write: impl FnOnce(WriteCallback) -> Result<(), StorageError>,
+) -> Result<(), StorageError> {
+    let (sender, durable) = mpsc::channel();
+    let done = Box::new(move |result| {
+        // Cannot fail: the receiver is waiting below.
+        let _ = sender.send(result);
+    });
+    write(done)?;
+    durable
+        .recv()
+        .unwrap_or_else(|_| Err(StorageError::Stopped("the Raft log was closed".to_owned())))
 }

@@ -86,6 +86,7 @@ fn verify_log(stores: &Stores) -> Result<Option<Duration>, StorageError> {
         let path = path.display();
         crate::log_limited!(warn, ""; %path, "a file of the records has been removed; take a backup before this node stops");
     }
+    stores.repair_small_files();
     if let Err(error) = stores.log.verify_next() {
         super::log::log_unreadable(&error);
     }

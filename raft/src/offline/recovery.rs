@@ -14,8 +14,8 @@ use openraft::vote::leader_id_adv::LeaderId;
 use serverv2_machine::NodeId;
 use serverv2_storage::{DataDir, OfflineOperation, StorageError};
 
-use super::{DataDirStatus, OfflineError, write_durably};
-use crate::disk::stores::Stores;
+use super::{DataDirStatus, OfflineError};
+use crate::disk::stores::{Stores, write_durably};
 use crate::types::codec::{self, LogRecord};
 use crate::types::{LogEntry, LogId, Member, Membership, Vote};
 

@@ -14,14 +14,15 @@ use serverv2_machine::{NodeId, Snapshot};
 use serverv2_storage::{DataDir, OfflineOperation, PurgedPosition, SnapshotFile, StorageError};
 use tokio::sync::mpsc;
 
-use super::{OfflineError, write_durably};
+use super::OfflineError;
 use crate::backup::{BackupMetadata, BackupReader};
 use crate::disk::snapshot_format::SnapshotHeader;
-use crate::disk::stores::Stores;
+use crate::disk::stores::{Stores, write_durably};
 use crate::disk::transfer::{SnapshotPart, receive};
-use crate::node::INCARNATION_BITS;
 use crate::types::codec;
-use crate::types::{LogId, Member, Membership, SnapshotMeta, StoredMembership, Vote};
+use crate::types::{
+    INCARNATION_BITS, LogId, Member, Membership, SnapshotMeta, StoredMembership, Vote,
+};
 
 /// Size of the read buffer.
 const BUFFER_BYTES: usize = 256 * 1024;

@@ -1,7 +1,7 @@
 //! A node keeps running, or starts, with damaged files that its state does not need.
 
 use std::fs;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use futures::future::join_all;
@@ -22,6 +22,13 @@ fn damage_marker(file: &Path) {
     let at = bytes.windows(MARKER.len()).position(|it| it == MARKER.as_bytes()).unwrap();
     let file = fs::File::options().write(true).open(file).unwrap();
     std::os::unix::fs::FileExt::write_all_at(&file, b"?", at as u64).unwrap();
+}
+
+fn only_file(dir: &Path, has_name: fn(&str) -> bool) -> PathBuf {
+    let items = fs::read_dir(dir).unwrap().map(Result::unwrap);
+    let mut found =
+        items.filter(|it| has_name(it.file_name().to_str().unwrap())).map(|it| it.path());
+    found.next().filter(|_| found.next().is_none()).unwrap()
 }
 
 /// Takes a snapshot, and reads it to its end.
@@ -122,6 +129,49 @@ async fn damaged_snapshot_is_replaced_before_a_shutdown() {
     damage_marker(&file);
     node.shutdown().await;
     assert!(!file.exists());
+}
+
+#[tokio::test]
+async fn files_whose_content_is_in_memory_are_replaced_before_a_shutdown() {
+    let damages: [fn(&Path); 3] = [
+        |dir| damage_marker(&only_file(&dir.join("wal"), |name| name.ends_with(".wal"))),
+        |dir| fs::remove_file(dir.join("header")).unwrap(),
+        |dir| {
+            fs::write(only_file(&dir.join("records/0"), |name| name.starts_with('v')), "?")
+                .unwrap();
+        },
+    ];
+    for damage in damages {
+        let dir = tempfile::tempdir().unwrap();
+        let (node, _feed) = start(&config(dir.path())).await;
+        node.propose(create(1), None).await.unwrap();
+        node.scrub().await.unwrap();
+        create_marked(&node).await;
+        damage(dir.path());
+        node.shutdown().await;
+        let (node, _feed) = start(&config(dir.path())).await;
+        assert_eq!(players(&node), 2);
+    }
+}
+
+#[tokio::test]
+async fn single_node_continues_from_its_snapshot_without_the_end_of_its_log() {
+    let dir = tempfile::tempdir().unwrap();
+    let (file, mut early) = (dir.path().join("wal/1.wal"), None);
+    for number in 1..=3 {
+        let (node, _feed) = start(&config(dir.path())).await;
+        node.propose(create(number), None).await.unwrap();
+        if number == 3 {
+            back_up(&node).await.unwrap();
+        }
+        node.shutdown().await;
+        early.get_or_insert_with(|| fs::read(&file).unwrap());
+    }
+    fs::write(&file, early.unwrap()).unwrap();
+    fs::remove_file(dir.path().join("witness")).unwrap();
+    let (node, _feed) = start(&config(dir.path())).await;
+    node.propose(create(4), None).await.unwrap();
+    assert_eq!(players(&node), 4);
 }
 
 /// The leader needs this follower for its quorum, and no snapshot covers the entry yet.

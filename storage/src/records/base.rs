@@ -151,6 +151,15 @@ impl RecordBase {
         (!self.is_retired()).then(|| table.path.to_path_buf())
     }
 
+    /// Writes the list of tables again if its file is missing or corrupt. Blocks on disk I/O.
+    pub fn repair_list(&self) -> Result<(), StorageError> {
+        let _guard = self.0.write_lock.lock();
+        if self.is_retired() || self.check().is_err() {
+            return Ok(());
+        }
+        self.view().version.repair(&self.0.tree.path)
+    }
+
     /// Writes a batch, with the position if it is known. Does nothing in a retired generation, which will not be read.
     pub(super) fn write(
         &self,

@@ -83,6 +83,17 @@ impl Version {
         Ok(())
     }
 
+    /// Writes this version, which is the current one, again if its file is missing or corrupt.
+    pub(super) fn repair(&self, dir: &Path) -> Result<(), StorageError> {
+        match read_current(dir) {
+            Ok(None) | Err(StorageError::Corrupt(_)) => {
+                files::warn_of_rewrite(&dir.join(file_name(self.number)));
+                self.write(dir)
+            }
+            read => read.map(drop),
+        }
+    }
+
     pub(super) fn tables(&self) -> impl Iterator<Item = &Table> {
         self.runs.iter().flat_map(|run| run.iter())
     }

@@ -12,13 +12,25 @@ impl WalReader {
     /// Verifies the segment after the one that was verified last, or starts again with the first. Damage is not an
     /// error: [`Self::damage`] returns it.
     pub(crate) fn verify_next(&self) -> Result<(), StorageError> {
-        let (newest, end) = *self.synced.lock();
+        let newest = self.synced.lock().0;
         let first = self.first_needed().min(newest);
         let number = {
             let mut last = self.verified.lock();
             *last = if *last < newest { (*last + 1).max(first) } else { first };
             *last
         };
+        self.verify(number)
+    }
+
+    /// Like [`Self::verify_next`], for the segment with this entry and all later ones.
+    pub(crate) fn verify_from(&self, index: u64) -> Result<(), StorageError> {
+        let newest = self.synced.lock().0;
+        let first = self.locations.lock().get(index).map_or(newest, |it| it.segment);
+        (first..=newest).try_for_each(|number| self.verify(number))
+    }
+
+    fn verify(&self, number: u32) -> Result<(), StorageError> {
+        let (newest, end) = *self.synced.lock();
         let path = self.segments.path(number);
         let bytes = match fs::read(&path) {
             Ok(bytes) => bytes,
