@@ -142,8 +142,13 @@ secrets_are_its_own() {
 }
 
 settings_are_known() {
-    sed 's/^#\([a-z_]* = \)/\1/' "$root/etc/serverv2/serverv2.toml" >"$root/root/all.toml"
+    # The check also loads the packs, and looks for the address on this host.
+    local packs=$root/usr/local/share/serverv2/packs
+    mkdir -p "$packs"
+    cp -r examples/words "$packs"
+    sed 's/^#\([a-z_]* = \)/\1/; s/"10.0.0.1:/"127.0.0.1:/' "$root/etc/serverv2/serverv2.toml" >"$root/root/all.toml"
     checked /root/all.toml
+    rm -r "${packs%/*}"
     echo 'port = "wrong"' >"$root/root/wrong.toml"
     if checked /root/wrong.toml; then return 1; fi
 }
