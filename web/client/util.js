@@ -35,8 +35,10 @@ export function isolated(call) {
     call()
   } catch (error) {
     // Outside a browser, an uncaught exception would end the process.
-    if (typeof reportError === 'function' && 'document' in globalThis) reportError(error)
-    else console.error(error)
+    if (!('document' in globalThis)) return console.error(error)
+    queueMicrotask(() => {
+      throw error
+    })
   }
 }
 
