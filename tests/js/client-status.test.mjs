@@ -44,6 +44,44 @@ test('a new client takes over the search and the battle, and the old one can tak
   assert.deepEqual([view, clocks.map(({ running }) => running)], [laptop.status.view, [true, true]])
 })
 
+test('a closed client takes over the battle that another session has started since', async () => {
+  const [phone, bob] = [await Client.create(server.url), await Client.create(server.url)]
+  // Without a battle, this has no effect, then or later.
+  await phone.surrender()
+  phone.close()
+  const laptop = await another(phone)
+  for (const player of [laptop, bob]) await player.join()
+  await holds(() => laptop.status.choices.length > 0)
+  await phone.connect()
+  await holds(() => phone.status.choices.length > 0 && laptop.status.connection === 'closed')
+})
+
+test('a request that a closed client has rejected is not sent after the next connect', async () => {
+  const [[ann], idle] = [await inBattle(), await Client.create(server.url)]
+  for (const client of [ann, idle]) client.close()
+  await assert.rejects(ann.surrender(), { code: 'CLOSED' })
+  await assert.rejects(idle.join(), { code: 'CLOSED' })
+  for (const client of [ann, idle]) await client.connect()
+  await holds(() => ann.status.choices.length > 0)
+  assert.equal(idle.status.queue, undefined)
+})
+
+test('a closed client connects as the player that it has been given', async () => {
+  const [[ann], client] = [await inBattle(), await Client.create(server.url)]
+  client.close()
+  await Object.assign(client, { playerId: ann.playerId, token: ann.token }).connect()
+  await holds(() => client.status.choices.length > 0)
+  assert.equal(client.status.seat, 0)
+})
+
+test('the exception of an async listener is logged', async t => {
+  const logged = t.mock.method(console, 'error', () => {})
+  const client = await Client.create(server.url)
+  client.on('connection', () => Promise.reject(new Error('mine')))
+  client.close()
+  await holds(() => logged.mock.calls.some(call => call.arguments[0].message === 'mine'))
+})
+
 test('a choice answers only its own prompt, and the end has the new rating', async () => {
   const [ann, bob] = await inBattle()
   const { prompt } = ann.status
@@ -65,6 +103,8 @@ test('a choice answers only its own prompt, and the end has the new rating', asy
 test('a choice that was not sent leaves the prompt open', async () => {
   const [ann] = await inBattle()
   await assert.rejects(ann.choose(3n), TypeError)
+  await assert.rejects(ann.choose(new Uint8Array(2)), { code: 'CHOICE_REFUSED' })
+  await holds(() => ann.status.choices.length > 0)
   assert.ok(ann.status.choices.length > 0)
   ann.close()
   assert.equal(await ann.choose(3), false)

@@ -37,7 +37,7 @@ function drawEvent(dice, state) {
     { type: 'chosen', entries: offer?.entries, refusal: dice.pick([undefined, { text: '1', isLate: dice.chance(0.5) }]) },
     { type: 'opening', roomId: dice.pick([undefined, undefined, roomId]) },
   ]
-  if (state.connection === 'closed') return dice.pick([...anyTime, { type: 'connecting' }, { type: 'connecting' }])
+  if (state.connection === 'closed') return dice.pick([...anyTime, { type: 'connecting', playerId: state.playerId }, { type: 'connecting', playerId: state.playerId }])
   if (dice.chance(0.02)) return { type: 'stopped', closed: { code: dice.pick(['CLOSED', 'REPLACED', 'BANNED']) } }
   if (dice.chance(0.03)) return { type: 'lost', why: 'silence' }
   if (state.socket.phase !== 'online') return dice.pick([...anyTime, { type: 'connected' }, { type: 'connected' }])

@@ -42,8 +42,8 @@ export declare const battleTransitions: {
     }, now: number): State;
     /** The client has left a correspondence battle, which goes on. @param {State} state */
     vacated(state: State): State;
-    /** @param {State} state */
-    surrendering: (state: State) => State;
+    /** It applies to the player's battle, or to the one that `connect` is resuming, and never to a later one. @param {State} state */
+    surrendering(state: State): State;
     /** `watch` has begun or, without an ID, is over. @param {State} state @param {{ id?: string }} battle */
     askingToWatch: (state: State, { id }: {
         id?: string;

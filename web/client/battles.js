@@ -161,8 +161,11 @@ export const battleTransitions = {
     return state.sync ? resync(left) : left
   },
 
-  /** @param {State} state */
-  surrendering: state => update(state, 'battle', { isSurrendering: true }),
+  /** It applies to the player's battle, or to the one that `connect` is resuming, and never to a later one. @param {State} state */
+  surrendering(state) {
+    const hasBattle = !state.closed && (isSeated(state) || state.connection === 'connecting')
+    return hasBattle ? update(state, 'battle', { isSurrendering: true }) : state
+  },
 
   /** `watch` has begun or, without an ID, is over. @param {State} state @param {{ id?: string }} battle */
   askingToWatch: (state, { id }) => update(state, 'battle', { toWatch: id }),

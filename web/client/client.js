@@ -137,7 +137,7 @@ export class BattleClient {
     const { state, connection } = this.#session
     if (state.connection === 'closed') {
       connection.open()
-      this.#session.dispatch({ type: 'connecting' })
+      this.#session.dispatch({ type: 'connecting', playerId: this.playerId })
     }
     await connection.ready.promise
   }
@@ -160,6 +160,8 @@ export class BattleClient {
    */
   async join(...given) {
     const [session, request] = [this.#session, { ...wrapped(given[0]), ...given[1], id: this.playerId }]
+    // This rejects. A request that is refused must not be sent after the next `connect`.
+    if (session.state.closed) await session.connection.ready.promise
     session.dispatch({ type: 'joining', request, ruleSetId: given[1]?.ruleSetId })
     const wanted = () => session.state.search.request === request && session.state.search.phase === 'joining'
     try {

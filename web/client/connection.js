@@ -123,10 +123,12 @@ export class Connection {
    * @returns {Promise<any>}
    */
   async request(name, payload, { wanted = () => true, check, prompt } = {}) {
+    // Socket.IO would send a typed array as binary data, which makes the server close the connection.
+    const text = JSON.stringify(payload)
     // With the same ID, the server applies the request once and repeats its first answer.
     /** @type {any[]} */
-    const args = [...(payload === undefined ? [] : [payload]), { requestId: randomId(), prompt }]
-    const bytes = new TextEncoder().encode(JSON.stringify(payload)).length
+    const args = [...(text === undefined ? [] : [JSON.parse(text)]), { requestId: randomId(), prompt }]
+    const bytes = new TextEncoder().encode(text).length
     if (name === 'submitPlayerSelection' && bytes > CHOICE_BYTES_MAX)
       throw new BattleError(name, 'BATTLE_ACTION_ERROR', 'INVALID_SELECTION_DATA')
     if (bytes > MESSAGE_BYTES_MAX) throw new BattleError(name, 'PAYLOAD_TOO_LARGE', `${bytes} bytes`)

@@ -39,7 +39,7 @@ declare const transitions: {
         result: import("./api.js").End;
     }, now: number): State;
     vacated(state: State): State;
-    surrendering: (state: State) => State;
+    surrendering(state: State): State;
     askingToWatch: (state: State, { id }: {
         id?: string;
     }) => State;
@@ -50,12 +50,19 @@ declare const transitions: {
         name: string;
         argument: any;
     }, now: number) => State;
-    /** `connect` has been called on a closed client, whose last choice may not have arrived. @param {State} state @returns {State} */
-    connecting: (state: State) => State;
+    /**
+     * `connect` has been called on a closed client, whose last choice may not have arrived.
+     * @param {State} state
+     * @param {{ playerId: string }} client
+     * @returns {State}
+     */
+    connecting: (state: State, { playerId }: {
+        playerId: string;
+    }) => State;
     /** The server has accepted a socket. @param {State} state @returns {State} */
     connected(state: State): State;
     /** @param {State} state @returns {State} */
-    synced: (state: State) => State;
+    synced(state: State): State;
     /** The socket has failed, and another will follow. @param {State} state @param {{ why: string }} event @returns {State} */
     lost: (state: State, { why }: {
         why: string;

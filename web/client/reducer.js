@@ -61,8 +61,13 @@ const transitions = {
   /** @param {State} state @param {{ name: string, argument: any }} event @param {number} now @returns {State} */
   server: (state, { name, argument }, now) => (Object.keys(serverEvents).includes(name) ? serverEvents[name](state, argument, now) : state),
 
-  /** `connect` has been called on a closed client, whose last choice may not have arrived. @param {State} state @returns {State} */
-  connecting: state => ({ ...nextDecision(state), connection: 'connecting', closed: undefined, hasSession: false }),
+  /**
+   * `connect` has been called on a closed client, whose last choice may not have arrived.
+   * @param {State} state
+   * @param {{ playerId: string }} client
+   * @returns {State}
+   */
+  connecting: (state, { playerId }) => ({ ...nextDecision(state), playerId, connection: 'connecting', closed: undefined }),
 
   /** The server has accepted a socket. @param {State} state @returns {State} */
   connected(state) {
@@ -73,7 +78,10 @@ const transitions = {
   },
 
   /** @param {State} state @returns {State} */
-  synced: state => ({ ...state, connection: 'online', hasSession: true, sync: undefined }),
+  synced(state) {
+    const next = isSeated(state) ? state : update(state, 'battle', { isSurrendering: false })
+    return { ...next, connection: 'online', hasSession: true, sync: undefined }
+  },
 
   /** The socket has failed, and another will follow. @param {State} state @param {{ why: string }} event @returns {State} */
   lost: (state, { why }) => ({
@@ -88,7 +96,8 @@ const transitions = {
   stopped(state, { closed, keepQueue }, now) {
     const { phase, result } = state.battle
     const ended = phase === 'ending' && result ? battleTransitions.ended(state, { result }, now) : state
-    const next = { ...ended, connection: /** @type {const} */ ('closed'), closed, sync: undefined }
+    const playing = update(ended, 'battle', { isSurrendering: false })
+    const next = { ...playing, connection: /** @type {const} */ ('closed'), closed, hasSession: false, sync: undefined }
     // After a takeover, the ticket is the other client's. After another refusal, `connect` continues the search.
     const search =
       closed.code === 'REPLACED' || keepQueue

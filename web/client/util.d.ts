@@ -23,8 +23,8 @@ export type Deferred<Value> = {
 export declare function deferred<Value>(): Deferred<Value>;
 /** Discards an error that is reported elsewhere. */
 export declare const ignore: () => void;
-/** Calls a listener. Its exception is logged, and interrupts neither the client nor the program. @param {() => void} call */
-export declare function isolated(call: () => void): void;
+/** Calls a listener. Its exception is logged, and interrupts neither the client nor the program. @param {() => unknown} call */
+export declare function isolated(call: () => unknown): void;
 /** @param {any} value */
 export declare const isObject: (value: any) => boolean;
 /**

@@ -29,17 +29,23 @@ export function deferred() {
 /** Discards an error that is reported elsewhere. */
 export const ignore = () => {}
 
-/** Calls a listener. Its exception is logged, and interrupts neither the client nor the program. @param {() => void} call */
+/** Calls a listener. Its exception is logged, and interrupts neither the client nor the program. @param {() => unknown} call */
 export function isolated(call) {
   try {
-    call()
+    const result = call()
+    if (result instanceof Promise) result.catch(report)
   } catch (error) {
-    // Outside a browser, an uncaught exception would end the process.
-    if (!('document' in globalThis)) return console.error(error)
-    queueMicrotask(() => {
-      throw error
-    })
+    report(error)
   }
+}
+
+/** @param {unknown} error */
+function report(error) {
+  // Outside a browser, an uncaught exception would end the process.
+  if (!('document' in globalThis)) return console.error(error)
+  queueMicrotask(() => {
+    throw error
+  })
 }
 
 /** @param {any} value */
