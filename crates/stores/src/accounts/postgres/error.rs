@@ -305,6 +305,14 @@ mod tests {
     use super::*;
 
     #[test]
+    fn an_error_after_the_login_does_not_quote_the_password() {
+        let error = || QueryError::Sql("tiger_lily_42=1".parse::<tokio_postgres::Config>().unwrap_err()).describe();
+        assert!(error().contains("tiger_lily_42"), "{}", error());
+        hide_password(&Secret::new("tiger_lily_42"));
+        assert!(!error().contains("tiger_lily_42"), "{}", error());
+    }
+
+    #[test]
     fn errors_are_classified_as_transient_operator_or_bug() {
         let transient = [
             ("53300", "sorry, too many clients already"),
