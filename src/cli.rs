@@ -32,6 +32,7 @@ mod erasure;
 mod export;
 mod files;
 mod inspect;
+mod league;
 mod lifecycle;
 mod operate;
 mod personal;
@@ -44,6 +45,7 @@ mod settings;
 mod shell;
 mod table;
 mod version;
+mod webhook;
 
 /// Exit code for a failure.
 const FAILED: u8 = 1;
@@ -142,6 +144,13 @@ fn run(matches: &ArgMatches) -> ExitCode {
                 erasure::run(verb, target, flags).await
             })
         }
+        Some(("webhook", flags)) => {
+            let (verb, sub_flags) = flags.subcommand().unwrap_or(("list", flags));
+            let name = format!("webhook {verb}");
+            operate::command(&name, sub_flags, async |target: &_, flags: &_| {
+                webhook::run(verb, target, flags).await
+            })
+        }
         Some(("console", flags)) => operate::command("console", flags, console::console),
         Some(("drain", flags)) => operate::command("drain", flags, drain::drain),
         Some(("ready", flags)) => operate::command("ready", flags, ready::ready),
@@ -184,6 +193,7 @@ fn command() -> Command {
         .subcommands(inspect::commands())
         .subcommand(ban::command())
         .subcommand(erasure::command())
+        .subcommand(webhook::command())
         .subcommand(rules::command())
         .subcommand(operate::with_target(console::command()))
         .subcommand(operate::with_target(drain::command()))

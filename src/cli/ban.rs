@@ -5,6 +5,7 @@ use std::time::Duration;
 use clap::{Arg, ArgMatches, Command};
 use hyper::Method;
 use serverv2_base::system::output::print;
+use serverv2_base::text::time::{InvalidDuration, parse_seconds};
 use serverv2_gateway::auth::bans::{BAN_DURATION_MAX, Bans};
 use serverv2_node::control::client::ControlError;
 use serverv2_node::operator::{ActionResult, BanSubject, PutBanRequest};
@@ -70,8 +71,13 @@ fn parse_duration(text: &str) -> Result<u64, String> {
         let max_days = BAN_DURATION_MAX.as_secs() / 86_400;
         format!("expected a number with a unit, such as 30m, 12h, 7d or 2w, of at most {max_days}d")
     };
-    let duration = serverv2_base::text::time::parse_seconds(text).ok_or_else(invalid)?;
-    if Duration::from_secs(duration) <= BAN_DURATION_MAX { Ok(duration) } else { Err(invalid()) }
+    match parse_seconds(text) {
+        Ok(seconds) if seconds > 0 && Duration::from_secs(seconds) <= BAN_DURATION_MAX => {
+            Ok(seconds)
+        }
+        Ok(_) | Err(InvalidDuration::Malformed) => Err(invalid()),
+        Err(error) => Err(format!("{error}; {}", invalid())),
+    }
 }
 
 /// Runs a `ban` subcommand.
@@ -171,8 +177,7 @@ mod tests {
         {
             assert_eq!(parse_duration(text), Ok(seconds), "{text}");
         }
-        for text in
-            ["", "7", "d", "-1d", "0h", "1y", "99999999999999999999d", "40000d", "7д", "1.5h"]
+        for text in ["", "7", "d", "-1d", "0h", "1y", "99999999999999999999d", "40000d", "7д", "3M"]
         {
             assert!(parse_duration(text).is_err(), "{text}");
         }

@@ -17,12 +17,12 @@ use serverv2_node::operator::{
 
 use super::operate::{self, Target, is_json, print_json, print_success, with_target};
 use super::table::{format_duration, table};
-use super::{export, personal, player};
+use super::{export, league, personal, player};
 
 pub(super) const ID: &str = "ID";
 const SEARCH: &str = "SEARCH";
 const STATE: &str = "STATE";
-const LIMIT: &str = "LIMIT";
+pub(super) const LIMIT: &str = "LIMIT";
 const OFFSET: &str = "OFFSET";
 /// Characters to percent-encode in a URL path segment: all but ASCII letters, digits, `-` and `_`.
 const PATH_SEGMENT: &percent_encoding::AsciiSet =
@@ -70,7 +70,7 @@ pub(super) fn commands() -> [Command; 4] {
                     .about("End a room's battle now, without a winner")
                     .arg(id("The room's id.")),
             )),
-        group("player", "List, show, disconnect, block, export or erase players")
+        group("player", "List, show, disconnect, log out, pause, block, export or erase players")
             .subcommand(with_target(
                 Command::new("list").about("List connected players, or search players by name").args(
                     [
@@ -102,6 +102,7 @@ pub(super) fn commands() -> [Command; 4] {
                     ),
             ))
             .subcommands(player::block_commands(&player_args))
+            .subcommands(league::player_commands(&player_args))
             .subcommands(personal::commands(&player_args)),
         group("queue", "Inspect the matchmaking queue")
             .subcommand(with_target(Command::new("list").about("List waiting players, longest wait first")))
@@ -113,7 +114,8 @@ pub(super) fn commands() -> [Command; 4] {
                     .about("Explain why a player has no opponent yet, and when that may change")
                     .args(player_args),
             )),
-        group("battle", "List, show or export battle reports")
+        group("battle", "Start and manage battles, and list, show or export their reports")
+            .subcommands(league::battle_commands(&id("The room's id, as in the battle's webhooks."), &limit))
             .subcommand(with_target(
                 Command::new("list").about("List battles, newest first").args([limit, offset]),
             ))
@@ -158,6 +160,10 @@ pub(super) fn run(name: &str, flags: &ArgMatches) -> ExitCode {
                 let body = serde_json::json!({"reason": flags.get_one::<String>("reason")});
                 post_action(target, flags, &player::path("/v1/players", flags), "kick", &body).await
             }
+            ("player", "pause" | "resume" | "logout")
+            | ("battle", "start" | "running" | "result" | "abort" | "add-time") => {
+                league::run(verb, target, flags).await
+            }
             ("player", "export") => personal::export(target, flags).await,
             ("player", "erase") => personal::erase(target, flags).await,
             ("player", "block" | "unblock") => player::block(target, flags, verb).await,
@@ -200,7 +206,11 @@ async fn show<T: DeserializeOwned + Serialize>(
     Ok(())
 }
 
-fn print_reply<T: Serialize>(flags: &ArgMatches, answer: &T, describe: impl Fn(&T) -> String) {
+pub(super) fn print_reply<T: Serialize>(
+    flags: &ArgMatches,
+    answer: &T,
+    describe: impl Fn(&T) -> String,
+) {
     if is_json(flags) {
         print_json(answer);
     } else {

@@ -81,6 +81,7 @@ impl AccessFixture {
         let options = relay.configure(options).env("JWT_SECRET", SECRET);
         let options = options.env("CLUSTER_ENABLED", "true").env("SOCKET_EVENTS_BURST", "10000");
         let options = options.env("EXTERNAL_LOGIN_SECRET", LOGIN_SECRET).env("PLAY_PAGE", "true");
+        let options = options.env("BACKEND_SECRET", &LOGIN_SECRET.repeat(2));
         let server = options.env("ADMIN_EMAILS", ADMIN).start().await;
         let player = async |email| register(&server, &relay, email).await.0;
         let (ann, cat) = (player(ANN).await, player("cat@game.example").await);

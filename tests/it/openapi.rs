@@ -3,6 +3,7 @@
 
 #![expect(clippy::unwrap_used, reason = "tests may panic on failure")]
 
+mod backend;
 mod bans;
 mod document;
 mod guests;
@@ -322,6 +323,7 @@ async fn all_responses_match_openapi_document() {
     tester.check_unbinding(&token).await;
     tester.check_tokens().await;
     guests::check_claims(&document).await;
+    backend::check(&document).await;
     assert_eq!(
         document.observed(200),
         document.operations(),

@@ -99,8 +99,10 @@ test('a client moves between its correspondence battles and a live one, also acr
   }
 
   await ann.correspondence.open(second)
+  await add(ann, 1)
   ann.goOffline()
   await bob.correspondence.open(second)
+  await add(bob, 1)
   await bob.surrender()
   await reach(bob, ({ result }) => result)
   ann.goOnline()

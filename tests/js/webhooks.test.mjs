@@ -83,14 +83,15 @@ test('a correspondence battle sends its start, turns and end, signed with both s
   assert.deepEqual(events.map(({ type }) => type), TYPES)
 
   const players = [{ id: ann.id, externalId: 'user/ä' }, { id: bob.id, externalId: null }]
-  const common = { roomId, ruleSetId: 'days', isCorrespondence: true, players }
+  const common = { roomId, ruleSetId: 'days', isCorrespondence: true, players, reference: null }
   const turn = seat => ({ ...common, player: players[seat], deadline: events[seat + 1].data.deadline })
-  const end = { ...common, winner: players[1], reason: 'said so', isAborted: false }
+  const end = { ...common, winner: players[1], reason: 'said so', isAborted: false, reportId: events[3].data.reportId }
   assert.deepEqual(events.map(({ data }) => data), [common, turn(0), turn(1), end])
   assert.equal(Math.round((Date.parse(turn(1).deadline) - Date.parse(events[2].timestamp)) / 3_600_000), 72)
   for (const { body, headers, url } of events) {
     for (const secret of [SECRET, PREVIOUS]) assert.deepEqual(new Webhook(secret).verify(body, headers), JSON.parse(body))
     assert.throws(() => new Webhook(OTHER).verify(body, headers))
+    assert.equal(headers.connection, 'close')
     assert.ok(url === '/hooks?game=1' && !body.includes(HIDDEN) && !body.includes('private word'))
   }
 })
@@ -134,7 +135,7 @@ test('an HTTPS receiver gets its events once the node trusts its certificate', a
   assert.deepEqual((await delivered(roomId)).map(({ type }) => type), TYPES)
 })
 
-test('an event that is refused for a day is dropped and counted, and later ones are sent', async t => {
+test('an event that is refused for a day is kept and counted, and later ones are sent', async t => {
   const skip = `${temporary()}/skip`
   const { WEBHOOK_URL } = cluster.nodes[0].env
   const node = await devNode({ PACKS_DIR: lettersPack(), WEBHOOK_URL, WEBHOOK_SECRET: SECRET, FAILPOINTS: `skip=return(${skip})` }).start()
@@ -145,6 +146,24 @@ test('an event that is refused for a day is dropped and counted, and later ones 
   renameSync(`${skip}.new`, skip)
   assert.deepEqual((await delivered(roomId)).map(({ type }) => type), TYPES.slice(1))
   assert.match(await node.freshMetrics(), /^serverv2_cluster_webhooks_dropped_total\b\S* 1$/m)
+  const { events } = await node.operate('webhook', 'list')
+  assert.deepEqual(events.map(it => [it.type, it.roomId]), [['battle.started', roomId]])
+  respond = () => 204
+  await node.cli('webhook', 'resend', events[0].number)
+  const again = await until('the event', () => attempts(roomId).find(it => it.type === 'battle.started' && it.status === 204))
+  assert.equal(again.id, attempts(roomId)[0].id)
+})
+
+test('410 stops the delivery until a test event is accepted, and loses no event', async () => {
+  const [node] = cluster.nodes
+  respond = () => 410
+  const roomId = await play(...(await writers(node, node)))
+  await until('a stop', async () => (await node.operate('webhook', 'list')).isGone)
+  assert.equal(attempts(roomId).length, 1)
+  await assert.rejects(node.cli('webhook', 'test'), /410/)
+  respond = () => 204
+  await node.cli('webhook', 'test')
+  assert.deepEqual((await delivered(roomId)).map(({ type }) => type), TYPES)
 })
 
 for (const victims of ['the leader', 'all nodes']) {

@@ -6,11 +6,12 @@ use serverv2_battle::clocks::{ANIMATIONS_MAX, ANIMATIONS_PER_TURN_MAX, PAUSE_PER
 use serverv2_battle::replica::SEAT_OPTIONAL_INPUTS_MAX;
 use serverv2_gateway::socketio::spectator_replicas::{SPECTATOR_REPLICAS_MAX, SPECTATORS_MAX};
 use serverv2_machine::limits::{
-    BANS_MAX, BLOCKS_MAX, CLIENT_KEYS_PER_SCOPE_MAX, CODE_RESEND_MS, CODE_TRIES_MAX,
-    CODE_WINDOWS_MAX, CODES_MAX, CORRESPONDENCE_PER_PLAYER_MAX, EXTERNAL_ID_BYTES_MAX, INPUTS_MAX,
-    LOGINS_PER_PLAYER_MAX, OLDER_SOCKETS_MAX, PLAYERS_MAX, PRIVATE_ROOM_SPECTATORS_MAX,
-    PRIVATE_ROOMS_MAX, PRIVATE_ROOMS_PER_PLAYER_MAX, REVOCATIONS_MAX, ROOMS_MAX, SESSIONS_MAX,
-    SESSIONS_PER_PLAYER_MAX, TICKETS_MAX, TOKEN_FAMILIES_MAX,
+    ADDED_TIME_MAX_MS, ADJUSTMENTS_MAX, BANS_MAX, BLOCKS_MAX, CLIENT_KEYS_PER_SCOPE_MAX,
+    CODE_RESEND_MS, CODE_TRIES_MAX, CODE_WINDOWS_MAX, CODES_MAX, CORRESPONDENCE_PER_PLAYER_MAX,
+    EXTERNAL_ID_BYTES_MAX, HOLIDAY_MAX_MS, INPUTS_MAX, LOGINS_PER_PLAYER_MAX, OLDER_SOCKETS_MAX,
+    PLAYERS_MAX, PRIVATE_ROOM_SPECTATORS_MAX, PRIVATE_ROOMS_MAX, PRIVATE_ROOMS_PER_PLAYER_MAX,
+    REFERENCE_BYTES_MAX, REVOCATIONS_MAX, ROOMS_MAX, SESSIONS_MAX, SESSIONS_PER_PLAYER_MAX,
+    TICKETS_MAX, TOKEN_FAMILIES_MAX,
 };
 
 use super::{LimitRow, bytes, count, setting_default, time};
@@ -32,6 +33,10 @@ pub(super) fn rows() -> Vec<LimitRow> {
         ("Sessions of a player", count(SESSIONS_PER_PLAYER_MAX), "one per tab and device", "the client is disconnected"),
         ("Correspondence battles of a player, and requests for them", count(CORRESPONDENCE_PER_PLAYER_MAX), "five to twenty", "`GAMES_FULL`"),
         ("External id of a player", bytes(EXTERNAL_ID_BYTES_MAX), "a UUID has 36", "400 `VALIDATION_ERROR`"),
+        ("Reference of a battle", bytes(REFERENCE_BYTES_MAX), "a UUID has 36", "400 `VALIDATION_ERROR`"),
+        ("Time that one request adds to a clock", time(Duration::from_millis(ADDED_TIME_MAX_MS.into())), "a minute, or a few days", "400 `VALIDATION_ERROR`"),
+        ("Requests that add time for one player in a battle", count(ADJUSTMENTS_MAX), "one or two", "409 `INPUTS_FULL`"),
+        ("Length of a holiday", time(Duration::from_millis(HOLIDAY_MAX_MS)), "three weeks", "400 `VALIDATION_ERROR`"),
         ("Players blocked by one player", count(BLOCKS_MAX), "a few", "409 `BLOCKS_FULL`"),
         ("Failed attempts for one verification code", count(CODE_TRIES_MAX), "one", "the code becomes invalid"),
         ("Time until another code is sent to an email address", time(Duration::from_millis(CODE_RESEND_MS)),

@@ -381,6 +381,20 @@ export type MatchSuccess = {
   roomId: NanoIdText
 }
 
+/** A message from the rules, without a delta. */
+export type MissedMessage = {
+  data: unknown
+  sequenceId: number
+  type: string
+}
+
+/** Messages that a player may not have received. */
+export type MissedMessages = {
+  /** In order. */
+  messages: Array<MissedMessage>
+  roomId: NanoIdText
+}
+
 /** Modifiers currently applied to a player, pet or skill. */
 export type ModifierState = {
   /** The modified attributes, each with its modifiers. */
@@ -897,6 +911,8 @@ export interface ServerEvents {
     details: string
     status: "ERROR"
   }) => void
+  /** The messages of a correspondence battle since the player's last choice. */
+  missedMessages: (argument: MissedMessages) => void
   /** The opponent has disconnected. */
   opponentDisconnected: (argument: OpponentDisconnected) => void
   /** The opponent has reconnected. */

@@ -294,11 +294,13 @@ pub enum Push {
     BattleDetails,
     /// The list of such a client's correspondence battles has changed.
     CorrespondenceChanged,
+    /// The messages of a correspondence battle that such a client opens, since its player's last choice.
+    MissedMessages,
 }
 
 impl Push {
     /// All pushed events.
-    pub const ALL: [Self; 17] = [
+    pub const ALL: [Self; 18] = [
         Self::Ping,
         Self::UpdateState,
         Self::MatchSuccess,
@@ -316,6 +318,7 @@ impl Push {
         Self::SessionClosing,
         Self::BattleDetails,
         Self::CorrespondenceChanged,
+        Self::MissedMessages,
     ];
 
     /// Returns the event's wire name.
@@ -338,6 +341,7 @@ impl Push {
             Self::SessionClosing => "sessionClosing",
             Self::BattleDetails => "battleDetails",
             Self::CorrespondenceChanged => "correspondenceChanged",
+            Self::MissedMessages => "missedMessages",
         }
     }
 }

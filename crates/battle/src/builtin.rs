@@ -328,6 +328,14 @@ impl Battle for BuiltinBattle {
         self.clocks.snapshots(&self.sides.each_ref().map(|side| side.player).into(), now, wall)
     }
 
+    fn adjust_clocks(&mut self, input: &serverv2_machine::Input, call: CallContext) {
+        self.clocks.adjust(input, call.now);
+    }
+
+    fn deadline(&self, seat: Seat) -> Option<LogTime> {
+        self.clocks.deadline(seat)
+    }
+
     fn animations(&self) -> usize {
         self.clocks.animations()
     }

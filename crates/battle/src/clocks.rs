@@ -9,7 +9,7 @@
 
 use serde::{Deserialize, Serialize};
 use serverv2_machine::{
-    Clocks as Limits, LogTime, NanoId, PerSeat, PlayerId, Seat, Seats, WallTime,
+    Clocks as Limits, Input, LogTime, NanoId, PerSeat, PlayerId, Seat, Seats, WallTime,
 };
 
 use super::engine::{ClockSnapshot, PauseReason, TimerConfig, TimerPhase};
@@ -34,6 +34,15 @@ pub struct ClockRules {
     pub increment_s: u32,
     /// Whether a player whose turn time runs out loses. Otherwise the server chooses for them.
     pub loses_on_timeout: bool,
+    /// Seconds that a player has for their first choice, apart from their clocks; 0 for none. They lose after that.
+    #[serde(skip)]
+    pub first_move_s: u32,
+    /// Most of a player's round trip time that each of their choices gets back, in milliseconds.
+    #[serde(skip)]
+    pub lag_credit_ms: u32,
+    /// Whether clients may not report animations.
+    #[serde(skip)]
+    pub ignores_animations: bool,
 }
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -60,6 +69,19 @@ struct SeatClock {
     /// A negative value is the time since the clock ran out, and is displayed as 0.
     turn_ms: i64,
     total_ms: i64,
+    #[serde(default)]
+    has_moved: bool,
+    /// Time that the current choice has taken.
+    #[serde(default)]
+    spent_ms: i64,
+    #[serde(default)]
+    round_trip_ms: u16,
+    /// Time that was added while the player was not on turn, for their next turn.
+    #[serde(default)]
+    added_ms: i64,
+    /// The clocks stand still until this time.
+    #[serde(default)]
+    holiday_until: LogTime,
 }
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -71,7 +93,16 @@ struct Animation {
 impl Clocks {
     pub(crate) fn new<T>(limits: Limits, seats: &Seats<T>, now: LogTime) -> Self {
         let (turn_ms, total_ms) = (limit_ms(limits.turn_s), limit_ms(limits.total_s));
-        let seat = SeatClock { phase: TimerPhase::Stopped, turn_ms, total_ms };
+        let seat = SeatClock {
+            phase: TimerPhase::Stopped,
+            turn_ms,
+            total_ms,
+            has_moved: false,
+            spent_ms: 0,
+            round_trip_ms: 0,
+            added_ms: 0,
+            holiday_until: LogTime::default(),
+        };
         Self {
             limits,
             rules: ClockRules::default(),
@@ -101,10 +132,12 @@ impl Clocks {
             self.run_deferred();
             from = until;
         }
-        let elapsed = i64::try_from(now.ms_since(from)).unwrap_or(i64::MAX);
-        for seat in self.seats.iter_mut() {
-            if seat.phase == TimerPhase::Running {
-                seat.turn_ms = seat.turn_ms.saturating_sub(elapsed);
+        for seat in self.seats.iter_mut().filter(|seat| seat.phase == TimerPhase::Running) {
+            let elapsed = now.ms_since(from.max(seat.holiday_until));
+            let elapsed = i64::try_from(elapsed).unwrap_or(i64::MAX);
+            seat.spent_ms = seat.spent_ms.saturating_add(elapsed);
+            seat.turn_ms = seat.turn_ms.saturating_sub(elapsed);
+            if !seat.is_first_move(self.rules) {
                 seat.total_ms = seat.total_ms.saturating_sub(elapsed);
             }
         }
@@ -140,7 +173,11 @@ impl Clocks {
         let deferred = std::mem::take(&mut self.deferred);
         for (seat, &is_running) in self.seats.iter_mut().zip(deferred.iter()) {
             if is_running {
-                seat.turn_ms = limit_ms(self.limits.turn_s);
+                let is_first = seat.is_first_move(self.rules);
+                let limit =
+                    limit_ms(if is_first { self.rules.first_move_s } else { self.limits.turn_s });
+                seat.turn_ms = with_added(limit, std::mem::take(&mut seat.added_ms));
+                seat.spent_ms = 0;
                 seat.phase = TimerPhase::Running;
             }
         }
@@ -155,11 +192,17 @@ impl Clocks {
         };
     }
 
-    /// Adds the increment for a player's own choice, unless their time has already run out.
-    pub(crate) fn add_increment(&mut self, seat: Seat) {
-        let total_ms = &mut self.seats[seat].total_ms;
-        if *total_ms > 0 {
-            *total_ms = total_ms.saturating_add(i64::from(self.rules.increment_s) * 1000);
+    /// Counts a player's own choice: gives back its round trip, and adds the increment unless their time has run out.
+    pub(crate) fn count_move(&mut self, seat: Seat) {
+        let clock = &mut self.seats[seat];
+        let credit_ms = clock.slack_ms(self.rules).min(std::mem::take(&mut clock.spent_ms));
+        if !clock.is_first_move(self.rules) {
+            clock.total_ms = clock.total_ms.saturating_add(credit_ms);
+        }
+        clock.has_moved = true;
+        if clock.total_ms > 0 {
+            clock.total_ms =
+                clock.total_ms.saturating_add(i64::from(self.rules.increment_s) * 1000);
         }
     }
 
@@ -193,11 +236,30 @@ impl Clocks {
         true
     }
 
-    /// Leaves each running clock at least this long, even if it has run out. Call `settle` first.
-    pub(crate) fn extend(&mut self, ms: u32) {
-        for seat in self.seats.iter_mut().filter(|seat| seat.phase == TimerPhase::Running) {
-            seat.turn_ms = seat.turn_ms.max(ms.into());
-            seat.total_ms = seat.total_ms.max(ms.into());
+    /// Applies an input that changes only the clocks, at this time.
+    pub(crate) fn adjust(&mut self, input: &Input, now: LogTime) {
+        self.settle(now);
+        match *input {
+            // It also revives a clock that has run out.
+            Input::ExtendClocks { ms } => {
+                for seat in self.seats.iter_mut().filter(|it| it.phase == TimerPhase::Running) {
+                    seat.turn_ms = seat.turn_ms.max(ms.into());
+                    seat.total_ms = seat.total_ms.max(ms.into());
+                }
+            }
+            Input::AddTime { seat, ms } => {
+                let clock = &mut self.seats[seat];
+                clock.total_ms = with_added(clock.total_ms, ms.into());
+                match clock.phase == TimerPhase::Running {
+                    true => clock.turn_ms = with_added(clock.turn_ms, ms.into()),
+                    false => clock.added_ms += i64::from(ms),
+                }
+            }
+            Input::Holiday { seat, ms } => {
+                self.seats[seat].holiday_until = self.settled.plus_ms(ms);
+            }
+            Input::RoundTrip { seat, ms } => self.seats[seat].round_trip_ms = ms,
+            _ => {}
         }
     }
 
@@ -236,17 +298,30 @@ impl Clocks {
         if let Some(resumed) = self.resumes_at() {
             return Some(resumed);
         }
-        let running = self.seats.iter().filter(|seat| seat.phase == TimerPhase::Running);
-        let left_ms = running.map(|seat| seat.turn_ms.min(seat.total_ms)).min()?;
-        Some(self.settled.plus_ms(u64::try_from(left_ms).unwrap_or(0)))
+        self.seats.iter().filter_map(|seat| self.runs_out_at(seat)).min()
+    }
+
+    fn runs_out_at(&self, seat: &SeatClock) -> Option<LogTime> {
+        let left_ms = seat.turn_ms.min(seat.total_ms).saturating_add(seat.slack_ms(self.rules));
+        let at = self.settled.max(seat.holiday_until).plus_ms(u64::try_from(left_ms).unwrap_or(0));
+        (seat.phase == TimerPhase::Running).then_some(at)
+    }
+
+    /// Returns the time at which a player's time runs out, if they are on turn and have a limit.
+    pub(crate) fn deadline(&self, seat: Seat) -> Option<LogTime> {
+        let resumed = self.at(self.resumes_at().unwrap_or(self.settled));
+        let clock = &resumed.seats[seat];
+        resumed.runs_out_at(clock).filter(|_| is_limited(clock.turn_ms.min(clock.total_ms)))
     }
 
     /// Returns the seat that has lost on time first, or the earliest seat on a tie.
     pub(crate) fn loser(&self) -> Option<Seat> {
         let left_ms = |seat: Seat| {
-            let SeatClock { phase, turn_ms, total_ms } = self.seats[seat];
-            let turn_counts = self.rules.loses_on_timeout && phase == TimerPhase::Running;
-            if turn_counts { total_ms.min(turn_ms) } else { total_ms }
+            let clock @ SeatClock { phase, turn_ms, total_ms, .. } = self.seats[seat];
+            let is_strict = self.rules.loses_on_timeout || clock.is_first_move(self.rules);
+            let turn_counts = is_strict && phase == TimerPhase::Running;
+            let left_ms = if turn_counts { total_ms.min(turn_ms) } else { total_ms };
+            left_ms.saturating_add(clock.slack_ms(self.rules))
         };
         let first = self.seats.seats().min_by_key(|seat| left_ms(*seat))?;
         let stopped = self.seats[first].phase == TimerPhase::Stopped;
@@ -256,7 +331,22 @@ impl Clocks {
     /// Whether this player's turn time has run out.
     pub(crate) fn is_turn_over(&self, seat: Seat) -> bool {
         let clock = self.seats[seat];
-        clock.phase == TimerPhase::Running && clock.turn_ms <= 0 && self.animations.is_empty()
+        clock.phase == TimerPhase::Running
+            && clock.turn_ms <= -clock.slack_ms(self.rules)
+            && self.animations.is_empty()
+    }
+
+    /// Returns the limits that a player's client shows. A first move has only its own.
+    fn config(&self, clock: SeatClock) -> TimerConfig {
+        let mut config = TimerConfig::from(self.limits);
+        if self.rules.ignores_animations {
+            (config.animation_pause_enabled, config.max_animation_duration) = (false, 0);
+        }
+        if clock.phase == TimerPhase::Running && clock.is_first_move(self.rules) {
+            (config.turn_time_limit, config.total_time_limit) =
+                (Some(self.rules.first_move_s), None);
+        }
+        config
     }
 
     /// Returns snapshots of the players' clocks at `now`, for sending to clients.
@@ -268,7 +358,10 @@ impl Clocks {
     ) -> Seats<ClockSnapshot> {
         let advanced = self.at(now);
         players.map_seats(|seat| {
-            let SeatClock { phase, turn_ms, total_ms } = advanced.seats[seat];
+            let clock @ SeatClock { mut phase, turn_ms, total_ms, .. } = advanced.seats[seat];
+            if phase == TimerPhase::Running && clock.holiday_until > advanced.settled {
+                phase = TimerPhase::Paused;
+            }
             let is_deferred = advanced.deferred[seat];
             let reason = if is_deferred { PauseReason::Animation } else { PauseReason::System };
             ClockSnapshot {
@@ -277,7 +370,7 @@ impl Clocks {
                 state: phase,
                 remaining_turn_time: seconds(turn_ms),
                 remaining_total_time: seconds(total_ms),
-                config: TimerConfig::from(advanced.limits),
+                config: advanced.config(clock),
                 has_active_animations: !advanced.animations.is_empty(),
                 pause_reason: (phase == TimerPhase::Paused).then_some(reason),
                 last_update_time: timestamp,
@@ -293,6 +386,18 @@ impl Clocks {
     }
 }
 
+impl SeatClock {
+    fn is_first_move(self, rules: ClockRules) -> bool {
+        rules.first_move_s > 0 && !self.has_moved
+    }
+
+    /// Returns how long a running clock waits past zero for a choice that may be under way.
+    fn slack_ms(self, rules: ClockRules) -> i64 {
+        let is_running = self.phase == TimerPhase::Running;
+        if is_running { u32::from(self.round_trip_ms).min(rules.lag_credit_ms).into() } else { 0 }
+    }
+}
+
 impl ClockSnapshot {
     /// Whether a client that received this snapshot would display `later`, within the tolerance, just by counting down.
     pub(crate) fn predicts(&self, later: &Self) -> bool {
@@ -302,6 +407,7 @@ impl ClockSnapshot {
             ((left - passed_ms as f64 / 1000.0).max(0.0) - actual).abs() < DISPLAY_TOLERANCE_S
         };
         self.state == later.state
+            && self.config == later.config
             && self.has_active_animations == later.has_active_animations
             && self.pause_reason == later.pause_reason
             && is_close(self.remaining_turn_time, later.remaining_turn_time)
@@ -312,6 +418,14 @@ impl ClockSnapshot {
 /// Converts milliseconds to seconds for clients, clamping at 0.
 fn seconds(ms: i64) -> f64 {
     ms.max(0) as f64 / 1000.0
+}
+
+fn is_limited(ms: i64) -> bool {
+    ms < UNLIMITED_MS / 2
+}
+
+fn with_added(ms: i64, added_ms: i64) -> i64 {
+    if is_limited(ms) { ms + added_ms } else { ms }
 }
 
 fn limit_ms(seconds: u32) -> i64 {

@@ -15,7 +15,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value as Json;
 use serde_json::value::RawValue;
 use serverv2_machine::{
-    BattleSetup, EndReason, LeaveReason, LogTime, Outcome, Seat, Seats, WallTime,
+    BattleSetup, EndReason, Input, LeaveReason, LogTime, Outcome, Seat, Seats, WallTime,
 };
 use utoipa::ToSchema;
 
@@ -314,8 +314,19 @@ pub trait Battle: Visible + Send {
     /// scripted battles.
     fn pause(&mut self, _seat: Seat, _ms: u32, _call: CallContext) {}
 
-    /// Leaves each running clock at least `ms`. Only called for correspondence battles, which are scripted.
-    fn extend_clocks(&mut self, _ms: u32, _call: CallContext) {}
+    /// Applies an input that changes only the clocks.
+    fn adjust_clocks(&mut self, input: &Input, call: CallContext);
+
+    /// Returns the log time at which a player's time runs out, if they are on turn and have a limit.
+    fn deadline(&self, seat: Seat) -> Option<LogTime>;
+
+    /// Ends a restored battle as it had ended after the backup. Only scripted battles need to tell their players.
+    fn end_as(&mut self, _winner: Option<Seat>, _reason: &str, _sink: &mut dyn Sink) {}
+
+    /// Whether the battle is over without a result, because it ended before each player had moved.
+    fn is_aborted(&self) -> bool {
+        false
+    }
 
     /// Returns the reason that the rules gave for ending with [`EndReason::Rules`].
     fn scripted_end_reason(&self) -> Option<&str> {

@@ -143,6 +143,7 @@ impl BattleHost {
             if cluster.read(|machine, _| is_queued_or_in_battle(machine, &session)).value {
                 return;
             }
+            replica.iter().for_each(|replica| replica.send_missed(seat, client.as_ref()));
             let reason = replica.as_ref().and_then(|replica| replica.abort_reason());
             if replica.is_some_and(|replica| replica.resend_end(seat, client.as_ref())) {
                 repeat_close::schedule_room_closed(&cluster, &runtime, (room, seat), &client, None);

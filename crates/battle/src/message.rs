@@ -70,6 +70,13 @@ pub struct WireMessage<'a> {
     sequence_id: u64,
 }
 
+impl WireMessage<'_> {
+    /// Returns the sequence id that this viewer sees.
+    pub fn sequence_id(&self) -> u64 {
+        self.sequence_id
+    }
+}
+
 impl Serialize for WireMessage<'_> {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         let mut object = serializer.serialize_struct("Message", 4)?;

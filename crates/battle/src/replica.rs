@@ -11,6 +11,7 @@ mod fanout;
 mod frozen;
 mod held;
 mod inputs;
+mod missed;
 mod offer;
 mod steps;
 
@@ -19,19 +20,22 @@ use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 use serverv2_machine::{
-    BattleSetup, Clocks, Digest, LogTime, Outcome, PerSeat, RULES_FAILED, Records, ReportId,
-    ReportsView, RoomId, RuleSetId, Seat, Seats, SocketId, Turn, WallTime,
+    Added, BACKEND_LEVEL, BattleSetup, Clocks, Digest, LogTime, Outcome, PerSeat, RULES_FAILED,
+    RecordTurn, Records, ReportId, ReportsView, RoomId, RuleSetId, Seat, Seats, SocketId, Turn,
+    WallTime,
 };
 
 use self::fanout::Fanout;
 pub use self::frozen::AfterReady;
 use self::inputs::Computed;
 pub use self::inputs::InputGap;
+use self::missed::Missed;
+pub use self::missed::{MISSED_MAX, MissedMessage};
 pub use self::offer::Offer;
 use self::steps::LastStep;
 use super::engine::{
     AnimationStart, Battle, BattleEngine, ChoiceResult, ClockSnapshot, Progress, Selection,
-    SetupError, TimerState, Viewer,
+    SetupError, TimerConfig, TimerState, Viewer,
 };
 use super::message::WireMessage;
 use super::view::View;
@@ -73,6 +77,10 @@ pub trait BattleSubscriber: Send + Sync {
     fn rejoined(&self, room: RoomId, state: &View, clocks: &[ClockSnapshot]);
     /// Replaces the player's offer after an input. Nothing is sent to the client.
     fn offered(&self, _offer: Option<Box<Offer>>) {}
+    /// Sends the messages of a correspondence battle that the player may have missed.
+    fn missed(&self, _room: RoomId, _messages: &[&MissedMessage]) {}
+    /// Starts measuring the client's round trip time, which this battle credits.
+    fn measure_round_trips(&self, _room: RoomId, _seat: Seat) {}
 }
 
 /// Result of applying an input to this replica.
@@ -104,6 +112,9 @@ pub struct Replica {
     ready: Seats<bool>,
     /// Time at which the battle is aborted unless both players are ready.
     ready_by: LogTime,
+    /// From the rule set.
+    warning_ms: u64,
+    credits_lag: bool,
     /// Result of each input, indexed by input number minus one.
     results: Vec<InputResult>,
     waiting: BTreeMap<u32, Vec<OnInput>>,
@@ -135,19 +146,23 @@ impl Replica {
         battle.set_rule_set(rule_set);
         let ready_by = setup.at.plus_ms(rule_set.ready_ms());
         let progress = battle.progress();
+        let mut fanout = Fanout::default();
+        fanout.missed = setup.clocks.is_correspondence().then(|| Missed::new(&setup.players));
         Ok(Self {
             room,
             ready: setup.players.map_seats(|_| false),
             setup,
             battle,
             ready_by,
+            warning_ms: rule_set.warning_ms(),
+            credits_lag: rule_set.clock_rules().lag_credit_ms > 0,
             results: Vec::new(),
             waiting: BTreeMap::new(),
             optional: PerSeat::default(),
             prompts: PerSeat::default(),
             digests: VecDeque::new(),
             progress,
-            fanout: Fanout::default(),
+            fanout,
             computed: None,
             last_step: LastStep::default(),
             broken: false,
@@ -248,16 +263,37 @@ impl Replica {
         self.prompts[seat]
     }
 
-    /// Returns whose turn it is, for the record of a correspondence battle.
-    pub fn turn(&self) -> Turn {
+    /// Returns the command that records whose turn it is in a correspondence battle, at this feature level. The turn
+    /// after input `recorded` has been recorded.
+    pub fn record_turn(&self, recorded: u32, level: u32) -> RecordTurn {
         let Progress { pending, wake_at, .. } = &self.progress;
         let Clocks { turn_s, total_s, .. } = self.setup.clocks;
         let prompt = |seat| pending.contains(&seat).then(|| self.prompt(seat));
-        Turn {
+        let mut turn = Turn {
             after: self.last_input(),
             prompts: self.setup.players.seats().map(prompt).collect(),
             deadline: wake_at.filter(|_| turn_s > 0 || total_s > 0),
+            ..Turn::default()
+        };
+        let mut news = Added::default();
+        if level >= BACKEND_LEVEL {
+            *turn.deadlines =
+                self.setup.players.seats().map(|it| self.battle.deadline(it)).collect();
+            *turn.warning_ms = self.warning_ms;
+            *news =
+                self.fanout.missed.as_ref().map(|it| it.news_after(recorded)).unwrap_or_default();
         }
+        RecordTurn { room: self.room, turn, news }
+    }
+
+    /// Whether the battle is over on this replica, with or without a result.
+    pub fn is_over(&self) -> bool {
+        self.progress.result.is_some() || self.battle.is_aborted()
+    }
+
+    /// Returns the limits of a player's clocks.
+    pub fn timer_config(&self, seat: Seat) -> TimerConfig {
+        self.battle.clocks(self.setup.at, self.setup.wall)[seat].config
     }
 
     /// Whether another repeatable input may be proposed for this seat.
@@ -297,7 +333,7 @@ impl Replica {
 
     /// Returns the reason to give clients if the room closes without a result.
     pub fn abort_reason(&self) -> Option<&'static str> {
-        (self.has_recorded_failure || self.error().is_some() && self.progress.result.is_none())
+        (self.has_recorded_failure || self.error().is_some() && !self.is_over())
             .then_some(RULES_FAILED)
     }
 

@@ -54,6 +54,10 @@ pub struct RuleSet {
     queue: QueueConfig,
     clocks: Clocks,
     clock_rules: ClockRules,
+    /// Whether animations pause the clocks, if the file says so.
+    animations: Option<bool>,
+    aborts_unplayed: bool,
+    warning_s: u32,
     ready_s: u32,
     team: TeamRules,
     has_team_rules: bool,
@@ -80,6 +84,21 @@ impl RuleSet {
     /// Returns its increment, and what a timeout does.
     pub fn clock_rules(&self) -> ClockRules {
         self.clock_rules
+    }
+
+    /// Whether a pack's own file lets animations pause the clocks.
+    pub fn asks_for_animations(&self) -> bool {
+        !self.is_built_in && self.animations == Some(true)
+    }
+
+    /// Whether a battle that ends before each player has moved is aborted.
+    pub fn aborts_unplayed(&self) -> bool {
+        self.aborts_unplayed
+    }
+
+    /// Returns how long before a player's deadline the backend is told, in milliseconds; 0 for never.
+    pub fn warning_ms(&self) -> u64 {
+        u64::from(self.warning_s) * 1_000
     }
 
     /// Whether it has clocks that builds below feature level 11 cannot run.
@@ -122,11 +141,12 @@ impl RuleSet {
     pub fn describe(&self) -> Vec<String> {
         let mut rules = self.team.describe();
         let Clocks { turn_s, total_s, .. } = self.clocks;
-        let ClockRules { increment_s, loses_on_timeout } = self.clock_rules;
+        let ClockRules { increment_s, loses_on_timeout, first_move_s, .. } = self.clock_rules;
         let times = [
             (turn_s, "per choice"),
             (total_s, "in total per battle"),
             (increment_s, "more for each choice"),
+            (first_move_s, "for the first move"),
         ];
         let times = times.iter().filter(|(seconds, _)| *seconds > 0);
         let times: Vec<_> = times.map(|(seconds, what)| format!("{seconds} s {what}")).collect();
@@ -151,18 +171,34 @@ pub struct RuleSets {
     all: Vec<Arc<RuleSet>>,
     /// Used when a client requests no rule set or an unknown one.
     default: Arc<RuleSet>,
+    /// Whether builds below feature level 13 reject one of the files.
+    has_new_file: bool,
 }
 
 impl Default for RuleSets {
     /// Returns the built-in rule sets.
     fn default() -> Self {
-        Self { all: BUILT_IN.to_vec(), default: BUILT_IN[0].clone() }
+        Self { all: BUILT_IN.to_vec(), default: BUILT_IN[0].clone(), has_new_file: false }
     }
 }
 
 impl RuleSets {
     /// Parses a pack's rule set files, and adds the built-in rule sets that they do not override.
     pub fn from_files(files: &RuleSetFiles) -> Result<Self, PackError> {
+        Self::parse(files, false)
+    }
+
+    /// Like [`Self::from_files`], but reads them as the build did that has stored them in the cluster.
+    pub fn from_stored(files: &RuleSetFiles) -> Result<Self, PackError> {
+        Self::parse(files, true)
+    }
+
+    /// Whether builds below feature level 13 cannot read these rule sets.
+    pub fn needs_newer_build(&self) -> bool {
+        self.has_new_file
+    }
+
+    fn parse(files: &RuleSetFiles, is_stored: bool) -> Result<Self, PackError> {
         let mut found = Self::default();
         let mut files_by_id: BTreeMap<String, &str> = BTreeMap::new();
         let mut default_file: Option<&str> = None;
@@ -170,10 +206,15 @@ impl RuleSets {
             let reject = |line, reason| {
                 Err(PackError { file: format!("{}/{name}", dir::DIR), line, reason })
             };
-            let file::ParsedRuleSet { rule_set, is_default } = match file::read(text) {
-                Ok(parsed) => parsed,
-                Err(error) => return reject(error.line, error.reason),
-            };
+            let file::ParsedRuleSet { rule_set, is_default, is_new, ambiguity } =
+                match file::read(text) {
+                    Ok(parsed) => parsed,
+                    Err(error) => return reject(error.line, error.reason),
+                };
+            if let Some(error) = ambiguity.filter(|_| !is_stored) {
+                return reject(error.line, error.reason);
+            }
+            found.has_new_file |= is_new;
             if let Some(other) = files_by_id.insert(rule_set.id().to_owned(), name) {
                 return reject(None, format!("{other} also has the id `{}`", rule_set.id()));
             }

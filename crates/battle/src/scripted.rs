@@ -55,7 +55,7 @@ impl ScriptedEngine {
     /// Creates an engine and loads the rules into its first interpreter.
     pub fn new(bundle: Arc<Bundle>) -> Result<Self, RulesError> {
         let reference = reference(&bundle);
-        let rule_sets = RuleSets::from_files(&bundle.rule_sets).unwrap_or_else(|error| {
+        let rule_sets = RuleSets::from_stored(&bundle.rule_sets).unwrap_or_else(|error| {
             // The node that stored the rule sets was able to parse them.
             tracing::warn!(%reference, %error, "cannot parse the rule sets; using the built-in ones");
             RuleSets::default()
@@ -96,7 +96,7 @@ pub fn reference(bundle: &Bundle) -> PackRef {
 
 /// Returns a bundle's rule sets in the form passed to its rules, the default one first.
 pub fn rule_sets(bundle: &Bundle) -> Vec<Json> {
-    let all = RuleSets::from_files(&bundle.rule_sets).unwrap_or_default();
+    let all = RuleSets::from_stored(&bundle.rule_sets).unwrap_or_default();
     let default = all.get_or_default(None);
     let others = all.iter().filter(|other| other.id() != default.id());
     std::iter::once(default).chain(others).map(RuleSet::for_rules).collect()

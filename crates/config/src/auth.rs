@@ -23,6 +23,10 @@ pub struct AuthSettings {
     pub refuses_guests: bool,
     /// The current and the previous secret with which the studio's backend logs its users in.
     pub external_login_secrets: [Option<Secret>; 2],
+    /// Whether the studio's backend alone names its users and logs them in.
+    pub is_external_login_only: bool,
+    /// The current and the previous secret with which the studio's backend manages battles.
+    pub backend_secrets: [Option<Secret>; 2],
     /// Time without a visit after which a guest is deleted, in milliseconds; `None` to keep all guests.
     pub guest_expiry_ms: Option<u64>,
     /// Email addresses of admins, in lower case.

@@ -55,6 +55,12 @@ pub const SECRET_FILES: &[SecretFile] = &[
         "EXTERNAL_LOGIN_SECRET_PREVIOUS_FILE",
         "external-login-secret-previous-file",
     ),
+    file_variant("BACKEND_SECRET", "BACKEND_SECRET_FILE", "backend-secret-file"),
+    file_variant(
+        "BACKEND_SECRET_PREVIOUS",
+        "BACKEND_SECRET_PREVIOUS_FILE",
+        "backend-secret-previous-file",
+    ),
     file_variant("DATABASE_URL", "DATABASE_URL_FILE", "database-url-file"),
     file_variant("SUPABASE_DB_URL", "SUPABASE_DB_URL_FILE", "supabase-db-url-file"),
     file_variant("REDIS_URL", "REDIS_URL_FILE", "redis-url-file"),

@@ -8,6 +8,7 @@ pub mod admission;
 pub mod arguments;
 #[cfg(test)]
 mod asyncapi;
+mod backend;
 mod battle;
 pub mod bots;
 mod commit;
@@ -49,6 +50,7 @@ use tokio::sync::{Semaphore, oneshot, watch};
 use tokio::time::Instant;
 use tracing::debug;
 
+pub use self::backend::{BattleStatus, StartError};
 pub use crate::sockets::extended::SessionClosing;
 pub use crate::sockets::rate_limiter::EventRate;
 pub use crate::sockets::traffic::{CONNECT_TIMEOUT, UNSENT_MESSAGES_MAX, UNSENT_PACKETS_MAX};

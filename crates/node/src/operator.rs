@@ -15,6 +15,7 @@ use axum::{Extension, Json, Router};
 use serde::{Deserialize, Serialize};
 
 use crate::history::HistoryResponse;
+pub(crate) use crate::rest::Operator;
 use crate::rest::{App, Explained};
 
 mod actions;
@@ -27,6 +28,7 @@ mod overview;
 mod players;
 mod queue;
 mod rooms;
+mod webhooks;
 
 pub use actions::{ActionResult, EraseResult, OtherPlayer};
 pub use bans::{BanSubject, PutBanRequest};
@@ -38,20 +40,11 @@ pub use history::watch_cluster;
 pub use players::{PlayerDetails, PlayerList};
 pub use queue::QueueList;
 pub use rooms::{RoomList, RoomRow};
+pub(crate) use webhooks::webhook_routes;
+pub use webhooks::{FailedWebhook, WebhookRange, WebhookStatus};
 
 /// Maximum number of rows in a response.
 const ROWS_MAX: usize = 200;
-
-/// Name of the acting operator, for the logs.
-#[derive(Clone, Debug)]
-pub(crate) struct Operator(pub(crate) Arc<str>);
-
-impl Operator {
-    /// Returns the identity of control socket users, who are authorised by their access to the data directory.
-    pub(crate) fn control_socket() -> Self {
-        Self("the control socket".into())
-    }
-}
 
 /// Shared state of the operator routes.
 #[derive(Clone)]

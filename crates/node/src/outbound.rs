@@ -9,6 +9,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use futures::future::{self, BoxFuture};
 use http_body_util::{BodyExt as _, Full, Limited};
+use hyper::body::Incoming;
 use hyper::{Request, Response, Uri};
 use hyper_rustls::{HttpsConnector, MaybeHttpsStream};
 use hyper_util::client::legacy::Client;
@@ -51,16 +52,28 @@ impl HttpClient {
         &self,
         request: Request<Full<Bytes>>,
     ) -> Result<Response<Bytes>, SendError> {
-        let response = self.0.request(request).await.map_err(|error| {
+        Ok(read_body(self.request(request).await?).await)
+    }
+
+    /// Sends a request, and returns the response before its body has arrived.
+    pub(crate) async fn request(
+        &self,
+        request: Request<Full<Bytes>>,
+    ) -> Result<Response<Incoming>, SendError> {
+        self.0.request(request).await.map_err(|error| {
             // The outer errors only name the stage.
             let causes = std::iter::successors(Some(&error as &dyn Error), |it| (*it).source());
-            causes.last().map(ToString::to_string).unwrap_or_default()
-        });
-        let (head, body) = response?.into_parts();
-        // The status alone decides whether to retry.
-        let body = Limited::new(body, RESPONSE_BYTES_MAX).collect().await;
-        Ok(Response::from_parts(head, body.map(|body| body.to_bytes()).unwrap_or_default()))
+            causes.last().map(ToString::to_string).unwrap_or_default().into()
+        })
     }
+}
+
+/// Reads a response's body, which frees its connection. An unreadable one counts as empty, because the status alone
+/// decides whether to retry.
+pub(crate) async fn read_body(response: Response<Incoming>) -> Response<Bytes> {
+    let (head, body) = response.into_parts();
+    let body = Limited::new(body, RESPONSE_BYTES_MAX).collect().await;
+    Response::from_parts(head, body.map(|body| body.to_bytes()).unwrap_or_default())
 }
 
 /// Reads the configured certificates for each connection, so that renewed ones need no restart.

@@ -16,10 +16,12 @@ use tower::ServiceExt;
 use utoipa_axum::router::{OpenApiRouter, UtoipaMethodRouterExt};
 use utoipa_axum::routes;
 
+mod actor;
 mod announce;
 mod app;
 mod assign;
 pub mod auth;
+pub mod backend;
 mod bans;
 mod blocks;
 pub mod body;
@@ -51,10 +53,12 @@ mod rulesets;
 mod sessions;
 mod shared_limits;
 mod starting;
+mod studio;
 mod tokens;
 
 use normalise::PathNormaliser;
 
+pub(crate) use actor::Operator;
 pub use app::{App, Components};
 pub use body::BodyBudget;
 pub use matchmaking::{ExplainContext, Explained, Waiting, explain_player};
@@ -112,6 +116,7 @@ fn described_routes(app: &App) -> OpenApiRouter<Arc<App>> {
         .merge(matchmaking::routes())
         .merge(blocks::routes())
         .routes(routes!(correspondence::list))
+        .merge(backend::guarded_routes(&app.settings))
         .merge(bans::routes())
         .merge(personal::routes())
         .merge(reports)

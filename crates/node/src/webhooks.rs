@@ -1,124 +1,114 @@
-//! Delivers the outbox of webhooks (docs/webhooks.md). Only the leader sends.
+//! Delivers the outbox of webhooks (docs/webhooks.md). One node sends at a time (`webhooks/roles.rs`).
 //!
 //! An event leaves the outbox after the receiver has accepted it, and a battle's next event is sent only once that
-//! removal is committed. A new leader therefore repeats at most one event per battle, and none out of order.
+//! removal is committed. A new sender therefore repeats at most one event per battle, and none out of order.
 
-mod request;
+pub(crate) mod request;
+pub(crate) mod roles;
+mod schedule;
 
-use std::collections::{BTreeSet, HashMap, VecDeque};
 use std::sync::Arc;
 use std::time::Duration;
 
+use hyper::StatusCode;
 use serverv2_config::WebhookSettings;
-use serverv2_machine::limits::WEBHOOKS_REMOVED_MAX;
-use serverv2_machine::{RemoveWebhooks, RoomId, SetWebhooks, WEBHOOKS_LEVEL, WebhooksView};
+use serverv2_machine::limits::{WEBHOOK_TEXT_BYTES_MAX, WEBHOOKS_MAX, WEBHOOKS_REMOVED_MAX};
+use serverv2_machine::{
+    BACKEND_LEVEL, ChangeWebhooks, Digest, RemoveWebhooks, WebhookChange, WebhooksView,
+};
 use serverv2_raft::{Cluster, log_limited};
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep, timeout};
 
-use self::request::Receiver;
+use self::request::{Event, Failure, Receiver};
+use self::schedule::{Schedule, Stream};
 use crate::history::History;
 
 /// Interval between looks at the outbox.
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
-/// Interval between checks whether this node has become the leader.
-const FOLLOWER_INTERVAL: Duration = Duration::from_millis(500);
-/// Maximum number of events whose delivery is under way. Later ones wait in the outbox.
-const WINDOW_MAX: usize = 10_000;
-/// Maximum number of concurrent requests.
-const REQUESTS_MAX: usize = 32;
-/// The delay after a battle's first failed attempt, which doubles up to the maximum.
-const BACKOFF: (Duration, Duration) = (Duration::from_secs(1), Duration::from_secs(300));
+/// Interval between checks whether this node has become the sender.
+const IDLE_INTERVAL: Duration = Duration::from_millis(500);
 /// Age of an event in log time after which a failed attempt is its last.
 const RETRY_MS: u64 = 24 * 3_600_000;
-
-/// Records in the Raft log whether events are written, if that has changed.
-pub(crate) async fn sync_enabled(cluster: &Cluster, enabled: bool) {
-    let differs = cluster.read(|machine, records| {
-        machine.level() >= WEBHOOKS_LEVEL && WebhooksView::new(records).is_enabled() != enabled
-    });
-    if differs.value
-        && let Err(error) = cluster.propose(SetWebhooks { enabled }, None).await
-    {
-        log_limited!(warn, error; %error, enabled, "failed to change whether webhooks are enabled; will retry");
-    }
-}
+/// Maximum number of events that one command gives up, so that their reasons fit into it.
+const GIVEN_UP_MAX: usize = 200;
 
 /// Runs until the node stops.
 pub(crate) async fn run(cluster: Cluster, settings: WebhookSettings, history: Arc<History>) {
-    let receiver = Receiver::new(&settings).map(Arc::new);
+    let context = Arc::new(Context { receiver: Receiver::new(&settings), cluster, history });
+    let (cluster, has_receiver) = (&context.cluster, context.receiver.is_some());
     let mut sender = Sender::default();
     loop {
-        if !cluster.status().is_leader {
+        roles::sync(cluster, has_receiver).await;
+        let status = cluster.status();
+        let read = cluster.read(|machine, records| {
+            let view = WebhooksView::new(records);
+            (
+                roles::sender(&status, machine, records),
+                view.is_enabled(),
+                view.pending(),
+                view.gone(),
+            )
+        });
+        let (sending, is_enabled, pending, gone) = read.value;
+        if is_enabled && !has_receiver && status.members.len() > 1 {
+            log_limited!(warn, ""; "this node has no WEBHOOK_URL, but the cluster sends webhooks: set it as on the other nodes");
+        }
+        // After a receiver is back, no event waits for its next attempt.
+        if sending != Some(status.node) || gone != sender.gone && gone.is_none() {
             sender = Sender::default();
-            sleep(FOLLOWER_INTERVAL).await;
+        }
+        sender.gone = gone;
+        if sending != Some(status.node) || !is_enabled && pending == 0 {
+            sleep(IDLE_INTERVAL).await;
             continue;
         }
-        sync_enabled(&cluster, receiver.is_some()).await;
-        sender.read_outbox(&cluster);
-        sender.start_due(&cluster, receiver.as_ref(), &history);
-        sender.collect().await;
-        sender.remove_finished(&cluster).await;
-        if receiver.is_none() && sender.requests.is_empty() {
-            sleep(FOLLOWER_INTERVAL).await;
+        if pending >= WEBHOOKS_MAX {
+            log_limited!(warn, ""; pending, "the backlog of webhooks is full, so new events fail");
         }
+        sender.read_outbox(cluster).await;
+        for (stream, number) in sender.schedule.start(Instant::now()) {
+            let context = context.clone();
+            sender.requests.spawn(async move { (stream, number, context.attempt(number).await) });
+        }
+        sender.collect().await;
+        sender.remove_finished(cluster).await;
     }
 }
 
-/// The events of one battle that have been read, and the number of failed attempts for the first.
-#[derive(Default)]
-struct BattleQueue {
-    numbers: VecDeque<u64>,
-    failures: u32,
+/// The outcome of an attempt.
+enum Outcome {
+    Delivered,
+    Retry(Failure),
+    GiveUp(Failure),
 }
 
-/// The state of one term as the leader. Each battle is in exactly one of `due`, `requests` and `finished`.
+/// The state of one period as the sender.
 #[derive(Default)]
 struct Sender {
     /// Number of the next event to read.
     next: u64,
-    /// Number of events in `battles`.
-    held: usize,
-    battles: HashMap<RoomId, BattleQueue>,
-    due: BTreeSet<(Instant, RoomId)>,
-    /// Each task returns whether its event was delivered or given up, or `None` for another attempt.
-    requests: JoinSet<(RoomId, Option<bool>)>,
-    finished: Vec<(RoomId, bool)>,
+    schedule: Schedule,
+    requests: JoinSet<(Stream, u64, Outcome)>,
+    /// Events that have yet to leave the outbox.
+    delivered: Vec<(Stream, u64)>,
+    given_up: Vec<(Stream, u64, Arc<str>)>,
+    gone: Option<Digest>,
 }
 
 impl Sender {
-    fn read_outbox(&mut self, cluster: &Cluster) {
-        let limit = (WINDOW_MAX - self.held).min(WEBHOOKS_REMOVED_MAX);
-        let read = cluster.read(|_, records| WebhooksView::new(records).list(self.next, limit));
-        for (number, webhook) in read.value {
-            let battle = self.battles.entry(webhook.room).or_default();
-            if battle.numbers.is_empty() {
-                self.due.insert((Instant::now(), webhook.room));
+    async fn read_outbox(&mut self, cluster: &Cluster) {
+        loop {
+            let page =
+                cluster.read(|_, it| WebhooksView::new(it).list(self.next, WEBHOOKS_REMOVED_MAX));
+            for (number, entry) in &page.value {
+                self.schedule.add(entry.battle().map(|it| it.room), *number);
+                self.next = number + 1;
             }
-            battle.numbers.push_back(number);
-            (self.next, self.held) = (number + 1, self.held + 1);
-        }
-    }
-
-    fn first_of(&self, room: RoomId) -> Option<u64> {
-        self.battles.get(&room)?.numbers.front().copied()
-    }
-
-    fn start_due(
-        &mut self,
-        cluster: &Cluster,
-        receiver: Option<&Arc<Receiver>>,
-        history: &Arc<History>,
-    ) {
-        while self.requests.len() < REQUESTS_MAX
-            && self.due.first().is_some_and(|(at, _)| *at <= Instant::now())
-            && let Some((_, room)) = self.due.pop_first()
-            && let Some(number) = self.first_of(room)
-        {
-            let (cluster, receiver, history) =
-                (cluster.clone(), receiver.cloned(), history.clone());
-            self.requests
-                .spawn(async move { (room, attempt(&cluster, receiver, &history, number).await) });
+            if page.value.len() < WEBHOOKS_REMOVED_MAX {
+                return;
+            }
+            tokio::task::yield_now().await;
         }
     }
 
@@ -129,59 +119,101 @@ impl Sender {
         }
         let first = timeout(POLL_INTERVAL, self.requests.join_next()).await.ok().flatten();
         let others = std::iter::from_fn(|| self.requests.try_join_next());
-        for (room, outcome) in first.into_iter().chain(others).flatten() {
-            let battle = self.battles.entry(room).or_default();
+        let now = Instant::now();
+        for (stream, number, outcome) in first.into_iter().chain(others).flatten() {
+            let is_overload =
+                matches!(&outcome, Outcome::Retry(it) | Outcome::GiveUp(it) if it.is_overload());
+            self.schedule.end(stream, is_overload, now);
             match outcome {
-                Some(was_delivered) => self.finished.push((room, was_delivered)),
-                None => {
-                    let delay = (BACKOFF.0 * (1 << battle.failures.min(16))).min(BACKOFF.1);
-                    battle.failures += 1;
-                    let delay = delay.mul_f64(rand::random_range(0.8..1.2));
-                    self.due.insert((Instant::now() + delay, room));
+                Outcome::Delivered => self.delivered.push((stream, number)),
+                Outcome::GiveUp(Failure { reason, .. }) => {
+                    let reason = &reason[..reason.floor_char_boundary(WEBHOOK_TEXT_BYTES_MAX)];
+                    self.given_up.push((stream, number, reason.into()));
+                }
+                Outcome::Retry(failure) => {
+                    self.schedule.retry(
+                        stream,
+                        failure.retry_after,
+                        rand::random_range(0.8..1.2),
+                        now,
+                    );
                 }
             }
         }
     }
 
     async fn remove_finished(&mut self, cluster: &Cluster) {
-        let batch = self.finished.len().min(WEBHOOKS_REMOVED_MAX);
-        let event = |(room, delivered): &(RoomId, bool)| Some((self.first_of(*room)?, *delivered));
-        let events = self.finished[..batch].iter().filter_map(event).collect();
-        if batch == 0 || cluster.propose(RemoveWebhooks { events }, None).await.is_err() {
+        let batch = self.delivered.len().min(WEBHOOKS_REMOVED_MAX);
+        let events = self.delivered[..batch].iter().map(|(_, number)| (*number, true)).collect();
+        if batch > 0 && cluster.propose(RemoveWebhooks { events }, None).await.is_ok() {
+            for (stream, _) in self.delivered.drain(..batch) {
+                self.schedule.advance(stream, true, Instant::now());
+            }
+        }
+        let batch = self.given_up.len().min(GIVEN_UP_MAX);
+        if batch == 0 {
             return;
         }
-        for (room, _) in self.finished.drain(..batch) {
-            let mut numbers = self.battles.remove(&room).unwrap_or_default().numbers;
-            self.held -= usize::from(numbers.pop_front().is_some());
-            if !numbers.is_empty() {
-                self.battles.insert(room, BattleQueue { numbers, failures: 0 });
-                self.due.insert((Instant::now(), room));
+        let events =
+            self.given_up[..batch].iter().map(|(_, number, reason)| (*number, reason.clone()));
+        let command = match cluster.read(|machine, _| machine.level()).value >= BACKEND_LEVEL {
+            true => ChangeWebhooks { change: WebhookChange::GiveUp(events.collect()) }.into(),
+            false => RemoveWebhooks { events: events.map(|(number, _)| (number, false)).collect() }
+                .into(),
+        };
+        if cluster.submit(cluster.next_request(), command, None).await.is_ok() {
+            for (stream, ..) in self.given_up.drain(..batch) {
+                self.schedule.advance(stream, false, Instant::now());
             }
         }
     }
 }
 
-/// Sends an event once. Returns whether it was delivered, or `None` if it has to be sent again.
-async fn attempt(
-    cluster: &Cluster,
-    receiver: Option<Arc<Receiver>>,
-    history: &History,
-    number: u64,
-) -> Option<bool> {
-    let found = cluster.read(|_, records| {
-        let (_, webhook) =
-            WebhooksView::new(records).list(number, 1).pop().filter(|it| it.0 == number)?;
-        Some((request::body(records, &webhook), webhook))
-    });
-    // The previous leader's removal may have been committed meanwhile.
-    let Some((body, webhook)) = found.value else { return Some(true) };
-    let is_last = cluster.log_time().ms_since(webhook.at) >= RETRY_MS;
-    // Numbers repeat after a restore.
-    let id = format!("msg_{}_{number}_{}", webhook.room, webhook.wall.0);
-    if let Some(receiver) = receiver {
-        let Err(error) = receiver.send(&id, body).await else { return Some(true) };
-        log_limited!(warn, is_last; id, %error, will_retry = !is_last, "failed to deliver a webhook");
-        history.delivery_failed("a webhook", &error);
+/// What all attempts share.
+struct Context {
+    cluster: Cluster,
+    receiver: Option<Receiver>,
+    history: Arc<History>,
+}
+
+impl Context {
+    /// Sends an event once.
+    async fn attempt(&self, number: u64) -> Outcome {
+        let found = self.cluster.read(|_, records| {
+            let view = WebhooksView::new(records);
+            let (_, entry) = view.list(number, 1).pop().filter(|it| it.0 == number)?;
+            Some((
+                Event::of(records, number, &entry),
+                entry.times().0,
+                view.is_enabled(),
+                view.gone(),
+            ))
+        });
+        // The previous sender's removal may have been committed meanwhile.
+        let Some((event, since, is_enabled, gone)) = found.value else { return Outcome::Delivered };
+        let (id, is_old) = (event.id.clone(), self.cluster.log_time().ms_since(since) >= RETRY_MS);
+        let sent = match &self.receiver {
+            None => Err(Failure::new("no live node has WEBHOOK_URL")),
+            Some(receiver) if gone == Some(receiver.digest()) => Err(Failure::new(
+                "delivery has stopped after 410 Gone; resume it with `serverv2 webhook test`",
+            )),
+            Some(receiver) => self.send(receiver, event).await,
+        };
+        let Err(failure) = sent else { return Outcome::Delivered };
+        let is_last = is_old || !is_enabled;
+        log_limited!(warn, is_last; id, error = %failure.reason, will_retry = !is_last, "failed to deliver a webhook");
+        self.history.delivery_failed("a webhook", &failure.reason);
+        if is_last { Outcome::GiveUp(failure) } else { Outcome::Retry(failure) }
     }
-    is_last.then_some(false)
+
+    async fn send(&self, receiver: &Receiver, event: Event) -> Result<(), Failure> {
+        let sent = receiver.send(event).await;
+        let can_record = self.cluster.read(|machine, _| machine.level() >= BACKEND_LEVEL).value;
+        if can_record && sent.as_ref().is_err_and(|it| it.status == Some(StatusCode::GONE)) {
+            let change = WebhookChange::Gone(Some(receiver.digest()));
+            // After a failure, the next attempt gets the same response.
+            let _ = self.cluster.propose(ChangeWebhooks { change }, None).await;
+        }
+        sent
+    }
 }

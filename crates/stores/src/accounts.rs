@@ -182,6 +182,16 @@ pub trait Accounts: Send + Sync {
     /// Returns the JSON metadata that the operator stores in the account's row.
     fn metadata(&self, player: PlayerId) -> StoreFuture<'_, Option<Box<RawValue>>>;
 
+    /// Returns the player who has this external id according to the database, which remembers more than a backup.
+    fn stored_link<'a>(&'a self, _external_id: &'a str) -> StoreFuture<'a, Option<PlayerId>> {
+        Box::pin(async { Ok(None) })
+    }
+
+    /// Copies a link between a player and an external id to the database.
+    fn store_link<'a>(&'a self, _player: PlayerId, _external_id: &'a str) -> StoreFuture<'a, ()> {
+        Box::pin(async { Ok(()) })
+    }
+
     /// Builds the command that opens a session for this player.
     fn open_session_command(&self, open: OpenSession, player: &Player) -> Command;
 

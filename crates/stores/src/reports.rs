@@ -22,6 +22,7 @@ mod queries;
 mod ratings;
 mod renderer;
 mod rendering;
+pub mod restore;
 mod scrubber;
 mod sweeper;
 

@@ -7,14 +7,19 @@
 use core::net::IpAddr;
 use std::sync::Arc;
 
+use hmac::{Hmac, KeyInit as _, Mac as _};
 use serde::{Deserialize, Serialize};
+use sha2::Sha256;
 
 use crate::clock::WallTime;
-use crate::codec;
+use crate::codec::{self, Added};
 use crate::ids::PlayerId;
+use crate::levels::RESULTS_LEVEL;
 use crate::limits::{BANS_MAX, BANS_SWEPT_MAX};
 use crate::networks::{MAPPED_BITS, Network, is_mapped, to_ipv6_bits};
-use crate::records::{BAN_KEY, Counter, KeyKind, Order, Records, counter_key, number, read_number};
+use crate::records::{
+    BAN_KEY, Counter, KeyKind, Order, Records, Single, counter_key, number, read_number, single_key,
+};
 
 /// Format version of a stored ban.
 const BAN_FORMAT: u8 = 1;
@@ -48,6 +53,8 @@ pub struct Ban {
     pub reason: Arc<str>,
     /// The operator who issued the ban.
     pub by: Arc<str>,
+    /// The keyed hash of the external id that the player had, if they were erased during the ban.
+    pub erased_id: Added<Option<[u8; 32]>, RESULTS_LEVEL>,
 }
 
 impl Ban {
@@ -90,6 +97,16 @@ fn expiry_key(until: WallTime, target: BanTarget) -> Vec<u8> {
     KeyKind::BAN_END.key(&[&until.0.to_be_bytes(), &encode_target(target)])
 }
 
+/// Returns the keyed hash of an external id, once the cluster has a key.
+fn id_hash(records: &dyn Records, external_id: &str) -> Option<[u8; 32]> {
+    let mac = Hmac::<Sha256>::new_from_slice(&records.get(&single_key(Single::BanKey))?).ok()?;
+    Some(mac.chain_update(external_id).finalize().into_bytes().into())
+}
+
+fn id_key(hash: &[u8; 32]) -> Vec<u8> {
+    KeyKind::BANNED_ID.key(&[hash])
+}
+
 fn read(records: &dyn Records, value: &[u8]) -> Ban {
     codec::decode_record(BAN_FORMAT, value).unwrap_or_else(|error| records.unreadable(&error))
 }
@@ -113,6 +130,13 @@ impl<'a> BansView<'a> {
     pub fn get(self, target: BanTarget, now: WallTime) -> Option<Ban> {
         let value = self.0.get(&key(target))?;
         Some(read(self.0, &value)).filter(|ban| ban.is_active(now))
+    }
+
+    /// Returns the erased player who had this external id, and their ban if it is still active.
+    pub fn for_external_id(self, external_id: &str, now: WallTime) -> Option<(PlayerId, Ban)> {
+        let value = self.0.get(&id_key(&id_hash(self.0, external_id)?))?;
+        let player = std::str::from_utf8(&value).ok()?.parse().ok()?;
+        Some((player, self.get(BanTarget::Player(player), now)?))
     }
 
     /// Returns the active ban of the smallest network that contains this IP address.
@@ -183,12 +207,42 @@ pub(crate) fn set(
     if let Some(until) = before.as_ref().and_then(|before| before.until) {
         records.set(expiry_key(until, target), None);
     }
+    before.iter().for_each(|before| unindex_id(records, target, before));
+    if let (Some(hash), BanTarget::Player(player)) = (ban.and_then(|it| *it.erased_id), target) {
+        records.set(id_key(&hash), Some(player.as_str().as_bytes().into()));
+    }
     if let Some(until) = ban.and_then(|ban| ban.until) {
         records.set(expiry_key(until, target), Some([1][..].into()));
     }
     records.set(key(target), ban.map(|ban| codec::encode(BAN_FORMAT, ban).into()));
     adjust_count(records, i64::from(ban.is_some()) - i64::from(before.is_some()));
     true
+}
+
+/// Makes the active ban of a player who is being erased apply to their external id. `random` becomes the cluster's key
+/// if it has none.
+pub(crate) fn outlive_erasure(
+    records: &mut dyn Records,
+    (player, external_id): (PlayerId, &str),
+    random: [u8; 32],
+    now: WallTime,
+) {
+    let target = BanTarget::Player(player);
+    let Some(ban) = BansView(records).get(target, now) else { return };
+    if records.get(&single_key(Single::BanKey)).is_none() {
+        records.set(single_key(Single::BanKey), Some(random[..].into()));
+    }
+    let erased_id = Added(id_hash(records, external_id));
+    set(records, target, Some(&Ban { erased_id, ..ban }), now);
+}
+
+/// Removes a ban's external id from the index, unless a later ban of the same user has taken its place.
+fn unindex_id(records: &mut dyn Records, target: BanTarget, ban: &Ban) {
+    if let Some(key) = ban.erased_id.as_ref().map(id_key)
+        && records.get(&key).is_some_and(|player| *player == encode_target(target))
+    {
+        records.set(key, None);
+    }
 }
 
 fn adjust_count(records: &mut dyn Records, by: i64) {
@@ -206,7 +260,12 @@ fn sweep(records: &mut dyn Records, now: WallTime) {
     let expired: Vec<Vec<u8>> = expired.map(|(key, _)| key).collect();
     for index_key in expired {
         // The target follows the tag byte and the 8-byte expiry time.
-        records.set(KeyKind::BAN.key(&[&index_key[9..]]), None);
+        let ban_key = KeyKind::BAN.key(&[&index_key[9..]]);
+        let ban = records.get(&ban_key).map(|value| read(records, &value));
+        if let Some((target, ban)) = decode_target(&index_key[9..]).zip(ban) {
+            unindex_id(records, target, &ban);
+        }
+        records.set(ban_key, None);
         records.set(index_key, None);
         adjust_count(records, -1);
     }
@@ -220,7 +279,8 @@ mod tests {
     use crate::records::MemoryRecords;
 
     fn ban(until: Option<u64>) -> Ban {
-        Ban { since: WallTime(0), until: until.map(WallTime), reason: "".into(), by: "".into() }
+        let (until, erased_id) = (until.map(WallTime), Added(None));
+        Ban { since: WallTime(0), until, reason: "".into(), by: "".into(), erased_id }
     }
 
     fn player(number: usize) -> BanTarget {

@@ -13,16 +13,19 @@
 use std::fmt;
 
 use crate::applied::{
-    Abandoned, Done, Ended, InPrivateRoom, Issued, Numbered, Opened, Posted, Queued, Rejection,
-    Reply, Swept, UnexpectedReply,
+    Abandoned, Done, Ended, InPrivateRoom, Issued, Numbered, Opened, Posted, Queued, Reply,
+    Started, Swept, UnexpectedReply,
 };
 use crate::records::Player;
+use crate::rejection::Rejection;
 use crate::state::{ApplyContext, Machine};
 
 mod assets;
+mod backend;
 mod bans;
 mod battles;
 mod checks;
+mod clocks;
 mod codes;
 mod correspondence;
 mod erase;
@@ -39,6 +42,7 @@ mod private_rooms;
 mod queue;
 mod ratings;
 mod reports;
+mod restore;
 mod scripted;
 mod sessions;
 mod spectators;
@@ -49,9 +53,11 @@ mod tokens;
 mod webhooks;
 
 pub use assets::*;
+pub use backend::*;
 pub use bans::*;
 pub use battles::*;
 pub use checks::*;
+pub use clocks::*;
 pub use codes::*;
 pub use correspondence::*;
 pub use erase::*;
@@ -68,6 +74,7 @@ pub use private_rooms::*;
 pub use queue::*;
 pub use ratings::*;
 pub use reports::*;
+pub use restore::*;
 pub use scripted::*;
 pub use sessions::*;
 pub use spectators::*;
@@ -155,6 +162,13 @@ table::commands! {
         EvictPack => Done,
         ConfirmStep => Done,
         AppendStep => Numbered,
+        StartBattle => Started,
+        EndLogins => Ended,
+        AddTime => Done,
+        SetHoliday => Swept,
+        RecordRoundTrip => Done,
+        ChangeWebhooks => Swept,
+        AdvanceRestore => Done,
     }
 }
 

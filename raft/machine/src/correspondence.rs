@@ -9,9 +9,10 @@ use serde::{Deserialize, Serialize};
 
 use crate::checkpoints::Checkpoint;
 use crate::clock::{LogTime, WallTime};
-use crate::codec;
+use crate::codec::{self, Added};
 use crate::ids::{NANO_ID_LEN, PlayerId, RoomId, RuleSetId};
 use crate::input::{BattleSetup, Digest, NumberedInput, PackRef};
+use crate::levels::BACKEND_LEVEL;
 use crate::limits::{ENDED_CORRESPONDENCE_PER_PLAYER_MAX, RECORD_BYTES_MAX};
 use crate::outcome::{BattleResult, Outcome};
 use crate::packs::PacksWriter;
@@ -19,7 +20,8 @@ use crate::queues::BattleMode;
 use crate::records::{self, Counter, KeyKind, Order, Records, number, read_number};
 use crate::released;
 use crate::reports::ReportReader as _;
-use crate::seats::{PerSeat, Seats};
+use crate::seats::{PerSeat, Seat, Seats};
+use crate::timers::{self, Timer};
 
 /// Format version of a row and of a stored room.
 const FORMAT: u8 = 1;
@@ -45,6 +47,8 @@ pub struct CorrespondenceRow {
     pub end: Option<(BattleResult, WallTime)>,
     /// Log time at which the battle has to be loaded or deleted. `None` while its room is in memory.
     pub due: Option<LogTime>,
+    /// For each seat, the log time at which its player's last holiday ends or has ended.
+    pub holidays: Added<PerSeat<LogTime>, BACKEND_LEVEL>,
 }
 
 /// Whose turn it is after an input. Only a replica can tell.
@@ -56,6 +60,34 @@ pub struct Turn {
     pub prompts: PerSeat<Option<u32>>,
     /// Log time at which a clock runs out; `None` without clocks.
     pub deadline: Option<LogTime>,
+    /// The same for each seat whose clock runs.
+    pub deadlines: Added<PerSeat<Option<LogTime>>, BACKEND_LEVEL>,
+    /// How long before such a deadline the backend is told, in milliseconds; 0 for never.
+    pub warning_ms: Added<u64, BACKEND_LEVEL>,
+}
+
+impl Turn {
+    /// Returns the log time at which a seat's clock runs out, or else the first clock.
+    pub fn deadline_of(&self, seat: Seat) -> Option<LogTime> {
+        self.deadlines[seat].or(self.deadline)
+    }
+
+    /// Returns the log time from which a player has little time left.
+    pub(crate) fn low_time_at(&self, seat: Seat) -> Option<LogTime> {
+        let deadline = self.deadlines[seat].filter(|_| *self.warning_ms > 0)?;
+        Some(LogTime(deadline.0.saturating_sub(*self.warning_ms)))
+    }
+}
+
+/// Something that the rules want a player to know even while they are offline, such as a draw offer.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct News {
+    /// Number of the input that has caused it.
+    pub input: u32,
+    /// The player to tell.
+    pub seat: Seat,
+    /// What the rules call it.
+    pub name: Arc<str>,
 }
 
 /// The room of an idle battle.
@@ -85,6 +117,10 @@ fn name_key(player: PlayerId) -> Vec<u8> {
     KeyKind::AWAY_NAME.key(&[player.as_str().as_bytes()])
 }
 
+fn holiday_key(player: PlayerId) -> Vec<u8> {
+    KeyKind::HOLIDAY.key(&[player.as_str().as_bytes()])
+}
+
 fn room_at_end_of(key: &[u8]) -> Option<RoomId> {
     std::str::from_utf8(key.last_chunk::<NANO_ID_LEN>()?).ok()?.parse().ok()
 }
@@ -108,6 +144,25 @@ impl<'a> CorrespondenceView<'a> {
     /// Returns a player's battles, running or ended.
     pub fn of_player(self, player: PlayerId) -> Vec<(RoomId, CorrespondenceRow)> {
         self.index(player).filter_map(|(room, _)| Some((room, self.get(room)?))).collect()
+    }
+
+    /// Iterates over all battles, running or ended, in the order of their ids and starting after this one.
+    pub fn after(
+        self,
+        after: Option<RoomId>,
+    ) -> impl Iterator<Item = (RoomId, CorrespondenceRow)> + use<'a> {
+        let (first, last) = KeyKind::CORRESPONDENCE.span(&[]);
+        let found = self.0.range(&after.map_or(first, row_key), &last, Order::Ascending);
+        found.filter_map(move |(key, value)| {
+            let room = room_at_end_of(&key).filter(|room| Some(*room) != after)?;
+            let row = codec::decode_record(FORMAT, &value);
+            Some((room, row.unwrap_or_else(|error| self.0.unreadable(&error))))
+        })
+    }
+
+    /// Returns the log time at which a player's last holiday ends, unless it was ended early.
+    pub fn holiday(self, player: PlayerId) -> Option<LogTime> {
+        self.0.get(&holiday_key(player)).map(|value| LogTime(read_number(&value)))
     }
 
     /// Returns the number of running battles in the cluster.
@@ -158,6 +213,10 @@ impl CorrespondenceWriter<'_> {
     pub(crate) fn end(&mut self, room: RoomId, end: (BattleResult, WallTime), now: LogTime) {
         let Some(battle) = CorrespondenceView(self.0).get(room) else { return };
         records::count(self.0, Counter::RunningGames, -1);
+        for seat in battle.players.seats() {
+            let at = battle.turn.low_time_at(seat);
+            at.into_iter().for_each(|at| timers::cancel(self.0, at, room, Timer::LowTime(seat)));
+        }
         for &player in &battle.players {
             let index = CorrespondenceView(self.0).index(player);
             let ended: Vec<_> = index.filter(|(_, ended)| *ended > 0).collect();
@@ -222,13 +281,19 @@ impl CorrespondenceWriter<'_> {
         self.0.set(name_key(player), Some(name.as_bytes().into()));
     }
 
+    pub(crate) fn set_holiday(&mut self, player: PlayerId, until: Option<LogTime>) {
+        match until {
+            Some(until) => self.0.set(holiday_key(player), Some(number(until.0))),
+            None => records::remove_if_present(self.0, holiday_key(player)),
+        }
+    }
+
     /// Deletes the data of a player who has no running battle.
     pub(crate) fn erase_player(&mut self, player: PlayerId) {
         for (room, _) in CorrespondenceView(self.0).index(player).collect::<Vec<_>>() {
             self.remove_ended(room);
         }
-        if CorrespondenceView(self.0).away_name(player).is_some() {
-            self.0.set(name_key(player), None);
-        }
+        records::remove_if_present(self.0, name_key(player));
+        self.set_holiday(player, None);
     }
 }

@@ -103,6 +103,8 @@ pub enum MentionKind {
     Report,
     /// An event in the outbox of webhooks.
     Webhook,
+    /// An event that was given up.
+    FailedWebhook,
 }
 
 /// A record and the players that it names.
@@ -199,6 +201,7 @@ impl<'a> ErasuresView<'a> {
             MentionKind::RatedBattle => KeyKind::RATED_BATTLE,
             MentionKind::Report => KeyKind::REPORT,
             MentionKind::Webhook => KeyKind::WEBHOOK,
+            MentionKind::FailedWebhook => KeyKind::FAILED_WEBHOOK,
         };
         let mention = |(key, value): KeyValue| {
             let players = match kind {
@@ -214,8 +217,9 @@ impl<'a> ErasuresView<'a> {
                 MentionKind::Report => {
                     self.0.decode_row::<ReportRow>(&value).players.into_iter().collect()
                 }
-                MentionKind::Webhook => {
-                    crate::webhooks::decode(self.0, &value).players.into_iter().collect()
+                MentionKind::Webhook | MentionKind::FailedWebhook => {
+                    let entry = crate::webhooks::decode(self.0, &value);
+                    entry.battle().into_iter().flat_map(|it| &it.players).copied().collect()
                 }
             };
             Mention { key, players }
@@ -258,8 +262,8 @@ pub(crate) fn remove_mention(records: &mut dyn Records, player: PlayerId, key: &
         records.set(key.to_vec(), None);
     } else if KeyKind::RATED_BATTLE.contains(key) {
         ratings::RatingsWriter(records).erase_opponent(key, player);
-    } else if KeyKind::WEBHOOK.contains(key) {
-        crate::webhooks::erase_player(records, key, player);
+    } else if KeyKind::WEBHOOK.contains(key) || KeyKind::FAILED_WEBHOOK.contains(key) {
+        crate::webhooks::WebhooksWriter(records).erase_player(key, player);
     }
 }
 

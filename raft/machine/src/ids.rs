@@ -334,6 +334,12 @@ pub(crate) struct Away {
     pub(crate) is_invitation: bool,
 }
 
+impl SessionId {
+    pub(crate) fn is_invitation(&self) -> bool {
+        self.away.as_ref().is_some_and(|away| away.is_invitation)
+    }
+}
+
 /// Identifies a session: one login context of a player. Tickets, seats and sockets belong to a session.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct SessionKey {
@@ -366,7 +372,7 @@ impl SessionKey {
 
     /// Returns whether this away session holds an invitation.
     pub fn is_invitation(&self) -> bool {
-        self.session.away.as_ref().is_some_and(|away| away.is_invitation)
+        self.session.is_invitation()
     }
 
     /// Returns the id of the ticket that this away session holds.

@@ -97,12 +97,48 @@ pub enum Input {
         /// The time that each running clock has left at least, in milliseconds.
         ms: u32,
     },
+    /// The round trip time that a player's node has measured. Requires feature level 13, like all later variants.
+    RoundTrip {
+        /// The player's seat.
+        seat: Seat,
+        /// The time in milliseconds.
+        ms: u16,
+    },
+    /// Adds time to a player's clocks.
+    AddTime {
+        /// The player's seat.
+        seat: Seat,
+        /// The time in milliseconds.
+        ms: u32,
+    },
+    /// Stops one player's clocks in a correspondence battle.
+    Holiday {
+        /// The player's seat.
+        seat: Seat,
+        /// Maximum duration in milliseconds; 0 ends the holiday.
+        ms: u64,
+    },
+    /// Ends a restored battle with the result that it has reached since the backup, and that has been rated.
+    FinalResult {
+        /// `None` for a draw.
+        winner: Option<Seat>,
+        /// The reason that players were told.
+        reason: Arc<str>,
+    },
 }
 
 impl Input {
     /// Returns whether the server appends this input by itself, and not because of what a player did.
     pub fn is_from_server(&self) -> bool {
-        matches!(self, Self::Tick | Self::Start | Self::Pause { .. } | Self::ExtendClocks { .. })
+        !matches!(
+            self,
+            Self::Ready(_)
+                | Self::Select(..)
+                | Self::StartAnimation { .. }
+                | Self::EndAnimation { .. }
+                | Self::Leave(..)
+                | Self::Surrender(_)
+        )
     }
 }
 
@@ -124,6 +160,11 @@ impl fmt::Display for Input {
             Self::Pause { seat, ms } => write!(f, "pause {seat} {ms}ms"),
             Self::ExtendClocks { ms } => write!(f, "extend-clocks {ms}ms"),
             Self::Surrender(seat) => write!(f, "surrender {seat}"),
+            Self::RoundTrip { seat, ms } => write!(f, "round-trip {seat} {ms}ms"),
+            Self::AddTime { seat, ms } => write!(f, "add-time {seat} {ms}ms"),
+            Self::Holiday { seat, ms } => write!(f, "holiday {seat} {ms}ms"),
+            Self::FinalResult { winner: Some(seat), .. } => write!(f, "final-result {seat} wins"),
+            Self::FinalResult { winner: None, .. } => f.write_str("final-result draw"),
         }
     }
 }

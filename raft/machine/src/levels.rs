@@ -47,6 +47,10 @@
 //! | 12 | 0.5.0 | [`ConfirmStep`](crate::ConfirmStep), [`AppendStep`](crate::AppendStep): the steps of scripted battles are stored with a fingerprint or their result ([`STEPS_LEVEL`]) |
 //! | 12 | 0.5.0 | a scripted battle's set-up has the level at which it began, which selects its random generator ([`STEPS_LEVEL`]) |
 //! | 12 | 0.5.0 | [`StartUpload`](crate::StartUpload) and the other asset commands: assets are stored by hash, apart from the rules ([`SHARED_ASSETS_LEVEL`]) |
+//! | 13 | 0.5.0 | the rules decide the result of a forfeit, an unplayed battle is aborted, and the loss of a node pauses the clocks ([`RESULTS_LEVEL`]) |
+//! | 13 | 0.5.0 | [`RecordRoundTrip`](crate::RecordRoundTrip), [`AdvanceRestore`](crate::AdvanceRestore); a ban outlives an erasure ([`RESULTS_LEVEL`]) |
+//! | 13 | 0.5.0 | [`StartBattle`](crate::StartBattle) and the other commands of a studio's backend ([`BACKEND_LEVEL`]) |
+//! | 13 | 0.5.0 | [`ChangeWebhooks`](crate::ChangeWebhooks): failed events are kept; events for little time and for news ([`BACKEND_LEVEL`]) |
 //!
 //! A new command declares its level next to its struct (the compiler enforces this), as does an existing command that
 //! gains a new value. Below that level the proposal is rejected, and the proposer must do without the feature. Guard a
@@ -57,7 +61,7 @@
 pub const FIRST_LEVEL: u32 = 1;
 
 /// Highest feature level that this build supports. A node announces it in [`NodeUp`](crate::NodeUp).
-pub const LATEST_LEVEL: u32 = 12;
+pub const LATEST_LEVEL: u32 = 13;
 
 /// From this level on, a session lasts as long as any of its sockets is open.
 pub(crate) const SOCKETS_LEVEL: u32 = 3;
@@ -139,3 +143,10 @@ pub const SHARED_ASSETS_LEVEL: u32 = 12;
 
 /// From this level on, stored data can have another number of seats than two.
 pub(crate) const SEATS_LEVEL: u32 = 12;
+
+/// From this level on, a new scripted battle follows the rules for results in docs/battles.md, and restores and bans
+/// are completed as docs/backup.md and docs/privacy.md describe.
+pub const RESULTS_LEVEL: u32 = 13;
+
+/// From this level on, a studio's backend can start and manage battles, and failed webhooks are kept.
+pub const BACKEND_LEVEL: u32 = 13;

@@ -43,6 +43,8 @@
 //! | invitation | a ticket for a correspondence battle that only its recipient can accept |
 //! | correspondence battle | a battle whose players come and go; *idle* while its room is in the records instead of in memory |
 //! | away session | holds the seat or ticket of a correspondence battle while no client does |
+//! | assignment | what a studio's backend has said about a battle that it has started |
+//! | holiday | a time during which a player's clocks stand still in all their correspondence battles |
 //! | report | the stored record of a battle; *open* while the battle runs, its messages *pending* until rendered |
 //! | due | an action scheduled for a log time; [`Machine::next_deadline`] returns the earliest such time |
 //!
@@ -50,8 +52,8 @@
 //!
 //! Each module uses only those listed before it: `limits`, `levels`, `codec`, `seats`, `ids`, `networks`, `clock`,
 //! `steps`, `input`, `outcome`, `released`, `queues`, `records`, `checkpoints`, `bans`, `blocks`, `guests`, `external_ids`,
-//! `ratings`, `assets`, `packs`, `uploads`, `reports`, `webhooks`, `erasures`, `visits`, `persistent_rooms`,
-//! `correspondence`, `private_rooms`, `effect`, `applied`, `state`, `snapshot`, `view`, `commands`, `entry`, `apply`.
+//! `ratings`, `assets`, `packs`, `uploads`, `reports`, `timers`, `assignments`, `webhooks`, `erasures`, `visits`, `persistent_rooms`,
+//! `correspondence`, `private_rooms`, `effect`, `rejection`, `applied`, `state`, `snapshot`, `view`, `commands`, `entry`, `apply`.
 //!
 //! # Adding a command
 //!
@@ -67,6 +69,7 @@
 mod applied;
 mod apply;
 mod assets;
+mod assignments;
 mod bans;
 mod blocks;
 mod checkpoints;
@@ -92,12 +95,14 @@ mod private_rooms;
 mod queues;
 mod ratings;
 mod records;
+mod rejection;
 mod released;
 mod reports;
 mod seats;
 mod snapshot;
 mod state;
 mod steps;
+mod timers;
 mod uploads;
 mod view;
 mod visits;
@@ -105,16 +110,17 @@ mod webhooks;
 
 pub use applied::{
     Abandoned, Applied, AppliedEntry, Done, Ended, InPrivateRoom, Issued, Numbered, Opened, Posted,
-    Queued, Rejection, Reply, Swept, TokenPair, UnexpectedReply,
+    Queued, Reply, Started, Swept, TokenPair, UnexpectedReply,
 };
 pub use assets::{ASSET_CHUNK_BYTES, Asset, AssetList, AssetsView};
+pub use assignments::{Assignment, AssignmentsView};
 pub use bans::{Ban, BanTarget, BansView};
 pub use blocks::BlocksView;
 pub use checkpoints::Checkpoint;
 pub use clock::{LogTime, WallTime};
 pub use codec::{Added, Blob, CodecError};
 pub use commands::*;
-pub use correspondence::{CorrespondenceRow, CorrespondenceView, Turn};
+pub use correspondence::{CorrespondenceRow, CorrespondenceView, News, Turn};
 pub use effect::Effect;
 pub use entry::{Entry, Proposal, decode_entry, encode_entry, encoded_len};
 pub use erasures::{ErasedId, ErasuresView, InvalidErasedId, Mention, MentionKind, PendingErasure};
@@ -129,12 +135,12 @@ pub use input::{
     SetupSeat,
 };
 pub use levels::{
-    ASSETS_LEVEL, COMPLETE_ERASURE_LEVEL, CORRESPONDENCE_LEVEL, EXPIRY_LEVEL, FIRST_LEVEL,
-    FORMS_LEVEL, LATEST_LEVEL, PACKS_LEVEL, PRESENCE_LEVEL, PROTECTION_LEVEL, SCRIPTED_LEVEL,
-    SHARED_ASSETS_LEVEL, SPREAD_LEVEL, STEPS_LEVEL, WEBHOOKS_LEVEL,
+    ASSETS_LEVEL, BACKEND_LEVEL, COMPLETE_ERASURE_LEVEL, CORRESPONDENCE_LEVEL, EXPIRY_LEVEL,
+    FIRST_LEVEL, FORMS_LEVEL, LATEST_LEVEL, PACKS_LEVEL, PRESENCE_LEVEL, PROTECTION_LEVEL,
+    RESULTS_LEVEL, SCRIPTED_LEVEL, SHARED_ASSETS_LEVEL, SPREAD_LEVEL, STEPS_LEVEL, WEBHOOKS_LEVEL,
 };
 pub use networks::{InvalidNetwork, Network};
-pub use outcome::{BattleResult, EndReason, Outcome, Score, Standing};
+pub use outcome::{ABORTED, BattleResult, EXPIRED, EndReason, Outcome, Score, Standing};
 pub use packs::{PacksView, StoredPack};
 pub use private_rooms::{
     HashedPassword, Member, PRIVATE_ROOM_PLAYERS, PrivateRoom, PrivateRoomChanged,
@@ -149,6 +155,7 @@ pub use ratings::{
     GlickoState, RATING_MAX, RATING_MIN, RATING_START, RatedBattle, Rating, RatingsView,
 };
 pub use records::{KeyKind, KeyValue, MemoryRecords, Order, Player, RecordIter, Records, Value};
+pub use rejection::Rejection;
 pub use reports::{
     ERASED_NAME, MissingReason, PendingReport, PlayerStats, RULES_FAILED, ReportDetails, ReportEnd,
     ReportId, ReportMessages, ReportResult, ReportRow, ReportStatistics, ReportsView,
@@ -159,6 +166,7 @@ pub use state::accounts::AccountsLocation;
 pub use state::codes::{CodeLimits, Purpose};
 pub use state::dedup::{DedupFloor, KeyScope, ScopedKey};
 pub use state::departures::Departure;
+pub use state::restore::RestoreStage;
 pub use state::tokens::{Login, TokenLifetimes};
 pub use state::{Machine, Position};
 pub use steps::{Fingerprint, StepRecord};
@@ -167,4 +175,4 @@ pub use view::{
     WaitReason, WaitStatus,
 };
 pub use visits::VisitsView;
-pub use webhooks::{Webhook, WebhookEvent, WebhooksView};
+pub use webhooks::{OutboxEntry, Subject, Webhook, WebhookEvent, WebhooksView};

@@ -221,7 +221,32 @@ pub const RESTORE_GRACE_MS: u64 = 24 * 3_600_000;
 pub const AWAY_TICKET_MS: u64 = 30 * 24 * 3_600_000;
 /// Number of tickets above which those for correspondence battles are rejected (`QUEUE_FULL`).
 pub const AWAY_TICKETS_MAX: usize = TICKETS_MAX / 2;
-/// Maximum number of events in the outbox of webhooks. Further ones are dropped and counted.
+/// Maximum number of idle battles that one command announces after a restore, and of other items in such a command.
+pub const RESTORED_MAX: usize = 200;
+/// Maximum size of the reference that a studio gives a battle. A longer one is rejected.
+pub const REFERENCE_BYTES_MAX: usize = 255;
+/// Maximum number of battles that a backend has started, and that run or have ended within [`ASSIGNMENT_MS`]. Another is
+/// rejected (`GAMES_FULL`).
+pub const ASSIGNMENTS_MAX: u64 = 10_000_000;
+/// Time after a battle's end for which its idempotency key and reference are kept, in log time.
+pub const ASSIGNMENT_MS: u64 = 30 * 24 * 3_600_000;
+/// Maximum time that one command adds to a clock. More is rejected.
+pub const ADDED_TIME_MAX_MS: u32 = 14 * 24 * 3_600_000;
+/// Maximum length of a holiday, in log time. A longer one is rejected.
+pub const HOLIDAY_MAX_MS: u64 = 90 * 24 * 3_600_000;
+/// Maximum number of times that one seat of a battle gets more time, and likewise a holiday.
+pub const ADJUSTMENTS_MAX: usize = 200;
+/// Maximum number of round trip times that are recorded per seat of a battle. The last one then stays.
+pub const ROUND_TRIPS_MAX: usize = 32;
+/// Maximum number of timers in the records that one tick fires.
+pub const TIMERS_FIRED_MAX: usize = 100;
+/// Maximum number of items of news in one recorded turn. More are rejected.
+pub const NEWS_MAX: usize = 16;
+/// Maximum size of the name of an item of news, and of the reason why an event has failed. A longer one is truncated.
+pub const WEBHOOK_TEXT_BYTES_MAX: usize = 200;
+/// Maximum number of failed events that are kept. The oldest is evicted.
+pub const FAILED_WEBHOOKS_MAX: u64 = 100_000;
+/// Maximum number of events in the outbox of webhooks. Further ones fail at once.
 pub const WEBHOOKS_MAX: u64 = 1_000_000;
 /// Maximum number of events that one command removes from the outbox.
 pub const WEBHOOKS_REMOVED_MAX: usize = 1_000;

@@ -12,6 +12,11 @@ use crate::input::{Input, NumberedInput};
 use crate::levels::SEATS_LEVEL;
 use crate::seats::{PerSeat, Seat, Seats};
 
+/// End reason of a battle that was aborted, unless there is a more specific one.
+pub const ABORTED: &str = "aborted";
+/// End reason of a battle that has lasted too long, or has had no move for too long.
+pub const EXPIRED: &str = "expired";
+
 /// Result of a battle.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Outcome {

@@ -234,9 +234,9 @@ fn chunk_key(row: &PackRow, part: u16, at: usize) -> Vec<u8> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::applied::Rejection;
     use crate::limits::PACKS_PLAYED_MAX;
     use crate::records::MemoryRecords;
+    use crate::rejection::Rejection;
     use crate::state::{Machine, test_context};
 
     #[test]

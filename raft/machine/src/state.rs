@@ -27,6 +27,7 @@ pub(crate) mod dedup;
 pub(crate) mod departures;
 pub(crate) mod due;
 mod erasures;
+mod events;
 pub(crate) mod kicks;
 pub(crate) mod last_opponents;
 pub(crate) mod nodes;
@@ -34,6 +35,7 @@ pub(crate) mod packs;
 pub(crate) mod private_rooms;
 pub(crate) mod queue;
 pub(crate) mod reports;
+pub(crate) mod restore;
 pub(crate) mod rooms;
 pub(crate) mod rule_set_queues;
 pub(crate) mod seats;
@@ -202,6 +204,7 @@ impl Machine {
             .chain(moving)
             .chain(self.next_game_due(records))
             .chain(self.next_upload_expiry(records))
+            .chain(crate::timers::next(records))
             .min()
     }
 

@@ -7,12 +7,15 @@ mod players;
 use std::sync::Arc;
 
 pub use self::matchmaking::{WaitReason, WaitStatus};
-use crate::applied::{Rejection, Reply};
+use crate::applied::Reply;
+use crate::assignments::AssignmentsView;
 use crate::clock::{LogTime, WallTime};
 use crate::ids::{Incarnation, NodeId, PlayerId, RequestId, RoomId, SessionKey, SocketId};
 use crate::input::{BattleSetup, Clocks, Digest, Input, NumberedInput, PackRef};
 use crate::outcome::Outcome;
 use crate::queues::{BattleMode, QueueConfig};
+use crate::records::Records;
+use crate::rejection::Rejection;
 use crate::seats::{Seat, Seats};
 use crate::state::Machine;
 use crate::state::dedup::ScopedKey;
@@ -75,6 +78,14 @@ impl<'a> RoomView<'a> {
     /// Returns whether the battle belongs to a private room.
     pub fn is_private(&self) -> bool {
         self.mode.is_some_and(|mode| mode.private_room.is_some())
+    }
+
+    /// Returns whether strangers may find the battle: it runs, and is not between friends or hidden by the backend.
+    pub fn is_listed(&self, records: &dyn Records) -> bool {
+        self.is_live()
+            && !self.is_private()
+            && !self.setup.players.iter().any(|seat| seat.session.is_invitation())
+            && AssignmentsView::new(records).get(self.id).is_none_or(|it| it.is_listed)
     }
 
     /// Returns whether all players are ready. Ready inputs come first in every battle, so this reads only a few inputs.

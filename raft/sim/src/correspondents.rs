@@ -6,9 +6,10 @@ use rand::Rng as _;
 use rand::seq::IndexedRandom as _;
 use serverv2_machine::limits::CORRESPONDENCE_LINGER_MS;
 use serverv2_machine::{
-    AppendInput, Clocks, Command, CorrespondenceView, Digest, EndBattle, EndReason, Input,
-    JoinChecked, JoinQueue, LeaveCorrespondence, Machine, OpenCorrespondence, Outcome, PostTicket,
-    QueueConfig, RecordTurn, Records, RuleSetChoice, Seat, SessionKey, Turn, WantedOpponent,
+    AddTime, Added, AppendInput, Clocks, Command, CorrespondenceView, Digest, EndBattle, EndReason,
+    Input, JoinChecked, JoinQueue, LeaveCorrespondence, Machine, OpenCorrespondence, Outcome,
+    PostTicket, QueueConfig, RecordTurn, Records, RuleSetChoice, Seat, SessionKey, SetHoliday,
+    Turn, WantedOpponent,
 };
 use serverv2_raft_simulated::{Cluster, simulation};
 
@@ -71,7 +72,13 @@ impl SimPlayer {
                 AppendInput { session: session.clone(), room, input }.into(),
                 LeaveCorrespondence { session }.into(),
             ];
-            for command in commands {
+            // What a studio's backend may do meanwhile.
+            let change: Option<Command> = match self.rng.random_range(0..8) {
+                0 => Some(AddTime { room, players: vec![player], ms: 3_600_000 }.into()),
+                1 => Some(SetHoliday { player, ms: DAY_MS }.into()),
+                _ => None,
+            };
+            for command in commands.into_iter().chain(change) {
                 self.submit_once(connection, command).await;
             }
         }
@@ -93,8 +100,9 @@ fn replica_commands(machine: &Machine, records: &dyn Records) -> Vec<Command> {
             let is_move = |input: &Input| matches!(input, Input::Select(..));
             let moves = view.inputs.iter().filter(|it| is_move(&it.input)).count();
             let prompts = [0, 1].map(|seat| (moves % 2 == seat).then_some(after)).into();
-            let turn = Turn { after, prompts, deadline: Some(now.plus_ms(TURN_MS)) };
-            return Some(RecordTurn { room, turn }.into());
+            let turn =
+                Turn { after, prompts, deadline: Some(now.plus_ms(TURN_MS)), ..Turn::default() };
+            return Some(RecordTurn { room, turn, news: Added::default() }.into());
         }
         let outcome = Outcome::new(2, Some(Seat::A), EndReason::TotalTimeTimeout);
         let end = EndBattle { room, after, outcome, digest: Digest([7; 32]) };

@@ -49,7 +49,7 @@ impl TestStats {
         self.battles += 1;
         self.coverage.add(&battle.local().record().steps);
         let (winner, reason) = match (battle.leaver(), battle.local().end()) {
-            (Some(left), _) => (Some(1 - left), "left"),
+            (Some(left), end) => (end.map_or(Some(1 - left), |end| end.winner), "left"),
             (None, Some(BattleResult { winner, reason })) => (*winner, &**reason),
             (None, None) => return,
         };

@@ -41,6 +41,10 @@ pub(super) const TESTED_BY: &[(&str, &str)] = &[
     ("Asset files of a pack", "rules/assets.test.mjs"),
     ("Correspondence battles of a player, and requests for them", "rules/correspondence.test.mjs"),
     ("External id of a player", "external-login.test.mjs"),
+    ("Reference of a battle", "backend.test.mjs"),
+    ("Time that one request adds to a clock", "backend.test.mjs"),
+    ("Requests that add time for one player in a battle", "backend.test.mjs"),
+    ("Length of a holiday", "backend.test.mjs"),
     ("Binary attachments", "binary_attachments_close_a_websocket"),
     (
         "Sustained events of one socket per second",

@@ -29,19 +29,63 @@ pub fn wall(time: SystemTime) -> WallTime {
     WallTime(u64::try_from(ms).unwrap_or(u64::MAX))
 }
 
-/// Parses a positive duration with a unit, such as `90s`, `30m`, `12h`, `3d` or `2w`, into seconds.
-pub fn parse_seconds(text: &str) -> Option<u64> {
-    let text = text.trim();
-    let (number, unit) = text.split_at(text.find(|it: char| !it.is_ascii_digit())?);
-    let seconds = match &*unit.trim_start().to_ascii_lowercase() {
-        "s" => 1,
-        "m" | "min" => 60,
-        "h" => 3_600,
-        "d" => 86_400,
-        "w" => 604_800,
-        _ => return None,
-    };
-    number.parse::<u64>().ok()?.checked_mul(seconds).filter(|seconds| *seconds > 0)
+/// Reason why text is not a duration.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum InvalidDuration {
+    /// It is not a sequence of numbers with units.
+    #[error("write a number and a unit, such as 30s, 5m, 1.5h, 3 days or 2w")]
+    Malformed,
+    /// It has a unit that may mean months.
+    #[error("`M` could mean minutes or months: write `min` for minutes, or give months in days")]
+    Ambiguous,
+    /// It has months or years.
+    #[error("months and years differ in length: give them in days")]
+    Calendar,
+    /// It has a fraction of a second.
+    #[error("a duration must be a whole number of seconds")]
+    Fraction,
+}
+
+/// Parses a duration as people write it, such as `90s`, `1.5h`, `3 days` or `1h 30m`, into seconds.
+pub fn parse_seconds(text: &str) -> Result<u64, InvalidDuration> {
+    let (mut rest, mut thousandths) = (text.trim(), 0u64);
+    loop {
+        let number_len = rest.find(|it| !matches!(it, '0'..='9' | '.' | ',')).unwrap_or(rest.len());
+        let (number, after) = rest.split_at(number_len);
+        let after = after.trim_start();
+        let (unit, after) =
+            after.split_at(after.find(|it: char| !it.is_alphabetic()).unwrap_or(after.len()));
+        let part = parse_thousandths(number).ok_or(InvalidDuration::Malformed)?;
+        let sum = part.checked_mul(unit_seconds(unit)?).and_then(|it| it.checked_add(thousandths));
+        thousandths = sum.ok_or(InvalidDuration::Malformed)?;
+        rest = after.trim_start();
+        if rest.is_empty() {
+            let is_whole = thousandths.is_multiple_of(1_000);
+            return is_whole.then_some(thousandths / 1_000).ok_or(InvalidDuration::Fraction);
+        }
+    }
+}
+
+/// Parses a number with up to two decimals after a point or a comma. Three digits could be a group of thousands.
+fn parse_thousandths(number: &str) -> Option<u64> {
+    let (whole, decimals) = number.split_once(['.', ',']).unwrap_or((number, "0"));
+    let decimals: u64 =
+        (1..=2).contains(&decimals.len()).then(|| format!("{decimals:0<3}"))?.parse().ok()?;
+    whole.parse::<u64>().ok()?.checked_mul(1_000)?.checked_add(decimals)
+}
+
+fn unit_seconds(unit: &str) -> Result<u64, InvalidDuration> {
+    match &*unit.to_ascii_lowercase() {
+        "m" if unit == "M" => Err(InvalidDuration::Ambiguous),
+        "s" | "sec" | "secs" | "second" | "seconds" => Ok(1),
+        "m" | "min" | "mins" | "minute" | "minutes" => Ok(60),
+        "h" | "hr" | "hrs" | "hour" | "hours" => Ok(3_600),
+        "d" | "day" | "days" => Ok(86_400),
+        "w" | "wk" | "week" | "weeks" => Ok(604_800),
+        "mo" | "month" | "months" | "y" | "yr" | "year" | "years" => Err(InvalidDuration::Calendar),
+        "ms" => Err(InvalidDuration::Fraction),
+        _ => Err(InvalidDuration::Malformed),
+    }
 }
 
 fn date_and_time(WallTime(ms): WallTime) -> String {
@@ -69,6 +113,30 @@ fn date(day_of_epoch: u64) -> (u64, u64, u64) {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn durations_are_read_as_people_write_them() {
+        for (text, seconds) in [
+            ("90s", 90),
+            (" 5 Min ", 300),
+            ("3 days", 259_200),
+            ("3D", 259_200),
+            ("1.5h", 5_400),
+            ("1,25\u{a0}hours", 4_500),
+            ("1h30m", 5_400),
+            ("1 day 12 hours", 129_600),
+            ("0s", 0),
+        ] {
+            assert_eq!(parse_seconds(text), Ok(seconds), "{text}");
+        }
+        for text in ["", "5", "h", "-1h", "1h30", "1,500s", "1.2.3h", "1e3s", "99999999999999999w"]
+        {
+            assert_eq!(parse_seconds(text), Err(InvalidDuration::Malformed), "{text}");
+        }
+        assert_eq!(parse_seconds("3M"), Err(InvalidDuration::Ambiguous));
+        assert_eq!(parse_seconds("3 months"), Err(InvalidDuration::Calendar));
+        assert_eq!(parse_seconds("0.5s"), Err(InvalidDuration::Fraction));
+    }
 
     #[test]
     fn timestamps_match_known_dates() {

@@ -47,7 +47,7 @@ impl BuiltinBattle {
     /// Records a player's choice and updates their clock.
     pub(super) fn choose(&mut self, seat: Seat, choice: Choice, by_timeout: bool) {
         if self.chosen[seat.index()].replace(choice).is_none() && !by_timeout {
-            self.clocks.add_increment(seat);
+            self.clocks.count_move(seat);
         }
         self.clocks.chosen(seat, by_timeout);
     }

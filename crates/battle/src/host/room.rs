@@ -5,8 +5,7 @@ use std::time::{Duration, Instant};
 use serverv2_machine::limits::{CHECKPOINT_BYTES_MAX, END_REASON_BYTES_MAX};
 use serverv2_machine::{
     AbortBattle, Blob, Checkpoint, Command, ConfirmStep, Digest, EndBattle, EndBattleWithReason,
-    FailBattle, LogTime, NodeId, RecordTurn, RoomId, SCRIPTED_LEVEL, SaveCheckpoint, SocketId,
-    TickBattle,
+    FailBattle, LogTime, NodeId, RoomId, SCRIPTED_LEVEL, SaveCheckpoint, SocketId, TickBattle,
 };
 use serverv2_raft::log_limited;
 
@@ -102,17 +101,15 @@ impl HostedRoom {
     /// and otherwise this node's position among the live nodes.
     pub(super) fn time_until_due(&mut self, now: LogTime, rank: u32) -> Option<Duration> {
         let after = self.replica.last_input();
-        let has_failed = self.replica.end().is_none() && self.replica.error().is_some();
+        let has_failed = !self.replica.is_over() && self.replica.error().is_some();
         // Only the coordinator decides that scripted rules have failed. On this node they may merely have been too
         // slow. A node whose replica has diverged does not wait for it, because its players could not go on.
         let rank = if self.replica.has_diverged() { 0 } else { rank };
         if self.ended || has_failed && rank > 0 {
             return None;
         }
-        let due = self.replica.is_broken()
-            || self.replica.end().is_some()
-            || has_failed
-            || self.has_new_turn();
+        let due =
+            self.replica.is_broken() || self.replica.is_over() || has_failed || self.has_new_turn();
         let wake_at = self.replica.ready_deadline().or_else(|| self.replica.progress().wake_at);
         let until_due = if due { 0 } else { wake_at?.ms_since(now) };
         if until_due > 0 {
@@ -160,11 +157,12 @@ impl HostedRoom {
                     None => end.into(),
                 }
             }
+            None if self.replica.is_over() => abort(room, after),
             None => match self.replica.error() {
                 Some(why) => FailBattle { room, after, why: why.into() }.into(),
                 None if self.replica.ready_deadline().is_some() => abort(room, after),
                 None if self.has_new_turn() => {
-                    RecordTurn { room, turn: self.replica.turn() }.into()
+                    self.replica.record_turn(self.turn_recorded, level).into()
                 }
                 None => TickBattle { room, after }.into(),
             },

@@ -21,6 +21,12 @@ impl Replica {
         if self.fanout.is_watched_by(seat, subscriber.id()) {
             return;
         }
+        if self.credits_lag {
+            subscriber.measure_round_trips(self.room, seat);
+        }
+        if reconnected.is_some() {
+            self.send_missed(seat, subscriber.as_ref());
+        }
         // A battle ends before its room does. A player who returns in between gets the end instead of the state.
         let reconnected = reconnected.filter(|_| !self.resend_end(seat, subscriber.as_ref()));
         let reconnected = reconnected.map(|(now, wall)| (now, self.battle.clocks(now, wall)));
@@ -37,7 +43,7 @@ impl Replica {
         after_ready: AfterReady,
         (now, wall): (LogTime, WallTime),
     ) {
-        let is_running = self.are_all_ready() && self.progress.result.is_none();
+        let is_running = self.are_all_ready() && !self.is_over();
         let clocks = is_running.then(|| self.battle.clocks(now, wall));
         self.fanout.loaded(seat, client, clocks.as_ref().map(Seats::as_slice), (after_ready, now));
         self.resend_end(seat, client);
@@ -47,6 +53,14 @@ impl Replica {
     pub fn remind(&mut self, seat: Seat, now: LogTime) {
         if !self.is_ready(seat) {
             self.fanout.freeze(seat, now);
+        }
+    }
+
+    /// Sends a player of a correspondence battle the messages since their last choice.
+    pub fn send_missed(&self, seat: Seat, client: &dyn BattleSubscriber) {
+        let messages = self.fanout.missed.as_ref().map(|it| it.messages(seat)).unwrap_or_default();
+        if !messages.is_empty() {
+            client.missed(self.room, &messages);
         }
     }
 

@@ -16,6 +16,7 @@ use sha2::digest::common::hazmat::SerializableState as _;
 use sha2::{Digest as _, Sha256};
 
 use super::frozen::{AfterReady, Frozen};
+use super::missed::Missed;
 use super::{BattleSubscriber, OnMessage};
 use crate::delta::Delta;
 use crate::engine::{ActualEnd, ClockSnapshot, Sink, TimerPhase, Viewer, Visible};
@@ -63,6 +64,8 @@ pub(super) struct Fanout {
     actual_end: Option<ActualEnd>,
     /// The `BATTLE_END` message, for clients that have missed it.
     battle_end: Option<Message>,
+    /// Set in a correspondence battle.
+    pub(super) missed: Option<Missed>,
 }
 
 /// The part of the fan-out state that is stored in a checkpoint.
@@ -72,6 +75,8 @@ pub(super) struct SavedFanout {
     messages: u64,
     /// Sequence id, battle id, data and recipients of each skill end message.
     skill_ends: Vec<(u64, NanoId, Arc<str>, message::Recipients)>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    missed: Option<Missed>,
 }
 
 /// Returns the clocks that a seat's client shows.
@@ -131,6 +136,7 @@ impl Fanout {
             events: self.events.serialize().to_vec(),
             messages: self.messages,
             skill_ends,
+            missed: self.missed.clone(),
         }
     }
 
@@ -138,6 +144,7 @@ impl Fanout {
         let events = saved.events[..].try_into().ok().and_then(|it| Sha256::deserialize(it).ok());
         self.events = events.ok_or("cannot decode the digest state")?;
         self.messages = saved.messages;
+        self.missed = saved.missed.or_else(|| self.missed.take());
         let end = |(sequence_id, battle_id, data, recipients)| {
             let event = AnyEvent::Scripted { kind: "SKILL_USE_END".into(), data };
             Message { sequence_id, battle_id, event, recipients, end_reason: None }
@@ -372,6 +379,7 @@ impl Sink for Fanout {
             }
             observer.last_view = Some(view);
         }
+        self.missed.iter_mut().for_each(|missed| missed.add(&message));
         if message.event.ends_skill() {
             self.remember_skill_end(message);
         } else if message.event.ends_battle() {

@@ -87,6 +87,7 @@ impl Replica {
         };
         let has_diverged = self.has_diverged();
         if !has_diverged {
+            self.fanout.missed.iter_mut().for_each(|missed| missed.begin_input(&input));
             if let Some(messages) = messages {
                 messages.release(&mut self.fanout, self.battle.as_ref());
             }
@@ -165,8 +166,15 @@ fn advance(
             battle.pause(*seat, *ms, call);
             InputResult::Done
         }
-        Input::ExtendClocks { ms } => {
-            battle.extend_clocks(*ms, call);
+        Input::ExtendClocks { .. }
+        | Input::AddTime { .. }
+        | Input::Holiday { .. }
+        | Input::RoundTrip { .. } => {
+            battle.adjust_clocks(input, call);
+            InputResult::Done
+        }
+        Input::FinalResult { winner, reason } => {
+            battle.end_as(*winner, reason, sink);
             InputResult::Done
         }
         Input::Tick => {

@@ -3,9 +3,10 @@
 
 use serde::Deserialize;
 use serverv2_base::text;
+use serverv2_base::text::time::InvalidDuration;
 use serverv2_machine::{Pairing, QueueConfig, RatingSystem, RatingWindow, RuleSetId};
 
-use super::clocks::RawClocks;
+use super::clocks::{RawClocks, Spelling};
 use super::numbers::BoundedInt;
 use super::settings::RuleSetSettings;
 use super::team::TeamRules;
@@ -16,6 +17,10 @@ pub(super) struct ParsedRuleSet {
     pub(super) rule_set: RuleSet,
     /// Whether the rule set is used for clients that request none.
     pub(super) is_default: bool,
+    /// Whether builds below feature level 13 reject the file.
+    pub(super) is_new: bool,
+    /// The mistake for which the file is rejected, unless the cluster has stored it.
+    pub(super) ambiguity: Option<RuleSetFileError>,
 }
 
 /// Error returned for an invalid rule set file.
@@ -44,6 +49,7 @@ struct RawRuleSet {
     battles_at_once: Option<BoundedInt<1, 1_000>>,
     #[serde(default)]
     correspondence: bool,
+    abort_unplayed: Option<bool>,
     #[serde(default)]
     clocks: RawClocks,
     #[serde(default)]
@@ -176,10 +182,16 @@ pub(super) fn read(text: &str) -> Result<ParsedRuleSet, RuleSetFileError> {
             "`battles_at_once` does not apply to correspondence battles: remove it",
         ));
     }
-    let clocks = raw.clocks.limits(raw.correspondence).map_err(|it| invalid("clocks", it))?;
+    let aborts_unplayed = raw.abort_unplayed.unwrap_or(raw.correspondence);
+    let clocks = raw.clocks.limits(raw.correspondence, aborts_unplayed);
+    let clocks = clocks.map_err(|it| invalid("clocks", it))?;
+    let (spelling, key) = raw.clocks.spelling(clocks);
     let rule_set = raw.id.0;
     Ok(ParsedRuleSet {
         is_default: raw.default,
+        is_new: spelling == Spelling::New || raw.abort_unplayed.is_some(),
+        ambiguity: (spelling == Spelling::Ambiguous)
+            .then(|| invalid(key, &format!("in `{key}`, {}", InvalidDuration::Ambiguous))),
         rule_set: RuleSet {
             name: raw.name.unwrap_or_else(|| rule_set.to_string()),
             description: raw.description,
@@ -193,7 +205,10 @@ pub(super) fn read(text: &str) -> Result<ParsedRuleSet, RuleSetFileError> {
                 battles_at_once: raw.battles_at_once.map_or(0, |it| it.0),
             },
             clocks,
-            clock_rules: raw.clocks.rules(),
+            clock_rules: raw.clocks.rules(clocks, aborts_unplayed),
+            animations: raw.clocks.animations(),
+            aborts_unplayed,
+            warning_s: raw.clocks.warning_s(clocks),
             ready_s: raw.clocks.ready_s(),
             has_team_rules: raw.team.is_some(),
             team: raw.team.unwrap_or_default(),

@@ -120,7 +120,9 @@ fn invalid_file_is_rejected_with_line_reason_and_suggestion() {
             "id = \"x\"\n[clocks]\nturn = 0",
             "3: invalid value: integer `0`, expected a whole number from 1 to 1209600",
         ),
-        ("id = \"x\"\n[clocks]\ntotal = 30", "2: `turn` must be at most `total`"),
+        ("id = \"x\"\n[clocks]\ntotal = \"3M\"", "3: in `total`, "),
+        ("id = \"x\"\n[clocks]\nfirst_move = 9", "2: `first_move` needs `abort_unplayed = true`"),
+        ("id = \"x\"\n[clocks]\nturn = 60\ntotal = 30", "2: `turn` must be at most `total`"),
         (
             "id = \"x\"\n[team]\npets = 7",
             "3: invalid value: integer `7`, expected a whole number from 1 to 6, or a range as [min, max]",

@@ -14,8 +14,8 @@ use serde_json::Value as Json;
 use serde_json::json;
 use serde_json::value::{RawValue, to_raw_value};
 use serverv2_machine::{
-    BattleSetup, EndReason, LeaveReason, LogTime, NanoId, Outcome, PerSeat, PlayerId, STEPS_LEVEL,
-    Seat, Seats, WallTime,
+    BattleSetup, EndReason, Input, LeaveReason, LogTime, NanoId, Outcome, PerSeat, PlayerId,
+    STEPS_LEVEL, Seat, Seats, WallTime,
 };
 use serverv2_rules::rng::{BattleSeed, Generator};
 use serverv2_rules::{BattleHandle, Pool, RulesCommand};
@@ -23,12 +23,14 @@ use sha2::{Digest as _, Sha256};
 
 mod calls;
 mod checkpoint;
+mod ends;
 mod forms;
 mod offers;
 mod results;
 mod steps;
 mod views;
 
+use self::ends::Ending;
 use self::forms::RateBudget;
 use self::results::Results;
 use self::steps::Verification;
@@ -36,8 +38,8 @@ use self::views::ViewCache;
 use super::call_log::CallLog;
 use crate::clocks::Clocks;
 use crate::engine::{
-    ActualEnd, AnimationRequest, AnimationStart, Battle, CallContext, ChoiceResult, ClockSnapshot,
-    DISCONNECT, Progress, Selection, SetupError, Sink, reason_on_wire,
+    AnimationRequest, AnimationStart, Battle, CallContext, ChoiceResult, ClockSnapshot, DISCONNECT,
+    Progress, Selection, SetupError, Sink, reason_on_wire,
 };
 use crate::forms::BattleForms;
 use crate::rulesets::RuleSet;
@@ -52,6 +54,8 @@ enum Lifecycle {
     Unstarted,
     On,
     Ended,
+    /// Over without a result.
+    Aborted,
 }
 
 pub(super) struct ScriptedBattle {
@@ -79,6 +83,7 @@ pub(super) struct ScriptedBattle {
     outcome: Option<Outcome>,
     /// The actual end reason, from the rules or from the server.
     end_reason: Option<String>,
+    ending: Ending,
     error: Option<String>,
     next_sequence: u64,
     /// Number of messages so far that each player did not receive.
@@ -129,6 +134,7 @@ impl ScriptedBattle {
             refusal_budgets: Mutex::default(),
             outcome: None,
             end_reason: None,
+            ending: Ending::new(setup),
             error: None,
             next_sequence: 0,
             hidden_counts: PerSeat::default(),
@@ -163,49 +169,6 @@ impl ScriptedBattle {
     fn loser(&self, clocks: &Clocks) -> Option<Seat> {
         let is_stuck = |seat: &Seat| self.is_out_of_results(*seat) && clocks.is_turn_over(*seat);
         clocks.loser().or_else(|| self.pending().find(is_stuck))
-    }
-
-    /// Ends the battle with a loss for `seat`, for a reason outside the rules. The pair holds the outcome's reason and
-    /// the actual one.
-    fn lose(
-        &mut self,
-        seat: Seat,
-        (reason, actual_reason): (EndReason, &'static str),
-        call: CallContext,
-        sink: &mut dyn Sink,
-    ) {
-        if self.outcome.is_some() {
-            return;
-        }
-        let started = self.status == Lifecycle::On;
-        self.verification.is_forfeited = true;
-        let outcome = Outcome::lost_by(self.players.count(), seat, reason);
-        sink.ending(ActualEnd {
-            reason: actual_reason,
-            protocol_reasons_only: self.has_battle_wire(),
-        });
-        if !started {
-            self.clear_previews();
-        } else if self.pool.info().leave && self.error.is_none() {
-            self.play(
-                &RulesCommand::Leave { seat: seat.index(), reason: actual_reason },
-                call,
-                None,
-                sink,
-            );
-        }
-        self.end_reason = Some(actual_reason.to_owned());
-        // The player has lost, regardless of how the rules react and of any earlier failure.
-        if let Some(error) = self.error.take() {
-            tracing::warn!(fault = error, "the rules were in a failed state when a player lost");
-        }
-        self.status = Lifecycle::Ended;
-        self.clocks.stop();
-        self.offers = Default::default();
-        // The rules may already have ended the battle and emitted the message.
-        if self.outcome.replace(outcome).is_none() {
-            self.emit_end(reason_on_wire(reason), sink);
-        }
     }
 }
 
@@ -253,7 +216,7 @@ impl Battle for ScriptedBattle {
                 ChoiceResult::Accepted
             }
             Ok(None) => {
-                self.lose(seat, (EndReason::Surrender, SURRENDER), call, sink);
+                self.forfeit(seat, (EndReason::Surrender, SURRENDER), call, sink);
                 ChoiceResult::Accepted
             }
             Err(result) => result,
@@ -268,7 +231,7 @@ impl Battle for ScriptedBattle {
         self.clocks.settle(call.now);
         if let Some(loser) = self.loser(&self.clocks) {
             let reason = EndReason::TotalTimeTimeout;
-            self.lose(loser, (reason, reason_on_wire(reason)), call, sink);
+            self.forfeit(loser, (reason, reason_on_wire(reason)), call, sink);
             return self.progress();
         }
         for seat in self.players.seats() {
@@ -316,7 +279,7 @@ impl Battle for ScriptedBattle {
         sink: &mut dyn Sink,
     ) -> Progress {
         self.clocks.settle(call.now);
-        self.lose(seat, (EndReason::Surrender, DISCONNECT), call, sink);
+        self.forfeit(seat, (EndReason::Surrender, DISCONNECT), call, sink);
         self.progress()
     }
 
@@ -331,7 +294,7 @@ impl Battle for ScriptedBattle {
         if let Some(offer) = self.offered_surrender(seat).filter(|_| is_last) {
             self.submit(seat, &Selection::Own(offer), call, sink);
         }
-        self.lose(seat, (EndReason::Surrender, SURRENDER), call, sink);
+        self.forfeit(seat, (EndReason::Surrender, SURRENDER), call, sink);
     }
 
     fn progress(&self) -> Progress {
@@ -383,6 +346,9 @@ impl Battle for ScriptedBattle {
     fn set_rule_set(&mut self, rule_set: &RuleSet) {
         self.rule_set = to_raw_value(&rule_set.for_rules()).unwrap_or_default();
         self.clocks.rules = rule_set.clock_rules();
+        self.clocks.rules.ignores_animations |=
+            !self.has_battle_wire() && !rule_set.asks_for_animations();
+        self.ending.set_rule_set(rule_set);
     }
 
     fn resolve(&self, seat: Seat, selection: Selection) -> Result<Selection, ChoiceResult> {
@@ -415,9 +381,20 @@ impl Battle for ScriptedBattle {
         }
     }
 
-    fn extend_clocks(&mut self, ms: u32, call: CallContext) {
-        self.clocks.settle(call.now);
-        self.clocks.extend(ms);
+    fn adjust_clocks(&mut self, input: &Input, call: CallContext) {
+        self.clocks.adjust(input, call.now);
+    }
+
+    fn deadline(&self, seat: Seat) -> Option<LogTime> {
+        self.clocks.deadline(seat)
+    }
+
+    fn end_as(&mut self, winner: Option<Seat>, reason: &str, sink: &mut dyn Sink) {
+        self.adopt_result(winner, reason, sink);
+    }
+
+    fn is_aborted(&self) -> bool {
+        self.status == Lifecycle::Aborted
     }
 
     fn scripted_end_reason(&self) -> Option<&str> {

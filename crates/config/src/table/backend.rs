@@ -1,7 +1,7 @@
-//! The settings that connect the server to a studio's own backend: webhooks and its login.
+//! The settings that connect the server to a studio's own backend: webhooks, its login and its routes.
 
-use crate::setting::SettingDefault::Unset;
-use crate::setting::{Setting, row, secret, text};
+use crate::setting::SettingDefault::{Always, Unset};
+use crate::setting::{Setting, SettingKind, row, secret, text};
 use crate::{Secret, webhooks};
 
 const BACKEND: &str = "The studio's backend";
@@ -23,10 +23,10 @@ pub(super) const ROWS: &[Setting] = &[
         secret: true,
         ..row("WEBHOOK_URL", "webhook-url", BACKEND, Unset("none: no webhooks are sent"),
             text("an http or https URL without a user name", |s, v| {
-                webhooks::is_url(v).then(|| s.webhooks.url = Some(Secret::new(v)))
+                webhooks::normalised_url(v).map(|v| s.webhooks.url = Some(Secret::new(&v)))
             }),
-            "Receives `battle.started`, `battle.ended` and `turn.started`. Needs WEBHOOK_SECRET. Use the same value on \
-             all nodes; the leader's value decides.")
+            "Receives events about battles, such as `battle.ended`. Needs WEBHOOK_SECRET. Use the same value on all \
+             nodes.")
     },
     Setting {
         secret: true,
@@ -51,5 +51,20 @@ pub(super) const ROWS: &[Setting] = &[
         ..row("EXTERNAL_LOGIN_SECRET_PREVIOUS", "external-login-secret-previous", BACKEND, Unset("none"),
             secret(LOGIN_KEY, |s, v| login_key(v).map(|v| s.auth.external_login_secrets[1] = Some(v))),
             "A second secret that the route accepts, for rotating EXTERNAL_LOGIN_SECRET.")
+    },
+    row("EXTERNAL_LOGIN_ONLY", "external-login-only", BACKEND, Always("false"),
+        SettingKind::Switch { store: |s, v| s.auth.is_external_login_only = v },
+        "Whether players with an external id may neither rename themselves nor bind or log in with an email address."),
+    Setting {
+        secret: true,
+        ..row("BACKEND_SECRET", "backend-secret", BACKEND, Unset("none: the routes are disabled"),
+            secret(LOGIN_KEY, |s, v| login_key(v).map(|v| s.auth.backend_secrets[0] = Some(v))),
+            "Lets the studio's backend start and manage battles at /api/v1/backend.")
+    },
+    Setting {
+        secret: true,
+        ..row("BACKEND_SECRET_PREVIOUS", "backend-secret-previous", BACKEND, Unset("none"),
+            secret(LOGIN_KEY, |s, v| login_key(v).map(|v| s.auth.backend_secrets[1] = Some(v))),
+            "A second secret that those routes accept, for rotating BACKEND_SECRET.")
     },
 ];

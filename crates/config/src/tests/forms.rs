@@ -111,6 +111,8 @@ fn meaning(mut settings: Settings) -> String {
         &auth.previous_secret,
         &auth.external_login_secrets[0],
         &auth.external_login_secrets[1],
+        &auth.backend_secrets[0],
+        &auth.backend_secrets[1],
         &webhooks.url,
         &webhooks.secret,
         &webhooks.previous_secret,

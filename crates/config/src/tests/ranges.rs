@@ -65,7 +65,13 @@ fn boundary_values(setting: &Setting) -> Vec<String> {
         ("WEBHOOK_SECRET" | "WEBHOOK_SECRET_PREVIOUS", _) => {
             return vec![WEBHOOK_SECRET.1.into(), format!("whsec_{}YQ==", "YWFh".repeat(21))];
         }
-        ("EXTERNAL_LOGIN_SECRET" | "EXTERNAL_LOGIN_SECRET_PREVIOUS", _) => {
+        (
+            "EXTERNAL_LOGIN_SECRET"
+            | "EXTERNAL_LOGIN_SECRET_PREVIOUS"
+            | "BACKEND_SECRET"
+            | "BACKEND_SECRET_PREVIOUS",
+            _,
+        ) => {
             return vec!["x".repeat(32)];
         }
         ("REDIS_SENTINEL_MASTER", _) => &["mymaster"],

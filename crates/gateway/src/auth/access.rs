@@ -27,8 +27,17 @@ pub enum TokenRejection {
 /// Validates an access token and returns its claims.
 fn accept(keys: &TokenKeys, cluster: &Cluster, text: &str) -> Result<Claims, TokenRejection> {
     let claims = keys.access(text, random::wall_ms()).map_err(|_| TokenRejection::Invalid)?;
+    if is_login_ended(cluster, &claims) {
+        return Err(TokenRejection::Revoked);
+    }
     check_still_valid(cluster, claims.token)?;
     Ok(claims)
+}
+
+/// Whether a token is from before the end of all its player's logins.
+fn is_login_ended(cluster: &Cluster, claims: &Claims) -> bool {
+    let token = (claims.token, claims.issued_s);
+    cluster.read(|machine, records| machine.is_login_ended(records, claims.player, token)).value
 }
 
 /// Like `accept`, but also checks the blacklist shared with other services. If this node's state is stale, waits

@@ -14,6 +14,7 @@ use serde::Deserialize;
 use serverv2_base::system::random;
 use serverv2_machine::{Machine, Player, PlayerId, Records, SessionKey, external_id};
 use serverv2_raft::Cluster;
+use serverv2_stores::accounts::StoreError;
 use socketioxide::extract::SocketRef;
 use tokio::sync::watch;
 use tokio::time::timeout;
@@ -111,30 +112,38 @@ impl Gateway {
         let non_empty = |text: Option<String>| text.filter(|text| !text.is_empty());
         let player = non_empty(handshake.player_id).ok_or(HandshakeError::PlayerIdRequired)?;
         let player: PlayerId = player.parse().map_err(|_| HandshakeError::PlayerNotFound)?;
-        let account = self.accounts.player_for_auth(player).await;
-        let account = account.map_err(|_| HandshakeError::AuthenticationError)?;
+        let text = auth.token().or_else(|| non_empty(handshake.token));
+        let (account, is_stand_in) = match self.accounts.player_for_auth(player).await {
+            Ok(account) => (account, false),
+            Err(error) => {
+                let seated =
+                    self.cluster.read(|it, records| it.seated_account(records, player)).value;
+                let seated = seated.filter(|_| error == StoreError::NoDatabase && text.is_some());
+                (Some(seated.ok_or(HandshakeError::AuthenticationError)?), true)
+            }
+        };
         let account = account.filter(|it| !it.id.is_bot()).ok_or(HandshakeError::PlayerNotFound)?;
-        let token =
-            if access::needs_token(&self.cluster, &account, self.settings.guests_need_tokens) {
-                let text = auth.token().or_else(|| non_empty(handshake.token));
-                let text = text.ok_or(HandshakeError::TokenRequired)?;
-                let claims = access::accept_shared(
-                    &self.tokens,
-                    &self.cluster,
-                    self.blacklist.as_deref(),
-                    &text,
-                )
-                .await?;
-                if claims.player != player {
-                    return Err(HandshakeError::TokenMismatch);
-                }
-                let expires_ms = random::wall_ms().saturating_add(claims.remaining_ms);
-                Some(HeldToken { id: claims.token, expires_ms })
-            } else {
-                None
-            };
+        let guests_need_tokens = self.settings.guests_need_tokens || is_stand_in;
+        let token = if access::needs_token(&self.cluster, &account, guests_need_tokens) {
+            let text = text.ok_or(HandshakeError::TokenRequired)?;
+            let claims = access::accept_shared(
+                &self.tokens,
+                &self.cluster,
+                self.blacklist.as_deref(),
+                &text,
+            )
+            .await?;
+            if claims.player != player {
+                return Err(HandshakeError::TokenMismatch);
+            }
+            let expires_ms = random::wall_ms().saturating_add(claims.remaining_ms);
+            Some(HeldToken { id: claims.token, expires_ms })
+        } else {
+            None
+        };
         let is_linked = || self.cluster.read(|_, it| external_id(it, player).is_some()).value;
-        if self.settings.refuses_guests && !account.is_registered() && !is_linked() {
+        if self.settings.refuses_guests && !is_stand_in && !account.is_registered() && !is_linked()
+        {
             return Err(HandshakeError::GuestsDisabled);
         }
         let takes_over = is_on(handshake.take_over.as_deref());

@@ -18,7 +18,7 @@ use serverv2_battle::schema::{self, NanoIdText, SelectionForm, TeamForm, Wrapped
 use serverv2_battle::view::BattleView;
 use utoipa::ToSchema;
 
-use crate::sockets::extended::{BattleDetails, SessionClosing, SessionOpened};
+use crate::sockets::extended::{BattleDetails, MissedMessages, SessionClosing, SessionOpened};
 use crate::sockets::private_rooms::{PrivateRoomEvent, PrivateRoomInfo};
 use crate::sockets::wire::{
     BattleReconnect, HandshakeError, MatchSuccess, OpponentDisconnected, OpponentReconnected,
@@ -148,6 +148,7 @@ fn push_schema(push: Push) -> Option<Value> {
         Push::SessionOpened => Some(schema_ref::<SessionOpened<'static>>()),
         Push::SessionClosing => Some(schema_ref::<SessionClosing>()),
         Push::BattleDetails => Some(schema_ref::<BattleDetails<'static>>()),
+        Push::MissedMessages => Some(schema_ref::<MissedMessages<'static>>()),
         Push::CorrespondenceChanged => Some(json!({"type": "object"})),
     }
 }
@@ -329,6 +330,7 @@ fn schemas() -> Value {
     collect::<SessionClosing>(&mut found);
     collect::<crate::sockets::correspondence::Correspondence>(&mut found);
     collect::<BattleDetails<'static>>(&mut found);
+    collect::<MissedMessages<'static>>(&mut found);
     collect::<PrivateRoomInfo<'static>>(&mut found);
     collect::<PrivateRoomEvent<'static>>(&mut found);
     collect::<serverv2_battle::message::Event>(&mut found);

@@ -18,9 +18,7 @@ use std::sync::Arc;
 use serde::Deserialize;
 use serde_json::Value as Json;
 use serverv2_base::events::Event;
-use serverv2_battle::engine::{
-    AnimationStart, ChoiceResult, Selection, TimerConfig, TimerState, Viewer,
-};
+use serverv2_battle::engine::{AnimationStart, ChoiceResult, Selection, TimerState, Viewer};
 use serverv2_battle::forms::too_long;
 use serverv2_battle::host::BattleHost;
 use serverv2_battle::replica::{AfterReady, InputResult, Replica};
@@ -83,7 +81,7 @@ impl Gateway {
         let first_loaded = loaded.clone();
         let is_ready = self.query_replica(room, worker_deadline(), move |replica| {
             let replica = replica?;
-            let is_ready = replica.is_ready(seat) || replica.end().is_some();
+            let is_ready = replica.is_ready(seat) || replica.is_over();
             if !is_ready {
                 first_loaded(replica);
             }
@@ -168,7 +166,8 @@ impl Gateway {
         let owner = self.query_replica(room, worker_deadline(), move |replica| {
             let replica = replica?;
             let owner = replica.setup().players.find(|seat| seat.player == owner_id)?;
-            replica.admits_optional(seat).then_some(owner)
+            let pauses = replica.timer_config(seat).animation_pause_enabled;
+            (pauses && replica.admits_optional(seat)).then_some(owner)
         });
         match owner.await {
             Ok(Some(owner)) => {
@@ -269,9 +268,7 @@ impl Gateway {
                     responder.success(found);
                 }
                 Event::GetAllPlayerTimerStates => responder.success(timers()),
-                Event::GetTimerConfig => {
-                    responder.success(TimerConfig::from(replica.setup().clocks));
-                }
+                Event::GetTimerConfig => responder.success(replica.timer_config(seat)),
                 Event::IsTimerEnabled => responder.success(true),
                 _ => responder.error("INTERNAL_ERROR"),
             }

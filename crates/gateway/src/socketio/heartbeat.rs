@@ -26,6 +26,8 @@ pub const SILENCE_TIMEOUT: Duration = Duration::from_secs(10);
 const CHECK_DELAY_MAX: Duration = Duration::from_secs(1);
 /// Maximum sleep between checks. It is shorter than `PERIOD`, so a socket added to an empty queue is not missed.
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
+/// A round trip time is recorded again once it differs by more than this, and by more than a quarter.
+const ROUND_TRIP_TOLERANCE_MS: u16 = 20;
 
 /// The sockets that receive heartbeats, ordered by due time.
 #[derive(Default)]
@@ -66,6 +68,7 @@ impl Heartbeat {
                 local.disconnect(DisconnectReason::HeartbeatTimeout);
                 continue;
             }
+            record_round_trip(cluster, &local);
             local.ping();
             if sends_counts {
                 local.push(Push::UpdateState, counts.get_or_insert_with(|| server_state(cluster)));
@@ -73,6 +76,26 @@ impl Heartbeat {
             self.schedule(socket, !sends_counts);
         }
         self.0.lock().front().map(|due| due.at)
+    }
+}
+
+/// Records the round trip time of a socket whose battle credits it, if it has changed, and measures it again.
+fn record_round_trip(cluster: &Cluster, socket: &LocalSocket) {
+    let mut credited = socket.credited.lock();
+    let Some(recorded) = credited.as_mut() else { return };
+    let seat = cluster.read(|machine, _| machine.live_seat_of(&socket.session)).value;
+    if seat != Some((recorded.room, recorded.seat)) {
+        *credited = None;
+        return;
+    }
+    socket.traffic().request_probe();
+    let Some(measured) = socket.traffic().round_trip() else { return };
+    let ms = u16::try_from(measured.as_millis()).unwrap_or(u16::MAX);
+    if ms.abs_diff(recorded.ms) > ROUND_TRIP_TOLERANCE_MS.max(recorded.ms / 4) {
+        recorded.ms = ms;
+        let (cluster, command) = (cluster.clone(), *recorded);
+        // After a failure, the earlier time stays.
+        tokio::spawn(async move { cluster.propose(command, None).await.is_ok() });
     }
 }
 

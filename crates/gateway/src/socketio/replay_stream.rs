@@ -25,6 +25,11 @@ const PING: &[u8] = &[0x81, 1, b'2'];
 /// A client frame with the text `3`, a pong, masked with zeros.
 const PONG: &[u8] = &[0x81, 0x81, 0, 0, 0, 0, b'3'];
 
+/// Whether these bytes look like a pong with any mask. A false match only shortens the client's measured round trip.
+fn is_pong(bytes: &[u8]) -> bool {
+    matches!(*bytes, [0x81, 0x81, mask, _, _, _, text] if text ^ mask == b'3')
+}
+
 /// Number of bytes read from the client at a time.
 const READ_AHEAD_BYTES: usize = 1_024;
 
@@ -133,6 +138,9 @@ impl<S: AsyncRead + Unpin> AsyncRead for ReplayStream<S> {
                 return Poll::Ready(Ok(()));
             }
             this.traffic.received();
+            if chunk.filled().windows(PONG.len()).any(is_pong) {
+                this.traffic.ponged();
+            }
             this.replay.drain(..std::mem::take(&mut this.read));
             this.replay.extend_from_slice(chunk.filled());
         }

@@ -8,7 +8,9 @@ use serverv2_battle::engine::BattleEngine;
 use serverv2_battle::team::admission::{
     self, AdmittedTeam, SubmittedTeam, TeamPurpose, TeamRejection,
 };
-use serverv2_machine::{CORRESPONDENCE_LEVEL, Clocks, Command, PackRef, PacksView, RuleSetChoice};
+use serverv2_machine::{
+    CORRESPONDENCE_LEVEL, Clocks, Command, PackRef, PacksView, RESULTS_LEVEL, RuleSetChoice,
+};
 use tokio::task::spawn_blocking;
 use tokio::time::Instant;
 
@@ -39,6 +41,9 @@ impl ActivePack {
         choice: &RuleSetChoice,
         purpose: TeamPurpose,
     ) -> Result<AdmittedTeam, TeamRejection> {
+        if self.engine.rule_sets().needs_newer_build() && self.level < RESULTS_LEVEL {
+            return Err(TeamRejection::Rules(NEEDS_UPGRADE.to_owned()));
+        }
         if let Ok(rule_set) = self.engine.rule_sets().resolve(choice) {
             if rule_set.needs_newer_clocks() && self.level < CORRESPONDENCE_LEVEL {
                 return Err(TeamRejection::Rules(NEEDS_UPGRADE.to_owned()));
@@ -46,6 +51,10 @@ impl ActivePack {
             // The cluster does not store a data pack, so it could not keep one for months.
             if rule_set.clocks().is_correspondence() && !self.pack.is_scripted() {
                 let text = "Correspondence battles need a pack with rules in JavaScript.";
+                return Err(TeamRejection::Rules(text.to_owned()));
+            }
+            if rule_set.aborts_unplayed() && !self.pack.is_scripted() {
+                let text = "`abort_unplayed` needs a pack with rules in JavaScript.";
                 return Err(TeamRejection::Rules(text.to_owned()));
             }
         }

@@ -9,8 +9,8 @@ use serverv2_battle::engine::reason_on_wire;
 use serverv2_battle::schema::NanoIdText;
 use serverv2_machine::limits::CORRESPONDENCE_PER_PLAYER_MAX;
 use serverv2_machine::{
-    BattleResult, CorrespondenceRow, CorrespondenceView, LogTime, Machine, NanoId, PlayerId,
-    Records, RoomId, Seats, SessionKey, WallTime,
+    ABORTED, BattleResult, CorrespondenceRow, CorrespondenceView, LogTime, Machine, NanoId,
+    PlayerId, Records, RoomId, Seats, SessionKey, WallTime,
 };
 use utoipa::ToSchema;
 
@@ -101,7 +101,7 @@ impl CorrespondenceResult {
     /// Describes the end of a battle between these players.
     pub fn new(players: &Seats<PlayerId>, result: &BattleResult, at: WallTime) -> Self {
         let BattleResult { outcome, reason } = result;
-        let fallback = outcome.map_or("aborted", |it| reason_on_wire(it.reason));
+        let fallback = outcome.map_or(ABORTED, |it| reason_on_wire(it.reason));
         Self {
             winner_id: outcome.and_then(|it| it.sole_winner()).map(|seat| players[seat]),
             reason: reason.as_deref().unwrap_or(fallback).to_owned(),
@@ -118,14 +118,18 @@ impl Correspondence {
         let battle = |(room_id, game): (RoomId, CorrespondenceRow)| {
             let seat = game.players.find(|it| *it == player)?;
             let opponent = game.players.after(seat);
-            let ms_left =
-                game.end.is_none().then(|| machine.correspondence_deadline(&game).ms_since(now));
+            let ms_left = game
+                .end
+                .is_none()
+                .then(|| machine.correspondence_deadline(&game, seat).ms_since(now));
             let result = game.end.as_ref();
             Some(CorrespondenceBattle {
                 room_id,
                 rule_set_id: game.rule_set.to_string(),
                 opponent_id: game.players[opponent],
-                opponent_name: game.names[opponent].clone(),
+                opponent_name: records
+                    .player(game.players[opponent])
+                    .map_or_else(|| game.names[opponent].clone(), |account| account.name),
                 started_at: iso_timestamp(game.started),
                 is_your_turn: result.is_none() && game.turn.prompts[seat].is_some(),
                 deadline: ms_left.map(|ms| iso_timestamp(WallTime(wall.saturating_add(ms)))),

@@ -2,6 +2,7 @@
 
 use serde::Serialize;
 use serverv2_base::text::time::iso_timestamp;
+use serverv2_battle::replica::MissedMessage;
 use serverv2_battle::schema::NanoIdText;
 use serverv2_machine::{Ban, BattleSetup, RoomId, Seats};
 use utoipa::ToSchema;
@@ -80,4 +81,15 @@ impl<'a> BattleDetails<'a> {
         let players = setup.players.each_ref().map(|it| Opponent { id: it.player, name: &it.name });
         Self { room_id, players, is_correspondence: setup.clocks.is_correspondence() }
     }
+}
+
+/// Messages that a player may not have received.
+#[derive(Debug, Serialize, ToSchema)]
+#[serde(rename_all = "camelCase")]
+pub(crate) struct MissedMessages<'a> {
+    #[schema(value_type = NanoIdText)]
+    pub(crate) room_id: RoomId,
+    /// In order.
+    #[schema(value_type = Vec<MissedMessage>)]
+    pub(crate) messages: &'a [&'a MissedMessage],
 }

@@ -15,9 +15,10 @@ use serverv2_base::traces::EventSpan;
 use serverv2_battle::engine::{ClockSnapshot, Selection};
 use serverv2_battle::host::BattleSubscriber;
 use serverv2_battle::message::WireMessage;
+use serverv2_battle::replica::MissedMessage;
 use serverv2_battle::replica::Offer;
 use serverv2_battle::view::View;
-use serverv2_machine::{RoomId, Seat, SessionKey, SocketId, TokenId};
+use serverv2_machine::{RecordRoundTrip, RoomId, Seat, SessionKey, SocketId, TokenId};
 use socketioxide::extract::{AckSender, SocketRef};
 use tokio::sync::oneshot;
 use tokio_util::sync::CancellationToken;
@@ -25,6 +26,7 @@ use tracing::debug;
 
 use super::counters::DisconnectReason;
 use super::disconnector::Disconnector;
+use super::extended::MissedMessages;
 use super::send_queue::{PendingAck, SendQueue};
 use super::traffic::Traffic;
 use super::wire::{
@@ -94,6 +96,8 @@ pub(crate) struct LocalSocket {
     knows_departure: AtomicBool,
     /// Whether the socket was connected when a battle of its session was created.
     was_matched: AtomicBool,
+    /// The seat whose battle credits the round trip time, with the time that was last recorded.
+    pub(crate) credited: Mutex<Option<RecordRoundTrip>>,
     /// The choices that the battle's replica last offered.
     offer: Mutex<Option<Box<Offer>>>,
     send_queue: Arc<SendQueue>,
@@ -123,6 +127,7 @@ impl LocalSocket {
             language,
             is_extended,
             spectating: Mutex::new(Spectating::No),
+            credited: Mutex::new(None),
             has_queued: AtomicBool::new(false),
             listens_late: AtomicBool::new(false),
             has_loaded_page: AtomicBool::new(false),
@@ -271,6 +276,16 @@ impl BattleSubscriber for LocalSocket {
 
     fn offered(&self, offer: Option<Box<Offer>>) {
         *self.offer.lock() = offer;
+    }
+
+    fn missed(&self, room_id: RoomId, messages: &[&MissedMessage]) {
+        self.push_extended(Push::MissedMessages, &MissedMessages { room_id, messages });
+    }
+
+    fn measure_round_trips(&self, room: RoomId, seat: Seat) {
+        *self.credited.lock() = Some(RecordRoundTrip { room, seat, ms: 0 });
+        self.traffic().request_probe();
+        self.ping();
     }
 
     fn clocks(&self, snapshots: &[ClockSnapshot]) {

@@ -4,9 +4,10 @@
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 use std::sync::atomic::{AtomicBool, AtomicU32, AtomicUsize};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use futures::future::BoxFuture;
+use parking_lot::Mutex;
 use tokio::time::{sleep, timeout};
 use tokio_util::sync::CancellationToken;
 
@@ -26,6 +27,9 @@ const REJECTION_DELAY: Duration = Duration::from_secs(1);
 pub(crate) struct Traffic {
     silent_beats: AtomicU32,
     needs_probe: AtomicBool,
+    /// Time of the Engine.IO ping that has yet to be answered.
+    probed_at: Mutex<Option<Instant>>,
+    round_trip: Mutex<Option<Duration>>,
     unread_packets: AtomicUsize,
     has_sent_connect: AtomicBool,
     is_connected: AtomicBool,
@@ -48,7 +52,27 @@ impl Traffic {
 
     /// Returns whether to send that Engine.IO ping now.
     pub(crate) fn take_probe(&self) -> bool {
-        self.needs_probe.swap(false, Relaxed)
+        let is_due = self.needs_probe.swap(false, Relaxed);
+        if is_due {
+            *self.probed_at.lock() = Some(Instant::now());
+        }
+        is_due
+    }
+
+    /// Has an Engine.IO ping follow the next packet, to measure the round trip time. Only a WebSocket sends it.
+    pub(crate) fn request_probe(&self) {
+        self.needs_probe.store(true, Relaxed);
+    }
+
+    /// Records an Engine.IO pong.
+    pub(crate) fn ponged(&self) {
+        let probed_at = self.probed_at.lock().take();
+        probed_at.into_iter().for_each(|at| *self.round_trip.lock() = Some(at.elapsed()));
+    }
+
+    /// Returns the time that the last answered ping took.
+    pub(crate) fn round_trip(&self) -> Option<Duration> {
+        *self.round_trip.lock()
     }
 
     /// Counts a packet for the client. Returns `false` if it exceeds [`UNSENT_PACKETS_MAX`].

@@ -44,7 +44,9 @@ pub fn router(context: OperatorState, drain: CancellationToken) -> Router {
     let app = context.app.clone();
     let operator_routes = operator::query_routes(context.clone())
         .merge(operator::erasure_routes(context.clone()))
-        .merge(operator::action_routes(context));
+        .merge(operator::webhook_routes(context.clone()))
+        .merge(operator::action_routes(context))
+        .merge(crate::rest::backend::routes().split_for_parts().0.with_state(app.clone()));
     let lifecycle_routes = Router::new()
         .route("/v1/backup", get(lifecycle::backup))
         .route("/v1/levels", get(lifecycle::levels))

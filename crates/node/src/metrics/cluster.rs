@@ -4,8 +4,8 @@ use std::collections::BTreeSet;
 use std::fmt;
 
 use serverv2_machine::{
-    AssetsView, BansView, Checkpoint, CorrespondenceView, Machine, PacksView, Records, ReportsView,
-    StoredPack, WaitReason, WebhooksView, limits,
+    AssetsView, AssignmentsView, BansView, Checkpoint, CorrespondenceView, Machine, PacksView,
+    Records, ReportsView, StoredPack, WaitReason, WebhooksView, limits,
 };
 
 use super::names;
@@ -38,7 +38,7 @@ impl StateSample {
         now_ms: u64,
     ) -> Self {
         let webhooks = WebhooksView::new(records);
-        let oldest = webhooks.list(0, 1).pop().map(|(_, it)| now_ms.saturating_sub(it.wall.0));
+        let oldest = webhooks.list(0, 1).pop().map(|(_, it)| now_ms.saturating_sub(it.times().1.0));
         Self {
             webhooks: (oldest.unwrap_or(0), webhooks.dropped()),
             capacities: capacities(machine, records, members),
@@ -97,6 +97,8 @@ fn capacities(machine: &Machine, records: &dyn Records, members: usize) -> Vec<C
             limits::CORRESPONDENCE_MAX,
         ),
         ("webhooks", WebhooksView::new(records).pending(), limits::WEBHOOKS_MAX),
+        ("failed_webhooks", WebhooksView::new(records).failed(), limits::FAILED_WEBHOOKS_MAX),
+        ("backend_battles", AssignmentsView::new(records).count(), limits::ASSIGNMENTS_MAX),
         // Count only members: the entries of removed nodes are evicted before the limit rejects a new one.
         capacity("nodes", members, limits::NODES_MAX),
     ]

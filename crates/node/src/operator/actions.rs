@@ -11,15 +11,15 @@ use serverv2_gateway::auth::bans::BanError;
 use serverv2_gateway::socketio::SessionClosing;
 use serverv2_machine::limits::{BAN_TEXT_BYTES_MAX, BLOCKS_MAX};
 use serverv2_machine::{
-    AbortBattle, BlockPlayer, BlocksView, ErasuresView, NodeId, PlayerId, RatingsView, Rejection,
-    ReportsView, RoomId,
+    BlockPlayer, BlocksView, ErasuresView, NodeId, PlayerId, RatingsView, Rejection, ReportsView,
+    RoomId,
 };
 use serverv2_raft::{MembershipChange, ProposeError};
 use tokio::time::{Instant, sleep};
-use tracing::info;
 
 use super::players::resolve::{self, Reference, account, catch_up, is_connected, label};
 use super::{Operator, OperatorError, OperatorState};
+use crate::rest::backend::AbortError;
 use crate::rest::{self, App, Receipt, Recipient};
 
 /// Timeout for a leadership transfer.
@@ -27,10 +27,6 @@ const TRANSFER_TIMEOUT: Duration = Duration::from_secs(10);
 /// Timeout for a player's sessions to close, if not every node has confirmed the request.
 const DISCONNECT_TIMEOUT: Duration = Duration::from_secs(2);
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
-/// Number of attempts to close a room whose players keep submitting inputs.
-const CLOSE_ATTEMPTS: usize = 50;
-/// Maximum length of an operator's name in the history, in bytes.
-const OPERATOR_BYTES_MAX: usize = 200;
 
 /// Result of an action, as a sentence.
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -66,20 +62,6 @@ impl OperatorState {
     pub(super) fn record_action(&self, by: &Operator, message: String) -> ActionResult {
         by.record(&self.app, &message);
         ActionResult { message }
-    }
-}
-
-impl Operator {
-    /// Logs an action of this operator, and adds it to the history.
-    pub(crate) fn record(&self, app: &App, message: &str) {
-        self.record_as(app, message, message);
-    }
-
-    fn record_as(&self, app: &App, logged: &str, shown: &str) {
-        let Self(by) = self;
-        info!(operator = %by, "{logged}");
-        let by = &by[..by.floor_char_boundary(OPERATOR_BYTES_MAX)];
-        app.history.add("operator", false, &format!("{by}: {shown}"));
     }
 }
 
@@ -274,31 +256,18 @@ pub(super) async fn close(
 ) -> Result<ActionResult, OperatorError> {
     let unknown = || OperatorError::not_found("ROOM_UNKNOWN", format!("there is no room {id}"));
     let room: RoomId = id.parse().map_err(|_| unknown())?;
-    for _ in 0..CLOSE_ATTEMPTS {
-        state.app.gateway.load_battle(room).await;
-        let last = state
-            .app
-            .cluster
-            .read(|machine, _| machine.room(room).map(|room| (room.is_live(), room.last_number())));
-        let (is_live, after) = last.value.ok_or_else(unknown)?;
-        if !is_live {
-            return Err(OperatorError::new(
-                "BATTLE_OVER",
-                format!("the battle in room {id} has ended"),
-            ));
+    rest::backend::abort(&state.app, room).await.map_err(|error| match error {
+        AbortError::Unknown => unknown(),
+        AbortError::Over => {
+            OperatorError::new("BATTLE_OVER", format!("the battle in room {id} has ended"))
         }
-        match state.app.cluster.propose(AbortBattle { room, after }, None).await {
-            Ok(_) => {
-                return Ok(state
-                    .record_action(by, format!("room {id} was closed; its battle has no winner")));
-            }
-            // A player's input was committed first.
-            Err(ProposeError::Rejected(Rejection::StaleInput)) => {}
-            Err(error) => return Err(OperatorError::proposal(&error)),
+        AbortError::Overtaken => {
+            let text = format!("the players in room {id} kept submitting inputs: try again");
+            OperatorError::retryable("OVERTAKEN", text)
         }
-    }
-    let text = format!("the players in room {id} kept submitting inputs: try again");
-    Err(OperatorError::retryable("OVERTAKEN", text))
+        AbortError::Proposal(error) => OperatorError::proposal(&error),
+    })?;
+    Ok(state.record_action(by, format!("room {id} was closed; its battle has no winner")))
 }
 
 pub(super) async fn announce(

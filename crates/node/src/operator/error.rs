@@ -17,6 +17,7 @@ pub struct OperatorError {
     /// Stable, machine-readable code.
     pub code: String,
     /// Whether the same command may succeed later.
+    #[serde(default)]
     pub(crate) retryable: bool,
     /// HTTP status, if it is not the default 409 or 503.
     #[serde(skip)]

@@ -46,7 +46,7 @@ pub(super) async fn describe(
 ) -> Result<Response, StatusCode> {
     let battle = query.battle.as_deref().map(str::parse::<RoomId>).transpose();
     let battle = battle.map_err(|_| StatusCode::NOT_FOUND)?;
-    let found = app.cluster.read(|machine, _| match battle {
+    let found = app.cluster.read(|machine, records| match battle {
         Some(id) => {
             let room = machine.room(id).ok_or(StatusCode::NOT_FOUND)?;
             Ok::<_, StatusCode>((room.setup.pack.clone(), vec![battle_row(&room)]))
@@ -54,7 +54,7 @@ pub(super) async fn describe(
         None => {
             let pack = machine.active_pack().ok_or(StatusCode::SERVICE_UNAVAILABLE)?;
             let most = if app.settings.public_battles { BATTLES_MAX } else { 0 };
-            let rooms = machine.rooms().filter(is_public).take(most);
+            let rooms = machine.rooms().filter(|room| room.is_listed(records)).take(most);
             Ok((pack.clone(), rooms.map(|room| battle_row(&room)).collect()))
         }
     });
@@ -122,11 +122,6 @@ async fn load(app: &App, pack: &PackRef) -> Option<Arc<dyn BattleEngine>> {
         engines.get(&pack)
     });
     loading.await.ok().flatten()
-}
-
-fn is_public(room: &RoomView<'_>) -> bool {
-    let is_private = room.mode.is_some_and(|mode| mode.private_room.is_some());
-    room.is_live() && !is_private
 }
 
 fn battle_row(room: &RoomView<'_>) -> Value {

@@ -341,6 +341,7 @@ pub(super) async fn update_player_name(
     let (headers, uri) = (request.headers().clone(), request.uri().clone());
     let body = body::fields(&app, request, &["playerId", "name"]).await?;
     let player = guard::smart(&app, &headers, &uri, &body).await?;
+    super::studio::check_own_account(&app, player.id)?;
     let name = requested_name(&body)?;
     let key = idempotency::key(&headers, KeyScope::Player(player.id))?;
     let keyed = key.is_some();

@@ -45,7 +45,7 @@ pub(super) struct BodyFields(BTreeMap<&'static str, FieldValue>);
 
 impl BodyFields {
     /// Rejects strings that some database could not store.
-    fn check_storable(self) -> Result<Self, ApiError> {
+    pub(super) fn check_storable(self) -> Result<Self, ApiError> {
         let is_storable = |value: &FieldValue| !matches!(value, FieldValue::Text(text) if !text::is_storable(text));
         if self.0.values().all(is_storable) { Ok(self) } else { Err(ApiError::contains_nul()) }
     }
@@ -70,6 +70,15 @@ impl BodyFields {
 
 /// Reads the body and returns the named fields.
 pub(super) async fn fields(
+    app: &App,
+    request: Request,
+    names: &'static [&'static str],
+) -> Result<BodyFields, ApiError> {
+    raw_fields(app, request, names).await?.check_storable()
+}
+
+/// Like [`fields`], but leaves it to the caller to reject strings that some database could not store.
+pub(super) async fn raw_fields(
     app: &App,
     request: Request,
     names: &'static [&'static str],
@@ -122,7 +131,7 @@ pub(super) fn parse_json(
     let mut json = serde_json::Deserializer::from_str(&json);
     let fields = FieldsSeed(names).deserialize(&mut json).map_err(|_| malformed())?;
     json.end().map_err(|_| malformed())?;
-    fields.check_storable()
+    Ok(fields)
 }
 
 /// Parses the named fields from a form in the given character encoding.
@@ -146,7 +155,7 @@ pub(super) fn parse_form(
             fields.0.insert(name, FieldValue::Text(read(value)));
         }
     }
-    fields.check_storable()
+    Ok(fields)
 }
 
 /// Reads the named fields of an object. An array has no fields, and any other top-level value is malformed.
@@ -275,7 +284,9 @@ mod tests {
     #[test]
     fn form_is_parsed_in_its_charset() {
         let name = |form: &[u8], encoding| {
-            parse_form(form, encoding, NAMES).map(|fields| fields.get("name").clone())
+            parse_form(form, encoding, NAMES)
+                .and_then(BodyFields::check_storable)
+                .map(|fields| fields.get("name").clone())
         };
         for (form, encoding, text) in [
             (&b"name=%E6%B8%B8+x&other=1"[..], UTF_8, "游 x"),
@@ -294,6 +305,9 @@ mod tests {
     fn lone_surrogate_is_replaced_and_nul_in_kept_field_is_rejected() {
         let fields = json(r#"{"name":"A\ud83d","x":"\u0000"}"#).unwrap();
         assert_eq!(*fields.get("name"), FieldValue::Text("A\u{fffd}".into()));
-        assert_eq!(parse_json(r#"{"name":"A\u0000"}"#, NAMES), Err(ApiError::contains_nul()));
+        assert_eq!(
+            json(r#"{"name":"A\u0000"}"#).unwrap().check_storable(),
+            Err(ApiError::contains_nul())
+        );
     }
 }

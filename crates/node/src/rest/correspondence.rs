@@ -30,7 +30,7 @@ pub(super) async fn list(
     Path(player): Path<String>,
     headers: HeaderMap,
 ) -> Result<Response, ApiError> {
-    let player = guard::as_player(&app, &headers, &player).await?;
+    let player = guard::as_seated_player(&app, &headers, &player).await?;
     let list = app.cluster.read_linearizable(|machine, records| {
         Correspondence::of(machine, records, player.id, app.cluster.log_time())
     });

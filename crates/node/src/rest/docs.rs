@@ -31,7 +31,7 @@ const JSON: &str = "application/json; charset=utf-8";
 /// Prefix of a schema reference.
 const SCHEMA_REF_PREFIX: &str = "\"#/components/schemas/";
 /// The route groups and their descriptions.
-const TAGS: [(&str, &str); 9] = [
+const TAGS: [(&str, &str); 10] = [
     ("Operation", "Node and cluster status, node assignment for clients, and announcements."),
     ("Players", "Accounts: create guests, look up players and rename them."),
     ("Tokens", "Access tokens of registered players: refresh, verify and revoke them."),
@@ -41,6 +41,10 @@ const TAGS: [(&str, &str); 9] = [
     ("Matchmaking", "Queue status and block lists."),
     ("Ratings", "Player ratings and leaderboards for each rule set. No token is required."),
     ("Battle reports", "Past battles, players and statistics. No token is required."),
+    (
+        "Backend",
+        "For the studio's own backend, which sends `BACKEND_SECRET` as its bearer token: leagues and tournaments.",
+    ),
 ];
 /// Content security policy: the page may use inline styles and images, and must load everything else from this server.
 const SWAGGER_UI_CSP: &str =

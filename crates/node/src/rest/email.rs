@@ -37,13 +37,12 @@ mod forms;
 #[cfg(test)]
 mod tests;
 
-use error::{EmailRefusal, EmailRouteError, EmailTooOften, Plain};
+use error::{
+    CODE_INVALID, EMAIL_TAKEN, EMAIL_UNBOUND, EmailRefusal, EmailRouteError, EmailTooOften,
+    PLAYER_UNKNOWN, Plain, login_error, lookup_error,
+};
 use forms::{BindForm, RecoverForm, SendCodeForm, UnbindForm, VerifyCodeForm};
 
-const CODE_INVALID: &str = "验证码无效或已过期";
-const EMAIL_TAKEN: &str = "该邮箱已被其他玩家绑定";
-const EMAIL_UNBOUND: &str = "该邮箱未绑定任何玩家账户";
-const PLAYER_UNKNOWN: &str = "玩家不存在";
 const NOT_SENT: &str = "验证码发送失败，请稍后重试";
 
 /// A success response with only a message.
@@ -106,7 +105,11 @@ pub(super) async fn send_code(
         Purpose::Bind => Some(guard::smart(&app, &parts.headers, &parts.uri, &body).await?),
     };
     if let Some(player) = &player {
+        super::studio::check_own_account(&app, player.id)?;
         rate::count_player(&app, PlayerLimit::Codes, player.id)?;
+    }
+    if purpose == Purpose::Recover {
+        check_owner_may_log_in(&app, &email).await?;
     }
     let code = generate_code();
     let mail = &app.settings.mail;
@@ -215,6 +218,7 @@ pub(super) async fn bind(
     let (parts, body) = read_body(&app, request, &["playerId", "email", "code"]).await?;
     let (player, authenticated) =
         guard::smart_with_proof(&app, &parts.headers, &parts.uri, &body).await?;
+    super::studio::check_own_account(&app, player.id)?;
     let email = fields::email(&body)?;
     let code = fields::code(&body)?;
     fields::player_id(&body)?;
@@ -255,10 +259,25 @@ pub(super) async fn recover(
     let (_, body) = read_body(&app, request, &["email", "code"]).await?;
     let email = fields::email(&body)?;
     let code = fields::code(&body)?;
+    check_owner_may_log_in(&app, &email).await?;
     let submitted = SubmittedCode { email, purpose: Purpose::Recover, code: code.to_owned() };
     let lifetimes = app.settings.auth.lifetimes();
     let issued = app.accounts.recover(submitted, lifetimes).await.map_err(login_error)?;
     Ok(login_response(&app, "玩家ID恢复成功", &issued).await)
+}
+
+/// Refuses an address that one of the studio's users had bound before `EXTERNAL_LOGIN_ONLY` was set.
+async fn check_owner_may_log_in(
+    app: &App,
+    email: &serverv2_machine::Email,
+) -> Result<(), EmailRouteError> {
+    if app.settings.auth.is_external_login_only
+        && let Some(owner) =
+            app.accounts.player_by_email(email.clone()).await.map_err(login_error)?
+    {
+        super::studio::check_own_account(app, owner.id)?;
+    }
+    Ok(())
 }
 
 #[derive(Deserialize, IntoParams)]
@@ -380,34 +399,6 @@ fn done(message: &'static str, valid: Option<bool>) -> Response {
         StatusCode::OK,
         &MessageResponse { success: true, message: language::text(message), valid },
     )
-}
-
-/// Converts an error from looking up an email address.
-fn lookup_error(error: StoreError) -> EmailRouteError {
-    match error {
-        StoreError::Failed => EmailRouteError::proposal(error),
-        _ => ApiError::from_lookup(&error).into(),
-    }
-}
-
-/// Converts an error from binding an email address or recovering an account.
-fn login_error(error: impl Into<StoreError>) -> EmailRouteError {
-    match error.into() {
-        StoreError::Rejected(Rejection::CodeInvalid) => {
-            EmailRouteError::plain(StatusCode::BAD_REQUEST, CODE_INVALID)
-        }
-        StoreError::Rejected(Rejection::PlayerUnknown) => {
-            EmailRouteError::plain(StatusCode::NOT_FOUND, PLAYER_UNKNOWN)
-        }
-        StoreError::Rejected(Rejection::TokenRequired) => guard::token_required().into(),
-        StoreError::Rejected(Rejection::EmailTaken) => {
-            EmailRouteError::plain(StatusCode::BAD_REQUEST, EMAIL_TAKEN)
-        }
-        StoreError::Rejected(Rejection::EmailUnbound) => {
-            EmailRouteError::plain(StatusCode::NOT_FOUND, EMAIL_UNBOUND)
-        }
-        other => EmailRouteError::proposal(other),
-    }
 }
 
 #[derive(Serialize, ToSchema)]

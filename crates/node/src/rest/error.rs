@@ -151,6 +151,14 @@ impl ApiError {
         }
     }
 
+    /// Names the field that the error is about.
+    pub(super) fn about(self, field: &str) -> Self {
+        Self {
+            message: format!("{field}: {}", language::current().translate(&self.message)),
+            ..self
+        }
+    }
+
     /// Returns the HTTP status.
     pub(super) fn status(&self) -> StatusCode {
         self.status

@@ -3,23 +3,23 @@
 use std::sync::Arc;
 
 use axum::extract::{Request, State};
-use axum::http::{HeaderMap, StatusCode};
+use axum::http::StatusCode;
 use axum::response::Response;
 use serde::Serialize;
-use serverv2_machine::limits::EXTERNAL_ID_BYTES_MAX;
+use serverv2_base::system::random::wall_ms;
 use serverv2_machine::{
-    CreatePlayer, LinkPlayer, LogInLinked, Player, PlayerId, Rejection, RenamePlayer, linked_player,
+    BansView, CreatePlayer, LinkPlayer, LogInLinked, Player, PlayerId, Rejection, RenamePlayer,
+    WallTime, linked_player,
 };
 use serverv2_raft::ProposeError;
-use sha2::{Digest as _, Sha256};
-use subtle::ConstantTimeEq as _;
+use serverv2_stores::accounts::StoreError;
 use utoipa::ToSchema;
 
 use super::auth::{CHOSEN_NAME_UNITS_MAX, new_player_id};
 use super::body::{self, BodyFields, FieldValue};
 use super::error::{ApiError, ErrorBody, Success};
 use super::tokens::AuthResult;
-use super::{App, guard, responses};
+use super::{App, guard, responses, studio};
 
 const FAILED: (&str, &str) = ("The login has failed", "EXTERNAL_LOGIN_ERROR");
 
@@ -62,7 +62,7 @@ struct ExternalLogin<'a> {
             status = 401, body = ErrorBody<'static>,
             description = "`SECRET_INVALID`: the secret is missing or wrong. `TOKEN_INVALID`: `guestToken` is not valid."
         ),
-        (status = 403, description = "`BANNED`: the player is banned.", body = ErrorBody<'static>),
+        (status = 403, description = "`BANNED`: the player is banned, or was erased during a ban.", body = ErrorBody<'static>),
         (status = 404, description = "`EXTERNAL_LOGIN_DISABLED`: the operator has set no secret.", body = ErrorBody<'static>),
         (
             status = 409, body = ErrorBody<'static>,
@@ -79,43 +79,38 @@ pub(super) async fn log_in(
     State(app): State<Arc<App>>,
     request: Request,
 ) -> Result<Response, ApiError> {
-    check_secret(&app, request.headers())?;
-    let body = body::fields(&app, request, &["externalId", "name", "guestToken"]).await?;
-    let external_id = body.text("externalId", "externalId must not be empty")?;
-    if external_id.len() > EXTERNAL_ID_BYTES_MAX || external_id.contains(char::is_control) {
-        let text = format!(
-            "externalId must have at most {EXTERNAL_ID_BYTES_MAX} bytes, and no control characters"
-        );
-        return Err(ApiError::validation(text));
-    }
+    let secrets = &app.settings.auth.external_login_secrets;
+    let setting = ("EXTERNAL_LOGIN_SECRET", "EXTERNAL_LOGIN_DISABLED");
+    studio::check_secret(secrets, setting, request.headers())?;
+    let body = body::raw_fields(&app, request, &["externalId", "name", "guestToken"]).await?;
+    let external_id = match body.get("externalId") {
+        FieldValue::Text(id) => id,
+        FieldValue::Absent => return Err(ApiError::validation("externalId is required")),
+        FieldValue::Other(found, _) => {
+            return Err(ApiError::validation(format!("externalId must be a string, not {found}")));
+        }
+    };
+    studio::check_id("externalId", external_id)?;
     let name = optional_text(&body, "name")?.map(shortened).filter(|name| !name.is_empty());
     let id = link(&app, external_id, optional_text(&body, "guestToken")?).await?;
     guard::check_limit_and_ban(&app, id)?;
     let (player, lifetimes) = (account(&app, id, name).await?, app.settings.auth.lifetimes());
+    match app.accounts.store_link(id, external_id).await {
+        // The next login stores it.
+        Ok(()) | Err(StoreError::NoDatabase) => {}
+        Err(error) => return Err(ApiError::from_proposal(error, FAILED)),
+    }
     let issued = app.cluster.propose(LogInLinked { player, lifetimes }, None).await;
     let issued = issued.map_err(refusal)?.reply;
     let (player_name, auth) = (&*issued.player.name, AuthResult::sign(&app, &issued));
     Ok(Success::response(None, ExternalLogin { player_id: id.as_str(), player_name, auth }))
 }
 
-fn check_secret(app: &App, headers: &HeaderMap) -> Result<(), ApiError> {
-    let secrets = &app.settings.auth.external_login_secrets;
-    if secrets[0].is_none() {
-        let text = "This route is disabled: set EXTERNAL_LOGIN_SECRET";
-        return Err(ApiError::new(StatusCode::NOT_FOUND, text, "EXTERNAL_LOGIN_DISABLED"));
-    }
-    // Compares hashes, so that the time does not depend on the secret's length either.
-    let given = Sha256::digest(guard::bearer(headers).unwrap_or_default());
-    let hashes = secrets.iter().flatten().map(|secret| Sha256::digest(secret.reveal()));
-    if hashes.filter(|hash| hash[..].ct_eq(&given[..]).into()).count() > 0 {
-        return Ok(());
-    }
-    let text = "Send EXTERNAL_LOGIN_SECRET as `Authorization: Bearer <secret>`";
-    Err(ApiError::new(StatusCode::UNAUTHORIZED, text, "SECRET_INVALID"))
-}
-
 fn optional_text<'a>(body: &'a BodyFields, name: &str) -> Result<Option<&'a str>, ApiError> {
     match body.get(name) {
+        FieldValue::Text(text) if text.contains('\0') => {
+            Err(ApiError::validation(format!("{name} must not contain U+0000")))
+        }
         FieldValue::Text(text) => Ok(Some(&**text).filter(|text| !text.is_empty())),
         FieldValue::Absent | FieldValue::Other(_, false) => Ok(None),
         FieldValue::Other(..) => Err(ApiError::validation(format!("{name} must be a string"))),
@@ -138,9 +133,20 @@ async fn link(app: &App, external_id: &str, guest: Option<&str>) -> Result<Playe
     if let Some(id) = found.await.map_err(refusal)?.value {
         return Ok(id);
     }
-    let player = match guest {
-        Some(token) => guard::verify_token(app, token).await?.player,
-        None => new_player_id()?,
+    let ban = app
+        .cluster
+        .read(|_, it| BansView::new(it).for_external_id(external_id, WallTime(wall_ms())));
+    if let Some((_, ban)) = ban.value {
+        return Err(ApiError::banned(&ban));
+    }
+    let stored = app.accounts.stored_link(external_id).await;
+    let player = match (stored.map_err(|error| ApiError::from_proposal(error, FAILED))?, guest) {
+        (Some(player), _) => player,
+        (None, Some(token)) => {
+            let claims = guard::verify_token(app, token).await;
+            claims.map_err(|error| error.about("guestToken"))?.player
+        }
+        (None, None) => new_player_id()?,
     };
     let command = LinkPlayer { player, external_id: external_id.into() };
     app.cluster.propose(command, None).await.map_err(refusal)?;
@@ -155,7 +161,13 @@ async fn account(app: &App, id: PlayerId, name: Option<Arc<str>>) -> Result<Play
     if app.cluster.read(|_, it| serverv2_machine::ErasuresView::new(it).contains(id)).value {
         return Err(refusal(ProposeError::Rejected(Rejection::PlayerUnknown)));
     }
-    let Some(player) = app.accounts.player(id).await.map_err(failed)? else {
+    let found = app.accounts.player(id).await;
+    if found == Err(StoreError::NoDatabase)
+        && let Some(seated) = app.cluster.read(|it, records| it.seated_account(records, id)).value
+    {
+        return Ok(seated);
+    }
+    let Some(player) = found.map_err(failed)? else {
         let name = name.unwrap_or_else(|| format!("Player {}", &id.as_str()[..8]).into());
         return match app.accounts.create_guest(CreatePlayer { player: id, name }, None).await {
             Ok(created) => Ok(created),
@@ -174,7 +186,7 @@ async fn account(app: &App, id: PlayerId, name: Option<Arc<str>>) -> Result<Play
 fn refusal(error: ProposeError) -> ApiError {
     let (text, code) = match error {
         ProposeError::Rejected(Rejection::PlayerExists) => {
-            ("This guest is already linked to another user", "ALREADY_LINKED")
+            ("The guest of guestToken is already linked to another user", "ALREADY_LINKED")
         }
         ProposeError::Rejected(Rejection::PlayerUnknown) => {
             ("This player is being erased. Try again in a few minutes", "BEING_ERASED")

@@ -47,7 +47,7 @@ proptest! {
     ) {
         let good = json!({"playerId": "x", "name": "Ann", "more": {"name": 5}});
         let value = if mutate { mutate_json(good, &changes) } else { any };
-        let read = parse_json(&value.to_string(), NAMES);
+        let read = parse_json(&value.to_string(), NAMES).and_then(super::body::BodyFields::check_storable);
         let nul = |name: &&str| value[*name].as_str().is_some_and(|text| text.contains('\0'));
         let is_valid = (value.is_object() || value.is_array()) && !NAMES.iter().any(nul);
         prop_assert_eq!(read.is_ok(), is_valid);

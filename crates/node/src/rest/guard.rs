@@ -78,6 +78,21 @@ pub(super) async fn as_player(
     Ok(player)
 }
 
+/// Like [`as_player`], but a player with a running battle needs no database.
+pub(super) async fn as_seated_player(
+    app: &App,
+    headers: &HeaderMap,
+    id: &str,
+) -> Result<Player, ApiError> {
+    let seated = app.cluster.read(|it, records| it.seated_account(records, id.parse().ok()?));
+    let Some(player) = seated.value.filter(|_| bearer(headers).is_some()) else {
+        return as_player(app, headers, id).await;
+    };
+    check_token_owner(app, headers, &player).await?;
+    check_limit_and_ban(app, player.id)?;
+    Ok(player)
+}
+
 /// Returns whether acting as this player requires their token.
 pub(super) fn needs_token(app: &App, player: &Player) -> bool {
     access::needs_token(&app.cluster, player, app.settings.auth.guests_need_tokens)

@@ -53,7 +53,7 @@ struct LivePlayer {
 
 /// List up to 100 battles that are open to spectators.
 ///
-/// Includes only battles from matchmaking, not those of private rooms. Empty if the operator has disabled
+/// Leaves out the battles of private rooms and invitations. Empty if the operator has disabled
 /// `PUBLIC_BATTLES`.
 #[utoipa::path(
     get, path = "/api/v1/live-battles", operation_id = "list_live_battles", tag = "Battle reports",
@@ -69,10 +69,12 @@ pub(super) async fn live(
     query: Result<Query<LiveQuery>, QueryRejection>,
 ) -> Response {
     let has_scripted = query.is_ok_and(|Query(query)| query.scripted == Some(true));
-    let is_public = |room: &RoomView<'_>| is_listed(room, has_scripted);
     let mut battles = Vec::new();
     if app.settings.public_battles {
-        let read = app.cluster.read(|machine, _| {
+        let read = app.cluster.read(|machine, records| {
+            let is_public = |room: &RoomView<'_>| {
+                (has_scripted || !room.setup.pack.is_scripted()) && room.is_listed(records)
+            };
             // Stop at the limit, to avoid scanning all rooms. These are not necessarily the newest.
             let mut rooms: Vec<_> = machine.rooms().filter(is_public).take(BATTLES_MAX).collect();
             rooms.sort_by_key(|room| std::cmp::Reverse(room.setup.at));
@@ -81,11 +83,6 @@ pub(super) async fn live(
         battles = read.value;
     }
     Success::response(None, battles)
-}
-
-fn is_listed(room: &RoomView<'_>, has_scripted: bool) -> bool {
-    let is_private = room.mode.is_some_and(|mode| mode.private_room.is_some());
-    room.is_live() && !is_private && (has_scripted || !room.setup.pack.is_scripted())
 }
 
 fn live_battle(room: &RoomView<'_>) -> LiveBattle {

@@ -222,14 +222,18 @@ async fn battle(
     State(app): State<Arc<App>>,
     Path(id): Path<String>,
 ) -> Result<Response, ReportRouteError> {
-    let found = reports(&app).find(&id).await.map_err(|error| storage_error(&error))?;
-    let report = found.ok_or_else(|| {
+    let found = response(&app, &id).await.map_err(|error| storage_error(&error))?;
+    found.ok_or_else(|| {
         let text = format!("Battle record with ID {id} does not exist");
         route_error(StatusCode::NOT_FOUND, "Battle record not found", text)
-    })?;
-    let (report, body) =
-        reports(&app).with_body(report, None).await.map_err(|error| storage_error(&error))?;
-    Ok(json(StatusCode::OK, &BattleRecord::new(&report, body.as_ref())))
+    })
+}
+
+/// Returns the response with a whole report, if it exists.
+pub(super) async fn response(app: &App, id: &str) -> Result<Option<Response>, StoreError> {
+    let Some(report) = reports(app).find(id).await? else { return Ok(None) };
+    let (report, body) = reports(app).with_body(report, None).await?;
+    Ok(Some(json(StatusCode::OK, &BattleRecord::new(&report, body.as_ref()))))
 }
 
 /// List a player's battles, newest first.

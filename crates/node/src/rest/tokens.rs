@@ -25,7 +25,7 @@ const LOGOUT_FAILED: (&str, &str) = ("登出失败", "LOGOUT_ERROR");
 
 /// How long a logout waits for other nodes to apply it. This exceeds the maximum staleness, so a node that has not
 /// applied it by then accepts no tokens.
-const LOGOUT_TIMEOUT: Duration = Duration::from_millis(1_500);
+pub(super) const LOGOUT_TIMEOUT: Duration = Duration::from_millis(1_500);
 
 /// An access token, the refresh token that renews it, and their player.
 #[derive(Serialize, ToSchema)]
@@ -73,6 +73,10 @@ impl AuthResult {
 struct RefreshForm {
     #[schema(min_length = 1)]
     refresh_token: String,
+    /// Whether the token comes from a link, which people open more than once. A used one is then refused without
+    /// revoking its login.
+    #[schema(nullable = false)]
+    is_link: Option<bool>,
 }
 
 /// Exchange a refresh token for a new token pair.
@@ -106,7 +110,7 @@ pub(super) async fn refresh(
     request: Request,
 ) -> Result<Response, ApiError> {
     let headers = request.headers().clone();
-    let body = body::fields(&app, request, &["refreshToken"]).await?;
+    let body = body::fields(&app, request, &["refreshToken", "isLink"]).await?;
     let text = body.text("refreshToken", "刷新令牌不能为空")?;
     let claims =
         app.tokens.refresh(text, random::wall_ms()).map_err(|_| refresh_token_invalid())?;
@@ -117,6 +121,18 @@ pub(super) async fn refresh(
         Some((token, key)) => (token, Some(key)),
         None => (claims.token, key),
     };
+    let is_link = match body.get("isLink") {
+        body::FieldValue::Text(text) => text == "true",
+        other => *other == body::FieldValue::Other("boolean", true),
+    };
+    let is_refused = app.cluster.read_linearizable(|machine, records| {
+        let is_retry = key.as_ref().is_some_and(|key| machine.cached_reply_for_key(key).is_some());
+        machine.is_login_ended(records, claims.player, (claims.token, claims.issued_s))
+            || is_link && !is_retry && machine.is_used(records, token, app.cluster.log_time())
+    });
+    if is_refused.await.map_err(|error| ApiError::from_proposal(&error, REFRESH_FAILED))?.value {
+        return Err(refresh_token_invalid());
+    }
     let refresh = RefreshTokens {
         player: claims.player,
         token,

@@ -102,6 +102,11 @@ pub async fn start(
     let accounts = opened.accounts;
     let reports = LocalReports::start(&cluster, &engines, opened.database, settings.reports.defer)
         .map_err(ServerStartError::Workers)?;
+    // Both must happen before any battle goes on.
+    if settings.webhooks.url.is_some() {
+        webhooks::roles::sync(&cluster, true).await;
+    }
+    reports::restore::complete(cluster.clone(), reports.database.clone()).await;
     let address = settings.redis.address.clone();
     let redis = address.map(|address| Redis::start(&settings.redis, address));
     let blacklist = redis.clone().map(Blacklist::new);
@@ -139,9 +144,6 @@ pub async fn start(
     }
     // This must happen before the first battle.
     reports::sync_reports_enabled(&cluster, settings.reports.enabled).await;
-    if settings.webhooks.url.is_some() {
-        webhooks::sync_enabled(&cluster, true).await;
-    }
     tokio::spawn(webhooks::run(cluster.clone(), settings.webhooks.clone(), history.clone()));
     let database = reports.database.clone();
     tokio::spawn(reports::run(cluster.clone(), database, settings.reports.retention()));

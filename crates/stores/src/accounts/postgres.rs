@@ -23,7 +23,7 @@ use serverv2_config::addresses::postgres::PostgresTarget;
 use serverv2_machine::{
     Command, CreatePlayer, Email, ErasuresView, IssueTokens, Issued, OpenExternalSession,
     OpenSession, Player, PlayerId, RefreshExternalTokens, RefreshTokens, Rejection, RenamePlayer,
-    ScopedKey, TokenLifetimes, VisitsView,
+    ScopedKey, TokenLifetimes, VisitsView, external_id,
 };
 use serverv2_raft::{Cluster, log_limited};
 use tokio::sync::Semaphore;
@@ -40,6 +40,7 @@ mod connect;
 pub(crate) mod erase;
 pub(crate) mod error;
 pub(super) mod expiry;
+pub(crate) mod links;
 mod migrations;
 mod players;
 pub(crate) mod pool;
@@ -334,7 +335,17 @@ impl Accounts for PostgresAccounts {
         key: Option<ScopedKey>,
     ) -> StoreFuture<'_, Issued> {
         Box::pin(async move {
-            let player = self.player(refresh.player).await?;
+            let player = match self.player(refresh.player).await {
+                // The stand-in has no email address, which only the clients of other players rely on.
+                Err(StoreError::NoDatabase) => {
+                    let seated = self.cluster.read(|machine, records| {
+                        external_id(records, refresh.player)?;
+                        machine.seated_account(records, refresh.player)
+                    });
+                    Some(seated.value.ok_or(StoreError::NoDatabase)?)
+                }
+                found => found?,
+            };
             let player = player.ok_or(StoreError::Rejected(Rejection::PlayerUnknown))?;
             let refresh = RefreshExternalTokens { refresh, player };
             Ok(self.cluster.propose(refresh, key).await?.reply)
@@ -402,6 +413,17 @@ impl Accounts for PostgresAccounts {
 
     fn metadata(&self, player: PlayerId) -> StoreFuture<'_, Option<Box<RawValue>>> {
         Box::pin(self.query(move |_| players::metadata(&self.database.pool, player)))
+    }
+
+    fn stored_link<'a>(&'a self, external_id: &'a str) -> StoreFuture<'a, Option<PlayerId>> {
+        Box::pin(async move {
+            let found = self.query(|_| links::find(&self.database.pool, external_id)).await?;
+            Ok(found.filter(|player| !self.is_erased(*player)))
+        })
+    }
+
+    fn store_link<'a>(&'a self, player: PlayerId, external_id: &'a str) -> StoreFuture<'a, ()> {
+        Box::pin(self.query(move |_| links::put(&self.database.pool, player, external_id)))
     }
 
     fn open_session_command(&self, open: OpenSession, player: &Player) -> Command {

@@ -34,6 +34,7 @@ use crate::accounts::{Database, StoreError, StoreFuture};
 
 mod ratings;
 mod read;
+mod restored;
 mod sweep;
 mod write;
 

@@ -7,8 +7,9 @@ use std::time::Duration;
 use serde_json::value::RawValue;
 use serverv2_battle::engine::{DISCONNECT, reason_on_wire};
 use serverv2_machine::{
-    EndReason, Outcome, PlayerId, PlayerStats, RULES_FAILED, ReportDetails, ReportMessages,
-    ReportResult, ReportRow, ReportStatistics, Seat, WallTime,
+    ABORTED, EXPIRED, EndReason, FinalResult, Outcome, PlayerId, PlayerStats, RULES_FAILED,
+    ReportDetails, ReportMessages, ReportResult, ReportRow, ReportStatistics, RoomId, Seat,
+    WallTime,
 };
 use tokio::time::Instant;
 
@@ -136,19 +137,56 @@ pub fn end_reason(reason: EndReason, details: &ReportDetails) -> Cow<'static, st
     }
 }
 
+/// The `battle_result` of an aborted battle, and the reasons that it can have besides those of the Node server.
+const ABANDONED: &str = "abandoned";
+const ABORT_REASONS: [&str; 3] = [ABORTED, EXPIRED, RULES_FAILED];
+
+fn abort_in_column(reason: &str) -> &'static str {
+    if reason == EXPIRED { "timeout" } else { DISCONNECT }
+}
+
+/// Converts a report's `battle_result` and actual reason.
+pub(crate) fn final_result(room: RoomId, result: &str, reason: &str) -> FinalResult {
+    let is_aborted = result == ABANDONED;
+    let reason = match reason {
+        "timeout" if is_aborted => EXPIRED,
+        DISCONNECT if is_aborted => ABORTED,
+        other => other,
+    };
+    let winner = ["player_a_wins", "player_b_wins"].iter().position(|it| *it == result);
+    FinalResult { room, is_aborted, winner: winner.map(|at| Seat::ALL[at]), reason: reason.into() }
+}
+
 impl Report {
     /// Returns the closest value to the end reason that the `end_reason` column accepts.
     pub(crate) fn reason_in_column(&self) -> &'static str {
-        let fallback = if self.reason == RULES_FAILED { DISCONNECT } else { END_REASON_VALUES[0] };
+        let fallback = if self.result == ABANDONED {
+            abort_in_column(&self.reason)
+        } else {
+            END_REASON_VALUES[0]
+        };
         END_REASON_VALUES.into_iter().find(|value| *value == self.reason).unwrap_or(fallback)
     }
 
-    /// Returns the end reason of a database row, preferring the rules' own reason if the column holds only the fallback
-    /// value.
+    /// Returns the end reason of a database row, preferring the actual reason if the column holds only a fallback.
     pub(crate) fn reason_from_column(column: String, in_metadata: Option<String>) -> String {
         in_metadata
-            .filter(|reason| column == END_REASON_VALUES[0] || reason == RULES_FAILED)
+            .filter(|reason| column == END_REASON_VALUES[0] || ABORT_REASONS.contains(&&**reason))
             .unwrap_or(column)
+    }
+
+    /// Returns the result of a battle that has ended, as its players and the webhooks got it.
+    pub fn final_result(&self, room: RoomId) -> Option<FinalResult> {
+        let true_reason = match &self.metadata {
+            ReportMetadata::Embedded { true_reason, .. } => true_reason.clone(),
+            ReportMetadata::Stored(stored) => {
+                let stored: serde_json::Value =
+                    serde_json::from_str(stored.get()).unwrap_or_default();
+                stored["endReason"].as_str().map(str::to_owned)
+            }
+        };
+        let reason = true_reason.as_deref().unwrap_or(&self.reason);
+        self.end.as_ref().map(|_| final_result(room, &self.result, reason))
     }
 
     /// Builds a report from a row in the cluster's records.
@@ -163,12 +201,15 @@ impl Report {
                 end_reason(outcome.reason, details),
                 outcome.sole_winner().map(Seat::index).filter(|side| *side < 2),
             ),
-            Some(ReportResult::Abandoned { timeout: true }) => {
-                ("abandoned", "timeout".into(), None)
-            }
-            Some(ReportResult::Abandoned { timeout: false }) | None => {
-                let has_failed = details.reason.as_deref() == Some(RULES_FAILED);
-                ("abandoned", if has_failed { RULES_FAILED } else { DISCONNECT }.into(), None)
+            other => {
+                let is_timeout = other == Some(ReportResult::Abandoned { timeout: true });
+                let named =
+                    ABORT_REASONS.into_iter().find(|it| details.reason.as_deref() == Some(it));
+                (
+                    ABANDONED,
+                    named.unwrap_or(if is_timeout { "timeout" } else { DISCONNECT }).into(),
+                    None,
+                )
             }
         };
         let true_reason = match row.end.map(|end| end.result) {

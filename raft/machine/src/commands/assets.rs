@@ -7,13 +7,14 @@ use serde::{Deserialize, Serialize};
 
 use super::CommandHandler;
 use super::packs::StorePack;
-use crate::applied::{Done, Rejection};
+use crate::applied::Done;
 use crate::assets::{AssetList, AssetsView, AssetsWriter};
 use crate::codec::Blob;
 use crate::input::{Digest, PackRef};
 use crate::levels::SHARED_ASSETS_LEVEL;
 use crate::limits::{PACK_ENGINE_LEN_MAX, STORED_ASSETS_BYTES_MAX};
 use crate::packs::{PacksView, PacksWriter};
+use crate::rejection::Rejection;
 use crate::state::{ApplyContext, Machine};
 use crate::uploads;
 

@@ -7,12 +7,13 @@ use serde::{Deserialize, Serialize};
 
 use super::CommandHandler;
 use super::sessions::{end_all, expel, leave_private_rooms};
-use crate::applied::{Done, Ended, Rejection};
-use crate::bans::{self, Ban, BanTarget};
+use crate::applied::{Done, Ended};
+use crate::bans::{self, Ban, BanTarget, BansView};
 use crate::clock::WallTime;
 use crate::ids::SessionKey;
 use crate::levels::BANS_LEVEL;
 use crate::limits::BAN_TEXT_BYTES_MAX;
+use crate::rejection::Rejection;
 use crate::state::sessions::Session;
 use crate::state::{ApplyContext, Machine};
 
@@ -41,7 +42,9 @@ impl CommandHandler for PutBan {
             return Err(Rejection::InputInvalid);
         }
         let (reason, by) = (Arc::clone(&self.reason), Arc::clone(&self.by));
-        let ban = Ban { since: ctx.wall, until: self.until, reason, by };
+        let before = BansView::new(ctx.records).get(self.target, ctx.wall);
+        let erased_id = before.map(|it| it.erased_id).unwrap_or_default();
+        let ban = Ban { since: ctx.wall, until: self.until, reason, by, erased_id };
         if !bans::set(ctx.records, self.target, Some(&ban), ctx.wall) {
             return Err(Rejection::BansFull);
         }

@@ -13,7 +13,7 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 
 use super::CommandHandler;
-use crate::applied::{Abandoned, Done, Numbered, Rejection};
+use crate::applied::{Abandoned, Done, Numbered};
 use crate::clock::LogTime;
 use crate::effect::Effect;
 use crate::ids::{RoomId, SessionKey, SocketId};
@@ -21,6 +21,7 @@ use crate::input::{Digest, Input, LeaveReason};
 use crate::levels::{PACKS_LEVEL, PRESENCE_LEVEL};
 use crate::limits::{ANIMATION_TEXT_MAX, FAILURE_BYTES_MAX, SELECTION_BYTES_MAX, truncated};
 use crate::outcome::{EndReason, Outcome};
+use crate::rejection::Rejection;
 use crate::reports::{RULES_FAILED, ReportId, ReportReader as _, ReportsWriter};
 use crate::seats::Seat;
 use crate::state::rooms::Room;

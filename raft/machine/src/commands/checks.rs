@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 use sha2::{Digest as _, Sha256};
 
 use super::{CommandHandler, JoinQueue, StartPrivateRoom};
-use crate::applied::{Done, InPrivateRoom, Queued, Rejection};
+use crate::applied::{Done, InPrivateRoom, Queued};
 use crate::effect::Effect;
 use crate::ids::{PlayerId, SessionKey};
 use crate::input::{Clocks, Digest, PackRef};
@@ -17,6 +17,7 @@ use crate::limits::{REJECTION_BYTES_MAX, TEAM_BYTES_MAX};
 use crate::private_rooms::{Member, PrivateRoomRejection};
 use crate::queues::{QueueConfig, RuleSetChoice};
 use crate::ratings::Rating;
+use crate::rejection::Rejection;
 use crate::state::{ApplyContext, Machine};
 
 /// Adds a session to a queue. If another pack has been activated since its team was validated, the ticket is put on

@@ -8,9 +8,10 @@ use serde::{Deserialize, Serialize};
 
 use super::players::check_email_available;
 use super::{AccountRequirement, CommandHandler};
-use crate::applied::{Done, Rejection};
+use crate::applied::Done;
 use crate::ids::{Email, PlayerId};
 use crate::input::CodeHash;
+use crate::rejection::Rejection;
 use crate::state::codes::{CodeLimits, Purpose};
 use crate::state::{ApplyContext, Machine};
 

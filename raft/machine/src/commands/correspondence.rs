@@ -7,13 +7,15 @@ use serde::{Deserialize, Serialize};
 
 use super::battles::battle_after;
 use super::{CommandHandler, JoinChecked, JoinQueue};
-use crate::applied::{Done, Posted, Rejection};
-use crate::correspondence::{CorrespondenceView, CorrespondenceWriter, Turn};
+use crate::applied::{Done, Posted};
+use crate::codec::Added;
+use crate::correspondence::{CorrespondenceView, CorrespondenceWriter, News, Turn};
 use crate::effect::Effect;
 use crate::ids::{NanoId, RoomId, SessionKey};
-use crate::levels::CORRESPONDENCE_LEVEL;
-use crate::limits::{AWAY_TICKET_MS, AWAY_TICKETS_MAX, ROOMS_MAX, TEAM_BYTES_MAX};
+use crate::levels::{BACKEND_LEVEL, CORRESPONDENCE_LEVEL};
+use crate::limits::{AWAY_TICKET_MS, AWAY_TICKETS_MAX, NEWS_MAX, ROOMS_MAX, TEAM_BYTES_MAX};
 use crate::private_rooms::PrivateRoomRejection;
+use crate::rejection::Rejection;
 use crate::state::queue::Ticket;
 use crate::state::{ApplyContext, Machine};
 
@@ -214,12 +216,14 @@ impl fmt::Display for LeaveCorrespondence {
 }
 
 /// Records whose turn it is in a correspondence battle. Applied only if the turn follows the last input.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RecordTurn {
     /// The battle's room.
     pub room: RoomId,
     /// The turn, as a replica has computed it.
     pub turn: Turn,
+    /// The latest news, at most [`NEWS_MAX`]. What an earlier turn has covered is ignored.
+    pub news: Added<Vec<News>, BACKEND_LEVEL>,
 }
 
 impl CommandHandler for RecordTurn {
@@ -227,11 +231,19 @@ impl CommandHandler for RecordTurn {
     const KIND: u8 = 78;
     const LEVEL: u32 = CORRESPONDENCE_LEVEL;
 
+    fn required_level(&self) -> u32 {
+        let added = self.turn.deadlines.layout().max(self.turn.warning_ms.layout());
+        added.max(self.news.layout()).max(Self::LEVEL)
+    }
+
     fn apply(&self, machine: &mut Machine, ctx: &mut ApplyContext<'_>) -> Result<Done, Rejection> {
         if battle_after(machine, self.room, self.turn.after)?.is_forfeited() {
             return Err(Rejection::BattleOver);
         }
-        machine.record_turn(ctx, self.room, self.turn);
+        if self.news.len() > NEWS_MAX {
+            return Err(Rejection::InputInvalid);
+        }
+        machine.record_turn(ctx, self.room, self.turn, &self.news);
         Ok(Done)
     }
 }

@@ -6,16 +6,17 @@ use serde::{Deserialize, Serialize};
 
 use super::CommandHandler;
 use super::sessions::expel;
-use crate::applied::{Rejection, Swept};
+use crate::applied::Swept;
 use crate::blocks;
 use crate::correspondence::{CorrespondenceView, CorrespondenceWriter};
 use crate::effect::Effect;
 use crate::ids::PlayerId;
-use crate::levels::ERASURE_LEVEL;
+use crate::levels::{ERASURE_LEVEL, RESULTS_LEVEL};
 use crate::limits::REPORTS_SWEPT_MAX;
+use crate::rejection::Rejection;
 use crate::reports::ReportsWriter;
 use crate::state::{ApplyContext, Machine};
-use crate::{external_ids, ratings};
+use crate::{bans, external_ids, ratings};
 
 /// Erases a player incrementally. The caller repeats it until the reply's `next` is `None`.
 ///
@@ -52,6 +53,12 @@ impl CommandHandler for ErasePlayer {
         }
         ratings::RatingsWriter(ctx.records).erase_player(player);
         CorrespondenceWriter(ctx.records).erase_player(player);
+        if machine.level >= RESULTS_LEVEL
+            && let Some(external_id) = external_ids::external_id(ctx.records, player)
+        {
+            let random = ctx.derive_bytes(b"ban key");
+            bans::outlive_erasure(ctx.records, (player, &external_id), random, ctx.wall);
+        }
         external_ids::remove(ctx.records, player);
         blocks::remove_all(ctx.records, player);
         let logins: Vec<_> = machine.logins_of(ctx.records, player).collect();

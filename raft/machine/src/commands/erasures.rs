@@ -6,13 +6,14 @@ use serde::{Deserialize, Serialize};
 
 use super::sessions::expel;
 use super::{CommandHandler, ErasePlayer};
-use crate::applied::{Done, Rejection};
+use crate::applied::Done;
 use crate::correspondence::CorrespondenceView;
 use crate::erasures::{self, ErasedId, ErasuresView, PendingErasure};
 use crate::ids::PlayerId;
 use crate::levels::COMPLETE_ERASURE_LEVEL;
 use crate::limits::RATING_HISTORY_MAX;
 use crate::ratings::RatingsView;
+use crate::rejection::Rejection;
 use crate::state::{ApplyContext, Machine};
 use crate::visits::VisitsView;
 

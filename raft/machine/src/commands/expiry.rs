@@ -11,7 +11,7 @@ use std::fmt;
 use serde::{Deserialize, Serialize};
 
 use super::CommandHandler;
-use crate::applied::{Done, Rejection, Swept};
+use crate::applied::{Done, Swept};
 use crate::bans::{BanTarget, BansView};
 use crate::clock::{LogTime, WallTime};
 use crate::correspondence::{CorrespondenceView, CorrespondenceWriter};
@@ -22,6 +22,7 @@ use crate::levels::EXPIRY_LEVEL;
 use crate::limits::{EXPIRY_WORK_MAX, RATING_HISTORY_MAX};
 use crate::ratings::{RatingsView, RatingsWriter};
 use crate::records::Records;
+use crate::rejection::Rejection;
 use crate::reports::{ReportsView, ReportsWriter};
 use crate::state::{ApplyContext, Machine};
 use crate::visits::{self, VisitsView};
@@ -196,6 +197,7 @@ fn delete(machine: &mut Machine, ctx: &mut ApplyContext<'_>, player: PlayerId) -
     ReportsWriter(ctx.records).erase_player(player, 1);
     RatingsWriter(ctx.records).erase_player(player);
     CorrespondenceWriter(ctx.records).erase_player(player);
+    Machine::forget_ended_logins(ctx.records, player);
     blocks::remove_all(ctx.records, player);
     // Revoking the logins would fill the revocation table, which logouts need. It is also unnecessary: the tokens now
     // belong to no account.

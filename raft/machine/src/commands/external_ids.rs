@@ -10,12 +10,14 @@ use serde::{Deserialize, Serialize};
 
 use super::CommandHandler;
 use super::external_accounts::check_size;
-use crate::applied::{Done, Issued, Rejection};
+use crate::applied::{Done, Issued};
+use crate::bans::BansView;
 use crate::effect::Effect;
 use crate::ids::PlayerId;
 use crate::levels::EXTERNAL_IDS_LEVEL;
 use crate::limits::EXTERNAL_ID_BYTES_MAX;
 use crate::records::Player;
+use crate::rejection::Rejection;
 use crate::state::tokens::TokenLifetimes;
 use crate::state::{ApplyContext, Machine};
 use crate::{external_ids, guests};
@@ -42,6 +44,9 @@ impl CommandHandler for LinkPlayer {
             return Ok(Done);
         }
         super::check_not_erased(ctx, self.player)?;
+        if BansView::new(ctx.records).for_external_id(&self.external_id, ctx.wall).is_some() {
+            return Err(Rejection::Banned);
+        }
         if external_ids::external_id(ctx.records, self.player).is_some() {
             return Err(Rejection::PlayerExists);
         }

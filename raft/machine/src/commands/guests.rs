@@ -6,12 +6,13 @@ use serde::{Deserialize, Serialize};
 
 use super::CommandHandler;
 use super::external_accounts::check_size;
-use crate::applied::{Done, Issued, Rejection};
+use crate::applied::{Done, Issued};
 use crate::effect::Effect;
 use crate::guests;
 use crate::ids::PlayerId;
 use crate::levels::PROTECTION_LEVEL;
 use crate::records::Player;
+use crate::rejection::Rejection;
 use crate::state::tokens::TokenLifetimes;
 use crate::state::{ApplyContext, Machine};
 

@@ -17,7 +17,7 @@ use serde::{Deserialize, Serialize};
 
 use super::CommandHandler;
 use super::sessions::close_session;
-use crate::applied::{Done, Rejection};
+use crate::applied::Done;
 use crate::effect::Effect;
 use crate::ids::{Incarnation, NodeId, RequestId, SessionId, SessionKey};
 use crate::input::PackRef;
@@ -26,6 +26,7 @@ use crate::limits::{
     GRACE_MAX_MS, NODE_LOSS_GRACE_MIN_MS, PACK_ENGINE_LEN_MAX, PACKS_PER_NODE_MAX,
 };
 use crate::packs::PacksView;
+use crate::rejection::Rejection;
 use crate::state::absences::CloseCause;
 use crate::state::nodes::{Node, ProcessStatus};
 use crate::state::{ApplyContext, Machine};
@@ -226,6 +227,7 @@ impl CommandHandler for RaiseLevel {
         }
         let had_queues = machine.has_rule_set_queues();
         let had_absences = machine.level >= PRESENCE_LEVEL;
+        machine.forget_past_restore(self.level);
         machine.level = machine.level.max(self.level);
         if machine.has_rule_set_queues() && !had_queues {
             machine.migrate_to_rule_set_queues();

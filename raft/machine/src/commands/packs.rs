@@ -6,12 +6,13 @@ use std::fmt;
 use serde::{Deserialize, Serialize};
 
 use super::CommandHandler;
-use crate::applied::{Done, Rejection};
+use crate::applied::Done;
 use crate::codec::Blob;
 use crate::input::PackRef;
 use crate::levels::PACKS_LEVEL;
 use crate::limits::{PACK_ENGINE_LEN_MAX, PACK_PART_BYTES_MAX, PACK_RESTART_MS};
 use crate::packs::{PacksView, PacksWriter};
+use crate::rejection::Rejection;
 use crate::state::{ApplyContext, Machine};
 use crate::uploads;
 

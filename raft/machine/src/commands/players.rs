@@ -9,12 +9,13 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 
 use super::{AccountRequirement, CommandHandler};
-use crate::applied::{Done, Issued, Rejection};
+use crate::applied::{Done, Issued};
 use crate::guests::is_protected;
 use crate::ids::{Email, PlayerId};
 use crate::input::CodeHash;
 use crate::limits::{NAME_CHARS_MAX, PLAYERS_MAX};
 use crate::records::Player;
+use crate::rejection::Rejection;
 use crate::state::codes::Purpose;
 use crate::state::tokens::TokenLifetimes;
 use crate::state::{ApplyContext, Machine};

@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 
 use super::CommandHandler;
 use super::private_rooms::{check_host, check_waiting};
-use crate::applied::{InPrivateRoom, Rejection};
+use crate::applied::InPrivateRoom;
 use crate::ids::{PlayerId, PrivateRoomCode, RoomId, RuleSetId, SessionKey};
 use crate::input::Clocks;
 use crate::levels::{CORRESPONDENCE_LEVEL, QUEUES_LEVEL};
@@ -17,6 +17,7 @@ use crate::private_rooms::{
     Member, PRIVATE_ROOM_PLAYERS, PrivateRoomNotice, PrivateRoomRejection, PrivateRoomStage,
 };
 use crate::queues::BattleMode;
+use crate::rejection::Rejection;
 use crate::seats::Seats;
 use crate::state::private_rooms::EditResult;
 use crate::state::rooms::RoomSide;

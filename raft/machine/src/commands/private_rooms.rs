@@ -7,7 +7,7 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 
 use super::CommandHandler;
-use crate::applied::{Done, InPrivateRoom, Rejection};
+use crate::applied::{Done, InPrivateRoom};
 use crate::ids::{PlayerId, PrivateRoomCode, RuleSetId, SessionKey};
 use crate::input::CodeHash;
 use crate::levels::{PERSISTENT_ROOMS_LEVEL, QUEUES_LEVEL};
@@ -20,6 +20,7 @@ use crate::private_rooms::{
     HashedPassword, Member, PRIVATE_ROOM_PLAYERS, PrivateRoom, PrivateRoomConfig,
     PrivateRoomNotice, PrivateRoomRejection,
 };
+use crate::rejection::Rejection;
 use crate::state::private_rooms::EditResult;
 use crate::state::{ApplyContext, Machine};
 

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 
 use super::CommandHandler;
-use crate::applied::{Done, Queued, Rejection};
+use crate::applied::{Done, Queued};
 use crate::blocks::{self, BlocksView};
 use crate::effect::Effect;
 use crate::ids::{PlayerId, SessionKey, SocketId};
@@ -18,6 +18,7 @@ use crate::private_rooms::PrivateRoomRejection;
 use crate::queues::QueueConfig;
 use crate::ratings::{self, Rating};
 use crate::records::Records;
+use crate::rejection::Rejection;
 use crate::state::queue::Ticket;
 use crate::state::{ApplyContext, Machine};
 

@@ -5,11 +5,12 @@ use std::fmt;
 use serde::{Deserialize, Serialize};
 
 use super::CommandHandler;
-use crate::applied::{Done, Rejection};
+use crate::applied::Done;
 use crate::ids::{PlayerId, RuleSetId};
 use crate::levels::QUEUES_LEVEL;
 use crate::limits::RATINGS_SYNCED_MAX;
 use crate::ratings::{Rating, RatingsWriter};
+use crate::rejection::Rejection;
 use crate::state::{ApplyContext, Machine};
 
 /// Records that the external database has stored these ratings. A rating that has changed since then stays pending.

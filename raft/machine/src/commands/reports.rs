@@ -5,7 +5,7 @@ use std::fmt;
 use serde::{Deserialize, Serialize};
 
 use super::CommandHandler;
-use crate::applied::{Done, Rejection, Swept};
+use crate::applied::{Done, Swept};
 use crate::clock::WallTime;
 use crate::codec::Blob;
 use crate::ids::RoomId;
@@ -13,6 +13,7 @@ use crate::levels::{CORRESPONDENCE_LEVEL, DEFERRED_REPORTS_LEVEL};
 use crate::limits::{REPORT_BYTES_MAX, REPORTS_SWEPT_MAX, ROOM_AGE_MAX_MS};
 use crate::packs::{PacksView, PacksWriter};
 use crate::records::{Counter, KeyKind, Order, read_number};
+use crate::rejection::Rejection;
 use crate::reports::{
     DeleteOutcome, MissingReason, ReportId, ReportMessages, ReportReader as _, ReportResult,
     ReportRow, ReportsView, ReportsWriter,

@@ -8,14 +8,13 @@ use serde::{Deserialize, Serialize};
 
 use super::CommandHandler;
 use super::battles::{EndBattle, live_battle};
-use crate::applied::{Done, Rejection};
+use crate::applied::Done;
 use crate::checkpoints;
 use crate::codec::Blob;
 use crate::ids::RoomId;
-use crate::input::Input;
 use crate::levels::SCRIPTED_LEVEL;
-use crate::limits::{CHECKPOINT_BYTES_MAX, END_REASON_BYTES_MAX, PAUSES_MAX, truncated};
-use crate::reports::{ReportId, ReportReader as _, ReportsWriter};
+use crate::limits::{CHECKPOINT_BYTES_MAX, END_REASON_BYTES_MAX, truncated};
+use crate::rejection::Rejection;
 use crate::seats::Seat;
 use crate::state::{ApplyContext, Machine};
 
@@ -38,11 +37,7 @@ impl CommandHandler for EndBattleWithReason {
         self.end.check(machine)?;
         let reason = truncated(&self.reason, END_REASON_BYTES_MAX);
         machine.record_end(ctx, room, Some((outcome, digest)), Some(Arc::clone(&reason)));
-        if let Some(report) = ctx.records.report_number(ReportId::for_room(self.end.room)) {
-            let mut details = ctx.records.details(report);
-            details.reason = Some(reason);
-            ReportsWriter(ctx.records).put_details(report, &details);
-        }
+        Machine::set_report_reason(ctx, room, reason);
         Ok(Done)
     }
 }
@@ -90,7 +85,7 @@ impl fmt::Display for SaveCheckpoint {
     }
 }
 
-/// Appends an [`Input::Pause`], which pauses the clocks while a player's node rebuilds the battle.
+/// Appends an [`Input::Pause`](crate::Input::Pause), which pauses the clocks while a player's node rebuilds the battle.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PauseClocks {
     /// The battle's room.
@@ -107,28 +102,7 @@ impl CommandHandler for PauseClocks {
     const LEVEL: u32 = SCRIPTED_LEVEL;
 
     fn apply(&self, machine: &mut Machine, ctx: &mut ApplyContext<'_>) -> Result<Done, Rejection> {
-        let Self { room: id, seat, ms } = *self;
-        let room = live_battle(machine, id)?;
-        if room.is_forfeited() {
-            return Err(Rejection::BattleOver);
-        }
-        let pause_of_seat = |input: &Input| match *input {
-            Input::Pause { seat: paused_seat, ms } if paused_seat == seat => Some(ms),
-            _ => None,
-        };
-        let earlier: Vec<u32> =
-            room.inputs.iter().filter_map(|it| pause_of_seat(&it.input)).collect();
-        // A pause that has started can always be ended, but only once.
-        let is_allowed = match ms {
-            0 => earlier.last().is_some_and(|last| *last > 0),
-            _ => earlier.len() < PAUSES_MAX,
-        };
-        let can_pause = room.setup.pack.is_scripted() && !room.is_correspondence();
-        if !is_allowed || !can_pause || room.seats.get(seat).is_none() {
-            return Err(Rejection::InputInvalid);
-        }
-        machine.append(ctx, id, Input::Pause { seat, ms })?;
-        Ok(Done)
+        machine.pause_clocks(ctx, (self.room, self.seat), self.ms).map(|()| Done)
     }
 }
 

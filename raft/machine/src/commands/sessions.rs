@@ -7,14 +7,15 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 
 use super::{AccountRequirement, CommandHandler};
-use crate::applied::{Done, Ended, Opened, Rejection};
+use crate::applied::{Done, Ended, Opened};
 use crate::bans::BansView;
 use crate::effect::Effect;
 use crate::guests::is_protected;
 use crate::ids::{PlayerId, SessionId, SessionKey, SocketId};
 use crate::input::LeaveReason;
-use crate::levels::CORRESPONDENCE_LEVEL;
+use crate::levels::{CORRESPONDENCE_LEVEL, RESULTS_LEVEL};
 use crate::limits::{ADDRESS_LEN_MAX, GRACE_MAX_MS, truncated};
+use crate::rejection::Rejection;
 use crate::state::absences::CloseCause;
 use crate::state::sessions::Session;
 use crate::state::{ApplyContext, Machine};
@@ -263,6 +264,13 @@ pub(super) fn close_session(
     {
         // The battle may have ended after the node was lost.
         machine.keep_ended_room(room, ctx.now.plus_ms(grace_ms));
+        if machine.level >= RESULTS_LEVEL
+            && let Some(seat) = machine.live_seat_of(key)
+            && machine.room(seat.0).is_some_and(|room| room.has_started())
+        {
+            // Not every battle can be paused.
+            let _ = machine.pause_clocks(ctx, seat, u32::try_from(grace_ms).unwrap_or(u32::MAX));
+        }
     }
     Some(closed.socket)
 }

@@ -6,10 +6,11 @@ use serde::{Deserialize, Serialize};
 
 use super::CommandHandler;
 use super::battles::live_battle;
-use crate::applied::{Done, Rejection};
+use crate::applied::Done;
 use crate::ids::{RoomId, SessionKey};
 use crate::levels::PRESENCE_LEVEL;
 use crate::private_rooms::PrivateRoomRejection;
+use crate::rejection::Rejection;
 use crate::state::{ApplyContext, Machine};
 
 /// Starts or stops watching a battle. The node that holds the session's socket decides what it may see.

@@ -7,12 +7,13 @@ use serde::{Deserialize, Serialize};
 
 use super::CommandHandler;
 use super::battles::{battle_after, extension_after_restore, live_battle, seat_of_sender};
-use crate::applied::{Done, Numbered, Rejection};
+use crate::applied::{Done, Numbered};
 use crate::codec::Blob;
 use crate::ids::{RoomId, SessionKey};
 use crate::input::{Input, NumberedInput};
 use crate::levels::STEPS_LEVEL;
 use crate::limits::{STEP_RESULT_BYTES_MAX, STEP_RESULTS_BYTES_MAX};
+use crate::rejection::Rejection;
 use crate::state::{ApplyContext, Machine};
 use crate::steps::{Fingerprint, StepRecord};
 

@@ -5,7 +5,8 @@ use std::fmt;
 use serde::{Deserialize, Serialize};
 
 use super::CommandHandler;
-use crate::applied::{Done, Rejection};
+use crate::applied::Done;
+use crate::rejection::Rejection;
 use crate::state::{ApplyContext, Machine};
 use crate::uploads;
 
@@ -22,6 +23,7 @@ impl CommandHandler for Tick {
     fn apply(&self, machine: &mut Machine, ctx: &mut ApplyContext<'_>) -> Result<Done, Rejection> {
         machine.maintain_logins(ctx);
         machine.wake_correspondence(ctx);
+        machine.fire_timers(ctx);
         uploads::expire(ctx.records, ctx.now);
         Ok(Done)
     }

@@ -20,9 +20,10 @@ use serde::{Deserialize, Serialize};
 
 use super::players::CreatePlayer;
 use super::{AccountRequirement, CommandHandler};
-use crate::applied::{Done, Issued, Rejection};
+use crate::applied::{Done, Issued};
 use crate::ids::{PlayerId, TokenId};
 use crate::records::Player;
+use crate::rejection::Rejection;
 use crate::state::tokens::TokenLifetimes;
 use crate::state::{ApplyContext, Machine};
 

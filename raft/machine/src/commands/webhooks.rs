@@ -1,16 +1,19 @@
-//! Commands that enable webhooks and remove delivered ones. Storage is in [`crate::webhooks`].
+//! Commands that enable webhooks, and remove delivered and failed ones. Storage is in [`crate::webhooks`].
 
 use std::fmt;
+use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
 use super::CommandHandler;
-use crate::applied::{Done, Rejection};
-use crate::levels::WEBHOOKS_LEVEL;
-use crate::limits::WEBHOOKS_REMOVED_MAX;
-use crate::records::{Counter, counter_key, number};
+use crate::applied::{Done, Swept};
+use crate::input::Digest;
+use crate::levels::{BACKEND_LEVEL, WEBHOOKS_LEVEL};
+use crate::limits::{WEBHOOK_TEXT_BYTES_MAX, WEBHOOKS_MAX, WEBHOOKS_REMOVED_MAX, truncated};
+use crate::records::{Counter, Single, counter_key, number, single_key};
+use crate::rejection::Rejection;
 use crate::state::{ApplyContext, Machine};
-use crate::webhooks;
+use crate::webhooks::{OutboxEntry, WebhooksView, WebhooksWriter};
 
 /// Sets whether events are written to the outbox.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -53,7 +56,7 @@ impl CommandHandler for RemoveWebhooks {
             return Err(Rejection::InputInvalid);
         }
         for (number, was_delivered) in &self.events {
-            webhooks::remove(ctx.records, *number, *was_delivered);
+            WebhooksWriter(ctx.records).remove(*number, *was_delivered);
         }
         Ok(Done)
     }
@@ -62,5 +65,85 @@ impl CommandHandler for RemoveWebhooks {
 impl fmt::Display for RemoveWebhooks {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "remove-webhooks {}", self.events.len())
+    }
+}
+
+/// Changes the failed events, or what the cluster knows about the receiver. The reply counts the events.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ChangeWebhooks {
+    /// The change.
+    pub change: WebhookChange,
+}
+
+/// A change of [`ChangeWebhooks`]. Append-only.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum WebhookChange {
+    /// Records whether the proposing node has a receiver.
+    HasReceiver(bool),
+    /// Records the hash of the URL whose receiver has said that it is gone. `None` resumes the delivery.
+    Gone(Option<Digest>),
+    /// Moves these events from the outbox to the failed ones, each with its reason. At most [`WEBHOOKS_REMOVED_MAX`].
+    GiveUp(Vec<(u64, Arc<str>)>),
+    /// Moves the failed events in this inclusive range of numbers to the end of the outbox, as far as it has room. The
+    /// caller repeats it from the reply's `next`.
+    Resend(u64, u64),
+    /// Deletes the failed events in such a range, in the same way.
+    Discard(u64, u64),
+}
+
+impl CommandHandler for ChangeWebhooks {
+    const POSITION: u32 = 81;
+    const KIND: u8 = 94;
+    const LEVEL: u32 = BACKEND_LEVEL;
+
+    fn apply(&self, machine: &mut Machine, ctx: &mut ApplyContext<'_>) -> Result<Swept, Rejection> {
+        let mut swept = Swept { reports: 0, next: None };
+        match &self.change {
+            WebhookChange::HasReceiver(has_one) => {
+                let known: Vec<_> = machine.nodes().map(|node| node.id).collect();
+                WebhooksWriter(ctx.records).set_receiver(ctx.request.node, *has_one, &known);
+            }
+            WebhookChange::Gone(url) => {
+                ctx.records.set(single_key(Single::GoneReceiver), url.map(|it| it.0[..].into()));
+            }
+            WebhookChange::GiveUp(events) if events.len() > WEBHOOKS_REMOVED_MAX => {
+                return Err(Rejection::InputInvalid);
+            }
+            WebhookChange::GiveUp(events) => {
+                for (number, failure) in events {
+                    let failure = truncated(failure, WEBHOOK_TEXT_BYTES_MAX);
+                    WebhooksWriter(ctx.records).give_up(*number, failure);
+                }
+            }
+            WebhookChange::Resend(from, to) | WebhookChange::Discard(from, to) => {
+                let resends = matches!(self.change, WebhookChange::Resend(..));
+                let page = WebhooksView::new(ctx.records).list_failed(*from, WEBHOOKS_REMOVED_MAX);
+                for (number, entry) in page.into_iter().take_while(|(number, _)| number <= to) {
+                    if resends && WebhooksView::new(ctx.records).pending() >= WEBHOOKS_MAX {
+                        return Ok(Swept { next: None, ..swept });
+                    }
+                    let mut writer = WebhooksWriter(ctx.records);
+                    writer.discard(number);
+                    if resends {
+                        let resent = Some((entry.resent.map_or(number, |it| it.0), ctx.now));
+                        writer.push(&OutboxEntry { resent, failure: None, ..entry }, machine.level);
+                    }
+                    swept = Swept { reports: swept.reports + 1, next: number.checked_add(1) };
+                }
+            }
+        }
+        Ok(swept)
+    }
+}
+
+impl fmt::Display for ChangeWebhooks {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match &self.change {
+            WebhookChange::HasReceiver(has_one) => write!(f, "webhooks has-receiver {has_one}"),
+            WebhookChange::Gone(url) => write!(f, "webhooks gone {}", url.is_some()),
+            WebhookChange::GiveUp(events) => write!(f, "webhooks give-up {}", events.len()),
+            WebhookChange::Resend(from, to) => write!(f, "webhooks resend {from}..={to}"),
+            WebhookChange::Discard(from, to) => write!(f, "webhooks discard {from}..={to}"),
+        }
     }
 }

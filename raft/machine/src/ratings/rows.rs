@@ -84,6 +84,11 @@ impl Rating {
         self.wins.saturating_add(self.losses).saturating_add(self.draws)
     }
 
+    /// Returns whether this is `earlier` after more battles. A rating that was created before it has another origin.
+    pub fn continues(&self, earlier: &Self) -> bool {
+        self.games() > earlier.games() && self.created >= earlier.created
+    }
+
     /// Clamps a rating from any source to the valid range.
     fn bounded(&self) -> Self {
         let value = self.value.clamp(calculation::RATING_MIN, calculation::RATING_MAX);
@@ -219,6 +224,23 @@ impl RatingsWriter<'_> {
             spread: earlier.spread,
         };
         self.renumber_games(player, set_key, &local, earlier.games(), rebase);
+        self.put(player, rule_set, Some(&local), &after);
+    }
+
+    /// Replaces a restored rating with the external database's, if that continues it with later battles. The history lacks
+    /// those battles.
+    pub(crate) fn adopt_newer(&mut self, player: PlayerId, rule_set: &RuleSetId, stored: &Rating) {
+        let set_key = leaderboard::rule_set_key(rule_set);
+        let Some(local) = self.get(player, set_key).filter(|it| stored.continues(it)) else {
+            return;
+        };
+        let first = |rating: &Rating| rating.games().saturating_sub(RATING_HISTORY_MAX);
+        for number in first(&local)..first(stored).min(local.games()) {
+            self.0.set(game_key(player, set_key, number), None);
+        }
+        let stored = stored.bounded();
+        let spread = local.spread.map(|it| GlickoState { exact: stored.value * 1_000, ..it });
+        let after = Rating { created: local.created, spread, ..stored };
         self.put(player, rule_set, Some(&local), &after);
     }
 

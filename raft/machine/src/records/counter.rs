@@ -1,4 +1,4 @@
-//! The names of the counters in the records.
+//! The names of the counters and of the other single values in the records.
 
 /// Counters that are stored to avoid scans. Append-only.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -54,4 +54,22 @@ pub(crate) enum Counter {
     DroppedWebhooks = 23,
     /// Total size of the stored assets and their lists.
     AssetBytes = 24,
+    /// Number of battles whose assignment is stored.
+    Assignments = 25,
+    /// Number of failed events that are kept.
+    FailedWebhooks = 26,
+    /// The end of the grace period of the last restore that was reconciled, which identifies that restore.
+    ReconciledRestore = 27,
+}
+
+/// Values that exist at most once. Append-only.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[repr(u8)]
+pub(crate) enum Single {
+    /// The key for the hashes of banned external ids.
+    BanKey = 0,
+    /// The last battle whose turn has been announced after a restore; a zero byte before the first.
+    AnnouncedBattle = 1,
+    /// The hash of the URL whose receiver has said that it is gone.
+    GoneReceiver = 2,
 }

@@ -58,8 +58,8 @@ proptest! {
 
         // The room moves to the records and back, and then the battle ends.
         let (mut ctx, after) = (test_context(&mut records, 2), players.seats().count() as u32);
-        let turn = Turn { after, prompts: (0..after).map(Some).collect(), deadline: None };
-        machine.record_turn(&mut ctx, room, turn);
+        let turn = Turn { after, prompts: (0..after).map(Some).collect(), ..Turn::default() };
+        machine.record_turn(&mut ctx, room, turn, &[]);
         machine.remove_room(&mut ctx, room);
         machine.open_correspondence(&mut ctx, room, None);
         let end = EndBattle { room, after, outcome, digest: Digest([2; 32]) };
@@ -77,7 +77,7 @@ proptest! {
         }
         let webhooks = WebhooksView::new(&records).list(0, 99);
         prop_assert_eq!(webhooks.len(), players.count() + 2);
-        prop_assert!(webhooks.iter().all(|(_, webhook)| webhook.players == players));
+        prop_assert!(webhooks.iter().all(|(_, it)| matches!(&it.subject, crate::Subject::Battle(it) if it.players == players)));
 
         let views = players.seats().map(|seat| Some(seat.index() as u64)).collect();
         let result = PrivateRoomResult { room, players, outcome: Some(outcome), at: WallTime(1) };

@@ -7,25 +7,25 @@ use super::due::Due;
 use super::rooms::{Room, RoomEnd};
 use super::seats::Presence;
 use super::{ApplyContext, Machine};
-use crate::applied::Rejection;
+use crate::assignments;
 use crate::clock::LogTime;
 use crate::codec::{Added, Blob};
 use crate::correspondence::CorrespondenceWriter;
 use crate::effect::Effect;
 use crate::ids::RoomId;
 use crate::input::{Digest, Input, LeaveReason, NumberedInput};
-use crate::levels::{PRESENCE_LEVEL, WEBHOOKS_LEVEL};
-use crate::limits::{ENDED_ROOM_LINGER_MS, INPUTS_MAX, LEFT_ROOM_LINGER_MS, ROOM_AGE_MAX_MS};
-use crate::outcome::{BattleResult, Outcome};
+use crate::levels::{PRESENCE_LEVEL, RESULTS_LEVEL};
+use crate::limits::{
+    ENDED_ROOM_LINGER_MS, INPUTS_MAX, LEFT_ROOM_LINGER_MS, PAUSES_MAX, ROOM_AGE_MAX_MS,
+};
+use crate::outcome::{ABORTED, BattleResult, EXPIRED, Outcome};
 use crate::private_rooms::PrivateRoomChanged;
 use crate::queues::BattleMode;
 use crate::ratings::{self, EndedBattle};
+use crate::rejection::Rejection;
 use crate::seats::Seat;
 use crate::steps::StepRecord;
-use crate::webhooks::{self, Webhook, WebhookEvent, WebhooksView};
-
-/// End reason of a battle that has lasted too long, or has had no move for too long.
-const EXPIRED: &str = "expired";
+use crate::webhooks::WebhookEvent;
 
 impl Room {
     fn has_player_left(&self) -> bool {
@@ -36,7 +36,14 @@ impl Room {
     /// recorded.
     pub(crate) fn is_forfeited(&self) -> bool {
         let last = self.inputs.last().map(|last| &last.input);
-        self.has_player_left() || matches!(last, Some(Input::Surrender(_)))
+        self.has_player_left()
+            || matches!(last, Some(Input::Surrender(_)))
+            || self.has_final_result()
+    }
+
+    /// Returns whether the battle was restored after it had ended, and has been rated then.
+    pub(crate) fn has_final_result(&self) -> bool {
+        self.inputs.last().is_some_and(|last| matches!(last.input, Input::FinalResult { .. }))
     }
 
     fn is_ready(&self, seat: Seat) -> bool {
@@ -131,9 +138,14 @@ impl Machine {
         let reason = reason.or_else(|| has_left.then(|| "disconnect".into()));
         let (setup, told) = (Arc::clone(&room.setup), BattleResult { outcome, reason });
         let sessions = room.sessions();
+        let is_named = self.level >= RESULTS_LEVEL && setup.pack.is_scripted() && outcome.is_none();
+        let abort_reason = is_named.then(|| told.reason.clone().unwrap_or_else(|| ABORTED.into()));
         self.rooms.end(id, RoomEnd { result, at: ctx.now, remove_at });
         self.due.add(remove_at, Due::RoomRemoval(id));
         self.push_webhook(ctx, id, WebhookEvent::Ended(told.clone()));
+        if self.level >= RESULTS_LEVEL {
+            assignments::end(ctx.records, id, ctx.now);
+        }
         if setup.clocks.is_correspondence() {
             // Reports are deleted in order, so an open one would keep all later ones for months.
             self.open_report(ctx, id, &setup);
@@ -154,6 +166,9 @@ impl Machine {
             private_room,
         });
         self.close_report(ctx, id, result, too_old);
+        if let Some(reason) = abort_reason {
+            Self::set_report_reason(ctx, id, reason);
+        }
     }
 
     /// Applies a battle's end to its players: updates their ratings and last opponents, or returns their private room
@@ -168,7 +183,7 @@ impl Machine {
         if let Some(code) = private_room {
             return self.end_private_battle(ctx, &code, id, outcome);
         }
-        let players = self.rooms.get(id)?.setup.player_ids();
+        let players = self.rooms.get(id).filter(|it| !it.has_final_result())?.setup.player_ids();
         if let [one, other] = *players.as_slice() {
             self.last_opponents.record([one, other], ctx.now);
         }
@@ -188,23 +203,33 @@ impl Machine {
         None
     }
 
-    /// Writes an event about a battle to the outbox, if webhooks are enabled.
-    pub(crate) fn push_webhook(&self, ctx: &mut ApplyContext<'_>, id: RoomId, event: WebhookEvent) {
-        if self.level >= WEBHOOKS_LEVEL
-            && WebhooksView::new(ctx.records).is_enabled()
-            && let Some(room) = self.rooms.get(id)
-        {
-            let webhook = Webhook {
-                room: id,
-                players: room.setup.player_ids(),
-                rule_set: self.rooms.modes.get(&id).map(|mode| mode.rule_set.clone()),
-                is_correspondence: room.is_correspondence(),
-                at: ctx.now,
-                wall: ctx.wall,
-                event,
-            };
-            webhooks::push(ctx.records, &webhook);
+    /// Appends an [`Input::Pause`] for a seat of a live scripted battle.
+    pub(crate) fn pause_clocks(
+        &mut self,
+        ctx: &mut ApplyContext<'_>,
+        (id, seat): (RoomId, Seat),
+        ms: u32,
+    ) -> Result<(), Rejection> {
+        let room = self.rooms.get(id).ok_or(Rejection::RoomUnknown)?;
+        if !room.is_live() || room.is_forfeited() {
+            return Err(Rejection::BattleOver);
         }
+        let pause_of_seat = |input: &Input| match *input {
+            Input::Pause { seat: paused_seat, ms } if paused_seat == seat => Some(ms),
+            _ => None,
+        };
+        let earlier: Vec<u32> =
+            room.inputs.iter().filter_map(|it| pause_of_seat(&it.input)).collect();
+        // A pause that has started can always be ended, but only once.
+        let is_allowed = match ms {
+            0 => earlier.last().is_some_and(|last| *last > 0),
+            _ => earlier.len() < PAUSES_MAX,
+        };
+        let can_pause = room.setup.pack.is_scripted() && !room.is_correspondence();
+        if !is_allowed || !can_pause || room.seats.get(seat).is_none() {
+            return Err(Rejection::InputInvalid);
+        }
+        self.append(ctx, id, Input::Pause { seat, ms }).map(drop)
     }
 
     /// Appends an input and returns its number. Exceeding the input limit aborts the battle.

@@ -19,7 +19,6 @@ use std::sync::Arc;
 use imbl::{OrdMap, OrdSet};
 use serde::{Deserialize, Serialize};
 
-use crate::applied::Rejection;
 use crate::clock::LogTime;
 use crate::ids::Email;
 use crate::input::CodeHash;
@@ -28,6 +27,7 @@ use crate::limits::{
     CODES_MAX, truncated,
 };
 use crate::ord_map::Retain as _;
+use crate::rejection::Rejection;
 
 /// Purpose of a verification code.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]

@@ -14,30 +14,29 @@ use super::due::{Due, NEVER};
 use super::rooms::{Room, RoomEnd};
 use super::seats::{Presence, SeatState};
 use super::{ApplyContext, Machine};
-use crate::applied::Rejection;
 use crate::checkpoints::{self, Checkpoint};
-use crate::clock::{LogTime, WallTime};
+use crate::clock::LogTime;
+use crate::codec::Added;
 use crate::correspondence::{
     CorrespondenceRow, CorrespondenceView, CorrespondenceWriter, StoredRoom, Turn,
 };
 use crate::effect::Effect;
 use crate::ids::{PlayerId, RoomId, SessionKey};
 use crate::input::{Input, LeaveReason};
-use crate::levels::CORRESPONDENCE_LEVEL;
 use crate::limits::{
     CORRESPONDENCE_IDLE_MAX_MS, CORRESPONDENCE_LINGER_MS, CORRESPONDENCE_MAX,
     CORRESPONDENCE_PER_PLAYER_MAX, CORRESPONDENCE_WOKEN_MAX, ENDED_CORRESPONDENCE_MS,
-    ENDED_ROOM_LINGER_MS, RESTORE_GRACE_MS, ROOMS_MAX, WAKE_INTERVAL_MS,
+    ENDED_ROOM_LINGER_MS, ROOMS_MAX, WAKE_INTERVAL_MS,
 };
 use crate::queues::QueueConfig;
 use crate::records::{Counter, Records, counter_key, number};
+use crate::rejection::Rejection;
 use crate::reports::ReportReader as _;
 use crate::seats::Seat;
-use crate::webhooks::WebhookEvent;
 
 impl Machine {
     /// Checks that a player may have one more battle or ticket.
-    pub(crate) fn check_game_limit(
+    pub fn check_game_limit(
         &self,
         records: &dyn Records,
         player: PlayerId,
@@ -63,6 +62,7 @@ impl Machine {
             moved_at: ctx.now,
             end: None,
             due: None,
+            holidays: Added::default(),
         };
         CorrespondenceWriter(ctx.records).insert(id, &battle);
         for seat in battle.players.seats() {
@@ -71,7 +71,27 @@ impl Machine {
             }
             let _ = self.append(ctx, id, Input::Ready(seat));
         }
+        for (seat, player) in battle.players.entries() {
+            let until = CorrespondenceView::new(ctx.records).holiday(*player);
+            if let Some(until) = until.filter(|until| *until > ctx.now) {
+                self.apply_holiday(ctx, (id, seat), until);
+            }
+        }
         ctx.emit(Effect::CorrespondenceChanged { players: battle.players });
+    }
+
+    /// Stops a seat's clocks in a loaded battle until this time. The current time starts them again.
+    pub(crate) fn apply_holiday(
+        &mut self,
+        ctx: &mut ApplyContext<'_>,
+        (id, seat): (RoomId, Seat),
+        until: LogTime,
+    ) {
+        let Some(mut battle) = CorrespondenceView::new(ctx.records).get(id) else { return };
+        battle.holidays[seat] = until;
+        CorrespondenceWriter(ctx.records).put(id, &battle);
+        // At the input limit, this aborts the battle.
+        let _ = self.append(ctx, id, Input::Holiday { seat, ms: until.ms_since(ctx.now) });
     }
 
     /// Returns a seat to its player's away session.
@@ -215,15 +235,14 @@ impl Machine {
 
     /// Returns the time at which a battle without clocks is closed unless a player moves.
     fn closes_at(&self, battle: &CorrespondenceRow) -> LogTime {
-        battle
-            .moved_at
-            .plus_ms(CORRESPONDENCE_IDLE_MAX_MS)
-            .max(self.restored_until.unwrap_or_default())
+        let since = battle.holidays.iter().copied().fold(battle.moved_at, LogTime::max);
+        since.plus_ms(CORRESPONDENCE_IDLE_MAX_MS).max(self.restored_until.unwrap_or_default())
     }
 
-    /// Returns the time by which a player of this battle has to move, or else times out or has the battle closed.
-    pub fn correspondence_deadline(&self, battle: &CorrespondenceRow) -> LogTime {
-        let deadline = battle.turn.deadline.unwrap_or_else(|| self.closes_at(battle));
+    /// Returns the time by which this seat has to move, or else times out or has the battle closed. For a seat that is not
+    /// on turn, it is the first such time of the others.
+    pub fn correspondence_deadline(&self, battle: &CorrespondenceRow, seat: Seat) -> LogTime {
+        let deadline = battle.turn.deadline_of(seat).unwrap_or_else(|| self.closes_at(battle));
         deadline.max(self.restored_until.unwrap_or_default())
     }
 
@@ -257,27 +276,6 @@ impl Machine {
         ctx.records.set(counter_key(Counter::NextWake), Some(number(next.0)));
     }
 
-    /// Stores whose turn it is, and notifies the players who have a new prompt.
-    pub(crate) fn record_turn(&self, ctx: &mut ApplyContext<'_>, id: RoomId, turn: Turn) {
-        let Some(mut battle) = CorrespondenceView::new(ctx.records).get(id) else { return };
-        let before = std::mem::replace(&mut battle.turn, turn);
-        if before.prompts != turn.prompts {
-            battle.moved_at = ctx.now;
-        }
-        CorrespondenceWriter(ctx.records).put(id, &battle);
-        let to_wall = |at: LogTime| WallTime(ctx.wall.0.saturating_add(at.ms_since(ctx.now)));
-        let deadline = turn.deadline.map(to_wall);
-        for seat in battle.players.seats() {
-            let prompt = turn.prompts[seat];
-            if prompt.is_some() && prompt != before.prompts[seat] {
-                self.push_webhook(ctx, id, WebhookEvent::Turn(seat, deadline));
-            }
-        }
-        if before.prompts != turn.prompts {
-            ctx.emit(Effect::CorrespondenceChanged { players: battle.players });
-        }
-    }
-
     /// Makes a player lose all their running correspondence battles.
     pub(crate) fn forfeit_correspondence(&mut self, ctx: &mut ApplyContext<'_>, player: PlayerId) {
         for id in CorrespondenceView::new(ctx.records).running_of(player) {
@@ -287,13 +285,5 @@ impl Machine {
                 self.leave_battle(ctx, id, seat, LeaveReason::Disconnected);
             }
         }
-    }
-
-    /// Marks this state as restored from a backup. Players may have moved since the backup was taken, and get a day to
-    /// notice that it is their turn again. Returns whether the state has changed.
-    pub fn mark_restored(&mut self) -> bool {
-        let has_correspondence = self.level >= CORRESPONDENCE_LEVEL;
-        self.restored_until = has_correspondence.then(|| self.now.plus_ms(RESTORE_GRACE_MS));
-        has_correspondence
     }
 }

@@ -18,7 +18,7 @@ use std::sync::Arc;
 use imbl::{OrdMap, OrdSet};
 use serde::{Deserialize, Serialize};
 
-use crate::applied::{Rejection, Reply};
+use crate::applied::Reply;
 use crate::clock::LogTime;
 use crate::ids::{ClientKey, Incarnation, NodeId, PlayerId, RequestId};
 use crate::limits::{
@@ -26,6 +26,7 @@ use crate::limits::{
     REPLIES_PER_NODE_MAX, truncated,
 };
 use crate::ord_map::Retain as _;
+use crate::rejection::Rejection;
 
 type CommandResult = Result<Reply, Rejection>;
 

@@ -18,6 +18,7 @@ impl Machine {
         }
         // A login remains only if the limit on revocations was reached.
         self.remove_logins(ctx.records, player);
+        Self::forget_ended_logins(ctx.records, player);
         let absent = self.absences.iter().filter(|(key, _)| key.player == player);
         for (key, _) in absent.collect::<Vec<_>>() {
             self.cancel_absence(&key);

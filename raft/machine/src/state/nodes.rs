@@ -8,10 +8,10 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
-use crate::applied::Rejection;
 use crate::ids::{Incarnation, NodeId, RequestId};
 use crate::input::PackRef;
 use crate::limits::NODES_MAX;
+use crate::rejection::Rejection;
 
 /// All nodes that have announced themselves, and the active pack.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]

@@ -4,7 +4,6 @@
 use std::collections::BTreeSet;
 
 use super::{ApplyContext, Machine};
-use crate::applied::Rejection;
 use crate::clock::LogTime;
 use crate::input::PackRef;
 use crate::levels::{ASSETS_LEVEL, DEFERRED_REPORTS_LEVEL, PACKS_LEVEL, SHARED_ASSETS_LEVEL};
@@ -13,6 +12,7 @@ use crate::limits::{
 };
 use crate::packs::{PackRow, PacksView, PacksWriter};
 use crate::records::Records;
+use crate::rejection::Rejection;
 use crate::reports::ReportsView;
 use crate::uploads;
 

@@ -14,7 +14,6 @@ use serde::{Deserialize, Serialize};
 use super::due::Due;
 use super::sessions::Session;
 use super::{ApplyContext, Machine};
-use crate::applied::Rejection;
 use crate::clock::LogTime;
 use crate::effect::Effect;
 use crate::ids::{NanoId, PlayerId, PrivateRoomCode, RoomId, SessionKey};
@@ -30,6 +29,7 @@ use crate::private_rooms::{
     Member, PRIVATE_ROOM_PLAYERS, PrivateRoom, PrivateRoomChanged, PrivateRoomConfig,
     PrivateRoomNotice, PrivateRoomRejection, PrivateRoomResult, PrivateRoomStage,
 };
+use crate::rejection::Rejection;
 
 /// All private rooms. Serialized separately because snapshot version 1 has no field for them.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]

@@ -62,6 +62,14 @@ impl Machine {
         }
     }
 
+    /// Stores the reason for a battle's end in its report, if it has one.
+    pub(crate) fn set_report_reason(ctx: &mut ApplyContext<'_>, room: RoomId, reason: Arc<str>) {
+        if let Some(report) = ctx.records.report_number(ReportId::for_room(room)) {
+            let details = ReportDetails { reason: Some(reason), ..ctx.records.details(report) };
+            ReportsWriter(ctx.records).put_details(report, &details);
+        }
+    }
+
     /// Closes the report of an ended room. `timeout` is set if the battle was aborted for exceeding the maximum age.
     pub(crate) fn close_report(
         &self,

@@ -415,7 +415,8 @@ impl Machine {
     }
 
     /// Derives a room id from the Raft log position and the seed, so it is the same on all nodes and never repeats.
-    fn new_room_id(&self, ctx: &mut ApplyContext<'_>) -> RoomId {
+    /// It is the id of the next room that this proposal opens.
+    pub(crate) fn new_room_id(&self, ctx: &mut ApplyContext<'_>) -> RoomId {
         loop {
             let id = RoomId(NanoId::from_entropy(&ctx.derive_bytes(b"room")));
             if self.rooms.get(id).is_none() {

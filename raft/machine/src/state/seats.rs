@@ -30,7 +30,7 @@ use crate::clock::LogTime;
 use crate::effect::Effect;
 use crate::ids::{RoomId, SessionId, SessionKey};
 use crate::input::LeaveReason;
-use crate::levels::PRESENCE_LEVEL;
+use crate::levels::{PRESENCE_LEVEL, RESULTS_LEVEL};
 use crate::seats::{Seat, Seats};
 
 /// One seat of a room.
@@ -61,7 +61,7 @@ pub(crate) struct LostSeat {
 }
 
 impl Presence {
-    /// Returns the presence of a correspondence battle's vacant seat, which no session can reclaim by itself.
+    /// Returns the presence of a seat that no client has had. In a correspondence battle, no session reclaims it by itself.
     pub(crate) fn vacant(deadline: LogTime) -> Self {
         Self::LostSeat(LostSeat { deadline, address: "".into(), siblings: BTreeSet::new() })
     }
@@ -134,6 +134,14 @@ impl Machine {
         ctx.emit(Effect::SeatLost { room: id, seat, player: key.player, others, grace_ms });
     }
 
+    /// Keeps a seat of a new live battle until `deadline`, for the next session of a player who is offline.
+    pub(crate) fn await_player(&mut self, id: RoomId, seat: Seat, deadline: LogTime) {
+        if let Some(room) = self.rooms.edit(id) {
+            room.seat_mut(seat).presence = Presence::vacant(deadline);
+            self.due.add(deadline, Due::Grace(id, seat));
+        }
+    }
+
     /// Handles the end of a seat's grace period.
     pub(crate) fn expire_grace(&mut self, ctx: &mut ApplyContext<'_>, id: RoomId, seat: Seat) {
         let Some(room) = self.rooms.edit(id) else { return };
@@ -177,6 +185,10 @@ impl Machine {
             let others = room.other_sessions(seat);
             self.due.cancel(deadline, Due::Grace(id, seat));
             ctx.emit(Effect::SeatReconnected { room: id, seat, player: key.player, others });
+            if self.level >= RESULTS_LEVEL {
+                // There is a pause only if the seat was lost with its node.
+                let _ = self.pause_clocks(ctx, (id, seat), 0);
+            }
         }
         Some((id, seat))
     }
@@ -188,8 +200,11 @@ impl Machine {
         key: &SessionKey,
         session: &Session,
     ) -> Option<(RoomId, Seat)> {
-        let can_reclaim = |lost: &LostSeat| {
-            !lost.is_sibling(key) && (session.authenticated || lost.is_same_address(session))
+        // A seat that no client has had is for whoever may connect as its player.
+        let can_reclaim = |lost: &LostSeat, holder: &SessionKey| {
+            let is_entitled =
+                session.authenticated || lost.is_same_address(session) || holder.is_away();
+            !lost.is_sibling(key) && is_entitled
         };
         let (id, seat) = self.newest_lost_seat(key, can_reclaim)?;
         let previous = self.rooms.get(id)?.seat(seat).session.clone();
@@ -214,7 +229,7 @@ impl Machine {
                 let bound = self.rooms.get(id).is_some_and(|room| room.seat(seat).bound);
                 bound.then_some((id, seat))
             }
-            None if !session.client_chose_id => self.newest_lost_seat(key, |lost| {
+            None if !session.client_chose_id => self.newest_lost_seat(key, |lost, _| {
                 !lost.is_sibling(key) && lost.is_same_address(session)
             }),
             None => None,
@@ -225,14 +240,14 @@ impl Machine {
     fn newest_lost_seat(
         &self,
         key: &SessionKey,
-        allows: impl Fn(&LostSeat) -> bool,
+        allows: impl Fn(&LostSeat, &SessionKey) -> bool,
     ) -> Option<(RoomId, Seat)> {
         let mut newest = None;
         for (id, room) in self.rooms.live_of_player(key.player) {
             for seat in room.seats.seats() {
                 let state = room.seat(seat);
                 if state.session.player == key.player
-                    && state.lost().is_some_and(&allows)
+                    && state.lost().is_some_and(|lost| allows(lost, &state.session))
                     && newest.is_none_or(|(order, _, _)| order < room.order)
                 {
                     newest = Some((room.order, id, seat));

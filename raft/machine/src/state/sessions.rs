@@ -12,11 +12,11 @@ use imbl::{OrdMap, OrdSet};
 use serde::{Deserialize, Serialize};
 
 use super::sockets::OlderSockets;
-use crate::applied::Rejection;
 use crate::clock::WallTime;
 use crate::ids::{NodeId, PlayerId, SessionId, SessionKey, SocketId};
 use crate::limits::{SESSIONS_MAX, SESSIONS_PER_PLAYER_MAX};
 use crate::ord_map::Retain as _;
+use crate::rejection::Rejection;
 
 /// All connected sessions.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]

@@ -7,10 +7,10 @@ use imbl::OrdMap;
 use serde::{Deserialize, Serialize};
 
 use super::Machine;
-use crate::applied::Rejection;
 use crate::ids::{PlayerId, RoomId, SessionKey};
 use crate::limits::SESSIONS_MAX;
 use crate::ord_map::Retain as _;
+use crate::rejection::Rejection;
 
 /// The watched battle of each session.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]

@@ -12,6 +12,7 @@
 //! From [`STORED_LOGINS_LEVEL`] on, families and revocations are written to the records, and ticks move those that are
 //! still in memory. Each one is in exactly one of the two places.
 
+mod ended;
 mod in_memory;
 mod stored;
 
@@ -24,7 +25,7 @@ pub(crate) use self::in_memory::Tokens;
 use super::dedup::ScopedKey;
 use super::due::Due;
 use super::{ApplyContext, Machine};
-use crate::applied::{Issued, Rejection, Reply, TokenPair};
+use crate::applied::{Issued, Reply, TokenPair};
 use crate::clock::LogTime;
 use crate::effect::Effect;
 use crate::ids::{FamilyId, NanoId, PlayerId, TokenId};
@@ -34,6 +35,7 @@ use crate::limits::{
     TOKEN_FAMILIES_MAX,
 };
 use crate::records::{Player, Records};
+use crate::rejection::Rejection;
 use crate::visits;
 
 /// Lifetimes of new tokens.
@@ -154,6 +156,12 @@ impl Machine {
         let is_later = issued_s > pair.issued_s
             || (issued_s == pair.issued_s && self.stores_logins() && token.follows(pair.refresh));
         is_later.then_some(pair.refresh)
+    }
+
+    /// Returns whether exchanging this refresh token at `now` would count as theft.
+    pub fn is_used(&self, records: &dyn Records, token: TokenId, now: LogTime) -> bool {
+        let family = self.family(records, token.family());
+        family.is_some_and(|it| it.pair.refresh != token && !it.is_retry(token, now))
     }
 
     pub(crate) fn family(&self, records: &dyn Records, id: FamilyId) -> Option<TokenFamily> {

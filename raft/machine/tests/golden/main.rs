@@ -22,6 +22,7 @@ use serverv2_machine::{
 };
 
 mod assets;
+mod backend;
 mod bans;
 mod checks;
 mod entries;
@@ -65,7 +66,7 @@ fn released_commands_decode_to_equal_values() {
 }
 
 /// Each later feature level has its own file, so that older files never change.
-fn files() -> [(&'static str, Vec<(&'static str, Entry)>); 11] {
+fn files() -> [(&'static str, Vec<(&'static str, Entry)>); 12] {
     [
         ("entries-1.txt", entries()),
         ("entries-1-level-4.txt", entries_of_level_4()),
@@ -78,6 +79,7 @@ fn files() -> [(&'static str, Vec<(&'static str, Entry)>); 11] {
         ("entries-1-level-11.txt", people::entries_of_level_11()),
         ("entries-1-level-12-steps.txt", steps::entries()),
         ("entries-1-level-12-assets.txt", assets::entries_with_assets()),
+        ("entries-1-level-13.txt", backend::entries()),
     ]
 }
 
@@ -91,7 +93,7 @@ fn every_command_has_golden_entry() {
         .map(|kind| format!("{kind:?}"))
         .collect();
     // Update this number when adding a command. It appears nowhere else.
-    assert_eq!(kinds.len(), 76);
+    assert_eq!(kinds.len(), 83);
 }
 
 #[test]
@@ -117,7 +119,7 @@ fn released_snapshots_decode_to_equal_state() {
 }
 
 /// Returns a state for each snapshot version, and states with records added by later feature levels.
-fn snapshots() -> [(&'static str, (Machine, MemoryRecords)); 12] {
+fn snapshots() -> [(&'static str, (Machine, MemoryRecords)); 13] {
     [
         ("snapshot-1.txt", populated_state()),
         ("snapshot-2.txt", state_with_two_sockets()),
@@ -131,6 +133,7 @@ fn snapshots() -> [(&'static str, (Machine, MemoryRecords)); 12] {
         ("snapshot-6.txt", people::state_with_idle_game()),
         ("snapshot-level-12-steps.txt", steps::state()),
         ("snapshot-1-level-12-assets.txt", assets::state_with_assets()),
+        ("snapshot-level-13.txt", backend::state()),
     ]
 }
 

@@ -1,18 +1,23 @@
 //! Fixtures for feature level 11.
 
 use serverv2_machine::{
-    ActivatePack, Clocks, Command, CorrespondenceView, CreatePlayer, Effect, Entry, JoinChecked,
-    JoinQueue, LeaveCorrespondence, LinkPlayer, LogInLinked, LogTime, Machine, MemoryRecords,
-    NodeUp, OpenCorrespondence, OpenPersistentRoom, OpenPrivateRoom, OpenSession, PostTicket,
-    QueueConfig, RaiseLevel, RecordTurn, RemoveWebhooks, RoomId, RuleSetChoice, SetWebhooks, Tick,
-    Turn, WantedOpponent,
+    ActivatePack, Added, Clocks, Command, CorrespondenceView, CreatePlayer, Effect, Entry,
+    JoinChecked, JoinQueue, LeaveCorrespondence, LinkPlayer, LogInLinked, LogTime, Machine,
+    MemoryRecords, NodeUp, OpenCorrespondence, OpenPersistentRoom, OpenPrivateRoom, OpenSession,
+    PostTicket, QueueConfig, RaiseLevel, RecordTurn, RemoveWebhooks, RoomId, RuleSetChoice,
+    SetWebhooks, Tick, Turn, WantedOpponent,
 };
 
 use crate::matchmaking::config;
 use crate::{LIFETIMES, pack, player, proposal, registered, session};
 
 fn turn() -> Turn {
-    Turn { after: 2, prompts: [Some(1), None].into(), deadline: Some(LogTime(259_200_000)) }
+    Turn {
+        after: 2,
+        prompts: [Some(1), None].into(),
+        deadline: Some(LogTime(259_200_000)),
+        ..Turn::default()
+    }
 }
 
 pub(crate) fn entries_of_level_11() -> Vec<(&'static str, Entry)> {
@@ -25,7 +30,7 @@ pub(crate) fn entries_of_level_11() -> Vec<(&'static str, Entry)> {
         ("accept-invitation", post("ann", WantedOpponent::Inviter(session("bob", "1")))),
         ("open-game", OpenCorrespondence { room, session: Some(session("ann", "1")) }.into()),
         ("leave-game", LeaveCorrespondence { session: session("ann", "1") }.into()),
-        ("record-turn", RecordTurn { room, turn: turn() }.into()),
+        ("record-turn", RecordTurn { room, turn: turn(), news: Added::default() }.into()),
         ("set-webhooks", SetWebhooks { enabled: true }.into()),
         ("remove-webhooks", RemoveWebhooks { events: vec![(3, true), (300, false)] }.into()),
         ("link-player", link()),
@@ -69,7 +74,7 @@ pub(crate) fn state_with_idle_game() -> (Machine, MemoryRecords) {
     }
     commands.extend([post("ann", WantedOpponent::Invited), link()]);
     let rooms: Vec<_> = (1..).zip(commands).filter_map(|(at, it)| apply(at, it)).collect();
-    apply(20, RecordTurn { room: rooms[0], turn: turn() }.into());
+    apply(20, RecordTurn { room: rooms[0], turn: turn(), news: Added::default() }.into());
     apply(60, Tick.into());
     assert!(CorrespondenceView::new(&records).get(rooms[0]).unwrap().due.is_some());
     assert!(machine.mark_restored());

@@ -3,9 +3,11 @@
 use proptest::prelude::*;
 use proptest::test_runner::TestCaseError;
 use serverv2_machine::{
-    Clocks, Command, CorrespondenceView, JoinChecked, JoinQueue, LeaveCorrespondence, LinkPlayer,
-    Machine, MemoryRecords, OpenCorrespondence, PostTicket, RecordTurn, Records, RemoveWebhooks,
-    RoomId, RuleSetChoice, SessionKey, SetWebhooks, Turn, WantedOpponent, WebhooksView,
+    AddTime, Added, AssignedSeat, Assignment, ChangeWebhooks, Clocks, Command, CorrespondenceView,
+    Digest, EndLogins, JoinChecked, JoinQueue, LeaveCorrespondence, LinkPlayer, Machine,
+    MemoryRecords, OpenCorrespondence, PostTicket, RecordTurn, Records, RemoveWebhooks, RoomId,
+    RuleSetChoice, SessionKey, SetHoliday, SetWebhooks, StartBattle, Turn, WantedOpponent,
+    WebhookChange, WebhooksView,
 };
 
 use crate::steps::{Actor, actor};
@@ -22,7 +24,7 @@ pub(crate) struct CorrespondenceStep {
 }
 
 pub(crate) fn step() -> impl Strategy<Value = CorrespondenceStep> {
-    (actor(), any::<usize>(), 0..22u8).prop_map(|(actor, choice, action)| CorrespondenceStep {
+    (actor(), any::<usize>(), 0..29u8).prop_map(|(actor, choice, action)| CorrespondenceStep {
         actor,
         choice,
         action,
@@ -60,14 +62,45 @@ pub(crate) fn command(
         13..19 => {
             let after = machine.room(room).map_or(0, |room| room.last_number());
             let deadline = (action > 14).then(|| machine.last_at().plus_ms(3 * DAY_MS));
-            RecordTurn { room, turn: Turn { after, prompts: [Some(after), None].into(), deadline } }
-                .into()
+            let turn =
+                Turn { after, prompts: [Some(after), None].into(), deadline, ..Turn::default() };
+            RecordTurn { room, turn, news: Added::default() }.into()
         }
         19 => SetWebhooks { enabled: !choice.is_multiple_of(4) }.into(),
         20 => RemoveWebhooks { events: vec![(choice as u64 % 6, true)] }.into(),
+        21 => AddTime { room, players: vec![session.player], ms: 60_000 }.into(),
+        22 => SetHoliday { player: session.player, ms: choice as u64 % 3 * DAY_MS }.into(),
+        23 => EndLogins { player: session.player, grace_ms: 60_000 }.into(),
+        24 => {
+            let number = choice as u64 / 3 % 6;
+            let change = match choice % 3 {
+                0 => WebhookChange::GiveUp(vec![(number, "refused".into())]),
+                1 => WebhookChange::Resend(0, number),
+                _ => WebhookChange::Discard(number, number),
+            };
+            ChangeWebhooks { change }.into()
+        }
+        25..28 => start_battle(choice, &session, machine, action == 25),
         _ => LinkPlayer { player: session.player, external_id: (choice % 3).to_string().into() }
             .into(),
     }
+}
+
+/// Starts a battle between this session's player and some other player who is connected.
+fn start_battle(choice: usize, session: &SessionKey, machine: &Machine, is_live: bool) -> Command {
+    let others: Vec<_> = machine.sessions().map(|(key, _)| key.player).collect();
+    let other = others.get(choice % others.len().max(1)).copied().unwrap_or(session.player);
+    let seat = |player| AssignedSeat { player, name: "".into(), team: "[]".into(), known: None };
+    let (key, request) = (Some(Digest([(choice % 251) as u8; 32])), Digest([0; 32]));
+    let start = StartBattle {
+        seats: [session.player, other].map(seat).into(),
+        pack: machine.active_pack().unwrap().clone(),
+        queue: crate::queues::queue_config(0),
+        clocks: if is_live { Clocks::live(30, 900, 20_000) } else { CLOCKS },
+        ready_ms: 90_000,
+        assignment: Assignment { key, request, reference: None, is_listed: true },
+    };
+    start.into()
 }
 
 /// Checks the correspondence battles among these rooms.

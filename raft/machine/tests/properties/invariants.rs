@@ -300,6 +300,10 @@ fn fits(input: &Input) -> bool {
         | Input::Tick
         | Input::Start
         | Input::ExtendClocks { .. }
+        | Input::RoundTrip { .. }
+        | Input::AddTime { .. }
+        | Input::Holiday { .. }
+        | Input::FinalResult { .. }
         | Input::Pause { .. } => true,
     }
 }

@@ -24,7 +24,12 @@ pub(crate) struct EffectModel {
 }
 
 impl EffectModel {
-    pub(crate) fn observe(&mut self, effect: &Effect) -> Result<(), TestCaseError> {
+    /// A battle that a backend has assigned needs no tickets.
+    pub(crate) fn observe(
+        &mut self,
+        effect: &Effect,
+        is_assigned: bool,
+    ) -> Result<(), TestCaseError> {
         match effect {
             Effect::SessionOpened { session, .. } => {
                 self.sessions.insert(session.clone());
@@ -42,7 +47,10 @@ impl EffectModel {
                 prop_assert_eq!(self.tickets.contains(session), rejection.is_none());
             }
             Effect::MatchFound { session, .. } => {
-                prop_assert!(self.tickets.remove(session), "no ticket to consume: {session}");
+                prop_assert!(
+                    is_assigned || self.tickets.remove(session),
+                    "no ticket to consume: {session}"
+                );
                 prop_assert!(
                     self.sessions.contains(session),
                     "paired while disconnected: {session}"

@@ -141,6 +141,7 @@ impl QueueModel {
                     let players = [Seat::A, Seat::B].map(|seat| setup.players[seat].player);
                     let mode = machine.room(*room).and_then(|view| view.mode).cloned();
                     if let Some(mode) = mode.as_ref().filter(|mode| mode.private_room.is_none())
+                        && !matches!(applied.outcome, Ok(serverv2_machine::Reply::Started(_)))
                         && !setup
                             .players
                             .iter()

@@ -329,7 +329,7 @@ impl Reference {
             if let Effect::RoomOpened { room, .. } = effect {
                 self.rooms.push(*room);
             }
-            self.model.observe(effect)?;
+            self.model.observe(effect, matches!(applied.outcome, Ok(Reply::Started(_))))?;
         }
         if let Ok(Reply::Issued(Issued { player, pair })) = &applied.outcome {
             self.tokens.extend([(player.id, pair.access), (player.id, pair.refresh)]);

@@ -7,10 +7,10 @@ use std::fmt::Write as _;
 
 use goldenscript::ArgumentConsumer;
 use serverv2_machine::{
-    Clocks, Command, CorrespondenceView, JoinChecked, JoinQueue, LeaveCorrespondence, LinkPlayer,
-    LogInLinked, LogTime, OpenCorrespondence, PostTicket, RecordTurn, RemoveWebhooks,
-    RuleSetChoice, Seat, SessionKey, SetWebhooks, TokenLifetimes, Turn, WantedOpponent, Webhook,
-    WebhooksView, external_id,
+    Added, Clocks, Command, CorrespondenceView, JoinChecked, JoinQueue, LeaveCorrespondence,
+    LinkPlayer, LogInLinked, LogTime, OpenCorrespondence, PostTicket, RecordTurn, RemoveWebhooks,
+    RuleSetChoice, Seat, SessionKey, SetWebhooks, Subject, TokenLifetimes, Turn, WantedOpponent,
+    Webhook, WebhooksView, external_id,
 };
 
 use crate::matchmaking::queue_config;
@@ -36,8 +36,12 @@ impl World {
                 let deadline = args.take_key("deadline").map(number).transpose()?.map(LogTime);
                 let mut key = |name| args.take_key(name).map(number::<u32>).transpose();
                 let (after, prompts) = (key("after")?.unwrap_or(0), [key("A")?, key("B")?].into());
-                RecordTurn { room: self.room(first)?, turn: Turn { after, prompts, deadline } }
-                    .into()
+                RecordTurn {
+                    room: self.room(first)?,
+                    turn: Turn { after, prompts, deadline, ..Turn::default() },
+                    news: Added::default(),
+                }
+                .into()
             }
             "webhooks" => SetWebhooks { enabled: first == "on" }.into(),
             "deliver" | "give-up" => {
@@ -87,7 +91,11 @@ impl World {
         let mut out = String::new();
         if what == "webhooks" {
             let view = WebhooksView::new(&self.records);
-            for (number, Webhook { room, players, event, .. }) in view.list(0, 99) {
+            for (number, entry) in view.list(0, 99) {
+                let Subject::Battle(Webhook { room, players, event, .. }) = entry.subject else {
+                    writeln!(out, "{number} restore")?;
+                    continue;
+                };
                 let (a, b) = (players[Seat::A], players[Seat::B]);
                 writeln!(out, "{number} {room} {a} {b} {event:?}")?;
             }
@@ -105,7 +113,7 @@ impl World {
                 Some((result, _)) => writeln!(out, "{room} {place} {result:?}")?,
                 None => {
                     let (prompts, by) =
-                        (game.turn.prompts, self.machine.correspondence_deadline(&game));
+                        (game.turn.prompts, self.machine.correspondence_deadline(&game, Seat::A));
                     writeln!(out, "{room} {place} {prompts:?} by {by}")?;
                 }
             }

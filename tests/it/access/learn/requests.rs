@@ -76,7 +76,11 @@ pub(super) async fn read(scene: &Scene, callers: &[Caller], findings: &mut Findi
                 is_read |= response.status.is_success() || is_absent;
             }
         }
-        if !is_read && callers.len() == scene.callers.len() {
+        // No caller has the backend's secret.
+        if !is_read
+            && !route.starts_with("/api/v1/backend/")
+            && callers.len() == scene.callers.len()
+        {
             unread.push(route);
         }
     }

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use serde_json::{Value as Json, json};
 use serverv2_machine::limits::SELECTION_BYTES_MAX;
-use serverv2_machine::{EndReason, LogTime, Outcome, PlayerId, Seat, Seats};
+use serverv2_machine::{LogTime, Outcome, PlayerId, Seat, Seats};
 use serverv2_raft::log_limited;
 use serverv2_rules::fingerprint;
 use serverv2_rules::form::is_form;
@@ -17,7 +17,7 @@ use serverv2_rules::{
 use super::super::describe_error;
 use super::views::{BattleAtMessage, IntermediateViews, rules_viewer};
 use super::{Lifecycle, ScriptedBattle};
-use crate::engine::{CallContext, Sink, reason_on_wire};
+use crate::engine::{CallContext, Sink};
 use crate::message::{AnyEvent, Message, Recipients};
 
 /// CPU limit of one call on the battle's coordinator. Other nodes allow a multiple of it.
@@ -33,12 +33,6 @@ pub(super) fn call_context<'a>(
     views: &'a [RulesViewer],
 ) -> RulesContext<'a> {
     RulesContext { seed, now, views, state: false, check: false, lazy: true }
-}
-
-/// Maps an end reason given by the rules to an `EndReason`.
-fn parse_end_reason(reason: &str) -> EndReason {
-    let known = [EndReason::AllPetFainted, EndReason::Surrender, EndReason::TotalTimeTimeout];
-    known.into_iter().find(|it| reason_on_wire(*it) == reason).unwrap_or(EndReason::Rules)
 }
 
 /// Describes a call, for an error message.
@@ -138,7 +132,7 @@ impl ScriptedBattle {
         viewers: &[RulesViewer],
         sink: &mut dyn Sink,
     ) {
-        let RulesReply { messages, choices, end, log, views, warnings, .. } = reply;
+        let RulesReply { messages, choices, mut end, log, views, warnings, .. } = reply;
         let is_start = matches!(command, RulesCommand::Start { .. });
         self.log_output(warnings, log);
         self.views.get_mut().advance(views);
@@ -156,17 +150,15 @@ impl ScriptedBattle {
             ));
             return;
         }
-        if let Some(end) = &end {
-            self.status = Lifecycle::Ended;
-            self.clocks.stop();
-            let winner = end.winner.map(|seat| self.seat_at(seat));
-            self.outcome =
-                Some(Outcome::new(self.players.count(), winner, parse_end_reason(&end.reason)));
-            self.end_reason = Some(end.reason.clone());
-        } else if !self.players.seats().any(|seat| self.is_prompted(seat)) {
-            self.error = Some("no player has a choice, but the battle has not ended".into());
+        self.note_call(command, actor, end.as_mut());
+        if self.status == Lifecycle::Aborted {
             return;
-        } else {
+        }
+        if end.is_none() {
+            if !self.players.seats().any(|seat| self.is_prompted(seat)) {
+                self.error = Some("no player has a choice, but the battle has not ended".into());
+                return;
+            }
             self.update_clocks(&was_prompted, actor);
         }
         let emits_end = messages.iter().any(|message| message.kind == "BATTLE_END");
@@ -205,7 +197,7 @@ impl ScriptedBattle {
         for seat in self.players.seats() {
             let acted = actor.filter(|(by, _)| *by == seat);
             if acted.is_some_and(|(_, by_timeout)| !by_timeout) {
-                self.clocks.add_increment(seat);
+                self.clocks.count_move(seat);
             }
             let is_prompted = self.is_prompted(seat);
             if is_prompted && (!was_prompted[seat] || acted.is_some()) {
@@ -218,7 +210,7 @@ impl ScriptedBattle {
     }
 
     /// Returns the seat with a number from the rules, whose contract has checked it.
-    fn seat_at(&self, number: usize) -> Seat {
+    pub(super) fn seat_at(&self, number: usize) -> Seat {
         Seat::ALL[number.min(self.players.count() - 1)]
     }
 

@@ -12,6 +12,7 @@ use serverv2_rules::rng::input_seed;
 use super::super::call_log::CallLog;
 use super::super::describe_error;
 use super::calls::call_context;
+use super::ends::Timeouts;
 use super::{Lifecycle, ScriptedBattle};
 use crate::clocks::Clocks;
 
@@ -30,6 +31,8 @@ struct SavedBattle {
     chosen: PerSeat<u32>,
     #[serde(default)]
     optional_chosen: PerSeat<u32>,
+    #[serde(default)]
+    timeouts: Timeouts,
     next_sequence: u64,
     #[serde(rename = "unheard")]
     hidden_counts: PerSeat<u64>,
@@ -76,6 +79,7 @@ impl ScriptedBattle {
             offers: self.offers.clone(),
             chosen: self.chosen,
             optional_chosen: self.optional_chosen,
+            timeouts: self.ending.timeouts,
             next_sequence: self.next_sequence,
             hidden_counts: self.hidden_counts,
             last: self.last,
@@ -88,10 +92,11 @@ impl ScriptedBattle {
     pub(super) fn restore(&mut self, saved: &RawValue) -> Result<(), String> {
         let SavedBattle {
             rules,
-            clocks,
+            mut clocks,
             offers,
             chosen,
             optional_chosen,
+            timeouts,
             next_sequence,
             hidden_counts,
             last,
@@ -112,6 +117,8 @@ impl ScriptedBattle {
         }
         self.saved_at = battle_handle.cpu();
         self.status = Lifecycle::On;
+        // A checkpoint has only the rules that older builds need.
+        (clocks.rules, self.ending.timeouts) = (self.clocks.rules, timeouts);
         (self.clocks, self.offers, self.chosen) = (clocks, offers, chosen);
         (self.next_sequence, self.hidden_counts) = (next_sequence, hidden_counts);
         (self.last, self.call_log, self.optional_chosen) = (last, call_log, optional_chosen);

@@ -226,7 +226,7 @@ impl ScriptedBattle {
         if *input == Input::Tick {
             self.tick(call, sink);
         }
-        let is_open = self.error.is_none() && self.outcome.is_none();
+        let is_open = self.error.is_none() && self.outcome.is_none() && !self.is_aborted();
         let Some(results) = self.results.as_mut().filter(|_| is_open) else {
             return ChoiceResult::NotLegal;
         };

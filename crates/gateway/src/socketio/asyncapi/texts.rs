@@ -173,6 +173,11 @@ pub(super) fn for_push(push: Push) -> EventText {
             "Only in the extended protocol. A replaced socket stays open, but gets no more events of its session. If \
              this event is sent twice, the first one has the details.",
         ),
+        Push::MissedMessages => (
+            "The messages of a correspondence battle since the player's last choice.",
+            "Only in the extended protocol, whenever the player opens the battle or reconnects. Skip those whose \
+             `sequenceId` you have seen.",
+        ),
         Push::CorrespondenceChanged => (
             "The player's correspondence battles have changed.",
             "Only in the extended protocol. `getCorrespondence` returns the new list.",

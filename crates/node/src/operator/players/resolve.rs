@@ -6,8 +6,9 @@
 
 use std::time::Duration;
 
+use serverv2_base::system::random::wall_ms;
 use serverv2_base::text::time::iso_timestamp;
-use serverv2_machine::{Player, PlayerId};
+use serverv2_machine::{BansView, Player, PlayerId, Records, WallTime, linked_player};
 use tokio::time::timeout;
 
 use crate::operator::OperatorError;
@@ -66,7 +67,10 @@ pub(in crate::operator) async fn player(
 ) -> Result<Resolved, OperatorError> {
     catch_up(app).await;
     let linked = text.strip_prefix("external:").and_then(|external_id| {
-        app.cluster.read(|_, records| serverv2_machine::linked_player(records, external_id)).value
+        let banned = |records: &dyn Records| {
+            Some(BansView::new(records).for_external_id(external_id, WallTime(wall_ms()))?.0)
+        };
+        app.cluster.read(|_, it| linked_player(it, external_id).or_else(|| banned(it))).value
     });
     let Reference { id, name } =
         linked.map_or_else(|| Reference::parse(text), |id| Reference { id: Some(id), name: None });

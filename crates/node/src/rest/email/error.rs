@@ -4,14 +4,19 @@
 use axum::http::StatusCode;
 use axum::response::{IntoResponse, Response};
 use serde::Serialize;
+use serverv2_machine::Rejection;
 use serverv2_stores::accounts::StoreError;
 use utoipa::ToSchema;
 
 use crate::rest::error::{ApiError, ErrorBody, json};
-use crate::rest::language;
 use crate::rest::rate::TooMany;
 use crate::rest::responses::always_false;
+use crate::rest::{guard, language};
 
+pub(super) const CODE_INVALID: &str = "验证码无效或已过期";
+pub(super) const EMAIL_TAKEN: &str = "该邮箱已被其他玩家绑定";
+pub(super) const EMAIL_UNBOUND: &str = "该邮箱未绑定任何玩家账户";
+pub(super) const PLAYER_UNKNOWN: &str = "玩家不存在";
 const FAILED: &str = "服务器内部错误";
 /// The wait in seconds that is reported to clients. It is always the same (docs/protocol §1.7).
 const RETRY_AFTER_S: u32 = 60;
@@ -114,5 +119,33 @@ impl IntoResponse for EmailRouteError {
                 json(status, &Plain { message, ..plain })
             }
         }
+    }
+}
+
+/// Converts an error from looking up an email address.
+pub(super) fn lookup_error(error: StoreError) -> EmailRouteError {
+    match error {
+        StoreError::Failed => EmailRouteError::proposal(error),
+        _ => ApiError::from_lookup(&error).into(),
+    }
+}
+
+/// Converts an error from binding an email address or recovering an account.
+pub(super) fn login_error(error: impl Into<StoreError>) -> EmailRouteError {
+    match error.into() {
+        StoreError::Rejected(Rejection::CodeInvalid) => {
+            EmailRouteError::plain(StatusCode::BAD_REQUEST, CODE_INVALID)
+        }
+        StoreError::Rejected(Rejection::PlayerUnknown) => {
+            EmailRouteError::plain(StatusCode::NOT_FOUND, PLAYER_UNKNOWN)
+        }
+        StoreError::Rejected(Rejection::TokenRequired) => guard::token_required().into(),
+        StoreError::Rejected(Rejection::EmailTaken) => {
+            EmailRouteError::plain(StatusCode::BAD_REQUEST, EMAIL_TAKEN)
+        }
+        StoreError::Rejected(Rejection::EmailUnbound) => {
+            EmailRouteError::plain(StatusCode::NOT_FOUND, EMAIL_UNBOUND)
+        }
+        other => EmailRouteError::proposal(other),
     }
 }

@@ -101,7 +101,7 @@ async fn anonymise_battles(
          winner_id = case when winner_id = $1 then $2 else winner_id end, \
          battle_messages = '[]', final_state = '{{}}', \
          metadata = coalesce(metadata, '{{}}') || '{{\"battleMessages\": \"missing: a player was erased\"}}' \
-         || case when metadata->>'endReason' not in ('total_time_timeout', 'rules_failed') \
+         || case when metadata->>'endReason' not in ('total_time_timeout', 'rules_failed', 'aborted', 'expired') \
              then '{{\"endReason\": \"finished\"}}'::jsonb else '{{}}'::jsonb end \
          where {side}_id = $1"
     );

@@ -306,7 +306,10 @@ mod tests {
 
     #[test]
     fn an_error_after_the_login_does_not_quote_the_password() {
-        let error = || QueryError::Sql("tiger_lily_42=1".parse::<tokio_postgres::Config>().unwrap_err()).describe();
+        let error = || {
+            QueryError::Sql("tiger_lily_42=1".parse::<tokio_postgres::Config>().unwrap_err())
+                .describe()
+        };
         assert!(error().contains("tiger_lily_42"), "{}", error());
         hide_password(&Secret::new("tiger_lily_42"));
         assert!(!error().contains("tiger_lily_42"), "{}", error());

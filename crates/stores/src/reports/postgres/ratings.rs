@@ -185,6 +185,28 @@ impl PostgresReports {
         self.database.query_with_timeout(time_limit, query).await
     }
 
+    /// Returns the next page of all stored ratings, and the key at which it ends. Start after empty strings.
+    pub(crate) async fn ratings_after(
+        &self,
+        (player, rule_set): &(String, String),
+    ) -> Result<(Vec<(PlayerId, RuleSetId, Rating)>, Option<(String, String)>), StoreError> {
+        let sql = concat!(
+            "select r.player_id, r.rule_set_id, ",
+            rating_columns!(),
+            " from player_elo_ratings r where (r.player_id, r.rule_set_id) > ($1, $2) \
+             order by r.player_id, r.rule_set_id limit 1000"
+        );
+        let query = |_| async {
+            let mut tx = self.database.pool.begin().await?;
+            let rows = tx.rows(sql, &[player.into(), rule_set.into()]).await?;
+            tx.end_read_only();
+            let last =
+                rows.last().map(|row| Ok::<_, QueryError>((row.try_get(0)?, row.try_get(1)?)));
+            Ok((keyed_ratings(&rows)?, last.transpose()?))
+        };
+        self.database.query(query).await
+    }
+
     /// Writes the current ratings. A row that was updated later is left unchanged. So is a row that was created before
     /// the cluster's rating; those rows are returned, because the battles played here must first be applied on top of
     /// them.
@@ -356,14 +378,18 @@ async fn write(
     let created =
         ratings.iter().map(|(_, _, rating)| to_millis(rating.created)).collect::<Vec<_>>();
     let older = tx.rows(sql, &[all.ids(), rule_sets.into(), created.into()]).await?;
+    let older = keyed_ratings(&older)?;
+    tx.commit().await?;
+    Ok(older)
+}
+
+/// Reads rows that have a player and a rule set before the rating. Skips those that are not valid here.
+fn keyed_ratings(rows: &[Row]) -> Result<Vec<(PlayerId, RuleSetId, Rating)>, QueryError> {
     let read = |row: &Row| {
         let [player, rule_set]: [String; 2] = [row.try_get(0)?, row.try_get(1)?];
         let key = player.parse().ok().zip(rule_set.parse().ok());
         let rating = rating_of(row, 2)?;
         Ok(key.map(|(player, rule_set)| (player, rule_set, rating)))
     };
-    let older =
-        older.iter().filter_map(|row| read(row).transpose()).collect::<Result<_, QueryError>>()?;
-    tx.commit().await?;
-    Ok(older)
+    rows.iter().filter_map(|row| read(row).transpose()).collect()
 }

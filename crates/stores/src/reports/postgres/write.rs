@@ -101,7 +101,8 @@ pub(super) async fn close(
     let mut details = details.clone();
     let (body, error) = if row.players.iter().any(|player| player.is_erased()) {
         // The messages and the texts from the rules may name the player.
-        details.reason = details.reason.map(|_| "finished".into());
+        let is_played = matches!(end.result, ReportResult::Played(_));
+        details.reason = details.reason.map(|it| if is_played { "finished".into() } else { it });
         (Err(MissingReason::PlayerErased), None)
     } else {
         (body, error)

@@ -119,7 +119,10 @@ async fn advance(app: &App, batch: &[(PlayerId, PendingErasure)]) -> Result<(), 
     }
     let wanted: Arc<BTreeSet<_>> = Arc::new(due.iter().copied().map(ErasedId::from).collect());
     let mut mentions = list::scan(app, MentionKind::Block, Arc::clone(&wanted)).await?;
-    mentions.extend(list::scan(app, MentionKind::Webhook, Arc::clone(&wanted)).await?);
+    // Again the outbox, for an event that an operator has resent meanwhile.
+    for kind in [MentionKind::Webhook, MentionKind::FailedWebhook, MentionKind::Webhook] {
+        mentions.extend(list::scan(app, kind, Arc::clone(&wanted)).await?);
+    }
     if has_old_battles {
         mentions.extend(list::scan(app, MentionKind::RatedBattle, wanted).await?);
     }

@@ -1,0 +1,147 @@
+//! Decides a scripted battle's one result, whatever ends it. Players, records, ratings and webhooks all get this result.
+
+use serde::{Deserialize, Serialize};
+use serverv2_machine::{BattleSetup, EndReason, Outcome, PerSeat, RESULTS_LEVEL, Seat};
+use serverv2_rules::{BattleResult, RulesCommand};
+
+use super::{Lifecycle, SURRENDER, ScriptedBattle};
+use crate::engine::{ActualEnd, CallContext, Sink, reason_on_wire};
+use crate::rulesets::RuleSet;
+
+/// What decides a result, besides the rules.
+pub(super) struct Ending {
+    /// Whether the battle began at feature level 13 or later. In an older one, a forfeit is always a loss.
+    is_current: bool,
+    aborts_unplayed: bool,
+    pub(super) timeouts: Timeouts,
+}
+
+/// For each seat, whether the server has chosen for its player.
+#[derive(Clone, Copy, Default, Serialize, Deserialize)]
+pub(super) struct Timeouts(PerSeat<bool>);
+
+impl Ending {
+    pub(super) fn new(setup: &BattleSetup) -> Self {
+        let is_current = *setup.level >= RESULTS_LEVEL;
+        Self { is_current, aborts_unplayed: false, timeouts: Timeouts::default() }
+    }
+
+    pub(super) fn set_rule_set(&mut self, rule_set: &RuleSet) {
+        self.aborts_unplayed = self.is_current && rule_set.aborts_unplayed();
+    }
+}
+
+/// Maps an end reason given by the rules to an `EndReason`.
+fn parse_end_reason(reason: &str) -> EndReason {
+    let known = [EndReason::AllPetFainted, EndReason::Surrender, EndReason::TotalTimeTimeout];
+    known.into_iter().find(|it| reason_on_wire(*it) == reason).unwrap_or(EndReason::Rules)
+}
+
+impl ScriptedBattle {
+    /// Whether the battle would be aborted if it ended now, because of a player for whom `counts` is true.
+    fn is_unplayed(&self, counts: impl Fn(Seat) -> bool) -> bool {
+        self.ending.aborts_unplayed
+            && self.players.seats().any(|it| self.chosen[it] == 0 && counts(it))
+    }
+
+    fn stop(&mut self, status: Lifecycle) {
+        self.status = status;
+        self.clocks.stop();
+        self.offers = Default::default();
+    }
+
+    /// Notes a call of the rules, and ends the battle if they say so. `actor` is as in [`Self::play`].
+    ///
+    /// A player can win by a move before the opponent's first turn. An agreement, or play by timeouts alone, is aborted.
+    pub(super) fn note_call(
+        &mut self,
+        command: &RulesCommand<'_>,
+        actor: Option<(Seat, bool)>,
+        end: Option<&mut BattleResult>,
+    ) {
+        if let Some((seat, true)) = actor {
+            self.ending.timeouts.0[seat] = true;
+        }
+        let Some(end) = end else { return };
+        let is_optional = matches!(command, RulesCommand::Choose { .. }) && actor.is_none();
+        if self.is_unplayed(|seat| is_optional || self.ending.timeouts.0[seat]) {
+            return self.stop(Lifecycle::Aborted);
+        }
+        if let RulesCommand::Leave { reason, .. } = command
+            && self.ending.is_current
+            && !self.has_battle_wire()
+            && [SURRENDER, reason_on_wire(EndReason::Rules)].contains(&&*end.reason)
+        {
+            // These say no more than that the player has left.
+            end.reason = (*reason).to_owned();
+        }
+        self.status = Lifecycle::Ended;
+        self.clocks.stop();
+        let winner = end.winner.map(|seat| self.seat_at(seat));
+        self.outcome =
+            Some(Outcome::new(self.players.count(), winner, parse_end_reason(&end.reason)));
+        self.end_reason = Some(end.reason.clone());
+    }
+
+    /// Ends the battle because of `seat`, for a reason outside the rules. That player loses, unless the rules' `leave`
+    /// declares a result. The pair holds the outcome's reason and the actual one.
+    pub(super) fn forfeit(
+        &mut self,
+        seat: Seat,
+        (reason, actual_reason): (EndReason, &'static str),
+        call: CallContext,
+        sink: &mut dyn Sink,
+    ) {
+        if self.outcome.is_some() || self.status == Lifecycle::Aborted {
+            return;
+        }
+        self.verification.is_forfeited = true;
+        if self.is_unplayed(|_| true) {
+            return self.stop(Lifecycle::Aborted);
+        }
+        let loss = Outcome::lost_by(self.players.count(), seat, reason);
+        let protocol_reasons_only = self.has_battle_wire();
+        sink.ending(ActualEnd { reason: actual_reason, protocol_reasons_only });
+        if self.status != Lifecycle::On {
+            self.clear_previews();
+        } else if self.pool.info().leave && self.error.is_none() {
+            let command = RulesCommand::Leave { seat: seat.index(), reason: actual_reason };
+            self.play(&command, call, None, sink);
+        }
+        // A failure of the rules, now or earlier, does not save the player.
+        if let Some(error) = self.error.take() {
+            tracing::warn!(fault = error, "the rules were in a failed state when a player lost");
+        }
+        self.stop(Lifecycle::Ended);
+        let has_own_reason =
+            !protocol_reasons_only && self.end_reason.as_deref() != Some(actual_reason);
+        let is_overruled = |declared: &Outcome| {
+            self.ending.is_current && (has_own_reason || !declared.standings().eq(loss.standings()))
+        };
+        if let Some(mut declared) = self.outcome.filter(is_overruled) {
+            declared.reason = EndReason::Rules;
+            self.outcome = Some(declared);
+            return;
+        }
+        self.end_reason = Some(actual_reason.to_owned());
+        // The rules may already have ended the battle and emitted the message.
+        if self.outcome.replace(loss).is_none() {
+            self.emit_end(reason_on_wire(reason), sink);
+        }
+    }
+
+    /// See [`Battle::end_as`](super::Battle::end_as).
+    pub(super) fn adopt_result(&mut self, winner: Option<Seat>, reason: &str, sink: &mut dyn Sink) {
+        if self.outcome.is_some() {
+            return;
+        }
+        (self.verification.is_forfeited, self.error) = (true, None);
+        if self.status == Lifecycle::Unstarted {
+            self.clear_previews();
+        }
+        self.stop(Lifecycle::Ended);
+        self.outcome = Some(Outcome::new(self.players.count(), winner, EndReason::Rules));
+        self.end_reason = Some(reason.to_owned());
+        self.emit_end(reason, sink);
+    }
+}

@@ -1,0 +1,363 @@
+//! Lists running battles, and returns one battle with its result or its report.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use axum::extract::rejection::QueryRejection;
+use axum::extract::{Path, Query, State};
+use axum::response::Response;
+use serde::{Deserialize, Serialize};
+use serverv2_base::system::random::wall_ms;
+use serverv2_base::text::time::iso_timestamp;
+use serverv2_battle::schema::NanoIdText;
+use serverv2_gateway::sockets::correspondence::CorrespondenceResult;
+use serverv2_machine::{
+    AssignmentsView, CorrespondenceRow, CorrespondenceView, LogTime, Machine, PlayerId, Records,
+    ReportId, ReportsView, RoomId, RoomView, WallTime, external_id,
+};
+use serverv2_stores::reports::Report;
+use tokio::time::{Instant, timeout_at};
+use utoipa::{IntoParams, ToSchema};
+
+use super::request::{self, NamedPlayer, Refused, RoomInPath, refusal};
+use crate::rest::error::{ApiError, Success};
+use crate::rest::{App, reports, responses};
+
+/// Maximum number of battles on a page, and of the correspondence battles that it examines, ended ones included.
+const PAGE_MAX: usize = 200;
+const EXAMINED_MAX: usize = 2_000;
+/// Time that a request spends on finding out whose turn it is in live battles.
+const STATUS_BUDGET: Duration = Duration::from_secs(5);
+
+/// A battle, for the studio's backend.
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct BackendBattle {
+    /// The id that the battle's webhooks have.
+    #[schema(value_type = NanoIdText)]
+    pub room_id: RoomId,
+    /// Null, like `isCorrespondence`, once only the battle's report is left.
+    #[schema(required = true)]
+    pub rule_set_id: Option<String>,
+    #[schema(required = true)]
+    is_correspondence: Option<bool>,
+    /// What the backend has called the battle.
+    #[schema(required = true)]
+    pub reference: Option<String>,
+    /// The id of its report.
+    report_id: String,
+    /// In the order of their seats.
+    pub players: Vec<BackendPlayer>,
+    /// ISO 8601.
+    started_at: String,
+    /// The first of the players' deadlines.
+    #[schema(required = true)]
+    pub deadline: Option<String>,
+    /// Null while the battle runs.
+    #[schema(required = true)]
+    pub result: Option<BackendResult>,
+}
+
+/// A player of a battle.
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct BackendPlayer {
+    /// The player's id.
+    pub id: String,
+    #[schema(required = true)]
+    external_id: Option<String>,
+    /// The player's name when the battle started.
+    pub name: String,
+    /// Whether the battle waits for this player. Null if that took too long to find out for a live battle.
+    #[schema(required = true)]
+    pub is_on_turn: Option<bool>,
+    /// When the player's time runs out, if they are on turn and have a limit, as an ISO 8601 time.
+    #[schema(required = true)]
+    deadline: Option<String>,
+    /// The end of the player's holiday, while their clocks stand still.
+    #[schema(required = true)]
+    paused_until: Option<String>,
+}
+
+/// The end of a battle, as in `battle.ended`.
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct BackendResult {
+    /// Null for a draw, or if the battle was aborted.
+    #[schema(required = true)]
+    pub winner: Option<BackendPlayer>,
+    /// As in `BATTLE_END`. An aborted battle has `aborted`, `expired` or `rules_failed`.
+    pub reason: String,
+    /// Whether the battle ended without a result.
+    pub is_aborted: bool,
+    /// ISO 8601.
+    ended_at: String,
+}
+
+/// A page of running battles, in the order of their ids.
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
+pub struct BattlePage {
+    /// There may be none although `next` is set.
+    pub battles: Vec<BackendBattle>,
+    /// The `after` of the next page, or null after the last.
+    #[schema(value_type = Option<NanoIdText>, required = true)]
+    pub next: Option<RoomId>,
+}
+
+#[derive(Deserialize, IntoParams)]
+#[serde(rename_all = "camelCase", deny_unknown_fields)]
+#[into_params(parameter_in = Query)]
+pub(super) struct PageQuery {
+    /// The `next` of the previous page.
+    after: Option<String>,
+    /// 1 to 200, and 100 by default.
+    limit: Option<usize>,
+    /// Lists only the battles of the player with this id.
+    id: Option<String>,
+    /// Lists only the battles of the user with this external id.
+    external_id: Option<String>,
+    /// The language of the refusals that all routes share.
+    #[expect(dead_code, reason = "read for every route")]
+    lang: Option<String>,
+}
+
+/// Converts a later log time to an ISO 8601 time.
+pub(super) fn time_of(app: &App, at: LogTime) -> String {
+    iso_timestamp(WallTime(wall_ms().saturating_add(at.ms_since(app.cluster.log_time()))))
+}
+
+impl BackendBattle {
+    fn new<'a>(
+        records: &dyn Records,
+        (room, started): (RoomId, WallTime),
+        players: impl Iterator<Item = (&'a str, &'a str)>,
+    ) -> Self {
+        let player = |(id, name): (&str, &str)| BackendPlayer {
+            id: id.to_owned(),
+            external_id: id
+                .parse()
+                .ok()
+                .and_then(|id| external_id(records, id))
+                .map(|it| it.to_string()),
+            name: name.to_owned(),
+            is_on_turn: Some(false),
+            deadline: None,
+            paused_until: None,
+        };
+        let reference = AssignmentsView::new(records).get(room).and_then(|it| it.reference);
+        Self {
+            room_id: room,
+            rule_set_id: None,
+            is_correspondence: None,
+            reference: reference.map(|it| it.to_string()),
+            report_id: ReportId::for_room(room).to_string(),
+            players: players.map(player).collect(),
+            started_at: iso_timestamp(started),
+            deadline: None,
+            result: None,
+        }
+    }
+
+    /// Describes a live battle, without whose turn it is.
+    fn live(records: &dyn Records, room: &RoomView<'_>) -> Self {
+        let players = room.setup.players.iter().map(|it| (it.player.as_str(), &*it.name));
+        let mut battle = Self::new(records, (room.id, room.setup.wall), players);
+        battle.players.iter_mut().for_each(|player| player.is_on_turn = None);
+        let rule_set_id = room.mode.map(|mode| mode.rule_set.to_string());
+        Self { rule_set_id, is_correspondence: Some(false), ..battle }
+    }
+
+    fn correspondence(
+        app: &App,
+        (machine, records): (&Machine, &dyn Records),
+        (room, row): &(RoomId, CorrespondenceRow),
+    ) -> Self {
+        let players = row.players.iter().zip(&row.names).map(|(id, name)| (id.as_str(), &**name));
+        let mut battle = Self::new(records, (*room, row.started), players);
+        (battle.rule_set_id, battle.is_correspondence) =
+            (Some(row.rule_set.to_string()), Some(true));
+        if let Some((result, at)) = &row.end {
+            let CorrespondenceResult { winner_id, reason, is_aborted, ended_at } =
+                CorrespondenceResult::new(&row.players, result, *at);
+            let winner =
+                winner_id.and_then(|id| battle.players.iter().find(|it| it.id == id.as_str()));
+            battle.result =
+                Some(BackendResult { winner: winner.cloned(), reason, is_aborted, ended_at });
+            return battle;
+        }
+        let seats = row.players.map_seats(|seat| {
+            let is_on_turn = row.turn.prompts[seat].is_some();
+            (is_on_turn, is_on_turn.then(|| machine.correspondence_deadline(row, seat)))
+        });
+        battle.set_turn(app, seats.as_slice());
+        for (player, until) in battle.players.iter_mut().zip(row.holidays.iter()) {
+            player.paused_until = (*until > app.cluster.log_time()).then(|| time_of(app, *until));
+        }
+        battle
+    }
+
+    fn reported(records: &dyn Records, room: RoomId, report: &Report) -> Self {
+        let players = report.sides.iter().map(|side| (&*side.player, &*side.name));
+        let mut battle = Self::new(records, (room, report.started), players);
+        battle.result =
+            report.final_result(room).zip(report.end.as_ref()).map(|(it, end)| BackendResult {
+                winner: it.winner.and_then(|seat| battle.players.get(seat.index()).cloned()),
+                reason: it.reason.to_string(),
+                is_aborted: it.is_aborted,
+                ended_at: iso_timestamp(end.at),
+            });
+        battle
+    }
+
+    pub(super) fn set_turn(&mut self, app: &App, seats: &[(bool, Option<LogTime>)]) {
+        for (player, (is_on_turn, deadline)) in self.players.iter_mut().zip(seats) {
+            player.is_on_turn = Some(*is_on_turn);
+            // A replica does not know that a restore has postponed the deadline.
+            player.deadline =
+                deadline.map(|at| time_of(app, at).max(player.deadline.take().unwrap_or_default()));
+        }
+        self.deadline = self.players.iter().filter_map(|it| it.deadline.clone()).min();
+    }
+}
+
+/// Finds out whose turn it is in the live ones of these running battles.
+async fn add_live_turns(app: &App, battles: &mut [BackendBattle]) {
+    let until = Instant::now() + STATUS_BUDGET;
+    for battle in battles.iter_mut().filter(|it| it.is_correspondence == Some(false)) {
+        match timeout_at(until, app.gateway.battle_status(battle.room_id)).await {
+            Ok(status) => status.iter().for_each(|it| battle.set_turn(app, it.seats.as_slice())),
+            Err(_) => return,
+        }
+    }
+}
+
+fn page(
+    app: &App,
+    (machine, records): (&Machine, &dyn Records),
+    player: Option<PlayerId>,
+    (after, limit): (Option<RoomId>, usize),
+) -> BattlePage {
+    let view = CorrespondenceView::new(records);
+    let (rows, live): (Box<dyn Iterator<Item = _>>, Box<dyn Iterator<Item = _>>) = match player {
+        Some(it) => (Box::new(view.of_player(it).into_iter()), Box::new(machine.live_rooms_of(it))),
+        None => {
+            let rooms = machine.rooms_after(after).filter_map(|id| machine.room(id));
+            let live = rooms.filter(|it| it.is_live() && !it.setup.clocks.is_correspondence());
+            (Box::new(view.after(after)), Box::new(live.take(limit + 1)))
+        }
+    };
+    let (mut battles, mut next) = (Vec::new(), None);
+    for (examined, row) in (1..).zip(rows.filter(|(room, _)| Some(*room) > after)) {
+        if row.1.end.is_none() {
+            battles.push(BackendBattle::correspondence(app, (machine, records), &row));
+        }
+        if battles.len() > limit || examined == EXAMINED_MAX {
+            next = Some(row.0);
+            break;
+        }
+    }
+    let live = live.filter(|room| Some(room.id) > after && next.is_none_or(|last| room.id <= last));
+    battles.extend(live.map(|room| BackendBattle::live(records, &room)));
+    battles.sort_by_key(|battle| battle.room_id);
+    if battles.len() > limit {
+        battles.truncate(limit);
+        next = battles.last().map(|battle| battle.room_id);
+    }
+    BattlePage { battles, next }
+}
+
+/// List running battles.
+///
+/// Includes idle correspondence battles, and those that players have started themselves.
+#[utoipa::path(
+    get, path = "/api/v1/backend/battles", operation_id = "list_running_battles", tag = "Backend",
+    params(PageQuery),
+    responses((status = 200, description = "A page.", body = Success<BattlePage>), Refused, responses::Unavailable),
+    security(("bearer" = [])),
+)]
+pub(super) async fn list(
+    State(app): State<Arc<App>>,
+    query: Result<Query<PageQuery>, QueryRejection>,
+) -> Result<Response, ApiError> {
+    let Query(query) = query.map_err(|error| ApiError::validation(error.body_text()))?;
+    let after = query.after.filter(|it| !it.is_empty()).map(|it| it.parse()).transpose();
+    let after =
+        after.map_err(|_| ApiError::validation("after must be the `next` of the previous page"))?;
+    let limit = query.limit.unwrap_or(PAGE_MAX / 2);
+    if !(1..=PAGE_MAX).contains(&limit) {
+        return Err(ApiError::validation(format!("limit must be from 1 to {PAGE_MAX}")));
+    }
+    app.cluster.read_linearizable(|_, _| ()).await.map_err(refusal)?;
+    let named = NamedPlayer { id: query.id, external_id: query.external_id, team: None };
+    let is_named = named.id.is_some() || named.external_id.is_some();
+    let player = is_named.then(|| request::player_id(&app, &named, "")).transpose()?;
+    let mut found = app
+        .cluster
+        .read(|machine, records| page(&app, (machine, records), player, (after, limit)))
+        .value;
+    add_live_turns(&app, &mut found.battles).await;
+    Ok(Success::response(None, found))
+}
+
+/// Get a battle, with its result once it has ended.
+///
+/// An ended battle is found for as long as its report is kept, and a correspondence battle for at least 14 days.
+#[utoipa::path(
+    get, path = "/api/v1/backend/battles/{roomId}", operation_id = "get_backend_battle", tag = "Backend",
+    params(RoomInPath),
+    responses((status = 200, description = "The battle.", body = Success<BackendBattle>), Refused, responses::Unavailable),
+    security(("bearer" = [])),
+)]
+pub(super) async fn get(
+    State(app): State<Arc<App>>,
+    Path(room): Path<String>,
+) -> Result<Response, ApiError> {
+    let mut battle = find(&app, request::room(&room)?).await?;
+    add_live_turns(&app, std::slice::from_mut(&mut battle)).await;
+    Ok(Success::response(None, battle))
+}
+
+/// Looks a battle up, wherever the cluster has it.
+pub(super) async fn find(app: &App, room: RoomId) -> Result<BackendBattle, ApiError> {
+    let known = app.cluster.read_linearizable(|machine, records| {
+        let battle = match CorrespondenceView::new(records).get(room) {
+            Some(row) => Some(BackendBattle::correspondence(app, (machine, records), &(room, row))),
+            None => machine
+                .room(room)
+                .filter(RoomView::is_live)
+                .map(|it| BackendBattle::live(records, &it)),
+        };
+        (battle, ReportsView::new(records).find(ReportId::for_room(room)).is_some())
+    });
+    let (battle, has_row) = known.await.map_err(refusal)?.value;
+    if let Some(battle) = battle {
+        return Ok(battle);
+    }
+    let report = app.reports.store.find(&ReportId::for_room(room).to_string()).await;
+    let report = report.map_err(|error| ApiError::from_proposal(error, request::FAILED))?;
+    // The database has the start of a battle that a restore has lost.
+    let report =
+        report.filter(|it| has_row || it.end.is_some()).ok_or_else(|| request::no_battle(room))?;
+    Ok(app.cluster.read(|_, records| BackendBattle::reported(records, room, &report)).value)
+}
+
+/// Get a battle's report.
+///
+/// The response is that of `GET /api/v1/battles/{id}`, so a proxy can block that public route. A correspondence battle has
+/// a report once it has ended.
+#[utoipa::path(
+    get, path = "/api/v1/backend/battles/{roomId}/report", operation_id = "get_backend_report", tag = "Backend",
+    params(RoomInPath),
+    responses((status = 200, description = "The report.", body = Object), Refused, responses::Unavailable),
+    security(("bearer" = [])),
+)]
+pub(super) async fn report(
+    State(app): State<Arc<App>>,
+    Path(room): Path<String>,
+) -> Result<Response, ApiError> {
+    let room = request::room(&room)?;
+    app.cluster.read_linearizable(|_, _| ()).await.map_err(refusal)?;
+    let found = reports::response(&app, &ReportId::for_room(room).to_string()).await;
+    let found = found.map_err(|error| ApiError::from_proposal(error, request::FAILED))?;
+    found.ok_or_else(|| request::no_battle(format!("{room} with a report")))
+}

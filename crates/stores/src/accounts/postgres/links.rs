@@ -1,0 +1,59 @@
+//! Copies of the links between players and their external ids, so that a link outlives a restore.
+//!
+//! Like tombstones (`erase.rs`), they are rows of `serverv2.requests` that never expire. An erasure deletes them.
+
+use std::sync::Arc;
+
+use serverv2_machine::{LinkPlayer, PlayerId};
+use tokio_postgres::Row;
+
+use super::error::QueryError;
+use super::pool::PgPool;
+
+/// Selects the links whose player exists.
+macro_rules! select_links {
+    () => {
+        "select r.key, p.id from serverv2.requests r join players p on p.id = encode(r.player, 'escape') \
+         where r.scope = 'external id'"
+    };
+}
+
+fn link_of(row: &Row) -> Result<Option<LinkPlayer>, QueryError> {
+    let (external_id, player): (String, String) = (row.try_get(0)?, row.try_get(1)?);
+    Ok(player.parse().ok().map(|player| LinkPlayer { player, external_id: external_id.into() }))
+}
+
+async fn select(pool: &Arc<PgPool>, sql: &str, key: &str) -> Result<Vec<LinkPlayer>, QueryError> {
+    let mut tx = pool.begin().await?;
+    let rows = tx.rows(sql, &[key.into()]).await?;
+    tx.end_read_only();
+    rows.iter().filter_map(|row| link_of(row).transpose()).collect()
+}
+
+pub(super) async fn find(
+    pool: &Arc<PgPool>,
+    external_id: &str,
+) -> Result<Option<PlayerId>, QueryError> {
+    let found = select(pool, concat!(select_links!(), " and r.key = $1"), external_id).await?;
+    Ok(found.first().map(|link| link.player))
+}
+
+/// Returns the next page of links. Start after the empty string.
+pub(crate) async fn page(pool: &Arc<PgPool>, after: &str) -> Result<Vec<LinkPlayer>, QueryError> {
+    select(pool, concat!(select_links!(), " and r.key > $1 order by r.key limit 1000"), after).await
+}
+
+/// Stores a link, unless its player has been erased meanwhile.
+pub(super) async fn put(
+    pool: &Arc<PgPool>,
+    player: PlayerId,
+    external_id: &str,
+) -> Result<(), QueryError> {
+    let sql = "insert into serverv2.requests as r (scope, key, kind, player, at) \
+               select 'external id', $1, 'link', convert_to(id, 'UTF8'), 'infinity' from players where id = $2 \
+               on conflict (scope, key) do update set player = excluded.player where r.player <> excluded.player";
+    let mut tx = pool.begin().await?;
+    tx.run(sql, &[external_id.into(), player.to_string().into()]).await?;
+    tx.commit().await?;
+    Ok(())
+}

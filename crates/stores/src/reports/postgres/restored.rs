@@ -1,0 +1,41 @@
+//! Reads what the database has learnt since the backup that a cluster was restored from.
+
+use serverv2_machine::{FinalResult, LinkPlayer, ReportId, RoomId};
+
+use super::PostgresReports;
+use crate::accounts::StoreError;
+use crate::accounts::postgres::links;
+use crate::reports::queries::final_result;
+
+impl PostgresReports {
+    /// Returns the results of those of these battles that have ended.
+    pub(crate) async fn results_of(
+        &self,
+        rooms: &[RoomId],
+    ) -> Result<Vec<FinalResult>, StoreError> {
+        let ids: Vec<_> = rooms.iter().map(|room| ReportId::for_room(*room).to_string()).collect();
+        let sql = "select wanted.at, coalesce(r.battle_result::text, 'abandoned'), \
+                   coalesce(r.metadata->>'endReason', r.end_reason::text, 'aborted') \
+                   from unnest($1::text[]) with ordinality as wanted (id, at) \
+                   join battle_records r on r.id = wanted.id where r.ended_at is not null";
+        let query = |_| async {
+            let mut tx = self.database.pool.begin().await?;
+            let rows = tx.rows(sql, &[ids.clone().into()]).await?;
+            tx.end_read_only();
+            let mut results = Vec::new();
+            for row in rows {
+                let (at, result, reason) =
+                    (row.try_get::<_, i64>(0)?, row.try_get(1)?, row.try_get(2)?);
+                let room = usize::try_from(at - 1).ok().and_then(|at| rooms.get(at));
+                results.extend(room.map(|room| final_result(*room, result, reason)));
+            }
+            Ok(results)
+        };
+        self.database.query(query).await
+    }
+
+    /// Returns the next page of the links to external ids. Start after the empty string.
+    pub(crate) async fn links_after(&self, after: &str) -> Result<Vec<LinkPlayer>, StoreError> {
+        self.database.query(|_| links::page(&self.database.pool, after)).await
+    }
+}

@@ -1,0 +1,201 @@
+//! Commands of a studio's backend that start a battle between named players, and end a player's logins.
+
+use std::fmt;
+use std::sync::Arc;
+
+use serde::{Deserialize, Serialize};
+
+use super::sessions::{end_all, leave_private_rooms};
+use super::{CommandHandler, check_not_erased};
+use crate::applied::{Ended, Started};
+use crate::assignments::{self, Assignment, AssignmentsView};
+use crate::bans::BansView;
+use crate::correspondence::CorrespondenceWriter;
+use crate::effect::Effect;
+use crate::ids::{PlayerId, SessionKey};
+use crate::input::{Clocks, PackRef};
+use crate::levels::BACKEND_LEVEL;
+use crate::limits::{
+    ABSENCE_MIN_MS, ASSIGNMENTS_MAX, GRACE_MAX_MS, NAME_CHARS_MAX, REFERENCE_BYTES_MAX, ROOMS_MAX,
+    TEAM_BYTES_MAX, truncated,
+};
+use crate::private_rooms::PrivateRoomRejection;
+use crate::queues::{BattleMode, QueueConfig};
+use crate::ratings::Rating;
+use crate::rejection::Rejection;
+use crate::seats::Seats;
+use crate::state::rooms::RoomSide;
+use crate::state::{ApplyContext, Machine};
+
+/// Starts a battle between named players, who may be offline. In a live battle, each player's newest session takes the
+/// seat, and leaves its queue or private room. A player without one has until the battle's ready deadline to connect.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct StartBattle {
+    /// The players, in the order of their seats.
+    pub seats: Seats<AssignedSeat>,
+    /// The pack for which the teams were validated.
+    pub pack: PackRef,
+    /// The rule set, and its rating system if the battle is rated.
+    pub queue: QueueConfig,
+    /// The time limits.
+    pub clocks: Clocks,
+    /// The time that the players of a live battle have to get ready, in milliseconds.
+    pub ready_ms: u64,
+    /// What the backend has said about the battle.
+    pub assignment: Assignment,
+}
+
+/// One seat of a [`StartBattle`].
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct AssignedSeat {
+    /// The player.
+    pub player: PlayerId,
+    /// The player's name in the external database.
+    pub name: Arc<str>,
+    /// The normalised team as JSON text.
+    pub team: Arc<str>,
+    /// The player's rating in the external database.
+    pub known: Option<Rating>,
+}
+
+impl CommandHandler for StartBattle {
+    const POSITION: u32 = 76;
+    const KIND: u8 = 89;
+    const LEVEL: u32 = BACKEND_LEVEL;
+
+    fn apply(
+        &self,
+        machine: &mut Machine,
+        ctx: &mut ApplyContext<'_>,
+    ) -> Result<Started, Rejection> {
+        let earlier =
+            self.assignment.key.and_then(|it| AssignmentsView::new(ctx.records).by_key(it));
+        if let Some((room, earlier)) = earlier {
+            let is_retry = earlier.request == self.assignment.request;
+            return is_retry.then_some(Started { room, is_new: false }).ok_or(Rejection::KeyReused);
+        }
+        self.check(machine, ctx)?;
+        let sides = self.seats.each_ref().map(|seat| self.prepare(machine, ctx, seat));
+        let QueueConfig { rule_set, rating, .. } = self.queue.clone();
+        let mode = BattleMode { rule_set, rating, private_room: None };
+        // The battle's first event repeats the reference.
+        let room = machine.new_room_id(ctx);
+        assignments::insert(ctx.records, room, &self.assignment);
+        machine.open_room(ctx, self.pack.clone(), sides.clone(), self.clocks, Some(mode));
+        // The ready deadline comes first, so that a player who never connects does not lose.
+        let grace_ms = self.ready_ms.min(GRACE_MAX_MS);
+        for (seat, side) in sides.entries().filter(|_| !self.clocks.is_correspondence()) {
+            if side.session.is_away() {
+                machine.await_player(room, seat, ctx.now.plus_ms(grace_ms + ABSENCE_MIN_MS));
+                let others = sides.others(seat).map(|it| sides[it].session.clone()).collect();
+                let player = side.session.player;
+                ctx.emit(Effect::SeatLost { room, seat, player, others, grace_ms });
+            }
+        }
+        Ok(Started { room, is_new: true })
+    }
+}
+
+impl StartBattle {
+    fn check(&self, machine: &Machine, ctx: &ApplyContext<'_>) -> Result<(), Rejection> {
+        let reference = self.assignment.reference.as_deref().unwrap_or_default();
+        let is_twice = |(at, seat): (_, &AssignedSeat)| {
+            self.seats.others(at).any(|other| self.seats[other].player == seat.player)
+        };
+        if reference.len() > REFERENCE_BYTES_MAX
+            || self.seats.count() != 2
+            || self.seats.entries().any(is_twice)
+            || self.seats.iter().any(|it| it.team.len() > TEAM_BYTES_MAX || it.player.is_bot())
+            || self.clocks.is_correspondence() && !self.pack.is_scripted()
+        {
+            return Err(Rejection::InputInvalid);
+        }
+        if machine.playable_pack(ctx.records) != Some(&self.pack) {
+            return Err(PrivateRoomRejection::RulesChanged.into());
+        }
+        if machine.rooms.len() >= ROOMS_MAX {
+            return Err(PrivateRoomRejection::TooManyRooms.into());
+        }
+        if AssignmentsView::new(ctx.records).count() >= ASSIGNMENTS_MAX {
+            return Err(Rejection::CorrespondenceFull);
+        }
+        let is_live = !self.clocks.is_correspondence();
+        self.seats.iter().try_for_each(|AssignedSeat { player, .. }| {
+            check_not_erased(ctx, *player)?;
+            if !machine.uses_external_database() && ctx.records.player(*player).is_none() {
+                Err(Rejection::PlayerUnknown)
+            } else if BansView::new(ctx.records).find(*player, None, ctx.wall).is_some() {
+                Err(Rejection::Banned)
+            } else if is_live && machine.has_live_seat(*player) {
+                Err(PrivateRoomRejection::InBattle.into())
+            } else if is_live {
+                Ok(())
+            } else {
+                machine.check_game_limit(ctx.records, *player)
+            }
+        })
+    }
+
+    /// Stores what the battle needs from the external database, and frees the session that takes the seat.
+    fn prepare(
+        &self,
+        machine: &mut Machine,
+        ctx: &mut ApplyContext<'_>,
+        seat: &AssignedSeat,
+    ) -> RoomSide {
+        let AssignedSeat { player, name, team, known } = seat;
+        if machine.uses_external_database() {
+            let name = truncated(name, 4 * NAME_CHARS_MAX);
+            CorrespondenceWriter(ctx.records).set_away_name(*player, &name);
+            super::queue::import_rating(ctx.records, *player, &self.queue, known.as_ref());
+        }
+        let sessions = machine.sessions_of(*player).filter(|_| !self.clocks.is_correspondence());
+        let newest =
+            sessions.max_by_key(|(_, it)| (it.authenticated, it.opened)).map(|(key, _)| key);
+        if let Some(session) = &newest {
+            machine.leave_correspondence(ctx, session);
+            if machine.take_ticket(session).is_some() {
+                ctx.emit(Effect::TicketRemoved { session: session.clone() });
+            }
+            leave_private_rooms(machine, ctx, std::slice::from_ref(session));
+        }
+        let session = newest.unwrap_or_else(|| SessionKey::away(*player));
+        RoomSide { session, team: Arc::clone(team) }
+    }
+}
+
+impl fmt::Display for StartBattle {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("start-battle")?;
+        self.seats.iter().try_for_each(|seat| write!(f, " {}", seat.player))?;
+        write!(f, " rules={}", self.queue.rule_set)
+    }
+}
+
+/// Makes all tokens that a player has invalid, and ends their sessions.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct EndLogins {
+    /// The player.
+    pub player: PlayerId,
+    /// Grace period for returning to a live battle with a new login, in milliseconds.
+    pub grace_ms: u64,
+}
+
+impl CommandHandler for EndLogins {
+    const POSITION: u32 = 77;
+    const KIND: u8 = 90;
+    const LEVEL: u32 = BACKEND_LEVEL;
+
+    fn apply(&self, machine: &mut Machine, ctx: &mut ApplyContext<'_>) -> Result<Ended, Rejection> {
+        check_not_erased(ctx, self.player)?;
+        machine.end_logins(ctx, self.player);
+        let sessions = machine.sessions.of_player(self.player).collect();
+        Ok(Ended { sessions: end_all(machine, ctx, sessions, self.grace_ms) })
+    }
+}
+
+impl fmt::Display for EndLogins {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "end-logins {}", self.player)
+    }
+}

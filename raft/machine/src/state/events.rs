@@ -1,0 +1,147 @@
+//! The events that battles cause for a studio's backend. Their storage is in [`crate::webhooks`].
+
+use super::{ApplyContext, Machine};
+use crate::assignments::{self, AssignmentsView};
+use crate::clock::{LogTime, WallTime};
+use crate::codec::Added;
+use crate::correspondence::{
+    CorrespondenceRow, CorrespondenceView, CorrespondenceWriter, News, Turn,
+};
+use crate::effect::Effect;
+use crate::ids::RoomId;
+use crate::input::Input;
+use crate::levels::{BACKEND_LEVEL, WEBHOOKS_LEVEL};
+use crate::limits::{WEBHOOK_TEXT_BYTES_MAX, truncated};
+use crate::seats::Seat;
+use crate::timers::{self, Timer};
+use crate::webhooks::{Subject, Webhook, WebhookEvent, WebhooksView, WebhooksWriter};
+
+impl ApplyContext<'_> {
+    /// Converts a later log time to wall time, for display.
+    pub(crate) fn wall_at(&self, at: LogTime) -> WallTime {
+        WallTime(self.wall.0.saturating_add(at.ms_since(self.now)))
+    }
+}
+
+impl Machine {
+    /// Writes an event about a battle to the outbox, if webhooks are enabled. The battle may be idle.
+    pub(crate) fn push_webhook(&self, ctx: &mut ApplyContext<'_>, id: RoomId, event: WebhookEvent) {
+        if self.level < WEBHOOKS_LEVEL || !WebhooksView::new(ctx.records).is_enabled() {
+            return;
+        }
+        let (players, rule_set, is_correspondence) = if let Some(room) = self.rooms.get(id) {
+            let rule_set = self.rooms.modes.get(&id).map(|mode| mode.rule_set.clone());
+            (room.setup.player_ids(), rule_set, room.is_correspondence())
+        } else if let Some(battle) = CorrespondenceView::new(ctx.records).get(id) {
+            (battle.players, Some(battle.rule_set), true)
+        } else {
+            return;
+        };
+        let reference =
+            Added(AssignmentsView::new(ctx.records).get(id).and_then(|it| it.reference));
+        let (room, at, wall) = (id, ctx.now, ctx.wall);
+        let webhook =
+            Webhook { room, players, rule_set, is_correspondence, at, wall, event, reference };
+        WebhooksWriter(ctx.records).push(&Subject::Battle(webhook).into(), self.level);
+    }
+
+    /// Stores whose turn it is, and notifies the players to whom the turn has come or who have news.
+    pub(crate) fn record_turn(
+        &self,
+        ctx: &mut ApplyContext<'_>,
+        id: RoomId,
+        turn: Turn,
+        news: &[News],
+    ) {
+        let Some(mut battle) = CorrespondenceView::new(ctx.records).get(id) else { return };
+        let before = std::mem::replace(&mut battle.turn, turn);
+        if before.prompts != turn.prompts {
+            battle.moved_at = ctx.now;
+        }
+        CorrespondenceWriter(ctx.records).put(id, &battle);
+        for News { input, seat, name } in news {
+            if *input > before.after && battle.players.get(*seat).is_some() {
+                let name = truncated(name, WEBHOOK_TEXT_BYTES_MAX);
+                self.push_webhook(ctx, id, WebhookEvent::News(*seat, name));
+            }
+        }
+        for seat in battle.players.seats() {
+            let is_new = turn.prompts[seat].is_some() && turn.prompts[seat] != before.prompts[seat];
+            if is_new && !self.continues_turn(id, seat, &before) {
+                self.announce_turn(ctx, (id, &battle), seat);
+            }
+            reschedule_warning(ctx, (id, seat), before.low_time_at(seat), turn.low_time_at(seat));
+        }
+        if before.prompts != turn.prompts || before.deadlines != turn.deadlines {
+            ctx.emit(Effect::CorrespondenceChanged { players: battle.players });
+        }
+    }
+
+    /// Returns whether a player was on turn, and nothing but their own choices has moved the battle on since.
+    fn continues_turn(&self, id: RoomId, seat: Seat, before: &Turn) -> bool {
+        let inputs = self.rooms.get(id).and_then(|room| room.inputs.get(before.after as usize..));
+        let is_foreign = |input: &Input| match input {
+            Input::Select(by, _) => *by != seat,
+            other => *other == Input::Tick,
+        };
+        self.level >= BACKEND_LEVEL
+            && before.prompts[seat].is_some()
+            && !inputs.unwrap_or_default().iter().any(|it| is_foreign(&it.input))
+    }
+
+    /// Tells the backend that a player is on turn.
+    pub(crate) fn announce_turn(
+        &self,
+        ctx: &mut ApplyContext<'_>,
+        (id, battle): (RoomId, &CorrespondenceRow),
+        seat: Seat,
+    ) {
+        let deadline = battle.turn.deadline.map(|first| match self.level >= BACKEND_LEVEL {
+            true => self.correspondence_deadline(battle, seat),
+            false => first,
+        });
+        let deadline = deadline.map(|at| ctx.wall_at(at));
+        self.push_webhook(ctx, id, WebhookEvent::Turn(seat, deadline));
+    }
+
+    /// Fires a batch of the timers in the records.
+    pub(crate) fn fire_timers(&self, ctx: &mut ApplyContext<'_>) {
+        for (id, timer) in timers::take_due(ctx.records, ctx.now) {
+            match timer {
+                Timer::AssignmentEnd => assignments::remove(ctx.records, id),
+                Timer::LowTime(seat) => {
+                    let Some(battle) = CorrespondenceView::new(ctx.records).get(id) else {
+                        continue;
+                    };
+                    let deadline = self.correspondence_deadline(&battle, seat);
+                    // A restore may have postponed it, and has then announced the turn again.
+                    if battle.turn.deadline_of(seat) == Some(deadline) {
+                        self.push_webhook(
+                            ctx,
+                            id,
+                            WebhookEvent::LowTime(seat, ctx.wall_at(deadline)),
+                        );
+                    }
+                }
+            }
+        }
+    }
+}
+
+/// Moves a seat's warning. A turn that begins with little time has none, because its own event has the deadline.
+fn reschedule_warning(
+    ctx: &mut ApplyContext<'_>,
+    (id, seat): (RoomId, Seat),
+    before: Option<LogTime>,
+    after: Option<LogTime>,
+) {
+    if before == after {
+        return;
+    }
+    before.into_iter().for_each(|at| timers::cancel(ctx.records, at, id, Timer::LowTime(seat)));
+    if let Some(at) =
+        after.filter(|at| *at > ctx.now && WebhooksView::new(ctx.records).is_enabled())
+    {
+        timers::set(ctx.records, at, id, Timer::LowTime(seat));
+    }
+}
