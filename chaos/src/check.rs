@@ -180,7 +180,7 @@ checks! {
         ["kill-leader", "leader-in-minority", "pause-leader-ten", "kill-all"];
     "I19" i19_hidden with_built_in_rules "no client receives battle information that is hidden from it"
         ["kill-any", "rolling-restart", "isolate"];
-    "I20" i20_webhooks with_webhooks "each battle's webhooks arrive, in order and with stable ids"
+    "I20" i20_webhooks with_webhooks "each battle's webhooks arrive, in order and with stable ids; they and the players have the result in the Raft log"
         ["kill-leader", "kill-all", "power-cut-all", "leader-in-minority"];
     "W" witness always "acknowledged operations appear in the Raft log in an order consistent with real time"
         ["kill-leader", "leader-in-minority", "pause-leader-ten"];

@@ -1,9 +1,12 @@
-//! I20: the start and the end of each battle reach the receiver of webhooks, in that order, each under one id.
+//! I20: the start and the end of each battle reach the receiver of webhooks, in that order, each under one id. The
+//! webhook, the Raft log and the players all have the same result.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::Findings;
 use crate::evidence::Evidence;
+use crate::evidence::model::BattleResult;
+use crate::record::ServerEvent;
 
 pub(super) fn examine(evidence: &Evidence) -> Findings {
     let mut findings = Findings::default();
@@ -42,7 +45,35 @@ pub(super) fn examine(evidence: &Evidence) -> Findings {
             }
         }
     }
+    compare_results(evidence, &mut findings);
     findings
+}
+
+/// Compares each result that a player or the receiver was told with the one in the Raft log.
+fn compare_results(evidence: &Evidence, findings: &mut Findings) {
+    let sent = evidence.observations.iter().filter(|it| it.kind == "webhook-result");
+    let sent = sent.map(|it| (it.at, "the receiver", it.item.as_str(), it.result.as_str()));
+    let shown = evidence.events.iter().filter_map(|it| match &it.event {
+        ServerEvent::Battle { room, kind, winner, .. } if kind == "BATTLE_END" => {
+            Some((it.at, it.player.as_str(), room.as_str(), winner.as_deref().unwrap_or("draw")))
+        }
+        _ => None,
+    });
+    for (at, recipient, room, told) in sent.chain(shown) {
+        let Some(history) = evidence.replay.rooms.get(room).filter(|it| it.ended.is_some()) else {
+            continue;
+        };
+        let logged = match history.result {
+            Some(BattleResult::Won(seat)) => history.players.get(seat).map(String::as_str),
+            Some(BattleResult::Drawn) => Some("draw"),
+            None => Some("aborted"),
+        };
+        if let Some(logged) = logged.filter(|it| *it != told) {
+            let what =
+                format!("{recipient} got the result {told} of {room}, but the log has {logged}");
+            findings.add_violation(at, what);
+        }
+    }
 }
 
 #[cfg(test)]
@@ -59,7 +90,11 @@ mod tests {
             serde_json::from_value(line).expect("a valid history line")
         });
         let mut evidence = Evidence::from_lines(lines.collect());
-        evidence.logs = vec![vec![line(1, 1, "room-opened r A=ann B=bob coordinator=n1")]];
+        evidence.logs = vec![vec![
+            line(1, 1, "room-opened r A=ann B=bob coordinator=n1"),
+            line(1, 2, "battle-ended r B wins: Surrender"),
+            line(1, 3, "tick"),
+        ]];
         evidence.analyse_logs();
         examine(&evidence).violations.len()
     }
@@ -73,5 +108,16 @@ mod tests {
         assert_eq!(count_violations(&[refused]), 1);
         assert_eq!(count_violations(&[started, ("webhook", "3", "battle.started r")]), 1);
         assert_eq!(count_violations(&[refused, ended, started]), 1);
+    }
+
+    #[test]
+    fn webhook_has_the_result_in_the_log() {
+        let violations = |result| {
+            count_violations(&[
+                ("webhook", "1", "battle.started r"),
+                ("webhook-result", "r", result),
+            ])
+        };
+        assert_eq!(["bob", "ann", "draw", "aborted"].map(violations), [0, 1, 1, 1]);
     }
 }

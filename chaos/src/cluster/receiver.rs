@@ -72,6 +72,13 @@ async fn receive(
         item,
         answer: answer.join(" "),
     });
+    if body["type"] == "battle.ended" {
+        let (data, about) = (&body["data"], "webhook-result".to_owned());
+        let no_winner = if data["isAborted"] == true { "aborted" } else { "draw" };
+        let answer = data["winner"]["id"].as_str().unwrap_or(no_winner).to_owned();
+        let item = data["roomId"].as_str().unwrap_or_default().to_owned();
+        history.write(|t| HistoryLine::Observation { t, about, node: 0, item, answer });
+    }
     let mut response = Response::new(Empty::new());
     if !is_accepted {
         *response.status_mut() = StatusCode::INTERNAL_SERVER_ERROR;

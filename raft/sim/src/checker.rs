@@ -19,8 +19,8 @@ use std::hash::{DefaultHasher, Hasher as _};
 
 use serverv2_machine::limits::CLIENT_KEY_MS;
 use serverv2_machine::{
-    Applied, Command, CorrespondenceView, Digest, Effect, Entry, Input, LogTime, NodeId, Proposal,
-    Rejection, Reply, RoomId, ScopedKey, SessionKey, encode_entry,
+    Applied, Command, CorrespondenceView, Digest, Effect, Entry, Input, LogTime, NodeId, Outcome,
+    Proposal, Rejection, Reply, RoomId, ScopedKey, SessionKey, encode_entry,
 };
 use serverv2_raft_simulated::simulation::ObservedEntry;
 use serverv2_raft_simulated::{CommandOutcome, SavedVote};
@@ -43,6 +43,8 @@ pub(crate) struct Checker {
     /// The running correspondence battles, and the number of times that one has left memory.
     games: BTreeSet<RoomId>,
     unloads: usize,
+    /// The outcome of each battle that has ended; `None` if it was aborted.
+    outcomes: BTreeMap<RoomId, Option<Outcome>>,
     /// Index of the last entry that closed each session.
     closed: BTreeMap<SessionKey, u64>,
     votes: BTreeMap<NodeId, SavedVote>,
@@ -142,6 +144,7 @@ impl Checker {
         }
         self.check_rooms(observed);
         self.check_games(observed);
+        self.check_results(observed);
     }
 
     fn check_proposal(&mut self, index: u64, proposal: &Proposal, applied: &Applied) {
@@ -172,7 +175,12 @@ impl Checker {
                 Effect::RoomOpened { room, setup, .. } if setup.clocks.is_correspondence() => {
                     self.games.insert(*room);
                 }
-                Effect::BattleEnded { room, .. } => drop(self.games.remove(room)),
+                Effect::BattleEnded { room, outcome, .. } => {
+                    self.games.remove(room);
+                    if self.outcomes.insert(*room, *outcome).is_some() {
+                        self.report_violation(format!("{room} has ended twice"));
+                    }
+                }
                 Effect::RoomRemoved { room } => {
                     self.unloads += usize::from(self.games.contains(room));
                 }
@@ -244,6 +252,21 @@ impl Checker {
         };
         if let Some(lost) = self.games.iter().find(|id| !is_whole(id)) {
             self.report_violation(format!("{lost} or one of its inputs is lost"));
+        }
+    }
+
+    /// Checks that the players' lists have the outcome with which a battle has ended.
+    fn check_results(&mut self, observed: &ObservedEntry<'_>) {
+        let effects = observed.applied.iter().flat_map(|it| &it.effects);
+        for effect in effects {
+            let Effect::BattleEnded { room, outcome, .. } = effect else { continue };
+            let row = CorrespondenceView::new(observed.records).get(*room);
+            let listed = row.map(|row| row.end.map(|(result, _)| result.outcome));
+            if listed.is_some_and(|it| it != Some(*outcome)) {
+                self.report_violation(format!(
+                    "{room} ended with {outcome:?}, but is listed with {listed:?}"
+                ));
+            }
         }
     }
 
