@@ -47,12 +47,13 @@ export interface End {
 
 /**
  * Sends a message to one player or to all viewers. `Messages` maps each message type to its data. The function remains
- * usable until the promises started by the current call have settled.
+ * usable until the promises started by the current call have settled. In a correspondence battle, the type `$news` also
+ * sends the webhook `battle.news`.
  */
-export type Tell<Messages> = <Type extends keyof Messages & string>(
+export type Tell<Messages> = <Type extends (keyof Messages & string) | '$news'>(
   to: Seat | 'all',
   type: Type,
-  data: Messages[Type],
+  data: Type extends '$news' ? { name: string } : Messages[Type & keyof Messages],
 ) => void;
 
 /** The subset of JSON Schema that describes the values of a form. It needs `type`, `enum` or `const`. */
@@ -160,7 +161,7 @@ export interface Rules<State, Choice, View = State, Messages = Record<string, un
   /** Called when a player runs out of time. If omitted, the player's first choice is played. */
   timeout?(state: State, seat: Seat, tell: Tell<Messages>): void;
 
-  /** Called when a player has left permanently and lost. Needed only to send `BATTLE_END` or other messages from the rules. */
+  /** Called when a player forfeits. If `end` then returns a result, such as a draw, it counts. Otherwise that player loses. */
   leave?(state: State, seat: Seat, tell: Tell<Messages>, reason: LeaveReason): void;
 
   /** Validates a team before a player queues with it. Returns the problems, or nothing if the team is valid. */

@@ -59,6 +59,11 @@ export declare const battleEvents: {
         players: Player[];
         isCorrespondence?: boolean;
     }): State;
+    /** @param {State} state @param {{ roomId: string, messages: Message[] }} missed */
+    missedMessages(state: State, { roomId, messages }: {
+        roomId: string;
+        messages: Message[];
+    }): State;
     /** @param {State} state @param {{ roomId: string }} battle */
     battleReconnect: (state: State, { roomId }: {
         roomId: string;

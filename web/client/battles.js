@@ -65,7 +65,8 @@ function enter(state, battle, phase) {
       current: known.id || !battle.id ? known : battle,
     })
   }
-  const details = battle.id !== state.battle.detailsOf && NO_DETAILS
+  // Missed messages follow the details, and can arrive before the client has entered their battle.
+  const details = battle.id !== state.battle.detailsOf ? NO_DETAILS : !state.battle.current && { messages: state.battle.messages }
   const entered = update(state, 'battle', { phase, current: battle, result: undefined, ...NOTHING_SHOWN, ...details })
   return update(entered, 'prompt', { optional: undefined })
 }
@@ -131,7 +132,10 @@ export const battleTransitions = {
   seated(state, { id }) {
     const fresh = update(state, 'battle', { isStreamed: false, ownClock: undefined, isSurrendering: false })
     const unprompted = nextDecision(fresh, { offer: undefined, settled: undefined, history: NONE })
-    return resync({ ...enter(unprompted, { id, role: 'player' }, 'matched'), search: NO_SEARCH, sync: undefined })
+    // A battle that the game's backend has started takes the player out of their private room.
+    const { current: room, isFetched } = state.room
+    const moved = update(unprompted, 'room', { isFetched: isFetched && (!room || room.battleRoomId === id) })
+    return resync({ ...enter(moved, { id, role: 'player' }, 'matched'), search: NO_SEARCH, sync: undefined })
   },
 
   /** A sync has found the player's battle running. @param {State} state @param {Snapshot} snapshot @returns {State} */
@@ -186,6 +190,15 @@ export const battleEvents = {
     if (roomId === seat.opening) return update(next, 'seat', { opening: undefined })
     const isOwn = players.some(({ id }) => id === playerId) && !battle.toWatch
     return isOwn ? returnTo(next, roomId) : update(next, 'battle', { announced: roomId })
+  },
+
+  /** @param {State} state @param {{ roomId: string, messages: Message[] }} missed */
+  missedMessages(state, { roomId, messages }) {
+    const { detailsOf, messages: known } = state.battle
+    const unseen = messages.filter(({ sequenceId }) => !known.some(it => it.sequenceId === sequenceId))
+    if (roomId !== detailsOf || unseen.length === 0) return state
+    const all = [...known, ...unseen].sort((one, other) => one.sequenceId - other.sequenceId)
+    return update(state, 'battle', { messages: all.slice(-MESSAGES_MAX) })
   },
 
   /** @param {State} state @param {{ roomId: string }} battle */

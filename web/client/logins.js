@@ -5,6 +5,7 @@
 
 import { recall, remember, requestTokens, tokensOf } from './guests.js'
 import { request, send } from './rest.js'
+import { ignore } from './util.js'
 
 /** @typedef {{ playerId: string, name: string } & Tokens} Account Pass it to `BattleClient`, and store it like a guest. */
 /** @typedef {{ playerId: string, playerName: string, auth: { accessToken: string, refreshToken: string } }} ExternalLogin */
@@ -18,9 +19,11 @@ import { request, send } from './rest.js'
  */
 export async function logIn(url, login, { language } = {}) {
   if (typeof login !== 'string') return accountOf(login.playerId, login.playerName, login.auth)
-  const auth = await requestTokens(url, 'refresh', { refreshToken: login }, language)
-  const { playerName } = await request(url, `auth/check-player/${auth.player.id}`, { language })
-  return accountOf(auth.player.id, playerName, auth)
+  // A link may be opened twice. That is no sign of theft, and must not end the login that its first use began.
+  const auth = await requestTokens(url, 'refresh', { refreshToken: login, isLink: true }, language)
+  // The link is used up by now, and the name is unavailable during an outage of the database.
+  const named = await request(url, `auth/check-player/${auth.player.id}`, { language }).catch(ignore)
+  return accountOf(auth.player.id, named?.playerName ?? '', auth)
 }
 
 /**

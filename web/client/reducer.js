@@ -12,7 +12,7 @@ import { activeBattle, isSeated, isWatching, NO_SEARCH, resync, update } from '.
 /** @typedef {typeof transitions} Transitions */
 /** @typedef {{ [Type in keyof Transitions]: { type: Type } & (Parameters<Transitions[Type]> extends [any, infer Data, ...any] ? Data : unknown) }[keyof Transitions]} Event */
 
-const BATTLE_EVENTS = ['battleDetails', 'battleEvent', 'battleReconnect', 'roomClosed', 'timerSnapshot']
+const BATTLE_EVENTS = ['battleDetails', 'battleEvent', 'battleReconnect', 'missedMessages', 'roomClosed', 'timerSnapshot']
 /** @type {Search} */
 const LEAVING = { phase: 'leaving' }
 

@@ -130,7 +130,9 @@ export async function become(player) {
 /** Uses the login that the game's own site has put into the address, if there is one. */
 export async function followLogin() {
   const token = takeLogin()
-  if (token) await logIn(SERVER, token, { language: language() }).then(player => become({ ...player, isExternal: true }), fail)
+  // The Back button and a link in an email lead here again, after the first visit has used the token up.
+  const refused = (/** @type {unknown} */ error) => (codeOf(error) === 'REFRESH_TOKEN_INVALID' && guest.stored?.isExternal) || fail(error)
+  if (token) await logIn(SERVER, token, { language: language() }).then(player => become({ ...player, isExternal: true }), refused)
 }
 
 /** Asks for the active game, which may have changed. */

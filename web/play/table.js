@@ -20,8 +20,8 @@ import { language, named, words } from './words.js'
 
 /** With more choices there is a field to search them. */
 const CHOICES_MAX = 40
-/** The server's own messages. */
-const UNLISTED = ['BATTLE_START', 'TURN_ACTION', 'BATTLE_END']
+/** The server's own messages, and those for the game's backend. */
+const UNLISTED = ['BATTLE_START', 'TURN_ACTION', 'BATTLE_END', '$news']
 
 const forms = new Forms(rewrite)
 const optionalForms = new Forms(rewrite)
