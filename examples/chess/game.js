@@ -26,6 +26,9 @@ import { Chess, DEFAULT_POSITION } from 'chess.js';
 /** Seat 0 has White. @param {State} state @returns {Seat} */
 const mover = ({ moves }) => (moves.length % 2 === 0 ? 0 : 1);
 
+/** @param {Seat} seat @returns {Seat} */
+const other = (seat) => (seat === 0 ? 1 : 0);
+
 /**
  * Lists the legal moves. `moves({ verbose: true })` is many times slower: it generates all moves again for each one.
  * @param {Chess} chess
@@ -45,7 +48,7 @@ function legalMoves(chess) {
 /** @param {State} state @param {Chess} chess @returns {End | null} */
 function resultOf(state, chess) {
   const draw = (/** @type {string} */ reason) => ({ winner: null, reason });
-  if (state.legal.length === 0) return state.isCheck ? { winner: mover(state) === 0 ? 1 : 0, reason: 'checkmate' } : draw('stalemate');
+  if (state.legal.length === 0) return state.isCheck ? { winner: other(mover(state)), reason: 'checkmate' } : draw('stalemate');
   if (chess.isInsufficientMaterial()) return draw('insufficient material');
   if (state.seen.filter((hash) => hash === state.seen.at(-1)).length >= 3) return draw('repetition');
   return chess.isDrawByFiftyMoves() ? draw('fifty moves') : null;
@@ -73,10 +76,13 @@ export default {
     return offer === seat ? [] : [{ draw: 'accept' }, { draw: 'decline' }];
   },
 
-  choose(state, seat, choice) {
+  choose(state, seat, choice, tell) {
     if ('draw' in choice) {
       state.offer = choice.draw === 'offer' ? seat : null;
-      if (choice.draw === 'offer') state.hasOffered[seat] = true;
+      if (choice.draw === 'offer') {
+        state.hasOffered[seat] = true;
+        tell(other(seat), '$news', { name: 'draw offer' });
+      }
       if (choice.draw === 'accept') state.result = { winner: null, reason: 'agreement' };
       return;
     }
@@ -88,6 +94,13 @@ export default {
     state.moves.push(san);
     state.last = choice;
     reach(state, after);
+  },
+
+  // Without a result from here, the player who has left loses.
+  leave(state, seat, _tell, reason) {
+    const [board] = state.fen.split(' ');
+    const opponentHasPieces = (seat === 0 ? /[pnbrq]/ : /[PNBRQ]/).test(board);
+    if (reason === 'total_time_timeout' && !opponentHasPieces) state.result = { winner: null, reason: 'timeout against a lone king' };
   },
 
   end: (state) => state.result,

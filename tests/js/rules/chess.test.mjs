@@ -40,6 +40,16 @@ test('a game ends in each of the ways of chess', () => {
   for (const [winner, reason, moves, fen] of ends) assert.deepEqual(rules.end(played(moves, fen)), { winner, reason })
 })
 
+test('a flag draws against a lone king', () => {
+  const after = (/** @type {0 | 1} */ seat, /** @type {string} */ reason) => {
+    const state = played('h1h2', 'k7/8/8/8/8/8/8/K6R w - - 0 1')
+    rules.leave(state, seat, () => {}, reason)
+    return rules.end(state)
+  }
+  const draw = { winner: null, reason: 'timeout against a lone king' }
+  assert.deepEqual([after(0, 'total_time_timeout'), after(1, 'total_time_timeout'), after(0, 'surrender')], [draw, null, null])
+})
+
 test('the choices include castling, en passant and promotions', () => {
   const state = played('a2a4', 'r3k2r/8/8/8/1p6/8/P5p1/4K2R w Kkq - 0 1')
   const expected = new Chess(state.fen).moves({ verbose: true }).map(({ lan }) => lan)
@@ -63,6 +73,7 @@ test('a draw offer can be declined, lapses with the opponent\'s move, and can be
   await black.choose({ draw: 'offer' })
   await white.choose(move('e2e4'))
   assert.deepEqual(await offered(white), ['offer'])
+  await black.choose(move('e7e5'))
   await white.choose({ draw: 'offer' })
   await black.choose({ draw: 'accept' })
   assert.deepEqual((await white.hears('BATTLE_END')).data, { winner: null, reason: 'agreement' })
