@@ -11,17 +11,24 @@ import { eventually, until } from '../wait.mjs'
 /** In every state, and in no view. */
 export const HIDDEN = 'a hidden card'
 
-/** The players take turns to write a word. `win` wins, and a timeout writes `pass`. @param {number} version */
+/**
+ * The players take turns to write a word. `win` wins, and a timeout writes `pass`. After `truce`, a forfeit is a draw.
+ * @param {number} version
+ */
 const rules = version => `export default {
   start: () => ({ words: [], notes: [], hidden: '${HIDDEN}' }),
   choices: ({ words }, seat) => (seat === words.length % 2 ? ['pass', { $form: { type: 'string', maxLength: 40 } }] : []),
   optional: () => [{ draw: true }, { wave: true }, { $form: { type: 'integer', minimum: 1, maximum: 9 } }],
   validate: (state, seat, value) => (value === 7 ? 'Not seven.' : null),
-  choose(state, seat, choice) {
+  choose(state, seat, choice, tell) {
+    if (choice.wave) tell(1 - seat, 'WAVE', { seat })
+    if (choice === 9) tell(1 - seat, '$news', { name: 'nine' })
     if (choice === 'fail') throw new Error('a planned failure')
     state[typeof choice === 'string' ? 'words' : 'notes'].push(choice)
   },
-  end({ words, notes }) {
+  leave: state => void (state.hasLeft = true),
+  end({ words, notes, hasLeft }) {
+    if (hasLeft && words.includes('truce')) return { winner: null, reason: 'truce' }
     if (notes.at(-1)?.draw) return { winner: null, reason: 'agreement' }
     return words.at(-1) === 'win' && { winner: 1 - (words.length % 2), reason: 'said so' }
   },
