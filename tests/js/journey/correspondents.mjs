@@ -19,7 +19,7 @@ import { Site } from './site.mjs'
 import { outlasting, PATIENCE_MS } from './timing.mjs'
 
 /** @typedef {{name: string, guest: any, node: number, client?: BattleClient<any>, invitation?: string, isBanned?: boolean}} Person */
-/** @typedef {{id: string, players: Person[], words: string[], movedOn: number, end?: {winner: Person, on: number}}} Battle */
+/** @typedef {{id: string, players: Person[], words: string[], movedOn: number, end?: {winner?: Person, on: number}}} Battle */
 
 const NAMES = ['ann', 'bob', 'cy']
 const [TURN_DAYS, LISTED_DAYS, DAY_MS] = [3, 14, 86_400_000]
@@ -64,7 +64,8 @@ class Club {
 
   /** @param {Battle} battle @param {Person} loser */
   lose(battle, loser, on = this.today) {
-    battle.end ??= { winner: battle.players.find(it => it !== loser), on }
+    const isAborted = battle.words.length < 2 && !battle.words.includes('win')
+    battle.end ??= { winner: isAborted ? undefined : battle.players.find(it => it !== loser), on }
   }
 
   /** Advances log time, and commits an entry so that the next leader continues from there. @param {number} ms */
@@ -83,7 +84,7 @@ class Club {
       for (const battle of this.battles.filter(isListed)) {
         const row = correspondence.battles.find(it => it.roomId === battle.id)
         const shown = [row?.isYourTurn, row?.result?.winnerId, open?.id === battle.id && view?.words]
-        const expected = [!battle.end && mover(battle) === person, battle.end?.winner.guest.playerId, open?.id === battle.id && battle.words]
+        const expected = [!battle.end && mover(battle) === person, battle.end && (battle.end.winner?.guest.playerId ?? null), open?.id === battle.id && battle.words]
         if (isDeepStrictEqual(shown, expected)) continue
         return new Finding('picture', 'correspondence', `${person.name} sees ${JSON.stringify(shown)} instead of ${JSON.stringify(expected)}`)
       }

@@ -116,6 +116,7 @@ test('chess is played to mate across closed tabs, a stop of all nodes and a new 
   const [white, black] = end.players.map(({ id }) => id)
   const turns = [white, black, white, black].map(id => ['turn.started', roomId, id])
   const seen = [...events.values()].map(({ type, data }) => [type, data.roomId, (data.player ?? data.winner)?.id])
+  turns.splice(3, 0, ['battle.news', roomId, white])
   assert.deepEqual(seen, [['battle.started', roomId, undefined], ...turns, ['battle.ended', roomId, black]])
   assert.equal(end.reason, 'checkmate')
   assert.deepEqual(complaints, [])

@@ -13,7 +13,7 @@ import { eventually, until } from '../wait.mjs'
 import { byMail, invite, lettersPack, rest, STEADY, unloaded, Writer, writers } from './letters.mjs'
 
 /** A battle stays in memory if its deadline is less than 20 s away. */
-const ruleSets = { short: byMail('turn = "30s"\ntimeout = "lose"') }
+const ruleSets = { short: `abort_unplayed = false\n${byMail('turn = "30s"\ntimeout = "lose"')}` }
 
 after(closeAll)
 
@@ -102,6 +102,8 @@ describe('an idle battle', { concurrency: true }, () => {
     const [ended, running] = [await invite(ann, bob), await invite(ann, bob)]
     await ann.ok('requestCorrespondence', { invite: true })
     await ann.write(running, 'planted-word')
+    await bob.write(running, 'two')
+    await ann.write(running, 'three')
     await ann.write(ended, 'win')
     await unloaded(node, running)
     assert.equal((await bob.listed(running)).opponentName, 'Planted Name')

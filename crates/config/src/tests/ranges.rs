@@ -123,7 +123,7 @@ pub(super) fn allowed(setting: &Setting) -> Vec<String> {
     match setting.kind {
         SettingKind::Number { min, max, .. } => vec![min.to_string(), max.to_string()],
         SettingKind::Switch { .. } => vec!["true".into(), "false".into()],
-        SettingKind::Secret { .. } if setting.name.starts_with("EXTERNAL_") => {
+        SettingKind::Secret { .. } if setting.allowed().starts_with("at least 32 visible") => {
             boundary_values(setting)
         }
         SettingKind::Secret { .. } => SECRETS.iter().map(|text| (*text).to_owned()).collect(),

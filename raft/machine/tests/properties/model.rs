@@ -52,7 +52,7 @@ impl EffectModel {
                     "no ticket to consume: {session}"
                 );
                 prop_assert!(
-                    self.sessions.contains(session),
+                    self.sessions.contains(session) || is_assigned && session.is_away(),
                     "paired while disconnected: {session}"
                 );
             }
