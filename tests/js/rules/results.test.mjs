@@ -7,7 +7,7 @@ import { setTimeout as pause } from 'node:timers/promises'
 import { backend, battle, start, startReceiver } from '../backend.mjs'
 import { Client, closeClients } from '../npm-client.mjs'
 import { closeAll } from '../player.mjs'
-import { startServer, UNLIMITED } from '../server.mjs'
+import { startServer, UNLIMITED, writeFiles } from '../server.mjs'
 import { until } from '../wait.mjs'
 import { byMail, invite, lettersPack, meet, rest, STEADY, writers } from './letters.mjs'
 
@@ -101,6 +101,24 @@ test('a battle that ends before each player has moved is aborted and unrated', a
     assert.deepEqual([await ann.result(roomId), await recorded(roomId)], [[null, 'aborted'], [null, 'aborted']])
   }
   assert.deepEqual([await recorded(await meet([ann, bob], 'grace')), await ratings(ann)], [[null, 'aborted'], []])
+})
+
+test('a surrender that the rules offer is no first move', async t => {
+  const rules = `export default {
+    wire: 'battle',
+    start: () => ({}),
+    choices: (state, seat) => (seat === 0 ? [{ type: 'pass' }, { type: 'surrender' }] : []),
+    choose: state => void (state.isOver = true),
+    end: ({ isOver }) => isOver && { winner: 1, reason: 'surrender' },
+  }`
+  const own = await startServer({ ...STEADY, ...hooks.env, PACKS_DIR: writeFiles({ 'rules.js': rules }, lettersPack()) })
+  t.after(own.stop)
+  const [ann, bob] = await writers(own, own)
+  const roomId = await start(own, [ann, bob])
+  await ann.listed(roomId, row => row.isYourTurn)
+  await ann.ok('openBattle', { roomId })
+  await ann.choose({ type: 'surrender', player: ann.id })
+  assert.deepEqual(await bob.result(roomId), [null, 'aborted'])
 })
 
 test('a player who is away gets the news by webhook, and the messages on opening the battle', async () => {

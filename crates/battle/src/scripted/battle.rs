@@ -291,7 +291,9 @@ impl Battle for ScriptedBattle {
         self.clocks.settle(call.now);
         // If it is the last missing choice, the rules end the battle with their own messages.
         let is_last = self.has_battle_wire() && self.pending().eq([seat]);
-        if let Some(offer) = self.offered_surrender(seat).filter(|_| is_last) {
+        // As a choice, it would count as this player's first move.
+        let is_choice = is_last && !self.is_unplayed(|_| true);
+        if let Some(offer) = self.offered_surrender(seat).filter(|_| is_choice) {
             self.submit(seat, &Selection::Own(offer), call, sink);
         }
         self.forfeit(seat, (EndReason::Surrender, SURRENDER), call, sink);

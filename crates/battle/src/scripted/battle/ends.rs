@@ -39,7 +39,7 @@ fn parse_end_reason(reason: &str) -> EndReason {
 
 impl ScriptedBattle {
     /// Whether the battle would be aborted if it ended now, because of a player for whom `counts` is true.
-    fn is_unplayed(&self, counts: impl Fn(Seat) -> bool) -> bool {
+    pub(super) fn is_unplayed(&self, counts: impl Fn(Seat) -> bool) -> bool {
         self.ending.aborts_unplayed
             && self.players.seats().any(|it| self.chosen[it] == 0 && counts(it))
     }
