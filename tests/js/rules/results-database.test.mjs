@@ -6,11 +6,11 @@ import { afterEach, test } from 'node:test'
 
 import { backend, battle, logIn, start, startReceiver, user } from '../backend.mjs'
 import { closeAll } from '../player.mjs'
-import { temporary } from '../programs.mjs'
+import { run as execute, temporary } from '../programs.mjs'
 import { clusterNodes, Node, serverv2 } from '../server.mjs'
 import { startPostgres } from '../services.mjs'
 import { until } from '../wait.mjs'
-import { lettersPack, rest, STEADY, Writer } from './letters.mjs'
+import { lettersPack, STEADY, Writer } from './letters.mjs'
 
 afterEach(closeAll)
 
@@ -41,7 +41,7 @@ test('a player with a token moves while the database is down', async t => {
 })
 
 test('a restore keeps the results and users that the database has, and says whose turn it is', async t => {
-  const { hooks, node, run } = await setUp(t)
+  const { database, hooks, node, run } = await setUp(t)
   const [ann, bob] = [await user(node, 'ann'), await user(node, 'bob')]
   const [ended, waiting] = [await start(node, [ann, bob]), await start(node, [bob, ann])]
   await ann.write(ended, 'one')
@@ -52,9 +52,9 @@ test('a restore keeps the results and users that the database has, and says whos
   const late = await user(node, 'late')
   const lost = await start(node, [late, ann], 'live')
   await until('its start in the database', async () => (await backend(node, `/battles/${lost}/report`)).status === 200)
-  const leader = async (/** @type {Node} */ at) => JSON.stringify(await rest(at, '/elo/leaderboard/days'))
-  await until('the rating in the database', async () => (await leader(node)).includes('1216'))
-  await until('the report in the database', async () => JSON.stringify(await rest(node, '/battles')).includes('said so'))
+  const stored = 'select elo_rating from player_elo_ratings, battle_records where ended_at is not null order by 1'
+  const query = async () => (await execute('psql', [database.env.DATABASE_URL, '-Atc', stored])).stdout
+  await until('the result and both ratings in the database', async () => (await query()) === '1184\n1216\n')
   await node.terminate()
 
   await serverv2('restore', '--from', file, '--data-dir', dir, '--node-id', '1')
@@ -66,4 +66,10 @@ test('a restore keeps the results and users that the database has, and says whos
   assert.equal((await backend(restored, `/battles/${lost}`)).code, 'BATTLE_NOT_FOUND')
   assert.ok(Date.parse((await hooks.next('cluster.restored')).graceUntil) > Date.now())
   assert.equal((await hooks.next('turn.started', waiting, 2)).player.id, bob.id)
+
+  // Their only ratings are newer than the backup.
+  const him = await Writer.at(restored, bob.account)
+  await him.write(waiting, 'win')
+  await him.result(waiting)
+  assert.equal((await restored.operate('player', 'show', '--id', bob.id)).ratings[0].rating, 1231)
 })

@@ -101,11 +101,14 @@ async fn adopt_ratings(cluster: &Cluster, database: &PostgresReports) -> Result<
             return Ok(count);
         };
         after = last;
-        // A rating that the cluster lacks is imported when its player next queues.
-        cluster.read(|_, records| {
+        // A rating that the cluster lacks is imported when its player next queues, which is too late for a running battle.
+        cluster.read(|machine, records| {
             page.retain(|(player, rule_set, stored)| {
                 let own = RatingsView::new(records).rating(*player, rule_set);
-                own.is_some_and(|own| stored.continues(&own))
+                own.map_or_else(
+                    || machine.seated_account(records, *player).is_some(),
+                    |own| stored.continues(&own),
+                )
             });
         });
         count += propose_all(cluster, page, RestoreStep::Ratings).await?;

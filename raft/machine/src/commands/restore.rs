@@ -31,7 +31,7 @@ pub struct AdvanceRestore {
 /// A step of a restore. Each list has at most [`RESTORED_MAX`] items. Append-only.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum RestoreStep {
-    /// Adopts the ratings in the external database that count more battles than the cluster's.
+    /// Adopts the ratings in the external database that count more battles than the cluster's, or that it lacks.
     Ratings(Vec<(PlayerId, RuleSetId, Rating)>),
     /// Ends running battles as the external database has them, without rating them again.
     Results(Vec<FinalResult>),
@@ -68,6 +68,7 @@ impl CommandHandler for AdvanceRestore {
         match (machine.restore_stage(ctx.records), &self.step) {
             (Some(RestoreStage::Reconcile), RestoreStep::Ratings(ratings)) => {
                 for (player, rule_set, rating) in ratings {
+                    RatingsWriter(ctx.records).import(*player, rule_set, rating);
                     RatingsWriter(ctx.records).adopt_newer(*player, rule_set, rating);
                 }
             }
