@@ -70,7 +70,7 @@ pub(super) fn battle_commands(room: &Arg, limit: &Arg) -> [Command; 5] {
             .args([room.clone(), confirm::yes_flag()]),
         Command::new("add-time").about("Add time to the clocks of a battle").args([
             room.clone(),
-            time.help("The time, such as 30s or 2 days."),
+            time.help("The time, such as 30s or 2d."),
             players("Add it only for this player."),
         ]),
     ]

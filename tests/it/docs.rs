@@ -151,9 +151,10 @@ async fn all_battle_traffic_matches_the_asyncapi_document() {
     }
     let mut described = document.names("send");
     described.remove("connect_error");
-    // These events need other packs. `teams.test.mjs` and `correspondence.test.mjs` in `tests/js/rules` cover them.
+    // These events need other packs. The tests in `tests/js/rules` cover them.
     described.remove("matchmakingError");
     described.remove("correspondenceChanged");
+    described.remove("missedMessages");
     assert_eq!(received.iter().map(String::as_str).collect::<BTreeSet<_>>(), described);
 }
 

@@ -413,7 +413,7 @@ test('a guest keeps several correspondence games, and continues them on another 
   await picture(bob, 'games-no-clocks')
   await giveUp(bob)
   await press(bob, 'Back to the start')
-  await row(bob, 'You have lost').waitFor()
+  await row(bob, 'The battle is over').waitFor()
   await bob.goto(withdrawn)
   await press(bob, 'Join the game')
   await bob.getByText('This invitation is no longer valid.').waitFor()
