@@ -1,6 +1,7 @@
 //! Part of I5: two compatible tickets are matched in the entry that makes them compatible. If tickets of two different
 //! players are still waiting after an entry, the match is being decided outside the replicated state. Tickets that are
-//! paired by rating may have to wait for a similar opponent, and are excluded.
+//! paired by rating may have to wait for a similar opponent, and are excluded. So are tickets that are held
+//! until their team has been checked against a new pack.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -26,6 +27,7 @@ pub(super) fn check_immediate_matching(evidence: &Evidence, findings: &mut Findi
     let applied_log = &evidence.applied_log;
     let mut rule_sets = rule_sets(evidence);
     rule_sets.retain(|_, rule_set| *rule_set == COMPETITIVE);
+    let rechecked = last_rechecks(applied_log);
     let mut queue = QueueReplay::default();
     for (index, effects) in &applied_log.merged {
         if applied_log.gaps.contains(index) {
@@ -33,6 +35,7 @@ pub(super) fn check_immediate_matching(evidence: &Evidence, findings: &mut Findi
         }
         effects.iter().for_each(|effect| queue.apply(&effect.text));
         queue.waiting.retain(|session| !rule_sets.contains_key(*session));
+        queue.waiting.retain(|session| rechecked.get(*session).is_none_or(|at| at <= index));
         if !is_entry_complete(applied_log, *index) {
             queue.waiting.clear();
         }
@@ -47,6 +50,16 @@ pub(super) fn check_immediate_matching(evidence: &Evidence, findings: &mut Findi
             findings.add_violation(at, what);
         }
     }
+}
+
+/// Returns the index at which each session's ticket was last checked again. The log does not show when its hold began.
+fn last_rechecks(applied_log: &AppliedLog) -> BTreeMap<&str, u64> {
+    let mut rechecked = BTreeMap::new();
+    for (index, effects) in &applied_log.merged {
+        let rest = effects.iter().filter_map(|it| it.text.strip_prefix("ticket-rechecked "));
+        rechecked.extend(rest.filter_map(|it| Some((it.split(' ').next()?, *index))));
+    }
+    rechecked
 }
 
 /// Whether some node logged both this entry and a later one. A node's last entry may be truncated.
@@ -134,6 +147,8 @@ mod tests {
         );
         let lost: &[&str] = &["session-closed ann:1 s at n1"];
         assert_eq!(violations(&[ann, lost, ADDED, later]), 0, "the ticket may be suspended");
+        let checked: &[&str] = &["ticket-rechecked ann:1 kept=false", "ticket-removed ann:1"];
+        assert_eq!(violations(&[ann, ADDED, checked, later]), 0, "the ticket was held");
         let again: &[&str] = &["ticket-added cid:1", "ticket-added ann:1"];
         assert_eq!(violations(&[ann, MATCHED, again, later]), 0, "Ann is still in a battle");
     }
