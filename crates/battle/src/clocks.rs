@@ -79,7 +79,7 @@ struct SeatClock {
     /// Time that was added while the player was not on turn, for their next turn.
     #[serde(default)]
     added_ms: i64,
-    /// The clocks stand still until this time.
+    /// The clocks are paused until this time.
     #[serde(default)]
     holiday_until: LogTime,
 }

@@ -44,7 +44,7 @@
 //! | correspondence battle | a battle whose players come and go; *idle* while its room is in the records instead of in memory |
 //! | away session | holds the seat or ticket of a correspondence battle while no client does |
 //! | assignment | what a studio's backend has said about a battle that it has started |
-//! | holiday | a time during which a player's clocks stand still in all their correspondence battles |
+//! | holiday | a time during which a player's clocks are paused in all their correspondence battles |
 //! | report | the stored record of a battle; *open* while the battle runs, its messages *pending* until rendered |
 //! | due | an action scheduled for a log time; [`Machine::next_deadline`] returns the earliest such time |
 //!

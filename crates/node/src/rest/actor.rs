@@ -1,4 +1,4 @@
-//! Who has asked for an action: an operator, or the studio's backend.
+//! The actor behind an action: an operator, or the studio's backend.
 
 use std::sync::Arc;
 

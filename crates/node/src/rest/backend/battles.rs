@@ -74,7 +74,7 @@ pub struct BackendPlayer {
     /// When the player's time runs out, if they are on turn and have a limit, as an ISO 8601 time.
     #[schema(required = true)]
     deadline: Option<String>,
-    /// The end of the player's holiday, while their clocks stand still.
+    /// The end of the player's holiday, while their clocks are paused.
     #[schema(required = true)]
     paused_until: Option<String>,
 }

@@ -93,7 +93,7 @@ async fn set_holiday(
     post, path = "/api/v1/backend/players/pause", operation_id = "pause_players", tag = "Backend",
     request_body = PauseForm,
     responses(
-        (status = 200, description = "The clocks stand still.", body = Success<Holiday>),
+        (status = 200, description = "The clocks are paused.", body = Success<Holiday>),
         (status = 409, description = "`NOT_EVERYWHERE`: the cluster's upgrade is not complete.", body = ErrorBody<'static>),
         Refused, responses::BodyRejected, responses::Unavailable,
     ),
