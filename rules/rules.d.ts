@@ -161,6 +161,9 @@ export interface Rules<State, Choice, View = State, Messages = Record<string, un
   /** Called when a player runs out of time. If omitted, the player's first choice is played. */
   timeout?(state: State, seat: Seat, tell: Tell<Messages>): void;
 
+  /** Whether the choice that this player has just made, such as an undo, earns no increment and no new turn time. */
+  continuesTurn?(state: State, seat: Seat): boolean;
+
   /** Called when a player forfeits. If `end` then returns a result, such as a draw, it counts. Otherwise that player loses. */
   leave?(state: State, seat: Seat, tell: Tell<Messages>, reason: LeaveReason): void;
 

@@ -104,6 +104,9 @@ pub struct RulesReply {
     /// The result, once the battle is over.
     #[serde(default)]
     pub end: Option<BattleResult>,
+    /// Whether the player who chose gets no new time for their next choice.
+    #[serde(default)]
+    pub continues_turn: bool,
     /// The requested views.
     #[serde(default, deserialize_with = "views")]
     pub views: Views,
@@ -135,7 +138,7 @@ impl RulesReply {
         let choices =
             choices.map(|offers| offers.iter().map(|it| of_json(it.get())).fold(0, chain));
         let end = self.end.iter().flat_map(|end| [seat(end.winner), of_text(&end.reason)]);
-        messages.chain(choices).chain(end).fold(0, chain)
+        messages.chain(choices).chain(end).chain(self.continues_turn.then_some(1)).fold(0, chain)
     }
 }
 

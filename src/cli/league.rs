@@ -137,9 +137,12 @@ pub(super) async fn run(
     let battle = || path_with_id(BATTLES, flags);
     match verb {
         "start" => {
-            for (player, team) in
-                players.iter_mut().zip(flags.get_many::<Json>("team").unwrap_or_default())
-            {
+            let teams = flags.get_many::<Json>("team").unwrap_or_default();
+            if teams.len() > players.len() {
+                let message = "there are more teams than players: pass --team once for each seat";
+                return Err(ControlError::Failed(message.to_owned()));
+            }
+            for (player, team) in players.iter_mut().zip(teams) {
                 player["team"] = team.clone();
             }
             let body = json!({

@@ -11,8 +11,9 @@ import { checkGame } from './check.js'
 import { seatOf, winnerOf } from './gameover.js'
 import { Engine, PLAYERS, positionOf, Refusal } from './match.js'
 
-/** @typedef {{ active: string[], awaited: string[], isOver: boolean }} Turn `awaited` are the active players whose clocks run. */
-/** @typedef {Turn & { id: string, match: Match, log: LogEntry[], timedOut: 0 | 1 | null }} State */
+/** @typedef {{ active: string[], awaited: string[], isOver: boolean, number: number }} Turn `awaited` are the active players whose clocks run. */
+/** @typedef {{ undone: number, continues: boolean }} Progress The moves of this turn that are taken back, and whether the last action earns no time. */
+/** @typedef {Turn & Progress & { id: string, match: Match, log: LogEntry[], timedOut: 0 | 1 | null }} State */
 /** @typedef {{ match: Match, entries: LogEntry[], turn: Turn }} Attempt */
 
 /** A log with twice as many entries is cut to this length. Cutting it rarely keeps the views' deltas small. */
@@ -50,7 +51,8 @@ export function toRules(game, options = {}) {
       if (options.isAwaited) return options.isAwaited({ G: position.G, ctx: position.ctx, playerID })
       return enumerate ? orElse(() => enumerated(match, playerID).length > 0, true) : engine.hasMoves(position, playerID)
     })
-    return { active, awaited: busy.length > 0 ? busy : active, isOver: position.ctx.gameover !== undefined }
+    const { gameover, turn } = position.ctx
+    return { active, awaited: busy.length > 0 ? busy : active, isOver: gameover !== undefined, number: turn }
   }
 
   /** @param {Match} match */
@@ -81,7 +83,7 @@ export function toRules(game, options = {}) {
   function apply(state, seat, choice) {
     const next = validated.get(choice) ?? orElse(() => attempt(state.match, seat, choice), null)
     if (next === null) return false
-    Object.assign(state, next.turn, { match: next.match })
+    Object.assign(state, progressOf(state, choice, next.turn), next.turn, { match: next.match })
     state.log.push(...next.entries)
     if (state.log.length > 2 * LOG_KEPT) state.log = state.log.slice(-LOG_KEPT)
     return true
@@ -101,7 +103,7 @@ export function toRules(game, options = {}) {
     start(_players, _tell, { settings }) {
       const match = engine.start(settings.setupData ?? options.setupData)
       // Below feature level 12, a random ID would reveal the generator that the secret seed came from.
-      return { id: String(Date.now()), match, ...turnOf(match), log: [], timedOut: null }
+      return { id: String(Date.now()), match, ...turnOf(match), undone: 0, continues: false, log: [], timedOut: null }
     },
 
     /** @param {State} state @param {number} seat */
@@ -128,6 +130,9 @@ export function toRules(game, options = {}) {
       // The move has been acknowledged, so the battle must not go on without it.
       if (!apply(state, seat, choice)) throw new Error(`the game refuses ${choice.action}, which it had accepted`)
     },
+
+    /** @param {State} state */
+    continuesTurn: ({ continues }) => continues,
 
     /** @param {State} state @param {number} seat */
     suggest: ({ match }, seat) => enumerated(match, PLAYERS[seat]),
@@ -166,6 +171,15 @@ export function toRules(game, options = {}) {
     load: (/** @type {State} */ saved) => saved,
   }
   return /** @type {any} */ (rules)
+}
+
+/** Only a new move or a new turn earns time. @param {State} before @param {Action} choice @param {Turn} after @returns {Progress} */
+function progressOf({ undone, number }, { action, args }, after) {
+  if (action === 'undo') return { undone: undone + 1, continues: true }
+  const isMove = action === 'redo' || action.startsWith('moves.')
+  // With an argument, `endTurn` can give the next turn to its sender.
+  if (after.number !== number) return { undone: 0, continues: !isMove && JSON.parse(args).length > 0 }
+  return isMove ? { undone: Math.max(undone - 1, 0), continues: undone > 0 } : { undone, continues: true }
 }
 
 /** Calls the game's code, whose failure must not end the battle. @template T @param {() => T} call @param {T} fallback */

@@ -330,7 +330,9 @@
       offers.push(texts.concat(optional.map(optionalJson)));
     }
     if (!call.request.lazy) battles.get(call.request.battle).listed = offers;
-    return { hasEnded: false, text: `"choices":[[${offers.join('],[')}]],"end":null` };
+    const { op, seat } = call.request;
+    const continues = op === 'choose' && typeof rules.continuesTurn === 'function' && (yield* observe('continuesTurn', state, seat));
+    return { hasEnded: false, text: `"choices":[[${offers.join('],[')}]],"end":null${continues ? ',"continues_turn":true' : ''}` };
   }
 
   /** The requested views of the state as it is now. @param {unknown} state @returns {Steps} */

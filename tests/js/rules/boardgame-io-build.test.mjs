@@ -45,6 +45,25 @@ test("the random plugin draws ChaCha20's key stream, and the same numbers after 
   assert.deepEqual(again, second)
 })
 
+test('only a new move or a new turn earns time', async () => {
+  const game = "export default { setup: () => ({ steps: 0 }), moves: { step: ({ G }) => void (G.steps += 1) }, turn: { stages: { think: {} } } }"
+  const battle = await new Runtime(readFileSync(join(await built(project(game)), 'rules.js'), 'utf8')).start([{}, {}])
+  for (const [action, earns, ...args] of [
+    ['moves.step', true],
+    ['undo', false],
+    ['redo', false],
+    ['undo', false],
+    ['moves.step', false],
+    ['moves.step', true],
+    ['events.setStage', false, 'think'],
+    ['events.endTurn', false, { next: '0' }],
+    ['events.endTurn', true],
+  ]) {
+    const reply = await battle.call('choose', { seat: 0, choice: { action, args: JSON.stringify(args) } })
+    assert.equal(!reply.continues_turn, earns, action)
+  }
+})
+
 test("lodash's uniqueId counts within each battle, after the ids that the game took while it was loaded", async () => {
   const game = `import _ from 'lodash'
     import fp from 'lodash/fp'

@@ -82,6 +82,28 @@ test('a choice within the measured round trip costs no time', async () => {
   })
 })
 
+test('a choice that continues the turn earns no time', async t => {
+  const rules = `export default {
+    start: () => ({}),
+    choices: (state, seat) => (seat === 0 ? ['undo', 'move'] : []),
+    choose: (state, seat, choice) => void (state.last = choice),
+    continuesTurn: ({ last }) => last === 'undo',
+    end: () => false,
+  }`
+  const pack = lettersPack({ ruleSets: { fischer: '[clocks]\nturn = "1h"\ntotal = "10m"\nincrement = "10m"' } })
+  const own = await startServer({ ...STEADY, PACKS_DIR: writeFiles({ 'rules.js': rules }, pack) })
+  t.after(own.stop)
+  const [ann, bob] = await writers(own, own)
+  await meet([ann, bob], 'fischer')
+  const totals = []
+  for (const choice of ['undo', 'move']) {
+    await ann.choose(choice)
+    const [{ remainingTotalTime }] = await ann.ok('getAllPlayerTimerStates')
+    totals.push(Math.ceil(remainingTotalTime / 600))
+  }
+  assert.deepEqual(totals, [1, 2])
+})
+
 test('a draw that leave declares is a draw everywhere', async () => {
   const [ann, bob] = await writers(node, node)
   const roomId = await meet([ann, bob])

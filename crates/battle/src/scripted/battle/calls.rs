@@ -132,7 +132,8 @@ impl ScriptedBattle {
         viewers: &[RulesViewer],
         sink: &mut dyn Sink,
     ) {
-        let RulesReply { messages, choices, mut end, log, views, warnings, .. } = reply;
+        let RulesReply { messages, choices, mut end, log, views, warnings, continues_turn, .. } =
+            reply;
         let is_start = matches!(command, RulesCommand::Start { .. });
         self.log_output(warnings, log);
         self.views.get_mut().advance(views);
@@ -159,7 +160,10 @@ impl ScriptedBattle {
                 self.error = Some("no player has a choice, but the battle has not ended".into());
                 return;
             }
-            self.update_clocks(&was_prompted, actor);
+            let keeps_clock = |(seat, _): &(Seat, bool)| {
+                continues_turn && self.ending.is_current && self.is_prompted(*seat)
+            };
+            self.update_clocks(&was_prompted, actor.filter(|it| !keeps_clock(it)));
         }
         let emits_end = messages.iter().any(|message| message.kind == "BATTLE_END");
         let end = end.filter(|_| !emits_end);

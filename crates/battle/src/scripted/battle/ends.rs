@@ -10,8 +10,9 @@ use crate::rulesets::RuleSet;
 
 /// What decides a result, besides the rules.
 pub(super) struct Ending {
-    /// Whether the battle began at feature level 13 or later. In an older one, a forfeit is always a loss.
-    is_current: bool,
+    /// Whether the battle began at feature level 13 or later. In an older one, a forfeit is always a loss, and every
+    /// choice gets new time.
+    pub(super) is_current: bool,
     aborts_unplayed: bool,
     pub(super) timeouts: Timeouts,
 }
