@@ -12,7 +12,7 @@ import { seatOf, winnerOf } from './gameover.js'
 import { Engine, PLAYERS, positionOf, Refusal } from './match.js'
 
 /** @typedef {{ active: string[], awaited: string[], isOver: boolean, number: number }} Turn `awaited` are the active players whose clocks run. */
-/** @typedef {{ undone: number, continues: boolean }} Progress The moves of this turn that are taken back, and whether the last action earns no time. */
+/** @typedef {{ answering: string[], continues: boolean }} Progress The awaited players whose opponent has acted since they did, and whether the last action earns no time. */
 /** @typedef {Turn & Progress & { id: string, match: Match, log: LogEntry[], timedOut: 0 | 1 | null }} State */
 /** @typedef {{ match: Match, entries: LogEntry[], turn: Turn }} Attempt */
 
@@ -83,7 +83,7 @@ export function toRules(game, options = {}) {
   function apply(state, seat, choice) {
     const next = validated.get(choice) ?? orElse(() => attempt(state.match, seat, choice), null)
     if (next === null) return false
-    Object.assign(state, progressOf(state, choice, next.turn), next.turn, { match: next.match })
+    Object.assign(state, progressOf(state, PLAYERS[seat], choice, next.turn), next.turn, { match: next.match })
     state.log.push(...next.entries)
     if (state.log.length > 2 * LOG_KEPT) state.log = state.log.slice(-LOG_KEPT)
     return true
@@ -103,7 +103,7 @@ export function toRules(game, options = {}) {
     start(_players, _tell, { settings }) {
       const match = engine.start(settings.setupData ?? options.setupData)
       // Below feature level 12, a random ID would reveal the generator that the secret seed came from.
-      return { id: String(Date.now()), match, ...turnOf(match), undone: 0, continues: false, log: [], timedOut: null }
+      return { id: String(Date.now()), match, ...turnOf(match), answering: [], continues: false, log: [], timedOut: null }
     },
 
     /** @param {State} state @param {number} seat */
@@ -173,13 +173,21 @@ export function toRules(game, options = {}) {
   return /** @type {any} */ (rules)
 }
 
-/** Only a new move or a new turn earns time. @param {State} before @param {Action} choice @param {Turn} after @returns {Progress} */
-function progressOf({ undone, number }, { action, args }, after) {
-  if (action === 'undo') return { undone: undone + 1, continues: true }
-  const isMove = action === 'redo' || action.startsWith('moves.')
+/**
+ * A player's actions in a row within one turn count as one choice, because many can be repeated without end.
+ * @param {State} before
+ * @param {string} playerID
+ * @param {Action} choice
+ * @param {Turn} after
+ * @returns {Progress}
+ */
+function progressOf({ answering, awaited, number }, playerID, { action, args }, after) {
   // With an argument, `endTurn` can give the next turn to its sender.
-  if (after.number !== number) return { undone: 0, continues: !isMove && JSON.parse(args).length > 0 }
-  return isMove ? { undone: Math.max(undone - 1, 0), continues: undone > 0 } : { undone, continues: true }
+  const isNewTurn = after.number !== number && (action.startsWith('moves.') || JSON.parse(args).length === 0)
+  return {
+    answering: isNewTurn ? [] : awaited.filter(other => other !== playerID),
+    continues: !isNewTurn && !answering.includes(playerID),
+  }
 }
 
 /** Calls the game's code, whose failure must not end the battle. @template T @param {() => T} call @param {T} fallback */

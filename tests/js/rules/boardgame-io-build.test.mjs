@@ -45,22 +45,21 @@ test("the random plugin draws ChaCha20's key stream, and the same numbers after 
   assert.deepEqual(again, second)
 })
 
-test('only a new move or a new turn earns time', async () => {
-  const game = "export default { setup: () => ({ steps: 0 }), moves: { step: ({ G }) => void (G.steps += 1) }, turn: { stages: { think: {} } } }"
+test('only a new turn, or an answer to the opponent, earns time', async () => {
+  const game = 'export default { setup: () => ({ steps: 0 }), moves: { step: ({ G }) => void (G.steps += 1), idle() {} }, turn: { stages: { any: {} } } }'
   const battle = await new Runtime(readFileSync(join(await built(project(game)), 'rules.js'), 'utf8')).start([{}, {}])
-  for (const [action, earns, ...args] of [
-    ['moves.step', true],
-    ['undo', false],
-    ['redo', false],
-    ['undo', false],
-    ['moves.step', false],
-    ['moves.step', true],
-    ['events.setStage', false, 'think'],
-    ['events.endTurn', false, { next: '0' }],
-    ['events.endTurn', true],
+  for (const [seat, action, earns, ...args] of [
+    ...['moves.step', 'undo', 'redo', 'moves.idle'].map(action => [0, action, false]),
+    [0, 'events.endTurn', false, { next: '0' }],
+    [0, 'events.endTurn', true],
+    [1, 'events.setActivePlayers', false, { all: 'any' }],
+    [0, 'moves.step', false],
+    [1, 'moves.step', true],
+    [1, 'moves.step', false],
+    [0, 'moves.step', true],
   ]) {
-    const reply = await battle.call('choose', { seat: 0, choice: { action, args: JSON.stringify(args) } })
-    assert.equal(!reply.continues_turn, earns, action)
+    const reply = await battle.call('choose', { seat, choice: { action, args: JSON.stringify(args) } })
+    assert.equal(!reply.continues_turn, earns, `${seat} ${action}`)
   }
 })
 

@@ -90,7 +90,7 @@ test('a choice that continues the turn earns no time', async t => {
     continuesTurn: ({ last }) => last === 'undo',
     end: () => false,
   }`
-  const pack = lettersPack({ ruleSets: { fischer: '[clocks]\nturn = "1h"\ntotal = "10m"\nincrement = "10m"' } })
+  const pack = lettersPack({ ruleSets: { fischer: '[clocks]\nturn = "none"\ntotal = "10m"\nincrement = "10m"' } })
   const own = await startServer({ ...STEADY, PACKS_DIR: writeFiles({ 'rules.js': rules }, pack) })
   t.after(own.stop)
   const [ann, bob] = await writers(own, own)
