@@ -166,6 +166,23 @@ test('410 stops the delivery until a test event is accepted, and loses no event'
   assert.deepEqual((await delivered(roomId)).map(({ type }) => type), TYPES)
 })
 
+test('another URL ends the stop after 410 for good', async t => {
+  const [gone, other] = ['gone', 'other'].map(path => `http://127.0.0.1:${receiver.address().port}/${path}`)
+  const node = await devNode({ ...STEADY, PACKS_DIR: lettersPack(), WEBHOOK_URL: gone, WEBHOOK_SECRET: SECRET }).start()
+  t.after(() => node.terminate())
+  respond = () => 410
+  const roomId = await invite(...(await writers(node, node)))
+  await until('a stop', async () => (await node.operate('webhook', 'list')).isGone)
+  respond = () => 204
+  for (const url of [other, gone]) {
+    await node.terminate()
+    node.env.WEBHOOK_URL = url
+    await node.start()
+    await until('a delivery', () => attempts(roomId).some(({ status }) => status === 204))
+  }
+  assert.equal((await node.operate('webhook', 'list')).isGone, false)
+})
+
 for (const victims of ['the leader', 'all nodes']) {
   test(`a receiver that never answers does not hold up play, and its events survive the death of ${victims}`, async () => {
     respond = () => undefined

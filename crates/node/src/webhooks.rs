@@ -197,7 +197,14 @@ impl Context {
             Some(receiver) if gone == Some(receiver.digest()) => Err(Failure::new(
                 "delivery has stopped after 410 Gone; resume it with `serverv2 webhook test`",
             )),
-            Some(receiver) => self.send(receiver, event).await,
+            Some(receiver) => {
+                if gone.is_some() {
+                    // The URL has changed. After a failure, the next attempt proposes this again.
+                    let change = WebhookChange::Gone(None);
+                    let _ = self.cluster.propose(ChangeWebhooks { change }, None).await;
+                }
+                self.send(receiver, event).await
+            }
         };
         let Err(failure) = sent else { return Outcome::Delivered };
         let is_last = is_old || !is_enabled;
