@@ -82,7 +82,7 @@ test('a choice within the measured round trip costs no time', async () => {
   })
 })
 
-test('a choice that continues the turn earns no time', async t => {
+test('a choice that continues the turn earns no time, unless it is the first', async t => {
   const rules = `export default {
     start: () => ({}),
     choices: (state, seat) => (seat === 0 ? ['undo', 'move'] : []),
@@ -96,12 +96,12 @@ test('a choice that continues the turn earns no time', async t => {
   const [ann, bob] = await writers(own, own)
   await meet([ann, bob], 'fischer')
   const totals = []
-  for (const choice of ['undo', 'move']) {
+  for (const choice of ['undo', 'undo', 'move']) {
     await ann.choose(choice)
     const [{ remainingTotalTime }] = await ann.ok('getAllPlayerTimerStates')
     totals.push(Math.ceil(remainingTotalTime / 600))
   }
-  assert.deepEqual(totals, [1, 2])
+  assert.deepEqual(totals, [2, 2, 3])
 })
 
 test('a draw that leave declares is a draw everywhere', async () => {

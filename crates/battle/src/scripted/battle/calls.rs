@@ -160,8 +160,12 @@ impl ScriptedBattle {
                 self.error = Some("no player has a choice, but the battle has not ended".into());
                 return;
             }
-            let keeps_clock = |(seat, _): &(Seat, bool)| {
-                continues_turn && self.ending.is_current && self.is_prompted(*seat)
+            // A player's first choice has to end their `first_move` time.
+            let keeps_clock = |&(seat, _): &(Seat, bool)| {
+                continues_turn
+                    && self.ending.is_current
+                    && self.is_prompted(seat)
+                    && self.chosen[seat] > 1
             };
             self.update_clocks(&was_prompted, actor.filter(|it| !keeps_clock(it)));
         }
