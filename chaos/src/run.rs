@@ -145,7 +145,7 @@ pub(crate) async fn run(config: &RunConfig) -> Result<TempDir, HarnessError> {
     };
     write_header(config, &plan, &spec, &history);
     let data = tempfile::tempdir().context("create the data directory")?;
-    let _cleanup_guard = CleanupGuard::start(data.path())?;
+    let cleanup_guard = CleanupGuard::start(data.path())?;
     let cluster = Cluster::start(spec, data.path(), &config.evidence, history.clone()).await?;
     let cluster = Arc::new(cluster);
     let monitors = observe::start(&cluster);
@@ -158,6 +158,7 @@ pub(crate) async fn run(config: &RunConfig) -> Result<TempDir, HarnessError> {
     history.flush()?;
     // The copy of the binary is large and useless as evidence.
     let _ = std::fs::remove_file(&cluster.spec.binary);
+    cleanup_guard.cancel();
     ended.map(|()| data)
 }
 

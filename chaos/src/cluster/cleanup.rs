@@ -12,8 +12,7 @@ use crate::error::{ErrorContext as _, HarnessError};
 const CLEANUP_SCRIPT: &str = "read -r _; sleep 1; rm -rf -- \"$@\"
 find /sys/fs/cgroup -depth -type d -path \"*/$0*\" -exec rmdir {} +";
 
-/// Guard process that cleans up if this program dies. Dropping it cancels the cleanup, which is then up to each
-/// resource's owner.
+/// Guard process that cleans up when this program ends, unless it is cancelled.
 pub(crate) struct CleanupGuard {
     guard: Child,
 }
@@ -31,11 +30,17 @@ impl CleanupGuard {
             .spawn();
         Ok(Self { guard: guard.context("start the cleanup guard")? })
     }
+
+    /// Leaves the cleanup to each resource's owner.
+    pub(crate) fn cancel(mut self) {
+        let _ = self.guard.kill();
+        let _ = self.guard.wait();
+    }
 }
 
 impl Drop for CleanupGuard {
+    /// The nodes of an interrupted run write files until this program ends, so the pipe stays open until then.
     fn drop(&mut self) {
-        let _ = self.guard.kill();
-        let _ = self.guard.wait();
+        std::mem::forget(self.guard.stdin.take());
     }
 }
