@@ -84,7 +84,9 @@ class Club {
       for (const battle of this.battles.filter(isListed)) {
         const row = correspondence.battles.find(it => it.roomId === battle.id)
         const shown = [row?.isYourTurn, row?.result?.winnerId, open?.id === battle.id && view?.words]
-        const expected = [!battle.end && mover(battle) === person, battle.end && (battle.end.winner?.guest.playerId ?? null), open?.id === battle.id && battle.words]
+        // An aborted battle has a view only for a player who had it open.
+        const words = battle.end && !battle.end.winner && !view ? undefined : battle.words
+        const expected = [!battle.end && mover(battle) === person, battle.end && (battle.end.winner?.guest.playerId ?? null), open?.id === battle.id && words]
         if (isDeepStrictEqual(shown, expected)) continue
         return new Finding('picture', 'correspondence', `${person.name} sees ${JSON.stringify(shown)} instead of ${JSON.stringify(expected)}`)
       }
