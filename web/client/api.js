@@ -13,6 +13,8 @@
  *   session ID resumes its battle.
  * @property {boolean} [takeOver] Whether `connect` continues the player's battle, private room or search from any other
  *   tab or device. Defaults to true if no `sessionId` is given.
+ * @property {boolean} [yields] Whether the client stops with `REPLACED` if, after a lost connection, it finds that another
+ *   tab or device has taken over. By default it takes the session back.
  * @property {string} [token] The access token. Defaults to the one that this package remembers for the guest.
  * @property {string} [refreshToken] Lets the client renew `token`.
  * @property {boolean} [protect] Whether to claim a guest that has no token, provided that the token can be stored: by a

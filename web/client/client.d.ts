@@ -62,7 +62,7 @@ export declare class BattleClient<Rules = BuiltIn, Messages = Record<string, any
      * @param {typeof Io} io The `io` function of socket.io-client 4.
      * @param {Options} options
      */
-    constructor(io: typeof Io, { url, playerId, sessionId, takeOver, token, refreshToken, protect, assign, language }: Options);
+    constructor(io: typeof Io, { url, playerId, sessionId, takeOver, yields, token, refreshToken, protect, assign, language, }: Options);
     /** All that a user interface shows. It is replaced on each change, and never mutated. @returns {Status<Rules, Messages>} */
     get status(): Status<Rules, Messages>;
     /**
@@ -77,6 +77,8 @@ export declare class BattleClient<Rules = BuiltIn, Messages = Record<string, any
      * @param {Events<Rules, Messages>[Name]} listener
      */
     on<Name extends keyof Events<Rules, Messages>>(name: Name, listener: Events<Rules, Messages>[Name]): () => undefined;
+    /** The URL of the node in use. */
+    get url(): string;
     /** Whether the player is in a running battle. */
     get fighting(): boolean;
     /** Whether the client is watching a battle. */

@@ -63,7 +63,18 @@ export class BattleClient {
    */
   constructor(
     io,
-    { url, playerId, sessionId, takeOver = !sessionId, token, refreshToken, protect = true, assign, language = userLanguage() },
+    {
+      url,
+      playerId,
+      sessionId,
+      takeOver = !sessionId,
+      yields = false,
+      token,
+      refreshToken,
+      protect = true,
+      assign,
+      language = userLanguage(),
+    },
   ) {
     this.token = token
     this.refreshToken = refreshToken
@@ -76,6 +87,7 @@ export class BattleClient {
       url,
       assign,
       takeOver,
+      yields,
       language,
       login,
       changed: this.#changed.bind(this),
@@ -115,6 +127,11 @@ export class BattleClient {
     const listeners = this.#listeners.get(name) ?? new Set()
     this.#listeners.set(name, listeners.add(listener))
     return () => void listeners.delete(listener)
+  }
+
+  /** The URL of the node in use. */
+  get url() {
+    return this.#session.connection.url
   }
 
   /** Whether the player is in a running battle. */

@@ -11,9 +11,9 @@ import type { Deferred } from './util.js';
 import { BattleError } from './error.js';
 export type Owner = {
     /**
-     * Returns the query of a handshake.
+     * Returns the query of a handshake, given the last sockets' IDs.
      */
-    handshake: () => Record<string, unknown>;
+    handshake: (sockets: string[]) => Record<string, unknown>;
     token: () => string | undefined;
     connected: () => void;
     dropped: (why: string) => void;
@@ -57,6 +57,8 @@ export declare class Connection {
         assign?: boolean;
         login: Login;
     }, owner: Owner);
+    /** The URL in use. */
+    get url(): string;
     open(): void;
     /** Disconnects, and rejects all requests until `open` is called. @param {BattleError} error @returns {Closed} */
     close(error: BattleError): Closed;

@@ -12,7 +12,7 @@ import { deferred, ignore, pause, randomId } from './util.js'
 
 /**
  * @typedef {object} Owner
- * @property {() => Record<string, unknown>} handshake Returns the query of a handshake.
+ * @property {(sockets: string[]) => Record<string, unknown>} handshake Returns the query of a handshake, given the last sockets' IDs.
  * @property {() => string | undefined} token
  * @property {() => void} connected
  * @property {(why: string) => void} dropped
@@ -45,6 +45,9 @@ const TRIES_BEFORE_POLLING = 4
 /** The server sends `updateState` every 10 s. Until it has named a second node, the request is repeated after this many. */
 const COUNTS_UNTIL_ASSIGN = 6
 
+/** The server may not have heard of a socket that was lost at once, so the session can still have an earlier one. */
+const SOCKETS_KEPT = 8
+
 /** Transient errors. The request is retried with the same request ID. */
 const TEMPORARY = ['BATTLE_OWNER_TEMP_UNAVAILABLE', 'CLUSTER_UNAVAILABLE', 'Failed to add to matchmaking queue', 'RATE_LIMIT_EXCEEDED']
 /** The statuses of a successful ack. */
@@ -72,6 +75,8 @@ export class Connection {
   #timer
   /** What the server has said before it disconnects this socket. @type {SessionClosing | undefined} */
   #closing
+  /** The IDs of the last sockets. @type {string[]} */
+  #sockets = []
   #budget = { events: BURST, at: 0 }
 
   /**
@@ -85,6 +90,11 @@ export class Connection {
     this.#needsSecondNode = assign ?? this.#urls.length === 1
     this.#login = login
     this.#owner = owner
+  }
+
+  /** The URL in use. */
+  get url() {
+    return this.#urls[this.#at]
   }
 
   open() {
@@ -170,7 +180,7 @@ export class Connection {
 
   /** @param {boolean} isPolling Whether to begin by polling, for a network that blocks WebSockets. */
   #connect(isPolling = false) {
-    const url = this.#urls[this.#at]
+    const { url } = this
     const { origin, pathname } = new URL(url)
     const authenticate = (/** @type {(auth: object) => void} */ send) => {
       const token = this.#owner.token()
@@ -178,7 +188,7 @@ export class Connection {
     }
     const socket = this.#io(origin, {
       path: `${pathname.replace(/\/$/, '')}/socket.io/`,
-      query: this.#owner.handshake(),
+      query: this.#owner.handshake(this.#sockets),
       auth: send => void this.#login.update(url).finally(() => authenticate(send)),
       // Polling needs a load balancer that sends each request to the same node.
       transports: isPolling ? ['polling', 'websocket'] : ['websocket'],
@@ -192,6 +202,7 @@ export class Connection {
     socket.on('connect', () => {
       if (socket !== this.socket) return
       this.#tries = 0
+      this.#sockets = [...this.#sockets.slice(1 - SOCKETS_KEPT), String(socket.id)]
       this.#hasUsedWebSocket = !isPolling
       this.#login.accepted()
       this.#awaitPing()
@@ -264,7 +275,7 @@ export class Connection {
   /** Requests a second node in advance, to fail over to. */
   async #findSecondNode() {
     if (!this.#needsSecondNode) return
-    const here = new URL(this.#urls[this.#at])
+    const here = new URL(this.url)
     const answer = await fetch(`${here.href.replace(/\/$/, '')}/api/v1/cluster/assign`)
       .then(it => it.json())
       .catch(ignore)

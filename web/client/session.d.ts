@@ -10,6 +10,7 @@ export type Options = {
     url: string | string[];
     assign?: boolean;
     takeOver: boolean;
+    yields: boolean;
     language: string;
     login: Login;
     changed: (before: State, after: State) => void;
@@ -34,7 +35,7 @@ export declare class Session {
         playerId: string;
         sessionId: string;
         token?: string;
-    }, { takeOver, language, changed, heard, ...options }: Options);
+    }, { takeOver, yields, language, changed, heard, ...options }: Options);
     /** Applies an event of the server, and returns whether it concerns this client. @param {string} name @param {unknown} argument */
     hear(name: string, argument: unknown): boolean;
     /** @param {Event} event */

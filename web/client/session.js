@@ -20,6 +20,7 @@ import { ignore, isObject, pause } from './util.js'
  * @property {string | string[]} url
  * @property {boolean} [assign]
  * @property {boolean} takeOver
+ * @property {boolean} yields
  * @property {string} language
  * @property {Login} login
  * @property {(before: State, after: State) => void} changed
@@ -56,16 +57,17 @@ export class Session {
    * @param {{ playerId: string, sessionId: string, token?: string }} client Its `sessionId` is replaced after a takeover.
    * @param {Options} options
    */
-  constructor(io, client, { takeOver, language, changed, heard, ...options }) {
+  constructor(io, client, { takeOver, yields, language, changed, heard, ...options }) {
     this.state = initialState(client.playerId)
     this.#changed = changed
     this.connection = new Connection(io, options, {
-      handshake: () => ({
+      handshake: sockets => ({
         playerId: client.playerId,
         sessionId: client.sessionId,
         lang: language,
         extended: true,
         takeOver: takeOver && !this.state.hasSession,
+        ...(yields && this.state.hasSession && { replaces: String(sockets) }),
       }),
       token: () => client.token,
       connected: () => this.dispatch({ type: 'connected' }),

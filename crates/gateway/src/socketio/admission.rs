@@ -73,6 +73,7 @@ struct Handshake {
     token: Option<String>,
     extended: Option<String>,
     take_over: Option<String>,
+    replaces: Option<String>,
 }
 
 impl Handshake {
@@ -167,6 +168,25 @@ impl Gateway {
         match timeout(TAKEOVER_READ_TIMEOUT, self.cluster.read_linearizable(find)).await {
             Ok(Ok(found)) => found.value,
             Ok(Err(_)) | Err(_) => self.cluster.read(find).value,
+        }
+    }
+
+    /// Checks that a client which names the sockets that it may replace would replace no other.
+    pub(super) async fn check_replaces(
+        &self,
+        socket: &SocketRef,
+        session: &SessionKey,
+    ) -> Result<(), HandshakeError> {
+        let Some(own) = Handshake::of(socket).replaces else { return Ok(()) };
+        let is_free = |machine: &Machine, _: &dyn Records| {
+            machine
+                .session(session)
+                .is_none_or(|it| own.split(',').any(|id| id == it.socket.as_str()))
+        };
+        match timeout(TAKEOVER_READ_TIMEOUT, self.cluster.read_linearizable(is_free)).await {
+            Ok(Ok(is_free)) if is_free.value => Ok(()),
+            Ok(Ok(_)) => Err(HandshakeError::Replaced),
+            Ok(Err(_)) | Err(_) => Err(HandshakeError::AuthenticationError),
         }
     }
 

@@ -79,7 +79,8 @@ struct Refusal {
 
 impl From<HandshakeError> for Refusal {
     fn from(error: HandshakeError) -> Self {
-        Self { error, details: None }
+        let details = (error == HandshakeError::Replaced).then_some(SessionClosing::REPLACED);
+        Self { error, details }
     }
 }
 
@@ -166,6 +167,9 @@ impl Gateway {
             && let Some(other) = self.session_to_take_over(&session, token.is_some(), address).await
         {
             session = other;
+        }
+        if is_extended {
+            self.check_replaces(socket, &session).await?;
         }
         let address =
             address.map_or_else(|| Arc::from("unknown"), |address| address.to_string().into());

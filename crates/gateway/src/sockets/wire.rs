@@ -281,11 +281,13 @@ pub(crate) enum HandshakeError {
     Banned,
     /// The player is a guest, and the operator has disabled those.
     GuestsDisabled,
+    /// Another client has the session, and this one has asked not to replace it.
+    Replaced,
 }
 
 impl HandshakeError {
     /// All variants.
-    pub(crate) const ALL: [Self; 9] = [
+    pub(crate) const ALL: [Self; 10] = [
         Self::PlayerIdRequired,
         Self::PlayerNotFound,
         Self::TokenRequired,
@@ -295,6 +297,7 @@ impl HandshakeError {
         Self::AuthenticationError,
         Self::Banned,
         Self::GuestsDisabled,
+        Self::Replaced,
     ];
 
     /// Returns the error code sent to the client.
@@ -309,6 +312,7 @@ impl HandshakeError {
             Self::AuthenticationError => "AUTHENTICATION_ERROR",
             Self::Banned => "BANNED",
             Self::GuestsDisabled => "GUESTS_DISABLED",
+            Self::Replaced => "REPLACED",
         }
     }
 }
