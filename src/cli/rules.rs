@@ -181,6 +181,7 @@ fn load(dir: &Path) -> Result<Arc<Pool>, RulesCommandError> {
             return Err(RulesCommandError::BadInput(format!("{}/{error}", dir.display())));
         }
     };
+    pack::left_out(dir).iter().for_each(|line| print_error(&format!("warning: {line}")));
     let rule_sets = scripted::rule_sets(&bundle);
     Pool::with_rule_sets(scripted::launch(), bundle.clone(), Limits::default(), rule_sets).map_err(
         |load_error| match author::print_load_error(&bundle, &load_error, colours(), &mut Output) {

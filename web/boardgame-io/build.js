@@ -30,6 +30,12 @@ const MEDIA = [
   'm4a',
   'mp4',
   'webm',
+  'aac',
+  'flac',
+  'bmp',
+  'ico',
+  'cur',
+  'eot',
 ]
 /** A board expects a white page. */
 const BLANK_PAGE =

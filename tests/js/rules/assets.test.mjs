@@ -7,7 +7,7 @@ import { join } from 'node:path'
 import { after, before, test } from 'node:test'
 
 import { closeAll } from '../player.mjs'
-import { addLearner, serverv2, startCluster } from '../server.mjs'
+import { addLearner, serverv2, startCluster, writeFiles } from '../server.mjs'
 import { eventually, until } from '../wait.mjs'
 import { MIB, withAssets } from './assets.mjs'
 import { invite, lettersPack, STEADY, writers } from './letters.mjs'
@@ -61,6 +61,14 @@ test('nothing but assets is served', async () => {
     assert.equal((await asset(node, digest, name)).status, 404, name)
   }
   assert.equal((await asset(node, '0'.repeat(digest.length), 'tick.mp3')).status, 404)
+})
+
+test('rules test names what is left out', async () => {
+  const warnings = async dir => (await serverv2('rules', 'test', dir, '--battles', '1')).stderr
+  assert.match(await warnings(withAssets({ 'art/page.html': '', 'art/sheet.json': '{}' })), /^warning: the asset "page.html" is left out[^\n]*\n(?!warning)/)
+  assert.match(await warnings(withAssets({ 'art/notes.txt': Buffer.alloc(25 * MIB) })), /"notes.txt" is left out: the assets would be too large/)
+  const manifest = '{"id": "letters", "rules": "rules.js", "look": "look.js", "asset": "art"}'
+  assert.match(await warnings(writeFiles({ 'pack.json': manifest }, withAssets({}))), /"asset" is ignored: did you mean "assets"/)
 })
 
 test('assets outside the pack, or too many bytes of them, are rejected', async () => {

@@ -1,4 +1,4 @@
-//! Lists and hashes the pictures, fonts and sounds of a pack's look.
+//! Lists and hashes the assets of a pack's look.
 
 use std::collections::BTreeMap;
 use std::fs::File;
@@ -80,6 +80,11 @@ impl Write for HashWriter<'_> {
 
 /// Returns the media type of a file that is served as an asset. No such type can run a script in a page.
 pub fn media_type(name: &str) -> Option<&'static str> {
+    essential_type(name).or_else(|| further_type(name))
+}
+
+/// The types of version 0.4.0, which ignored the others. Only these can make a pack too large.
+fn essential_type(name: &str) -> Option<&'static str> {
     Some(match &*name.rsplit_once('.')?.1.to_ascii_lowercase() {
         "png" => "image/png",
         "jpg" | "jpeg" => "image/jpeg",
@@ -101,35 +106,84 @@ pub fn media_type(name: &str) -> Option<&'static str> {
     })
 }
 
-/// Lists the assets in a directory, by their path below it. Hidden files, links and other types are left out.
-pub(super) fn list(dir: &Path) -> Result<BTreeMap<String, PathBuf>, String> {
+fn further_type(name: &str) -> Option<&'static str> {
+    Some(match &*name.rsplit_once('.')?.1.to_ascii_lowercase() {
+        "apng" => "image/apng",
+        "bmp" => "image/bmp",
+        "ico" => "image/x-icon",
+        "aac" => "audio/aac",
+        "flac" => "audio/flac",
+        "oga" => "audio/ogg",
+        "weba" => "audio/webm",
+        "mid" | "midi" => "audio/midi",
+        "ogv" => "video/ogg",
+        "m4v" | "mov" => "video/mp4",
+        "css" => "text/css; charset=utf-8",
+        "vtt" => "text/vtt",
+        "json" | "gltf" | "tmj" | "tsj" | "ldtk" => "application/json",
+        "xml" | "tmx" | "plist" => "application/xml",
+        "txt" | "csv" | "tsv" | "md" | "yaml" | "yml" | "fnt" | "atlas" | "glsl" | "vert"
+        | "frag" | "wgsl" | "obj" | "mtl" => "text/plain; charset=utf-8",
+        "wasm" => "application/wasm",
+        "bin" | "dat" | "glb" | "skel" | "riv" | "lottie" | "ktx" | "ktx2" | "basis" | "dds"
+        | "hdr" | "cur" | "eot" => "application/octet-stream",
+        _ => return None,
+    })
+}
+
+/// The files of an asset directory, by their path below it.
+#[derive(Default)]
+pub(super) struct Listing {
+    pub(super) assets: BTreeMap<String, PathBuf>,
+    /// The others, each with the reason. Hidden files are not among them.
+    pub(super) left_out: BTreeMap<String, &'static str>,
+}
+
+pub(super) fn list(dir: &Path) -> Result<Listing, String> {
     let (mut found, mut dirs, mut seen) =
-        (BTreeMap::new(), vec![(String::new(), dir.to_owned())], 0);
+        (Listing::default(), vec![(String::new(), dir.to_owned())], 0);
     while let Some((prefix, dir)) = dirs.pop() {
         let unreadable = |error: std::io::Error| format!("cannot read {}: {error}", dir.display());
         for entry in std::fs::read_dir(&dir).map_err(unreadable)? {
             let entry = entry.map_err(unreadable)?;
             let kind = entry.file_type().map_err(unreadable)?;
             let name = entry.file_name().to_string_lossy().into_owned();
+            let path = format!("{prefix}{name}");
             seen += 1;
             if seen > ASSET_FILES_MAX {
                 return Err(format!("has more than {ASSET_FILES_MAX} files"));
             } else if name.starts_with('.') {
             } else if kind.is_dir() {
-                dirs.push((format!("{prefix}{name}/"), entry.path()));
-            } else if kind.is_file() && media_type(&name).is_some() {
-                found.insert(format!("{prefix}{name}"), entry.path());
+                dirs.push((path + "/", entry.path()));
+            } else if !kind.is_file() {
+                found
+                    .left_out
+                    .insert(path, "it is a link or a special file; copy the file instead");
+            } else if media_type(&name).is_none() {
+                found
+                    .left_out
+                    .insert(path, "its type is not served; bundle it, or rename it to .bin");
+            } else {
+                found.assets.insert(path, entry.path());
             }
+        }
+    }
+    if check_size(size_of_all(&found.assets)).is_err() {
+        for (name, _) in found.assets.extract_if(.., |name, _| essential_type(name).is_none()) {
+            found.left_out.insert(name, "the assets would be too large");
         }
     }
     Ok(found)
 }
 
-/// Hashes the assets in a directory. Also returns the hash of all of them, which is part of the pack's digest and so
+fn size_of_all(paths: &BTreeMap<String, PathBuf>) -> u64 {
+    paths.values().filter_map(|path| Some(path.metadata().ok()?.len())).sum()
+}
+
+/// Hashes the assets of a listing. Also returns the hash of all of them, which is part of the pack's digest and so
 /// never changes: it covers each name and the contents in base64.
-pub(super) fn read(dir: &Path) -> Result<(AssetFiles, Sha256), String> {
-    let paths = list(dir)?;
-    check_size(paths.values().filter_map(|path| Some(path.metadata().ok()?.len())).sum())?;
+pub(super) fn read(paths: BTreeMap<String, PathBuf>) -> Result<(AssetFiles, Sha256), String> {
+    check_size(size_of_all(&paths))?;
     let (mut files, mut all) = (AssetFiles::new(), Sha256::new());
     for (name, path) in paths {
         all.update(&name);

@@ -2,6 +2,7 @@
 
 pub mod stored;
 
+use std::collections::BTreeMap;
 use std::path::{Component, Path, PathBuf};
 use std::sync::Arc;
 
@@ -18,6 +19,9 @@ use crate::rulesets::{self, RuleSets};
 const FILE_BYTES_MAX: u64 = BUNDLE_BYTES_MAX;
 /// Maximum size of a look, in bytes. Every player downloads it.
 pub const LOOK_BYTES_MAX: u64 = 4 * 1024 * 1024;
+
+/// Maximum number of assets that [`left_out`] names.
+const NAMED_MAX: usize = 50;
 
 /// A scripted pack in a directory of this node.
 #[derive(Clone, Debug)]
@@ -38,6 +42,8 @@ struct RulesManifest {
     /// The directory of the look's assets. Older manifests may use this key for anything.
     #[serde(default)]
     assets: serde_json::Value,
+    #[serde(flatten)]
+    others: BTreeMap<String, serde_json::Value>,
 }
 
 /// Parses the manifest. Returns `None` for an invalid manifest of a data pack, whose own loader reports the error.
@@ -51,11 +57,19 @@ fn manifest(dir: &Path) -> Result<Option<RulesManifest>, PackError> {
 
 /// Loads the rules in a pack directory. Returns `None` if the pack has no scripted rules.
 pub fn read(dir: &Path) -> Result<Option<Bundle>, PackError> {
-    Ok(read_local(dir)?.map(|pack| Arc::unwrap_or_clone(pack.bundle)))
+    Ok(read_files(dir)?.map(|pack| Arc::unwrap_or_clone(pack.bundle)))
 }
 
-/// Like [`read`], but also returns where the assets are.
+/// Like [`read`], but also returns where the assets are, and logs what is [left out](left_out).
 pub fn read_local(dir: &Path) -> Result<Option<LocalPack>, PackError> {
+    let Some(pack) = read_files(dir)? else { return Ok(None) };
+    for warning in left_out(dir) {
+        tracing::warn!(pack = pack.bundle.id, warning, "a part of a pack is not used");
+    }
+    Ok(Some(pack))
+}
+
+fn read_files(dir: &Path) -> Result<Option<LocalPack>, PackError> {
     let Some(manifest) = manifest(dir)? else { return Ok(None) };
     let Some(file) = manifest.rules else { return Ok(None) };
     let source = read_named(dir, "rules", &file, FILE_BYTES_MAX)?;
@@ -72,13 +86,46 @@ pub fn read_local(dir: &Path) -> Result<Option<LocalPack>, PackError> {
     if let Some(look) = manifest.look {
         bundle = bundle.with_look(&read_named(dir, "look", &look, LOOK_BYTES_MAX)?);
         if let Some(name) = manifest.assets.as_str() {
-            let assets = assets::read(&inside(dir, "assets", name)?);
+            let assets = assets::list(&inside(dir, "assets", name)?);
+            let assets = assets.and_then(|listing| assets::read(listing.assets));
             let (found, hash) = assets.map_err(|reason| reject(name, reason))?;
             (files, bundle) = (found, bundle.with_assets(hash));
         }
     }
     let bundle = bundle.checked().map_err(|error| reject(&file, error.to_string()))?;
     Ok(Some(LocalPack { bundle: bundle.into(), assets: files.into() }))
+}
+
+/// Describes what the pack in a directory seems to offer its look in vain, one line for each thing.
+pub fn left_out(dir: &Path) -> Vec<String> {
+    let Ok(Some(manifest)) = manifest(dir) else { return Vec::new() };
+    let mut lines = Vec::new();
+    for (known, is_set) in
+        [("look", manifest.look.is_some()), ("assets", !manifest.assets.is_null())]
+    {
+        let is_near =
+            |key: &&String| strsim::osa_distance(&key.to_lowercase(), known) <= known.len() / 3;
+        if let Some(key) = manifest.others.keys().find(is_near).filter(|_| !is_set) {
+            lines.push(format!(
+                "{}: the key {key:?} is ignored: did you mean {known:?}?",
+                manifest::FILE
+            ));
+        }
+    }
+    let (Some(name), Some(_)) = (manifest.assets.as_str(), &manifest.look) else {
+        let is_unused = !manifest.assets.is_null();
+        let reason = "\"assets\" is ignored: it must name a directory, and needs a \"look\"";
+        lines.extend(is_unused.then(|| format!("{}: {reason}", manifest::FILE)));
+        return lines;
+    };
+    let listing = inside(dir, "assets", name).ok().and_then(|dir| assets::list(&dir).ok());
+    let files = listing.unwrap_or_default().left_out;
+    let named = files.iter().take(NAMED_MAX);
+    lines.extend(named.map(|(file, reason)| format!("the asset {file:?} is left out: {reason}")));
+    if files.len() > NAMED_MAX {
+        lines.push(format!("{} more assets are left out", files.len() - NAMED_MAX));
+    }
+    lines
 }
 
 /// Reads the file that the manifest names under `key`.
@@ -112,8 +159,10 @@ pub fn files(dir: &Path) -> Vec<PathBuf> {
     let (rules, look, assets) = named.unwrap_or_default();
     let assets = assets.as_str().and_then(|name| assets::list(&dir.join(name)).ok());
     let rules = rules.into_iter().flat_map(|file| [dir.join(&file), dir.join(file + ".map")]);
-    let look =
-        look.map(|file| dir.join(file)).into_iter().chain(assets.unwrap_or_default().into_values());
+    let look = look
+        .map(|file| dir.join(file))
+        .into_iter()
+        .chain(assets.unwrap_or_default().assets.into_values());
     let rule_sets = rulesets::paths(dir).unwrap_or_default();
     std::iter::once(dir.join(manifest::FILE)).chain(rules).chain(look).chain(rule_sets).collect()
 }
