@@ -5,6 +5,7 @@ pub mod console;
 mod download;
 mod files;
 mod game;
+mod link;
 mod packages;
 pub(crate) mod play;
 pub mod workbench;

@@ -121,6 +121,15 @@ pub(crate) fn decode_room<T: DeserializeOwned>(format: u8, bytes: &[u8]) -> Resu
     decode::<T, { SNAPSHOT_BYTES_MAX * MEMORY_FACTOR }>(format, bytes)
 }
 
+/// Decodes the first field of a stored room from the beginning of its bytes.
+pub(crate) fn decode_room_start<T: DeserializeOwned>(
+    format: u8,
+    bytes: &[u8],
+) -> Result<T, CodecError> {
+    let (level, rest) = split_header(format, bytes)?;
+    Ok(decode_first::<T, { SNAPSHOT_BYTES_MAX * MEMORY_FACTOR }>(level, rest)?.0)
+}
+
 pub(crate) fn decode_record<T: DeserializeOwned>(
     format: u8,
     bytes: &[u8],
@@ -170,18 +179,25 @@ fn decode_body<T: DeserializeOwned, const LIMIT: usize>(
     level: u32,
     rest: &[u8],
 ) -> Result<T, CodecError> {
-    let malformed = |error: String| CodecError::Malformed(error);
+    let (value, read) = decode_first::<T, LIMIT>(level, rest)?;
+    if read != rest.len() {
+        return Err(CodecError::Malformed(format!("{} trailing bytes", rest.len() - read)));
+    }
+    Ok(value)
+}
+
+/// Returns the value with which the bytes begin, and its length.
+fn decode_first<T: DeserializeOwned, const LIMIT: usize>(
+    level: u32,
+    rest: &[u8],
+) -> Result<(T, usize), CodecError> {
     if level > LATEST_LEVEL {
         return Err(CodecError::UnknownLevel { level, known: LATEST_LEVEL });
     }
     let config = config::standard().with_limit::<LIMIT>();
     let (decoded, _) =
         with_layout(Layout::Level(level), || bincode::serde::decode_from_slice(rest, config));
-    let (value, read) = decoded.map_err(|error| malformed(error.to_string()))?;
-    if read != rest.len() {
-        return Err(malformed(format!("{} trailing bytes", rest.len() - read)));
-    }
-    Ok(value)
+    decoded.map_err(|error| CodecError::Malformed(error.to_string()))
 }
 
 pub(crate) fn check_len(len: usize, max: usize) -> Result<(), CodecError> {

@@ -160,6 +160,16 @@ impl<'a> CorrespondenceView<'a> {
         })
     }
 
+    /// Returns the set-up of an idle battle, without reading its inputs.
+    pub fn idle_setup(self, room: RoomId) -> Option<BattleSetup> {
+        let (from, to) = KeyKind::CORRESPONDENCE_CHUNK.span(&[room.as_str().as_bytes()]);
+        let mut bytes = Vec::new();
+        self.0.range(&from, &to, Order::Ascending).find_map(|(_, chunk)| {
+            bytes.extend_from_slice(&chunk);
+            codec::decode_room_start(FORMAT, &bytes).ok()
+        })
+    }
+
     /// Returns the log time at which a player's last holiday ends, unless it was ended early.
     pub fn holiday(self, player: PlayerId) -> Option<LogTime> {
         self.0.get(&holiday_key(player)).map(|value| LogTime(read_number(&value)))

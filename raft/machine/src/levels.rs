@@ -49,6 +49,7 @@
 //! | 12 | 0.5.0 | [`StartUpload`](crate::StartUpload) and the other asset commands: assets are stored by hash, apart from the rules ([`SHARED_ASSETS_LEVEL`]) |
 //! | 13 | 0.5.0 | the rules decide the result of a forfeit, an unplayed battle is aborted, and the loss of a node pauses the clocks ([`RESULTS_LEVEL`]) |
 //! | 13 | 0.5.0 | [`RecordRoundTrip`](crate::RecordRoundTrip), [`AdvanceRestore`](crate::AdvanceRestore); a ban outlives an erasure ([`RESULTS_LEVEL`]) |
+//! | 13 | 0.5.0 | a spectator can join a persistent room during its battle ([`LATE_SPECTATORS_LEVEL`]) |
 //! | 13 | 0.5.0 | [`StartBattle`](crate::StartBattle) and the other commands of a studio's backend ([`BACKEND_LEVEL`]) |
 //! | 13 | 0.5.0 | [`ChangeWebhooks`](crate::ChangeWebhooks): failed events are kept; events for little time and for news ([`BACKEND_LEVEL`]) |
 //!
@@ -150,3 +151,6 @@ pub const RESULTS_LEVEL: u32 = 13;
 
 /// From this level on, a studio's backend can start and manage battles, and failed webhooks are kept.
 pub const BACKEND_LEVEL: u32 = 13;
+
+/// From this level on, a spectator can join a persistent room during its battle.
+pub const LATE_SPECTATORS_LEVEL: u32 = 13;

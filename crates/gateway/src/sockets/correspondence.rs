@@ -91,7 +91,7 @@ pub(crate) fn invitation_code(host: PlayerId, ticket: NanoId) -> String {
 }
 
 /// Returns the away session that holds the invitation with this code.
-pub(crate) fn parse_invitation(code: &str) -> Option<SessionKey> {
+pub fn parse_invitation(code: &str) -> Option<SessionKey> {
     let code = code.trim();
     let (host, ticket) = code.split_at_checked(code.len() / 2)?;
     Some(SessionKey::for_ticket(host.parse().ok()?, ticket.parse().ok()?, true))

@@ -10,13 +10,14 @@ use std::sync::Arc;
 use axum::Extension;
 use axum::extract::{Path, State};
 use axum::http::header::{
-    ACCEPT_RANGES, ACCESS_CONTROL_ALLOW_ORIGIN, CACHE_CONTROL, CONTENT_LENGTH, CONTENT_RANGE,
-    CONTENT_SECURITY_POLICY, CONTENT_TYPE, RANGE, X_CONTENT_TYPE_OPTIONS,
+    ACCEPT_RANGES, CACHE_CONTROL, CONTENT_LENGTH, CONTENT_RANGE, CONTENT_SECURITY_POLICY,
+    CONTENT_TYPE, RANGE, X_CONTENT_TYPE_OPTIONS,
 };
 use axum::http::{HeaderMap, StatusCode};
 use axum::response::{IntoResponse, Response};
 use serverv2_battle::scripted::assets::media_type;
 use serverv2_machine::{ASSET_CHUNK_BYTES, AssetsView, PackRef, PacksView};
+use unicode_normalization::UnicodeNormalization as _;
 
 pub(super) use self::embedded::EmbeddedAssets;
 use super::{download, files};
@@ -38,7 +39,7 @@ pub(super) async fn serve(
     headers: HeaderMap,
 ) -> Result<Response, StatusCode> {
     if file == "frame.html" {
-        return files::frame_with_assets().ok_or(StatusCode::NOT_FOUND);
+        return files::file(files::LOOK_FRAME).ok_or(StatusCode::NOT_FOUND);
     }
     let name = file.strip_prefix("assets/").ok_or(StatusCode::NOT_FOUND)?;
     let media_type = media_type(name).ok_or(StatusCode::NOT_FOUND)?;
@@ -47,15 +48,22 @@ pub(super) async fn serve(
         packs.into_iter().map(|it| it.pack).find(|pack| pack.digest.to_string() == digest)
     };
     let pack = app.engines.find_rules(&digest).or_else(stored).ok_or(StatusCode::NOT_FOUND)?;
-    let source = find(&app, &embedded, &pack, name).await?;
+    let mut source = Err(StatusCode::NOT_FOUND);
+    // File systems differ in whether they store `ä` as one code point or as two.
+    let mut spellings = vec![name.to_owned(), name.nfc().collect(), name.nfd().collect()];
+    spellings.dedup();
+    for name in spellings {
+        if matches!(source, Err(StatusCode::NOT_FOUND)) {
+            source = find(&app, &embedded, &pack, &name).await;
+        }
+    }
+    let source = source?;
     let common = [
         (CONTENT_TYPE, media_type),
         (CACHE_CONTROL, "public, max-age=31536000, immutable"),
         // A picture that is opened by itself must not run scripts with this origin.
         (CONTENT_SECURITY_POLICY, "sandbox; default-src 'none'; style-src 'unsafe-inline'"),
         (X_CONTENT_TYPE_OPTIONS, "nosniff"),
-        // The frame has an origin of its own, and fonts need this.
-        (ACCESS_CONTROL_ALLOW_ORIGIN, "*"),
         (ACCEPT_RANGES, "bytes"),
     ];
     let total = source.bytes;
@@ -63,10 +71,7 @@ pub(super) async fn serve(
         return Ok((common, stream(source, 0..total)).into_response());
     };
     if range.is_empty() {
-        let headers = [
-            (CONTENT_RANGE, format!("bytes */{total}")),
-            (ACCESS_CONTROL_ALLOW_ORIGIN, "*".to_owned()),
-        ];
+        let headers = [(CONTENT_RANGE, format!("bytes */{total}"))];
         return Ok((StatusCode::RANGE_NOT_SATISFIABLE, headers).into_response());
     }
     let header = [(CONTENT_RANGE, format!("bytes {}-{}/{total}", range.start, range.end - 1))];

@@ -13,18 +13,19 @@ use axum::http::header::{
 };
 use axum::response::{IntoResponse, Response};
 use rust_embed::RustEmbed;
+use serverv2_gateway::health::Instance;
 
 /// Content security policy: no resources from other hosts, and no embedding in frames.
 const CSP: &str = "default-src 'self'; style-src 'self' 'unsafe-inline'; img-src 'self' data:; \
                               connect-src 'self' ws: wss:; base-uri 'none'; form-action 'none'; frame-ancestors 'none'";
 /// The document in which a pack's look runs.
-const LOOK_FRAME: &str = "look/frame.html";
-/// Its policy. The sandbox gives it an origin of its own, and so no access to the pages or their storage. It can load
-/// nothing: the page that embeds it sends all code as messages.
-const LOOK_CSP: &str = "sandbox allow-scripts allow-forms; default-src 'none'; \
-                        script-src 'unsafe-inline' data:; style-src 'unsafe-inline'; img-src data:; \
-                        font-src data:; media-src data:; base-uri 'none'; form-action 'none'; \
-                        frame-ancestors 'self'";
+pub(super) const LOOK_FRAME: &str = "look/frame.html";
+/// Its policy. The sandbox gives it an origin of its own, and so no access to the pages or their storage, whoever embeds
+/// it. The document narrows `'self'` to the look's assets, whose path only the browser knows behind a proxy.
+const LOOK_CSP: &str = "sandbox allow-scripts allow-forms; default-src 'self' data: blob:; \
+                        script-src 'unsafe-inline' 'unsafe-eval' data: blob:; \
+                        style-src 'self' 'unsafe-inline' data: blob:; frame-src 'none'; object-src 'none'; \
+                        base-uri 'none'; form-action 'none'";
 /// The files change with the server version, so browsers must revalidate them.
 const REVALIDATE: &str = "no-cache";
 
@@ -64,10 +65,19 @@ pub(crate) fn file(path: &str) -> Option<Response> {
     Some((headers, bytes).into_response())
 }
 
-/// Returns the frame for a look that has assets. It may also load pictures, fonts and sounds from this server.
-pub(super) fn frame_with_assets() -> Option<Response> {
-    let mut response = file(LOOK_FRAME)?;
-    let policy = LOOK_CSP.replace("-src data:", "-src 'self' data:");
+/// Returns a page that may also load from these other nodes, for the case that its own dies.
+pub(super) fn page_with_nodes(
+    path: &str,
+    nodes: impl Iterator<Item = Instance>,
+) -> Option<Response> {
+    let is_plain =
+        |host: &str| host.bytes().all(|it| it.is_ascii_alphanumeric() || b".-".contains(&it));
+    let nodes = nodes.filter(|node| is_plain(&node.host));
+    let sources =
+        nodes.map(|node| format!("{}:{}", node.host, node.port)).collect::<Vec<_>>().join(" ");
+    let policy =
+        CSP.replace("connect-src", &format!("frame-src 'self' {sources}; connect-src {sources}"));
+    let mut response = file(path)?;
     response.headers_mut().insert(CONTENT_SECURITY_POLICY, policy.parse().ok()?);
     Some(response)
 }

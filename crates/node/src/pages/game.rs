@@ -6,7 +6,7 @@ use std::time::Duration;
 use axum::body::Body;
 use axum::extract::{Query, State};
 use axum::http::StatusCode;
-use axum::http::header::{CACHE_CONTROL, CONTENT_TYPE};
+use axum::http::header::CONTENT_TYPE;
 use axum::response::{IntoResponse, Response};
 use serde::Deserialize;
 use serde_json::{Value, json};
@@ -14,7 +14,7 @@ use serverv2_battle::rulesets::RuleSet;
 use serverv2_battle::team::SKILLS_MAX;
 use serverv2_battle::team::admission::TeamFormat;
 use serverv2_battle::{BattleEngine, Pack};
-use serverv2_machine::{PackRef, RoomId, RoomView};
+use serverv2_machine::{PackRef, ReportId, RoomId, RoomView};
 use tokio::sync::Semaphore;
 
 use super::download;
@@ -86,7 +86,7 @@ pub(super) async fn describe(
     game["hasGuests"] = (!app.settings.auth.refuses_guests).into();
     game["digest"] = digest.into();
     game["battles"] = Value::Array(battles);
-    let headers = [(CONTENT_TYPE, "application/json"), (CACHE_CONTROL, "no-store")];
+    let headers = [(CONTENT_TYPE, "application/json")];
     let body = match look {
         Some(look) => with_look(&game, look),
         None => game.to_string().into(),
@@ -129,7 +129,13 @@ fn battle_row(room: &RoomView<'_>) -> Value {
     let players: Vec<Value> = seats
         .map(|seat| json!({"id": seat.player.as_str(), "name": seat.name.to_string()}))
         .collect();
-    json!({"id": room.id.to_string(), "players": players})
+    json!({
+        "id": room.id.to_string(),
+        "players": players,
+        "ruleSetId": room.mode.map(|mode| &mode.rule_set),
+        "reportId": ReportId::for_room(room.id).to_string(),
+        "isRated": room.mode.is_some_and(|mode| mode.rating.is_some()),
+    })
 }
 
 fn rule_set_row(rule_set: &RuleSet, default: &str) -> Value {
@@ -139,6 +145,11 @@ fn rule_set_row(rule_set: &RuleSet, default: &str) -> Value {
         "isDefault": rule_set.id() == default,
         "isBuiltIn": rule_set.is_built_in(),
         "isCorrespondence": rule_set.clocks().is_correspondence(),
+        "clocks": {
+            "turn": rule_set.clocks().turn_s,
+            "total": rule_set.clocks().total_s,
+            "increment": rule_set.clock_rules().increment_s,
+        },
     })
 }
 

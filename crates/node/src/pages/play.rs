@@ -3,13 +3,15 @@
 
 use std::sync::Arc;
 
-use axum::extract::Path;
-use axum::http::StatusCode;
+use axum::extract::{Path, State};
+use axum::http::header::{ACCESS_CONTROL_ALLOW_ORIGIN, CACHE_CONTROL};
+use axum::http::{HeaderValue, StatusCode};
+use axum::middleware::map_response;
 use axum::response::{IntoResponse, Redirect, Response};
 use axum::routing::get;
 use axum::{Extension, Router};
 
-use super::{assets, files, game};
+use super::{assets, files, game, link};
 use crate::rest::App;
 
 /// Paths of the page routes, for path normalisation.
@@ -23,17 +25,34 @@ pub(crate) fn routes(app: &App) -> Router<Arc<App>> {
     if pages.play {
         routes = routes
             .route("/play", get(async || Redirect::permanent("play/")))
-            .route("/play/", get(async || page("index.html")))
-            .route("/play/api/game", get(game::describe))
+            .route("/play/", get(index))
+            .route("/play/api/game", get(game::describe).layer(map_response(for_any_node)))
+            .route("/play/api/link", get(link::describe).layer(map_response(for_any_node)))
             .route("/play/{*file}", get(async |Path(file): Path<String>| page(&file)));
     }
     if pages.play || pages.console {
         let embedded = Extension(Arc::new(assets::EmbeddedAssets::default()));
         routes = routes
-            .route("/web/packs/{digest}/{*file}", get(assets::serve).layer(embedded))
-            .route("/web/{*file}", get(files::shared));
+            .route(
+                "/web/packs/{digest}/{*file}",
+                get(assets::serve).layer((embedded, map_response(for_any_node))),
+            )
+            .route("/web/{*file}", get(files::shared).layer(map_response(for_any_node)));
     }
     routes
+}
+
+/// Lets any origin read a public response: a page whose own node has died, or a look, whose frame has no origin.
+async fn for_any_node(mut response: Response) -> Response {
+    let headers = response.headers_mut();
+    headers.insert(ACCESS_CONTROL_ALLOW_ORIGIN, HeaderValue::from_static("*"));
+    headers.entry(CACHE_CONTROL).or_insert(HeaderValue::from_static("no-store"));
+    response
+}
+
+async fn index(State(app): State<Arc<App>>) -> Result<Response, StatusCode> {
+    let nodes = app.balance.conditions().into_values().map(|node| node.instance);
+    files::page_with_nodes("play/index.html", nodes).ok_or(StatusCode::NOT_FOUND)
 }
 
 fn page(file: &str) -> Response {

@@ -17,6 +17,7 @@ use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
 
 pub(crate) use self::actions::{AbortError, abort};
+pub(crate) use self::battles::find_battle;
 pub use self::battles::{BackendBattle, BattlePage};
 use super::{App, Operator, studio};
 

@@ -10,7 +10,7 @@ use super::CommandHandler;
 use crate::applied::{Done, InPrivateRoom};
 use crate::ids::{PlayerId, PrivateRoomCode, RuleSetId, SessionKey};
 use crate::input::CodeHash;
-use crate::levels::{PERSISTENT_ROOMS_LEVEL, QUEUES_LEVEL};
+use crate::levels::{LATE_SPECTATORS_LEVEL, PERSISTENT_ROOMS_LEVEL, QUEUES_LEVEL};
 use crate::limits::{
     HOST_WAIT_MAX_MS, PRIVATE_ROOM_LOCK_BYTES_MAX, PRIVATE_ROOM_SPECTATORS_MAX,
     PRIVATE_ROOM_TRANSPORT_LEN_MAX, TEAM_BYTES_MAX,
@@ -18,7 +18,7 @@ use crate::limits::{
 use crate::persistent_rooms;
 use crate::private_rooms::{
     HashedPassword, Member, PRIVATE_ROOM_PLAYERS, PrivateRoom, PrivateRoomConfig,
-    PrivateRoomNotice, PrivateRoomRejection,
+    PrivateRoomNotice, PrivateRoomRejection, PrivateRoomStage,
 };
 use crate::rejection::Rejection;
 use crate::state::private_rooms::EditResult;
@@ -125,7 +125,10 @@ impl CommandHandler for JoinPrivateRoom {
             return Err(PrivateRoomRejection::AlreadyMember.into());
         }
         machine.check_can_join_private_room(&self.session)?;
-        self.check(private_room.ok_or(PrivateRoomRejection::Unknown)?)?;
+        let may_be_late = self.watches
+            && machine.level() >= LATE_SPECTATORS_LEVEL
+            && persistent_rooms::wait_ms(ctx.records, &self.code).is_some();
+        self.check(private_room.ok_or(PrivateRoomRejection::Unknown)?, may_be_late)?;
         if machine.kicks.contains(&self.code, self.session.player, ctx.now) {
             return Err(PrivateRoomRejection::Kicked.into());
         }
@@ -136,7 +139,11 @@ impl CommandHandler for JoinPrivateRoom {
 
 impl JoinPrivateRoom {
     /// Checks whether the session may join. The order of the checks determines which error clients get.
-    fn check(&self, private_room: &PrivateRoom) -> Result<(), PrivateRoomRejection> {
+    fn check(
+        &self,
+        private_room: &PrivateRoom,
+        may_be_late: bool,
+    ) -> Result<(), PrivateRoomRejection> {
         let PrivateRoom { config, .. } = private_room;
         let mismatches = |required: &Option<Arc<str>>, actual: &Option<Arc<str>>| {
             required.is_some() && required != actual
@@ -144,7 +151,8 @@ impl JoinPrivateRoom {
         let matches_password = |it: &HashedPassword| {
             self.password.is_some_and(|given| it.hash.constant_time_eq(&given))
         };
-        if !private_room.is_waiting() {
+        let is_fighting = matches!(private_room.stage, PrivateRoomStage::Fights(_));
+        if !(private_room.is_waiting() || may_be_late && is_fighting) {
             Err(PrivateRoomRejection::NotWaiting)
         } else if mismatches(&config.pack_lock, &self.packs) {
             Err(PrivateRoomRejection::PackMismatch)

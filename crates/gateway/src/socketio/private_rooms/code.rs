@@ -3,14 +3,18 @@
 //! Generated codes contain none of `0 1 I L O U`, so these never have to be told apart from each other. `U` is read as
 //! `V`, the only character of a code that it resembles. The others resemble none or several, and are left as they are.
 
-use serde_json::Value as Json;
-use serverv2_machine::{PrivateRoomCode, SessionKey};
+use std::sync::Arc;
+
+use serde_json::{Value as Json, json};
+use serverv2_machine::{PrivateRoom, PrivateRoomCode, SessionKey};
 use unicode_normalization::UnicodeNormalization;
 
 use crate::socketio::Gateway;
 
 /// Maximum size of the text that is read, in bytes. It is enough for a link to a room.
 const TEXT_BYTES_MAX: usize = 2_048;
+/// The player id under which visitors' wrong codes are counted.
+const VISITOR: &str = "visitor--------------";
 /// The part of a link to the web client's room page that precedes the code.
 const ROOM_PATH: &str = "/room/";
 
@@ -37,6 +41,21 @@ impl Gateway {
             self.cluster.read(|machine, _| machine.private_room(code).is_some()).value
         };
         parse(payload.get("roomCode")?.as_str()?, exists)
+    }
+
+    /// Looks up the room of a link for a visitor who is not connected. Such visitors share one player's limit on wrong
+    /// codes at their IP address. Returns `None` once they have reached it.
+    pub fn linked_room(&self, code: &str, address: &str) -> Option<Option<Arc<PrivateRoom>>> {
+        let visitor = VISITOR.parse().ok()?;
+        if self.guesses.is_blocked(address, visitor) {
+            return None;
+        }
+        let Some(code) = self.room_code(&json!({"roomCode": code})) else { return Some(None) };
+        let room = self.cluster.read(|machine, _| machine.private_room(&code).cloned()).value;
+        if room.is_none() {
+            self.guesses.record_miss(address, visitor, &code);
+        }
+        Some(room)
     }
 
     /// Whether the payload names the session's own room in another spelling. The web page compares the code as typed

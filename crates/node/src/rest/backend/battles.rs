@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use axum::extract::rejection::QueryRejection;
 use axum::extract::{Path, Query, State};
+use axum::http::StatusCode;
 use axum::response::Response;
 use serde::{Deserialize, Serialize};
 use serverv2_base::system::random::wall_ms;
@@ -339,6 +340,11 @@ pub(super) async fn find(app: &App, room: RoomId) -> Result<BackendBattle, ApiEr
     let report =
         report.filter(|it| has_row || it.end.is_some()).ok_or_else(|| request::no_battle(room))?;
     Ok(app.cluster.read(|_, records| BackendBattle::reported(records, room, &report)).value)
+}
+
+/// Like [`find`], for a page.
+pub(crate) async fn find_battle(app: &App, room: RoomId) -> Result<BackendBattle, StatusCode> {
+    find(app, room).await.map_err(|error| error.status())
 }
 
 /// Get a battle's report.

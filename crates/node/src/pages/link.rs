@@ -1,0 +1,114 @@
+//! `/play/api/link`: what has become of a link to a private room, an invitation or a battle. Whoever has the link may
+//! know that.
+
+use std::sync::Arc;
+
+use axum::Json;
+use axum::extract::{Query, State};
+use axum::http::StatusCode;
+use axum::http::request::Parts;
+use serde::Deserialize;
+use serde_json::{Value, json};
+use serverv2_gateway::net::client;
+use serverv2_gateway::sockets::correspondence::parse_invitation;
+use serverv2_machine::{
+    BattleSetup, CorrespondenceView, Machine, PrivateRoomStage, Records, ReportId, RoomId,
+    SessionKey,
+};
+
+use crate::rest::{App, backend};
+
+#[derive(Deserialize)]
+pub(super) struct LinkQuery {
+    room: Option<String>,
+    invitation: Option<String>,
+    game: Option<String>,
+}
+
+/// Responds with `isGone` if the cluster knows nothing of the link, and with 503 or 429 if this node cannot tell now.
+pub(super) async fn describe(
+    State(app): State<Arc<App>>,
+    Query(LinkQuery { room, invitation, game }): Query<LinkQuery>,
+    request: Parts,
+) -> Result<Json<Value>, StatusCode> {
+    // The link may just have been made on another node.
+    app.cluster.read_linearizable(|_, _| ()).await.map_err(|_| StatusCode::SERVICE_UNAVAILABLE)?;
+    let link = match (room, invitation, game.and_then(|id| id.trim().parse().ok())) {
+        (Some(code), ..) => of_room(&app, &code, &request).await,
+        (_, Some(code), _) => of_invitation(&app, &code).await,
+        (.., Some(id)) => battle(&app, id).await.map(|battle| json!({"battle": battle})),
+        _ => Err(StatusCode::NOT_FOUND),
+    };
+    match link {
+        Err(StatusCode::NOT_FOUND) => Ok(Json(json!({"isGone": true}))),
+        link => link.map(Json),
+    }
+}
+
+async fn of_room(app: &App, code: &str, request: &Parts) -> Result<Value, StatusCode> {
+    let address = client::address(request, &app.settings.auth.trusted_proxies);
+    let address = address.map(|it| it.to_string()).unwrap_or_default();
+    let room = app.gateway.linked_room(code, &address).ok_or(StatusCode::TOO_MANY_REQUESTS)?;
+    let room = room.ok_or(StatusCode::NOT_FOUND)?;
+    let host = room.member_of(room.host).map(|it| json!({"id": room.host, "name": &*it.name}));
+    let last = match room.stage {
+        _ if room.config.password.is_some() => None,
+        PrivateRoomStage::Fights(id) => Some(id),
+        _ => room.last_result.as_ref().map(|it| it.room),
+    };
+    let mut link =
+        json!({"host": host, "ruleSetId": room.config.rule_set, "seated": room.players.len()});
+    if let Some(id) = last {
+        link["battle"] = battle(app, id).await.unwrap_or_default();
+    }
+    Ok(link)
+}
+
+async fn of_invitation(app: &App, code: &str) -> Result<Value, StatusCode> {
+    let inviter = parse_invitation(code).ok_or(StatusCode::NOT_FOUND)?;
+    let found = app.cluster.read(|machine, records| {
+        let waiting = machine.ticket(&inviter).and_then(|ticket| {
+            let host =
+                json!({"id": inviter.player, "name": &*machine.display_name(records, &inviter)});
+            Some(json!({"host": host, "ruleSetId": ticket.queue?.0.rule_set, "seated": 1}))
+        });
+        waiting.ok_or_else(|| accepted(machine, records, &inviter))
+    });
+    match found.value {
+        Ok(link) => Ok(link),
+        Err(id) => Ok(json!({"battle": battle(app, id.ok_or(StatusCode::NOT_FOUND)?).await?})),
+    }
+}
+
+/// Returns the battle that an invitation has led to.
+fn accepted(machine: &Machine, records: &dyn Records, inviter: &SessionKey) -> Option<RoomId> {
+    let view = CorrespondenceView::new(records);
+    let is_wanted =
+        |setup: &BattleSetup| setup.players.iter().any(|it| it.session == inviter.session);
+    view.of_player(inviter.player).into_iter().map(|(id, _)| id).find(|id| {
+        match machine.room(*id) {
+            Some(room) => is_wanted(room.setup),
+            None => view.idle_setup(*id).as_ref().is_some_and(is_wanted),
+        }
+    })
+}
+
+/// Describes a battle, without what only the studio's backend may know.
+async fn battle(app: &App, id: RoomId) -> Result<Value, StatusCode> {
+    let battle = backend::find_battle(app, id).await?;
+    let players: Vec<_> =
+        battle.players.iter().map(|it| json!({"id": it.id, "name": it.name})).collect();
+    let result = battle.result.map(|it| {
+        json!({"winner": it.winner.map(|winner| winner.id), "reason": it.reason, "isAborted": it.is_aborted})
+    });
+    let is_private =
+        app.cluster.read(|machine, _| machine.room(id).is_some_and(|it| it.is_private()));
+    Ok(json!({
+        "id": id,
+        "reportId": ReportId::for_room(id).to_string(),
+        "ruleSetId": battle.rule_set_id,
+        "players": players,
+        "canWatch": result.is_none() && app.settings.public_battles && !is_private.value,
+        "result": result,
+    }))
+}
