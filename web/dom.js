@@ -16,6 +16,8 @@ const made = new WeakSet()
 const drawn = new WeakMap()
 /** The nodes that a view has shown more than once. They belong to it, and are never changed. @type {WeakSet<Node>} */
 const kept = new WeakSet()
+/** The elements that were last drawn with the attribute `open`. @type {WeakSet<Node>} */
+const drawnOpen = new WeakSet()
 /** While a view draws: the node of the page that each placeholder stands for. @type {Map<ChildNode, Node> | undefined} */
 let placeholders
 
@@ -145,7 +147,10 @@ function changeChildren(parent, children) {
     else parent.insertBefore(node, next)
     if (node !== wanted[at]) change(node, wanted[at])
     else if (node instanceof Element && !drawn.has(node)) {
-      for (const element of [node, ...node.querySelectorAll('*')]) drawn.set(element, valueIn(element))
+      for (const element of [node, ...node.querySelectorAll('*')]) {
+        drawn.set(element, valueIn(element))
+        if (element.hasAttribute('open')) drawnOpen.add(element)
+      }
     }
   }
 }
@@ -157,27 +162,34 @@ function change(old, wanted) {
     return
   }
   const [entered, value] = [valueIn(old), valueIn(wanted)]
-  for (const { name } of [...old.attributes]) {
-    // Whether details are open is the reader's business.
-    if (!wanted.hasAttribute(name) && name !== 'open') old.removeAttribute(name)
-  }
-  for (const { name, value } of wanted.attributes) {
-    if (old.getAttribute(name) !== value) old.setAttribute(name, value)
-  }
+  changeOpen(old, wanted.hasAttribute('open'))
+  for (const { name } of [...old.attributes]) if (!wanted.hasAttribute(name) && name !== 'open') old.removeAttribute(name)
+  for (const { name, value } of wanted.attributes) if (old.getAttribute(name) !== value && name !== 'open') old.setAttribute(name, value)
   if (handlers.has(old) || handlers.has(wanted)) handle(old, handlers.get(wanted) ?? {})
   changeChildren(old, [...wanted.childNodes])
   if (value !== undefined) changeValue(/** @type {HTMLInputElement} */ (old), entered, value)
 }
 
+/** Details and dialogs stay as the user has left them, until they are drawn otherwise than before. @param {Element} element @param {boolean} isOpen */
+function changeOpen(element, isOpen) {
+  if (isOpen === drawnOpen.has(element)) return
+  drawnOpen[isOpen ? 'add' : 'delete'](element)
+  // Without this, a modal dialog would keep the rest of the page inert.
+  if (!isOpen && element.localName === 'dialog') /** @type {HTMLDialogElement} */ (element).close?.()
+  element.toggleAttribute('open', isOpen)
+}
+
 /** Returns what a field shows now; undefined for any other element. @param {Element} element @returns {Value} */
 function valueIn(element) {
-  if (!element.matches('input:not([type=file]), textarea, select:not([multiple])')) return undefined
+  if (element instanceof HTMLSelectElement && element.multiple) return JSON.stringify([...element.selectedOptions].map(it => it.value))
+  if (!element.matches('input:not([type=file]), textarea, select')) return undefined
   const { type, checked, value } = /** @type {HTMLInputElement} */ (element)
   return type === 'checkbox' || type === 'radio' ? checked : value
 }
 
 /**
- * A field shows a value that differs from its last drawing, unless the user is typing in it. Otherwise it keeps its own.
+ * A field shows a value that differs from its last drawing, unless the user is typing in it unknown to the view.
+ * Otherwise it keeps its own.
  * @param {HTMLInputElement} field
  * @param {Value} entered
  * @param {string | boolean} value
@@ -185,9 +197,11 @@ function valueIn(element) {
 function changeValue(field, entered, value) {
   const before = drawn.get(field)
   drawn.set(field, value)
-  const isTyping = field === document.activeElement && entered !== before && field.matches(':read-write')
+  const isTyping = field === document.activeElement && entered !== before && field.matches(':read-write') && !field.oninput
   if (value === before || isTyping || valueIn(field) === value) return
   if (typeof value === 'boolean') field.checked = value
+  else if (field instanceof HTMLSelectElement && field.multiple)
+    for (const it of field.options) it.selected = JSON.parse(value).includes(it.value)
   else field.value = value
 }
 

@@ -59,6 +59,23 @@ test('a field keeps what was entered until it is drawn with another value', asyn
   assert.deepEqual(await shown(), ['half typed', '3', '3', false])
 })
 
+test('dialogs, details, lists and fields that the view follows show what it draws', async () => {
+  const draw = await mount((h, isOn) => [
+    h('dialog', { open: isOn }),
+    h('details', { open: isOn }),
+    h('select', { multiple: true }, [1, 2].map(it => h('option', { selected: isOn }, it))),
+    h('input', { value: isOn ? 'a' : '', oninput: () => {} }),
+  ])
+  const shown = () => page.$$eval('body > *', ([dialog, details, list, field]) => [dialog.open, details.open, list.selectedOptions.length, field.value])
+  await draw(true)
+  await page.$eval('details', it => (it.open = false))
+  await page.fill('input', 'typed')
+  await draw(true)
+  assert.deepEqual(await shown(), [true, false, 2, 'typed'])
+  await draw(false)
+  assert.deepEqual(await shown(), [false, false, 0, ''])
+})
+
 const PLACES = {
   'a field among siblings that come and go': (h, step) => h('div', null, step === 0 && h('p', null, 'hint'), h('form', null, h('input')), h('p', null, step)),
   'an element that the view keeps': (_, __, own) => (own.root ??= Object.assign(document.createElement('div'), { innerHTML: '<input>' })),

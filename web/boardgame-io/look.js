@@ -17,8 +17,8 @@ export function toLook(Board) {
   let mounted
   let drawn = ''
 
-  return (/** @type {any} */ { view, seat, names, end, forms, optionalForms = [], choose }) => {
-    const table = { view, seat: seat === 'spectator' ? undefined : seat, names, isOver: end !== null, isConnected: true }
+  return (/** @type {any} */ { view, seat, names, end, forms, optionalForms = [], isConnected = true, choose }) => {
+    const table = { view, seat: seat === 'spectator' ? undefined : seat, names, isOver: end !== null, isConnected }
     current = { table, send: forms.length + optionalForms.length > 0 ? choose : undefined }
     // A player's view is empty until both are ready.
     if (!view?.ctx) return void (current = {})

@@ -3,7 +3,7 @@
 /** @typedef {null | boolean | number | string | Json[] | {[key: string]: Json}} Json */
 
 /** What these say of a thing needs no key before it. */
-const SPEAKING = ['type', 'kind', 'action', 'op', 'name', 'title', 'label']
+export const SPEAKING = ['type', 'kind', 'action', 'op', 'name', 'title', 'label']
 /** By one of these, things of a list are known again. */
 const IDENTITIES = ['id', 'name', 'key']
 /** Two lists of which the product of the lengths is more are compared place by place. */

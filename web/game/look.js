@@ -15,23 +15,57 @@
  * @property {Schema[]} optionalForms
  * @property {{type: string, data: Json}[]} messages
  * @property {{winner: number | null, reason: string} | null} end
+ * @property {Json} [pending]
+ * @property {boolean} [isConnected]
  * @property {string} language
  * @property {number} turn Changes when what was typed is no longer needed.
  */
 /** What a look says about its game. @typedef {{title: string, about: string, cover: string, teams: string[], offersChoices: boolean, offersOptional: boolean}} About */
 
+/**
+ * @typedef {object} Owner
+ * @property {(choice: Json, turn: number) => Promise<boolean>} choose Resolves to whether the choice was accepted.
+ * @property {() => void} changed Follows `about`, `error`, `warning` and `isWide`.
+ * @property {() => Promise<string>} [findNode] Resolves to the URL of a node that answers.
+ * @property {{get: () => string | undefined, set: (json: string) => void}} [storage] Keeps the look's `localStorage`.
+ */
+
 const HEIGHT_MAX = 4_000
 const TEXT_MAX = 500
+const STORED_CHARS_MAX = 100_000
 const START_MS = 30_000
+/** A frame that has not answered this long after it has loaded shows the browser's error page. */
+const ANSWER_MS = 3_000
+const RETRY_MS_MAX = 15_000
+const RUNTIME = {
+  inside: 'look/inside.js',
+  assets: 'look/assets.js',
+  size: 'look/size.js',
+  storage: 'look/storage.js',
+  dom: 'dom.js',
+  theme: 'theme.css',
+}
 
-/** The files that run beside each look. @type {Promise<string[]> | undefined} */
-let runtime
+/** The node from which looks are loaded. */
+let node = new URL('../..', import.meta.url).href
+/** The files that run beside each look, by their keys. @type {Record<string, string>} */
+const runtime = {}
 
-/** @param {string} path */
-async function source(path) {
-  const response = await fetch(new URL(path, import.meta.url))
+/** @param {[string, string]} file */
+async function fetchRuntime([key, path]) {
+  if (runtime[key]) return
+  const response = await fetch(new URL(`web/${path}`, node))
   if (!response.ok) throw new Error(`${path}: HTTP ${response.status}`)
-  return await response.text()
+  runtime[key] = await response.text()
+}
+
+/** @param {string | undefined} json */
+function storedItems(json) {
+  try {
+    return [...new Map(JSON.parse(json ?? '[]'))]
+  } catch {
+    return []
+  }
 }
 
 /** @param {unknown} value */
@@ -42,87 +76,160 @@ export class Look {
   about
   /** Why it cannot draw. */
   error = ''
-  #frame = document.createElement('iframe')
-  #channel = new MessageChannel()
+  /** Its last error, even if it still draws. */
+  warning = ''
+  /** Whether it uses all the width that it gets. */
+  isWide = false
+  #place
+  #look
+  #owner
+  /** @type {{frame: HTMLIFrameElement, port: MessagePort, node: string} | undefined} */
+  #running
+  /** @type {ReturnType<typeof setTimeout> | undefined} */
   #timer
+  #failures = 0
+  #isMoving = false
   #drawn = ''
   #clocks = ''
 
   /**
    * @param {HTMLElement} place
    * @param {{code: string, assetsOf?: string, teams: Json[], title: string}} look `assetsOf` is the digest of its pack, if that has assets.
-   * @param {{choose: (choice: Json, turn: number) => Promise<boolean>, changed: () => void}} listeners `choose` resolves to whether
-   *   the choice was accepted. `changed` follows `about` and `error`.
+   * @param {Owner} owner
    */
-  constructor(place, { code, assetsOf, teams, title }, { choose, changed }) {
-    this.code = code
-    this.assetsOf = assetsOf
-    const frame = this.#frame
-    const report = (/** @type {string} */ error) => {
-      clearTimeout(this.#timer)
-      this.error = error
-      frame.hidden = error !== ''
-      changed()
+  constructor(place, look, owner) {
+    this.code = look.code
+    this.assetsOf = look.assetsOf
+    this.#place = place
+    this.#look = look
+    this.#owner = owner
+    this.#start()
+  }
+
+  /** Starts the look again from another node, if it has assets and the one that serves them has died. */
+  async followNode() {
+    if (!this.assetsOf || this.#isMoving) return
+    this.#isMoving = true
+    node = (await this.#owner.findNode?.()) ?? node
+    this.#isMoving = false
+    if (this.#running && this.#running.node !== node) this.#start()
+  }
+
+  #start() {
+    this.remove()
+    const { code, assetsOf, teams, title } = this.#look
+    const [frame, { port1: port, port2 }] = [document.createElement('iframe'), new MessageChannel()]
+    const running = (this.#running = { frame, port, node })
+    const retry = async () => {
+      node = (await this.#owner.findNode?.()) ?? node
+      if (running !== this.#running) return
+      if (++this.#failures > 1) this.#report('It could not be loaded yet.')
+      this.#start()
     }
-    this.#timer = setTimeout(report, START_MS, 'The look did not start.')
-    const answer = async (/** @type {any} */ { json, turn, number }) => {
-      const isAccepted = await choose(JSON.parse(String(json)), Number(turn))
-      // The picture with the choice's result goes first.
-      setTimeout(() => this.#channel.port1.postMessage({ number: Number(number), isAccepted }))
+    const hand = async () => {
+      frame.addEventListener('load', () => this.#report('The look has left its frame.'))
+      const hasRuntime = await Promise.all(Object.entries(RUNTIME).map(fetchRuntime)).catch(() => false)
+      if (running !== this.#running) return
+      this.#after(Math.min(ANSWER_MS * 2 ** this.#failures, RETRY_MS_MAX), retry)
+      const stored = { items: storedItems(this.#owner.storage?.get()), charsMax: STORED_CHARS_MAX }
+      const space = {
+        width: innerWidth - (innerWidth > innerHeight ? 344 : 24),
+        height: innerHeight - (innerWidth > innerHeight ? 64 : 180),
+      }
+      // The frame's origin has no name.
+      if (hasRuntime) frame.contentWindow?.postMessage({ ...runtime, code, teams, stored, space }, '*', [port2])
     }
-    // The look can send anything here.
-    this.#channel.port1.onmessage = ({ data }) => {
-      if (data?.type === 'choose') answer(data)
-      else if (data?.type === 'height') frame.style.height = `${Math.min(Number(data.height), HEIGHT_MAX)}px`
-      else if (data?.type === 'open' && /^https?:\/\//i.test(data.link)) open(data.link, '_blank', 'noopener,noreferrer')
-      else if (data?.type === 'error') report(text(data.error))
-      else if (data?.type === 'about') {
+    this.#after(START_MS, retry)
+    port.onmessage = ({ data }) => this.#hear(data, running)
+    for (const json of [this.#clocks, this.#drawn]) if (json) port.postMessage(json)
+    frame.addEventListener('load', hand, { once: true })
+    frame.setAttribute('sandbox', 'allow-scripts allow-forms')
+    // The look's relative URLs resolve against its frame.
+    const src = new URL(assetsOf ? `web/packs/${assetsOf}/frame.html` : 'web/look/frame.html', node).href
+    this.#place.append(
+      Object.assign(frame, {
+        className: 'look',
+        title,
+        referrerPolicy: 'no-referrer',
+        allow: 'autoplay *',
+        hidden: this.error !== '',
+        src,
+      }),
+    )
+  }
+
+  /** @param {number} ms @param {() => void} act Replaces what was to happen. */
+  #after(ms, act) {
+    clearTimeout(this.#timer)
+    this.#timer = setTimeout(act, ms)
+  }
+
+  /** @param {string} error */
+  #report(error) {
+    clearTimeout(this.#timer)
+    this.error = error
+    if (this.#running) this.#running.frame.hidden = error !== ''
+    this.#owner.changed()
+  }
+
+  /** The look can send anything here. @param {any} data @param {{frame: HTMLIFrameElement, port: MessagePort}} running */
+  async #hear(data, { frame, port }) {
+    switch (data?.type) {
+      case 'started':
+        this.#failures = 0
+        return this.#after(START_MS, () => this.#report('The look did not start.'))
+      case 'choose': {
+        const isAccepted = await this.#owner.choose(JSON.parse(String(data.json)), Number(data.turn))
+        // The picture with the choice's result goes first.
+        return void setTimeout(() => port.postMessage({ number: Number(data.number), isAccepted }))
+      }
+      case 'size':
+        frame.style.setProperty('--height', `${Math.min(Number(data.height), HEIGHT_MAX)}px`)
+        frame.classList.toggle('tall', data.isTall === true)
+        if (this.isWide === (data.isWide === true)) return
+        this.isWide = !this.isWide
+        return this.#owner.changed()
+      case 'open':
+        return void (/^https?:\/\//i.test(data.link) && open(data.link, '_blank', 'noopener,noreferrer'))
+      case 'store':
+        return this.#owner.storage?.set(text(data.json, STORED_CHARS_MAX))
+      case 'unreachable':
+        return await this.followNode()
+      case 'warning':
+        if (this.warning === text(data.warning)) return
+        this.warning = text(data.warning)
+        return this.#owner.changed()
+      case 'error':
+        return this.#report(text(data.error))
+      case 'about':
         this.about = {
           title: text(data.title, 60),
           about: text(data.about),
-          cover: text(data.cover, code.length * 8),
-          teams: teams.map((_, at) => text(data.teams?.[at], 120)),
+          cover: text(data.cover, this.code.length * 8),
+          teams: this.#look.teams.map((_, at) => text(data.teams?.[at], 120)),
           offersChoices: data.offersChoices !== false,
           offersOptional: data.offersOptional === true,
         }
-        report('')
-      }
+        this.#report('')
     }
-    const start = async () => {
-      frame.addEventListener('load', () => report('The look has left its frame.'))
-      try {
-        runtime ??= Promise.all(['../look/inside.js', '../dom.js', '../theme.css'].map(source))
-        const [inside, dom, theme] = await runtime
-        // The frame's origin has no name.
-        frame.contentWindow?.postMessage({ inside, dom, theme, code, teams }, '*', [this.#channel.port2])
-      } catch (error) {
-        runtime = undefined
-        report(String(error))
-      }
-    }
-    frame.addEventListener('load', start, { once: true })
-    frame.setAttribute('sandbox', 'allow-scripts allow-forms')
-    // The look's relative URLs resolve against its frame.
-    const path = assetsOf ? `../packs/${assetsOf}/frame.html` : '../look/frame.html'
-    Object.assign(frame, { className: 'look', title, referrerPolicy: 'no-referrer', src: new URL(path, import.meta.url).href })
-    place.append(frame)
   }
 
   /** @param {Picture} picture */
   draw(picture) {
     const json = JSON.stringify(picture)
-    if (json !== this.#drawn) this.#channel.port1.postMessage((this.#drawn = json))
+    if (json !== this.#drawn) this.#running?.port.postMessage((this.#drawn = json))
   }
 
   /** Gives the look both clocks, in whole seconds. @param {{running: boolean, turn?: number, total?: number}[]} clocks */
   setClocks(clocks) {
     const json = JSON.stringify(clocks, (_, value) => (typeof value === 'number' ? Math.ceil(value) : value))
-    if (json !== this.#clocks) this.#channel.port1.postMessage((this.#clocks = json))
+    if (json !== this.#clocks) this.#running?.port.postMessage((this.#clocks = json))
   }
 
   remove() {
     clearTimeout(this.#timer)
-    this.#channel.port1.close()
-    this.#frame.remove()
+    this.#running?.port.close()
+    this.#running?.frame.remove()
+    this.#running = undefined
   }
 }

@@ -5,17 +5,64 @@ const BASE =
 /** For a look that was written for a blank page. */
 const BLANK = ':root { color-scheme: light } body { display: flow-root; margin: 0; padding: 8px }'
 
+/** A look that fills its frame places its own margins. */
+const FILLS = '.fills body { margin: 0; padding: 0 }'
+/** Libraries such as React draw, and give up, a little after they are called. */
+const DRAWN_MS = 100
+
+/** Whether the document shows nothing but, at most, the element in which a library was mounted. */
+const isBlank = () => !document.body.textContent?.trim() && !document.body.querySelector(':scope > :not(div), :scope > * > *')
+
+/** Returns a function that gives the focus back to a control which a drawing has removed and a later one has again. */
+function keepFocus() {
+  const nameOf = (/** @type {Element} */ it) =>
+    String([it.localName, ...['id', 'name', 'type', 'data-key', 'aria-label'].map(key => it.getAttribute(key))])
+  const alike = (/** @type {string} */ name) =>
+    [...document.querySelectorAll('input, textarea, select, button, a, [tabindex]')].filter(it => nameOf(it) === name)
+  /** @type {{element: Element, name: string, at: number} | undefined} */
+  let last
+  addEventListener('focusin', ({ target }) => {
+    const element = /** @type {Element} */ (target)
+    last = { element, name: nameOf(element), at: alike(nameOf(element)).indexOf(element) }
+  })
+  addEventListener('pointerdown', () => (last = undefined), true)
+  return () => {
+    if (!last || !document.hasFocus() || document.activeElement !== document.body) return
+    // Another button in the same place may mean another move.
+    const again = last.element.isConnected ? last.element : last.element.matches('input, textarea, select') && alike(last.name)[last.at]
+    if (again instanceof HTMLElement) again.focus({ preventScroll: true })
+  }
+}
+
 /**
- * @param {{dom: string, theme: string, code: string, teams: unknown[]}} files
+ * @param {Record<'dom' | 'theme' | 'assets' | 'size' | 'storage' | 'code', string> & {teams: unknown[], stored: object, space: object}} files
  * @param {MessagePort} port
  * @param {(code: string, name: string) => Promise<any>} load
  */
-export async function start({ dom, theme, code, teams }, port, load) {
-  let hasFailed = false
-  const fail = (/** @type {any} */ error) => {
-    hasFailed = true
+export async function start({ dom, theme, code, teams, ...files }, port, load) {
+  port.postMessage({ type: 'started' })
+  /** @type {any} */
+  let picture
+  /** The last error, and whether it came from loading or calling the look. */
+  let failure = { text: '', isFatal: false }
+  let reported = ''
+  const judge = () => {
+    if (!failure.isFatal && picture && !isBlank()) failure.text = ''
+    const error = failure.isFatal || picture ? failure.text : ''
+    if (error !== reported) port.postMessage({ type: 'error', error })
+    reported = error
+  }
+  // The browser logs the error.
+  const fail = (/** @type {any} */ error, isFatal = false) => {
     const where = /look\.js:\d+/.exec(error?.stack ?? '')
-    port.postMessage({ type: 'error', error: `${error}${where ? ` (${where[0]})` : ''}` })
+    if (isFatal || !failure.isFatal) failure = { text: `${error}${where ? ` (${where[0]})` : ''}`, isFatal }
+    port.postMessage({ type: 'warning', warning: failure.text })
+    setTimeout(judge, isFatal ? 0 : DRAWN_MS)
+  }
+  /** @param {unknown} error */
+  const cannotDraw = error => {
+    console.error(error)
+    fail(error, true)
   }
   addEventListener('error', ({ error }) => error && fail(error))
   addEventListener('unhandledrejection', ({ reason }) => fail(reason))
@@ -36,22 +83,36 @@ export async function start({ dom, theme, code, teams }, port, load) {
   let hasChosen = false
   addEventListener('click', ({ detail }) => detail < 2 && (hasChosen = false), true)
   ignoreDoubleClicks(() => hasChosen)
-  const look = await load(code, 'look.js')
-  if (typeof look.default !== 'function') throw new TypeError('a look must have a function as its default export')
-  document.head.append(h('style', null, look.theme === false ? BLANK : [theme, BASE]), h('style', null, look.css))
-  const { title, about, cover, offersChoices, offersOptional } = look
-  port.postMessage({
-    type: 'about',
-    title,
-    about,
-    cover,
-    offersChoices,
-    offersOptional,
-    teams: teams.map(team => team !== null && look.teamName?.(team)),
-  })
+  const [{ retryAssets }, { watchSize }, { provideStorage }] = await Promise.all(
+    /** @type {const} */ (['assets', 'size', 'storage']).map(name => load(files[name], `${name}.js`)),
+  )
+  retryAssets(() => port.postMessage({ type: 'unreachable' }))
+  provideStorage(files.stored, (/** @type {unknown} */ items) => port.postMessage({ type: 'store', json: JSON.stringify(items) }))
+  const { measure, fill } = watchSize(files.space, (/** @type {object} */ size) => port.postMessage({ type: 'size', ...size }))
+  const restoreFocus = keepFocus()
+  new MutationObserver(() => {
+    restoreFocus()
+    if (reported) setTimeout(judge, DRAWN_MS)
+  }).observe(document.body, { subtree: true, childList: true, attributeFilter: ['disabled', 'hidden'] })
 
-  const measure = () => port.postMessage({ type: 'height', height: Math.ceil(document.body.getBoundingClientRect().height) })
-  new ResizeObserver(measure).observe(document.body)
+  /** @type {any} */
+  let look
+  try {
+    look = await load(code, 'look.js')
+    if (typeof look.default !== 'function') throw new TypeError('a look must have a function as its default export')
+    document.head.append(
+      h('style', null, look.theme === false ? BLANK : [theme, BASE]),
+      h('style', null, look.css),
+      h('style', null, FILLS),
+    )
+    if (look.fill === true) fill()
+    const { title, about, cover, offersChoices, offersOptional } = look
+    const names = teams.map(team => team !== null && look.teamName?.(team))
+    port.postMessage({ type: 'about', title, about, cover, offersChoices, offersOptional, teams: names })
+  } catch (error) {
+    return cannotDraw(error)
+  }
+
   /** The choices that the page has not answered yet, by their numbers. @type {Map<number, (isAccepted: boolean) => void>} */
   const unanswered = new Map()
   let count = 0
@@ -61,29 +122,31 @@ export async function start({ dom, theme, code, teams }, port, load) {
     port.postMessage({ type: 'choose', json: JSON.stringify(choice ?? null), turn: picture?.turn, number: count })
     return new Promise(resolve => unanswered.set(count, resolve))
   }
-  /** @type {any} */
-  let picture
   /** @type {unknown[]} */
   let clocks = []
   /** Only a look that reads the clocks is drawn again each second. */
   let showsClocks = false
   const redraw = () => {
+    if (!picture) return
     document.documentElement.lang = picture.language
-    render(document.body, () =>
-      look.default({
-        ...picture,
-        choose,
-        redraw,
-        h,
-        svg,
-        get clocks() {
-          return (showsClocks = true) && clocks
-        },
-      }),
-    )
+    const given = {
+      ...picture,
+      choose,
+      redraw,
+      h,
+      svg,
+      get clocks() {
+        return (showsClocks = true) && clocks
+      },
+    }
+    try {
+      render(document.body, () => look.default(given))
+    } catch (error) {
+      return cannotDraw(error)
+    }
+    if (failure.isFatal) failure = { text: '', isFatal: false }
     measure()
-    if (hasFailed) port.postMessage({ type: 'error', error: '' })
-    hasFailed = false
+    if (failure.text || reported) setTimeout(judge, DRAWN_MS)
   }
   port.onmessage = ({ data }) => {
     if (typeof data !== 'string') {

@@ -46,7 +46,7 @@ async function load(choose) {
 export function drawLooks(choose) {
   const { scene, turn } = app
   if (scene?.pack && scene.pack.digest !== digest) load(choose)
-  const error = looks.find(look => look.error)?.error
+  const error = looks.map(look => look.error).find(Boolean) ?? looks.map(look => look.warning).find(Boolean)
   place('looks').hidden = looks.length === 0
   place('look-error').hidden = !error
   show(place('look-error'), error && `The look failed: ${error}`)
