@@ -1,14 +1,17 @@
-// The board. Choose a piece and then its square, by touch, mouse, or the arrow keys and Enter.
+// The board. Drag a piece, or choose it and then its square, by touch, mouse, or the arrow keys and Enter.
 
 export const title = 'Chess';
 export const about = 'Play a game of blitz now, or take three days for each move.';
 export const offersOptional = true;
+export const fill = true;
 
 const FILES = 'abcdefgh';
 const NAMES = { k: 'king', q: 'queen', r: 'rook', b: 'bishop', n: 'knight', p: 'pawn' };
 const SIDES = ['White', 'Black'];
 const DRAWS = { offer: 'Offer a draw', accept: 'Accept the draw', decline: 'Decline' };
 const STEPS = { ArrowLeft: [-1, 0], ArrowRight: [1, 0], ArrowUp: [0, -1], ArrowDown: [0, 1] };
+/** A press that moves less than this is a click. */
+const DRAG_PX = 5;
 
 const dot = (x, y, r) => `M${x - r} ${y}a${r} ${r} 0 1 1 ${2 * r} 0a${r} ${r} 0 1 1 ${-2 * r} 0z`;
 const FOOT = 'M11 39v-2q0-3 3-3h17q3 0 3 3v2z';
@@ -38,10 +41,18 @@ const sideOf = (letter) => (letter < 'a' ? 0 : 1);
 let begun = {};
 /** The square that the Tab key reaches. */
 let cursor;
+/** The press on a piece: `{ from, x, y }`. Once it is a drag, `at` is its place on the board, in squares. */
+let held;
 
-export default function draw({ view, seat, names, choices, optional = [], choose, end, redraw, h, svg }) {
+export default function draw({ view, seat, names, choices, optional = [], choose, pending, end, redraw, h, svg }) {
+  if (pending) choices = [];
   if (begun.fen !== view.fen || choices.length === 0) begun = {};
+  if (choices.length === 0) held = undefined;
   const [me, mover, pieces] = [seat === 1 ? 1 : 0, view.moves.length % 2, piecesOf(view.fen)];
+  if (pending?.from) {
+    pieces.set(pending.to, (me === 0 ? pending.promotion?.toUpperCase() : pending.promotion) ?? pieces.get(pending.from));
+    pieces.delete(pending.from);
+  }
   const squareAt = (column, row) => (me === 0 ? FILES[column] + (8 - row) : FILES[7 - column] + (row + 1));
   const movesTo = (to) => choices.filter((move) => move.from === begun.from && move.to === to);
   const focus = (selector) => document.querySelector(selector)?.focus();
@@ -64,6 +75,34 @@ export default function draw({ view, seat, names, choices, optional = [], choose
     else begin(square !== begun.from && choices.some(({ from }) => from === square) ? { from: square } : {});
   };
 
+  const dragging = {
+    onpointerdown({ target, button, clientX: x, clientY: y }) {
+      const from = target.closest('[data-square]')?.dataset.square;
+      held = button === 0 && choices.some((move) => move.from === from) ? { from, x, y } : undefined;
+    },
+    onpointermove({ currentTarget: board, pointerId, buttons, clientX: x, clientY: y }) {
+      if (!held || buttons === 0 || (!held.at && Math.hypot(x - held.x, y - held.y) < DRAG_PX)) return;
+      const { left, top, width } = board.getBoundingClientRect();
+      // The board then gets the click that ends the drag, instead of a square.
+      board.setPointerCapture(pointerId);
+      held.at = [x - left, y - top].map((px) => (8 * px) / width);
+      begun = { fen: view.fen, from: held.from };
+      redraw();
+    },
+    onpointerup() {
+      const place = held?.at?.map(Math.floor);
+      held = undefined;
+      if (!place) return;
+      const to = place.every((at) => at >= 0 && at < 8) && squareAt(...place);
+      if (movesTo(to).length > 0) press(to);
+      else begin(to === begun.from ? { from: to } : {});
+    },
+    onpointercancel() {
+      held = undefined;
+      redraw();
+    },
+  };
+
   const picture = (type, side) =>
     svg('svg', { class: SIDES[side], viewBox: '0 0 45 45', 'aria-hidden': true }, svg('path', { d: SHAPES[type][0] + FOOT }), svg('path', { d: SHAPES[type][1] }));
 
@@ -84,7 +123,7 @@ export default function draw({ view, seat, names, choices, optional = [], choose
     return h('button', {
       key: square,
       'data-square': square,
-      class: words((column + row) % 2 && 'dark', isLast && 'last', isTarget && 'target', isCheck && 'check').join(' '),
+      class: words((column + row) % 2 && 'dark', isLast && 'last', isTarget && 'target', isCheck && 'check', square === pending?.to && 'pending', held?.at && square === held.from && 'lifted').join(' '),
       'aria-label': words(square, letter && `${SIDES[side].toLowerCase()} ${NAMES[type]}`, isCheck && 'in check', isTarget && 'possible move').join(', '),
       'aria-pressed': square === begun.from && 'true',
       tabindex: square === cursor ? 0 : -1,
@@ -97,24 +136,32 @@ export default function draw({ view, seat, names, choices, optional = [], choose
     movesTo(begun.to).reverse().map((move) =>
       h('button', { 'data-promotion': move.promotion, 'aria-label': NAMES[move.promotion], onclick: () => finish(move) }, picture(move.promotion, me))));
 
-  const player = (side) => h('p', { class: 'player' }, picture('k', side), h('b', null, names[side]), h('span', { class: 'soft' }, SIDES[side]));
+  const dragged = held?.at && h('div', { key: 'dragged', class: 'dragged', style: `left: ${held.at[0] * 12.5}%; top: ${held.at[1] * 12.5}%` },
+    picture(pieces.get(held.from).toLowerCase(), me));
+
+  const player = (side) => h('p', { class: 'player' }, picture('k', side), h('b', null, names[side]), h('span', { class: 'unseen' }, SIDES[side]));
   const news = [
     view.last && `${SIDES[1 - mover]} played ${view.moves.at(-1)}.`,
-    !end && `${SIDES[mover]} ${view.isCheck ? 'is in check' : 'to move'}.`,
+    !end && (view.isCheck || view.offer === null) && `${SIDES[mover]} ${view.isCheck ? 'is in check' : 'to move'}.`,
     !end && view.offer !== null && (view.offer === seat ? 'You have offered a draw.' : `${SIDES[view.offer]} offers a draw.`),
   ];
 
   return h('div', { class: 'chess', onkeydown: ({ key }) => void (key === 'Escape' && begin({})) },
-    player(1 - me),
-    h('div', { class: 'board', role: 'group', 'aria-label': 'Board' }, Array.from({ length: 64 }, (_, at) => cell(at % 8, at >> 3)), promotion),
-    player(me),
-    h('p', { class: 'news', role: 'status' }, news.filter(Boolean).join(' ')),
-    h('div', { class: 'draws' }, optional.map((choice) => h('button', { key: choice.draw, onclick: () => choose(choice) }, DRAWS[choice.draw]))),
-    view.last && h('details', null, h('summary', null, 'Moves'), view.moves.map((san, at) => (at % 2 ? `${san} ` : `${at / 2 + 1}.\u00a0${san} `)).join('')));
+    h('div', { class: 'board', role: 'group', 'aria-label': 'Board', ...dragging }, Array.from({ length: 64 }, (_, at) => cell(at % 8, at >> 3)), dragged, promotion),
+    h('div', { class: 'panel' },
+      h('div', { class: 'players' }, player(0), player(1)),
+      h('p', { class: 'news', role: 'status' }, news.filter(Boolean).join(' ')),
+      h('div', { class: 'draws' }, optional.map((choice) => h('button', { key: choice.draw, onclick: () => choose(choice) }, DRAWS[choice.draw]))),
+      // The reversed direction keeps the last move in view.
+      h('div', { class: 'moves', role: 'group', 'aria-label': 'Moves', tabindex: 0 },
+        h('p', null, view.moves.map((san, at) => (at % 2 ? `${san} ` : `${at / 2 + 1}.\u00a0${san} `)).join('')))));
 }
 
 export const css = `
-.chess { display: grid; gap: .4rem; max-width: 30rem; margin: auto; }
+.chess { --side: min(100vw, 100vh - 6rem); display: flex; flex-direction: column; align-items: center; gap: .3rem; height: 100vh; font-size: .9rem; }
+.panel { flex: 1; display: flex; flex-direction: column; gap: .2rem; width: 100%; min-height: 0; }
+.players { display: flex; justify-content: center; gap: .2rem 1rem; }
+.moves { display: flex; flex-direction: column-reverse; min-height: 0; overflow: auto; color: var(--soft); }
 .chess p { margin: 0; }
 .chess svg { stroke: #111; stroke-width: 1.5; stroke-linecap: round; stroke-linejoin: round; }
 .White { fill: #fff; }
@@ -123,8 +170,8 @@ export const css = `
 .Black path + path { stroke: #ddd; }
 .player { display: flex; align-items: center; gap: .5rem; min-width: 0; white-space: nowrap; }
 .player b { overflow: hidden; text-overflow: ellipsis; }
-.player svg { flex: none; width: 1.6rem; border-radius: .3rem; background: #eedcb8; }
-.board { position: relative; display: grid; grid-template-columns: repeat(8, minmax(0, 1fr)); overflow: hidden; border-radius: .4rem; user-select: none; touch-action: manipulation; }
+.player svg { flex: none; width: 1.3rem; border-radius: .3rem; background: #eedcb8; }
+.board { flex: none; position: relative; display: grid; grid-template-columns: repeat(8, minmax(0, 1fr)); width: var(--side); overflow: hidden; border-radius: .4rem; user-select: none; touch-action: none; }
 .board > button { position: relative; min-height: 0; aspect-ratio: 1; padding: 0; border: 0; border-radius: 0; background: #eedcb8; color: #2b1d0e; }
 .board > .dark { background-color: #b08860; }
 .board > .last { box-shadow: inset 0 0 0 4rem #f5e03c66; }
@@ -132,6 +179,9 @@ export const css = `
 .board > .check { background-image: radial-gradient(#f00 20%, transparent 75%); }
 .board > :focus-visible { outline: 3px solid #1238c9; outline-offset: -3px; }
 .board > button svg { position: absolute; inset: 0; }
+.pending svg { opacity: .55; }
+.lifted svg { opacity: .25; }
+.dragged { position: absolute; width: 14%; transform: translate(-50%, -50%); pointer-events: none; }
 .board i { position: absolute; font: 600 .6rem/1 system-ui; }
 .rank { top: 2px; left: 2px; }
 .file { right: 2px; bottom: 2px; }
@@ -140,5 +190,12 @@ export const css = `
 .promotion { position: absolute; top: 50%; left: 50%; display: flex; gap: .4rem; padding: .5rem; translate: -50% -50%; box-shadow: 0 0 0 30rem #0006; }
 .promotion button { width: 3.75rem; padding: .2rem; background: #eedcb8; line-height: 0; }
 .news { text-align: center; }
-.draws { display: flex; justify-content: center; gap: .5rem; min-height: 2.5rem; }
-.chess summary { color: var(--soft); cursor: pointer; }`;
+.draws { display: flex; flex-wrap: wrap; justify-content: center; gap: .5rem; }
+.draws button { min-height: 2rem; padding-block: 0; }
+@media (min-aspect-ratio: 5/4) {
+  .chess { --side: min(100vh, 100vw - 12rem); flex-direction: row; align-items: start; justify-content: center; gap: 1rem; }
+  .panel { gap: .75rem; max-width: 16rem; min-width: 0; max-height: var(--side); }
+  .players { flex-direction: column; }
+  .news { text-align: left; }
+  .draws { justify-content: start; }
+}`;

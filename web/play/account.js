@@ -5,7 +5,7 @@
 import { BattleError, bindEmail, logInByEmail, sendEmailCode } from '../web/client/client.js'
 import { h, show } from '../web/dom.js'
 import { at } from './dom.js'
-import { SERVER } from './guest.js'
+import { SERVER } from './server.js'
 import { language, words } from './words.js'
 
 /** The address to which a code was sent, and the guest who binds it. @type {{ email: string, playerId?: string } | undefined} */
@@ -15,9 +15,9 @@ let isBusy = false
 
 /**
  * @param {Guest} guest
- * @param {{canBind: boolean, become: (player: Stored | undefined) => Promise<void>, changed: () => void}} page
+ * @param {{canBind: boolean, become: (player: Stored | undefined) => Promise<void>, switchTo: (player: Stored) => Promise<void>, changed: () => void}} page
  */
-export function drawAccount(guest, { canBind, become, changed }) {
+export function drawAccount(guest, { canBind, become, switchTo, changed }) {
   const say = words()
   const options = { language: language() }
   const { name = '', email, isExternal } = guest.stored ?? {}
@@ -85,6 +85,10 @@ export function drawAccount(guest, { canBind, become, changed }) {
       form('email', value => sendCode(value, canBind ? guest.stored?.playerId : undefined), address, buttons),
     ]
   }
+  const earlier = guest.earlier.map(player =>
+    h('button', { key: player.playerId, type: 'button', onclick: () => run(() => switchTo(player)) }, say.continueAs(player.name)),
+  )
+  show(at('earlier'), earlier.length > 0 && [h('p', { class: 'soft' }, say.earlier), earlier])
   show(
     at('account'),
     h('summary', null, email || isExternal ? say.account : canBind ? say.otherDevice : say.byEmail),

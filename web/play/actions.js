@@ -10,13 +10,14 @@ import { INITIAL_STATUS } from '../web/client/status.js'
 import { ignore, pause } from '../web/client/util.js'
 import { takeLogin } from './address.js'
 import { at } from './dom.js'
-import { fetchGame, loadLook } from './game.js'
-import { Guest, SERVER } from './guest.js'
+import { fetchGame, loadLook, look } from './game.js'
+import { Guest } from './guest.js'
 import { loadRatings, ruleSetOf, teamOf } from './lobby.js'
 import { joining, useSpecies } from './pack.js'
 import { advance, reserveForBot, wantBattle, wantsBattle } from './room.js'
-import { stage } from './stage.js'
-import { losesRoom, screenOf } from './state.js'
+import { ask, nodes, SERVER } from './server.js'
+import { shownRuleSet, stage } from './stage.js'
+import { linkOf, losesRoom, screenOf, targetOf } from './state.js'
 import { profile } from './storage.js'
 import { dispatch, page, redraw } from './store.js'
 import { language } from './words.js'
@@ -39,6 +40,8 @@ export const guest = new Guest(client => {
   client.on('matchmakingError', ({ code, details }) => fail(new BattleError('joinMatchmaking', code, details)))
 })
 
+nodes.connected = () => guest.client?.url
+
 /** Whether this visitor would have to be a guest, on a server that has none. */
 export const needsLogin = () =>
   page.state.game?.hasGuests === false && (!guest.stored || page.state.status.closed?.code === 'GUESTS_DISABLED')
@@ -53,6 +56,7 @@ async function showStatus(client, status) {
   const before = page.state
   dispatch({ type: 'status', status })
   const { game, address } = page.state
+  if (status.connection === 'online' && before.status.connection === 'lost') look?.followNode()
   if (status.connection === 'online' && game && status.room && !address.room) advance(client, game).catch(fail)
   // The room removes a guest who is away for long, for example while the phone is locked.
   const { room, connection } = before.status
@@ -74,6 +78,18 @@ export function fail(error) {
   if (guest.client?.status.connection === 'online' && !guest.client.fighting) request(leave, ignore)
 }
 
+/** Asks what has become of the link in the address. */
+export async function refreshLink() {
+  const { room, invitation } = page.state.address
+  const of = targetOf(page.state)
+  const link = of && (await ask('link', { [room ? 'room' : invitation ? 'invitation' : 'game']: of }))
+  // The player's own request may have changed it.
+  if (!link || page.state.isBusy) return
+  dispatch({ type: 'link', link: { ...link, of } })
+  if (invitation && link.host?.id === guest.stored?.playerId && link.host) dispatch({ type: 'failed', code: 'OWN_INVITATION', message: '' })
+  if (invitation && link.battle && page.state.address.game === link.battle.id) await followAddress()
+}
+
 /** Opens the correspondence battle that the address names, or else closes the one that is open. */
 export async function followAddress() {
   const id = page.state.address.game
@@ -87,15 +103,20 @@ export async function followAddress() {
     else if (client.fighting && !client.status.isCorrespondence) dispatch({ type: 'address', address: { game: undefined } })
     else {
       if (client.status.queue) await client.cancel()
+      if (client.watching) await client.stopWatching()
       await client.correspondence.open(id)
     }
   } catch (error) {
     if (codeOf(error) !== 'ROOM_NOT_FOUND') fail(error)
-    else if (!needsLogin()) {
-      dispatch({ type: 'notice', notice: { key: 'notYourGame' } })
-      at('account').setAttribute('open', '')
+    else {
+      await refreshLink()
+      const { link, address } = page.state
+      const isTheirs = address.game === id && !link?.battle?.players.some(it => it.id === guest.stored?.playerId)
+      if (isTheirs && !linkOf(page.state) && !needsLogin()) dispatch({ type: 'notice', notice: { key: 'notYourGame' } })
+      if (isTheirs) at('account').setAttribute('open', '')
     }
   }
+  if (!id) await refreshLink()
   await staging
   dispatch({ type: 'navigating', by: -1 })
 }
@@ -118,13 +139,26 @@ function showPlayer() {
   if (guest.stored) profile.set('name', (nameField.value = guest.stored.name))
 }
 
-/** Goes on as another player; without one, logs out. @param {Stored | undefined} player */
-export async function become(player) {
-  guest.become(player)
-  showPlayer()
+/** Connects as the stored player, and shows what the address names. */
+export async function resume() {
+  dispatch({ type: 'notice' })
   await guest.resume().catch(fail)
   await followAddress()
   refreshRatings()
+}
+
+/** Logs in; without a player, logs out. @param {Stored | undefined} player */
+export async function become(player) {
+  guest.become(player)
+  showPlayer()
+  await resume()
+}
+
+/** Goes on as an earlier player, or else as a new guest. @param {Stored} [player] */
+export async function switchTo(player) {
+  guest.switchTo(player)
+  showPlayer()
+  await resume()
 }
 
 /** Uses the login that the game's own site has put into the address, if there is one. */
@@ -236,6 +270,15 @@ export async function playAgain(client, game) {
   await advance(client, game)
 }
 
+/** Returns the action that invites to another correspondence battle like the one that is shown. @returns {Action} */
+export function inviteAgain() {
+  const id = shownRuleSet()
+  return async (client, game) => {
+    const ruleSet = game.ruleSets.find(it => it.id === id) ?? ruleSetOf(game)
+    await client.correspondence.invite(...joining(game, nameField.value, teamOf(game), ruleSet))
+  }
+}
+
 /** @type {Action} */
 export async function takeSeat(client, game) {
   // Another spectator may have been faster.
@@ -246,7 +289,7 @@ export async function takeSeat(client, game) {
 }
 
 /**
- * Enters a room; as a spectator if both seats are taken. A room accepts nobody during a battle, so this waits for its end.
+ * Enters a room; as a spectator if both seats are taken. If it accepts nobody during its battle, this waits for the end.
  * @param {string} code
  * @param {boolean} spectator
  * @param {boolean} [isReady] Whether the player wants the room's next battle.
@@ -256,7 +299,7 @@ export function enterRoom(code, spectator, isReady = true) {
     if (client.room?.config.roomCode !== code) await leave(client)
     try {
       const room = await client.joinRoom(code, { spectator }).catch(error => {
-        if (spectator || codeOf(error) !== 'ROOM_FULL') throw error
+        if (spectator || !['ROOM_FULL', 'INVALID_STATE'].includes(codeOf(error))) throw error
         return client.joinRoom(code, { spectator: true })
       })
       if (isReady) wantBattle(room)

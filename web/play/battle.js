@@ -9,7 +9,7 @@ import { creature, HUES } from './creature.js'
 import { at, make, move } from './dom.js'
 import { showEnd } from './end.js'
 import { sentence } from './story.js'
-import { absenceOf } from './versus.js'
+import { absenceOf, newsOf } from './versus.js'
 import { named, nameOf, words } from './words.js'
 
 /** How long a message stays before the next one. @type {Partial<Record<BattleMessage['type'], number>>} */
@@ -360,7 +360,7 @@ function choose(choice) {
 
 /** Counts down the time that an absent opponent has left. */
 export function tick() {
-  if (!playing && state && !status.result) at('said').textContent = absenceOf(status) ?? prompt
+  if (!playing && state && !status.result) at('said').textContent = newsOf(status, status.isSending) ?? prompt
 }
 
 /** 1 to 5 use skills, arrows go from button to button. */

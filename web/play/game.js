@@ -1,13 +1,24 @@
 // What the server says about the game, and the game's look.
 
-import { withTimeout } from '../web/client/rest.js'
 import { Look } from '../web/game/look.js'
 import { at } from './dom.js'
+import { ask, nodes } from './server.js'
+import { profile } from './storage.js'
 
 /** @import { Json } from '../web/game/json.js' */
 /** @import { Species } from './pack.js' */
 
 /** @typedef {{id: string, name: string}} Player */
+/** @typedef {{id: string, players: Player[], ruleSetId?: string | null, reportId?: string, isRated?: boolean}} BattleRow */
+/**
+ * @typedef {object} RuleSet
+ * @property {string} id
+ * @property {string} name
+ * @property {boolean} isDefault
+ * @property {boolean} isBuiltIn
+ * @property {boolean} [isCorrespondence]
+ * @property {{turn: number, total: number, increment: number}} [clocks] In seconds; 0 for none.
+ */
 /**
  * @typedef {object} Game
  * @property {string} id
@@ -17,34 +28,29 @@ import { at } from './dom.js'
  * @property {Species[]} [species] Only for the built-in engine.
  * @property {string | null} [look]
  * @property {boolean} [hasAssets]
- * @property {{id: string, name: string, isDefault: boolean, isBuiltIn: boolean, isCorrespondence?: boolean}[]} ruleSets
+ * @property {RuleSet[]} ruleSets
  * @property {boolean} [hasGuests]
- * @property {{id: string, players: Player[]}[]} battles
+ * @property {BattleRow[]} battles
  */
-
-const REQUEST_MS = 10_000
 
 /** The last response. @type {Game | undefined} */
 let latest
-/** The look that is loaded. It is kept, because the node that served it may die. @type {Look | undefined} */
+/** The look that is loaded. @type {Look | undefined} */
 export let look
 /** What the look asks for. */
 export const listeners = { choose: /** @type {(choice: Json, turn: number) => Promise<boolean>} */ (async () => false), changed: () => {} }
 
-/** Requests the active game, or that of one battle; undefined if this node cannot tell now. @param {string} [battle] */
+/** Requests the active game, or that of one battle; undefined if no node can tell now. @param {string} [battle] */
 export async function fetchGame(battle) {
   const known = latest
-  const query = new URLSearchParams({ ...(battle && { battle }), ...(known && { known: known.digest }) })
-  try {
-    /** @type {Game | undefined} */
-    const game = await withTimeout(REQUEST_MS, signal =>
-      fetch(`api/game?${query}`, { signal }).then(response => (response.ok ? response.json() : undefined)),
-    )
-    if (!game) return undefined
-    return (latest = game.digest === known?.digest ? { ...game, look: known.look } : game)
-  } catch {
-    return undefined
-  }
+  /** @type {Game | undefined} */
+  const game = await ask('game', { ...(battle && { battle }), ...(known && { known: known.digest }) })
+  return game && (latest = game.digest === known?.digest ? { ...game, look: known.look } : game)
+}
+
+async function findNode() {
+  await fetchGame()
+  return nodes.alive
 }
 
 /** Loads this game's look, unless it is loaded. @param {Game} game */
@@ -56,7 +62,12 @@ export function loadLook({ look: code, hasAssets, digest, teams, id }) {
     ? new Look(
         at('look'),
         { code, assetsOf, teams, title: id },
-        { choose: (choice, turn) => listeners.choose(choice, turn), changed: () => listeners.changed() },
+        {
+          choose: (choice, turn) => listeners.choose(choice, turn),
+          changed: () => listeners.changed(),
+          findNode,
+          storage: { get: () => profile.get(`look.${id}`), set: json => profile.set(`look.${id}`, json) },
+        },
       )
     : undefined
 }

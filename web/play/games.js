@@ -21,9 +21,10 @@ let copied = ''
  * @param {Status<any>['correspondence']} list
  * @param {Game | undefined} game
  * @param {string} me
- * @param {{open: (roomId: string) => void, cancel: (ticketId: string) => void, changed: () => void}} page
+ * @param {{isCurrent: boolean, isLocked: boolean, open: (roomId: string) => void, cancel: (ticketId: string) => void, changed: () => void}} page
+ *   `isLocked`: the player is in a live battle.
  */
-export function drawGames(list, game, me, { open, cancel, changed }) {
+export function drawGames(list, game, me, { isCurrent, isLocked, open, cancel, changed }) {
   if (!list || list.battles.length + list.tickets.length === 0) return show(at('games'))
   const say = words()
   const modeOf = (/** @type {string} */ id) => game?.ruleSets.find(ruleSet => ruleSet.id === id)?.name ?? id
@@ -35,6 +36,7 @@ export function drawGames(list, game, me, { open, cancel, changed }) {
     const state = result ? resultOf({ winner: result.winnerId, reason: result.reason }, me) : isYourTurn ? say.yourTurn : say.theirTurn
     const seconds = Math.max((msLeft ?? 0) - (performance.now() - list.at), 0) / 1_000
     const left =
+      isCurrent &&
       deadline &&
       h(
         'time',
@@ -43,7 +45,7 @@ export function drawGames(list, game, me, { open, cancel, changed }) {
       )
     const button = h(
       'button',
-      { type: 'button', class: isYourTurn && 'asked', onclick: () => open(roomId) },
+      { type: 'button', class: isYourTurn && 'asked', disabled: isLocked, onclick: () => open(roomId) },
       line(opponentName, ruleSetId),
       h('span', { class: 'state' }, h('b', null, state), left),
     )
@@ -79,12 +81,19 @@ export function drawGames(list, game, me, { open, cancel, changed }) {
   show(
     at('games'),
     h('h2', null, say.yourGames),
+    isLocked && h('p', { class: 'soft' }, say.finishFirst),
     h('ul', null, list.battles.filter(({ result }) => !result).map(battleRow), list.tickets.map(ticketRow), ended.slice(0, ENDED_SHOWN)),
     older.length > 0 && h('details', null, h('summary', null, say.older(older.length)), h('ul', null, older)),
   )
 }
 
-/** Labels the button that leads from a battle to the list, with the number of other battles that wait. @param {Status<any>} status */
+/** Returns the friend who waits in the player's private room while the player has a correspondence battle open. @param {Status<any>} status @param {string} me */
+export function waitingGuestOf({ room, battle, isCorrespondence }, me) {
+  const isElsewhere = room?.status === 'waiting' && battle?.role === 'player' && isCorrespondence
+  return isElsewhere ? room.players.find(it => it.playerId !== me && it.isReady && it.connectionStatus !== 'offline') : undefined
+}
+
+/** Labels the button that leads to the list, with the number of other battles that wait. @param {Status<any>} status */
 export function drawBack({ correspondence, battle }) {
   const waiting = correspondence?.battles.filter(({ roomId, isYourTurn }) => isYourTurn && roomId !== battle?.id).length
   show(at('back'), words().yourGames, waiting ? h('b', null, waiting) : null)

@@ -1,16 +1,18 @@
 // What the lobby shows: the game, the team, running battles and ratings.
 
-/** @import { Game } from './game.js' */
+/** @import { Game, RuleSet } from './game.js' */
 
 import { leaderboard, ratings } from '../web/client/client.js'
 import { h, show, svg } from '../web/dom.js'
 import { label, short } from '../web/game/json.js'
+import { brand } from './attention.js'
 import { creature } from './creature.js'
 import { at } from './dom.js'
 import { look, usesCreatures } from './game.js'
-import { SERVER } from './guest.js'
+import { SERVER } from './server.js'
 import { drawTeam, elementOf, known, schemaOf } from './pack.js'
 import { profile, tab } from './storage.js'
+import { duration } from './versus.js'
 import { named, words } from './words.js'
 
 const LEADERS = 10
@@ -50,6 +52,23 @@ function ruleSetsOf({ ruleSets, wire }) {
 export const ruleSetOf = game =>
   ruleSetsOf(game).find(({ id }) => id === tab.get('ruleSet')) ?? game.ruleSets.find(({ isDefault }) => isDefault) ?? game.ruleSets[0]
 
+/** @param {RuleSet} ruleSet */
+export const modeOf = ({ id, name, isBuiltIn }) => (isBuiltIn ? (id.startsWith('casual') ? words().casual : words().competitive) : name)
+
+/** @param {RuleSet} ruleSet */
+function describeClocks({ clocks }) {
+  if (!clocks) return ''
+  const say = words()
+  const span = (/** @type {number} */ time) =>
+    time >= 3_600 ? duration(time) : time % 60 === 0 ? say.minutes(time / 60) : say.seconds(time)
+  const { total, turn, increment } = clocks
+  const parts = [total && say.each(span(total)), total && increment && say.increment(span(increment)), turn && say.perMove(span(turn))]
+  return parts.filter(Boolean).join(', ') || say.noClock
+}
+
+/** @param {RuleSet} ruleSet */
+export const describeMode = ruleSet => [modeOf(ruleSet), describeClocks(ruleSet)].filter(Boolean).join(' · ')
+
 /** Requests the ratings. If that fails, the previous ones stay. @param {Game} game @param {string} [me] */
 export async function loadRatings(game, me) {
   const { id } = ruleSetOf(game)
@@ -82,13 +101,11 @@ function select(id, title, options, changed) {
 }
 
 /** Shows a game's title and icon in the header and in the browser's tab. @param {string} title @param {string} icon A URL. */
-function brand(title, icon) {
-  document.title = title
+function setBrand(title, icon) {
+  Object.assign(brand, { title, icon })
   show(at('brand'), title)
   at('logo').hidden = false
-  if (at('logo').getAttribute('src') === icon) return
-  at('logo').setAttribute('src', icon)
-  at('icon').setAttribute('href', icon)
+  if (at('logo').getAttribute('src') !== icon) at('logo').setAttribute('src', icon)
 }
 
 /** @param {string} source */
@@ -115,7 +132,7 @@ export function drawLobby(game, me, { isInvited, watch, changed }) {
   at('cover').hidden = hasCreatures
   at('quick').hidden = game.wire !== 'battle'
   if (hasCreatures) {
-    brand('ServerV2', 'icon.svg')
+    setBrand('ServerV2', 'icon.svg')
     teamOf(game)
     show(
       at('team'),
@@ -131,7 +148,7 @@ export function drawLobby(game, me, { isInvited, watch, changed }) {
     )
   } else {
     const title = about?.title || named(game.id.replaceAll('-', '_'))
-    brand(title, imageUrl(about?.cover || initialIcon([...title][0])))
+    setBrand(title, imageUrl(about?.cover || initialIcon([...title][0])))
     show(at('title'), title)
     show(at('about'), about?.about || say.anyGame)
     show(at('cover'), about?.cover ? h('img', { alt: '', src: imageUrl(about.cover) }) : h('span', { 'aria-hidden': true }, [...title][0]))
@@ -141,17 +158,14 @@ export function drawLobby(game, me, { isInvited, watch, changed }) {
     text: about?.teams[value] || (team === null ? '–' : short(label(team), 60)),
     selected: value === teamIndex(game),
   }))
-  const ruleSets = ruleSetsOf(game).map(({ id, name, isBuiltIn }) => ({
-    value: id,
-    text: isBuiltIn ? (id.startsWith('casual') ? say.casual : say.competitive) : name,
-    selected: id === ruleSetOf(game).id,
-  }))
+  const ruleSets = ruleSetsOf(game).map(it => ({ value: it.id, text: modeOf(it), selected: it.id === ruleSetOf(game).id }))
   // The host of a room has chosen its mode.
   show(
     at('options'),
     select('teamIndex', say.team, teams, changed),
     !isInvited && [
       select('ruleSet', say.mode, ruleSets, changed),
+      ruleSets.length > 1 && h('p', { class: 'soft' }, describeClocks(ruleSetOf(game))),
       ruleSetOf(game).isCorrespondence && h('p', { class: 'soft' }, say.waitsForYou),
     ],
   )

@@ -4,6 +4,7 @@ import { ignore, pause } from '../web/client/util.js'
 import { ignoreDoubleClicks } from '../web/dom.js'
 import * as actions from './actions.js'
 import { readAddress } from './address.js'
+import { toggleNotifications, toggleSound, unlockSound } from './attention.js'
 import { hurry } from './battle.js'
 import { at, copy } from './dom.js'
 import { listeners } from './game.js'
@@ -27,12 +28,29 @@ at('start').addEventListener('submit', event => {
 at('spectate').onclick = () => actions.enterRoom(page.state.address.room ?? '', true)
 at('bot').onclick = at('bot-too').onclick = () => start(actions.openRoom(true))
 at('invite').onclick = () => start(actions.inviteFriend)
-at('again').onclick = at('ready').onclick = () => start(actions.playAgain)
-at('back').onclick = actions.closeGame
+at('again').onclick = at('ready').onclick = () =>
+  start(playsByCorrespondence(page.state.status) ? actions.inviteAgain() : actions.playAgain)
+at('back').onclick = () => {
+  if (screenOf(page.state) !== 'battle') at('games').scrollIntoView()
+  else if (playsByCorrespondence(page.state.status)) actions.closeGame()
+  else dispatch({ type: 'list', isOpen: !page.state.isListOpen })
+}
+at('retry').onclick = actions.resume
+at('anew').onclick = () => actions.switchTo()
+at('sound').onclick = () => {
+  toggleSound()
+  redraw()
+}
+at('notify').onclick = async () => {
+  dispatch({ type: 'notice', notice: (await toggleNotifications()) ? undefined : { key: 'notifyDenied' } })
+}
+for (const event of ['pointerup', 'keydown']) addEventListener(event, unlockSound, true)
+addEventListener('keydown', ({ key }) => key === 'Escape' && dispatch({ type: 'list', isOpen: false }))
+document.addEventListener('visibilitychange', redraw)
 at('home').onclick = () => (playsByCorrespondence(page.state.status) ? actions.closeGame() : start(actions.leave))
 at('leave').onclick = at('stop').onclick = at('cancel').onclick = () => start(actions.leave)
 at('decline').onclick = () => dispatch({ type: 'declined' })
-at('sit').onclick = () => start(actions.takeSeat)
+at('sit').onclick = at('sit-too').onclick = () => start(actions.takeSeat)
 at('copy').onclick = async () => {
   if (await copy(/** @type {HTMLInputElement} */ (at('link')))) at('copy').textContent = words().copied
 }
@@ -40,7 +58,10 @@ at('others').onclick = () => {
   changeCreatures()
   redraw()
 }
-at('dismiss').onclick = () => dispatch({ type: 'dismissed', closed: { announcement: page.state.status.announcement } })
+at('dismiss').onclick = () => {
+  if (page.state.notice?.key === 'notifyDenied') dispatch({ type: 'notice' })
+  else dispatch({ type: 'dismissed', closed: { announcement: page.state.status.announcement } })
+}
 at('here').onclick = () => location.reload()
 at('language').onclick = () => {
   switchLanguage()
@@ -67,7 +88,9 @@ setPace()
 setInterval(tick, 250)
 setInterval(() => {
   const isIdle = screenOf(page.state) !== 'pause' && !guest.client?.battle && !document.hidden
-  if (isIdle && page.state.status.connection !== 'lost') actions.refreshGame()
+  if (!isIdle || page.state.status.connection === 'lost') return
+  actions.refreshGame()
+  actions.refreshLink()
 }, actions.REFRESH_MS)
 // The next screen may have a button in the same place.
 ignoreDoubleClicks(target => target.closest('main button:not(.form [type=button], #others)') !== null)
@@ -83,7 +106,7 @@ addEventListener('popstate', () => {
 page.draw()
 await actions.followLogin()
 await actions.activeGame()
-await guest.resume().catch(error => actions.codeOf(error) === 'LOGIN_ENDED' && actions.fail(error))
+await guest.resume().catch(error => ['LOGIN_ENDED', 'GUEST_REFUSED'].includes(actions.codeOf(error)) && actions.fail(error))
 await actions.followAddress()
 // Nobody is waiting for a rematch against a bot.
 const { client } = guest

@@ -68,6 +68,7 @@ export async function advance(client, game) {
 
 /** @param {PrivateRoom | undefined} room @param {string | undefined} me */
 export function drawRoom(room, me) {
+  at('sit-too').hidden = true
   if (!room) return show(at('rematch'))
   const say = words()
   const { players, spectators } = room
@@ -89,11 +90,12 @@ export function drawRoom(room, me) {
     players.map(player => h('li', { class: isAway(player) && 'soft' }, player.playerName)),
     spectators.map(({ playerName }) => h('li', { class: 'soft' }, say.watcher(playerName))),
   )
-  at('sit').hidden = isPlayer || !hasFreeSeat
+  at('sit').hidden = at('sit-too').hidden = isPlayer || !hasFreeSeat
   at('ready').hidden = !isPlayer || wantsBattle(room)
   // Below the result. The server does not tell whether the host is ready.
   show(
     at('rematch'),
-    !isBotRoom(room) && (!isPlayer ? say.watchNext : !rival ? say.rivalLeft : rival.isReady && say.wantsRematch(rival.playerName)),
+    !isBotRoom(room) &&
+      (!isPlayer ? !hasFreeSeat && say.watchNext : !rival ? say.rivalLeft : rival.isReady && say.wantsRematch(rival.playerName)),
   )
 }

@@ -3,6 +3,7 @@
 /** @import { Status } from '../web/client/status.js' */
 /** @import { Address } from './address.js' */
 /** @import { Game } from './game.js' */
+/** @import { Link } from './link.js' */
 
 /**
  * @typedef {object} State
@@ -10,6 +11,8 @@
  * @property {Status<any>} status The client's status, once the game of its battle is loaded.
  * @property {Address} address
  * @property {Game} [game] The active game.
+ * @property {Link & { of: string }} [link] What the server has last said about an address.
+ * @property {boolean} [isListOpen] Whether "Your games" is shown over a battle.
  * @property {Notice} [notice]
  * @property {{ onlinePlayers: number, matchmakingQueue: number }} [counts]
  * @property {{ result?: object, announcement?: object }} dismissed What the player has closed.
@@ -18,7 +21,7 @@
  * @property {number} navigations How many changes of the address are still being followed.
  */
 
-/** @typedef {{ key: (typeof FAILURES)[keyof typeof FAILURES] | 'otherPack' | 'roomClosed' | 'notYourGame' } | { key: 'failed', message: string }} Notice */
+/** @typedef {{ key: (typeof FAILURES)[keyof typeof FAILURES] | 'otherPack' | 'roomClosed' | 'notYourGame' | 'gameGone' | 'notifyDenied' } | { key: 'failed', message: string }} Notice */
 /** @typedef {typeof transitions} Transitions */
 /** @typedef {{ [Type in keyof Transitions]: { type: Type } & (Parameters<Transitions[Type]> extends [any, infer Data] ? Data : unknown) }[keyof Transitions]} Event */
 
@@ -30,6 +33,7 @@ const FAILURES = /** @type {const} */ ({
   JOIN_FAILED: 'cannotWatch',
   GAMES_FULL: 'gamesFull',
   GUESTS_DISABLED: 'noGuests',
+  GUEST_REFUSED: 'refused',
   LOGIN_ENDED: 'loginEnded',
   REFRESH_TOKEN_INVALID: 'loginEnded',
 })
@@ -42,6 +46,12 @@ export const playsByCorrespondence = ({ isCorrespondence, battle }) => isCorresp
 
 /** Whether the address invites to a private room or to a correspondence battle. @param {State} state */
 export const isInvited = ({ address }) => Boolean(address.room ?? address.invitation)
+
+/** The room, invitation or battle that the address names. @param {State} state */
+export const targetOf = ({ address }) => address.room ?? address.invitation ?? address.game
+
+/** What has become of the link in the address, if that is known. @param {State} state */
+export const linkOf = state => (state.link && state.link.of === targetOf(state) ? state.link : undefined)
 
 /** Whether the player has lost their private room without asking to. @param {State} state @param {Status<any>} next */
 export const losesRoom = ({ status, isBusy }, next) => Boolean(status.room) && !next.room && !isBusy && next.connection !== 'closed'
@@ -56,7 +66,7 @@ export function screenOf(state) {
     : !result || result !== state.dismissed.result
   if (battle && isShown) return 'battle'
   if (state.awaitedRoom) return 'busy'
-  if (isInvited(state)) return 'lobby'
+  if (isInvited(state) || linkOf(state)) return 'lobby'
   return queue ? 'looking' : room ? 'room' : 'lobby'
 }
 
@@ -84,6 +94,7 @@ const transitions = {
     ...state,
     status,
     address: addressAfter(state, status),
+    isListOpen: state.isListOpen && status.battle?.id === state.status.battle?.id,
     awaitedRoom: status.battle && !status.result ? undefined : state.awaitedRoom,
     notice: losesRoom(state, status) ? { key: 'roomClosed' } : state.notice,
   }),
@@ -93,6 +104,20 @@ const transitions = {
 
   /** @param {State} state @param {{ game: Game }} event */
   game: (state, { game }) => ({ ...state, game }),
+
+  /** An invitation that has been accepted leads to its battle. @param {State} state @param {{ link: Link & { of: string } }} event @returns {State} */
+  link(state, { link }) {
+    if (link.of !== targetOf(state)) return state
+    if (link.isGone)
+      return isInvited(state)
+        ? { ...declined(state), notice: { key: 'roomGone' } }
+        : { ...withAddress(state, { game: undefined }), notice: { key: 'gameGone' } }
+    if (state.address.room || !link.battle) return { ...state, link }
+    return { ...withAddress(state, { invitation: undefined, game: link.battle.id }), link: { ...link, of: link.battle.id } }
+  },
+
+  /** @param {State} state @param {{ isOpen: boolean }} event */
+  list: (state, { isOpen }) => ({ ...state, isListOpen: isOpen }),
 
   /** @param {State} state @param {{ counts: State['counts'] }} event */
   counts: (state, { counts }) => ({ ...state, counts }),
@@ -105,7 +130,12 @@ const transitions = {
   address: (state, { address }) => withAddress(state, address),
 
   /** The player has asked for a correspondence battle or, without an ID, for something else. @param {State} state @param {{ game?: string }} event */
-  chosen: (state, { game }) => ({ ...withAddress(state, { game }), notice: undefined }),
+  chosen: (state, { game }) => ({
+    ...withAddress(game ? declined(state) : state, { game }),
+    link: game ? undefined : state.link,
+    notice: undefined,
+    isListOpen: false,
+  }),
 
   /** @param {State} state @param {{ by: 1 | -1 }} event */
   navigating: (state, { by }) => ({ ...state, navigations: state.navigations + by }),
@@ -119,7 +149,7 @@ const transitions = {
   /** @param {State} state @param {{ closed: State['dismissed'] }} event */
   dismissed: (state, { closed }) => ({ ...state, dismissed: { ...state.dismissed, ...closed } }),
 
-  /** @param {State} state @param {{ notice: Notice }} event */
+  /** @param {State} state @param {{ notice?: Notice }} event */
   notice: (state, { notice }) => ({ ...state, notice }),
 
   /** @param {State} state @param {{ code: string, message: string }} event */

@@ -2,11 +2,13 @@
 
 /** @import { BattleClient } from '../web/client/client.js' */
 /** @import { Status } from '../web/client/status.js' */
+/** @import { Deferred } from '../web/client/util.js' */
 /** @import { Json } from '../web/game/json.js' */
 /** @import { Offers } from '../web/game/offers.js' */
 
-import { BattleError, clocksOf } from '../web/client/client.js'
+import { BattleError } from '../web/client/client.js'
 import { INITIAL_STATUS } from '../web/client/status.js'
+import { deferred } from '../web/client/util.js'
 import { h, show } from '../web/dom.js'
 import { Forms } from '../web/game/form.js'
 import { isObject, label, short } from '../web/game/json.js'
@@ -15,20 +17,25 @@ import { tree, trees } from '../web/game/tree.js'
 import { at } from './dom.js'
 import { showEnd } from './end.js'
 import { listeners, look } from './game.js'
-import { absenceOf } from './versus.js'
-import { language, named, words } from './words.js'
+import { readable, readableChoice, titleOf } from './plain.js'
+import { knownClocks, newsOf } from './versus.js'
+import { language, words } from './words.js'
 
 /** With more choices there is a field to search them. */
 const CHOICES_MAX = 40
 /** The server's own messages, and those for the game's backend. */
 const UNLISTED = ['BATTLE_START', 'TURN_ACTION', 'BATTLE_END', '$news']
+/** How long the last drawing stays while the player's next choices are on their way. */
+const HOLD_MS = 1_000
 
 const forms = new Forms(rewrite)
 const optionalForms = new Forms(rewrite)
 /** @type {BattleClient<any>} */
 let client
-/** @type {Status<any>} */
-let status = INITIAL_STATUS
+/** The status that is drawn, and the latest one. @type {Status<any>[]} */
+let [status, latest] = [INITIAL_STATUS, INITIAL_STATUS]
+/** @type {ReturnType<typeof setTimeout> | undefined} */
+let holdTimer
 /** Changes whenever a prompt is over. */
 let turn = 0
 
@@ -37,6 +44,8 @@ const fresh = () => ({
   view: /** @type {Json | undefined} */ (undefined),
   /** The view before that one. */
   before: /** @type {Json | undefined} */ (undefined),
+  /** The choice that is being sent, and what waits for its result to be drawn. */
+  pending: /** @type {{choice: Json, drawn: Deferred<void>} | undefined} */ (undefined),
   refusal: '',
   search: '',
   isGivingUp: false,
@@ -48,6 +57,8 @@ const offered = () => offersOf(/** @type {Json[]} */ (status.choices), /** @type
 /** @param {BattleClient<any>} player */
 export function begin(player) {
   client = player
+  settle()
+  status = latest = INITIAL_STATUS
   battle = fresh()
   listeners.choose = async (choice, drawnTurn) => drawnTurn === turn && (isOptional(offered(), choice) ? sendOptional : send)(choice)
   optionalForms.clear()
@@ -62,13 +73,36 @@ function endPrompt() {
   turn += 1
 }
 
+/** Ends the wait for the result of a choice. */
+function settle() {
+  clearTimeout(holdTimer)
+  holdTimer = undefined
+  battle.pending?.drawn.resolve()
+  battle.pending = undefined
+}
+
+/** Whether the player has to choose, but the choices have not arrived yet. @param {Status<any>} next */
+function awaitsChoices({ messages, choices, result }) {
+  const last = messages[messages.length - 1]
+  return choices.length === 0 && !result && last?.type === 'TURN_ACTION' && [last.data?.player].flat().includes(client.playerId)
+}
+
 /** @param {Status<any>} next */
 export function update(next) {
-  const before = status
-  status = next
-  if (before.prompt !== undefined && before.prompt !== next.prompt) endPrompt()
+  const wasSending = latest.isSending
+  latest = next
   // A choice's result arrives before its ack. Drawing it now would show the next turn with the last turn's choices.
-  if (before.isSending && next.isSending) return
+  if (next.isSending && wasSending) return rewrite()
+  // Drawing it without the next choices would remove a form for a moment, and close a phone's keyboard.
+  if (battle.pending && awaitsChoices(next)) return void (holdTimer ??= setTimeout(drawLatest, HOLD_MS))
+  drawLatest()
+}
+
+function drawLatest() {
+  const [before, next] = [status, latest]
+  status = next
+  if (before.isSending && !next.isSending) settle()
+  if (before.prompt !== undefined && before.prompt !== next.prompt) endPrompt()
   // The client adds the number of the last message.
   const view = /** @type {Json} */ (
     isObject(/** @type {Json} */ (next.view)) ? { .../** @type {object} */ (next.view), sequenceId: undefined } : next.view
@@ -85,10 +119,15 @@ export function update(next) {
 /** Resolves to whether the choice was accepted. @param {Json} choice */
 async function send(choice) {
   const { prompt, isSending } = status
-  if (isSending || prompt === undefined) return false
-  battle.refusal = ''
+  if (isSending || battle.pending || prompt === undefined) return false
+  const pending = { choice, drawn: /** @type {Deferred<void>} */ (deferred()) }
+  Object.assign(battle, { refusal: '', pending })
+  const choosing = client.choose(/** @type {any} */ (choice), prompt)
+  if (!client.status.isSending) settle()
   try {
-    return await client.choose(/** @type {any} */ (choice), prompt)
+    const isAccepted = await choosing
+    await pending.drawn.promise
+    return isAccepted
   } catch (error) {
     if (client.status.prompt === prompt) battle.refusal = refusalOf(error)
     rewrite()
@@ -112,12 +151,16 @@ async function sendOptional(choice) {
 /** @param {unknown} error */
 const refusalOf = error => (error instanceof BattleError && error.code === 'CHOICE_REFUSED' ? error.details : words().notAllowed)
 
+const names = () => status.players.map(({ name }) => name)
+/** @param {Json} choice */
+const textOf = choice => label(readableChoice(choice, names()))
+
 /** The choices that the player need not make. @param {Offers} offers */
 function optionalChoices({ optional, optionalForms: schemas }) {
   const listed = optional
     .slice(0, CHOICES_MAX)
     .map(choice =>
-      h('button', { key: JSON.stringify(choice), type: 'button', onclick: () => sendOptional(choice) }, short(label(choice), 140)),
+      h('button', { key: JSON.stringify(choice), type: 'button', onclick: () => sendOptional(choice) }, short(textOf(choice), 140)),
     )
   const parts = [optionalForms.draw(schemas, sendOptional, words()), listed.length > 0 && h('div', { class: 'offers' }, listed)]
   return (
@@ -128,7 +171,7 @@ function optionalChoices({ optional, optionalForms: schemas }) {
 
 /** @param {Json[]} choices */
 function buttons(choices) {
-  const found = choices.map(choice => ({ choice, text: label(choice) })).filter(({ text }) => text.toLowerCase().includes(battle.search))
+  const found = choices.map(choice => ({ choice, text: textOf(choice) })).filter(({ text }) => text.toLowerCase().includes(battle.search))
   const oninput = (/** @type {any} */ { target }) => {
     battle.search = target.value.toLowerCase()
     rewrite()
@@ -147,11 +190,18 @@ function buttons(choices) {
       h(
         'div',
         { key: 'offers', class: 'offers' },
-        found
-          .slice(0, CHOICES_MAX)
-          .map(({ choice, text }) =>
-            h('button', { type: 'button', 'aria-disabled': String(status.isSending), onclick: () => send(choice) }, short(text, 140)),
+        found.slice(0, CHOICES_MAX).map(({ choice, text }) =>
+          h(
+            'button',
+            {
+              type: 'button',
+              'aria-disabled': String(status.isSending),
+              'aria-pressed': choice === battle.pending?.choice && 'true',
+              onclick: () => send(choice),
+            },
+            short(text, 140),
           ),
+        ),
       ),
   ]
 }
@@ -175,7 +225,7 @@ function surrenderButton() {
 export function rewrite() {
   if (at('battle').dataset.kind !== 'table') return
   const say = words()
-  const { view, before, refusal } = battle
+  const { view, before, refusal, pending } = battle
   const { players, result, seat = 'spectator' } = status
   const messages = status.messages
     .filter(({ type }) => !UNLISTED.includes(type))
@@ -185,17 +235,27 @@ export function rewrite() {
   if (view !== undefined) {
     const winner = players.findIndex(({ id }) => id === result?.winner)
     const end = result ? { winner: winner < 0 ? null : winner, reason: result.reason } : null
-    look?.draw({ view, seat, names: players.map(({ name }) => name), ...offers, messages, end, language: language(), turn })
+    look?.draw({
+      view,
+      seat,
+      names: names(),
+      ...offers,
+      messages,
+      end,
+      pending: pending?.choice,
+      isConnected: latest.connection === 'online',
+      language: language(),
+      turn,
+    })
   }
   at('look').hidden = view === undefined || !drawn
   at('view').hidden = view === undefined || Boolean(drawn)
-  // Without the log.
-  at('battle').classList.toggle('alone', Boolean(drawn) || messages.length === 0)
-  at('battle').classList.toggle('plain', !drawn)
+  at('battle').classList.toggle('silent', Boolean(drawn) || messages.length === 0)
+  at('battle').classList.toggle('wide', Boolean(drawn?.isWide))
   show(
     at('view'),
     look?.error && h('p', { class: 'soft' }, say.lookFailed(look.error)),
-    !drawn && view !== undefined && tree('view', view, before),
+    !drawn && view !== undefined && tree('view', readable(view, names()), before === undefined ? before : readable(before, names())),
   )
   show(
     at('log'),
@@ -203,22 +263,18 @@ export function rewrite() {
       h(
         'p',
         null,
-        h('b', null, named(type)),
+        h('b', null, titleOf(type === type.toUpperCase() ? type.toLowerCase() : type)),
         ' ',
-        data !== null && data !== undefined && JSON.stringify(data) !== '{}' && short(label(data), 300),
+        data !== null && data !== undefined && JSON.stringify(data) !== '{}' && short(label(readable(data, names())), 300),
       ),
     ),
   )
   show(at('refusal'), refusal)
   tick()
-  if (result) return showEnd(result, client.playerId, players, named(result.reason.toLowerCase()))
+  if (result) return showEnd(result, client.playerId, players)
   const isOurs = !drawn || drawn.about?.offersChoices === false
-  show(
-    at('choices'),
-    isOurs && [forms.draw(offers.forms, send, say), buttons(offers.choices)],
-    !drawn?.about?.offersOptional && optionalChoices(offers),
-    seat !== 'spectator' && surrenderButton(),
-  )
+  show(at('choices'), isOurs && [forms.draw(offers.forms, send, say), buttons(offers.choices)])
+  show(at('actions'), !drawn?.about?.offersOptional && optionalChoices(offers), seat !== 'spectator' && surrenderButton())
 }
 
 /** Says whose turn it is, and gives the look the clocks. */
@@ -226,8 +282,11 @@ export function tick() {
   const say = words()
   const rival = status.players.find(({ id }) => id !== client.playerId)?.name ?? ''
   const prompt = status.choices.length > 0 ? say.yourTurn : status.battle?.role === 'spectator' ? say.watching : say.wait(rival)
-  at('hint').hidden = !status.isCorrespondence || status.seat === undefined || status.choices.length > 0 || Boolean(status.result)
+  const isWaiting = status.isCorrespondence && status.seat !== undefined && status.choices.length === 0 && latest.connection === 'online'
+  at('hint').hidden = !isWaiting || Boolean(status.result)
   show(at('prompt'), !status.result && prompt)
-  show(at('said'), absenceOf(status) ?? prompt)
-  look?.setClocks(clocksOf(status))
+  const news = newsOf(latest, battle.pending !== undefined)
+  show(at('said'), news ?? prompt)
+  at('said').classList.toggle('due', !news && status.choices.length > 0)
+  look?.setClocks(knownClocks(latest))
 }

@@ -1,4 +1,4 @@
-// The bar above a battle: both players with their clocks.
+// The players of a battle with their clocks, and the news about them.
 
 /** @import { Clock } from '../web/client/client.js' */
 /** @import { Status } from '../web/client/status.js' */
@@ -30,17 +30,30 @@ function timer({ running, turn, total }, isCorrespondence) {
   return h('time', { role: 'timer', class: running && left <= SOON_S && 'soon' }, duration(left), rest)
 }
 
-/** @param {Status<any>} status @param {boolean} namesSeats Plain views and messages refer to players by seat. */
-export function drawVersus(status, namesSeats) {
-  const [say, clocks] = [words(), clocksOf(status)]
+/** Returns the clocks as of now. Without a connection they are not known: the server may have paused them. @param {Status<any>} status */
+export const knownClocks = status => (status.connection === 'online' || status.result ? clocksOf(status) : [])
+
+/** @param {Status<any>} status */
+export function drawVersus(status) {
+  const [say, clocks] = [words(), knownClocks(status)]
+  const unknown = () => h('time', { title: say.unknownTime }, '–:––')
+  at('versus').classList.toggle('many', status.players.length > 2)
   show(
     at('versus'),
-    status.players.map(({ name }, seat) => {
-      const note = [seat === status.seat && say.you, namesSeats && say.seat(seat)].filter(Boolean).join(' · ')
-      const who = h('span', null, h('b', null, name), note !== '' && h('small', { class: 'soft' }, note))
-      return h('div', { class: clocks[seat]?.running && 'asked' }, who, clocks[seat] && timer(clocks[seat], status.isCorrespondence))
+    status.players.map(({ name, awayUntil = 0 }, seat) => {
+      const who = h('span', null, h('b', { title: name }, name), seat === status.seat && h('small', { class: 'soft' }, say.you))
+      const time = status.clocks[seat] && timer(clocks[seat] ?? status.clocks[seat], status.isCorrespondence)
+      const state = [clocks[seat]?.running && 'asked', awayUntil > performance.now() && !status.result && 'away']
+      return h('li', { class: state.filter(Boolean).join(' ') }, who, time && (clocks[seat] ? time : unknown()))
     }),
   )
+}
+
+/** Says what matters more than whose turn it is, if anything. @param {Status<any>} status @param {boolean} isPending */
+export function newsOf(status, isPending) {
+  const say = words()
+  if (status.connection !== 'online') return isPending ? say.willSend : say.offline
+  return absenceOf(status) ?? (isPending ? say.sending : undefined)
 }
 
 /** Says how long the opponent has to reconnect, if they are away. @param {Status<any>} status */

@@ -5,15 +5,17 @@
 import { INITIAL_STATUS } from '../web/client/status.js'
 import { show } from '../web/dom.js'
 import { drawAccount } from './account.js'
-import { become, guest, nameField, needsLogin, openGame, refreshRatings, request, start } from './actions.js'
+import { become, guest, nameField, needsLogin, openGame, refreshRatings, request, start, switchTo } from './actions.js'
+import { canNotify, drawAttention, hasSound, notifies } from './attention.js'
 import { at } from './dom.js'
 import { resultOf } from './end.js'
-import { drawBack, drawGames } from './games.js'
+import { drawBack, drawGames, waitingGuestOf } from './games.js'
 import { hasLogin } from './guest.js'
+import { drawLink } from './link.js'
 import { drawLobby, ruleSetOf } from './lobby.js'
 import { drawRoom } from './room.js'
 import { tick } from './stage.js'
-import { isInvited, playsByCorrespondence, screenOf } from './state.js'
+import { isInvited, linkOf, playsByCorrespondence, screenOf } from './state.js'
 import { PLAYER } from './storage.js'
 import { redraw } from './store.js'
 import { translate, words } from './words.js'
@@ -32,7 +34,7 @@ function noticeOf({ status: { closed, result, battle }, notice, dismissed }) {
   const reason = closed?.message ? ` ${say.because(closed.message)}` : ''
   if (closed?.reason === 'banned' || closed?.code === 'BANNED') return say.banned(until) + reason
   if (closed?.code === 'DISCONNECTED') return say.ended + reason
-  if (notice) return notice.key === 'failed' ? say.failed(notice.message) : say[notice.key]
+  if (notice && notice.key !== 'notifyDenied') return notice.key === 'failed' ? say.failed(notice.message) : say[notice.key]
   if (needsLogin()) return say.noGuests
   return result && !battle && result !== dismissed.result ? say.lastBattle(resultOf(result, guest.client?.playerId ?? '')) : ''
 }
@@ -47,7 +49,13 @@ export function draw(state) {
   const isReplaced = phase === 'otherTab' || status.closed?.reason === 'replaced'
   at('pause-text').dataset.say = isReplaced ? 'otherTab' : phase === 'ready' ? 'connecting' : phase
   translate()
-  const announcement = status.announcement === dismissed.announcement ? '' : status.announcement?.text
+  const announced = status.announcement === dismissed.announcement ? '' : status.announcement?.text
+  const announcement = state.notice?.key === 'notifyDenied' ? say.notifyDenied : announced
+  const [link, me] = [linkOf(state), guest.client?.playerId]
+  const [isHome, isOpenGame] = [screen === 'lobby' && !hasInvitation && !link, screen === 'battle' && playsByCorrespondence(status)]
+  const hasGames = Boolean(status.correspondence?.battles.length || status.correspondence?.tickets.length)
+  const isRefused = status.connection === 'closed' && guest.stored && ['refused', 'loginEnded'].includes(state.notice?.key ?? '')
+  const waiting = isOpenGame && waitingGuestOf(status, me ?? '')
   const hasCorrespondence = address.game || status.correspondence?.battles.length || game?.ruleSets.some(it => it.isCorrespondence)
   const isShown = {
     pause: screen === 'pause',
@@ -58,11 +66,15 @@ export function draw(state) {
     busy: screen === 'busy',
     room: screen === 'room',
     start: screen === 'lobby' && !needsLogin(),
-    games: screen === 'lobby' && !hasInvitation,
+    games: screen !== 'pause' && (screen !== 'battle' || state.isListOpen),
     account: screen === 'lobby' && (hasLogin(guest.stored) || needsLogin() || hasCorrespondence),
-    back: screen === 'battle' && playsByCorrespondence(status),
-    again: !status.isCorrespondence,
-    invited: hasInvitation,
+    earlier: screen === 'lobby' && guest.earlier.length > 0,
+    retry: isRefused,
+    anew: isRefused && game?.hasGuests !== false,
+    back: isOpenGame || (hasGames && screen !== 'pause' && !isHome),
+    notify: canNotify,
+    waiting,
+    invited: screen === 'lobby' && (hasInvitation || link),
     accept: hasInvitation,
     spectate: address.room,
     find: !hasInvitation,
@@ -75,28 +87,46 @@ export function draw(state) {
     second: IS_LOCAL && !PLAYER && !needsLogin(),
   }
   for (const [id, shown] of Object.entries(isShown)) at(id).hidden = !shown
+  document.body.dataset.screen = screen
+  at('back').classList.toggle('returns', isOpenGame)
+  for (const [id, isOn] of /** @type {const} */ ([
+    ['sound', hasSound()],
+    ['notify', notifies()],
+  ])) {
+    at(id).setAttribute('aria-pressed', String(isOn))
+    for (const name of ['aria-label', 'title']) at(id).setAttribute(name, say[id])
+  }
+  for (const [id, label] of Object.entries({ versus: say.players, view: say.board })) at(id).setAttribute('aria-label', label)
+  // The list comes first, unless the player has come for something else.
+  const listPlace = at(screen === 'battle' ? 'games-over' : isHome ? 'games-first' : 'games-last')
+  if (at('games').parentNode !== listPlace) listPlace.append(at('games'))
+  show(at('waiting'), waiting && say.waitsInRoom(waiting.playerName))
+  const watch = (/** @type {string} */ id) => start(client => client.watch(id))
+  drawLink(link, hasInvitation, game, guest.stored?.playerId ?? '', watch)
   nameField.readOnly = Boolean(guest.stored?.isExternal)
   at('start').setAttribute('aria-busy', String(state.isBusy))
   const connection = isReplaced || status === INITIAL_STATUS ? '' : status.connection
   show(at('connection'), connection && say[connection])
   at('connection').dataset.state = connection
-  show(at('counts'), counts && say.counts(counts.onlinePlayers, counts.matchmakingQueue))
+  show(at('counts'), status.connection === 'online' && counts && say.counts(counts.onlinePlayers, counts.matchmakingQueue))
   show(at('notice'), isShown.notice)
   show(at('announced'), announcement)
   const ticket = status.correspondence?.tickets.find(({ invitation }) => invitation)
   const shared = status.room ? `&room=${status.room.config.roomCode}` : ticket ? `&invitation=${ticket.invitation}` : ''
   at('second').setAttribute('href', `?player=2${shared}`)
-  const me = guest.client?.playerId
   drawRoom(status.room, me)
   if (game)
     drawLobby(game, me, {
       isInvited: hasInvitation,
-      watch: id => start(client => client.watch(id)),
+      watch,
       changed: () => (redraw(), refreshRatings()),
     })
   const cancel = (/** @type {string} */ id) => request(client => client.correspondence.cancel(id))
-  if (isShown.games) drawGames(status.correspondence, game, me ?? '', { open: openGame, cancel, changed: redraw })
-  if (isShown.account) drawAccount(guest, { canBind: status.connection === 'online' && !address.game, become, changed: redraw })
+  const [isCurrent, isLocked] = [status.connection === 'online', Boolean(guest.client?.fighting) && !status.isCorrespondence]
+  if (isShown.games) drawGames(status.correspondence, game, me ?? '', { isCurrent, isLocked, open: openGame, cancel, changed: redraw })
+  if (screen === 'lobby')
+    drawAccount(guest, { canBind: status.connection === 'online' && !address.game, become, switchTo, changed: redraw })
   drawBack(status)
+  drawAttention(isReplaced ? undefined : status, me ?? '')
   tick()
 }

@@ -1,0 +1,42 @@
+// What the page says about the link that it was opened with: who invites to what, or what has become of the game.
+
+/** @import { End } from '../web/client/client.js' */
+/** @import { BattleRow, Game, Player } from './game.js' */
+
+import { h, show } from '../web/dom.js'
+import { at } from './dom.js'
+import { reasonOf, resultOf } from './end.js'
+import { describeMode } from './lobby.js'
+import { words } from './words.js'
+
+/**
+ * @typedef {object} Link The response of `api/link`.
+ * @property {boolean} [isGone]
+ * @property {Player | null} [host] Of a private room, or of an invitation that waits.
+ * @property {string} [ruleSetId]
+ * @property {number} [seated]
+ * @property {(BattleRow & { canWatch: boolean, result: End | null }) | null} [battle] In a private room, the last one.
+ */
+
+/** @param {Link | undefined} link @param {boolean} isInvited @param {Game | undefined} game @param {string} me @param {(battle: string) => void} watch */
+export function drawLink(link, isInvited, game, me, watch) {
+  const say = words()
+  const { host, battle, seated = 0 } = link ?? {}
+  const ruleSet = game?.ruleSets.find(({ id }) => id === (link?.ruleSetId ?? battle?.ruleSetId))
+  const names = battle?.players.map(({ name }) => name).join(' – ') ?? ''
+  const result = battle?.result && `${resultOf(battle.result, me, battle.players)} · ${reasonOf(battle.result, me, battle.players)}`
+  const heading = isInvited ? (host ? say.invites(host.name) : say.invited) : battle && (result ? names : say.arePlaying(names))
+  const lines = [
+    ruleSet && describeMode(ruleSet),
+    isInvited && battle && !result && say.arePlaying(names),
+    result && (isInvited ? say.lastGame(result) : result),
+    seated > 1 && say.noSeat,
+  ]
+  show(
+    at('invited'),
+    heading && h('h2', null, heading),
+    lines.map(line => line && h('p', null, line)),
+    !isInvited && battle?.canWatch && h('button', { type: 'button', class: 'first', onclick: () => watch(battle.id) }, say.watch),
+    !isInvited && battle?.players.every(({ id }) => id !== me) && h('p', { class: 'soft' }, say.notYourGame),
+  )
+}

@@ -1,0 +1,33 @@
+// Requests to the page's own routes, which any node can answer.
+
+import { withTimeout } from '../web/client/rest.js'
+
+/** The node that has served the page; a proxy may have put it below a path. */
+export const SERVER = new URL('..', location.href).href
+
+const ANSWER_MS = 10_000
+/** A response can contain a look of 4 MiB. */
+const BODY_MS = 120_000
+
+export const nodes = {
+  /** The one that has answered last. */
+  alive: SERVER,
+  /** Returns the one that the player is connected to. @type {() => string | undefined} */
+  connected: () => undefined,
+}
+
+/** Resolves to a route's JSON, or to undefined if no node can tell now. @param {string} route @param {Record<string, string>} query @returns {Promise<any>} */
+export async function ask(route, query) {
+  for (const node of new Set([nodes.alive, nodes.connected()?.replace(/\/?$/, '/') ?? SERVER, SERVER])) {
+    try {
+      const url = new URL(`play/api/${route}?${new URLSearchParams(query)}`, node)
+      const response = await withTimeout(ANSWER_MS, signal => fetch(url, { signal }))
+      if (!response.ok) continue
+      nodes.alive = node
+      return await withTimeout(BODY_MS, signal =>
+        Promise.race([response.json(), new Promise(resolve => (signal.onabort = () => resolve(undefined)))]),
+      )
+    } catch {}
+  }
+  return undefined
+}
