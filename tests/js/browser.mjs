@@ -11,3 +11,15 @@ export async function startBrowser(options = {}) {
     ...options,
   })
 }
+
+/** Runs in /play/. Lists the news of a battle that is outside the window or cut off, and the page itself if it scrolls. */
+export function outOfSight() {
+  if (!document.querySelector('#battle')?.checkVisibility()) return []
+  const isInSight = element => {
+    const { left, top, width, height } = element.getBoundingClientRect()
+    return [top + 2, top + height - 2].every(y => element.contains(document.elementFromPoint(left + width / 2, y)))
+  }
+  const news = document.querySelectorAll('#versus li, #news, #refusal, #announced, #waiting, #optional h2, #end :is(h2, p, button), #back')
+  const hidden = [...news].filter(it => it.checkVisibility() && !isInSight(it)).map(it => it.id || it.textContent)
+  return document.documentElement.scrollHeight > innerHeight ? [...hidden, 'the page'] : hidden
+}

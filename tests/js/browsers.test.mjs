@@ -17,6 +17,8 @@ const OLDEST = { chrome, firefox, safari, safari_ios: safari }
 const FILES = ['', 'client/', 'game/', 'look/', 'play/'].flatMap(dir => readdirSync(new URL(`../../web/${dir}`, import.meta.url)).map(file => `web/${dir}${file}`))
 /** Features whose absence does no harm. */
 const OPTIONAL = ['focus-visible', 'text-wrap', 'balance', 'overscroll-behavior', 'contain', 'autocapitalize', 'color-scheme']
+/** The page asks whether these exist. */
+const DETECTED = ['Notification', 'Notification.permission', 'Notification.requestPermission', 'requestPermission']
 /** Our own methods, which happen to be named like a newer feature. */
 const OWN = ['changed', 'draw', 'subscribe', 'take', 'turn']
 
@@ -39,7 +41,7 @@ function features(tree, depth) {
 function tooNew(named) {
   const supported = new Set(named.filter(([, feature]) => isSupported(feature)).map(([name]) => name))
   const today = named.filter(([, feature]) => isSupported(feature, true)).map(([name]) => name)
-  return new Set(today.filter(name => !supported.has(name) && ![...OPTIONAL, ...OWN].includes(name)))
+  return new Set(today.filter(name => !supported.has(name) && ![...OPTIONAL, ...DETECTED, ...OWN].includes(name)))
 }
 
 const classes = { ...api, ...javascript.builtins, ...javascript.builtins.Intl }

@@ -2,14 +2,15 @@
 
 import { join } from 'node:path'
 
-import { DEADLINE_MS } from '../wait.mjs'
+import { outOfSight } from '../browser.mjs'
+import { DEADLINE_MS, until } from '../wait.mjs'
 
 /** @import { Browser, BrowserContext, Page } from 'playwright-core' */
 
 /** Time for a look to adapt to the window before a screenshot. */
 const SETTLE_MS = 400
 export const DESKTOP = { width: 1200, height: 900 }
-export const PHONE = { width: 360, height: 740 }
+export const PHONE = { width: 360, height: 664 }
 
 /**
  * Returns a browser profile of its own.
@@ -35,12 +36,14 @@ export async function openTab(profile, url, name) {
   return page
 }
 
-/** Checks that the page fits a desktop and a phone. @param {Page} page @param {string} name */
+/** Checks that the page fits a desktop and a phone, with a battle's news in sight. @param {Page} page @param {string} name */
 export async function picture(page, name) {
   const own = page.viewportSize() ?? DESKTOP
   for (const [device, viewport] of Object.entries({ desktop: DESKTOP, phone: PHONE })) {
     await page.setViewportSize(viewport)
     await page.waitForFunction(width => innerWidth === width && document.documentElement.scrollWidth <= width, viewport.width)
+    let hidden
+    await until(() => `${hidden} in sight on the ${device}`, async () => (hidden = await page.evaluate(outOfSight)).length === 0)
     if (!process.env.SCREENSHOTS) continue
     // Chromium does not draw a look that is outside the window.
     await page.waitForTimeout(SETTLE_MS)
@@ -57,3 +60,15 @@ export const press = (page, name) => page.getByRole('button', { name, exact: tru
 export const look = page => page.frameLocator('#look iframe')
 /** @param {Page} page @param {string} text */
 export const result = (page, text) => page.locator('#end:not([hidden]) #result', { hasText: text }).waitFor()
+
+/** Returns the link for a friend. @param {Page} host */
+export async function invite(host) {
+  await press(host, 'Invite a friend')
+  return await host.getByLabel('Invitation link').locator('visible=true').first().inputValue()
+}
+
+/** @param {Page} page */
+export async function giveUp(page) {
+  await press(page, 'Give up')
+  await press(page, 'Really give up?')
+}

@@ -10,7 +10,7 @@ import { startBrowser } from '../browser.mjs'
 import { temporary } from '../programs.mjs'
 import { devNode, Node, PATIENT, serverv2 } from '../server.mjs'
 import { until } from '../wait.mjs'
-import { DESKTOP, look, newProfile, openTab, PHONE, picture, press, result } from './pages.mjs'
+import { DESKTOP, giveUp, invite, look, newProfile, openTab, PHONE, picture, press, result } from './pages.mjs'
 import { writeTally } from './tally.mjs'
 
 /** @import { Browser, Page } from 'playwright-core' */
@@ -77,19 +77,6 @@ async function open(url, name, viewport = DESKTOP) {
 async function say(place, label, word) {
   await place.getByLabel(label).fill(word)
   await place.getByLabel(label).press('Enter')
-}
-
-/** @param {Page} host */
-async function invite(host) {
-  await press(host, 'Invite a friend')
-  await host.locator('#room').waitFor()
-  return await host.inputValue('#link')
-}
-
-/** @param {Page} page */
-async function giveUp(page) {
-  await press(page, 'Give up')
-  await press(page, 'Really give up?')
 }
 
 test('the manual leads from an empty directory to a battle with a friend that survives the leader', async () => {
@@ -172,10 +159,10 @@ test('an invitation to a room that is busy, full or gone leads somewhere', async
 
   const cy = await open(link, 'Cy', PHONE)
   await press(cy, 'Join the game')
-  await cy.locator('#busy').waitFor()
+  await cy.locator('#view', { hasText: 'rate' }).waitFor()
   await picture(cy, 'invitation-busy')
   await giveUp(ann)
-  await cy.getByText('Both seats are taken.').waitFor()
+  await result(cy, 'Bob has won')
   await picture(cy, 'invitation-full')
   await press(bob, 'Play again')
   await ann.locator('#end').getByText('Bob wants to play again.').waitFor()
@@ -194,8 +181,7 @@ test('an invitation to a room that is busy, full or gone leads somewhere', async
   await ann.close()
 
   await bob.goto(`${server.url}/play/?room=A2B3C4`)
-  await press(bob, 'Join the game')
-  await bob.getByText('This invitation is no longer valid.').waitFor()
+  await bob.getByText('This invitation is no longer valid').waitFor()
   await picture(bob, 'invitation-gone')
   // The bot fills in forms.
   await press(bob, 'Play against a bot')
@@ -257,7 +243,7 @@ test('the new game has a look that is isolated, reloads, and plays against a bot
   await look(ann).getByText('Ship 3 of 9').waitFor()
   await picture(ann, 'harbour-battle')
   const reach = await look(ann).locator('body').evaluate(async (_, url) => {
-    const attempts = [() => localStorage.length, () => sessionStorage.length, () => parent.document.title, () => fetch(`${url}/health`, { mode: 'no-cors' }), () => new RTCPeerConnection()]
+    const attempts = [() => parent.localStorage.length, () => parent.document.title, ...['health', 'web/theme.css'].map(path => () => fetch(`${url}/${path}`, { mode: 'no-cors' })), () => new RTCPeerConnection()]
     return (await Promise.allSettled(attempts.map(async attempt => await attempt()))).map(({ status }) => status)
   }, server.url)
   assert.deepEqual(reach, Array(5).fill('rejected'))
@@ -415,8 +401,7 @@ test('a guest keeps several correspondence games, and continues them on another 
   await press(bob, 'Back to the start')
   await row(bob, 'The battle is over').waitFor()
   await bob.goto(withdrawn)
-  await press(bob, 'Join the game')
-  await bob.getByText('This invitation is no longer valid.').waitFor()
+  await bob.getByText('This invitation is no longer valid').waitFor()
   await bob.goto(link)
   await press(bob, 'Join the game')
   await bob.getByText('You can close this page').waitFor()
@@ -430,7 +415,7 @@ test('a guest keeps several correspondence games, and continues them on another 
   await ann.getByText('You can close this page').waitFor()
   const game = ann.url()
   await ann.reload()
-  await ann.locator('#view', { hasText: /sum.?2/ }).waitFor()
+  await ann.locator('#view', { hasText: /Sum.?2/ }).waitFor()
   await ann.goBack()
   await row(ann, 'Their turn').waitFor()
   await ann.goForward()

@@ -21,7 +21,7 @@ const AREAS = [
   [/^crates\/node\/src\/(server|balance)|^src\//, /\/it-slow (balance|demo|dev_cluster|lifecycle|outputs)::/],
   [/^(crates|raft|src).*\/(assets|packs|uploads)/, /^js\/rules\/assets/],
   [/^(web\/client|tests\/js\/journey)\//, /^js\/journey\.|^journey-/],
-  [/^web\/(play|game|look)\//, /^js\/(rules\/)?play\.|^js\/rules\/chess-page\.|^journey-browsers/],
+  [/^web\/(play|game|look)\//, /^js\/(rules\/)?play\.|^js\/rules\/(chess-page|links|looks|table)\.|^journey-browsers/],
   [/^web\/rules\/|^rules\/src\/workbench/, /^js\/rules\/page\./],
   [/^web\/boardgame-io\//, /^js\/rules\/boardgame-io/],
   [/^examples\/chess\//, /^js\/rules\/chess-page\./],

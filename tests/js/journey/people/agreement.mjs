@@ -39,6 +39,7 @@ export async function disagreements(person, truth) {
     title: [!isPage || screen.title === TITLE, `sees the title ${screen.title}`],
     bots: [!/Ratings[\s\S]*\bbot\b/.test(screen.text), 'sees a bot in the ratings'],
     replaced: [older.every(({ text }) => text.includes('other tab')), 'has an older tab that does not say so'],
+    sight: [!screen.unseen?.length, `cannot see ${screen.unseen}`],
     twice: [battles.length <= 1, 'is in several battles'],
   }
   if (expected.reason) checks.reason = [screen.text.includes(expected.reason), 'is not told why the server has disconnected them']
@@ -46,6 +47,7 @@ export async function disagreements(person, truth) {
     checks.seat = [Boolean(battle) === (screen.name === 'battle'), battle ? 'does not see their battle' : 'sees a battle that is over']
     checks.queue = [truth.queued.includes(name) === (screen.name === 'looking'), 'disagrees with the queue']
     checks.announcement = [screen.text.includes(expected.announcement ?? ''), 'does not see the announcement']
+    checks.link = [!expected.isVisiting || screen.name !== 'lobby' || /invites you|no longer valid/.test(screen.text), 'is not told what has become of a link']
     checks.invitation = [!expected.link || screen.name !== 'lobby', 'is not in the room of a valid invitation']
   }
   if (battle?.bids && screen.name === 'battle') {

@@ -27,6 +27,8 @@ function interruption(dice, who) {
     [3, [[`freeze ${who}`], [`open ${who}`]]],
     [0.5, [[`freeze ${who}`, `wait ${dice.pick([12, 12, 75])}`], [`open ${who}`]]],
     [3, [[`reload ${who}`]]],
+    [2, [[`device ${who}`]]],
+    [2, [[`fail ${who} ${dice.pick(['api', 'look'])}`, `reload ${who}`]]],
     [2, [[`history ${who}`]]],
     [2, [[`clock ${who} ${dice.pick([-30, 900])}`]]],
     [2, [[`doubleresign ${who}`]]],
@@ -49,7 +51,7 @@ function generate(seed) {
       [3, [`invite ${a}`, `accept ${b} ${a}`, ...battle(dice, [a, b]), `again ${b}`, `again ${a}`, ...battle(dice, [a, b])]],
       [1, [`bot ${a}`, ...battle(dice, [a]), `again ${a}`, `resign ${a}`]],
     ])
-    return { players: [a, b], lines: [...lines, ...[a, b].flatMap(it => [`open ${it}`, `resign ${it}`, `cancel ${it}`, `home ${it}`])] }
+    return { players: [a, b], lines: [...lines, ...[a, b].flatMap(it => [`open ${it}`, `resign ${it}`, `cancel ${it}`, `home ${it}`, `visit ${it} ${a}`, `reload ${it}`])] }
   }
   return dice.interleave([scene(), scene()], ({ players }) => interruption(dice, dice.pick(players)))
 }
@@ -72,6 +74,7 @@ export async function startPeople() {
         // While it connects, a page still shows the room that it was in.
         const isCurrent = !person.device.context || text.includes('Connected')
         if (name !== 'battle' && name !== 'end') person.link = isCurrent ? link : undefined
+        person.oldLink = person.link ?? person.oldLink
       }
       return found.find(({ kind }) => !known.has(kind))
     }

@@ -10,9 +10,10 @@ import { Visitor } from './visitor.mjs'
  * @typedef {object} Person
  * @property {string} name on the server
  * @property {Visitor | Program} device
- * @property {{reason?: string, announcement?: string, link?: string, typed?: {text: string, prompt: string}}} expected
+ * @property {{reason?: string, announcement?: string, link?: string, isVisiting?: boolean, typed?: {text: string, prompt: string}}} expected
  *   what the open tab must still show
  * @property {boolean} [isBanned]
+ * @property {string} [oldLink] the last link that the person has had
  */
 
 /** The screen of each browser. Cy uses the npm client. */
@@ -72,7 +73,7 @@ const present =
 /** @param {Person} person @param {string} label @param {number} [clicks] */
 async function press(person, label, clicks) {
   const isPressed = await person.device.press(label, clicks)
-  if (isPressed) Object.assign(person.expected, { link: undefined }, !person.isBanned && { reason: undefined })
+  if (isPressed) Object.assign(person.expected, { link: undefined, isVisiting: false }, !person.isBanned && { reason: undefined })
   return isPressed
 }
 
@@ -119,6 +120,17 @@ export const ACTIONS = {
     const isFree = (await truthOf(scene.site)).battles.length === 0
     if ((await press(person, 'Join the game')) && isFree && person.device.context) person.expected.link = link
   },
+  /** Only opens a link that another person once had. */
+  visit: async (scene, role, host) => {
+    const [person, { oldLink }] = [await scene.person(role), await scene.person(host)]
+    if (!oldLink || person.isBanned || !person.device.context || person.link || (await person.device.screen()).name !== 'lobby') return false
+    await person.device.close()
+    person.expected = { isVisiting: true }
+    await person.device.open(oldLink)
+    await loaded(person.device)
+  },
+  fail: present(({ device }, _, kind) => (device.failOnce ? device.failOnce(kind) : false)),
+  device: async (scene, role) => !(await scene.person(role)).expected.reason && (await restart('changeDevice')(scene, role)),
   bid: present(async (person, scene, text = '5') => promptOf(await truthOf(scene.site), person.name) !== undefined && (await person.device.bid(text, true))),
   type: present(async (person, scene) => {
     const prompt = promptOf(await truthOf(scene.site), person.name)

@@ -1,5 +1,6 @@
 // A person who plays on /play/ in a browser profile of their own.
 
+import { outOfSight } from '../../browser.mjs'
 import { DEADLINE_MS } from '../../wait.mjs'
 
 /** @typedef {import('playwright-core').Page} Tab */
@@ -11,6 +12,7 @@ import { DEADLINE_MS } from '../../wait.mjs'
  * @property {string} [board] the round, and who has bid
  * @property {boolean} [isAsked]
  * @property {number} [clocks] how many are in sight
+ * @property {string[]} [unseen] the news that is out of sight
  * @property {string} [link]
  * @property {string} [title]
  * @property {string} [typed]
@@ -46,15 +48,37 @@ export class Visitor {
 
   /** @param {import('playwright-core').Browser} browser @param {string} url @param {string} name @param {object} viewport */
   static async create(browser, url, name, viewport) {
-    const context = await browser.newContext({ locale: 'en-US', viewport, reducedMotion: 'reduce' })
-    context.setDefaultTimeout(DEADLINE_MS)
-    await context.addInitScript(() => {
+    const visitor = Object.assign(new Visitor(), { browser, url, name, errors: [], contexts: [] })
+    await visitor.#addDevice({ viewport })
+    return visitor
+  }
+
+  /** @param {import('playwright-core').BrowserContextOptions} options */
+  async #addDevice(options) {
+    this.context = await this.browser.newContext({ locale: 'en-US', reducedMotion: 'reduce', ...options })
+    this.contexts.push(this.context)
+    this.context.setDefaultTimeout(DEADLINE_MS)
+    this.context.on('weberror', error => this.errors.push(String(error.error().stack)))
+    await this.context.addInitScript(() => {
       const now = Date.now
       Date.now = () => now() + (window.clockOffset ?? 0)
     })
-    const visitor = Object.assign(new Visitor(), { context, url, name, errors: [] })
-    context.on('weberror', error => visitor.errors.push(String(error.error().stack)))
-    return visitor
+  }
+
+  /** Goes on with the same player on a device of the other size. The first one sleeps meanwhile, and then wakes up. */
+  async changeDevice() {
+    const [before, isPhone] = [this.context, this.tab.viewportSize().width < 500]
+    const storageState = await before.storageState()
+    await before.setOffline(true)
+    await this.#addDevice({ storageState, viewport: isPhone ? { width: 1366, height: 657 } : { width: 390, height: 664 } })
+    await this.open()
+    await this.tab.locator('#lobby:visible, #battle:visible').waitFor().catch(() => {})
+    await before.setOffline(false)
+  }
+
+  /** Makes the next request for one of the page's routes, or for a part of the look, fail. @param {'api' | 'look'} kind */
+  async failOnce(kind) {
+    await this.context.route(`**/${kind}/*`, route => route.abort(), { times: 1 })
   }
 
   get tab() {
@@ -87,6 +111,7 @@ export class Visitor {
   /** Turns to the oldest tab. */
   async turn() {
     this.tabs.push(this.tabs.shift())
+    this.context = this.tab.context()
     await this.tab.bringToFront()
     await this.press('Play here')
   }
@@ -143,10 +168,10 @@ export class Visitor {
     // The tab may be loading.
     const page = await tab.evaluate(readPage).catch(() => ({ text: '', buttons: [] }))
     const look = await tab.frames()[1]?.evaluate(readLook).catch(() => {})
-    return { ...page, ...look }
+    return { ...page, ...look, unseen: await tab.evaluate(outOfSight).catch(() => []) }
   }
 
   async dispose() {
-    await this.context.close()
+    for (const context of this.contexts) await context.close()
   }
 }

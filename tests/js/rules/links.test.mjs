@@ -1,0 +1,99 @@
+// Links to /play/, and players who return to it.
+
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+
+import { friends, inspect } from './friends.mjs'
+import { rest } from './letters.mjs'
+import { invite, openTab, press, result } from './pages.mjs'
+
+const { serve, open, pair } = friends()
+
+/** @param {import('playwright-core').Page} page @param {string | RegExp} text */
+const says = (page, text) => page.locator('#invited', { hasText: text }).waitFor()
+
+test('an invitation says who invites to what, and later leads to its game and its result', async () => {
+  const node = await serve()
+  const ann = await open(`${node.url}/play/`, 'Ann')
+  await ann.getByLabel('Mode').selectOption('Slow')
+  const link = await invite(ann)
+  const [bob, cy] = [await open(link, 'Bob'), await open(link, 'Cy')]
+  await says(bob, 'Ann invites you to play.Slow · 3 d per move')
+  await inspect(bob, 'invited')
+  await press(bob, 'Join the game')
+  await says(cy, 'Ann – Bob: the game is running.')
+  await inspect(cy, 'link-running')
+  await press(cy, 'Watch')
+  await ann.goto(link)
+  await press(ann, 'win')
+  await result(cy, 'Ann has won')
+  await bob.goto(link)
+  await result(bob, 'You have lost')
+  await cy.goto(link)
+  await says(cy, 'Ann has won · Ann wins (last word).')
+  await cy.goto(`${node.url}/play/?game=${'x'.repeat(21)}`)
+  await cy.getByText('There is no game with this link.').waitFor()
+})
+
+test("a room's link leads to a place to watch, the last result and a free seat", async () => {
+  const { ann, bob, link } = await pair(await serve())
+  const cy = await open(link, 'Cy')
+  await says(cy, /Blitz · 5 min each, \+3 s after each move.*the game is running.*you can watch/)
+  await press(cy, 'Watch')
+  await cy.locator('#view').waitFor()
+  await press(ann, 'win')
+  await result(cy, 'Ann has won')
+  await says(await open(link), 'Last game: Ann has won')
+  await press(bob, 'Back to the start')
+  await press(cy, 'Take the free seat')
+  await press(ann, 'Play again')
+  await ann.locator('#versus', { hasText: 'Cy' }).waitFor()
+})
+
+test('a refused guest is kept, also after the player has gone on as a new one', async () => {
+  const node = await serve()
+  const { ann } = await pair(node, { mode: 'Slow' })
+  const anns = ann.context()
+  await ann.close()
+  const refusing = await anns.newPage()
+  // Only Ann's handshake is refused, as by a node with another JWT_SECRET.
+  const { playerId } = JSON.parse((await anns.storageState()).origins[0].localStorage.find(({ name }) => name === 'play.player').value)
+  await refusing.routeWebSocket(new RegExp(playerId), socket => {
+    const server = socket.connectToServer()
+    socket.onMessage(message => server.send(String(message).replace(/"token":"/, '$&wrong')))
+  })
+  await refusing.goto(`${node.url}/play/`)
+  await press(refusing, 'Find an opponent')
+  await refusing.getByText('The server does not accept your player').waitFor()
+  await inspect(refusing, 'refused')
+  await press(refusing, 'Continue as a new guest')
+  await press(refusing, 'Find an opponent')
+  await press(refusing, 'Stop looking')
+  await refusing.close()
+  const later = await openTab(anns, `${node.url}/play/`)
+  await press(later, 'Continue as Ann')
+  await later.locator('#games .asked', { hasText: 'Bob' }).waitFor()
+})
+
+test('a device that wakes up leaves the seat to the one in use, until the player asks for it', async () => {
+  const token = 's'.repeat(32)
+  const node = await serve({}, { EXTERNAL_LOGIN_SECRET: token })
+  const logIn = async () => {
+    const { data } = await rest(node, '/external-login', { token, json: { externalId: 'ann', name: 'Ann' } })
+    return await open(`${node.url}/play/#login=${data.auth.refreshToken}`)
+  }
+  const { ann: laptop, bob } = await pair(node, { ann: await logIn() })
+  await laptop.context().setOffline(true)
+  await laptop.locator('#connection[data-state=lost]').waitFor({ state: 'attached' })
+  const phone = await logIn()
+  await phone.locator('#view').waitFor()
+  await laptop.context().setOffline(false)
+  await laptop.getByText('You are playing in another tab').waitFor()
+  await inspect(laptop, 'elsewhere')
+  await press(phone, 'left')
+  await press(bob, 'left')
+  await press(laptop, 'Play here')
+  await press(laptop, 'win')
+  await result(bob, 'You have lost')
+  assert.ok(await phone.isVisible('#here'))
+})
