@@ -157,6 +157,8 @@ async function capture(browser, nodes) {
   await Promise.all(pages.map(playTurn))
 
   const [ann] = pages
+  // The host may have no Chinese font.
+  await ann.locator('#language').evaluate(button => button.remove())
   await ann.mouse.move(0, 0)
   const [battle, overview] = await Promise.all([crop(ann, '.skill:nth-child(4)'), crop(operator, '.tiles')])
   return await compose(browser, [
