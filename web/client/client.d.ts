@@ -78,7 +78,7 @@ export declare class BattleClient<Rules = BuiltIn, Messages = Record<string, any
      */
     on<Name extends keyof Events<Rules, Messages>>(name: Name, listener: Events<Rules, Messages>[Name]): () => undefined;
     /** The URL of the node in use. */
-    get url(): string;
+    get nodeUrl(): string;
     /** Whether the player is in a running battle. */
     get fighting(): boolean;
     /** Whether the client is watching a battle. */

@@ -130,7 +130,7 @@ export class BattleClient {
   }
 
   /** The URL of the node in use. */
-  get url() {
+  get nodeUrl() {
     return this.#session.connection.url
   }
 

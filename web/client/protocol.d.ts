@@ -894,7 +894,7 @@ export interface ServerEvents {
   /** The connection was refused. */
   connect_error: (argument: {
     /** Why. */
-    message: "PLAYER_ID_REQUIRED" | "PLAYER_NOT_FOUND" | "TOKEN_REQUIRED_FOR_REGISTERED_USER" | "INVALID_TOKEN" | "TOKEN_BLACKLISTED" | "PLAYER_ID_TOKEN_MISMATCH" | "AUTHENTICATION_ERROR" | "BANNED" | "GUESTS_DISABLED"
+    message: "PLAYER_ID_REQUIRED" | "PLAYER_NOT_FOUND" | "TOKEN_REQUIRED_FOR_REGISTERED_USER" | "INVALID_TOKEN" | "TOKEN_BLACKLISTED" | "PLAYER_ID_TOKEN_MISMATCH" | "AUTHENTICATION_ERROR" | "BANNED" | "GUESTS_DISABLED" | "REPLACED"
   }) => void
   /** The player's correspondence battles have changed. */
   correspondenceChanged: (argument: Record<string, unknown>) => void

@@ -40,7 +40,7 @@ export const guest = new Guest(client => {
   client.on('matchmakingError', ({ code, details }) => fail(new BattleError('joinMatchmaking', code, details)))
 })
 
-nodes.connected = () => guest.client?.url
+nodes.connected = () => guest.client?.nodeUrl
 
 /** Whether this visitor would have to be a guest, on a server that has none. */
 export const needsLogin = () =>
