@@ -45,6 +45,8 @@ pub(crate) fn scripted_pack(pack: u8) -> PackRef {
 #[derive(Default)]
 pub(crate) struct PackModel {
     complete: BTreeSet<PackRef>,
+    /// The number of packs after the last step.
+    stored: usize,
 }
 
 impl PackModel {
@@ -55,7 +57,11 @@ impl PackModel {
     ) -> Result<(), TestCaseError> {
         let view = PacksView::new(records);
         let packs = view.list();
-        prop_assert!(packs.len() <= PACKS_STORED_MAX);
+        let count = |tag: u8| records.all().filter(|(key, _)| key[0] == tag).count();
+        // Packs of reports and correspondence battles are beyond the limit, and stay until a new pack needs the room.
+        let held = count(b'K') + packs.iter().filter(|it| it.has_correspondence).count();
+        prop_assert!(packs.len() <= self.stored.max(PACKS_STORED_MAX + held));
+        self.stored = packs.len();
         let complete = packs.iter().filter(|it| it.complete).map(|it| it.pack.clone()).collect();
         for evicted in self.complete.difference(&complete) {
             prop_assert!(machine.active_pack() != Some(evicted), "the active pack was evicted");
@@ -69,7 +75,6 @@ impl PackModel {
             prop_assert_eq!(bytes, stored.complete.then_some(stored.bytes as usize));
         }
         // No orphaned chunks: here each part is one chunk, and a pack has at most two parts.
-        let count = |tag: u8| records.all().filter(|(key, _)| key[0] == tag).count();
         let unfinished = packs.iter().filter(|it| !it.complete).count();
         let two_part_packs =
             packs.iter().filter(|it| it.pack.digest.0[0].is_multiple_of(3)).count();
