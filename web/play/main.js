@@ -36,7 +36,7 @@ at('back').onclick = () => {
   else dispatch({ type: 'list', isOpen: !page.state.isListOpen })
 }
 at('retry').onclick = actions.resume
-at('anew').onclick = () => actions.switchTo()
+at('new-guest').onclick = () => actions.switchTo()
 at('sound').onclick = () => {
   toggleSound()
   redraw()

@@ -70,7 +70,7 @@ export function draw(state) {
     account: screen === 'lobby' && (hasLogin(guest.stored) || needsLogin() || hasCorrespondence),
     earlier: screen === 'lobby' && guest.earlier.length > 0,
     retry: isRefused,
-    anew: isRefused && game?.hasGuests !== false,
+    'new-guest': isRefused && game?.hasGuests !== false,
     back: isOpenGame || (hasGames && screen !== 'pause' && !isHome),
     notify: canNotify,
     waiting,
