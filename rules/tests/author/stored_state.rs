@@ -1,5 +1,7 @@
 //! The tools with rules that set `replicate: 'state'`, whose steps they take as a cluster does.
 
+use std::hash::{DefaultHasher, Hasher};
+
 use super::*;
 
 fn report(members: &str) -> String {
@@ -29,8 +31,13 @@ fn validate_can_leave_its_work_for_choose_also_on_a_timeout() {
 
 #[test]
 fn first_state_that_a_cluster_cannot_store_is_a_problem() {
-    let out = report(
-        "start: () => ({ coins: 12, turn: 0, words: [], map: Array.from({ length: 36000 }, Math.random) })",
-    );
+    // One string that does not compress. Making it in the rules would use up much of the call's time limit.
+    let noise = (0..200_000_u64).map(|n| {
+        let mut hasher = DefaultHasher::new();
+        hasher.write_u64(n);
+        char::from_u32(0x4e00 + u32::try_from(hasher.finish() % 0x4000).unwrap()).unwrap()
+    });
+    let map: String = noise.collect();
+    let out = report(&format!("start: () => ({{ coins: 12, turn: 0, words: [], map: '{map}' }})"));
     assert!(out.contains("This step is too large to store"), "{out}");
 }
