@@ -73,7 +73,7 @@ export class Ledger {
     for (const { roomId, winner, reason } of reports) {
       if (reason === 'running' || !this.has(roomId)) continue
       // The report of an aborted battle has one of these reasons, and no winner.
-      const isAborted = !winner && ['disconnect', 'timeout'].includes(reason)
+      const isAborted = !winner && ['disconnect', 'timeout', 'aborted', 'expired'].includes(reason)
       this.battle(roomId).end ??= { isAborted, winner: world.playerById(winner), reason }
     }
     for (const room of rooms.filter(({ roomId }) => this.has(roomId))) {
