@@ -98,12 +98,14 @@ export function show(place, ...children) {
  * Like `show`, for a view that may put an element of the page into a new one.
  * @param {Element} place
  * @param {() => Child} draw
+ * @param {Node[]} [before] What the last call has returned. With it, any other child of `place` is left alone.
  */
-export function render(place, draw) {
+export function render(place, draw, before) {
   const [focused, outer] = [document.activeElement, placeholders]
   const own = (placeholders = new Map())
+  let shown
   try {
-    changeChildren(place, nodesOf(draw()))
+    shown = changeChildren(place, nodesOf(draw()), before)
   } finally {
     placeholders = outer
     for (const [placeholder, node] of own) placeholder.replaceWith(node)
@@ -112,6 +114,7 @@ export function render(place, draw) {
   if (focused instanceof HTMLElement && focused !== document.activeElement && focused.isConnected) {
     focused.focus({ preventScroll: true })
   }
+  return shown
 }
 
 /** Only a node of the same kind can be changed into another. @param {Node} node */
@@ -120,8 +123,9 @@ function kindOf(node) {
   return JSON.stringify([node.nodeName, made.has(node), node.getAttribute('data-key'), node.getAttribute('name')])
 }
 
-/** @param {Node} parent @param {Node[]} children */
-function changeChildren(parent, children) {
+/** @param {Node} parent @param {Node[]} children @param {Node[]} [before] */
+function changeChildren(parent, children, before) {
+  const present = [...parent.childNodes].filter(child => before?.includes(child) ?? true)
   const wanted = children.map(child => {
     const node = placeholders?.get(/** @type {ChildNode} */ (child)) ?? child
     placeholders?.delete(/** @type {ChildNode} */ (child))
@@ -130,7 +134,7 @@ function changeChildren(parent, children) {
   })
   /** The children that can be changed, by kind and last first. @type {Map<string, Node[]>} */
   const spare = new Map()
-  for (const child of [...parent.childNodes].reverse()) {
+  for (const child of [...present].reverse()) {
     // A canvas has its picture in itself.
     if (kept.has(child) || child instanceof HTMLCanvasElement) continue
     const kind = kindOf(child)
@@ -138,10 +142,11 @@ function changeChildren(parent, children) {
   }
   const shown = wanted.map(node => (kept.has(node) ? node : (spare.get(kindOf(node))?.pop() ?? node)))
   const staying = new Set(shown)
-  for (const child of [...parent.childNodes]) if (!staying.has(child)) child.remove()
+  for (const child of present) if (!staying.has(child)) child.remove()
 
   let next = parent.firstChild
   for (const [at, node] of shown.entries()) {
+    while (next && !staying.has(next)) next = next.nextSibling
     const isInPlace = node === next || (node.parentNode === parent && node.contains(document.activeElement))
     if (isInPlace) next = node.nextSibling
     else parent.insertBefore(node, next)
@@ -153,6 +158,7 @@ function changeChildren(parent, children) {
       }
     }
   }
+  return shown
 }
 
 /** @param {Node} old @param {Node} wanted */

@@ -18,7 +18,14 @@ export function retryAssets(unreachable) {
   /** @param {RequestInfo | URL} request @param {RequestInit} [options] */
   async function fetchAsset(request, options) {
     for (const wait of WAITS) {
-      const response = await send(request, options).catch(error => (error.name === 'TypeError' ? undefined : Promise.reject(error)))
+      // A download can also be cut after its headers.
+      const whole = send(request, options).then(response =>
+        response
+          .clone()
+          .blob()
+          .then(() => response),
+      )
+      const response = await whole.catch(error => (error.name === 'TypeError' ? undefined : Promise.reject(error)))
       if (response && response.status < 500 && response.status !== 429) return response
       unreachable()
       await new Promise(resolve => setTimeout(resolve, wait))
@@ -80,6 +87,8 @@ export function retryAssets(unreachable) {
       ...source,
       set(url) {
         this.addEventListener('error', retry, true)
+        // The frame has an origin of its own, so a canvas could otherwise not be read after the picture is drawn on it.
+        if (isAsset(url)) this.crossOrigin ??= 'anonymous'
         source?.set?.call(this, url)
       },
     })

@@ -10,8 +10,36 @@ const FILLS = '.fills body { margin: 0; padding: 0 }'
 /** Libraries such as React draw, and give up, a little after they are called. */
 const DRAWN_MS = 100
 
-/** Whether the document shows nothing but, at most, the element in which a library was mounted. */
-const isBlank = () => !document.body.textContent?.trim() && !document.body.querySelector(':scope > :not(div), :scope > * > *')
+/** The most elements that a look may have around a library's mount point, and still be blank. */
+const WRAPPERS_MAX = 3
+
+/** Whether the document shows nothing but, at most, the elements in which a library was mounted. */
+const isBlank = ({ body } = document) =>
+  !body.textContent?.trim() && !body.querySelector(':not(div)') && body.querySelectorAll('div').length <= WRAPPERS_MAX
+
+/** Returns a function that tells whether an error has ended an animation loop, which leaves a canvas frozen. */
+function watchLoops() {
+  const request = requestAnimationFrame.bind(window)
+  const [called, requested] = [new WeakSet(), new WeakSet()]
+  /** @type {FrameRequestCallback | undefined} */
+  let failed
+  window.requestAnimationFrame = callback => {
+    requested.add(callback)
+    if (callback === failed) failed = undefined
+    return request(time => {
+      requested.delete(callback)
+      try {
+        callback(time)
+      } catch (error) {
+        if (called.has(callback) && !requested.has(callback)) failed = callback
+        throw error
+      } finally {
+        called.add(callback)
+      }
+    })
+  }
+  return () => failed !== undefined
+}
 
 /** Returns a function that gives the focus back to a control which a drawing has removed and a later one has again. */
 function keepFocus() {
@@ -25,7 +53,10 @@ function keepFocus() {
     const element = /** @type {Element} */ (target)
     last = { element, name: nameOf(element), at: alike(nameOf(element)).indexOf(element) }
   })
-  addEventListener('pointerdown', () => (last = undefined), true)
+  addEventListener('pointerdown', ({ target }) => target === last?.element || (last = undefined), true)
+  // A control that is still usable has lost the focus on purpose. A browser reports a removal before it is done.
+  const isLeft = (/** @type {Element} */ it) => it !== document.activeElement && it.getClientRects().length > 0 && !it.matches(':disabled')
+  addEventListener('focusout', () => queueMicrotask(() => last && isLeft(last.element) && (last = undefined)))
   return () => {
     if (!last || !document.hasFocus() || document.activeElement !== document.body) return
     // Another button in the same place may mean another move.
@@ -46,8 +77,9 @@ export async function start({ dom, theme, code, teams, ...files }, port, load) {
   /** The last error, and whether it came from loading or calling the look. */
   let failure = { text: '', isFatal: false }
   let reported = ''
+  const isFrozen = watchLoops()
   const judge = () => {
-    if (!failure.isFatal && picture && !isBlank()) failure.text = ''
+    if (!failure.isFatal && picture && !isBlank() && !isFrozen()) failure.text = ''
     const error = failure.isFatal || picture ? failure.text : ''
     if (error !== reported) port.postMessage({ type: 'error', error })
     reported = error
@@ -90,6 +122,7 @@ export async function start({ dom, theme, code, teams, ...files }, port, load) {
   provideStorage(files.stored, (/** @type {unknown} */ items) => port.postMessage({ type: 'store', json: JSON.stringify(items) }))
   const { measure, fill } = watchSize(files.space, (/** @type {object} */ size) => port.postMessage({ type: 'size', ...size }))
   const restoreFocus = keepFocus()
+  document.body.replaceChildren()
   new MutationObserver(() => {
     restoreFocus()
     if (reported) setTimeout(judge, DRAWN_MS)
@@ -126,6 +159,8 @@ export async function start({ dom, theme, code, teams, ...files }, port, load) {
   let clocks = []
   /** Only a look that reads the clocks is drawn again each second. */
   let showsClocks = false
+  /** Libraries add dialogs and canvases of their own to the body. @type {Node[]} */
+  let shown = []
   const redraw = () => {
     if (!picture) return
     document.documentElement.lang = picture.language
@@ -140,7 +175,7 @@ export async function start({ dom, theme, code, teams, ...files }, port, load) {
       },
     }
     try {
-      render(document.body, () => look.default(given))
+      shown = render(document.body, () => look.default(given), shown)
     } catch (error) {
       return cannotDraw(error)
     }

@@ -1,11 +1,29 @@
 // Finds out what size a look needs: that of its content, or all that the page can give. This file can import nothing.
 
 /** Styles that ask for the whole window, and others that depend on its height. */
-const WHOLE = /\b100[dsl]?v(h|w|min)\b|(^|[\s,])(html|:root)\b[^{}]*{[^}]*[\s;{](min-)?height: 100%/
+const WHOLE = /\b100[dsl]?v(h|min)\b|(^|[\s,])(html|:root)\b[^{}]*{[^}]*[\s;{](min-)?height: 100%/
 const RELATIVE = /\d[dsl]?v(h|min|max)\b/
 /** A body that is lower has its content outside the flow. */
 const EMPTY_PX = 64
 const SETTLE_MS = 30
+/** Content that grows with the frame this often in a row is sized by the window, in a style sheet that cannot be read. */
+const GROWTHS_MAX = 3
+
+/** Returns the style rules of a sheet or a group of rules. @param {CSSRuleList} rules @returns {CSSStyleRule[]} */
+const styleRulesOf = rules =>
+  [...rules].flatMap(rule => (rule instanceof CSSStyleRule ? [rule] : rule instanceof CSSGroupingRule ? styleRulesOf(rule.cssRules) : []))
+
+/** An embedded picture may contain anything. @param {string} css */
+const withoutUrls = css => css.replace(/url\([^)]*\)/g, '')
+
+/** A library's style sheet has many rules that a look never uses. @param {string} selector */
+function isUsed(selector) {
+  try {
+    return document.querySelector(selector) !== null
+  } catch {
+    return false
+  }
+}
 
 /** @typedef {{height: number, isTall: boolean, isWide: boolean}} Size The frame of a tall or wide look gets all free space in that direction. */
 
@@ -20,14 +38,25 @@ export function watchSize(expected, report) {
   const size = { height: 0, isTall: false, isWide: false }
   let [reported, ruleCount, isScheduled] = ['', 0, false]
 
+  /** The rules that depend on the window. @type {{selector: string, text: string}[]} */
+  let relative = []
+  let [last, growths, isTouched] = [{ frame: 0, excess: 0 }, 0, false]
+
   function readStyles() {
-    const rules = [...document.styleSheets].flatMap(sheet => (sheet.href ? [] : [...sheet.cssRules]))
-    const inline = [...document.querySelectorAll('html[style], [style*=vh], [style*=vw], [style*=vm]')]
+    const sheets = [...document.styleSheets].filter(sheet => !sheet.href)
+    const count = sheets.reduce((sum, sheet) => sum + sheet.cssRules.length, 0)
+    if (count !== ruleCount) {
+      const rules = sheets.flatMap(sheet => styleRulesOf(sheet.cssRules))
+      relative = rules
+        .map(rule => ({ selector: rule.selectorText, text: withoutUrls(rule.cssText) }))
+        .filter(({ text }) => WHOLE.test(text) || RELATIVE.test(text))
+    }
+    ruleCount = count
+    const inline = [...document.querySelectorAll('html[style], [style*=vh], [style*=vm]')]
     const texts = [
-      ...(rules.length === ruleCount ? [] : rules.map(rule => rule.cssText)),
-      ...inline.map(it => `${it.localName} { ${it.getAttribute('style')} }`),
+      ...relative.filter(({ selector }) => isUsed(selector)).map(({ text }) => text),
+      ...inline.map(it => withoutUrls(`${it.localName} { ${it.getAttribute('style')} }`)),
     ]
-    ruleCount = rules.length
     if (texts.some(text => WHOLE.test(text))) fill()
     size.isTall ||= texts.some(text => RELATIVE.test(text))
   }
@@ -42,6 +71,10 @@ export function watchSize(expected, report) {
       if (!size.isTall && scrollY === 0 && [0.1, 0.5, 0.9].some(isBelow)) height < EMPTY_PX ? fill() : (size.isTall = true)
       size.isWide ||= root.scrollWidth > root.clientWidth
       size.height = Math.ceil(root.getBoundingClientRect().height) + 1
+      const now = { frame: root.clientHeight, excess: size.height - root.clientHeight }
+      if (now.frame !== last.frame) growths = now.frame > last.frame && now.excess > 0 && now.excess === last.excess ? growths + 1 : 0
+      last = now
+      if (growths >= GROWTHS_MAX) fill()
     }
     if (JSON.stringify(size) !== reported) report(size)
     reported = JSON.stringify(size)
@@ -69,7 +102,8 @@ export function watchSize(expected, report) {
   ])) {
     const own = Object.getOwnPropertyDescriptor(window, name)
     const get = () => {
-      const isSettled = name === 'innerWidth' || size.isTall
+      // Libraries for dragging and tooltips also read the height, and a board must not grow under the player's hand.
+      const isSettled = name === 'innerWidth' || isTouched || (size.isTall && size.isWide)
       if (!isSettled) fill()
       return (isSettled && own?.get?.call(window)) || otherwise
     }
@@ -78,5 +112,6 @@ export function watchSize(expected, report) {
   new ResizeObserver(measure).observe(body)
   new MutationObserver(schedule).observe(root, { subtree: true, childList: true, attributeFilter: ['class', 'style', 'open'] })
   addEventListener('resize', schedule)
+  for (const event of ['pointerover', 'keydown']) addEventListener(event, () => (isTouched = true), true)
   return { measure, fill }
 }

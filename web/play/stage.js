@@ -91,8 +91,7 @@ export async function stage(client, status, activeGame) {
   if (!battle) return void (shown = undefined)
   const before = shown?.status.battle
   if (!shown || before?.role !== battle.role || (before.id ?? battle.id) !== battle.id) {
-    // The server soon forgets a live battle that is over.
-    const id = status.result && !status.isCorrespondence ? undefined : battle.id
+    const { id } = battle
     const own = id && ((await fetchGame(id)) ?? (await pause(RETRY_MS.first).then(() => fetchGame(id))))
     const game = own || (await activeGame())
     // The active look may be of another version, and misread this battle.

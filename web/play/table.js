@@ -49,6 +49,8 @@ const fresh = () => ({
   refusal: '',
   search: '',
   isGivingUp: false,
+  /** Whether the player has put the look aside, which may have stopped working without an error. */
+  isPlain: false,
 })
 let battle = fresh()
 
@@ -206,7 +208,7 @@ function buttons(choices) {
   ]
 }
 
-function surrenderButton() {
+function otherButtons() {
   const ask = (/** @type {boolean} */ isGivingUp) => {
     battle.isGivingUp = isGivingUp
     rewrite()
@@ -214,9 +216,16 @@ function surrenderButton() {
   const onclick = () => (battle.isGivingUp ? client.surrender().catch(() => {}) : ask(true))
   // Removing the button blurs it in the middle of a redraw.
   const onblur = () => setTimeout(ask, 0, false)
+  const toggle = () => {
+    battle.isPlain = !battle.isPlain
+    rewrite()
+  }
   return h(
     'div',
     { key: 'others', class: 'others' },
+    look &&
+      !look.error &&
+      h('button', { key: 'plain', type: 'button', class: 'quiet', onclick: toggle }, battle.isPlain ? words().showLook : words().showPlain),
     h('button', { type: 'button', class: 'danger quiet', onclick, onblur }, battle.isGivingUp ? words().really : words().surrender),
   )
 }
@@ -231,7 +240,7 @@ export function rewrite() {
     .filter(({ type }) => !UNLISTED.includes(type))
     .map(({ type, data }) => ({ type, data: /** @type {Json} */ (data) }))
   const offers = offered()
-  const drawn = look?.error ? undefined : look
+  const drawn = look?.error || battle.isPlain ? undefined : look
   if (view !== undefined) {
     const winner = players.findIndex(({ id }) => id === result?.winner)
     const end = result ? { winner: winner < 0 ? null : winner, reason: result.reason } : null
@@ -274,7 +283,7 @@ export function rewrite() {
   if (result) return showEnd(result, client.playerId, players)
   const isOurs = !drawn || drawn.about?.offersChoices === false
   show(at('choices'), isOurs && [forms.draw(offers.forms, send, say), buttons(offers.choices)])
-  show(at('actions'), !drawn?.about?.offersOptional && optionalChoices(offers), seat !== 'spectator' && surrenderButton())
+  show(at('actions'), !drawn?.about?.offersOptional && optionalChoices(offers), seat !== 'spectator' && otherButtons())
 }
 
 /** Says whose turn it is, and gives the look the clocks. */

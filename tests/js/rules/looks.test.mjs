@@ -26,6 +26,7 @@ test('a look gets the height of its content, or the whole space if it asks for t
   for (const [code, ...expected] of [
     [styled('"height: 200px"'), 201, false],
     [styled('"height: 200px; width: 3000px"'), 201, true],
+    [`export const css = '.unused { height: 100vh } div { background: url(data:,3vh) }'; ${styled('"height: 200px; max-width: 100vw"')}`, 201, false],
     [styled('"height: 80vh"'), 'tall', false],
     [styled('"height: 100vh"'), 'tall', true],
     [styled('"position: absolute; inset: 0"'), 'tall', true],
@@ -102,6 +103,28 @@ test('a look survives a lesser error and keeps the focus, but gives way when it 
   await bob.locator('#view', { hasText: 'it fails on purpose' }).waitFor()
   await press(bob, 'left')
   await ann.locator('#view', { hasText: /on purpose.*left/s }).waitFor()
+})
+
+const LOOPING = `const canvas = document.body.appendChild(document.createElement('canvas'))
+document.head.append(Object.assign(document.createElement('link'), { rel: 'stylesheet', href: 'assets/board.css' }))
+let said = []
+const frame = () => {
+  if (said.includes('left')) throw new Error('it fails on purpose')
+  requestAnimationFrame(frame)
+}
+requestAnimationFrame(frame)
+export const offersChoices = false
+export default ({ view }) => void (said = view.said)`
+
+test('a canvas that a library adds stays, fills the frame, and gives way when its loop ends or the player asks', async () => {
+  const { ann } = await pair(await serve({ 'look.js': LOOPING, 'art/board.css': 'canvas { display: block; height: 100vh }' }))
+  await ann.locator('.look.tall').waitFor()
+  await press(ann, 'Text view')
+  await ann.locator('#view', { hasText: 'Has spoken' }).waitFor()
+  await press(ann, 'Board view')
+  await look(ann).locator('canvas').waitFor()
+  await press(ann, 'left')
+  await ann.locator('#view', { hasText: 'it fails on purpose' }).waitFor()
 })
 
 test('assets come from another node when the one that served the page dies', async t => {
