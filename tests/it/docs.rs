@@ -155,6 +155,7 @@ async fn all_battle_traffic_matches_the_asyncapi_document() {
     described.remove("matchmakingError");
     described.remove("correspondenceChanged");
     described.remove("missedMessages");
+    described.remove("rematchOffers");
     assert_eq!(received.iter().map(String::as_str).collect::<BTreeSet<_>>(), described);
 }
 

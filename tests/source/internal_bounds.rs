@@ -54,6 +54,7 @@ pub(super) const BOUNDS: &[(&str, &str)] = &[
     ("EXPIRY_WORK_MAX", "the next command continues the work"),
     ("RATING_HISTORY_MAX", "derived from battles"),
     ("RATINGS_SYNCED_MAX", "only in the server's own commands"),
+    ("LINKS_MAX", "derived from battles"),
     ("LAST_OPPONENTS_MAX", "derived from battles"),
     ("LAST_OPPONENT_TTL_MS", "derived from battles"),
     ("REMATCH_MS", "derived from battles"),

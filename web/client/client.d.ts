@@ -96,7 +96,7 @@ export declare class BattleClient<Rules = BuiltIn, Messages = Record<string, any
     }): void;
     /**
      * Joins the queue with a team. The client then emits `matchSuccess`, and `choose` once the battle has started. It emits
-     * `matchmakingError` instead if the server switches to a pack that rejects the team.
+     * `matchmakingError` instead if the server switches to a pack that rejects the team, or if a rematch is declined.
      * @param {Joining<Rules>} given The team and options. Omit the team if the rules have no teams.
      */
     join(...given: Joining<Rules>): Promise<void>;
@@ -105,6 +105,8 @@ export declare class BattleClient<Rules = BuiltIn, Messages = Record<string, any
      * cancelled.
      */
     cancel(): Promise<void>;
+    /** Declines one of `status.rematchOffers`. @param {string} roomId */
+    declineRematch(roomId: string): Promise<void>;
     /**
      * Submits a choice. Call it once per `choose` event. Resolves to false if the battle continued without the choice, or
      * if the client has stopped. If a form's value is refused, it rejects with the code `CHOICE_REFUSED` and the reason in

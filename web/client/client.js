@@ -172,14 +172,14 @@ export class BattleClient {
 
   /**
    * Joins the queue with a team. The client then emits `matchSuccess`, and `choose` once the battle has started. It emits
-   * `matchmakingError` instead if the server switches to a pack that rejects the team.
+   * `matchmakingError` instead if the server switches to a pack that rejects the team, or if a rematch is declined.
    * @param {Joining<Rules>} given The team and options. Omit the team if the rules have no teams.
    */
   async join(...given) {
     const [session, request] = [this.#session, { ...wrapped(given[0]), ...given[1], id: this.playerId }]
     // This rejects. A request that is refused must not be sent after the next `connect`.
     if (session.state.closed) await session.connection.ready.promise
-    session.dispatch({ type: 'joining', request, ruleSetId: given[1]?.ruleSetId })
+    session.dispatch({ type: 'joining', request, ruleSetId: given[1]?.ruleSetId, rematchOf: given[1]?.rematchOf })
     const wanted = () => session.state.search.request === request && session.state.search.phase === 'joining'
     try {
       if (session.state.room.isInherited) await this.#leaveInheritedRoom()
@@ -199,6 +199,11 @@ export class BattleClient {
     session.dispatch({ type: 'cancelling' })
     await session.ask('cancelMatchmaking', undefined, { wanted: () => !session.state.search.request })
     session.dispatch({ type: 'cancelled' })
+  }
+
+  /** Declines one of `status.rematchOffers`. @param {string} roomId */
+  async declineRematch(roomId) {
+    await this.#session.ask('declineRematch', { roomId })
   }
 
   /**

@@ -26,7 +26,7 @@ export declare class Correspondence<Rules = BuiltIn> {
     /** Fetches the player's battles and tickets. Those that wait for the player's move come first. @returns {Promise<List>} */
     list(): Promise<List>;
     /**
-     * Asks for any opponent. The ticket waits while the player is offline. `roomId` is null unless the battle starts at once.
+     * Asks for any opponent, or for a rematch. The ticket waits while the player is offline. `roomId` is null unless the battle starts at once.
      * @param {Joining<Rules>} given The team and options. The rule set defaults to the first one for correspondence.
      */
     request(...given: Joining<Rules>): Promise<{

@@ -50,7 +50,7 @@ export class Correspondence {
   }
 
   /**
-   * Asks for any opponent. The ticket waits while the player is offline. `roomId` is null unless the battle starts at once.
+   * Asks for any opponent, or for a rematch. The ticket waits while the player is offline. `roomId` is null unless the battle starts at once.
    * @param {Joining<Rules>} given The team and options. The rule set defaults to the first one for correspondence.
    */
   async request(...given) {
@@ -127,7 +127,7 @@ export class Correspondence {
     })
   }
 
-  /** @param {unknown} team @param {{ ruleSetId?: string, invite?: boolean, invitation?: string }} request */
+  /** @param {unknown} team @param {{ ruleSetId?: string, invite?: boolean, invitation?: string, rematchOf?: string }} request */
   async #post(team, request) {
     const posted = await this.#client.ask('requestCorrespondence', { ...request, team: bareTeam(team) })
     await this.list().catch(ignore)

@@ -10,7 +10,7 @@ import { clockOf, NONE } from './status.js'
 const CLOCK_TOLERANCE_S = 0.1
 
 /** @param {State} state @returns {Status<any, any>} */
-export function statusOf({ playerId, connection, closed, search, room, battle, prompt, correspondence, announcement }) {
+export function statusOf({ playerId, connection, closed, search, room, battle, prompt, correspondence, rematchOffers, announcement }) {
   const { current, isViewCurrent, players } = battle
   const offer = prompt.offer?.isAnswered && !prompt.offer.isSending ? undefined : prompt.offer
   const place = current?.role === 'player' ? players.findIndex(({ id }) => id === playerId) : -1
@@ -18,6 +18,7 @@ export function statusOf({ playerId, connection, closed, search, room, battle, p
     connection,
     closed,
     queue: search.queue,
+    rematchOffers,
     room: room.current,
     battle: current,
     isCorrespondence: Boolean(current) && battle.isCorrespondence,

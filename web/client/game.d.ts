@@ -106,6 +106,8 @@ type Wrapped<Team> = Team extends { team: unknown } ? { team: Team } : Team
 export interface JoinOptions {
   /** The rule set to queue for. Defaults to the pack's default rule set. */
   ruleSetId?: string
+  /** The ID of an ended battle, to offer or accept its rematch in place of a battle against anyone. */
+  rematchOf?: string
 }
 
 /** The arguments of `join`. The team is optional if the rules have no teams. */

@@ -341,8 +341,10 @@ export type CorrespondenceResult = {
 
 /** A request for a correspondence battle. */
 export type CorrespondenceTicket = {
-  /** The code for the friend, or null if the ticket waits for any opponent. */
+  /** The code for the friend, or null if the ticket is no invitation. */
   invitation: string | null
+  /** The battle whose rematch the ticket offers. */
+  rematchOf?: NanoIdText
   /** The requested rule set. */
   ruleSetId: string
   /** The ticket, for `cancelCorrespondence`. */
@@ -744,6 +746,26 @@ export type ReconnectTest = {
   timestamp: number
 }
 
+/** The offer of a rematch. */
+export type RematchOffer = {
+  /** Whether it is accepted with `requestCorrespondence` instead of `joinMatchmaking`. */
+  isCorrespondence: boolean
+  /** The player who offers it. */
+  playerId: NanoIdText
+  /** That player's name. */
+  playerName: string
+  /** The battle that has ended, for `rematchOf` and `declineRematch`. */
+  roomId: NanoIdText
+  /** The rule set of both battles. */
+  ruleSetId: string
+}
+
+/** The rematches that other players offer. */
+export type RematchOffers = {
+  /** The oldest 100. */
+  offers: Array<RematchOffer>
+}
+
 /** Notification that a room was closed. */
 export type RoomClosed = {
   /** `rules_failed` if an error in the scripted rules aborted the battle. `vacated` if this session has left a correspondence battle, which goes on. */
@@ -776,6 +798,8 @@ export type SessionClosing = {
 export type SessionOpened = {
   /** Whether the session is in the queue. */
   isQueued: boolean
+  /** The battle whose rematch the session offers. */
+  rematchOf?: NanoIdText
   /** The rule set of that queue. */
   ruleSetId?: string
   /** The id to reconnect with. After a takeover, it differs from the one in the handshake. */
@@ -879,6 +903,8 @@ export type TimerState = {
 /** A team in the wrapped form that newer clients send to `joinMatchmaking`. */
 export type WrappedPlayerSchema = {
   playerSchema: PlayerSchema
+  /** An ended battle, to offer or accept its rematch in place of a battle against anyone. */
+  rematchOf?: NanoIdText
   /** Id of the rule set. The default rule set applies if it is absent or unknown. */
   ruleSetId?: string
 }
@@ -903,10 +929,10 @@ export interface ServerEvents {
     data?: MatchSuccess
     status: "SUCCESS"
   }) => void
-  /** Another pack was activated, and the player's team or rule set is no longer valid. */
+  /** A new pack rejects the player's team or rule set, or their offer of a rematch was declined. */
   matchmakingError: (argument: {
     /** The error code. */
-    code: "VALIDATION_ERROR"
+    code: "VALIDATION_ERROR" | "REMATCH_DECLINED"
     /** The cause of the error. */
     details: string
     status: "ERROR"
@@ -925,6 +951,8 @@ export interface ServerEvents {
   rateLimitWarning: (argument: RateLimitWarning) => void
   /** The reconnect is complete. */
   reconnectTest: (argument: ReconnectTest) => void
+  /** The rematches that other players offer. */
+  rematchOffers: (argument: RematchOffers) => void
   /** The battle's room is closed. */
   roomClosed: (argument: RoomClosed) => void
   /** Another connection has taken over, or the operator disconnects the player. */
@@ -973,6 +1001,12 @@ export interface ClientEvents {
   }, data: {
     /** Case-insensitive. */
     roomCode: string
+  } }
+  /** Decline the offer of a rematch. */
+  declineRematch: { payload: {
+    roomId: NanoIdText
+  }, data: {
+    status: "DECLINED"
   } }
   /** Report that an animation has ended on this client. */
   endAnimation: { payload: {
@@ -1079,6 +1113,8 @@ export interface ClientEvents {
     invitation?: string
     /** Waits for a friend instead of for any opponent. */
     invite?: boolean
+    /** An ended battle, to offer or accept its rematch. */
+    rematchOf?: string
     /** Defaults to the first correspondence rule set. */
     ruleSetId?: string
     /** The team, if the game has teams. */

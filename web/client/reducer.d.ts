@@ -72,10 +72,11 @@ declare const transitions: {
         closed: Closed;
         keepQueue?: boolean;
     }, now: number): State;
-    /** @param {State} state @param {{ request: object, ruleSetId?: string }} event */
-    joining: (state: State, { request, ruleSetId }: {
+    /** @param {State} state @param {{ request: object, ruleSetId?: string, rematchOf?: string }} event */
+    joining: (state: State, { request, ruleSetId, rematchOf }: {
         request: object;
         ruleSetId?: string;
+        rematchOf?: string;
     }) => State;
     /** @param {State} state @param {{ request: object }} event */
     joined: (state: State, { request }: {

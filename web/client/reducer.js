@@ -8,6 +8,7 @@
 import { battleEvents, battleTransitions, endOf, identify } from './battles.js'
 import { nextDecision, promptTransitions } from './prompts.js'
 import { activeBattle, isSeated, isWatching, NO_SEARCH, resync, update } from './state.js'
+import { NONE } from './status.js'
 
 /** @typedef {typeof transitions} Transitions */
 /** @typedef {{ [Type in keyof Transitions]: { type: Type } & (Parameters<Transitions[Type]> extends [any, infer Data, ...any] ? Data : unknown) }[keyof Transitions]} Event */
@@ -18,6 +19,9 @@ const LEAVING = { phase: 'leaving' }
 
 /** Whether this client has asked for a ticket that the server may still have. @param {State} state */
 const hasOwnTicket = ({ search }) => search.phase !== 'none' && search.phase !== 'inherited'
+
+/** @param {string} [ruleSetId] @param {string} [rematchOf] */
+const queueOf = (ruleSetId, rematchOf) => ({ ruleSetId, ...(rematchOf && { rematchOf }) })
 
 /** @param {State} state @param {Search} search @returns {State} */
 const withSearch = (state, search) => ({ ...state, search })
@@ -35,11 +39,16 @@ function roomChanged(state, { room, why }) {
 const serverEvents = {
   ...battleEvents,
 
-  /** @param {State} state @param {{ isQueued: boolean, ruleSetId?: string, isTakenOver: boolean }} session */
-  sessionOpened(state, { isQueued, ruleSetId, isTakenOver }) {
-    const next = { ...update(state, 'room', { isInherited: state.room.isInherited || isTakenOver }), hasSession: true }
-    return hasOwnTicket(state) ? next : withSearch(next, isQueued ? { phase: 'inherited', queue: { ruleSetId } } : NO_SEARCH)
+  /** @param {State} state @param {{ isQueued: boolean, ruleSetId?: string, rematchOf?: string, isTakenOver: boolean }} session */
+  sessionOpened(state, { isQueued, ruleSetId, rematchOf, isTakenOver }) {
+    const next = { ...update(state, 'room', { isInherited: state.room.isInherited || isTakenOver }), hasSession: true, rematchOffers: NONE }
+    if (state.search.wasQueued) return withSearch(next, { ...state.search, isDropped: !isQueued })
+    return hasOwnTicket(state)
+      ? next
+      : withSearch(next, isQueued ? { phase: 'inherited', queue: queueOf(ruleSetId, rematchOf) } : NO_SEARCH)
   },
+
+  rematchOffers: (state, { offers }) => ({ ...state, rematchOffers: offers.length > 0 ? offers : NONE }),
 
   matchmakingError: state => withSearch(state, NO_SEARCH),
 
@@ -110,12 +119,15 @@ const transitions = {
     return { ...next, search, socket: { phase: 'closed', why: closed.code } }
   },
 
-  /** @param {State} state @param {{ request: object, ruleSetId?: string }} event */
-  joining: (state, { request, ruleSetId }) => withSearch(state, { phase: 'joining', request, queue: { ruleSetId } }),
+  /** @param {State} state @param {{ request: object, ruleSetId?: string, rematchOf?: string }} event */
+  joining: (state, { request, ruleSetId, rematchOf }) =>
+    withSearch(state, { phase: 'joining', request, queue: queueOf(ruleSetId, rematchOf) }),
 
   /** @param {State} state @param {{ request: object }} event */
   joined: (state, { request }) =>
-    state.search.phase === 'joining' && state.search.request === request ? withSearch(state, { ...state.search, phase: 'queued' }) : state,
+    state.search.phase === 'joining' && state.search.request === request
+      ? withSearch(state, { ...state.search, phase: 'queued', wasQueued: true })
+      : state,
 
   /** A reconnect must not send a refused team again. @param {State} state @param {{ request: object }} event */
   joinRefused: (state, { request }) =>

@@ -47,6 +47,7 @@ export class Session {
   state
   connection
   #changed
+  #heard
   /** @type {ReturnType<typeof setTimeout> | undefined} */
   #endTimer
   /** Resolves when the last choice has been answered. @type {Promise<unknown> | undefined} */
@@ -60,6 +61,7 @@ export class Session {
   constructor(io, client, { takeOver, yields, language, changed, heard, ...options }) {
     this.state = initialState(client.playerId)
     this.#changed = changed
+    this.#heard = heard
     this.connection = new Connection(io, options, {
       handshake: sockets => ({
         playerId: client.playerId,
@@ -224,12 +226,23 @@ export class Session {
       const result = missedResult(this.state, snapshot)
       this.dispatch({ type: 'lastView', ...snapshot })
       this.dispatch({ type: 'ended', result })
+    } else if (search.queue?.rematchOf && search.isDropped) {
+      this.#endOffer('The offer was declined or has expired.')
     } else if (search.request) {
-      await ask('joinMatchmaking', search.request)
+      await ask('joinMatchmaking', search.request).catch(error => {
+        if (!hasCode(error, 'REMATCH_UNAVAILABLE')) throw error
+        if (this.state.search.request === search.request) this.#endOffer(error.details)
+      })
       this.dispatch({ type: 'joined', request: search.request })
       // The player has cancelled meanwhile, or has joined with another team.
       if (this.state.search.request !== search.request) await ask('cancelMatchmaking')
     }
+  }
+
+  /** Ends the offer of a rematch that has not survived a reconnect. @param {string | undefined} details */
+  #endOffer(details) {
+    const refusal = { status: 'ERROR', code: 'REMATCH_UNAVAILABLE', details }
+    if (this.hear('matchmakingError', refusal)) this.#heard('matchmakingError', [refusal])
   }
 
   /** Fetches the choices of the current decision. After a sync, the player may already have chosen. @param {boolean} isAfterSync @returns {Promise<void>} */

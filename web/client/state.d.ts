@@ -27,6 +27,7 @@ export type State = {
     prompt: Prompt;
     seat: CorrespondenceSeat;
     correspondence?: Status['correspondence'];
+    rematchOffers: Status['rematchOffers'];
     announcement?: Status['announcement'];
 };
 export type Sync = {
@@ -54,6 +55,14 @@ export type Search = {
      */
     request?: object;
     queue?: Status['queue'];
+    /**
+     * Whether the server has acknowledged `request`.
+     */
+    wasQueued?: boolean;
+    /**
+     * Whether the server has said on connecting that it no longer has that ticket.
+     */
+    isDropped?: boolean;
 };
 export type RoomState = {
     current?: PrivateRoom;
@@ -192,6 +201,7 @@ export type CorrespondenceSeat = {
  * @property {Prompt} prompt
  * @property {CorrespondenceSeat} seat
  * @property {Status['correspondence']} [correspondence]
+ * @property {Status['rematchOffers']} rematchOffers
  * @property {Status['announcement']} [announcement]
  */
 /**
@@ -205,6 +215,8 @@ export type CorrespondenceSeat = {
  *   `leaving`: the server may have a ticket that is not wanted, because a ticket outlasts a lost connection.
  * @property {object} [request] The payload of `joinMatchmaking`, while `joining` or `queued`.
  * @property {Status['queue']} [queue]
+ * @property {boolean} [wasQueued] Whether the server has acknowledged `request`.
+ * @property {boolean} [isDropped] Whether the server has said on connecting that it no longer has that ticket.
  */
 /**
  * @typedef {object} RoomState

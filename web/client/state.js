@@ -20,6 +20,7 @@ import { NONE } from './status.js'
  * @property {Prompt} prompt
  * @property {CorrespondenceSeat} seat
  * @property {Status['correspondence']} [correspondence]
+ * @property {Status['rematchOffers']} rematchOffers
  * @property {Status['announcement']} [announcement]
  */
 
@@ -35,6 +36,8 @@ import { NONE } from './status.js'
  *   `leaving`: the server may have a ticket that is not wanted, because a ticket outlasts a lost connection.
  * @property {object} [request] The payload of `joinMatchmaking`, while `joining` or `queued`.
  * @property {Status['queue']} [queue]
+ * @property {boolean} [wasQueued] Whether the server has acknowledged `request`.
+ * @property {boolean} [isDropped] Whether the server has said on connecting that it no longer has that ticket.
  */
 
 /**
@@ -113,6 +116,7 @@ export const initialState = playerId => ({
   },
   prompt: { decision: 0, count: 0, history: NONE },
   seat: { isReopening: false },
+  rematchOffers: NONE,
 })
 
 /**

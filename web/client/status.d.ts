@@ -1,7 +1,7 @@
 // biome-ignore-all lint: made by tsc of status.js
 import type { Battle, Clock, End } from './api.js';
 import type { BuiltIn, MessageOf, OfferOf, OptionalOfferOf, ViewOf } from './game.js';
-import type { Correspondence, PrivateRoom, SessionClosing, TimerConfig, TimerState } from './protocol.js';
+import type { Correspondence, PrivateRoom, RematchOffer, SessionClosing, TimerConfig, TimerState } from './protocol.js';
 export type Player = {
     id: string;
     name: string;
@@ -20,11 +20,17 @@ export type Status<Rules = BuiltIn, Messages = Record<string, any>> = {
     connection: 'connecting' | 'online' | 'lost' | 'closed';
     closed?: Closed;
     /**
-     * Present while the player looks for an opponent.
+     * Present while the player looks for an opponent, or
+     * offers a live rematch.
      */
     queue?: {
         ruleSetId?: string;
+        rematchOf?: string;
     };
+    /**
+     * The rematches that other players offer.
+     */
+    rematchOffers: RematchOffer[];
     room?: PrivateRoom;
     /**
      * The battle that is played or watched. It stays after its end, until the next one.
@@ -91,7 +97,7 @@ export type Status<Rules = BuiltIn, Messages = Record<string, any>> = {
 };
 /** @import { Battle, Clock, End } from './api.js' */
 /** @import { BuiltIn, MessageOf, OfferOf, OptionalOfferOf, ViewOf } from './game.js' */
-/** @import { Correspondence, PrivateRoom, SessionClosing, TimerConfig, TimerState } from './protocol.js' */
+/** @import { Correspondence, PrivateRoom, RematchOffer, SessionClosing, TimerConfig, TimerState } from './protocol.js' */
 /**
  * @typedef {object} Player A player of the battle.
  * @property {string} id
@@ -105,7 +111,9 @@ export type Status<Rules = BuiltIn, Messages = Record<string, any>> = {
  * @typedef {object} Status
  * @property {'connecting' | 'online' | 'lost' | 'closed'} connection Unless it is `online`, the rest may be out of date.
  * @property {Closed} [closed]
- * @property {{ ruleSetId?: string }} [queue] Present while the player looks for an opponent.
+ * @property {{ ruleSetId?: string, rematchOf?: string }} [queue] Present while the player looks for an opponent, or
+ *   offers a live rematch.
+ * @property {RematchOffer[]} rematchOffers The rematches that other players offer.
  * @property {PrivateRoom} [room]
  * @property {Battle} [battle] The battle that is played or watched. It stays after its end, until the next one.
  * @property {boolean} isCorrespondence Whether the players of `battle` may leave and come back at any time.

@@ -2,7 +2,7 @@
 
 /** @import { Battle, Clock, End } from './api.js' */
 /** @import { BuiltIn, MessageOf, OfferOf, OptionalOfferOf, ViewOf } from './game.js' */
-/** @import { Correspondence, PrivateRoom, SessionClosing, TimerConfig, TimerState } from './protocol.js' */
+/** @import { Correspondence, PrivateRoom, RematchOffer, SessionClosing, TimerConfig, TimerState } from './protocol.js' */
 
 /**
  * @typedef {object} Player A player of the battle.
@@ -19,7 +19,9 @@
  * @typedef {object} Status
  * @property {'connecting' | 'online' | 'lost' | 'closed'} connection Unless it is `online`, the rest may be out of date.
  * @property {Closed} [closed]
- * @property {{ ruleSetId?: string }} [queue] Present while the player looks for an opponent.
+ * @property {{ ruleSetId?: string, rematchOf?: string }} [queue] Present while the player looks for an opponent, or
+ *   offers a live rematch.
+ * @property {RematchOffer[]} rematchOffers The rematches that other players offer.
  * @property {PrivateRoom} [room]
  * @property {Battle} [battle] The battle that is played or watched. It stays after its end, until the next one.
  * @property {boolean} isCorrespondence Whether the players of `battle` may leave and come back at any time.
@@ -45,6 +47,7 @@ export const NONE = []
 /** The status of a client that has not connected yet. @type {Status<any, any>} */
 export const INITIAL_STATUS = {
   connection: 'closed',
+  rematchOffers: NONE,
   players: NONE,
   messages: NONE,
   choices: NONE,

@@ -4,6 +4,7 @@
 /** @import { Status } from '../web/client/status.js' */
 /** @import { Game } from './game.js' */
 /** @import { Stored } from './guest.js' */
+/** @import { State } from './state.js' */
 
 import { BattleError, logIn } from '../web/client/client.js'
 import { INITIAL_STATUS } from '../web/client/status.js'
@@ -14,6 +15,7 @@ import { fetchGame, loadLook, look } from './game.js'
 import { Guest } from './guest.js'
 import { loadRatings, ruleSetOf, teamOf } from './lobby.js'
 import { joining, useSpecies } from './pack.js'
+import { acceptedRematch, hasOffered, isBot } from './rematch.js'
 import { advance, reserveForBot, wantBattle, wantsBattle } from './room.js'
 import { ask, nodes, SERVER } from './server.js'
 import { shownRuleSet, stage } from './stage.js'
@@ -33,6 +35,9 @@ export const nameField = /** @type {HTMLInputElement} */ (at('name'))
 
 /** Each status waits until the game of its battle is loaded. */
 let staging = Promise.resolve()
+
+/** The offers that the page has last declined for a player who is in a live battle. @type {Status<any>['rematchOffers']} */
+let declined = []
 
 export const guest = new Guest(client => {
   client.subscribe(status => (staging = staging.then(() => showStatus(client, status)).catch(console.error)))
@@ -58,12 +63,27 @@ async function showStatus(client, status) {
   const { game, address } = page.state
   if (status.connection === 'online' && before.status.connection === 'lost') look?.followNode()
   if (status.connection === 'online' && game && status.room && !address.room) advance(client, game).catch(fail)
+  followRematches(before, status)
   // The room removes a guest who is away for long, for example while the phone is locked.
   const { room, connection } = before.status
   if (room && losesRoom(before, status) && connection !== 'online' && room.config.hostPlayerId !== client.playerId) {
     const isSpectator = room.spectators.some(({ playerId }) => playerId === client.playerId)
     enterRoom(room.config.roomCode, isSpectator, wantsBattle(room))
   }
+}
+
+/** Declines live offers during a live battle, and shows the answer to a correspondence offer. @param {State} before @param {Status<any>} status */
+function followRematches(before, status) {
+  const { connection, battle, result, isCorrespondence, rematchOffers } = status
+  if (connection === 'online' && battle?.role === 'player' && !result && !isCorrespondence && rematchOffers !== declined) {
+    declined = rematchOffers
+    for (const offer of declined) if (!offer.isCorrespondence && offer.roomId !== battle.id) declineRematch(offer.roomId)
+  }
+  const isAnswered = isCorrespondence && battle?.id === before.status.battle?.id && hasOffered(before.status) && !hasOffered(status)
+  if (!isAnswered || before.isBusy) return
+  const accepted = acceptedRematch(before.status, status)
+  if (accepted) openGame(accepted.roomId)
+  else dispatch({ type: 'notice', notice: { key: 'rematchDeclined' } })
 }
 
 /** Returns to the start, and says why. @param {unknown} error */
@@ -75,7 +95,7 @@ export function fail(error) {
   if (!guest.client) showPlayer()
   dispatch({ type: 'failed', code, message })
   // Otherwise the other player would wait in the room for ever.
-  if (guest.client?.status.connection === 'online' && !guest.client.fighting) request(leave, ignore)
+  if (guest.client?.status.connection === 'online' && !guest.client.fighting) request(leave, ignore, { staysOpen: true })
 }
 
 /** Asks what has become of the link in the address. */
@@ -87,7 +107,7 @@ export async function refreshLink() {
   if (!link || page.state.isBusy) return
   dispatch({ type: 'link', link: { ...link, of } })
   if (invitation && link.host?.id === guest.stored?.playerId && link.host) dispatch({ type: 'failed', code: 'OWN_INVITATION', message: '' })
-  if (invitation && link.battle && page.state.address.game === link.battle.id) await followAddress()
+  if ((room || invitation) && link.battle && page.state.address.game === link.battle.id) await followAddress()
 }
 
 /** Opens the correspondence battle that the address names, or else closes the one that is open. */
@@ -194,13 +214,18 @@ export async function refreshRatings() {
   redraw()
 }
 
-/** Connects, and does what the player has asked for. @param {Action} action @param {(error: unknown) => void} failed */
-export async function request(action, failed = fail) {
+/**
+ * Connects, and does what the player has asked for.
+ * @param {Action} action
+ * @param {(error: unknown) => void} failed
+ * @param {{ staysOpen?: boolean }} options Whether an open correspondence battle stays open.
+ */
+export async function request(action, failed = fail, { staysOpen } = {}) {
   if (page.state.isBusy) return
   dispatch({ type: 'busy', isBusy: true })
   const run = async () => {
     const client = await guest.connectAs(nameField.value)
-    await client.correspondence.close()
+    if (!staysOpen) await client.correspondence.close()
     // The player may have left a battle that still runs.
     if (!client.fighting) await action(client, await activeGame())
     // The screen follows a little later.
@@ -263,20 +288,50 @@ export const openRoom = isForBot => async (client, game) => {
   await advance(client, game)
 }
 
-/** @type {Action} */
-export async function playAgain(client, game) {
-  if (!client.room) return await findOpponent(client, game)
+/** Asks for the next battle of the player's private room. @type {Action} */
+export async function playInRoom(client, game) {
+  if (!client.room) return
   wantBattle(client.room)
   await advance(client, game)
 }
 
-/** Returns the action that invites to another correspondence battle like the one that is shown. @returns {Action} */
-export function inviteAgain() {
-  const id = shownRuleSet()
-  return async (client, game) => {
-    const ruleSet = game.ruleSets.find(it => it.id === id) ?? ruleSetOf(game)
-    await client.correspondence.invite(...joining(game, nameField.value, teamOf(game), ruleSet))
+/**
+ * Offers or accepts a rematch.
+ * @param {{ roomId: string, ruleSetId?: string | null, isCorrespondence: boolean }} battle
+ * @returns {Action}
+ */
+export const rematch =
+  ({ roomId: rematchOf, ruleSetId, isCorrespondence }) =>
+  async (client, game) => {
+    const [team, options] = joining(game, nameField.value, teamOf(game), game.ruleSets.find(it => it.id === ruleSetId) ?? ruleSetOf(game))
+    if (!isCorrespondence) {
+      await leave(client)
+      return await client.join(team, { ...options, rematchOf })
+    }
+    const { roomId } = await client.correspondence.request(team, { rematchOf })
+    if (roomId) await openGame(roomId)
   }
+
+/** Handles "Play again". The result stays on the screen until the opponent answers. */
+export function playAgain() {
+  const { battle, room, players, isCorrespondence } = page.state.status
+  if (room && !isCorrespondence) return start(playInRoom)
+  if (players.some(({ id }) => isBot(id))) return start(openRoom(true))
+  if (!page.state.game?.hasRematches) return start(isCorrespondence ? inviteFriend : findOpponent)
+  dispatch({ type: 'notice' })
+  if (battle?.id) request(rematch({ roomId: battle.id, ruleSetId: shownRuleSet(), isCorrespondence }), fail, { staysOpen: true })
+}
+
+/** Withdraws the player's offer of a rematch of the battle that is shown. */
+export function withdrawRematch() {
+  const { battle, correspondence } = page.state.status
+  const ticket = correspondence?.tickets.find(({ rematchOf }) => rematchOf === battle?.id)
+  request(client => (ticket ? client.correspondence.cancel(ticket.ticketId) : client.cancel()), fail, { staysOpen: true })
+}
+
+/** @param {string | undefined} roomId */
+export function declineRematch(roomId) {
+  if (roomId) guest.client?.declineRematch(roomId).catch(ignore)
 }
 
 /** @type {Action} */
@@ -285,7 +340,7 @@ export async function takeSeat(client, game) {
   await client.switchToPlayer(teamOf(game)).catch(error => {
     if (!['PLAYER_LIMIT_REACHED', 'INVALID_STATE'].includes(codeOf(error))) throw error
   })
-  if (client.room) await playAgain(client, game)
+  await playInRoom(client, game)
 }
 
 /**

@@ -30,6 +30,7 @@ import { profile } from './storage.js'
  * @property {boolean} [hasAssets]
  * @property {RuleSet[]} ruleSets
  * @property {boolean} [hasGuests]
+ * @property {boolean} [hasRematches] False until an upgrade is complete.
  * @property {BattleRow[]} battles
  */
 
@@ -46,6 +47,11 @@ export async function fetchGame(battle) {
   /** @type {Game | undefined} */
   const game = await ask('game', { ...(battle && { battle }), ...(known && { known: known.digest }) })
   return game && (latest = game.digest === known?.digest ? { ...game, look: known.look } : game)
+}
+
+/** The look reports no failed request from its style sheet or a worker, and the socket may be on another node than its assets. */
+export function checkLookNode() {
+  if (!document.hidden && nodes.connected()?.replace(/\/?$/, '/') !== nodes.alive) look?.followNode()
 }
 
 async function findNode() {

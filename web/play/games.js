@@ -1,7 +1,7 @@
-// "Your games": the player's correspondence battles, and their requests for more.
+// "Your games": the player's correspondence battles, their requests for more, and the rematches that they are offered.
 
 /** @import { Status } from '../web/client/status.js' */
-/** @import { CorrespondenceBattle, CorrespondenceTicket } from '../web/client/protocol.js' */
+/** @import { CorrespondenceBattle, CorrespondenceTicket, RematchOffer } from '../web/client/protocol.js' */
 /** @import { Game } from './game.js' */
 
 import { h, show } from '../web/dom.js'
@@ -18,14 +18,16 @@ const ENDED_SHOWN = 3
 let copied = ''
 
 /**
- * @param {Status<any>['correspondence']} list
+ * @param {Status<any>} status
  * @param {Game | undefined} game
  * @param {string} me
- * @param {{isCurrent: boolean, isLocked: boolean, open: (roomId: string) => void, cancel: (ticketId: string) => void, changed: () => void}} page
+ * @param {{isCurrent: boolean, isLocked: boolean, open: (roomId: string) => void, cancel: (ticketId: string) => void,
+ *   accept: (offer: RematchOffer) => void, decline: (roomId: string) => void, changed: () => void}} page
  *   `isLocked`: the player is in a live battle.
  */
-export function drawGames(list, game, me, { isCurrent, isLocked, open, cancel, changed }) {
-  if (!list || list.battles.length + list.tickets.length === 0) return show(at('games'))
+export function drawGames({ correspondence, rematchOffers }, game, me, { isCurrent, isLocked, open, cancel, accept, decline, changed }) {
+  const list = correspondence ?? { battles: [], tickets: [], at: 0 }
+  if (list.battles.length + list.tickets.length + rematchOffers.length === 0) return show(at('games'))
   const say = words()
   const modeOf = (/** @type {string} */ id) => game?.ruleSets.find(ruleSet => ruleSet.id === id)?.name ?? id
   const line = (/** @type {string} */ title, /** @type {string} */ ruleSetId) =>
@@ -53,7 +55,8 @@ export function drawGames(list, game, me, { isCurrent, isLocked, open, cancel, c
   }
 
   /** @param {CorrespondenceTicket} ticket */
-  const ticketRow = ({ ticketId, ruleSetId, invitation }) => {
+  const ticketRow = ({ ticketId, ruleSetId, invitation, rematchOf }) => {
+    const rival = list.battles.find(({ roomId }) => roomId === rematchOf)?.opponentName
     const link = invitation && linkTo('invitation', invitation)
     const onclick = async (/** @type {any} */ { target }) => {
       if (link && (await copy(target.parentNode.querySelector('input')))) copied = link
@@ -70,11 +73,21 @@ export function drawGames(list, game, me, { isCurrent, isLocked, open, cancel, c
     return h(
       'li',
       { key: ticketId, class: 'ticket' },
-      line(link ? say.sendLink : say.looking, ruleSetId),
+      line(link ? say.sendLink : rival ? say.wait(rival) : rematchOf ? say.offeredRematch : say.looking, ruleSetId),
       h('button', { type: 'button', class: 'quiet danger', onclick: () => cancel(ticketId) }, say.withdraw),
       share,
     )
   }
+
+  /** @param {RematchOffer} offer */
+  const offerRow = offer =>
+    h(
+      'li',
+      { key: `offer ${offer.roomId}`, class: 'ticket' },
+      line(say.wantsRematch(offer.playerName), offer.ruleSetId),
+      h('button', { type: 'button', class: 'quiet danger', onclick: () => decline(offer.roomId) }, say.refuse),
+      h('button', { type: 'button', class: 'first', disabled: isLocked, onclick: () => accept(offer) }, say.again),
+    )
 
   const ended = list.battles.filter(({ result }) => result).map(battleRow)
   const older = ended.slice(ENDED_SHOWN)
@@ -82,7 +95,14 @@ export function drawGames(list, game, me, { isCurrent, isLocked, open, cancel, c
     at('games'),
     h('h2', null, say.yourGames),
     isLocked && h('p', { class: 'soft' }, say.finishFirst),
-    h('ul', null, list.battles.filter(({ result }) => !result).map(battleRow), list.tickets.map(ticketRow), ended.slice(0, ENDED_SHOWN)),
+    h(
+      'ul',
+      null,
+      rematchOffers.map(offerRow),
+      list.battles.filter(({ result }) => !result).map(battleRow),
+      list.tickets.map(ticketRow),
+      ended.slice(0, ENDED_SHOWN),
+    ),
     older.length > 0 && h('details', null, h('summary', null, say.older(older.length)), h('ul', null, older)),
   )
 }
@@ -93,8 +113,12 @@ export function waitingGuestOf({ room, battle, isCorrespondence }, me) {
   return isElsewhere ? room.players.find(it => it.playerId !== me && it.isReady && it.connectionStatus !== 'offline') : undefined
 }
 
-/** Labels the button that leads to the list, with the number of other battles that wait. @param {Status<any>} status */
-export function drawBack({ correspondence, battle }) {
-  const waiting = correspondence?.battles.filter(({ roomId, isYourTurn }) => isYourTurn && roomId !== battle?.id).length
+/** Returns the offers of a rematch, except the one below the result that is shown. @param {Status<any>} status */
+export const offersElsewhere = ({ rematchOffers, battle }) => rematchOffers.filter(({ roomId }) => roomId !== battle?.id)
+
+/** Labels the button that leads to the list, with the number of other battles and offers that wait. @param {Status<any>} status */
+export function drawBack(status) {
+  const due = status.correspondence?.battles.filter(({ roomId, isYourTurn }) => isYourTurn && roomId !== status.battle?.id) ?? []
+  const waiting = due.length + offersElsewhere(status).length
   show(at('back'), words().yourGames, waiting ? h('b', null, waiting) : null)
 }

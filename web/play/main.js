@@ -7,7 +7,7 @@ import { readAddress } from './address.js'
 import { toggleNotifications, toggleSound, unlockSound } from './attention.js'
 import { hurry } from './battle.js'
 import { at, copy } from './dom.js'
-import { listeners } from './game.js'
+import { checkLookNode, listeners } from './game.js'
 import { changeCreatures } from './lobby.js'
 import { isBotRoom, wantsBattle } from './room.js'
 import { rewrite, tick } from './stage.js'
@@ -28,8 +28,11 @@ at('start').addEventListener('submit', event => {
 at('spectate').onclick = () => actions.enterRoom(page.state.address.room ?? '', true)
 at('bot').onclick = at('bot-too').onclick = () => start(actions.openRoom(true))
 at('invite').onclick = () => start(actions.inviteFriend)
-at('again').onclick = at('ready').onclick = () =>
-  start(playsByCorrespondence(page.state.status) ? actions.inviteAgain() : actions.playAgain)
+at('again').onclick = actions.playAgain
+at('ready').onclick = () => start(actions.playInRoom)
+at('withdraw').onclick = actions.withdrawRematch
+at('refuse').onclick = () => actions.declineRematch(page.state.status.battle?.id)
+at('another').onclick = () => start(actions.findOpponent)
 at('back').onclick = () => {
   if (screenOf(page.state) !== 'battle') at('games').scrollIntoView()
   else if (playsByCorrespondence(page.state.status)) actions.closeGame()
@@ -86,6 +89,7 @@ function setPace() {
 actions.nameField.value = profile.get('name') ?? words().guest(Math.floor(Math.random() * 900) + 100)
 setPace()
 setInterval(tick, 250)
+setInterval(() => guest.client?.battle && page.state.status.connection === 'online' && checkLookNode(), 5_000)
 setInterval(() => {
   const isIdle = screenOf(page.state) !== 'pause' && !guest.client?.battle && !document.hidden
   if (!isIdle || page.state.status.connection === 'lost') return

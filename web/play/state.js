@@ -32,6 +32,8 @@ const FAILURES = /** @type {const} */ ({
   OWN_INVITATION: 'ownInvitation',
   JOIN_FAILED: 'cannotWatch',
   GAMES_FULL: 'gamesFull',
+  REMATCH_DECLINED: 'rematchDeclined',
+  REMATCH_UNAVAILABLE: 'noRematch',
   GUESTS_DISABLED: 'noGuests',
   GUEST_REFUSED: 'refused',
   LOGIN_ENDED: 'loginEnded',
@@ -55,6 +57,9 @@ export const linkOf = state => (state.link && state.link.of === targetOf(state) 
 
 /** Whether the player has lost their private room without asking to. @param {State} state @param {Status<any>} next */
 export const losesRoom = ({ status, isBusy }, next) => Boolean(status.room) && !next.room && !isBusy && next.connection !== 'closed'
+
+/** @param {State} state @param {Status<any>} next */
+const entersBattle = ({ status }, next) => Boolean(next.battle?.id) && next.battle?.id !== status.battle?.id && !next.result
 
 /** @param {State} state @returns {'pause' | 'lobby' | 'battle' | 'busy' | 'looking' | 'room'} */
 export function screenOf(state) {
@@ -96,7 +101,7 @@ const transitions = {
     address: addressAfter(state, status),
     isListOpen: state.isListOpen && status.battle?.id === state.status.battle?.id,
     awaitedRoom: status.battle && !status.result ? undefined : state.awaitedRoom,
-    notice: losesRoom(state, status) ? { key: 'roomClosed' } : state.notice,
+    notice: losesRoom(state, status) ? { key: 'roomClosed' } : entersBattle(state, status) ? undefined : state.notice,
   }),
 
   /** Another player has taken the place of the one before. @param {State} state @param {{ status: Status<any> }} event */
@@ -105,15 +110,18 @@ const transitions = {
   /** @param {State} state @param {{ game: Game }} event */
   game: (state, { game }) => ({ ...state, game }),
 
-  /** An invitation that has been accepted leads to its battle. @param {State} state @param {{ link: Link & { of: string } }} event @returns {State} */
+  /** An invitation that has been accepted, or a room that has closed, leads to its battle. @param {State} state @param {{ link: Link & { of: string } }} event @returns {State} */
   link(state, { link }) {
     if (link.of !== targetOf(state)) return state
     if (link.isGone)
       return isInvited(state)
         ? { ...declined(state), notice: { key: 'roomGone' } }
         : { ...withAddress(state, { game: undefined }), notice: { key: 'gameGone' } }
-    if (state.address.room || !link.battle) return { ...state, link }
-    return { ...withAddress(state, { invitation: undefined, game: link.battle.id }), link: { ...link, of: link.battle.id } }
+    if (link.seated !== undefined || !link.battle) return { ...state, link }
+    return {
+      ...withAddress(state, { room: undefined, invitation: undefined, game: link.battle.id }),
+      link: { ...link, of: link.battle.id },
+    }
   },
 
   /** @param {State} state @param {{ isOpen: boolean }} event */

@@ -5,14 +5,27 @@
 import { INITIAL_STATUS } from '../web/client/status.js'
 import { show } from '../web/dom.js'
 import { drawAccount } from './account.js'
-import { become, guest, nameField, needsLogin, openGame, refreshRatings, request, start, switchTo } from './actions.js'
+import {
+  become,
+  declineRematch,
+  guest,
+  nameField,
+  needsLogin,
+  openGame,
+  refreshRatings,
+  rematch,
+  request,
+  start,
+  switchTo,
+} from './actions.js'
 import { canNotify, drawAttention, hasSound, notifies } from './attention.js'
 import { at } from './dom.js'
 import { resultOf } from './end.js'
-import { drawBack, drawGames, waitingGuestOf } from './games.js'
+import { drawBack, drawGames, offersElsewhere, waitingGuestOf } from './games.js'
 import { hasLogin } from './guest.js'
 import { drawLink } from './link.js'
 import { drawLobby, ruleSetOf } from './lobby.js'
+import { drawRematch } from './rematch.js'
 import { drawRoom } from './room.js'
 import { tick } from './stage.js'
 import { isInvited, linkOf, playsByCorrespondence, screenOf } from './state.js'
@@ -48,12 +61,13 @@ export function draw(state) {
   drawn = screen
   const isReplaced = phase === 'otherTab' || status.closed?.reason === 'replaced'
   at('pause-text').dataset.say = isReplaced ? 'otherTab' : phase === 'ready' ? 'connecting' : phase
+  at('searching').dataset.say = status.queue?.rematchOf ? 'offeredRematch' : 'looking'
   translate()
   const announced = status.announcement === dismissed.announcement ? '' : status.announcement?.text
   const announcement = state.notice?.key === 'notifyDenied' ? say.notifyDenied : announced
   const [link, me] = [linkOf(state), guest.client?.playerId]
   const [isHome, isOpenGame] = [screen === 'lobby' && !hasInvitation && !link, screen === 'battle' && playsByCorrespondence(status)]
-  const hasGames = Boolean(status.correspondence?.battles.length || status.correspondence?.tickets.length)
+  const hasGames = Boolean(status.correspondence?.battles.length || status.correspondence?.tickets.length || offersElsewhere(status).length)
   const isRefused = status.connection === 'closed' && guest.stored && ['refused', 'loginEnded'].includes(state.notice?.key ?? '')
   const waiting = isOpenGame && waitingGuestOf(status, me ?? '')
   const hasCorrespondence = address.game || status.correspondence?.battles.length || game?.ruleSets.some(it => it.isCorrespondence)
@@ -115,6 +129,7 @@ export function draw(state) {
   const shared = status.room ? `&room=${status.room.config.roomCode}` : ticket ? `&invitation=${ticket.invitation}` : ''
   at('second').setAttribute('href', `?player=2${shared}`)
   drawRoom(status.room, me)
+  drawRematch(state, me)
   if (game)
     drawLobby(game, me, {
       isInvited: hasInvitation,
@@ -123,7 +138,16 @@ export function draw(state) {
     })
   const cancel = (/** @type {string} */ id) => request(client => client.correspondence.cancel(id))
   const [isCurrent, isLocked] = [status.connection === 'online', Boolean(guest.client?.fighting) && !status.isCorrespondence]
-  if (isShown.games) drawGames(status.correspondence, game, me ?? '', { isCurrent, isLocked, open: openGame, cancel, changed: redraw })
+  if (isShown.games)
+    drawGames(status, game, me ?? '', {
+      isCurrent,
+      isLocked,
+      open: openGame,
+      cancel,
+      accept: offer => start(rematch(offer)),
+      decline: declineRematch,
+      changed: redraw,
+    })
   if (screen === 'lobby')
     drawAccount(guest, { canBind: status.connection === 'online' && !address.game, become, switchTo, changed: redraw })
   drawBack(status)

@@ -79,11 +79,13 @@ pub enum Event {
     OpenBattle,
     /// Leaves it for now.
     CloseBattle,
+    /// Declines the offer of a rematch.
+    DeclineRematch,
 }
 
 impl Event {
     /// All client events, for registering handlers.
-    pub const ALL: [Self; 37] = [
+    pub const ALL: [Self; 38] = [
         Self::GetServerState,
         Self::JoinMatchmaking,
         Self::CancelMatchmaking,
@@ -121,6 +123,7 @@ impl Event {
         Self::GetCorrespondence,
         Self::OpenBattle,
         Self::CloseBattle,
+        Self::DeclineRematch,
     ];
 
     /// Returns the event with the given wire name.
@@ -168,6 +171,7 @@ impl Event {
             Self::GetCorrespondence => "getCorrespondence",
             Self::OpenBattle => "openBattle",
             Self::CloseBattle => "closeBattle",
+            Self::DeclineRematch => "declineRematch",
         }
     }
 
@@ -201,6 +205,7 @@ impl Event {
                 | Self::RequestCorrespondence
                 | Self::CancelCorrespondence
                 | Self::OpenBattle
+                | Self::DeclineRematch
         )
     }
 
@@ -243,6 +248,7 @@ impl Event {
             Self::StartAnimation => "ANIMATION_START_ERROR",
             Self::EndAnimation | Self::ReportAnimationEnd => "ANIMATION_END_ERROR",
             Self::JoinSpectateBattle => "JOIN_FAILED",
+            Self::DeclineRematch => "DECLINE_FAILED",
             Self::RequestCorrespondence
             | Self::CancelCorrespondence
             | Self::GetCorrespondence
@@ -284,7 +290,7 @@ pub enum Push {
     PrivateRoomEvent,
     /// The client is close to its rate limit.
     RateLimitWarning,
-    /// A newly activated pack rejects a team that was accepted earlier.
+    /// A newly activated pack rejects a team that was accepted earlier, or a rematch was declined.
     MatchmakingError,
     /// The socket's session, for a client of the extended protocol.
     SessionOpened,
@@ -296,11 +302,13 @@ pub enum Push {
     CorrespondenceChanged,
     /// The messages of a correspondence battle that such a client opens, since its player's last choice.
     MissedMessages,
+    /// The rematches that other players offer to such a client.
+    RematchOffers,
 }
 
 impl Push {
     /// All pushed events.
-    pub const ALL: [Self; 18] = [
+    pub const ALL: [Self; 19] = [
         Self::Ping,
         Self::UpdateState,
         Self::MatchSuccess,
@@ -319,6 +327,7 @@ impl Push {
         Self::BattleDetails,
         Self::CorrespondenceChanged,
         Self::MissedMessages,
+        Self::RematchOffers,
     ];
 
     /// Returns the event's wire name.
@@ -341,6 +350,7 @@ impl Push {
             Self::SessionClosing => "sessionClosing",
             Self::BattleDetails => "battleDetails",
             Self::CorrespondenceChanged => "correspondenceChanged",
+            Self::RematchOffers => "rematchOffers",
             Self::MissedMessages => "missedMessages",
         }
     }

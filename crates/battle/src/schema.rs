@@ -45,6 +45,9 @@ pub struct WrappedForm {
     /// Id of the rule set. The default rule set applies if it is absent or unknown.
     #[schema(nullable = false)]
     rule_set_id: Option<String>,
+    /// An ended battle, to offer or accept its rematch in place of a battle against anyone.
+    #[schema(value_type = Option<NanoIdText>, nullable = false)]
+    rematch_of: Option<String>,
 }
 
 /// A pet in a team. Its effort values must total at most 510.

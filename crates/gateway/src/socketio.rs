@@ -27,6 +27,7 @@ mod precedence;
 pub mod private_rooms;
 mod receive;
 mod recheck;
+mod rematches;
 mod replay_stream;
 mod revoked;
 mod service;
@@ -311,6 +312,7 @@ impl Gateway {
             Event::GetServerState => req.responder.success(state::server_state(&self.cluster)),
             Event::JoinMatchmaking => self.join_matchmaking(req).await,
             Event::CancelMatchmaking => self.cancel_matchmaking(req).await,
+            Event::DeclineRematch => self.decline_rematch(req).await,
             Event::Ready => self.ready(req).await,
             Event::SubmitPlayerSelection => self.submit_selection(req).await,
             Event::StartAnimation => self.start_animation(req).await,

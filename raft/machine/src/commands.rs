@@ -41,6 +41,7 @@ mod private_battles;
 mod private_rooms;
 mod queue;
 mod ratings;
+mod rematches;
 mod reports;
 mod restore;
 mod scripted;
@@ -73,6 +74,7 @@ pub use private_battles::*;
 pub use private_rooms::*;
 pub use queue::*;
 pub use ratings::*;
+pub use rematches::*;
 pub use reports::*;
 pub use restore::*;
 pub use scripted::*;
@@ -169,6 +171,7 @@ table::commands! {
         RecordRoundTrip => Done,
         ChangeWebhooks => Swept,
         AdvanceRestore => Done,
+        DeclineRematch => Done,
     }
 }
 

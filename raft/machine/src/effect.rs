@@ -122,6 +122,16 @@ pub enum Effect {
         /// Its players.
         players: Seats<PlayerId>,
     },
+    /// An offer of a rematch that names this player was made or removed.
+    RematchOffersChanged {
+        /// The player.
+        player: PlayerId,
+    },
+    /// A session's ticket was removed, because its offer of a live rematch was declined.
+    RematchDeclined {
+        /// The session.
+        session: SessionKey,
+    },
     /// An input was appended to a battle.
     InputAppended {
         /// The room.
@@ -253,6 +263,8 @@ impl fmt::Display for Effect {
                 f.write_str("correspondence-changed")?;
                 players.iter().try_for_each(|player| write!(f, " {player}"))
             }
+            Self::RematchOffersChanged { player } => write!(f, "rematch-offers-changed {player}"),
+            Self::RematchDeclined { session } => write!(f, "rematch-declined {session}"),
             Self::InputAppended { room, input } => {
                 write!(f, "input {room} #{} {}", input.number, input.input)
             }

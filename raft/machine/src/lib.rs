@@ -86,6 +86,7 @@ mod ids;
 mod input;
 mod levels;
 pub mod limits;
+mod links;
 mod networks;
 mod ord_map;
 mod outcome;
@@ -137,9 +138,10 @@ pub use input::{
 pub use levels::{
     ASSETS_LEVEL, BACKEND_LEVEL, COMPLETE_ERASURE_LEVEL, CORRESPONDENCE_LEVEL, EXPIRY_LEVEL,
     FIRST_LEVEL, FORMS_LEVEL, LATE_SPECTATORS_LEVEL, LATEST_LEVEL, PACKS_LEVEL, PRESENCE_LEVEL,
-    PROTECTION_LEVEL, RESULTS_LEVEL, SCRIPTED_LEVEL, SHARED_ASSETS_LEVEL, SPREAD_LEVEL,
-    STEPS_LEVEL, WEBHOOKS_LEVEL,
+    PROTECTION_LEVEL, REMATCH_LEVEL, RESULTS_LEVEL, SCRIPTED_LEVEL, SHARED_ASSETS_LEVEL,
+    SPREAD_LEVEL, STEPS_LEVEL, WEBHOOKS_LEVEL,
 };
+pub use links::SharedLink;
 pub use networks::{InvalidNetwork, Network};
 pub use outcome::{ABORTED, BattleResult, EXPIRED, EndReason, Outcome, Score, Standing};
 pub use packs::{PacksView, StoredPack};
@@ -167,6 +169,7 @@ pub use state::accounts::AccountsLocation;
 pub use state::codes::{CodeLimits, Purpose};
 pub use state::dedup::{DedupFloor, KeyScope, ScopedKey};
 pub use state::departures::Departure;
+pub use state::rematches::Rematch;
 pub use state::restore::RestoreStage;
 pub use state::tokens::{Login, TokenLifetimes};
 pub use state::{Machine, Position};

@@ -165,9 +165,11 @@ pub const BANS_MAX: u64 = 1_000_000;
 pub const BANS_SWEPT_MAX: usize = 16;
 /// Maximum size of a ban's reason, and of its author. A ban with a longer one is rejected.
 pub const BAN_TEXT_BYTES_MAX: usize = 1_000;
+/// Number of later battles from shared links after which a link no longer finds its own.
+pub const LINKS_MAX: u64 = 200_000;
 /// Maximum number of players whose last opponent is tracked. The oldest entry is evicted.
 pub const LAST_OPPONENTS_MAX: usize = 200_000;
-/// Time for which the last opponent is tracked, in log time.
+/// Time for which the last opponent is tracked and can be offered a live rematch, in log time.
 pub const LAST_OPPONENT_TTL_MS: u64 = 300_000;
 /// Log time that both players must wait for an immediate rematch while other players are queued.
 pub const REMATCH_MS: u64 = 10_000;

@@ -136,6 +136,9 @@ pub enum Rejection {
     /// Another step was appended while this seat's choice was computed. Nodes let its next attempt go first.
     #[error("computed from an outdated state")]
     StepOutdated(RoomId, Seat),
+    /// The battle is not the player's or ended too long ago, or another of its players has left or is blocked.
+    #[error("no rematch of this battle is possible")]
+    RematchUnavailable,
 }
 
 impl From<PrivateRoomRejection> for Rejection {
@@ -194,6 +197,7 @@ impl Rejection {
             Self::Banned => "BANNED",
             Self::BansFull => "BANS_FULL",
             Self::CorrespondenceFull => "GAMES_FULL",
+            Self::RematchUnavailable => "REMATCH_UNAVAILABLE",
         }
     }
 }

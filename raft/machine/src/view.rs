@@ -21,6 +21,7 @@ use crate::state::Machine;
 use crate::state::dedup::ScopedKey;
 use crate::state::nodes::{Node, Nodes, ProcessStatus};
 use crate::state::queue::Ticket;
+use crate::state::rematches::Rematch;
 use crate::state::rooms::Room;
 use crate::state::seats::Presence;
 use crate::state::sessions::Session;
@@ -142,6 +143,8 @@ pub struct TicketView<'a> {
     pub suspended: bool,
     /// The ticket's queue configuration and the player's rating in that rule set, from feature level 5 on.
     pub queue: Option<(&'a QueueConfig, u32)>,
+    /// The rematch that the ticket offers.
+    pub rematch: Option<&'a Rematch>,
 }
 
 /// A node that has announced itself.
@@ -414,6 +417,7 @@ impl Machine {
             clocks: ticket.clocks,
             suspended: ticket.suspended.is_some(),
             queue: entry.map(|entry| (&entry.config, entry.rating)),
+            rematch: ticket.rematch.as_ref(),
         }
     }
 

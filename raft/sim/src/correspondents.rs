@@ -60,7 +60,14 @@ impl SimPlayer {
             let (session, socket) = (session.clone(), socket(connection).ok()?);
             let join = JoinQueue { session, socket, team: "[]".into(), clocks };
             let (queue, choice) = (QueueConfig::casual(), RuleSetChoice::Default);
-            let request = JoinChecked { join, queue, known: None, pack: pack?, choice };
+            let request = JoinChecked {
+                join,
+                queue,
+                known: None,
+                pack: pack?,
+                choice,
+                rematch_of: Added(None),
+            };
             let post = PostTicket { request, opponent: WantedOpponent::Anyone };
             self.submit_once(connection, post.into()).await;
         }

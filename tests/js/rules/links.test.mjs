@@ -50,6 +50,15 @@ test("a room's link leads to a place to watch, the last result and a free seat",
   await ann.locator('#versus', { hasText: 'Cy' }).waitFor()
 })
 
+test("a closed room's link shows its last result", async () => {
+  const { ann, bob, link } = await pair(await serve())
+  await press(ann, 'win')
+  for (const page of [bob, ann]) await press(page, 'Back to the start')
+  const cy = await open(link)
+  await cy.waitForURL(/game=/)
+  await says(cy, 'Ann has won')
+})
+
 test('a refused guest is kept, also after the player has gone on as a new one', async () => {
   const node = await serve()
   const { ann } = await pair(node, { mode: 'Slow' })
@@ -93,7 +102,18 @@ test('a device that wakes up leaves the seat to the one in use, until the player
   await press(phone, 'left')
   await press(bob, 'left')
   await press(laptop, 'Play here')
+  await phone.locator('#here').waitFor()
+  await laptop.locator('#view').waitFor()
+
+  // The same holds while the device in use is disconnected.
+  await laptop.context().setOffline(true)
+  await laptop.locator('#connection[data-state=lost]').waitFor({ state: 'attached' })
+  await press(phone, 'Play here')
+  await phone.locator('#view').waitFor()
+  await phone.close()
+  await bob.locator('#said', { hasText: 'Ann is disconnected' }).waitFor()
+  await laptop.context().setOffline(false)
+  await press(laptop, 'Play here')
   await press(laptop, 'win')
   await result(bob, 'You have lost')
-  assert.ok(await phone.isVisible('#here'))
 })

@@ -179,9 +179,7 @@ impl Gateway {
     ) -> Result<(), HandshakeError> {
         let Some(own) = Handshake::of(socket).replaces else { return Ok(()) };
         let is_free = |machine: &Machine, _: &dyn Records| {
-            machine
-                .session(session)
-                .is_none_or(|it| own.split(',').any(|id| id == it.socket.as_str()))
+            machine.last_socket(session).is_none_or(|it| own.split(',').any(|id| id == it.as_str()))
         };
         match timeout(TAKEOVER_READ_TIMEOUT, self.cluster.read_linearizable(is_free)).await {
             Ok(Ok(is_free)) if is_free.value => Ok(()),

@@ -18,7 +18,9 @@ use serverv2_battle::schema::{self, NanoIdText, SelectionForm, TeamForm, Wrapped
 use serverv2_battle::view::BattleView;
 use utoipa::ToSchema;
 
-use crate::sockets::extended::{BattleDetails, MissedMessages, SessionClosing, SessionOpened};
+use crate::sockets::extended::{
+    BattleDetails, MissedMessages, RematchOffers, SessionClosing, SessionOpened,
+};
 use crate::sockets::private_rooms::{PrivateRoomEvent, PrivateRoomInfo};
 use crate::sockets::wire::{
     BattleReconnect, HandshakeError, MatchSuccess, OpponentDisconnected, OpponentReconnected,
@@ -47,6 +49,15 @@ fn event_doc(event: Event) -> EventDoc {
                 &json!({"oneOf": [schema_ref::<TeamForm>(), schema_ref::<WrappedForm>()]}),
             )),
             Some(status(Status::QUEUED)),
+            &["REMATCH_UNAVAILABLE"],
+        ),
+        Event::DeclineRematch => (
+            Some(json!({
+                "type": "object",
+                "required": ["roomId"],
+                "properties": {"roomId": schema_ref::<NanoIdText>()},
+            })),
+            Some(status(super::rematches::DECLINED)),
             &[],
         ),
         Event::CancelMatchmaking => (None, Some(status(Status::CANCELED)), &[]),
@@ -143,7 +154,10 @@ fn push_schema(push: Push) -> Option<Value> {
         Push::OpponentDisconnected => Some(schema_ref::<OpponentDisconnected>()),
         Push::OpponentReconnected => Some(schema_ref::<OpponentReconnected>()),
         Push::RateLimitWarning => Some(schema_ref::<RateLimitWarning>()),
-        Push::MatchmakingError => Some(error(&[Event::JoinMatchmaking.error_code()])),
+        Push::MatchmakingError => {
+            Some(error(&[Event::JoinMatchmaking.error_code(), super::rematches::DECLINED_CODE]))
+        }
+        Push::RematchOffers => Some(schema_ref::<RematchOffers>()),
         Push::PrivateRoomEvent => Some(schema_ref::<PrivateRoomEvent<'static>>()),
         Push::SessionOpened => Some(schema_ref::<SessionOpened<'static>>()),
         Push::SessionClosing => Some(schema_ref::<SessionClosing>()),
@@ -332,6 +346,7 @@ fn schemas() -> Value {
     collect::<crate::sockets::correspondence::Correspondence>(&mut found);
     collect::<BattleDetails<'static>>(&mut found);
     collect::<MissedMessages<'static>>(&mut found);
+    collect::<RematchOffers>(&mut found);
     collect::<PrivateRoomInfo<'static>>(&mut found);
     collect::<PrivateRoomEvent<'static>>(&mut found);
     collect::<serverv2_battle::message::Event>(&mut found);

@@ -284,6 +284,7 @@ pub(super) fn ack_retry(host: &BattleHost, responder: Responder, reply: &Reply) 
     match (responder.event(), reply) {
         (Event::JoinMatchmaking, Reply::Queued(_)) => responder.success(Status::QUEUED),
         (Event::CancelMatchmaking, Reply::Done(_)) => responder.success(Status::CANCELED),
+        (Event::DeclineRematch, Reply::Done(_)) => responder.success(super::rematches::DECLINED),
         (Event::SubmitPlayerSelection, Reply::Numbered(Numbered { number: 0, .. })) => {
             responder.success(Status::ACTION_ACCEPTED);
         }

@@ -15,7 +15,7 @@ use serverv2_raft::ProposeError;
 use tokio::sync::oneshot;
 use tokio::time::timeout;
 
-use super::{ACK_TIMEOUT, EventRequest, Gateway};
+use super::{ACK_TIMEOUT, EventRequest, Gateway, rematches};
 use crate::sockets::correspondence::{Correspondence, invitation_code, parse_invitation};
 use crate::sockets::socket::Responder;
 use crate::sockets::wire::{AckError, Status, unavailable_error};
@@ -60,9 +60,11 @@ impl Gateway {
     async fn ticket_command(&self, req: &EventRequest) -> Result<Command, AckError> {
         let (event, payload, session) = (req.responder.event(), req.payload(), &req.socket.session);
         let active = self.active_pack().await.ok_or_else(|| unavailable_error(event))?;
-        let (opponent, choice) = match payload["invitation"].as_str() {
-            Some(code) => self.invitation(event, code).await?,
-            None => {
+        let rematch = self.wanted_rematch(req).await?;
+        let (opponent, choice) = match (&rematch, payload["invitation"].as_str()) {
+            (Some(it), _) => (WantedOpponent::Anyone, RuleSetChoice::Named(it.rule_set.clone())),
+            (None, Some(code)) => self.invitation(event, code).await?,
+            (None, None) => {
                 let is_invitation = payload["invite"] == true;
                 let id = payload["ruleSetId"].as_str();
                 let is_wanted = |it: &&serverv2_battle::rulesets::RuleSet| {
@@ -87,7 +89,8 @@ impl Gateway {
         let admitted =
             admitted.map_err(|it| AckError::new("TEAM_VALIDATION_FAILED", it.to_string()))?;
         let sender = (session.clone(), req.socket.id.clone());
-        let request = self.join_checked(sender, admitted, active.pack, choice).await;
+        let mut request = self.join_checked(sender, admitted, active.pack, choice).await;
+        *request.rematch_of = rematch.map(|it| it.of);
         Ok(PostTicket { request, opponent }.into())
     }
 
@@ -184,6 +187,7 @@ fn refusal(event: Event, error: &ProposeError) -> AckError {
     let (code, details) = match rejection {
         Rejection::TokenRequired => ("AUTHENTICATION_REQUIRED", NEEDS_TOKEN),
         Rejection::RoomUnknown => ("ROOM_NOT_FOUND", "You have no such battle."),
+        Rejection::RematchUnavailable => return rematches::unavailable(),
         Rejection::CorrespondenceFull => {
             let details = format!(
                 "You can have {CORRESPONDENCE_PER_PLAYER_MAX} battles and requests at once."

@@ -9,6 +9,7 @@ mod acks;
 mod correspondence;
 mod private_rooms;
 mod reconcile;
+mod rematches;
 mod subscriptions;
 mod tickets;
 
@@ -258,6 +259,8 @@ impl Dispatcher {
             Effect::CorrespondenceChanged { players } => {
                 players.iter().for_each(|it| self.notify_games(*it));
             }
+            Effect::RematchOffersChanged { player } => self.notify_offers_of_player(*player),
+            Effect::RematchDeclined { session } => self.notify_declined(session),
             Effect::GameSeat { session, is_taken: true, .. } => self.take_game_seat(session),
             Effect::GameSeat { session, is_taken: false, .. } => self.leave_game_seat(session),
             Effect::TicketRechecked { session, rejection } => {

@@ -8,8 +8,9 @@ use serde_json::Value as Json;
 use serverv2_base::events::Event;
 use serverv2_battle::team::admission::{AdmittedTeam, SubmittedTeam, TeamPurpose};
 use serverv2_machine::{
-    AbandonBattle, Abandoned, Command, Input, JoinChecked, JoinQueue, JoinRuleSetQueue, LeaveQueue,
-    Machine, PackRef, PrivateRoomRejection, Rejection, RoomId, RuleSetChoice, SessionKey, SocketId,
+    AbandonBattle, Abandoned, Added, Command, Input, JoinChecked, JoinQueue, JoinRuleSetQueue,
+    LeaveQueue, Machine, PackRef, PrivateRoomRejection, Rejection, Rematch, RoomId, RuleSetChoice,
+    RuleSetId, SessionKey, SocketId,
 };
 use tokio::sync::oneshot;
 use tokio::time::{Instant, timeout_at};
@@ -17,7 +18,7 @@ use tracing::debug;
 
 use super::arguments::whole_team;
 use super::dispatcher::ProposalFailure;
-use super::{EventRequest, Gateway, OnOutcome};
+use super::{EventRequest, Gateway, OnOutcome, rematches};
 use crate::sockets::socket::{LocalSocket, Responder};
 use crate::sockets::wire::{AckError, Status, unavailable_error};
 
@@ -29,9 +30,29 @@ impl Gateway {
         let Some(active) = self.active_pack().await else {
             return req.responder.reject(unavailable_error(Event::JoinMatchmaking));
         };
+        let rematch = match self.wanted_rematch(&req).await {
+            Ok(rematch) => rematch,
+            // The offer that the client repeats after a reconnect has been accepted meanwhile.
+            Err(_)
+                if !req.socket.has_queued() && self.is_matched_by_inherited_ticket(&req.socket) =>
+            {
+                return req.responder.success(Status::QUEUED);
+            }
+            Err(error) => return self.reject(req, error).await,
+        };
         let payload = req.payload();
         let rule_set_id = payload.get("ruleSetId").and_then(Json::as_str);
-        let choice = active.engine.rule_sets().choice(rule_set_id, is_wrapped(payload));
+        let rule_sets = active.engine.rule_sets();
+        let choice = rule_sets.choice(rule_set_id, is_wrapped(payload));
+        // The client's own choice stays if it means the same rule set, because it also selects the built-in clocks.
+        let is_chosen =
+            |id: &RuleSetId| rule_sets.resolve(&choice).is_ok_and(|it| it.queue().rule_set == *id);
+        let choice = match &rematch {
+            Some(Rematch { rule_set, .. }) if !is_chosen(rule_set) => {
+                RuleSetChoice::Named(rule_set.clone())
+            }
+            _ => choice,
+        };
         let raw_team = active.pack.is_scripted().then(|| whole_team(req.raw.text())).flatten();
         let socket = &req.socket;
         let candidate = SubmittedTeam::queued(socket.session.player, req.payload.take(), raw_team);
@@ -48,7 +69,13 @@ impl Gateway {
         }
         self.abandon_inherited_battle(socket, req.deadline).await;
         let sender = (socket.session.clone(), socket.id.clone());
-        let command = self.join_command(sender, admitted, active.pack, choice).await;
+        let command = match rematch {
+            None => self.join_command(sender, admitted, active.pack, choice).await,
+            Some(Rematch { of, .. }) => {
+                let join = self.join_checked(sender, admitted, active.pack, choice).await;
+                JoinChecked { rematch_of: Added(Some(of)), ..join }.into()
+            }
+        };
         let on_outcome: OnOutcome = Box::new(|responder, outcome| match outcome {
             Ok(_) => responder.success(Status::QUEUED),
             Err(failure) => ack_failure(responder, &failure),
@@ -80,7 +107,7 @@ impl Gateway {
         let (queue, clocks) = (admitted.rule_set.queue(), self.clocks_for(&admitted));
         let known = self.reports.ratings.stored_rating(session.player, &queue.rule_set).await;
         let join = JoinQueue { session, socket, team: admitted.team, clocks };
-        JoinChecked { join, queue, known, pack, choice }
+        JoinChecked { join, queue, known, pack, choice, rematch_of: Added(None) }
     }
 
     /// Whether the session was matched and has not responded yet. A client that joins again after reconnecting races
@@ -183,6 +210,7 @@ fn rejection_ack(event: Event, rejection: &Rejection) -> AckError {
         Event::JoinMatchmaking if *rejection == PrivateRoomRejection::InAnotherRoom.into() => {
             AckError::new("STATE_CONFLICT", "当前在私人房间中，请先离开房间")
         }
+        _ if *rejection == Rejection::RematchUnavailable => rematches::unavailable(),
         Event::JoinMatchmaking => unavailable_error(event),
         _ => AckError::new(event.error_code(), rejection.code()),
     }

@@ -80,9 +80,13 @@ pub struct CorrespondenceTicket {
     pub ticket_id: NanoId,
     /// The requested rule set.
     pub rule_set_id: String,
-    /// The code for the friend, or null if the ticket waits for any opponent.
+    /// The code for the friend, or null if the ticket is no invitation.
     #[schema(required = true)]
     pub invitation: Option<String>,
+    /// The battle whose rematch the ticket offers.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(value_type = Option<NanoIdText>, nullable = false)]
+    pub rematch_of: Option<RoomId>,
 }
 
 /// Returns the code with which a friend accepts an invitation.
@@ -145,10 +149,10 @@ impl Correspondence {
         });
         let tickets = machine.all_tickets_of(player).filter_map(|ticket| {
             let ticket_id = ticket.session.ticket_id()?;
-            let invitation =
-                ticket.session.is_invitation().then(|| invitation_code(player, ticket_id));
+            let invitation = ticket.is_invitation().then(|| invitation_code(player, ticket_id));
             let rule_set_id = ticket.queue?.0.rule_set.to_string();
-            Some(CorrespondenceTicket { ticket_id, rule_set_id, invitation })
+            let rematch_of = ticket.rematch.map(|it| it.of);
+            Some(CorrespondenceTicket { ticket_id, rule_set_id, invitation, rematch_of })
         });
         Self { battles, tickets: tickets.collect(), max: CORRESPONDENCE_PER_PLAYER_MAX }
     }

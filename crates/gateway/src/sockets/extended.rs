@@ -1,10 +1,12 @@
 //! The wire types of the extended protocol (docs/protocol §3.13), which a client asks for in its handshake.
 
+use std::collections::BTreeSet;
+
 use serde::Serialize;
 use serverv2_base::text::time::iso_timestamp;
 use serverv2_battle::replica::MissedMessage;
 use serverv2_battle::schema::NanoIdText;
-use serverv2_machine::{Ban, BattleSetup, RoomId, Seats};
+use serverv2_machine::{Ban, BattleSetup, Machine, PlayerId, Records, RoomId, Seats};
 use utoipa::ToSchema;
 
 use super::wire::Opponent;
@@ -21,6 +23,63 @@ pub(crate) struct SessionOpened<'a> {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub(crate) rule_set_id: Option<&'a str>,
+    /// The battle whose rematch the session offers.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(value_type = Option<NanoIdText>, nullable = false)]
+    pub(crate) rematch_of: Option<RoomId>,
+}
+
+/// Maximum number of offers in the list.
+const OFFERS_SHOWN: usize = 100;
+
+/// The rematches that other players offer.
+#[derive(Debug, Serialize, ToSchema)]
+pub(crate) struct RematchOffers {
+    /// The oldest 100.
+    pub(crate) offers: Vec<RematchOffer>,
+}
+
+/// The offer of a rematch.
+#[derive(Debug, Serialize, ToSchema)]
+#[serde(rename_all = "camelCase")]
+pub(crate) struct RematchOffer {
+    /// The battle that has ended, for `rematchOf` and `declineRematch`.
+    #[schema(value_type = NanoIdText)]
+    room_id: RoomId,
+    /// The rule set of both battles.
+    rule_set_id: String,
+    /// Whether it is accepted with `requestCorrespondence` instead of `joinMatchmaking`.
+    is_correspondence: bool,
+    /// The player who offers it.
+    #[schema(value_type = NanoIdText)]
+    player_id: PlayerId,
+    /// That player's name.
+    player_name: String,
+}
+
+impl RematchOffers {
+    /// Correspondence battles need a token.
+    pub(crate) fn to(
+        machine: &Machine,
+        records: &dyn Records,
+        player: PlayerId,
+        has_token: bool,
+    ) -> Self {
+        let mut battles = BTreeSet::new();
+        let offers = machine.rematch_offers(player).filter(|(author, rematch)| {
+            author.player != player
+                && (has_token || !rematch.is_correspondence)
+                && battles.insert(rematch.of)
+        });
+        let offers = offers.take(OFFERS_SHOWN).map(|(author, rematch)| RematchOffer {
+            room_id: rematch.of,
+            rule_set_id: rematch.rule_set.to_string(),
+            is_correspondence: rematch.is_correspondence,
+            player_id: author.player,
+            player_name: machine.display_name(records, author).to_string(),
+        });
+        Self { offers: offers.collect() }
+    }
 }
 
 /// The reason why a socket loses its session.

@@ -96,6 +96,8 @@ pub(crate) struct LocalSocket {
     knows_departure: AtomicBool,
     /// Whether the socket was connected when a battle of its session was created.
     was_matched: AtomicBool,
+    /// Whether the last list of offered rematches that the client got had any.
+    has_offers: AtomicBool,
     /// The seat whose battle credits the round trip time, with the time that was last recorded.
     pub(crate) credited: Mutex<Option<RecordRoundTrip>>,
     /// The choices that the battle's replica last offered.
@@ -133,6 +135,7 @@ impl LocalSocket {
             has_loaded_page: AtomicBool::new(false),
             knows_departure: AtomicBool::new(false),
             was_matched: AtomicBool::new(false),
+            has_offers: AtomicBool::new(false),
             offer: Mutex::new(None),
             send_queue,
         }
@@ -230,6 +233,11 @@ impl LocalSocket {
     /// it ignores.
     pub(crate) fn stop_search(&self) {
         self.room_closed(RoomId(serverv2_base::system::random::nano_id()));
+    }
+
+    /// Records whether the client is offered a rematch, and returns the previous value.
+    pub(crate) fn record_offers(&self, has_offers: bool) -> bool {
+        self.has_offers.swap(has_offers, Ordering::Relaxed)
     }
 
     /// Sends a non-game event with a tuple of arguments.

@@ -18,6 +18,7 @@ pub(crate) fn unavailable_error(event: Event) -> AckError {
             AckError::new("VALIDATION_ERROR", "Failed to add to matchmaking queue")
         }
         Event::CancelMatchmaking => AckError::new("CANCEL_FAILED", "CLUSTER_UNAVAILABLE"),
+        Event::DeclineRematch => AckError::new(event.error_code(), "CLUSTER_UNAVAILABLE"),
         other if other.is_private_room_event() || other.is_correspondence_event() => {
             AckError::new(other.error_code(), "CLUSTER_UNAVAILABLE")
         }

@@ -14,7 +14,7 @@ use serverv2_battle::rulesets::RuleSet;
 use serverv2_battle::team::SKILLS_MAX;
 use serverv2_battle::team::admission::TeamFormat;
 use serverv2_battle::{BattleEngine, Pack};
-use serverv2_machine::{PackRef, ReportId, RoomId, RoomView};
+use serverv2_machine::{PackRef, REMATCH_LEVEL, ReportId, RoomId, RoomView};
 use tokio::sync::Semaphore;
 
 use super::download;
@@ -84,6 +84,8 @@ pub(super) async fn describe(
     let rule_sets = engine.rule_sets().iter().map(|rule_set| rule_set_row(rule_set, default));
     game["ruleSets"] = Value::Array(rule_sets.collect());
     game["hasGuests"] = (!app.settings.auth.refuses_guests).into();
+    game["hasRematches"] =
+        app.cluster.read(|machine, _| machine.level() >= REMATCH_LEVEL).value.into();
     game["digest"] = digest.into();
     game["battles"] = Value::Array(battles);
     let headers = [(CONTENT_TYPE, "application/json")];

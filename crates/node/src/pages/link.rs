@@ -13,7 +13,7 @@ use serverv2_gateway::net::client;
 use serverv2_gateway::sockets::correspondence::parse_invitation;
 use serverv2_machine::{
     BattleSetup, CorrespondenceView, Machine, PrivateRoomStage, Records, ReportId, RoomId,
-    SessionKey,
+    SessionKey, SharedLink, TicketView,
 };
 
 use crate::rest::{App, backend};
@@ -48,8 +48,11 @@ pub(super) async fn describe(
 async fn of_room(app: &App, code: &str, request: &Parts) -> Result<Value, StatusCode> {
     let address = client::address(request, &app.settings.auth.trusted_proxies);
     let address = address.map(|it| it.to_string()).unwrap_or_default();
-    let room = app.gateway.linked_room(code, &address).ok_or(StatusCode::TOO_MANY_REQUESTS)?;
-    let room = room.ok_or(StatusCode::NOT_FOUND)?;
+    let (room, last) =
+        app.gateway.linked_room(code, &address).ok_or(StatusCode::TOO_MANY_REQUESTS)?;
+    let Some(room) = room else {
+        return Ok(json!({"battle": battle(app, last.ok_or(StatusCode::NOT_FOUND)?).await?}));
+    };
     let host = room.member_of(room.host).map(|it| json!({"id": room.host, "name": &*it.name}));
     let last = match room.stage {
         _ if room.config.password.is_some() => None,
@@ -67,7 +70,7 @@ async fn of_room(app: &App, code: &str, request: &Parts) -> Result<Value, Status
 async fn of_invitation(app: &App, code: &str) -> Result<Value, StatusCode> {
     let inviter = parse_invitation(code).ok_or(StatusCode::NOT_FOUND)?;
     let found = app.cluster.read(|machine, records| {
-        let waiting = machine.ticket(&inviter).and_then(|ticket| {
+        let waiting = machine.ticket(&inviter).filter(TicketView::is_invitation).and_then(|ticket| {
             let host =
                 json!({"id": inviter.player, "name": &*machine.display_name(records, &inviter)});
             Some(json!({"host": host, "ruleSetId": ticket.queue?.0.rule_set, "seated": 1}))
@@ -82,6 +85,10 @@ async fn of_invitation(app: &App, code: &str) -> Result<Value, StatusCode> {
 
 /// Returns the battle that an invitation has led to.
 fn accepted(machine: &Machine, records: &dyn Records, inviter: &SessionKey) -> Option<RoomId> {
+    if let Some(id) = SharedLink::Invitation(inviter.ticket_id()?).battle(records) {
+        return Some(id);
+    }
+    // The battle may be older than the records of links.
     let view = CorrespondenceView::new(records);
     let is_wanted =
         |setup: &BattleSetup| setup.players.iter().any(|it| it.session == inviter.session);

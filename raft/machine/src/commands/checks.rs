@@ -7,17 +7,19 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 use sha2::{Digest as _, Sha256};
 
-use super::{CommandHandler, JoinQueue, StartPrivateRoom};
+use super::{CommandHandler, JoinQueue, StartPrivateRoom, check_not_erased};
 use crate::applied::{Done, InPrivateRoom, Queued};
+use crate::codec::Added;
 use crate::effect::Effect;
-use crate::ids::{PlayerId, SessionKey};
+use crate::ids::{PlayerId, RoomId, SessionKey};
 use crate::input::{Clocks, Digest, PackRef};
-use crate::levels::CHECKS_LEVEL;
+use crate::levels::{CHECKS_LEVEL, REMATCH_LEVEL};
 use crate::limits::{REJECTION_BYTES_MAX, TEAM_BYTES_MAX};
 use crate::private_rooms::{Member, PrivateRoomRejection};
 use crate::queues::{QueueConfig, RuleSetChoice};
 use crate::ratings::Rating;
 use crate::rejection::Rejection;
+use crate::state::rematches::Rematch;
 use crate::state::{ApplyContext, Machine};
 
 /// Adds a session to a queue. If another pack has been activated since its team was validated, the ticket is put on
@@ -34,6 +36,26 @@ pub struct JoinChecked {
     pub pack: PackRef,
     /// The rule set that the client requested.
     pub choice: RuleSetChoice,
+    /// The ended battle whose rematch the ticket offers or accepts.
+    pub rematch_of: Added<Option<RoomId>, REMATCH_LEVEL>,
+}
+
+impl JoinChecked {
+    /// Returns the rematch that the ticket asks for, if it does.
+    pub(super) fn rematch(
+        &self,
+        machine: &Machine,
+        ctx: &ApplyContext<'_>,
+    ) -> Result<Option<Rematch>, Rejection> {
+        let Some(of) = *self.rematch_of else { return Ok(None) };
+        let fits = |it: &Rematch| {
+            it.rule_set == self.queue.rule_set
+                && it.is_correspondence == self.join.clocks.is_correspondence()
+                && it.players.iter().all(|player| check_not_erased(ctx, *player).is_ok())
+        };
+        let rematch = machine.rematch(ctx.records, self.join.session.player, of).filter(fits);
+        rematch.map(Some).ok_or(Rejection::RematchUnavailable)
+    }
 }
 
 impl CommandHandler for JoinChecked {
@@ -41,12 +63,17 @@ impl CommandHandler for JoinChecked {
     const KIND: u8 = 52;
     const LEVEL: u32 = CHECKS_LEVEL;
 
+    fn required_level(&self) -> u32 {
+        self.rematch_of.layout().max(Self::LEVEL)
+    }
+
     fn apply(
         &self,
         machine: &mut Machine,
         ctx: &mut ApplyContext<'_>,
     ) -> Result<Queued, Rejection> {
-        let queued = self.join.add_to_queue(machine, ctx, &self.queue, self.known.as_ref())?;
+        let (known, rematch) = (self.known.as_ref(), self.rematch(machine, ctx)?);
+        let queued = self.join.add_to_queue(machine, ctx, &self.queue, known, rematch)?;
         let session = &self.join.session;
         if let Some(position) = machine.queue.get(session).map(|ticket| ticket.position) {
             let is_held = machine.active_pack() != Some(&self.pack);
@@ -59,7 +86,8 @@ impl CommandHandler for JoinChecked {
 
 impl fmt::Display for JoinChecked {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{} queue={} for={}", self.join, self.queue.rule_set, self.pack)
+        write!(f, "{} queue={} for={}", self.join, self.queue.rule_set, self.pack)?;
+        self.rematch_of.iter().try_for_each(|of| write!(f, " rematch={of}"))
     }
 }
 

@@ -18,6 +18,7 @@ use crate::private_rooms::PrivateRoomRejection;
 use crate::rejection::Rejection;
 use crate::state::queue::Ticket;
 use crate::state::{ApplyContext, Machine};
+use crate::view::TicketView;
 
 /// Leaves a ticket for a correspondence battle. It is withdrawn with [`LeaveQueue`](crate::LeaveQueue).
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -31,7 +32,7 @@ pub struct PostTicket {
 /// The opponent that a player asks for. Append-only.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum WantedOpponent {
-    /// Any player in the queue. A player has one such ticket per rule set.
+    /// Any player in the queue, or those of the request's rematch. A player has one such ticket per rule set or rematch.
     Anyone,
     /// The player who accepts this ticket as an invitation.
     Invited,
@@ -44,25 +45,32 @@ impl CommandHandler for PostTicket {
     const KIND: u8 = 75;
     const LEVEL: u32 = CORRESPONDENCE_LEVEL;
 
+    fn required_level(&self) -> u32 {
+        self.request.required_level().max(Self::LEVEL)
+    }
+
     fn apply(
         &self,
         machine: &mut Machine,
         ctx: &mut ApplyContext<'_>,
     ) -> Result<Posted, Rejection> {
-        let JoinChecked { join, queue, known, pack, choice } = &self.request;
+        let JoinChecked { join, queue, known, pack, choice, .. } = &self.request;
         let JoinQueue { session, team, clocks, .. } = join;
         if let Some(ticket) = self.existing_ticket(machine) {
             return Ok(Posted { ticket, is_invitation: false, room: None });
         }
         self.check(machine, ctx)?;
+        let rematch = self.request.rematch(machine, ctx)?;
         let (player, ticket) = (session.player, NanoId::from_entropy(&ctx.derive_bytes(b"ticket")));
         if let Some(name) = machine.sessions.get(session).and_then(|it| it.name.as_ref()) {
             CorrespondenceWriter(ctx.records).set_away_name(player, name);
         }
-        let key = SessionKey::for_ticket(player, ticket, self.opponent != WantedOpponent::Anyone);
+        let is_between_friends = self.opponent != WantedOpponent::Anyone || rematch.is_some();
+        let key = SessionKey::for_ticket(player, ticket, is_between_friends);
         let (position, at, wall) = (machine.queue.next_position(), ctx.now, ctx.wall);
-        let (team, clocks) = (Arc::clone(team), *clocks);
-        let posted = Ticket { position, at, wall, team, clocks, key: None, suspended: None };
+        let (team, clocks, rematch) = (Arc::clone(team), *clocks, Added(rematch));
+        let posted =
+            Ticket { position, at, wall, team, clocks, key: None, suspended: None, rematch };
         machine.queue.put(&key, posted);
         machine.queue.checks.put(&key, position, choice.clone(), false);
         let known = known.as_ref().filter(|_| machine.uses_external_database());
@@ -86,17 +94,18 @@ impl CommandHandler for PostTicket {
 }
 
 impl PostTicket {
-    /// Returns the ticket that the player already has in this queue.
+    /// Returns the ticket that the player already has in this queue, or for this rematch.
     fn existing_ticket(&self, machine: &Machine) -> Option<NanoId> {
-        let JoinChecked { join, queue, .. } = &self.request;
-        let is_wanted = |key: &&SessionKey| {
+        let JoinChecked { join, queue, rematch_of, .. } = &self.request;
+        let is_wanted = |(key, ticket): &(&SessionKey, &Ticket)| {
             let entry = machine.queue.by_rule_set.get(key);
             self.opponent == WantedOpponent::Anyone
-                && !key.is_invitation()
+                && key.is_invitation() == rematch_of.is_some()
+                && ticket.rematch.as_ref().map(|it| it.of) == **rematch_of
                 && entry.is_some_and(|entry| entry.config.rule_set == queue.rule_set)
         };
-        let keys = machine.queue.of_player(join.session.player).map(|(key, _)| key);
-        keys.filter(is_wanted).find_map(SessionKey::ticket_id)
+        let tickets = machine.queue.of_player(join.session.player);
+        tickets.filter(is_wanted).find_map(|(key, _)| key.ticket_id())
     }
 
     fn check(&self, machine: &Machine, ctx: &ApplyContext<'_>) -> Result<(), Rejection> {
@@ -105,7 +114,10 @@ impl PostTicket {
         if machine.playable_pack(ctx.records) != Some(&self.request.pack) {
             return Err(PrivateRoomRejection::RulesChanged.into());
         }
-        if !join.clocks.is_correspondence() || join.team.len() > TEAM_BYTES_MAX {
+        if !join.clocks.is_correspondence()
+            || join.team.len() > TEAM_BYTES_MAX
+            || self.request.rematch_of.is_some() && self.opponent != WantedOpponent::Anyone
+        {
             return Err(Rejection::InputInvalid);
         }
         machine.check_game_limit(ctx.records, join.session.player)?;
@@ -113,7 +125,7 @@ impl PostTicket {
             let has_room = machine.queue.len() < AWAY_TICKETS_MAX;
             return if has_room { Ok(()) } else { Err(Rejection::QueueFull) };
         };
-        let invitation = machine.ticket(inviter).filter(|_| inviter.is_invitation());
+        let invitation = machine.ticket(inviter).filter(TicketView::is_invitation);
         let invitation = invitation.ok_or(PrivateRoomRejection::Unknown)?;
         if inviter.player == join.session.player {
             Err(PrivateRoomRejection::TargetIsSelf.into())
@@ -139,7 +151,10 @@ impl fmt::Display for PostTicket {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "post-ticket {} ", self.request.join.session)?;
         match &self.opponent {
-            WantedOpponent::Anyone => f.write_str("anyone"),
+            WantedOpponent::Anyone => match *self.request.rematch_of {
+                Some(of) => write!(f, "rematch={of}"),
+                None => f.write_str("anyone"),
+            },
             WantedOpponent::Invited => f.write_str("invite"),
             WantedOpponent::Inviter(inviter) => write!(f, "accept={}", inviter.player),
         }

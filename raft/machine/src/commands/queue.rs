@@ -9,6 +9,7 @@ use serde::{Deserialize, Serialize};
 use super::CommandHandler;
 use crate::applied::{Done, Queued};
 use crate::blocks::{self, BlocksView};
+use crate::codec::Added;
 use crate::effect::Effect;
 use crate::ids::{PlayerId, SessionKey, SocketId};
 use crate::input::Clocks;
@@ -20,6 +21,7 @@ use crate::ratings::{self, Rating};
 use crate::records::Records;
 use crate::rejection::Rejection;
 use crate::state::queue::Ticket;
+use crate::state::rematches::Rematch;
 use crate::state::{ApplyContext, Machine};
 
 /// Adds a session to the queue. Joining again moves the ticket to the end, except that a ticket from before a
@@ -46,7 +48,7 @@ impl CommandHandler for JoinQueue {
         machine: &mut Machine,
         ctx: &mut ApplyContext<'_>,
     ) -> Result<Queued, Rejection> {
-        self.add_ticket(machine, ctx, |_| QueueConfig::casual())
+        self.add_ticket(machine, ctx, None, |_| QueueConfig::casual())
     }
 }
 
@@ -58,9 +60,10 @@ impl JoinQueue {
         ctx: &mut ApplyContext<'_>,
         queue: &QueueConfig,
         known: Option<&Rating>,
+        rematch: Option<Rematch>,
     ) -> Result<Queued, Rejection> {
         let known = known.filter(|_| machine.uses_external_database());
-        self.add_ticket(machine, ctx, |records| {
+        self.add_ticket(machine, ctx, rematch, |records| {
             import_rating(records, self.session.player, queue, known);
             queue.clone()
         })
@@ -72,6 +75,7 @@ impl JoinQueue {
         &self,
         machine: &mut Machine,
         ctx: &mut ApplyContext<'_>,
+        rematch: Option<Rematch>,
         queue: impl FnOnce(&mut dyn Records) -> QueueConfig,
     ) -> Result<Queued, Rejection> {
         // Any socket of the session may join, because older ones stay connected alongside the newest (docs/protocol
@@ -105,7 +109,8 @@ impl JoinQueue {
         };
         let team = Arc::clone(&self.team);
         let (clocks, key) = (self.clocks, ctx.client_key.cloned());
-        let ticket = Ticket { position, at, wall, team, clocks, key, suspended: None };
+        let (suspended, rematch) = (None, Added(rematch));
+        let ticket = Ticket { position, at, wall, team, clocks, key, suspended, rematch };
         machine.queue.put(&self.session, ticket);
         machine.departures.remove(&self.session);
         if machine.has_rule_set_queues() {
@@ -171,7 +176,7 @@ impl CommandHandler for JoinRuleSetQueue {
         machine: &mut Machine,
         ctx: &mut ApplyContext<'_>,
     ) -> Result<Queued, Rejection> {
-        self.join.add_to_queue(machine, ctx, &self.queue, self.known.as_ref())
+        self.join.add_to_queue(machine, ctx, &self.queue, self.known.as_ref(), None)
     }
 }
 
@@ -224,7 +229,9 @@ impl CommandHandler for BlockPlayer {
             super::check_not_erased(ctx, target)?;
         }
         blocks::set(ctx.records, by, target, blocked);
-        if !blocked {
+        if blocked {
+            machine.decline_rematches(ctx, by, |it| it.players.iter().any(|it| *it == target));
+        } else {
             machine.search_again(by);
         }
         Ok(Done)

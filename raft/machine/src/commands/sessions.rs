@@ -218,6 +218,7 @@ pub(super) fn expel(machine: &mut Machine, ctx: &mut ApplyContext<'_>, player: P
     let sessions = end_all(machine, ctx, keys, 0);
     let tickets: Vec<_> = machine.queue.of_player(player).map(|(key, _)| key.clone()).collect();
     tickets.iter().for_each(|key| machine.drop_ticket(ctx, key));
+    machine.decline_rematches(ctx, player, |_| true);
     let battles: Vec<_> = machine.rooms.live_of_player(player).map(|(id, _)| id).collect();
     for id in battles {
         let room = machine.rooms.get(id);

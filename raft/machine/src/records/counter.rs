@@ -60,6 +60,8 @@ pub(crate) enum Counter {
     FailedWebhooks = 26,
     /// The end of the grace period of the last restore that was reconciled, which identifies that restore.
     ReconciledRestore = 27,
+    /// Number of the next battle that a shared link leads to.
+    NextLink = 28,
 }
 
 /// Values that exist at most once. Append-only.

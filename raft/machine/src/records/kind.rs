@@ -133,11 +133,15 @@ impl KeyKind {
     pub(crate) const BANNED_ID: Self = Self::new(b'Y', 32);
     /// The wall time at which all logins of a player were ended, by player id.
     pub(crate) const LOGINS_ENDED: Self = Self::new(b'Z', PLAYER_KEY);
+    /// The last battle of a shared link, by the link's code or ticket.
+    pub(crate) const LINK: Self = Self::new(b'<', crate::ids::NANO_ID_LEN);
+    /// The keys of those links, in the order of their battles.
+    pub(crate) const LINK_ORDER: Self = Self::new(b'=', NUMBER_KEY);
     /// Values that exist once, by [`Single`](super::Single).
     pub(crate) const SINGLE: Self = Self::new(b'z', 1);
 
     /// All kinds, ordered by their first byte.
-    pub(crate) const ALL: [Self; 62] = [
+    pub(crate) const ALL: [Self; 64] = [
         Self::ASSET,
         Self::ASSET_CHUNK,
         Self::ASSET_LIST,
@@ -148,6 +152,8 @@ impl KeyKind {
         Self::ASSIGNMENT_KEY,
         Self::TIMER,
         Self::HOLIDAY,
+        Self::LINK,
+        Self::LINK_ORDER,
         Self::FAILED_WEBHOOK,
         Self::PLAYER_CORRESPONDENCE,
         Self::CORRESPONDENCE,

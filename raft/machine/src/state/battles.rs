@@ -4,6 +4,7 @@
 use std::sync::Arc;
 
 use super::due::Due;
+use super::rematches::Rematch;
 use super::rooms::{Room, RoomEnd};
 use super::seats::Presence;
 use super::{ApplyContext, Machine};
@@ -14,7 +15,7 @@ use crate::correspondence::CorrespondenceWriter;
 use crate::effect::Effect;
 use crate::ids::RoomId;
 use crate::input::{Digest, Input, LeaveReason, NumberedInput};
-use crate::levels::{PRESENCE_LEVEL, RESULTS_LEVEL};
+use crate::levels::{PRESENCE_LEVEL, REMATCH_LEVEL, RESULTS_LEVEL};
 use crate::limits::{
     ENDED_ROOM_LINGER_MS, INPUTS_MAX, LEFT_ROOM_LINGER_MS, PAUSES_MAX, ROOM_AGE_MAX_MS,
 };
@@ -183,9 +184,16 @@ impl Machine {
         if let Some(code) = private_room {
             return self.end_private_battle(ctx, &code, id, outcome);
         }
-        let players = self.rooms.get(id).filter(|it| !it.has_final_result())?.setup.player_ids();
-        if let [one, other] = *players.as_slice() {
-            self.last_opponents.record([one, other], ctx.now);
+        let room = self.rooms.get(id).filter(|it| !it.has_final_result())?;
+        let players = room.setup.player_ids();
+        // A correspondence battle may end at any time, and must not replace the live one that can still have a rematch.
+        let has_rematches = self.level >= REMATCH_LEVEL;
+        if let [one, other] = *players.as_slice()
+            && !(has_rematches && room.is_correspondence())
+        {
+            let rematch =
+                has_rematches.then(|| Rematch::new(id, &players, rule_set.clone(), false));
+            self.last_opponents.record([one, other], ctx.now, rematch.as_ref());
         }
         if let (Some(outcome), Some(system)) = (outcome, rating) {
             let (at, has_external_database) = (ctx.wall, self.uses_external_database());

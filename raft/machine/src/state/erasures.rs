@@ -50,6 +50,7 @@ impl Machine {
         players.extend(self.kicks.players());
         players.extend(self.departures.players());
         players.extend(self.last_opponents.players());
+        players.extend(self.queue.offers.players());
         players.extend(self.keys.players());
         players
     }

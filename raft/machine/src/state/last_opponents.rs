@@ -1,28 +1,40 @@
-//! Tracks each player's last opponent, to delay an immediate rematch while other players are queued.
+//! Tracks each player's last opponent, to delay an immediate rematch while other players are queued, and to let both
+//! agree on one.
 
 use imbl::{OrdMap, OrdSet};
 use serde::{Deserialize, Serialize};
 
+use super::rematches::Rematch;
 use crate::clock::LogTime;
+use crate::codec::Added;
 use crate::ids::PlayerId;
+use crate::levels::REMATCH_LEVEL;
 use crate::limits::{LAST_OPPONENT_TTL_MS, LAST_OPPONENTS_MAX};
 use crate::ord_map::Retain as _;
+
+type LastRematch = Added<Option<Rematch>, REMATCH_LEVEL>;
 
 /// Last opponents. Serialized separately because snapshot version 1 has no field for them.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct LastOpponents {
     #[serde(with = "crate::ord_map")]
-    last: OrdMap<PlayerId, (PlayerId, LogTime)>,
+    last: OrdMap<PlayerId, (PlayerId, LogTime, LastRematch)>,
     #[serde(skip)]
     by_time: OrdSet<(LogTime, PlayerId)>,
 }
 
 impl LastOpponents {
     /// Records that two players' battle has ended, and evicts entries older than [`LAST_OPPONENT_TTL_MS`].
-    pub(crate) fn record(&mut self, players: [PlayerId; 2], now: LogTime) {
+    pub(crate) fn record(
+        &mut self,
+        players: [PlayerId; 2],
+        now: LogTime,
+        rematch: Option<&Rematch>,
+    ) {
         let [a, b] = players;
         for (player, other) in [(a, b), (b, a)] {
-            if let Some((_, before)) = self.last.insert(player, (other, now)) {
+            let entry = (other, now, Added(rematch.cloned()));
+            if let Some((_, before, _)) = self.last.insert(player, entry) {
                 self.by_time.remove(&(before, player));
             }
             self.by_time.insert((now, player));
@@ -38,18 +50,24 @@ impl LastOpponents {
     /// Returns the time until which either player is tracked as the other's last opponent.
     pub(crate) fn until(&self, one: PlayerId, other: PlayerId) -> Option<LogTime> {
         let expiry = |player: PlayerId, opponent: PlayerId| {
-            let last = self.last.get(&player).filter(|(last, _)| *last == opponent);
-            last.map(|(_, at)| at.plus_ms(LAST_OPPONENT_TTL_MS))
+            let last = self.last.get(&player).filter(|(last, ..)| *last == opponent);
+            last.map(|(_, at, _)| at.plus_ms(LAST_OPPONENT_TTL_MS))
         };
         expiry(one, other).max(expiry(other, one))
     }
 
+    /// Returns the rematch of a player's last battle, unless that has ended more than [`LAST_OPPONENT_TTL_MS`] ago.
+    pub(crate) fn rematch(&self, player: PlayerId, now: LogTime) -> Option<&Rematch> {
+        let (_, at, rematch) = self.last.get(&player)?;
+        rematch.as_ref().filter(|_| now.ms_since(*at) <= LAST_OPPONENT_TTL_MS)
+    }
+
     pub(crate) fn players(&self) -> impl Iterator<Item = PlayerId> {
-        self.last.iter().flat_map(|(player, (other, _))| [*player, *other])
+        self.last.iter().flat_map(|(player, (other, ..))| [*player, *other])
     }
 
     pub(crate) fn forget(&mut self, erased: PlayerId) {
-        self.last.retain(|player, (other, at)| {
+        self.last.retain(|player, (other, at, _)| {
             let is_kept = *player != erased && *other != erased;
             if !is_kept {
                 self.by_time.remove(&(*at, *player));
@@ -59,7 +77,7 @@ impl LastOpponents {
     }
 
     pub(crate) fn reindex(&mut self) {
-        self.by_time = self.last.iter().map(|(player, (_, at))| (*at, *player)).collect();
+        self.by_time = self.last.iter().map(|(player, (_, at, _))| (*at, *player)).collect();
     }
 }
 
@@ -77,11 +95,11 @@ mod tests {
         let is_tracked =
             |opponents: &LastOpponents, [a, b]: [PlayerId; 2]| opponents.until(a, b).is_some();
         let pairs = LAST_OPPONENTS_MAX / 2;
-        (0..pairs).for_each(|number| opponents.record(pair(number), LogTime(number as u64)));
+        (0..pairs).for_each(|number| opponents.record(pair(number), LogTime(number as u64), None));
         assert!(is_tracked(&opponents, pair(0)) && opponents.last.len() == LAST_OPPONENTS_MAX);
         let now = LogTime(pairs as u64);
-        opponents.record(pair(0), now);
-        opponents.record(pair(pairs), now);
+        opponents.record(pair(0), now, None);
+        opponents.record(pair(pairs), now, None);
         assert!(
             is_tracked(&opponents, pair(0))
                 && is_tracked(&opponents, pair(pairs))
@@ -93,7 +111,7 @@ mod tests {
         );
 
         // After the TTL, only players with a newer battle remain.
-        opponents.record(pair(1), now.plus_ms(LAST_OPPONENT_TTL_MS + 1));
+        opponents.record(pair(1), now.plus_ms(LAST_OPPONENT_TTL_MS + 1), None);
         assert!(is_tracked(&opponents, pair(1)) && opponents.last.len() == 2);
     }
 }

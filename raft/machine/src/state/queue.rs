@@ -20,14 +20,16 @@ use serde::{Deserialize, Serialize};
 use super::checks::TicketChecks;
 use super::dedup::ScopedKey;
 use super::due::Due;
+use super::rematches::{Offers, Rematch};
 use super::rooms::RoomSide;
 use super::rule_set_queues::RuleSetQueues;
 use super::{ApplyContext, Machine};
 use crate::clock::{LogTime, WallTime};
+use crate::codec::Added;
 use crate::effect::Effect;
 use crate::ids::{PlayerId, SessionKey};
 use crate::input::Clocks;
-use crate::levels::PRESENCE_LEVEL;
+use crate::levels::{PRESENCE_LEVEL, REMATCH_LEVEL};
 use crate::limits::ROOMS_MAX;
 use crate::queues::QueueConfig;
 
@@ -52,6 +54,8 @@ pub(crate) struct Queue {
     /// Validation state, from feature level 7 on. Serialized separately in snapshots.
     #[serde(skip)]
     pub(crate) checks: TicketChecks,
+    #[serde(skip)]
+    pub(super) offers: Offers,
 }
 
 /// A session's entry in the queue.
@@ -67,6 +71,8 @@ pub(crate) struct Ticket {
     pub(crate) key: Option<ScopedKey>,
     /// Time at which the ticket is dropped; set while it is suspended.
     pub(crate) suspended: Option<LogTime>,
+    /// The rematch that it offers, in place of a battle against anyone.
+    pub(crate) rematch: Added<Option<Rematch>, REMATCH_LEVEL>,
 }
 
 impl Queue {
@@ -120,6 +126,7 @@ impl Queue {
         self.pairable.remove(&ticket.position);
         self.by_rule_set.remove(session);
         self.checks.remove(session, ticket.position);
+        self.offers.remove(session.player, &ticket);
         Some(ticket)
     }
 
@@ -127,6 +134,7 @@ impl Queue {
     pub(crate) fn put(&mut self, session: &SessionKey, ticket: Ticket) {
         self.suspended += usize::from(ticket.suspended.is_some());
         self.order.insert(ticket.position, session.clone());
+        self.offers.add(&ticket);
         self.tickets.insert(session.clone(), ticket);
     }
 
@@ -154,6 +162,7 @@ impl Queue {
         self.order =
             self.tickets.iter().map(|(key, ticket)| (ticket.position, key.clone())).collect();
         self.pairable = OrdMap::new();
+        self.offers = Offers::of(self.tickets.values());
         self.suspended = self.suspended().count();
     }
 
@@ -178,6 +187,7 @@ impl Machine {
     /// Creates rooms until no pair is left or the room limit is reached.
     pub(crate) fn pair(&mut self, ctx: &mut ApplyContext<'_>) {
         if self.has_rule_set_queues() {
+            self.open_rematches(ctx);
             return self.pair_by_rule_set(ctx);
         }
         while self.rooms.len() < ROOMS_MAX
@@ -272,7 +282,7 @@ impl Machine {
         let (position, suspended) = (ticket.position, ticket.suspended.is_some());
         let connected = self.sessions.get(session).is_some();
         let is_present = match session.is_away() {
-            true => !session.is_invitation(),
+            true => !session.is_invitation() || ticket.rematch.is_some(),
             false => connected && !suspended && self.rooms.live_seat(session).is_none(),
         };
         let is_free = is_present && !self.queue.checks.is_held(position);

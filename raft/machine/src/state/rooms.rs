@@ -320,6 +320,9 @@ impl Machine {
             seats: keys.clone().map(SeatState::new),
             end: None,
         };
+        if let Some(link) = self.link_to(ctx.records, mode.as_ref(), &keys) {
+            link.lead_to(ctx.records, id);
+        }
         self.rooms.insert(id, room, mode);
         for key in &keys {
             self.refresh_tickets_of(key.player);

@@ -142,15 +142,18 @@ impl Machine {
         is_free: bool,
         search_now: bool,
     ) {
-        let Some(Ticket { position, at, .. }) = self.queue.get(session) else { return };
-        let (position, since) = (*position, *at);
+        let Some(Ticket { position, at, rematch, .. }) = self.queue.get(session) else { return };
+        let (position, since, rematch) = (*position, *at, rematch.0.clone());
         let max_battles =
             self.queue.by_rule_set.get(session).map_or(0, |entry| entry.config.battles_at_once);
         let is_busy = || {
             let battles = self.rooms.live_of_player(session.player).take(max_battles as usize);
             max_battles > 0 && battles.count() >= max_battles as usize
         };
-        if is_free && !is_busy() {
+        let is_free = is_free && !is_busy();
+        if let Some(rematch) = rematch {
+            self.queue.offers.set_free(&rematch, (session.player, position), is_free);
+        } else if is_free {
             let search_now = search_now.then_some(self.now);
             self.queue.by_rule_set.admit(session, position, since, search_now);
         } else {

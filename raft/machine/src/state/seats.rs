@@ -27,10 +27,11 @@ use super::rooms::Room;
 use super::sessions::Session;
 use super::{ApplyContext, Machine};
 use crate::clock::LogTime;
+use crate::codec::Added;
 use crate::effect::Effect;
-use crate::ids::{RoomId, SessionId, SessionKey};
+use crate::ids::{RoomId, SessionId, SessionKey, SocketId};
 use crate::input::LeaveReason;
-use crate::levels::{PRESENCE_LEVEL, RESULTS_LEVEL};
+use crate::levels::{LOST_SOCKET_LEVEL, PRESENCE_LEVEL, RESULTS_LEVEL};
 use crate::seats::{Seat, Seats};
 
 /// One seat of a room.
@@ -58,12 +59,15 @@ pub(crate) struct LostSeat {
     address: Arc<str>,
     /// The player's other sessions at the time of the loss. None of them may take the seat.
     siblings: BTreeSet<SessionId>,
+    /// The last socket of the lost session.
+    socket: Added<Option<SocketId>, LOST_SOCKET_LEVEL>,
 }
 
 impl Presence {
     /// Returns the presence of a seat that no client has had. In a correspondence battle, no session reclaims it by itself.
     pub(crate) fn vacant(deadline: LogTime) -> Self {
-        Self::LostSeat(LostSeat { deadline, address: "".into(), siblings: BTreeSet::new() })
+        let (siblings, socket) = (BTreeSet::new(), Added(None));
+        Self::LostSeat(LostSeat { deadline, address: "".into(), siblings, socket })
     }
 }
 
@@ -107,6 +111,14 @@ impl LostSeat {
 }
 
 impl Machine {
+    /// Returns the socket that has a session, or that had it last if its seat is in the grace period.
+    pub fn last_socket(&self, key: &SessionKey) -> Option<&SocketId> {
+        self.sessions.get(key).map(|session| &session.socket).or_else(|| {
+            let (id, seat) = self.rooms.live_seat(key)?;
+            self.rooms.get(id)?.seat(seat).lost()?.socket.as_ref()
+        })
+    }
+
     /// Handles a closed session: its seat is given up immediately or after the grace period.
     pub(crate) fn lose_seat(
         &mut self,
@@ -127,7 +139,8 @@ impl Machine {
             return;
         }
         let deadline = ctx.now.plus_ms(grace_ms);
-        let lost = LostSeat { deadline, address: Arc::clone(&closed.address), siblings };
+        let socket = Added((self.level >= LOST_SOCKET_LEVEL).then(|| closed.socket.clone()));
+        let lost = LostSeat { deadline, address: Arc::clone(&closed.address), siblings, socket };
         room.seat_mut(seat).presence = Presence::LostSeat(lost);
         let others = room.other_sessions(seat);
         self.due.add(deadline, Due::Grace(id, seat));

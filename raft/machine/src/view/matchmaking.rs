@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use super::TicketView;
 use crate::clock::LogTime;
 use crate::ids::{PlayerId, PrivateRoomCode, RoomId, SessionKey};
 use crate::limits::ROOMS_MAX;
@@ -39,6 +40,8 @@ pub enum WaitReason {
     NoPack,
     /// The cluster's room limit is reached.
     TooManyBattles,
+    /// The ticket offers a rematch, which has yet to be accepted.
+    OffersRematch,
     /// No other ticket in this queue is pairable.
     Alone,
     /// All other tickets are excluded by a block in either direction or belong to the same player.
@@ -57,6 +60,13 @@ pub enum WaitReason {
     },
     /// An opponent is available, and pairing is imminent.
     OpponentFound,
+}
+
+impl TicketView<'_> {
+    /// Returns whether whoever has the ticket's code may accept it.
+    pub fn is_invitation(&self) -> bool {
+        self.session.is_invitation() && self.rematch.is_none()
+    }
 }
 
 impl Machine {
@@ -113,6 +123,8 @@ impl Machine {
             WaitReason::NoPack
         } else if self.rooms.len() >= ROOMS_MAX {
             WaitReason::TooManyBattles
+        } else if ticket.rematch.is_some() {
+            WaitReason::OffersRematch
         } else if others == 0 {
             WaitReason::Alone
         } else {

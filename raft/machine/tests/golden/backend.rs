@@ -2,9 +2,10 @@
 
 use serverv2_machine::{
     AddTime, Added, AdvanceRestore, AssignedSeat, Assignment, ChangeWebhooks, Clocks, Command,
-    Digest, Effect, EndLogins, Entry, FinalResult, LinkPlayer, LogTime, Machine, MemoryRecords,
-    News, NodeUp, QueueConfig, RaiseLevel, RecordRoundTrip, RecordTurn, RestoreStep, RoomId, Seat,
-    SetHoliday, SetWebhooks, StartBattle, Turn, WebhookChange,
+    DeclineRematch, Digest, Effect, EndLogins, Entry, FinalResult, JoinChecked, JoinQueue,
+    LinkPlayer, LogTime, Machine, MemoryRecords, News, NodeUp, QueueConfig, RaiseLevel,
+    RecordRoundTrip, RecordTurn, RestoreStep, RoomId, RuleSetChoice, Seat, SessionKey, SetHoliday,
+    SetWebhooks, StartBattle, Turn, WebhookChange,
 };
 
 use crate::{player, proposal, scripted_pack, scripted_state_with};
@@ -45,6 +46,20 @@ fn commands(room: RoomId) -> [(&'static str, Command); 7] {
     ]
 }
 
+fn offer_rematch(of: RoomId) -> Command {
+    let session = SessionKey { player: player("ann"), session: "tab".parse().unwrap() };
+    let (socket, clocks) = ("k".parse().unwrap(), Clocks::live(30, 900, 1_000));
+    let offer = JoinChecked {
+        join: JoinQueue { session, socket, team: "null".into(), clocks },
+        queue: QueueConfig::casual(),
+        known: None,
+        pack: scripted_pack(5),
+        choice: RuleSetChoice::Default,
+        rematch_of: Added(Some(of)),
+    };
+    offer.into()
+}
+
 /// Returns an entry for every command, and for each kind of step.
 pub(crate) fn entries() -> Vec<(&'static str, Entry)> {
     let room = "room-________________".parse().unwrap();
@@ -52,7 +67,7 @@ pub(crate) fn entries() -> Vec<(&'static str, Entry)> {
     let result =
         FinalResult { room, is_aborted: false, winner: Some(Seat::B), reason: "mate".into() };
     let link = LinkPlayer { player: player("ann"), external_id: "üser-7".into() };
-    let others: [(&str, Command); 9] = [
+    let others: [(&str, Command); 11] = [
         ("start-battle", start()),
         ("record-round-trip", RecordRoundTrip { room, seat: Seat::B, ms: 300 }.into()),
         ("resend", ChangeWebhooks { change: WebhookChange::Resend(1, 9) }.into()),
@@ -62,6 +77,8 @@ pub(crate) fn entries() -> Vec<(&'static str, Entry)> {
         ("restore-links", restore(RestoreStep::Links(vec![link]))),
         ("restore-reconciled", restore(RestoreStep::Reconciled)),
         ("restore-turns", restore(RestoreStep::AnnounceTurns)),
+        ("offer-rematch", offer_rematch(room)),
+        ("decline-rematch", DeclineRematch { player: player("ann"), of: room }.into()),
     ];
     let to_named_entry = |(number, (name, command))| {
         (name, Entry { floors: Vec::new(), proposals: vec![proposal(number, None, command)] })

@@ -1,7 +1,7 @@
 //! Fixtures for feature level 7: commands that name the pack against which their teams were validated.
 
 use serverv2_machine::{
-    ActivatePack, CheckedTeam, Clocks, Command, CreatePlayer, Digest, Entry, JoinChecked,
+    ActivatePack, Added, CheckedTeam, Clocks, Command, CreatePlayer, Digest, Entry, JoinChecked,
     JoinQueue, Machine, MemoryRecords, NodeUp, OpenSession, PackRef, QueueConfig, RaiseLevel,
     Readmission, RecheckTicket, RuleSetChoice, StartCheckedPrivateRoom, StartPrivateRoom,
 };
@@ -77,5 +77,13 @@ fn cup() -> RuleSetChoice {
 fn join(name: &str, pack: PackRef, choice: RuleSetChoice) -> Command {
     let (session, socket) = (session(name, "1"), name.parse().unwrap());
     let join = JoinQueue { session, socket, team: "[1]".into(), clocks: CLOCKS };
-    JoinChecked { join, queue: QueueConfig::casual(), known: None, pack, choice }.into()
+    JoinChecked {
+        join,
+        queue: QueueConfig::casual(),
+        known: None,
+        pack,
+        choice,
+        rematch_of: Added(None),
+    }
+    .into()
 }

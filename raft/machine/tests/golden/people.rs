@@ -90,6 +90,7 @@ fn post(name: &str, opponent: WantedOpponent) -> Command {
     let clocks = Clocks::correspondence(259_200, 0);
     let join = JoinQueue { session, socket, team: "[1]".into(), clocks };
     let (queue, choice) = (QueueConfig::casual(), RuleSetChoice::Default);
-    let request = JoinChecked { join, queue, known: None, pack: pack(), choice };
+    let request =
+        JoinChecked { join, queue, known: None, pack: pack(), choice, rematch_of: Added(None) };
     PostTicket { request, opponent }.into()
 }

@@ -4,9 +4,9 @@ use proptest::prelude::*;
 use proptest::test_runner::TestCaseError;
 use serverv2_machine::{
     AddTime, Added, AssignedSeat, Assignment, ChangeWebhooks, Clocks, Command, CorrespondenceView,
-    Digest, EndLogins, JoinChecked, JoinQueue, LeaveCorrespondence, LinkPlayer, Machine,
-    MemoryRecords, OpenCorrespondence, PostTicket, RecordTurn, Records, RemoveWebhooks, RoomId,
-    RuleSetChoice, SessionKey, SetHoliday, SetWebhooks, StartBattle, Turn, WantedOpponent,
+    DeclineRematch, Digest, EndLogins, JoinChecked, JoinQueue, LeaveCorrespondence, LinkPlayer,
+    Machine, MemoryRecords, OpenCorrespondence, PostTicket, RecordTurn, Records, RemoveWebhooks,
+    RoomId, RuleSetChoice, SessionKey, SetHoliday, SetWebhooks, StartBattle, Turn, WantedOpponent,
     WebhookChange, WebhooksView,
 };
 
@@ -24,7 +24,7 @@ pub(crate) struct CorrespondenceStep {
 }
 
 pub(crate) fn step() -> impl Strategy<Value = CorrespondenceStep> {
-    (actor(), any::<usize>(), 0..29u8).prop_map(|(actor, choice, action)| CorrespondenceStep {
+    (actor(), any::<usize>(), 0..41u8).prop_map(|(actor, choice, action)| CorrespondenceStep {
         actor,
         choice,
         action,
@@ -38,17 +38,25 @@ pub(crate) fn command(
     room: RoomId,
     machine: &Machine,
 ) -> Command {
-    let post = |opponent| {
+    let post_for = |opponent, rematch_of| {
         let (session, socket) = (session.clone(), "k0".parse().unwrap());
         let join = JoinQueue { session, socket, team: "[]".into(), clocks: CLOCKS };
         // As on a real node, no live battle uses this rule set.
         let mut queue = crate::queues::queue_config(u8::from(choice.is_multiple_of(3)) * 2);
         queue.rule_set = format!("days-{}", queue.rule_set).parse().unwrap();
+        let rematch_of = Added(rematch_of);
         let pack = machine.active_pack().unwrap().clone();
         let choice = RuleSetChoice::Default;
-        PostTicket { request: JoinChecked { join, queue, known: None, pack, choice }, opponent }
+        PostTicket {
+            request: JoinChecked { join, queue, known: None, pack, choice, rematch_of },
+            opponent,
+        }
     };
+    let post = |opponent| post_for(opponent, None);
     match action {
+        28..33 => post_for(WantedOpponent::Anyone, Some(room)).into(),
+        33 => DeclineRematch { player: session.player, of: room }.into(),
+        34..40 => offer_live_rematch(session, room, machine),
         0..4 => post(WantedOpponent::Anyone).into(),
         4 => post(WantedOpponent::Invited).into(),
         5 => {
@@ -84,6 +92,21 @@ pub(crate) fn command(
         _ => LinkPlayer { player: session.player, external_id: (choice % 3).to_string().into() }
             .into(),
     }
+}
+
+/// Accepts an offer to this session's player, or else offers a rematch of this room.
+fn offer_live_rematch(session: SessionKey, room: RoomId, machine: &Machine) -> Command {
+    let offered = machine.rematch_offers(session.player).map(|(_, it)| it.of).next();
+    let (socket, clocks) = ("k0".parse().unwrap(), Clocks::live(30, 900, 1));
+    let join = JoinChecked {
+        join: JoinQueue { session, socket, team: "[]".into(), clocks },
+        queue: crate::queues::queue_config(0),
+        known: None,
+        pack: machine.active_pack().unwrap().clone(),
+        choice: RuleSetChoice::Default,
+        rematch_of: Added(offered.or(Some(room))),
+    };
+    join.into()
 }
 
 /// Starts a battle between this session's player and some other player who is connected.

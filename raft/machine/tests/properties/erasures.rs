@@ -71,6 +71,10 @@ fn command(reference: &Reference, player: PlayerId, selector: u8) -> Command {
         1 => ErasureStep::Deleted(player),
         2 => ErasureStep::RemoveMentions(player, mentions(reference, player)),
         3 => ErasureStep::Finish(player),
+        // A node only lists a player about whom the cluster has no data.
+        4 if reference.machine.all_tickets_of(player).next().is_some() => {
+            ErasureStep::Begin(player)
+        }
         4 => ErasureStep::List(vec![player.into()]),
         5 => ErasureStep::ScrubNow,
         6 => ErasureStep::Scrubbed(u64::MAX),

@@ -100,6 +100,8 @@ impl EffectModel {
             Effect::SeatBound { .. }
             | Effect::GameSeat { .. }
             | Effect::CorrespondenceChanged { .. }
+            | Effect::RematchOffersChanged { .. }
+            | Effect::RematchDeclined { .. }
             | Effect::CoordinatorMoved { .. }
             | Effect::NodeMarkedDead { .. }
             | Effect::PlayerVerified { .. }

@@ -8,10 +8,10 @@ use proptest::prelude::*;
 use proptest::test_runner::TestCaseError;
 use serverv2_machine::limits::RATING_HISTORY_MAX;
 use serverv2_machine::{
-    Applied, BattleMode, BlockPlayer, BlocksView, Clocks, Command, Effect, JoinChecked, JoinQueue,
-    JoinRuleSetQueue, Machine, MarkRatingsStored, MemoryRecords, Pairing, PlayerId, QueueConfig,
-    RATING_START, Rating, RatingSystem, RatingWindow, RatingsView, Readmission, RecheckTicket,
-    Records, RoomId, RuleSetChoice, RuleSetId, Seat, SessionKey, SocketId,
+    Added, Applied, BattleMode, BlockPlayer, BlocksView, Clocks, Command, Effect, JoinChecked,
+    JoinQueue, JoinRuleSetQueue, Machine, MarkRatingsStored, MemoryRecords, Pairing, PlayerId,
+    QueueConfig, RATING_START, Rating, RatingSystem, RatingWindow, RatingsView, Readmission,
+    RecheckTicket, Records, RoomId, RuleSetChoice, RuleSetId, Seat, SessionKey, SocketId,
 };
 
 use crate::steps::{Actor, actor};
@@ -70,7 +70,9 @@ pub(crate) fn command(
         QueueAction::JoinChecked { queue, is_current } => {
             let pack = if is_current { active } else { other_pack };
             let JoinRuleSetQueue { join, queue, known } = join(queue);
-            JoinChecked { join, queue, known, pack, choice: RuleSetChoice::Default }.into()
+            let rematch_of = Added(None);
+            JoinChecked { join, queue, known, pack, choice: RuleSetChoice::Default, rematch_of }
+                .into()
         }
         QueueAction::Recheck { queue: queue_index } => {
             let held = machine.held_tickets().next().map(|it| (it.session.clone(), it.position));
@@ -126,6 +128,8 @@ pub(crate) struct QueueModel {
     blocks: BTreeSet<(PlayerId, PlayerId)>,
     /// Sessions whose tickets were held before the proposal.
     held: BTreeSet<SessionKey>,
+    /// Whether a rematch was on offer before the proposal.
+    had_offers: bool,
 }
 
 impl QueueModel {
@@ -142,6 +146,8 @@ impl QueueModel {
                     let mode = machine.room(*room).and_then(|view| view.mode).cloned();
                     if let Some(mode) = mode.as_ref().filter(|mode| mode.private_room.is_none())
                         && !matches!(applied.outcome, Ok(serverv2_machine::Reply::Started(_)))
+                        // A rematch is unrated.
+                        && (mode.rating.is_some() || !self.had_offers)
                         && !setup
                             .players
                             .iter()
@@ -177,6 +183,7 @@ impl QueueModel {
                 _ => {}
             }
         }
+        self.had_offers = machine.all_tickets().any(|ticket| ticket.rematch.is_some());
         self.held = machine.held_tickets().map(|ticket| ticket.session.clone()).collect();
         let list =
             |by: PlayerId| BlocksView::new(records).list(by).into_iter().map(move |it| (by, it));

@@ -101,7 +101,7 @@ impl World {
             | "log-in" => self.correspondence_command(name, args)?,
             "confirm" | "step" => self.step_command(name, args)?,
             "store-pack" => store_pack(args)?,
-            "queue" | "block" | "unblock" | "keep-ratings" | "found-rating"
+            "queue" | "decline" | "block" | "unblock" | "keep-ratings" | "found-rating"
             | "open-private-room" | "join-private-room" | "start-private-room" | "private-room"
             | "recheck" => self.matchmaking_command(name, args)?,
             _ => return Err(format!("unknown command {name}").into()),

@@ -64,6 +64,7 @@ impl World {
         args: &mut ArgumentConsumer<'_>,
     ) -> Result<Command, ScriptError> {
         let (session, queue) = (self.session(session)?, queue_config(positional(args)?)?);
+        let rematch_of = Added(args.take_key("rematch").map(|it| self.room(it)).transpose()?);
         let opponent = match (args.take_key("accept"), args.next_pos()) {
             (Some(name), _) => {
                 let player = self.player(name);
@@ -79,7 +80,7 @@ impl World {
         let pack = self.machine.active_pack().ok_or("no pack is active")?.clone();
         let choice = RuleSetChoice::Named(queue.rule_set.clone());
         let join = JoinQueue { session, socket: "any".parse()?, team: "[]".into(), clocks: CLOCKS };
-        let request = JoinChecked { join, queue, known: None, pack, choice };
+        let request = JoinChecked { join, queue, known: None, pack, choice, rematch_of };
         Ok(PostTicket { request, opponent }.into())
     }
 

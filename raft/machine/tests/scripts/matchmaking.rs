@@ -8,12 +8,12 @@ use std::fmt::Write as _;
 
 use goldenscript::ArgumentConsumer;
 use serverv2_machine::{
-    BlockPlayer, ChangePrivateRoom, CheckedTeam, Clocks, CodeHash, Command, HashedPassword,
-    JoinChecked, JoinPrivateRoom, JoinQueue, JoinRuleSetQueue, Machine, MarkRatingsStored,
-    OpenPersistentRoom, OpenPrivateRoom, Pairing, PrivateRoomChange, PrivateRoomCode,
-    PrivateRoomConfig, QueueConfig, Rating, RatingSystem, RatingWindow, RatingsView, Readmission,
-    RecheckTicket, RuleSetChoice, RuleSetId, SessionKey, StartCheckedPrivateRoom, StartPrivateRoom,
-    WallTime,
+    Added, BlockPlayer, ChangePrivateRoom, CheckedTeam, Clocks, CodeHash, Command, DeclineRematch,
+    HashedPassword, JoinChecked, JoinPrivateRoom, JoinQueue, JoinRuleSetQueue, Machine,
+    MarkRatingsStored, OpenPersistentRoom, OpenPrivateRoom, Pairing, PrivateRoomChange,
+    PrivateRoomCode, PrivateRoomConfig, QueueConfig, Rating, RatingSystem, RatingWindow,
+    RatingsView, Readmission, RecheckTicket, RuleSetChoice, RuleSetId, SessionKey,
+    StartCheckedPrivateRoom, StartPrivateRoom, WallTime,
 };
 
 use crate::packs::pack;
@@ -57,6 +57,10 @@ impl World {
             let games = number(positional(args)?)?;
             let stored = vec![(self.player(first), rule_set, games)];
             return Ok(MarkRatingsStored { stored, found: Vec::new() }.into());
+        }
+        if name == "decline" {
+            let of = self.room(positional(args)?)?;
+            return Ok(DeclineRematch { player: self.player(first), of }.into());
         }
         if name == "found-rating" {
             let rule_set: RuleSetId = positional(args)?.parse()?;
@@ -125,8 +129,10 @@ impl World {
         let known = args.take_key("known").map(number::<u32>).transpose()?;
         let known = known.map(|value| Rating { value, wins: 40, ..Rating::new(WallTime(1)) });
         let choice = RuleSetChoice::Named(queue.rule_set.clone());
-        Ok(match args.take_key("for").map(pack) {
-            Some(pack) => JoinChecked { join, queue, known, pack, choice }.into(),
+        let rematch_of = Added(args.take_key("rematch").map(|it| self.room(it)).transpose()?);
+        let active = self.machine.active_pack().filter(|_| rematch_of.is_some()).cloned();
+        Ok(match args.take_key("for").map(pack).or(active) {
+            Some(pack) => JoinChecked { join, queue, known, pack, choice, rematch_of }.into(),
             None => JoinRuleSetQueue { join, queue, known }.into(),
         })
     }

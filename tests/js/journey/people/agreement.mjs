@@ -45,7 +45,7 @@ export async function disagreements(person, truth) {
   if (expected.reason) checks.reason = [screen.text.includes(expected.reason), 'is not told why the server has disconnected them']
   else {
     checks.seat = [Boolean(battle) === (screen.name === 'battle'), battle ? 'does not see their battle' : 'sees a battle that is over']
-    checks.queue = [truth.queued.includes(name) === (screen.name === 'looking'), 'disagrees with the queue']
+    checks.queue = [truth.queued.includes(name) === (screen.name === 'looking' || screen.buttons.includes('Cancel')), 'disagrees with the queue']
     checks.announcement = [screen.text.includes(expected.announcement ?? ''), 'does not see the announcement']
     checks.link = [!expected.isVisiting || screen.name !== 'lobby' || /invites you|no longer valid/.test(screen.text), 'is not told what has become of a link']
     checks.invitation = [!expected.link || screen.name !== 'lobby', 'is not in the room of a valid invitation']

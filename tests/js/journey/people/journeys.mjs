@@ -33,7 +33,7 @@ function interruption(dice, who) {
     [2, [[`clock ${who} ${dice.pick([-30, 900])}`]]],
     [2, [[`doubleresign ${who}`]]],
     [1, [[`help ${who}`]]],
-    [3, [[`${dice.pick(['find', 'cancel', 'invite', 'bot', 'again', 'home'])} ${who}`]]],
+    [3, [[`${dice.pick(['find', 'cancel', 'invite', 'bot', 'again', 'decline', 'home'])} ${who}`]]],
     [1.5, [[`kick ${who}`], [`find ${who}`]]],
     [1, [[`ban ${who}`], [`find ${who}`, `unban ${who}`, `reload ${who}`]]],
     [1.5, [['announce']]],
@@ -47,7 +47,7 @@ function generate(seed) {
   const scene = () => {
     const [a, b] = dice.some(ROLES, 2)
     const lines = dice.weighted([
-      [2, [`find ${a}`, `find ${b}`, ...battle(dice, [a, b])]],
+      [2, [`find ${a}`, `find ${b}`, ...battle(dice, [a, b]), `again ${a}`, `${dice.pick(['again', 'decline'])} ${b}`]],
       [3, [`invite ${a}`, `accept ${b} ${a}`, ...battle(dice, [a, b]), `again ${b}`, `again ${a}`, ...battle(dice, [a, b])]],
       [1, [`bot ${a}`, ...battle(dice, [a]), `again ${a}`, `resign ${a}`]],
     ])

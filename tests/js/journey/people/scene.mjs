@@ -102,7 +102,8 @@ const expel = (path, body) => present(async (person, scene) => {
 /** @type {Record<string, Action>} */
 export const ACTIONS = {
   find: button('Find an opponent'),
-  cancel: button('Stop looking'),
+  cancel: button('Stop looking', 'Cancel'),
+  decline: button('Decline'),
   invite: button('Invite a friend'),
   bot: button('Play against a bot'),
   again: button('Play again'),

@@ -23,6 +23,7 @@ pub(super) fn event_doc(event: Event) -> EventDoc {
                 "team": {"description": "The team, if the game has teams."},
                 "invite": {"type": "boolean", "description": "Waits for a friend instead of for any opponent."},
                 "invitation": {"type": "string", "description": "The code of an invitation to accept."},
+                "rematchOf": {"type": "string", "description": "An ended battle, to offer or accept its rematch."},
             }})),
             json!({"type": "object", "required": ["ticketId", "invitation", "roomId"], "properties": {
                 "ticketId": id(),
@@ -36,6 +37,7 @@ pub(super) fn event_doc(event: Event) -> EventDoc {
                 "GAMES_FULL",
                 "INVITATION_NOT_FOUND",
                 "OWN_INVITATION",
+                "REMATCH_UNAVAILABLE",
                 "INVALID_STATE",
             ],
         ),

@@ -45,6 +45,11 @@ pub(super) fn for_event(event: Event) -> EventText {
             "Leave the queue.",
             "Also succeeds if this session is not queued. A match that was already made is not cancelled.",
         ),
+        Event::DeclineRematch => (
+            "Decline the offer of a rematch.",
+            "Also succeeds if it no longer exists. To accept it, send `rematchOf` with `joinMatchmaking` or \
+             `requestCorrespondence`.",
+        ),
         Event::Ready => (
             "Mark this player as ready for the battle.",
             "The battle starts when both players are ready. If they are not ready by the rule set's deadline (90 \
@@ -156,8 +161,9 @@ pub(super) fn for_push(push: Push) -> EventText {
              exceeding it is disconnected.",
         ),
         Push::MatchmakingError => (
-            "Another pack was activated, and the player's team or rule set is no longer valid.",
-            "A queued player has lost their place, and `roomClosed` follows. A player in a private room is no longer ready.",
+            "A new pack rejects the player's team or rule set, or their offer of a rematch was declined.",
+            "A queued player has lost their place; after a new pack, `roomClosed` follows. A player in a private room is no \
+             longer ready.",
         ),
         Push::PrivateRoomEvent => (
             "An event in the private room.",
@@ -177,6 +183,10 @@ pub(super) fn for_push(push: Push) -> EventText {
             "The messages of a correspondence battle since the player's last choice.",
             "Only in the extended protocol, whenever the player opens the battle or reconnects. Skip those whose \
              `sequenceId` you have seen.",
+        ),
+        Push::RematchOffers => (
+            "The rematches that other players offer.",
+            "Only in the extended protocol: whenever they change, and on connecting if there are any.",
         ),
         Push::CorrespondenceChanged => (
             "The player's correspondence battles have changed.",

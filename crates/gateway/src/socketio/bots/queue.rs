@@ -67,6 +67,7 @@ fn queue_of<'a>(ticket: &TicketView<'a>) -> Option<&'a RuleSetId> {
 fn is_waiting_player(machine: &Machine, ticket: &TicketView<'_>) -> bool {
     !ticket.session.player.is_bot()
         && !ticket.suspended
+        && ticket.rematch.is_none()
         && machine.live_seat_of(ticket.session).is_none()
 }
 

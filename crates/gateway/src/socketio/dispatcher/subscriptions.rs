@@ -58,6 +58,7 @@ impl Dispatcher {
         }
         self.update_spectator(&local.session);
         self.notify_ticket_expired(local);
+        self.notify_offers(local);
         match info {
             Some(info) => self.attach_to_seat(local, &info, attachment),
             None if attachment == Attachment::Returned => self.spectators.send_missed_end(local),
@@ -72,6 +73,7 @@ impl Dispatcher {
                 session_id: local.session.session.as_str(),
                 is_queued: ticket.is_some(),
                 rule_set_id: ticket.and_then(|it| it.queue).map(|(it, _)| it.rule_set.as_str()),
+                rematch_of: ticket.and_then(|it| it.rematch).map(|it| it.of),
             };
             local.push(Push::SessionOpened, &opened);
         });

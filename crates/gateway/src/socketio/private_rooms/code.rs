@@ -6,7 +6,7 @@
 use std::sync::Arc;
 
 use serde_json::{Value as Json, json};
-use serverv2_machine::{PrivateRoom, PrivateRoomCode, SessionKey};
+use serverv2_machine::{PrivateRoom, PrivateRoomCode, RoomId, SessionKey, SharedLink};
 use unicode_normalization::UnicodeNormalization;
 
 use crate::socketio::Gateway;
@@ -43,19 +43,27 @@ impl Gateway {
         parse(payload.get("roomCode")?.as_str()?, exists)
     }
 
-    /// Looks up the room of a link for a visitor who is not connected. Such visitors share one player's limit on wrong
-    /// codes at their IP address. Returns `None` once they have reached it.
-    pub fn linked_room(&self, code: &str, address: &str) -> Option<Option<Arc<PrivateRoom>>> {
+    /// Looks up the room of a link for a visitor who is not connected, and the last battle that the link has led to. Such
+    /// visitors share one player's limit on wrong codes at their IP address. Returns `None` once they have reached it.
+    pub fn linked_room(
+        &self,
+        code: &str,
+        address: &str,
+    ) -> Option<(Option<Arc<PrivateRoom>>, Option<RoomId>)> {
         let visitor = VISITOR.parse().ok()?;
         if self.guesses.is_blocked(address, visitor) {
             return None;
         }
-        let Some(code) = self.room_code(&json!({"roomCode": code})) else { return Some(None) };
-        let room = self.cluster.read(|machine, _| machine.private_room(&code).cloned()).value;
-        if room.is_none() {
+        let Some(code) = self.room_code(&json!({"roomCode": code})) else {
+            return Some((None, None));
+        };
+        let found = self.cluster.read(|machine, records| {
+            (machine.private_room(&code).cloned(), SharedLink::Room(&code).battle(records))
+        });
+        if let (None, None) = found.value {
             self.guesses.record_miss(address, visitor, &code);
         }
-        Some(room)
+        Some(found.value)
     }
 
     /// Whether the payload names the session's own room in another spelling. The web page compares the code as typed

@@ -80,6 +80,8 @@ enum Reason {
     NoRules,
     /// The cluster has reached its battle limit.
     TooManyBattles,
+    /// The player has offered a rematch, which has yet to be accepted.
+    OffersRematch,
     /// No other player is waiting.
     Alone,
     /// All other tickets belong to blocked players, to players who have blocked this one, or to the player's own
@@ -189,6 +191,7 @@ impl Reason {
             WaitReason::InBattle(_) => Self::Fighting,
             WaitReason::NoPack => Self::NoRules,
             WaitReason::TooManyBattles => Self::TooManyBattles,
+            WaitReason::OffersRematch => Self::OffersRematch,
             WaitReason::Alone => Self::Alone,
             WaitReason::NoEligibleOpponent => Self::NobodyAllowed,
             WaitReason::RematchDelayed { .. } => Self::FoughtJustNow,
@@ -208,6 +211,7 @@ fn english(why: Option<WaitReason>, now: LogTime) -> String {
         WaitReason::InBattle(_) => "still in a battle; matching resumes when it ends".into(),
         WaitReason::NoPack => "no pack is active, so there are no rules to play with".into(),
         WaitReason::TooManyBattles => "the cluster has reached its battle limit".into(),
+        WaitReason::OffersRematch => "the offer of a rematch has not been accepted yet".into(),
         WaitReason::Alone => "no other player is waiting".into(),
         WaitReason::NoEligibleOpponent => {
             "all other tickets are blocked or the player's own".into()
@@ -231,6 +235,7 @@ fn chinese(why: Option<WaitReason>, now: LogTime) -> String {
         WaitReason::InBattle(_) => "上一场对战尚未结束，结束后即可匹配".into(),
         WaitReason::NoPack => "服务器尚未启用对战规则".into(),
         WaitReason::TooManyBattles => "当前对战数量已达上限，请稍候".into(),
+        WaitReason::OffersRematch => "正在等待对手接受再战".into(),
         WaitReason::Alone => "暂时没有其他玩家在等待".into(),
         WaitReason::NoEligibleOpponent => "其他等待中的玩家已被屏蔽，或为同一玩家".into(),
         WaitReason::RematchDelayed { until } => {
@@ -285,6 +290,7 @@ mod tests {
             WaitReason::InBattle(room),
             WaitReason::NoPack,
             WaitReason::TooManyBattles,
+            WaitReason::OffersRematch,
             WaitReason::Alone,
             WaitReason::NoEligibleOpponent,
             WaitReason::RematchDelayed { until },

@@ -162,6 +162,8 @@ fn entities(effect: &Effect) -> (Option<MirrorEntity>, Option<MirrorEntity>) {
         }
         Effect::ReportClosed { .. }
         | Effect::CorrespondenceChanged { .. }
+        | Effect::RematchOffersChanged { .. }
+        | Effect::RematchDeclined { .. }
         | Effect::DigestReported { .. }
         | Effect::NodeMarkedDead { .. }
         | Effect::PrivateRoomChanged(_)

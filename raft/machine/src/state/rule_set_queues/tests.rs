@@ -32,6 +32,7 @@ fn add_ticket(machine: &mut Machine, name: &str, position: u64, search_at: Optio
         clocks: Clocks::live(30, 900, 1_000),
         key: None,
         suspended: None,
+        rematch: crate::Added(None),
     };
     machine.queue.put(&session, ticket);
     let config = QueueConfig { rule_set: name.parse().unwrap(), ..QueueConfig::casual() };

@@ -1,0 +1,39 @@
+//! The command that declines a rematch. An offer is a [`JoinChecked`](crate::JoinChecked) or a
+//! [`PostTicket`](crate::PostTicket). See [`crate::state::rematches`].
+
+use std::fmt;
+
+use serde::{Deserialize, Serialize};
+
+use super::CommandHandler;
+use crate::applied::Done;
+use crate::ids::{PlayerId, RoomId};
+use crate::levels::REMATCH_LEVEL;
+use crate::rejection::Rejection;
+use crate::state::{ApplyContext, Machine};
+
+/// Removes all offers of a battle's rematch. Succeeds even if there are none, or if the battle is not the player's.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct DeclineRematch {
+    /// The player who declines.
+    pub player: PlayerId,
+    /// The battle that has ended.
+    pub of: RoomId,
+}
+
+impl CommandHandler for DeclineRematch {
+    const POSITION: u32 = 83;
+    const KIND: u8 = 96;
+    const LEVEL: u32 = REMATCH_LEVEL;
+
+    fn apply(&self, machine: &mut Machine, ctx: &mut ApplyContext<'_>) -> Result<Done, Rejection> {
+        machine.decline_rematches(ctx, self.player, |it| it.of == self.of);
+        Ok(Done)
+    }
+}
+
+impl fmt::Display for DeclineRematch {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "decline-rematch {} by {}", self.of, self.player)
+    }
+}

@@ -1,0 +1,52 @@
+// Rematches on /play/ outside private rooms.
+
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+
+import { friends, inspect } from './friends.mjs'
+import { press, result } from './pages.mjs'
+
+const { serve, open, pair } = friends()
+
+/** @param {import('playwright-core').Page} page @param {string} text */
+const reads = (page, text) => page.locator('#rematch', { hasText: text }).waitFor()
+
+test('a rematch after the queue can be declined, withdrawn and accepted, and swaps the seats', async () => {
+  const { url } = await serve()
+  const [ann, bob] = [await open(`${url}/play/`, 'Ann'), await open(`${url}/play/`, 'Bob')]
+  await press(ann, 'Find an opponent')
+  await ann.getByText('1 waiting').waitFor()
+  await press(bob, 'Find an opponent')
+  await press(ann, 'win')
+  await press(ann, 'Play again')
+  await Promise.all([reads(ann, 'Waiting for Bob'), reads(bob, 'Ann wants to play again.')])
+  await inspect(bob, 'rematch-offered')
+  await press(bob, 'Decline')
+  await reads(ann, 'Your opponent does not want to play again.')
+
+  await press(bob, 'Play again')
+  await reads(ann, 'Bob wants to play again.')
+  await press(bob, 'Cancel')
+  await ann.getByRole('button', { name: 'Decline' }).waitFor({ state: 'hidden' })
+  await press(ann, 'Back to the start')
+  await press(bob, 'Play again')
+  await ann.locator('#games', { hasText: 'Bob wants to play again.' }).waitFor()
+  await inspect(ann, 'rematch-in-lobby')
+  await press(ann, 'Play again')
+  await press(bob, 'win')
+  await result(ann, 'You have lost')
+  assert.equal(await ann.locator('#rating').innerText(), '')
+})
+
+test('the offer of a correspondence rematch waits for an opponent who is offline', async () => {
+  const node = await serve()
+  const { ann, bob, link } = await pair(node, { mode: 'Slow' })
+  await bob.goto('about:blank')
+  await ann.goto(link)
+  await press(ann, 'win')
+  await press(ann, 'Play again')
+  await reads(ann, 'Waiting for Bob')
+  await bob.goto(`${node.url}/play/`)
+  await press(bob, 'Play again')
+  await bob.locator('#said', { hasText: 'Your turn' }).waitFor()
+})
