@@ -48,7 +48,7 @@ async function placed(pair) {
 }
 
 /** Plays new battles with this pack. */
-const activate = id => cluster.nodes[0].operate('cluster', 'activate-pack', id)
+const activate = id => cluster.nodes[0].operate('cluster', 'activate-pack', id, '--timeout=100')
 
 /** What this player sees in another tab, at this node. */
 async function seenAt(node, player) {
