@@ -84,6 +84,11 @@ function reasonsOf(status, me) {
       ? [{ key: `${own.id} ${!result}`, text: result ? say.over : say.hasStarted, stays: false }]
       : []),
     ...(guest ? [{ key: `guest ${guest.playerId}`, text: say.waitsInRoom(guest.playerName), stays: true }] : []),
+    ...status.rematchOffers.map(({ roomId, playerName }) => ({
+      key: `rematch ${roomId}`,
+      text: say.wantsRematch(playerName),
+      stays: false,
+    })),
     ...due.map(({ roomId }) => ({ key: roomId, text: say.yourTurn, stays: true })),
   ]
 }

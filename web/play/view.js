@@ -77,6 +77,7 @@ export function draw(state) {
     battle: screen === 'battle',
     lobby: screen !== 'battle' && screen !== 'pause',
     looking: screen === 'looking',
+    'no-opponent': !status.queue?.rematchOf,
     busy: screen === 'busy',
     room: screen === 'room',
     start: screen === 'lobby' && !needsLogin(),

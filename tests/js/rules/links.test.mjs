@@ -1,6 +1,5 @@
 // Links to /play/, and players who return to it.
 
-import assert from 'node:assert/strict'
 import { test } from 'node:test'
 
 import { friends, inspect } from './friends.mjs'
