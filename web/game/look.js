@@ -2,6 +2,9 @@
 
 /** @import { Schema } from './form.js' */
 /** @import { Json } from './json.js' */
+/** @import { Extent } from './scale.js' */
+
+import { nextFit, UNSCALED } from './scale.js'
 
 /**
  * What a look draws; docs/rules.md describes the fields.
@@ -26,6 +29,7 @@
  * @typedef {object} Owner
  * @property {(choice: Json, turn: number) => Promise<boolean>} choose Resolves to whether the choice was accepted.
  * @property {() => void} changed Follows `about`, `error`, `warning` and `isWide`.
+ * @property {boolean} [scales] Whether a look that exports `fit` is scaled down until it fits.
  * @property {() => Promise<string>} [findNode] Resolves to the URL of a node that answers.
  * @property {{get: () => string | undefined, set: (json: string) => void}} [storage] Keeps the look's `localStorage`.
  */
@@ -37,6 +41,8 @@ const START_MS = 30_000
 /** A frame that has not answered this long after it has loaded shows the browser's error page. */
 const ANSWER_MS = 3_000
 const RETRY_MS_MAX = 15_000
+/** A look that has kept its size this long has adapted to its frame. */
+const SETTLED_MS = 120
 const RUNTIME = {
   inside: 'look/inside.js',
   assets: 'look/assets.js',
@@ -78,8 +84,14 @@ export class Look {
   error = ''
   /** Its last error, even if it still draws. */
   warning = ''
-  /** Whether it uses all the width that it gets. */
-  isWide = false
+  #wantsWidth = false
+  #scales = false
+  #fit = UNSCALED
+  #isActualSize = false
+  /** The width of the page for which `#fit` holds. */
+  #pageWidth = innerWidth
+  /** @type {ReturnType<typeof setTimeout> | undefined} */
+  #fitTimer
   #place
   #look
   #owner
@@ -104,6 +116,46 @@ export class Look {
     this.#look = look
     this.#owner = owner
     this.#start()
+  }
+
+  /** Whether it uses all the width that it gets. */
+  get isWide() {
+    return this.#wantsWidth || this.#fit.scale !== undefined
+  }
+
+  /** Undefined unless the look is too large for its frame. */
+  get isActualSize() {
+    return (this.#fit.scale ?? 1) < 1 ? this.#isActualSize : undefined
+  }
+
+  /** Switches between the size at which the look fits and its own. */
+  toggleSize() {
+    this.#isActualSize = !this.#isActualSize
+    this.#scaleTo(this.#fit)
+  }
+
+  /** @param {typeof UNSCALED} fit */
+  #scaleTo(fit) {
+    this.#fit = fit
+    this.#place.classList.toggle('scaled', fit.scale !== undefined)
+    this.#place.style.setProperty('--scale', String(this.#isActualSize ? 1 : (fit.scale ?? 1)))
+    this.#owner.changed()
+  }
+
+  /** @param {Extent[]} extents @param {HTMLIFrameElement} frame */
+  #measured(extents, frame) {
+    if (this.#isActualSize || frame.clientWidth === 0) return
+    const hasTurned = this.#pageWidth !== innerWidth
+    this.#pageWidth = innerWidth
+    if (hasTurned && this.#fit.scale !== undefined) this.#scaleTo({ ...UNSCALED, scale: 1 })
+    // A measurement of an earlier frame is followed by a new one. Scroll bars make up the difference.
+    const isCurrent = [frame.clientWidth, frame.clientHeight].every((length, axis) => Math.abs(length - extents[axis].frame - 10) <= 11)
+    if (!isCurrent) return
+    const next = nextFit(this.#fit, extents)
+    if (next === this.#fit) return
+    this.#scaleTo(next)
+    // A frame that already had all free space stays as it is, and the look reports nothing new.
+    if (!next.before) this.#fitTimer = setTimeout(() => this.#measured(extents, frame), SETTLED_MS)
   }
 
   /** Starts the look again from another node, if it has assets and the one that serves them has died. */
@@ -183,12 +235,16 @@ export class Look {
         // The picture with the choice's result goes first.
         return void setTimeout(() => port.postMessage({ number: Number(data.number), isAccepted }))
       }
-      case 'size':
+      case 'size': {
         frame.style.setProperty('--height', `${Math.min(Number(data.height), HEIGHT_MAX)}px`)
         frame.classList.toggle('tall', data.isTall === true)
-        if (this.isWide === (data.isWide === true)) return
-        this.isWide = !this.isWide
+        clearTimeout(this.#fitTimer)
+        const extents = [0, 1].map(axis => ({ content: Number(data.extents?.[axis]?.content), frame: Number(data.extents?.[axis]?.frame) }))
+        if (this.#scales) this.#fitTimer = setTimeout(() => this.#measured(extents, frame), SETTLED_MS)
+        if (this.#wantsWidth === (data.isWide === true)) return
+        this.#wantsWidth = !this.#wantsWidth
         return this.#owner.changed()
+      }
       case 'open':
         return void (/^https?:\/\//i.test(data.link) && open(data.link, '_blank', 'noopener,noreferrer'))
       case 'store':
@@ -202,6 +258,7 @@ export class Look {
       case 'error':
         return this.#report(text(data.error))
       case 'about':
+        this.#scales = this.#owner.scales === true && data.fit === true
         this.about = {
           title: text(data.title, 60),
           about: text(data.about),
@@ -228,6 +285,9 @@ export class Look {
 
   remove() {
     clearTimeout(this.#timer)
+    clearTimeout(this.#fitTimer)
+    this.#fit = UNSCALED
+    this.#place.classList.remove('scaled')
     this.#running?.port.close()
     this.#running?.frame.remove()
     this.#running = undefined

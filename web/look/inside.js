@@ -141,7 +141,7 @@ export async function start({ dom, theme, code, teams, ...files }, port, load) {
     if (look.fill === true) fill()
     const { title, about, cover, offersChoices, offersOptional } = look
     const names = teams.map(team => team !== null && look.teamName?.(team))
-    port.postMessage({ type: 'about', title, about, cover, offersChoices, offersOptional, teams: names })
+    port.postMessage({ type: 'about', title, about, cover, offersChoices, offersOptional, teams: names, fit: look.fit === true })
   } catch (error) {
     return cannotDraw(error)
   }

@@ -25,7 +25,8 @@ function isUsed(selector) {
   }
 }
 
-/** @typedef {{height: number, isTall: boolean, isWide: boolean}} Size The frame of a tall or wide look gets all free space in that direction. */
+/** @typedef {{height: number, isTall: boolean, isWide: boolean, extents: {content: number, frame: number}[]}} Size
+ *   The frame of a tall or wide look gets all free space in that direction. `extents` has the width and the height. */
 
 /**
  * Reports the size whenever it changes. Returns a function that measures at once, and one that asks for the whole space.
@@ -35,12 +36,16 @@ function isUsed(selector) {
 export function watchSize(expected, report) {
   const { body, documentElement: root } = document
   // Neither is ever taken back: the look would then change its size, and be measured again without end.
-  const size = { height: 0, isTall: false, isWide: false }
+  /** @type {Size} */
+  const size = { height: 0, isTall: false, isWide: false, extents: [] }
   let [reported, ruleCount, isScheduled] = ['', 0, false]
 
   /** The rules that depend on the window. @type {{selector: string, text: string}[]} */
   let relative = []
   let [last, growths, isTouched] = [{ frame: 0, excess: 0 }, 0, false]
+
+  /** The lowest point that content outside the flow, such as a menu, has reached. */
+  let lowest = 0
 
   function readStyles() {
     const sheets = [...document.styleSheets].filter(sheet => !sheet.href)
@@ -70,7 +75,13 @@ export function watchSize(expected, report) {
         (document.elementFromPoint(part * root.clientWidth, Math.ceil(bottom)) ?? root) !== root
       if (!size.isTall && scrollY === 0 && [0.1, 0.5, 0.9].some(isBelow)) height < EMPTY_PX ? fill() : (size.isTall = true)
       size.isWide ||= root.scrollWidth > root.clientWidth
-      size.height = Math.ceil(root.getBoundingClientRect().height) + 1
+      const inFlow = Math.ceil(root.getBoundingClientRect().height) + 1
+      if (root.scrollHeight > Math.max(inFlow, root.clientHeight)) lowest = root.scrollHeight
+      size.height = Math.max(inFlow, lowest)
+      size.extents = [
+        { content: root.scrollWidth, frame: root.clientWidth },
+        { content: root.scrollHeight, frame: root.clientHeight },
+      ]
       const now = { frame: root.clientHeight, excess: size.height - root.clientHeight }
       if (now.frame !== last.frame) growths = now.frame > last.frame && now.excess > 0 && now.excess === last.excess ? growths + 1 : 0
       last = now

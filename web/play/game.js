@@ -72,6 +72,7 @@ export function loadLook({ look: code, hasAssets, digest, teams, id }) {
           choose: (choice, turn) => listeners.choose(choice, turn),
           changed: () => listeners.changed(),
           findNode,
+          scales: true,
           storage: { get: () => profile.get(`look.${id}`), set: json => profile.set(`look.${id}`, json) },
         },
       )

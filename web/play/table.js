@@ -223,6 +223,13 @@ function otherButtons() {
   return h(
     'div',
     { key: 'others', class: 'others' },
+    look?.isActualSize !== undefined &&
+      !battle.isPlain &&
+      h(
+        'button',
+        { key: 'size', type: 'button', class: 'quiet', onclick: () => look?.toggleSize() },
+        look.isActualSize ? words().fit : words().actualSize,
+      ),
     look &&
       !look.error &&
       h('button', { key: 'plain', type: 'button', class: 'quiet', onclick: toggle }, battle.isPlain ? words().showLook : words().showPlain),
@@ -294,7 +301,8 @@ export function tick() {
   const isWaiting = status.isCorrespondence && status.seat !== undefined && status.choices.length === 0 && latest.connection === 'online'
   at('hint').hidden = !isWaiting || Boolean(status.result)
   show(at('prompt'), !status.result && prompt)
-  const news = newsOf(latest, battle.pending !== undefined)
+  const isLoading = look && !look.about && !look.error && !battle.isPlain
+  const news = newsOf(latest, battle.pending !== undefined) ?? (isLoading ? say.loadingBoard : undefined)
   show(at('said'), news ?? prompt)
   at('said').classList.toggle('due', !news && status.choices.length > 0)
   look?.setClocks(knownClocks(latest))

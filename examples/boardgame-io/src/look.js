@@ -7,5 +7,7 @@ export const about = 'Take turns to drop a disc. The first line of four wins.'
 // The board brings its own styles and its own buttons.
 export const theme = false
 export const offersOptional = true
+// A board that is too large for the window is scaled down.
+export const fit = true
 
 export default toLook(Board)

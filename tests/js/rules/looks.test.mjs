@@ -27,6 +27,7 @@ test('a look gets the height of its content, or the whole space if it asks for t
     [styled('"height: 200px"'), 201, false],
     [styled('"height: 200px; width: 3000px"'), 201, true],
     [`export const css = '.unused { height: 100vh } div { background: url(data:,3vh) }'; ${styled('"height: 200px; max-width: 100vw"')}`, 201, false],
+    [styled('"position: absolute; top: 40px; height: 300px"'), 340, false],
     [styled('"height: 80vh"'), 'tall', false],
     [styled('"height: 100vh"'), 'tall', true],
     [styled('"position: absolute; inset: 0"'), 'tall', true],
@@ -37,6 +38,21 @@ test('a look gets the height of its content, or the whole space if it asks for t
     let size
     await until(() => `${expected} instead of ${size} for ${code}`, async () => String((size = await page.evaluate(() => window.read()))) === String(expected))
   }
+})
+
+test('a look with `fit` is scaled down, unless no scale helps or the player wants its size', async () => {
+  const code = `export const fit = true
+    export const css = 'body { margin: 0; padding: 0 }'
+    export default ({ h, choose }) => h('div', { style: 'width: 2000px; height: calc(100vh + 30px); text-align: right' }, h('button', { onclick: () => choose('win') }, 'Win'))`
+  const { ann } = await pair(await serve({ 'look.js': code }))
+  const excess = () => ann.frames()[1].evaluate(({ scrollWidth, clientWidth } = document.documentElement) => scrollWidth - clientWidth)
+  await press(ann, 'Actual size')
+  await until('the whole width', async () => (await excess()) > 900)
+  await press(ann, 'Fit')
+  await until('a board that fits', async () => (await excess()) <= 2 && (await ann.frames()[1].evaluate(() => innerWidth)) < 2_050)
+  const [box, point] = [await ann.locator('.look').boundingBox(), await look(ann).getByText('Win').evaluate(it => [it.offsetLeft + 9, it.offsetTop + 9, innerWidth])]
+  await ann.mouse.click(box.x + (point[0] * box.width) / point[2], box.y + (point[1] * box.width) / point[2])
+  await ann.locator('#end').waitFor()
 })
 
 /** Loads one asset in each way, and counts its visits. */

@@ -1,0 +1,31 @@
+// Finds the scale at which a look fits its frame. A smaller scale gives the look a larger window, to which it may adapt, so
+// this takes several steps.
+
+/** @typedef {{content: number, frame: number}} Extent In the look's own pixels. */
+/**
+ * @typedef {object} Fit
+ * @property {number} [scale] Absent while the look has fitted without help. At 1, it has all free space.
+ * @property {number[]} scrolling The axes, 0 for the width and 1 for the height, along which no scale helps.
+ * @property {{scale: number, axis: number, excess: number}} [before] The last step, until its result is measured.
+ */
+
+/** The smallest scales for the width and for the height. Scrolling down is the lesser evil. */
+const SCALES_MIN = [0.25, 0.45]
+const TOLERANCE_PX = 2
+
+/** @type {Fit} */
+export const UNSCALED = { scrolling: [] }
+
+/** Returns the next step, or the same value if there is none. @param {Fit} fit @param {Extent[]} extents The width and the height. @returns {Fit} */
+export function nextFit(fit, extents) {
+  const { scale, scrolling, before } = fit
+  const excess = extents.map(({ content, frame }) => content - frame)
+  // Content that is sized by the window, with a margin, overflows at every scale.
+  if (before && excess[before.axis] >= before.excess - 1) return { scale: before.scale, scrolling: [...scrolling, before.axis] }
+  const axis = excess.findIndex((pixels, axis) => pixels > TOLERANCE_PX && !scrolling.includes(axis))
+  if (axis === -1) return before ? { scale, scrolling } : fit
+  if (scale === undefined) return { scale: 1, scrolling }
+  const next = (scale * extents[axis].frame) / extents[axis].content
+  if (next < SCALES_MIN[axis]) return nextFit({ scale, scrolling: [...scrolling, axis] }, extents)
+  return { scale: next, scrolling, before: { scale, axis, excess: excess[axis] } }
+}
