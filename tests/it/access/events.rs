@@ -138,7 +138,7 @@ impl RoomFixture {
                 json!({"targetPlayerId": other, "signal": signal})
             }
             "joinSpectateBattle" | "leaveSpectateBattle" => json!({"battleRoomId": self.battle}),
-            "openBattle" => json!({"roomId": self.battle}),
+            "openBattle" | "declineRematch" => json!({"roomId": self.battle}),
             "switchToSpectator" | "requestCorrespondence" => json!({}),
             _ => return None,
         })
