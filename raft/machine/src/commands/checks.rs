@@ -9,6 +9,7 @@ use sha2::{Digest as _, Sha256};
 
 use super::{CommandHandler, JoinQueue, StartPrivateRoom, check_not_erased};
 use crate::applied::{Done, InPrivateRoom, Queued};
+use crate::bans::BansView;
 use crate::codec::Added;
 use crate::effect::Effect;
 use crate::ids::{PlayerId, RoomId, SessionKey};
@@ -48,10 +49,14 @@ impl JoinChecked {
         ctx: &ApplyContext<'_>,
     ) -> Result<Option<Rematch>, Rejection> {
         let Some(of) = *self.rematch_of else { return Ok(None) };
+        let may_play = |player: &PlayerId| {
+            check_not_erased(ctx, *player).is_ok()
+                && BansView::new(ctx.records).find(*player, None, ctx.wall).is_none()
+        };
         let fits = |it: &Rematch| {
             it.rule_set == self.queue.rule_set
                 && it.is_correspondence == self.join.clocks.is_correspondence()
-                && it.players.iter().all(|player| check_not_erased(ctx, *player).is_ok())
+                && it.players.iter().all(may_play)
         };
         let rematch = machine.rematch(ctx.records, self.join.session.player, of).filter(fits);
         rematch.map(Some).ok_or(Rejection::RematchUnavailable)

@@ -12,7 +12,8 @@ use crate::levels::REMATCH_LEVEL;
 use crate::rejection::Rejection;
 use crate::state::{ApplyContext, Machine};
 
-/// Removes all offers of a battle's rematch. Succeeds even if there are none, or if the battle is not the player's.
+/// Removes all offers of a battle's rematch. The author of a live one cannot repeat it. Succeeds even if there are none,
+/// or if the battle is not the player's.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct DeclineRematch {
     /// The player who declines.
@@ -27,6 +28,11 @@ impl CommandHandler for DeclineRematch {
     const LEVEL: u32 = REMATCH_LEVEL;
 
     fn apply(&self, machine: &mut Machine, ctx: &mut ApplyContext<'_>) -> Result<Done, Rejection> {
+        let offers = machine.rematch_offers(self.player).filter(|(_, it)| it.of == self.of);
+        let authors: Vec<_> = offers.map(|(session, _)| session.player).collect();
+        for author in authors.into_iter().filter(|it| *it != self.player) {
+            machine.last_opponents.close_rematch(author, self.of);
+        }
         machine.decline_rematches(ctx, self.player, |it| it.of == self.of);
         Ok(Done)
     }

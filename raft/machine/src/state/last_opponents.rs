@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 use super::rematches::Rematch;
 use crate::clock::LogTime;
 use crate::codec::Added;
-use crate::ids::PlayerId;
+use crate::ids::{PlayerId, RoomId};
 use crate::levels::REMATCH_LEVEL;
 use crate::limits::{LAST_OPPONENT_TTL_MS, LAST_OPPONENTS_MAX};
 use crate::ord_map::Retain as _;
@@ -60,6 +60,13 @@ impl LastOpponents {
     pub(crate) fn rematch(&self, player: PlayerId, now: LogTime) -> Option<&Rematch> {
         let (_, at, rematch) = self.last.get(&player)?;
         rematch.as_ref().filter(|_| now.ms_since(*at) <= LAST_OPPONENT_TTL_MS)
+    }
+
+    /// Stops this player from offering the rematch of this battle.
+    pub(crate) fn close_rematch(&mut self, player: PlayerId, of: RoomId) {
+        if let Some((.., rematch)) = self.last.get_mut(&player) {
+            rematch.take_if(|it| it.of == of);
+        }
     }
 
     pub(crate) fn players(&self) -> impl Iterator<Item = PlayerId> {

@@ -174,6 +174,7 @@ impl Machine {
             let Some((rematch, sessions)) = self.complete_offer(of) else { continue };
             let (mut sides, mut clocks) = (Vec::new(), None);
             for session in sessions {
+                self.last_opponents.close_rematch(session.player, of);
                 let Some(ticket) = self.take_ticket(&session) else { continue };
                 if session.is_away() {
                     ctx.emit(Effect::TicketRemoved { session: session.clone() });
