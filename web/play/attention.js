@@ -75,7 +75,7 @@ function notify(text) {
 /** Returns why the player is wanted, the most urgent first. A move stays due after the player has seen it. @param {Status<any>} status @param {string} me */
 function reasonsOf(status, me) {
   const say = words()
-  const { battle, result, choices, isSending, prompt, correspondence, isCorrespondence } = status
+  const { battle, result, choices, optional, isSending, prompt, correspondence, isCorrespondence } = status
   const [own, guest] = [battle?.role === 'player' && battle, waitingGuestOf(status, me)]
   const due = correspondence?.battles.filter(({ roomId, isYourTurn }) => isYourTurn && roomId !== battle?.id) ?? []
   return [
@@ -83,6 +83,7 @@ function reasonsOf(status, me) {
     ...(own && (result || !isCorrespondence)
       ? [{ key: `${own.id} ${!result}`, text: result ? say.over : say.hasStarted, stays: false }]
       : []),
+    ...(own && !result ? optional.map(it => ({ key: `optional ${JSON.stringify(it)}`, text: say.newChoice, stays: false })) : []),
     ...(guest ? [{ key: `guest ${guest.playerId}`, text: say.waitsInRoom(guest.playerName), stays: true }] : []),
     ...status.rematchOffers.map(({ roomId, playerName }) => ({
       key: `rematch ${roomId}`,

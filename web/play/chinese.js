@@ -189,6 +189,7 @@ export const IN_CHINESE = {
   offline: '连接中断，对局可能已有变化。',
   sending: '正在发送你的行动…',
   willSend: '连接中断。恢复后会发送你的行动。',
+  newChoice: '你有新的选项',
   hasStarted: '对战开始了',
   waitsInRoom: player => `${spaced(player)}正在等你`,
   sound: '轮到你时播放提示音',

@@ -181,6 +181,7 @@ export const ENGLISH = {
   offline: 'Connection lost. The game may have moved on.',
   sending: 'Sending your move…',
   willSend: 'Connection lost. Your move will be sent when it is back.',
+  newChoice: 'You have a new option',
   hasStarted: 'The battle has started',
   waitsInRoom: (/** @type {string} */ player) => `${player} is waiting for you`,
   sound: 'Sound when a move is due',

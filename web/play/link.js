@@ -37,6 +37,6 @@ export function drawLink(link, isInvited, game, me, watch) {
     heading && h('h2', null, heading),
     lines.map(line => line && h('p', null, line)),
     !isInvited && battle?.canWatch && h('button', { type: 'button', class: 'first', onclick: () => watch(battle.id) }, say.watch),
-    !isInvited && battle?.players.every(({ id }) => id !== me) && h('p', { class: 'soft' }, say.notYourGame),
+    !isInvited && !result && battle?.players.every(({ id }) => id !== me) && h('p', { class: 'soft' }, say.notYourGame),
   )
 }

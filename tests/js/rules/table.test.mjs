@@ -5,8 +5,8 @@ import { test } from 'node:test'
 
 import { outOfSight } from '../browser.mjs'
 import { until } from '../wait.mjs'
-import { friends, inspect } from './friends.mjs'
-import { invite, openTab, PHONE, press, result } from './pages.mjs'
+import { friends } from './friends.mjs'
+import { inspect, invite, openTab, PHONE, press, result } from './pages.mjs'
 
 const { serve, profile, open, pair } = friends()
 
@@ -76,6 +76,21 @@ test('a hidden tab says that a move is due, with a sound unless it is muted, and
   assert.deepEqual(await round(), ['tone'])
   for (const name of ['Sound', 'Notification']) await press(ann, `${name} when a move is due`)
   assert.deepEqual(await round(), ['Your turn'])
+})
+
+test('a hidden tab says that the opponent has made an offer', async () => {
+  const rules = `export default {
+    start: () => ({}),
+    choices: (_, seat) => (seat === 0 ? ['left'] : []),
+    optional: ({ offer }, seat) => (offer === undefined ? ['offer'] : offer === seat ? [] : ['accept']),
+    choose: (state, seat) => void (state.offer = seat),
+    end: () => false,
+  }`
+  const { ann, bob } = await pair(await serve({ 'rules.js': rules }))
+  await bob.getByRole('button', { name: 'offer' }).waitFor()
+  await bob.evaluate(() => Object.defineProperty(document, 'hidden', { value: true }))
+  await press(ann, 'offer')
+  await until('the title', async () => (await bob.title()) === 'You have a new option – Talk')
 })
 
 test('the news stays in sight beside a tall look, and with eight players', async () => {
