@@ -129,7 +129,7 @@ export default function draw({ view, seat, names, choices, optional = [], choose
       tabindex: square === cursor ? 0 : -1,
       onclick: () => press(square),
       onkeydown,
-    }, column === 0 && h('i', { class: 'rank' }, square[1]), row === 7 && h('i', { class: 'file' }, square[0]), letter && picture(type, side));
+    }, column === 0 && h('i', { class: 'rank', 'data-name': square[1] }), row === 7 && h('i', { class: 'file', 'data-name': square[0] }), letter && picture(type, side));
   };
 
   const promotion = begun.to && h('div', { key: 'promotion', class: 'promotion card', role: 'group', 'aria-label': 'Promote to' },
@@ -183,6 +183,7 @@ export const css = `
 .lifted svg { opacity: .25; }
 .dragged { position: absolute; width: 14%; transform: translate(-50%, -50%); pointer-events: none; }
 .board i { position: absolute; font: 600 .6rem/1 system-ui; }
+.board i::before { content: attr(data-name); }
 .rank { top: 2px; left: 2px; }
 .file { right: 2px; bottom: 2px; }
 .target::after { content: ''; position: absolute; inset: 35%; border-radius: 50%; background: #14552e99; }

@@ -10,6 +10,7 @@ import { CHINESE } from '../../web/play/names.js'
 import { ALL, schemaOf } from '../../web/play/pack.js'
 import { startBrowser } from './browser.mjs'
 import { Player } from './player.mjs'
+import { assertAccessible } from './rules/pages.mjs'
 import { createGuest, PATIENT, startCluster, startServer } from './server.mjs'
 import { DEADLINE_MS, within } from './wait.mjs'
 
@@ -121,6 +122,8 @@ test('two people fight until one has won', async () => {
   const [ann, eve] = [await people[0].open(server.url, 'Ann'), await people[1].open(server.url, '<i>Eve</i> & co')]
   await match(ann, eve)
   assert.equal(await ann.textContent('.theirs .owner'), '<i>Eve</i> & co', 'a name is a text')
+  await ann.locator(FREE).first().waitFor()
+  await assertAccessible(ann, 'the arena')
   const results = await Promise.all([fight(ann), fight(eve)])
   assert.deepEqual(results.sort(), ['You have lost', 'You have won!'])
   for (const { check, close } of people) {

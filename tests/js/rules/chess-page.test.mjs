@@ -14,7 +14,7 @@ import { startBrowser } from '../browser.mjs'
 import { PATIENT, startCluster } from '../server.mjs'
 import { eventually, until } from '../wait.mjs'
 import { chessPack } from './bundles.mjs'
-import { DESKTOP, look, newProfile, openTab, PHONE, picture, press, result } from './pages.mjs'
+import { assertAccessible, DESKTOP, look, newProfile, openTab, PHONE, picture, press, result } from './pages.mjs'
 
 /** @import { Page } from 'playwright-core' */
 
@@ -99,6 +99,7 @@ test('chess is played to mate across closed tabs, a stop of all nodes and a new 
   await ann.locator('#games button', { hasText: 'Your turn' }).click()
   await look(ann).getByText('Black offers a draw.').waitFor()
   await picture(ann, 'chess-battle')
+  await assertAccessible(ann.frames().at(-1), 'the chess look')
   await look(ann).getByText('Decline').click()
   await ann.locator('#said', { hasText: 'Your turn' }).waitFor()
   await look(ann).locator('[data-square=g2]').dragTo(look(ann).locator('[data-square=g4]'), { steps: 3 })

@@ -3,12 +3,10 @@
 import assert from 'node:assert/strict'
 import { after, afterEach, before } from 'node:test'
 
-import axe from 'axe-core'
-
 import { startBrowser } from '../browser.mjs'
 import { devNode, writeFiles } from '../server.mjs'
 import { STEADY } from './letters.mjs'
-import { DESKTOP, invite, newProfile, openTab, picture, press } from './pages.mjs'
+import { DESKTOP, invite, newProfile, openTab, press } from './pages.mjs'
 
 const RULES = `export default {
   start: () => ({ said: [], hasSpoken: [false, false] }),
@@ -64,13 +62,4 @@ export function friends() {
     return { ann, bob, link }
   }
   return { serve, profile, open, pair }
-}
-
-/** Checks a screen at both sizes, and with axe-core. @param {import('playwright-core').Page} page @param {string} name */
-export async function inspect(page, name) {
-  await picture(page, name)
-  if (!(await page.evaluate(() => 'axe' in window))) await page.evaluate(axe.source)
-  const { violations } = await page.evaluate(() => window.axe.run({ iframes: false, resultTypes: ['violations'] }))
-  const serious = violations.filter(({ impact }) => impact === 'serious' || impact === 'critical')
-  assert.deepEqual(serious.map(({ id, nodes }) => `${id}: ${nodes.map(it => it.target)}`), [], name)
 }

@@ -2,9 +2,9 @@
 
 import { test } from 'node:test'
 
-import { friends, inspect } from './friends.mjs'
+import { friends } from './friends.mjs'
 import { rest } from './letters.mjs'
-import { invite, openTab, press, result } from './pages.mjs'
+import { inspect, invite, openTab, press, result } from './pages.mjs'
 
 const { serve, open, pair } = friends()
 

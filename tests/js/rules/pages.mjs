@@ -1,11 +1,14 @@
 // Helpers for the tests of /play/. SCREENSHOTS names a directory for pictures of the pages.
 
+import assert from 'node:assert/strict'
 import { join } from 'node:path'
+
+import axe from 'axe-core'
 
 import { outOfSight } from '../browser.mjs'
 import { DEADLINE_MS, until } from '../wait.mjs'
 
-/** @import { Browser, BrowserContext, Page } from 'playwright-core' */
+/** @import { Browser, BrowserContext, Frame, Page } from 'playwright-core' */
 
 /** Time for a look to adapt to the window before a screenshot. */
 const SETTLE_MS = 400
@@ -52,6 +55,20 @@ export async function picture(page, name) {
     await page.screenshot({ path: join(process.env.SCREENSHOTS, `${name}-${device}.png`) })
   }
   await page.setViewportSize(own)
+}
+
+/** Fails if axe-core finds something serious in a page or a frame, without the frames inside it. @param {Page | Frame} frame @param {string} name */
+export async function assertAccessible(frame, name) {
+  if (!(await frame.evaluate(() => 'axe' in window))) await frame.evaluate(axe.source)
+  const { violations } = await frame.evaluate(() => window.axe.run({ iframes: false, resultTypes: ['violations'] }))
+  const serious = violations.filter(({ impact }) => impact === 'serious' || impact === 'critical')
+  assert.deepEqual(serious.map(({ id, nodes }) => `${id}: ${nodes.map(it => it.target)}`), [], name)
+}
+
+/** Checks a screen at both sizes, and with axe-core. @param {Page} page @param {string} name */
+export async function inspect(page, name) {
+  await picture(page, name)
+  await assertAccessible(page, name)
 }
 
 /** @param {Page} page @param {string} name */

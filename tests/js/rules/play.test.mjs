@@ -10,7 +10,7 @@ import { startBrowser } from '../browser.mjs'
 import { temporary } from '../programs.mjs'
 import { devNode, Node, PATIENT, serverv2 } from '../server.mjs'
 import { until } from '../wait.mjs'
-import { DESKTOP, giveUp, invite, look, newProfile, openTab, PHONE, picture, press, result } from './pages.mjs'
+import { DESKTOP, giveUp, inspect, invite, look, newProfile, openTab, PHONE, picture, press, result } from './pages.mjs'
 import { writeTally } from './tally.mjs'
 
 /** @import { Browser, Page } from 'playwright-core' */
@@ -373,7 +373,7 @@ async function proveAddress(page, button) {
   await press(page, button)
   await say(page, 'Code from the email', '000000')
   await page.locator('#account [role=alert]').waitFor()
-  await picture(page, 'email-code')
+  await inspect(page, 'email-code')
   await say(page, 'Code from the email', /\\n(\d{6})\\n/.exec(await until('the email', () => mails()[before]))[1])
 }
 

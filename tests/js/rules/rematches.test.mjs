@@ -3,8 +3,8 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 
-import { friends, inspect } from './friends.mjs'
-import { press, result } from './pages.mjs'
+import { friends } from './friends.mjs'
+import { inspect, press, result } from './pages.mjs'
 
 const { serve, open, pair } = friends()
 
