@@ -83,11 +83,11 @@ function commands(seed, isShare) {
     make('release', 'valkey-test', { compiles: true, weight: 3 }),
     make('release', 'compose-test', { compiles: true, needsRoot: true, env: { COMPOSE_TEST: 'processes' } }),
     make('release', 'soak', { compiles: true, weight: 3 }),
-    make('release', 'outage', { compiles: true, env: { OUTAGE: '20 30 10' } }),
     make('release', 'fuzz FOR=10', { compiles: true, weight: 4 }),
     make('release', 'check', { compiles: true }),
     make('release', 'demo', { compiles: true }),
-    // Alone, because a busy host makes it inconclusive.
+    // These run alone, because a busy host makes them inconclusive.
+    make('release', 'outage', { compiles: true, weight: CAPACITY, env: { OUTAGE: '20 30 10' } }),
     make('release', `chaos SEED=${seed}`, { compiles: true, weight: CAPACITY }),
   ]
 }
