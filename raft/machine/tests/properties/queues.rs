@@ -173,7 +173,10 @@ impl QueueModel {
                         self.scores.entry(key).or_default()[result_index] += 1;
                     }
                 }
-                Effect::TicketAdded { session } | Effect::TicketRechecked { session, .. } => {
+                // The backend's battle removes a ticket, and has teams of its own.
+                Effect::TicketAdded { session }
+                | Effect::TicketRemoved { session }
+                | Effect::TicketRechecked { session, .. } => {
                     self.held.remove(session);
                 }
                 Effect::MatchFound { session, .. } => {
