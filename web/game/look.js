@@ -92,6 +92,8 @@ export class Look {
   #pageWidth = innerWidth
   /** @type {ReturnType<typeof setTimeout> | undefined} */
   #fitTimer
+  /** Takes the next step with the look's last measurement. */
+  #refit = () => {}
   #place
   #look
   #owner
@@ -132,6 +134,13 @@ export class Look {
   toggleSize() {
     this.#isActualSize = !this.#isActualSize
     this.#scaleTo(this.#fit)
+    // After a quick switch back, the look reports nothing new.
+    this.#refitSoon()
+  }
+
+  #refitSoon() {
+    clearTimeout(this.#fitTimer)
+    if (this.#scales) this.#fitTimer = setTimeout(this.#refit, SETTLED_MS)
   }
 
   /** @param {typeof UNSCALED} fit */
@@ -155,7 +164,7 @@ export class Look {
     if (next === this.#fit) return
     this.#scaleTo(next)
     // A frame that already had all free space stays as it is, and the look reports nothing new.
-    if (!next.before) this.#fitTimer = setTimeout(() => this.#measured(extents, frame), SETTLED_MS)
+    if (!next.before) this.#refitSoon()
   }
 
   /** Starts the look again from another node, if it has assets and the one that serves them has died. */
@@ -238,9 +247,9 @@ export class Look {
       case 'size': {
         frame.style.setProperty('--height', `${Math.min(Number(data.height), HEIGHT_MAX)}px`)
         frame.classList.toggle('tall', data.isTall === true)
-        clearTimeout(this.#fitTimer)
         const extents = [0, 1].map(axis => ({ content: Number(data.extents?.[axis]?.content), frame: Number(data.extents?.[axis]?.frame) }))
-        if (this.#scales) this.#fitTimer = setTimeout(() => this.#measured(extents, frame), SETTLED_MS)
+        this.#refit = () => this.#measured(extents, frame)
+        this.#refitSoon()
         if (this.#wantsWidth === (data.isWide === true)) return
         this.#wantsWidth = !this.#wantsWidth
         return this.#owner.changed()
