@@ -12,7 +12,7 @@ import { ignore, pause } from '../web/client/util.js'
 import { takeLogin } from './address.js'
 import { at } from './dom.js'
 import { fetchGame, loadLook, look } from './game.js'
-import { Guest } from './guest.js'
+import { Guest, refusalOf } from './guest.js'
 import { loadRatings, ruleSetOf, teamOf } from './lobby.js'
 import { joining, useSpecies } from './pack.js'
 import { acceptedRematch, hasOffered, isBot } from './rematch.js'
@@ -30,6 +30,8 @@ import { language } from './words.js'
 export const REFRESH_MS = 3_000
 /** How often an invited player checks whether the room's battle is over. */
 const ROOM_POLL_MS = 1_000
+/** How often, and how many times, a page that the server has stopped accepting connects again. */
+const [REFUSAL_RETRY_MS, REFUSAL_RETRIES] = [5_000, 60]
 
 export const nameField = /** @type {HTMLInputElement} */ (at('name'))
 
@@ -63,12 +65,25 @@ async function showStatus(client, status) {
   const { game, address } = page.state
   if (status.connection === 'online' && before.status.connection === 'lost') look?.followNode()
   if (status.connection === 'online' && game && status.room && !address.room) advance(client, game).catch(fail)
+  if (status.connection === 'closed' && ['online', 'lost'].includes(before.status.connection)) outlastRefusal(client, status)
   followRematches(before, status)
   // The room removes a guest who is away for long, for example while the phone is locked.
   const { room, connection } = before.status
   if (room && losesRoom(before, status) && connection !== 'online' && room.config.hostPlayerId !== client.playerId) {
     const isSpectator = room.spectators.some(({ playerId }) => playerId === client.playerId)
     enterRoom(room.config.roomCode, isSpectator, wantsBattle(room))
+  }
+}
+
+/** Says so if the server has refused a reconnect, and returns once its settings are corrected. @param {BattleClient<any>} client @param {Status<any>} status */
+async function outlastRefusal(client, { closed }) {
+  const refusal = refusalOf(closed?.code, guest.stored)
+  if (!refusal) return
+  fail(refusal)
+  for (let tries = 0; tries < REFUSAL_RETRIES; tries += 1) {
+    await pause(REFUSAL_RETRY_MS)
+    if (client !== guest.client || client.status.connection !== 'closed' || !refusalOf(client.status.closed?.code, guest.stored)) return
+    await guest.resume().then(resume, ignore)
   }
 }
 

@@ -22,6 +22,12 @@ const SESSION_ID = 'play'
 /** @param {Stored | undefined} player */
 export const hasLogin = player => Boolean(player?.email || player?.isExternal)
 
+/** Returns the page's error for a code with which the server refuses a player, if it is one. @param {string | undefined} code @param {Stored | undefined} player */
+export const refusalOf = (code, player) =>
+  REFUSED.test(code ?? '')
+    ? new BattleError('The server refuses the player', hasLogin(player) ? 'LOGIN_ENDED' : 'GUEST_REFUSED')
+    : undefined
+
 /** @param {string | undefined} json */
 function parsed(json) {
   try {
@@ -126,8 +132,7 @@ export class Guest {
     const { client } = this
     this.#store(guest)
     await client.connect().catch(error => {
-      if (!(error instanceof BattleError && REFUSED.test(error.code))) throw error
-      throw new BattleError('The server refuses the player', hasLogin(guest) ? 'LOGIN_ENDED' : 'GUEST_REFUSED')
+      throw (error instanceof BattleError && refusalOf(error.code, guest)) || error
     })
     if (!client.status.correspondence) client.correspondence.list().catch(ignore)
     return client

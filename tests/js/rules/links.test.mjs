@@ -6,7 +6,7 @@ import { friends } from './friends.mjs'
 import { rest } from './letters.mjs'
 import { inspect, invite, openTab, press, result } from './pages.mjs'
 
-const { serve, open, pair } = friends()
+const { serve, profile, open, pair } = friends()
 
 /** @param {import('playwright-core').Page} page @param {string | RegExp} text */
 const says = (page, text) => page.locator('#invited', { hasText: text }).waitFor()
@@ -81,6 +81,23 @@ test('a refused guest is kept, also after the player has gone on as a new one', 
   const later = await openTab(anns, `${node.url}/play/`)
   await press(later, 'Continue as Ann')
   await later.locator('#games .asked', { hasText: 'Bob' }).waitFor()
+})
+
+test('an open page says that the server refuses its guest, and returns to the battle by itself', async () => {
+  const node = await serve()
+  const anns = await profile()
+  let [isRefused, current] = [false, undefined]
+  await anns.routeWebSocket(/socket\.io/, socket => {
+    const server = (current = socket).connectToServer()
+    socket.onMessage(message => server.send(isRefused ? String(message).replace(/"token":"/, '$&wrong') : message))
+  })
+  const { ann } = await pair(node, { ann: await openTab(anns, `${node.url}/play/`, 'Ann') })
+  isRefused = true
+  await current.close()
+  await ann.getByText('The server does not accept your player').waitFor()
+  isRefused = false
+  await press(ann, 'win')
+  await ann.locator('#result', { hasText: 'You have won!' }).waitFor()
 })
 
 test('a device that wakes up leaves the seat to the one in use, until the player asks for it', async () => {
