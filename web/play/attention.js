@@ -5,6 +5,7 @@
 import { ignore } from '../web/client/util.js'
 import { at } from './dom.js'
 import { waitingGuestOf } from './games.js'
+import { askingRivalOf } from './room.js'
 import { profile } from './storage.js'
 import { words } from './words.js'
 
@@ -77,6 +78,7 @@ function reasonsOf(status, me) {
   const say = words()
   const { battle, result, choices, optional, isSending, prompt, correspondence, isCorrespondence } = status
   const [own, guest] = [battle?.role === 'player' && battle, waitingGuestOf(status, me)]
+  const asking = askingRivalOf(status.room, me)
   const due = correspondence?.battles.filter(({ roomId, isYourTurn }) => isYourTurn && roomId !== battle?.id) ?? []
   return [
     ...(own && choices.length > 0 && !isSending ? [{ key: `move ${prompt}`, text: say.yourTurn, stays: true }] : []),
@@ -85,6 +87,7 @@ function reasonsOf(status, me) {
       : []),
     ...(own && !result ? optional.map(it => ({ key: `optional ${JSON.stringify(it)}`, text: say.newChoice, stays: false })) : []),
     ...(guest ? [{ key: `guest ${guest.playerId}`, text: say.waitsInRoom(guest.playerName), stays: true }] : []),
+    ...(asking ? [{ key: `again ${asking.playerId}`, text: say.wantsRematch(asking.playerName), stays: false }] : []),
     ...status.rematchOffers.map(({ roomId, playerName }) => ({
       key: `rematch ${roomId}`,
       text: say.wantsRematch(playerName),

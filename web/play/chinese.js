@@ -35,6 +35,7 @@ export const IN_CHINESE = {
   seatsTaken: '座位已满，你将观看下一场对战。',
   sit: '加入对战',
   watchNext: '留在这里即可观看下一场对战。',
+  pressAgain: '每位玩家都选择再来一局后，下一场对战就会开始。',
   rivalLeft: '对手已离开。',
   wantsRematch: player => `${spaced(player)}想再来一局。`,
   cannotWatch: '这场对战已结束，或观战人数已满。',

@@ -26,6 +26,7 @@ export const ENGLISH = {
   seatsTaken: 'Both seats are taken. You will watch the next battle.',
   sit: 'Take the free seat',
   watchNext: 'Stay here to watch the next battle.',
+  pressAgain: 'The next battle starts when each player has pressed “Play again”.',
   rivalLeft: 'Your opponent has left.',
   wantsRematch: (/** @type {string} */ player) => `${player} wants to play again.`,
   cannotWatch: 'That battle is over, or has too many spectators.',

@@ -26,6 +26,12 @@ export const wantBattle = room => profile.set('ready', nextBattleOf(room))
 /** Only a press of the button accepts a rematch. @param {PrivateRoom} room */
 export const wantsBattle = room => !room.lastBattleResult || profile.get('ready') === nextBattleOf(room)
 
+/** Returns the opponent who has asked for the room's next battle before this player. @param {PrivateRoom | undefined} room @param {string} me */
+export const askingRivalOf = (room, me) =>
+  room?.status === 'waiting' && !wantsBattle(room) && room.players.some(({ playerId }) => playerId === me)
+    ? room.players.find(({ playerId, isReady }) => playerId !== me && isReady)
+    : undefined
+
 /** @param {PrivateRoom} room */
 export const reserveForBot = room => profile.set('botRoom', room.id)
 
@@ -77,10 +83,11 @@ export function drawRoom(room, me) {
   const hasFreeSeat = players.length < 2
   const state = () => {
     if (!isPlayer) return hasFreeSeat ? say.waitForBattle : say.seatsTaken
-    if (isBotRoom(room)) return say.waitForBattle
+    if (isBotRoom(room)) return wantsBattle(room) ? say.waitForBattle : say.pressAgain
     if (!rival) return say.sendLink
     if (isAway(rival)) return say.isAway(rival.playerName)
-    return rival.isReady && !wantsBattle(room) ? say.wantsRematch(rival.playerName) : say.wait(rival.playerName)
+    if (wantsBattle(room)) return say.wait(rival.playerName)
+    return rival.isReady ? say.wantsRematch(rival.playerName) : say.pressAgain
   }
   show(at('room-state'), state())
   at('share').hidden = isBotRoom(room)

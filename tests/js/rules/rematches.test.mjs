@@ -50,3 +50,15 @@ test('the offer of a correspondence rematch waits for an opponent who is offline
   await press(bob, 'Play again')
   await bob.locator('#said', { hasText: 'Your turn' }).waitFor()
 })
+
+test('in a private room, a hidden tab says that the guest wants to play again, and nobody is told to wait before asking', async () => {
+  const { ann, bob } = await pair(await serve())
+  await press(ann, 'win')
+  await result(bob, 'You have lost')
+  await bob.reload()
+  await bob.getByText('The next battle starts when each player has pressed').waitFor()
+  await result(ann, 'You have won!')
+  await ann.evaluate(() => Object.defineProperty(document, 'hidden', { value: true }))
+  await press(bob, 'Play again')
+  await ann.waitForFunction(() => document.title.startsWith('Bob wants to play again.'))
+})
