@@ -5,9 +5,10 @@
 import { ignore } from '../web/client/util.js'
 import { at } from './dom.js'
 import { waitingGuestOf } from './games.js'
-import { askingRivalOf } from './room.js'
 import { profile } from './storage.js'
 import { words } from './words.js'
+
+/** @typedef {{ playerId: string, playerName: string }} Member */
 
 const ALERT_ICON = `data:image/svg+xml,${encodeURIComponent(
   '<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 32 32"><circle cx="16" cy="16" r="16" fill="#d92d4b"/><path d="M16 7v11m0 6v1" stroke="#fff" stroke-width="5" stroke-linecap="round"/></svg>',
@@ -73,12 +74,11 @@ function notify(text) {
   }
 }
 
-/** Returns why the player is wanted, the most urgent first. A move stays due after the player has seen it. @param {Status<any>} status @param {string} me */
-function reasonsOf(status, me) {
+/** Returns why the player is wanted, the most urgent first. A move stays due after the player has seen it. @param {Status<any>} status @param {string} me @param {Member} [asking] */
+function reasonsOf(status, me, asking) {
   const say = words()
   const { battle, result, choices, optional, isSending, prompt, correspondence, isCorrespondence } = status
   const [own, guest] = [battle?.role === 'player' && battle, waitingGuestOf(status, me)]
-  const asking = askingRivalOf(status.room, me)
   const due = correspondence?.battles.filter(({ roomId, isYourTurn }) => isYourTurn && roomId !== battle?.id) ?? []
   return [
     ...(own && choices.length > 0 && !isSending ? [{ key: `move ${prompt}`, text: say.yourTurn, stays: true }] : []),
@@ -97,9 +97,13 @@ function reasonsOf(status, me) {
   ]
 }
 
-/** @param {Status<any> | undefined} status Undefined if the player is elsewhere. @param {string} me */
-export function drawAttention(status, me) {
-  const reasons = status ? reasonsOf(status, me) : []
+/**
+ * @param {Status<any> | undefined} status Undefined if the player is elsewhere.
+ * @param {string} me
+ * @param {Member} [asking] The opponent who has asked for the private room's next battle.
+ */
+export function drawAttention(status, me, asking) {
+  const reasons = status ? reasonsOf(status, me, asking) : []
   const fresh = reasons.find(({ key }) => !known.has(key))
   known = new Set(reasons.map(({ key }) => key))
   if (!document.hidden) seen = known

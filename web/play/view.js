@@ -26,7 +26,7 @@ import { hasLogin } from './guest.js'
 import { drawLink } from './link.js'
 import { drawLobby, ruleSetOf } from './lobby.js'
 import { drawRematch } from './rematch.js'
-import { drawRoom } from './room.js'
+import { askingRivalOf, drawRoom } from './room.js'
 import { tick } from './stage.js'
 import { isInvited, linkOf, playsByCorrespondence, screenOf } from './state.js'
 import { PLAYER } from './storage.js'
@@ -152,6 +152,6 @@ export function draw(state) {
   if (screen === 'lobby')
     drawAccount(guest, { canBind: status.connection === 'online' && !address.game, become, switchTo, changed: redraw })
   drawBack(status)
-  drawAttention(isReplaced ? undefined : status, me ?? '')
+  drawAttention(isReplaced ? undefined : status, me ?? '', askingRivalOf(status.room, me ?? ''))
   tick()
 }
