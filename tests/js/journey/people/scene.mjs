@@ -124,7 +124,8 @@ export const ACTIONS = {
   /** Only opens a link that another person once had. */
   visit: async (scene, role, host) => {
     const [person, { oldLink }] = [await scene.person(role), await scene.person(host)]
-    if (!oldLink || person.isBanned || !person.device.context || person.link || (await person.device.screen()).name !== 'lobby') return false
+    if (!oldLink || person.isBanned || !person.device.context || person.link) return false
+    if (!person.device.isThere || (await person.device.screen()).name !== 'lobby') return false
     await person.device.close()
     person.expected = { isVisiting: true }
     await person.device.open(oldLink)
