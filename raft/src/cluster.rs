@@ -223,6 +223,11 @@ impl Cluster {
         status::status(&node.raft, applied, self.node(), self.incarnation(), started)
     }
 
+    /// Waits until this node is the leader, or has stopped.
+    pub async fn wait_until_leader(&self) {
+        status::wait_until_leader(&self.0.raft).await;
+    }
+
     /// Returns this process's metrics since it started.
     pub fn metrics(&self) -> ConsensusMetrics {
         self.0.counters.read()

@@ -49,6 +49,18 @@ pub(crate) fn status(
     }
 }
 
+/// Waits until this node is the leader, or consensus has stopped.
+pub(crate) async fn wait_until_leader(raft: &Raft) {
+    // Unlike the full metrics, these do not change with every entry.
+    let mut metrics = raft.server_metrics();
+    loop {
+        let is_leader = metrics.borrow_watched().state == ServerState::Leader;
+        if is_leader || metrics.changed().await.is_err() {
+            return;
+        }
+    }
+}
+
 /// Returns the cluster's members, without waiting. Only the leader has the replication details.
 pub(crate) fn members(raft: &Raft, shared_state: &SharedState, own: u64) -> MembersView {
     // Take the locks one at a time, so that none is held while waiting for another.
