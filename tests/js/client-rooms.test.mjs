@@ -44,6 +44,17 @@ async function playTurn(players, spectator) {
   await holds(() => players.every(({ offers }, seat) => offers.length > counts[seat]) && spectator.state.currentTurn > turn)
 }
 
+test('the host is ready only after `setHostReady`, so a program that starts as soon as anyone is ready still works', async () => {
+  const [ann, bob] = await inRoom()
+  const isHostReady = async () => (await bob.findRoom(bob.room.config.roomCode)).players[0].isReady
+  await ann.setReady(ann.team)
+  assert.equal(await isHostReady(), false)
+  await ann.setHostReady(ann.team)
+  assert.equal(await isHostReady(), true)
+  await ann.clearReady()
+  assert.equal(await isHostReady(), false)
+})
+
 test('a room has a battle and a rematch, which its spectator watches', async () => {
   const all = await inRoom()
   const [ann, bob, cy] = all

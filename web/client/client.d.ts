@@ -164,7 +164,12 @@ export declare class BattleClient<Rules = BuiltIn, Messages = Record<string, any
      * @param {Seating<Rules>} given The team, as for `join`. Omit it if the rules have no teams.
      */
     setReady(...given: Seating<Rules>): Promise<void>;
-    /** Undoes `setReady`. */
+    /**
+     * Shows the other members that the host wants the next battle. The host still calls `startBattle`.
+     * @param {Seating<Rules>} given The team, as for `setReady`.
+     */
+    setHostReady(...given: Seating<Rules>): Promise<void>;
+    /** Undoes `setReady` or `setHostReady`. */
     clearReady(): Promise<void>;
     /**
      * Starts the room's battle. Only the host may, once the other players are ready.

@@ -326,7 +326,15 @@ export class BattleClient {
     if (team === undefined && isIgnored) await this.#session.ask('togglePrivateRoomReady', { team: [] })
   }
 
-  /** Undoes `setReady`. */
+  /**
+   * Shows the other members that the host wants the next battle. The host still calls `startBattle`.
+   * @param {Seating<Rules>} given The team, as for `setReady`.
+   */
+  async setHostReady(...given) {
+    await this.#session.ask('togglePrivateRoomReady', { team: bareTeam(given[0]), ready: true, asHost: true })
+  }
+
+  /** Undoes `setReady` or `setHostReady`. */
   async clearReady() {
     await this.#session.ask('togglePrivateRoomReady', { ready: false })
   }

@@ -1166,6 +1166,8 @@ export interface ClientEvents {
   } }
   /** Get ready with a team, or cancel by omitting the team. */
   togglePrivateRoomReady: { payload: {
+    /** Lets the host of a persistent room get ready. Defaults to false. */
+    asHost?: boolean
     /** Whether to get ready, if scripted rules have no teams. Defaults to false. */
     ready?: boolean
     team?: Array<PetSchema>

@@ -50,7 +50,7 @@
 //! | 13 | 0.5.0 | the rules decide the result of a forfeit, an unplayed battle is aborted, and the loss of a node pauses the clocks ([`RESULTS_LEVEL`]) |
 //! | 13 | 0.5.0 | [`RecordRoundTrip`](crate::RecordRoundTrip), [`AdvanceRestore`](crate::AdvanceRestore); a ban outlives an erasure ([`RESULTS_LEVEL`]) |
 //! | 13 | 0.5.0 | a spectator can join a persistent room during its battle ([`LATE_SPECTATORS_LEVEL`]) |
-//! | 13 | 0.5.0 | [`DeclineRematch`](crate::DeclineRematch): a ticket can offer a rematch ([`REMATCH_LEVEL`]) |
+//! | 13 | 0.5.0 | [`DeclineRematch`](crate::DeclineRematch): a ticket can offer a rematch, and the host of a persistent room can be ready ([`REMATCH_LEVEL`]) |
 //! | 13 | 0.5.0 | a [`SharedLink`](crate::SharedLink) finds its battle after its private room or invitation is gone ([`LINKS_LEVEL`]) |
 //! | 13 | 0.5.0 | a lost seat has the id of its last socket ([`LOST_SOCKET_LEVEL`]) |
 //! | 13 | 0.5.0 | [`StartBattle`](crate::StartBattle) and the other commands of a studio's backend ([`BACKEND_LEVEL`]) |
@@ -158,7 +158,8 @@ pub const BACKEND_LEVEL: u32 = 13;
 /// From this level on, a spectator can join a persistent room during its battle.
 pub const LATE_SPECTATORS_LEVEL: u32 = 13;
 
-/// From this level on, the players of an ended battle can agree on a rematch outside a private room.
+/// From this level on, the players of an ended battle can agree on a rematch outside a private room, and the host of a
+/// persistent room can be ready.
 pub const REMATCH_LEVEL: u32 = 13;
 
 /// From this level on, the battle that a shared link has led to is recorded.

@@ -52,7 +52,7 @@ pub(super) const DECLINED: Status = Status::new("DECLINED");
 pub(super) const DECLINED_CODE: &str = "REMATCH_DECLINED";
 
 pub(super) fn unavailable() -> AckError {
-    let text = "No rematch is possible: your opponent has left, or the battle ended too long ago.";
+    let text = "No rematch is possible: your opponent has declined or left, or the battle ended too long ago.";
     AckError::new(Rejection::RematchUnavailable.code(), text)
 }
 

@@ -10,7 +10,7 @@ use super::CommandHandler;
 use crate::applied::{Done, InPrivateRoom};
 use crate::ids::{PlayerId, PrivateRoomCode, RuleSetId, SessionKey};
 use crate::input::CodeHash;
-use crate::levels::{LATE_SPECTATORS_LEVEL, PERSISTENT_ROOMS_LEVEL, QUEUES_LEVEL};
+use crate::levels::{LATE_SPECTATORS_LEVEL, PERSISTENT_ROOMS_LEVEL, QUEUES_LEVEL, REMATCH_LEVEL};
 use crate::limits::{
     HOST_WAIT_MAX_MS, PRIVATE_ROOM_LOCK_BYTES_MAX, PRIVATE_ROOM_SPECTATORS_MAX,
     PRIVATE_ROOM_TRANSPORT_LEN_MAX, TEAM_BYTES_MAX,
@@ -188,7 +188,8 @@ pub struct ChangePrivateRoom {
 pub enum PrivateRoomChange {
     /// Leaves the room.
     Leave,
-    /// Marks the player as ready with a team, or as not ready if there is no team.
+    /// Marks the player as ready with a team, or as not ready if there is no team. A host can be ready only in a
+    /// persistent room, from [`REMATCH_LEVEL`] on.
     GetReady {
         /// The normalised team, as JSON text.
         team: Option<Arc<str>>,
@@ -267,13 +268,19 @@ impl CommandHandler for ChangePrivateRoom {
             let target = target.session.clone();
             return machine.leave_private_room(ctx, &target, Some(player)).map(|()| Done);
         }
-        machine.change_private_room(ctx, &code, None, |private_room| self.change(private_room))?;
+        let host_can_be_ready = machine.level() >= REMATCH_LEVEL
+            && persistent_rooms::wait_ms(ctx.records, &code).is_some();
+        machine.change_private_room(ctx, &code, None, |it| self.change(it, host_can_be_ready))?;
         Ok(Done)
     }
 }
 
 impl ChangePrivateRoom {
-    fn change(&self, private_room: &mut PrivateRoom) -> Result<EditResult, PrivateRoomRejection> {
+    fn change(
+        &self,
+        private_room: &mut PrivateRoom,
+        host_can_be_ready: bool,
+    ) -> Result<EditResult, PrivateRoomRejection> {
         let player = self.session.player;
         let position_in =
             |members: &[Member]| members.iter().position(|it| it.session == self.session);
@@ -281,9 +288,11 @@ impl ChangePrivateRoom {
             PrivateRoomChange::GetReady { team, rule_set } => {
                 let at =
                     position_in(&private_room.players).ok_or(PrivateRoomRejection::NotAPlayer)?;
+                let is_news = team.is_some() || private_room.players[at].is_ready;
+                let counts = player != private_room.host || (host_can_be_ready && is_news);
                 // Ignore instead of rejecting: clients cancel their ready state whenever they leave the room's page,
                 // and so at the start of every battle.
-                if player == private_room.host || !private_room.is_waiting() {
+                if !counts || !private_room.is_waiting() {
                     return Ok(EditResult::Unchanged);
                 }
                 if team.is_some() && *rule_set != private_room.config.rule_set {

@@ -59,7 +59,7 @@ pub(super) fn event_doc(event: Event) -> EventDoc {
             ),
             Event::LeavePrivateRoom => (None, status_ack("LEFT"), MEMBER_ERRORS),
             Event::TogglePrivateRoomReady => (
-                Some(object(&[], &[("team", team()), ("ready", ready())])),
+                Some(object(&[], &[("team", team()), ("ready", ready()), ("asHost", as_host())])),
                 status_ack("READY_TOGGLED"),
                 &["NOT_IN_ROOM", "ROOM_NOT_FOUND", "INVALID_TEAM", "TEAM_VALIDATION_FAILED"],
             ),
@@ -189,6 +189,10 @@ fn team() -> Value {
 
 fn ready() -> Value {
     json!({"type": "boolean", "description": "Whether to get ready, if scripted rules have no teams. Defaults to false."})
+}
+
+fn as_host() -> Value {
+    json!({"type": "boolean", "description": "Lets the host of a persistent room get ready. Defaults to false."})
 }
 
 fn room_or_null() -> Value {

@@ -35,7 +35,8 @@ impl Gateway {
     }
 
     /// Returns the stored team with which `togglePrivateRoomReady` makes a player ready, or `None` if it makes them not
-    /// ready. Sending a team means ready. In a game without teams, so does `"ready": true`.
+    /// ready. Sending a team means ready. In a game without teams, so does `"ready": true`. The host also needs
+    /// `"asHost": true`, because released programs start the battle as soon as any player is ready.
     pub(super) async fn ready_team(
         &self,
         private_room: &PrivateRoom,
@@ -51,7 +52,9 @@ impl Gateway {
                 return Ok(None);
             }
         }
-        self.private_room_team(private_room, session, team, purpose(private_room)).await.map(Some)
+        let team =
+            self.private_room_team(private_room, session, team, purpose(private_room)).await?;
+        Ok((private_room.host != session.player || payload["asHost"] == true).then_some(team))
     }
 
     /// Builds the command that starts a room's battle. All teams are validated again against one pack, because the pack
