@@ -88,8 +88,8 @@ export class Look {
   #scales = false
   #fit = UNSCALED
   #isActualSize = false
-  /** The width of the page for which `#fit` holds. */
-  #pageWidth = innerWidth
+  /** The size of the window at the last measurement. */
+  #window = { width: innerWidth, height: innerHeight }
   /** @type {ReturnType<typeof setTimeout> | undefined} */
   #fitTimer
   /** Takes the next step with the look's last measurement. */
@@ -138,6 +138,13 @@ export class Look {
     this.#refitSoon()
   }
 
+  /** Searches for the scale again, from full size. A board that did so after every move would jump. */
+  resetFit() {
+    if (this.#fit.scale === undefined) return
+    this.#scaleTo({ ...UNSCALED, scale: 1 })
+    this.#refitSoon()
+  }
+
   #refitSoon() {
     clearTimeout(this.#fitTimer)
     if (this.#scales) this.#fitTimer = setTimeout(this.#refit, SETTLED_MS)
@@ -154,9 +161,9 @@ export class Look {
   /** @param {Extent[]} extents @param {HTMLIFrameElement} frame */
   #measured(extents, frame) {
     if (this.#isActualSize || frame.clientWidth === 0) return
-    const hasTurned = this.#pageWidth !== innerWidth
-    this.#pageWidth = innerWidth
-    if (hasTurned && this.#fit.scale !== undefined) this.#scaleTo({ ...UNSCALED, scale: 1 })
+    const mayGrow = innerWidth !== this.#window.width || innerHeight > this.#window.height
+    this.#window = { width: innerWidth, height: innerHeight }
+    if (mayGrow) this.resetFit()
     // A measurement of an earlier frame is followed by a new one. Scroll bars make up the difference.
     const isCurrent = [frame.clientWidth, frame.clientHeight].every((length, axis) => Math.abs(length - extents[axis].frame - 10) <= 11)
     if (!isCurrent) return

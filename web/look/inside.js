@@ -131,7 +131,9 @@ export async function start({ dom, theme, code, teams, ...files }, port, load) {
   /** @type {any} */
   let look
   try {
-    look = await load(code, 'look.js')
+    // Bundlers resolve assets against the module's URL, which is a `data:` URL. Line numbers stay as they are.
+    const url = JSON.stringify(new URL('look.js', location.href))
+    look = await load(`import.meta.url = ${url};${code.replace(/^\uFEFF?#!/, '//')}`, 'look.js')
     if (typeof look.default !== 'function') throw new TypeError('a look must have a function as its default export')
     document.head.append(
       h('style', null, look.theme === false ? BLANK : [theme, BASE]),

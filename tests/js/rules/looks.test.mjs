@@ -53,6 +53,24 @@ test('a look with `fit` is scaled down, unless no scale helps or the player want
   const [box, point] = [await ann.locator('.look').boundingBox(), await look(ann).getByText('Win').evaluate(it => [it.offsetLeft + 9, it.offsetTop + 9, innerWidth])]
   await ann.mouse.click(box.x + (point[0] * box.width) / point[2], box.y + (point[1] * box.width) / point[2])
   await ann.locator('#end').waitFor()
+  await press(ann, 'Actual size')
+  await until('the whole width below the result', async () => (await excess()) > 900)
+})
+
+test('a scaled look grows with the window, and for the next battle', async () => {
+  const code = `export const fit = true
+    export const offersChoices = false
+    export default ({ h, end }) => h('div', { style: 'height: ' + (end ? 1200 : 800) + 'px' }, 'board')`
+  const { ann, bob } = await pair(await serve({ 'look.js': code }))
+  const scale = () => ann.locator('#look').evaluate(it => Number(it.style.getPropertyValue('--scale') || 1))
+  await ann.setViewportSize({ ...DESKTOP, height: 700 })
+  await until('a smaller board', async () => (await scale()) < 0.8)
+  await ann.setViewportSize({ ...DESKTOP, height: 1_100 })
+  await until('the whole board', async () => (await scale()) === 1)
+  await press(ann, 'win')
+  await until('a smaller board after the end', async () => (await scale()) < 1)
+  for (const page of [ann, bob]) await press(page, 'Play again')
+  await until('the whole board in the rematch', async () => (await scale()) === 1)
 })
 
 /** Loads one asset in each way, and counts its visits. */
@@ -74,7 +92,7 @@ export default ({ redraw, h }) => {
   if (loaded.length === 0) Promise.all([
     image('assets/flaky-1.svg'),
     request('assets/flaky-2.svg').then(URL.createObjectURL).then(image),
-    fetch('assets/flaky-3.json').then(it => it.json()),
+    fetch(new URL('assets/flaky-3.json', import.meta.url)).then(it => it.json()),
     worker('assets/läufer.txt'),
     worker('/health'),
     image('assets/missing.png').catch(() => 'missing'),
