@@ -67,12 +67,30 @@ async function showStatus(client, status) {
   if (status.connection === 'online' && game && status.room && !address.room) advance(client, game).catch(fail)
   if (status.connection === 'closed' && ['online', 'lost'].includes(before.status.connection)) outlastRefusal(client, status)
   followRematches(before, status)
+  noteUnseenResult()
   // The room removes a guest who is away for long, for example while the phone is locked.
   const { room, connection } = before.status
   if (room && losesRoom(before, status) && connection !== 'online' && room.config.hostPlayerId !== client.playerId) {
     const isSpectator = room.spectators.some(({ playerId }) => playerId === client.playerId)
-    enterRoom(room.config.roomCode, isSpectator, wantsBattle(room))
+    enterRoom(room.config.roomCode, isSpectator, wantsBattle(room, client.playerId))
   }
+}
+
+/** Remembers the player's live battle until its result has been on the screen. */
+export function noteUnseenResult() {
+  const { battle, result, isCorrespondence } = page.state.status
+  if (battle?.id && battle.role === 'player' && !isCorrespondence) profile.set('unseen', result && !document.hidden ? '' : battle.id)
+}
+
+/** Shows the result of a live battle that has ended while the page was closed. */
+export async function showUnseenResult() {
+  const [game, { client }] = [profile.get('unseen'), guest]
+  if (!game || !client || client.battle || client.room || client.status.queue || targetOf(page.state)) return
+  const link = await ask('link', { game })
+  if (link) profile.set('unseen', '')
+  if (!link?.battle?.result) return
+  dispatch({ type: 'address', address: { game } })
+  dispatch({ type: 'link', link: { ...link, of: game } })
 }
 
 /** Says so if the server has refused a reconnect, and returns once its settings are corrected. @param {BattleClient<any>} client @param {Status<any>} status */
@@ -342,6 +360,13 @@ export function withdrawRematch() {
   const { battle, correspondence } = page.state.status
   const ticket = correspondence?.tickets.find(({ rematchOf }) => rematchOf === battle?.id)
   request(client => (ticket ? client.correspondence.cancel(ticket.ticketId) : client.cancel()), fail, { staysOpen: true })
+}
+
+/** Handles "Decline" below the result. */
+export function refuseRematch() {
+  const { battle, room, isCorrespondence } = page.state.status
+  if (room && !isCorrespondence) start(leave)
+  else declineRematch(battle?.id)
 }
 
 /** @param {string | undefined} roomId */

@@ -63,7 +63,7 @@ export function showEnd(how, me, players, detail) {
   at('result').textContent = resultOf(how, me, players)
   at('reason').textContent = reasonOf(how, me, players, detail)
   at('news').hidden = true
-  for (const id of ['choices', 'actions']) at(id).replaceChildren()
+  at('choices').replaceChildren()
   at('battle').dataset.result = winner === me ? 'won' : winner ? 'lost' : 'over'
   if (at('end').hidden) {
     at('end').hidden = false

@@ -16,6 +16,8 @@ const KEY = 'player'
 const REPLACED_KEY = 'guest'
 /** Other players that this profile has been. Nothing else could bring a guest back. */
 const EARLIER_KEY = 'earlier'
+/** With this many of them, the page offers no further new guest. */
+export const EARLIER_MAX = 100
 /** All tabs and devices use this session, so the newest of them replaces the others. */
 const SESSION_ID = 'play'
 

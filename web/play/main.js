@@ -31,7 +31,7 @@ at('invite').onclick = () => start(actions.inviteFriend)
 at('again').onclick = actions.playAgain
 at('ready').onclick = () => start(actions.playInRoom)
 at('withdraw').onclick = actions.withdrawRematch
-at('refuse').onclick = () => actions.declineRematch(page.state.status.battle?.id)
+at('refuse').onclick = actions.refuseRematch
 at('another').onclick = () => start(actions.findOpponent)
 at('back').onclick = () => {
   if (screenOf(page.state) !== 'battle') at('games').scrollIntoView()
@@ -49,7 +49,7 @@ at('notify').onclick = async () => {
 }
 for (const event of ['pointerup', 'keydown']) addEventListener(event, unlockSound, true)
 addEventListener('keydown', ({ key }) => key === 'Escape' && dispatch({ type: 'list', isOpen: false }))
-document.addEventListener('visibilitychange', redraw)
+for (const listener of [redraw, actions.noteUnseenResult]) document.addEventListener('visibilitychange', listener)
 at('home').onclick = () => (playsByCorrespondence(page.state.status) ? actions.closeGame() : start(actions.leave))
 at('leave').onclick = at('stop').onclick = at('cancel').onclick = () => start(actions.leave)
 at('decline').onclick = () => dispatch({ type: 'declined' })
@@ -114,6 +114,8 @@ await guest.resume().catch(error => ['LOGIN_ENDED', 'GUEST_REFUSED'].includes(ac
 await actions.followAddress()
 // Nobody is waiting for a rematch against a bot.
 const { client } = guest
-if (client?.room && !client.battle && isBotRoom(client.room) && !wantsBattle(client.room)) await client.leaveRoom().catch(ignore)
+if (client?.room && !client.battle && isBotRoom(client.room) && !wantsBattle(client.room, client.playerId))
+  await client.leaveRoom().catch(ignore)
+await actions.showUnseenResult()
 await pause(0)
 dispatch({ type: 'phase', phase: 'ready' })

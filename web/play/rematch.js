@@ -1,10 +1,11 @@
-// A rematch outside a private room: the player's own offer, and those of others.
+// A rematch: the player's own offer, and those of others. In a private room, getting ready is the offer.
 
 /** @import { Status } from '../web/client/status.js' */
 /** @import { State } from './state.js' */
 
 import { show } from '../web/dom.js'
 import { at } from './dom.js'
+import { askingRivalOf } from './room.js'
 import { words } from './words.js'
 
 /** @param {string} playerId */
@@ -31,7 +32,7 @@ export function drawRematch({ status, notice }, me) {
   const refusal = isOwn && (notice?.key === 'rematchDeclined' || notice?.key === 'noRematch') && say[notice.key]
   at('again').hidden = isWaiting || (isOwn && notice?.key === 'rematchDeclined' && !offer)
   at('withdraw').hidden = !isWaiting
-  at('refuse').hidden = !offer || isWaiting
+  at('refuse').hidden = isOwn ? !offer || isWaiting : !askingRivalOf(status.room, me ?? '')
   at('another').hidden = !isOwn || status.isCorrespondence || isWaiting || Boolean(offer)
   if (!isOwn) return
   const rival = status.players.find(({ id }) => id !== me)?.name ?? ''

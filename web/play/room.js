@@ -23,12 +23,13 @@ const nextBattleOf = room => `${room.id} ${room.lastBattleResult?.battleRoomId}`
 /** Notes that the player wants this room's next battle. @param {PrivateRoom} room */
 export const wantBattle = room => profile.set('ready', nextBattleOf(room))
 
-/** Only a press of the button accepts a rematch. @param {PrivateRoom} room */
-export const wantsBattle = room => !room.lastBattleResult || profile.get('ready') === nextBattleOf(room)
+/** Only a press of the button accepts a rematch, on any of the player's devices. @param {PrivateRoom} room @param {string | undefined} me */
+export const wantsBattle = (room, me) =>
+  !room.lastBattleResult || profile.get('ready') === nextBattleOf(room) || room.players.some(it => it.playerId === me && it.isReady)
 
 /** Returns the opponent who has asked for the room's next battle before this player. @param {PrivateRoom | undefined} room @param {string} me */
 export const askingRivalOf = (room, me) =>
-  room?.status === 'waiting' && !wantsBattle(room) && room.players.some(({ playerId }) => playerId === me)
+  room?.status === 'waiting' && !wantsBattle(room, me) && room.players.some(({ playerId }) => playerId === me)
     ? room.players.find(({ playerId, isReady }) => playerId !== me && isReady)
     : undefined
 
@@ -42,13 +43,13 @@ export const isBotRoom = room => profile.get('botRoom') === room.id
 const isAway = member => member.connectionStatus === 'offline'
 
 /**
- * Gets ready; as the host, starts the battle once the other player is ready and there.
+ * Gets ready. The host starts the battle once the other player is ready and there.
  * @param {BattleClient<any>} client
  * @param {Game} game
  */
 export async function advance(client, game) {
   const { room } = client
-  if (room?.status !== 'waiting' || client.fighting || isAdvancing || !wantsBattle(room)) return
+  if (room?.status !== 'waiting' || client.fighting || isAdvancing || !wantsBattle(room, client.playerId)) return
   const me = room.players.find(({ playerId }) => playerId === client.playerId)
   if (!me) return
   const rival = room.players.find(player => player !== me)
@@ -63,6 +64,7 @@ export async function advance(client, game) {
           usesCreatures(game) ? schemaOf(drawTeam()) : (game.teams[Math.floor(Math.random() * game.teams.length)] ?? undefined)
         ),
       )
+    else if (rival && room.lastBattleResult && !me.isReady && game.hasRematches) await client.setHostReady(teamOf(game))
   } catch (error) {
     // The other player may just have left.
     if (!hasCode(error, 'INVALID_STATE')) throw error
@@ -83,10 +85,10 @@ export function drawRoom(room, me) {
   const hasFreeSeat = players.length < 2
   const state = () => {
     if (!isPlayer) return hasFreeSeat ? say.waitForBattle : say.seatsTaken
-    if (isBotRoom(room)) return wantsBattle(room) ? say.waitForBattle : say.pressAgain
-    if (!rival) return say.sendLink
+    if (isBotRoom(room)) return wantsBattle(room, me) ? say.waitForBattle : say.pressAgain
+    if (!rival) return room.lastBattleResult ? say.resendLink : say.sendLink
     if (isAway(rival)) return say.isAway(rival.playerName)
-    if (wantsBattle(room)) return say.wait(rival.playerName)
+    if (wantsBattle(room, me)) return say.wait(rival.playerName)
     return rival.isReady ? say.wantsRematch(rival.playerName) : say.pressAgain
   }
   show(at('room-state'), state())
@@ -98,8 +100,8 @@ export function drawRoom(room, me) {
     spectators.map(({ playerName }) => h('li', { class: 'soft' }, say.watcher(playerName))),
   )
   at('sit').hidden = at('sit-too').hidden = isPlayer || !hasFreeSeat
-  at('ready').hidden = !isPlayer || wantsBattle(room)
-  // Below the result. The server does not tell whether the host is ready.
+  at('ready').hidden = !isPlayer || wantsBattle(room, me)
+  // Below the result.
   show(
     at('rematch'),
     !isBotRoom(room) &&

@@ -67,6 +67,8 @@ export function begin(player) {
   trees.redraw = rewrite
   trees.folds.clear()
   endPrompt()
+  // On a phone, the last battle's result has taken some of the board's space.
+  look?.resetFit()
 }
 
 function endPrompt() {
@@ -208,7 +210,9 @@ function buttons(choices) {
   ]
 }
 
+/** The buttons that change how the board is shown, and the one that gives up. */
 function otherButtons() {
+  const isPlaying = status.seat !== undefined && !status.result
   const ask = (/** @type {boolean} */ isGivingUp) => {
     battle.isGivingUp = isGivingUp
     rewrite()
@@ -220,9 +224,7 @@ function otherButtons() {
     battle.isPlain = !battle.isPlain
     rewrite()
   }
-  return h(
-    'div',
-    { key: 'others', class: 'others' },
+  const all = [
     look?.isActualSize !== undefined &&
       !battle.isPlain &&
       h(
@@ -232,9 +234,12 @@ function otherButtons() {
       ),
     look &&
       !look.error &&
+      (!status.result || battle.isPlain) &&
       h('button', { key: 'plain', type: 'button', class: 'quiet', onclick: toggle }, battle.isPlain ? words().showLook : words().showPlain),
-    h('button', { type: 'button', class: 'danger quiet', onclick, onblur }, battle.isGivingUp ? words().really : words().surrender),
-  )
+    isPlaying &&
+      h('button', { type: 'button', class: 'danger quiet', onclick, onblur }, battle.isGivingUp ? words().really : words().surrender),
+  ]
+  return all.some(Boolean) && h('div', { key: 'others', class: 'others' }, all)
 }
 
 /** Draws everything again. */
@@ -287,10 +292,10 @@ export function rewrite() {
   )
   show(at('refusal'), refusal)
   tick()
+  show(at('actions'), !result && !drawn?.about?.offersOptional && optionalChoices(offers), otherButtons())
   if (result) return showEnd(result, client.playerId, players)
   const isOurs = !drawn || drawn.about?.offersChoices === false
   show(at('choices'), isOurs && [forms.draw(offers.forms, send, say), buttons(offers.choices)])
-  show(at('actions'), !drawn?.about?.offersOptional && optionalChoices(offers), seat !== 'spectator' && otherButtons())
 }
 
 /** Says whose turn it is, and gives the look the clocks. */

@@ -22,7 +22,7 @@ import { canNotify, drawAttention, hasSound, notifies } from './attention.js'
 import { at } from './dom.js'
 import { resultOf } from './end.js'
 import { drawBack, drawGames, offersElsewhere, waitingGuestOf } from './games.js'
-import { hasLogin } from './guest.js'
+import { EARLIER_MAX, hasLogin } from './guest.js'
 import { drawLink } from './link.js'
 import { drawLobby, ruleSetOf } from './lobby.js'
 import { drawRematch } from './rematch.js'
@@ -85,7 +85,7 @@ export function draw(state) {
     account: screen === 'lobby' && (hasLogin(guest.stored) || needsLogin() || hasCorrespondence),
     earlier: screen === 'lobby' && guest.earlier.length > 0,
     retry: isRefused,
-    'new-guest': isRefused && game?.hasGuests !== false,
+    'new-guest': isRefused && game?.hasGuests !== false && guest.earlier.length < EARLIER_MAX,
     back: isOpenGame || (hasGames && screen !== 'pause' && !isHome),
     notify: canNotify,
     waiting,

@@ -58,6 +58,24 @@ test("a closed room's link shows its last result", async () => {
   await says(cy, 'Ann has won')
 })
 
+test('a player who returns after the end of a live battle sees its result, once', async () => {
+  const { url } = await serve()
+  const [ann, bob] = [await open(`${url}/play/`, 'Ann'), await open(`${url}/play/`, 'Bob')]
+  await press(ann, 'Find an opponent')
+  await ann.getByText('1 waiting').waitFor()
+  await press(bob, 'Find an opponent')
+  await bob.locator('#view').waitFor()
+  await bob.goto('about:blank')
+  await press(ann, 'win')
+  await result(ann, 'You have won!')
+  await bob.goto(`${url}/play/`)
+  await says(bob, 'You have lost')
+  await bob.goto(`${url}/play/`)
+  await press(bob, 'Find an opponent')
+  await press(bob, 'Stop looking')
+  await bob.locator('#invited h2').waitFor({ state: 'detached' })
+})
+
 test('a refused guest is kept, also after the player has gone on as a new one', async () => {
   const node = await serve()
   const { ann } = await pair(node, { mode: 'Slow' })

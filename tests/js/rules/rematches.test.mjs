@@ -1,4 +1,4 @@
-// Rematches on /play/ outside private rooms.
+// Rematches on /play/.
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
@@ -61,4 +61,19 @@ test('in a private room, a hidden tab says that the guest wants to play again, a
   await ann.evaluate(() => Object.defineProperty(document, 'hidden', { value: true }))
   await press(bob, 'Play again')
   await ann.waitForFunction(() => document.title.startsWith('Bob wants to play again.'))
+})
+
+test('in a private room, the guest sees that the host wants to play again, and can accept or decline', async () => {
+  const { ann, bob } = await pair(await serve())
+  await press(ann, 'win')
+  await press(ann, 'Play again')
+  await reads(bob, 'Ann wants to play again.')
+  await inspect(bob, 'rematch-in-room')
+  await press(bob, 'Play again')
+  await press(bob, 'win')
+  await result(bob, 'You have won!')
+  assert.equal(await bob.locator('#rematch').textContent(), '')
+  await press(ann, 'Play again')
+  await press(bob, 'Decline')
+  await ann.getByText('Your opponent left the room.').waitFor()
 })
