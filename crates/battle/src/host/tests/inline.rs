@@ -12,14 +12,21 @@ use super::{
 };
 use crate::host::thread::INLINE_STEPS_MAX;
 
-/// Sends a batch with a query at its end. The receiver gets the thread that runs the query.
-fn send_batch(fixture: &HostFixture, send: impl FnOnce()) -> Receiver<ThreadId> {
+/// Sends a query. The receiver gets the thread that runs it.
+fn send_query(fixture: &HostFixture) -> Receiver<ThreadId> {
     let (sender, receiver) = channel();
+    fixture.host.with_replica(room('r'), move |_| sender.send(thread::current().id()).unwrap());
+    receiver
+}
+
+/// Sends a batch with a query at its end.
+fn send_batch(fixture: &HostFixture, send: impl FnOnce()) -> Receiver<ThreadId> {
+    let mut batch = None;
     fixture.host.batched(|| {
         send();
-        fixture.host.with_replica(room('r'), move |_| sender.send(thread::current().id()).unwrap());
+        batch = Some(send_query(fixture));
     });
-    receiver
+    batch.unwrap()
 }
 
 fn ran_here(batch: &Receiver<ThreadId>) -> bool {
@@ -52,7 +59,13 @@ async fn much_work_goes_to_the_workers_thread() {
     let fixture = HostFixture::new().await;
     repeat_until_inline(&fixture, || ());
     let inputs = numbered(vec![Input::Tick; INLINE_STEPS_MAX]);
-    assert!(!ran_here(&send_batch(&fixture, || fixture.inputs(&inputs))));
+    // The query comes first, because a worker that is awake could take the inputs and leave it alone in the batch.
+    let mut batch = None;
+    fixture.host.batched(|| {
+        batch = Some(send_query(&fixture));
+        fixture.inputs(&inputs);
+    });
+    assert!(!ran_here(&batch.unwrap()));
 }
 
 #[tokio::test]
