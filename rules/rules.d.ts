@@ -6,11 +6,11 @@
  * values on every node.
  */
 
-/** A player's index in a battle. Seat 0 is the player who queued first. */
+/** A player's index in a battle of two. Seat 0 is the player who queued first. With `TableRules`, a seat is any `number`. */
 export type Seat = 0 | 1;
 
 /** The recipient of a view: a player, a spectator, or the battle report, from which nothing is hidden. */
-export type Viewer = Seat | 'spectator' | 'report';
+export type Viewer<At = Seat> = At | 'spectator' | 'report';
 
 /** A player at the start of a battle. */
 export interface Player<Team = null> {
@@ -24,8 +24,12 @@ export interface Player<Team = null> {
 /** The rule set that a battle is played in. */
 export interface RuleSet {
   id: string;
-  /** The `[settings]` table of its file; empty if it has none. */
+  /** The `[settings]` table of its file, and the value of each of its `[options]`; empty if it has neither. */
   settings: Record<string, unknown>;
+  /** The numbers of seats that it allows, if the pack declares `seats`. */
+  seats?: { min: number; max: number };
+  /** The seats that play together, if it has `sides`. */
+  sides?: number[][];
 }
 
 /** The reason for a loss that the rules did not decide. */
@@ -46,12 +50,19 @@ export interface End {
 }
 
 /**
- * Sends a message to one player or to all viewers. `Messages` maps each message type to its data. The function remains
+ * The result of a battle whose pack declares `seats`. `places` has a number from 1 for each seat; the lowest wins, unless
+ * all have it. `winners` may also name all seats or none, in a co-operative or solo game.
+ */
+export type TableEnd = ({ winner: number | null } | { places: number[] } | { winners: number[] }) & { reason?: string };
+
+/**
+ * Sends a message to one player or to all viewers; with `TableRules`, also to a list of seats.
+ * `Messages` maps each message type to its data. The function remains
  * usable until the promises started by the current call have settled. In a correspondence battle, the type `$news` also
  * sends the webhook `battle.news`.
  */
-export type Tell<Messages> = <Type extends (keyof Messages & string) | '$news'>(
-  to: Seat | 'all',
+export type Tell<Messages, At = Seat> = <Type extends (keyof Messages & string) | '$news'>(
+  to: At | 'all' | (number extends At ? readonly number[] : never),
   type: Type,
   data: Type extends '$news' ? { name: string } : Messages[Type & keyof Messages],
 ) => void;
@@ -117,55 +128,69 @@ export type FormRules<State, Choice, View = State, Messages = Record<string, unk
   Choice | Form
 >;
 
-/** The rules of a two-player game. */
-export interface Rules<State, Choice, View = State, Messages = Record<string, unknown>, Team = null, Offer = Choice> {
+/** The rules of a game whose pack declares `seats`. */
+export type TableRules<State, Choice, View = State, Messages = Record<string, unknown>, Team = null, Offer = Choice> = Rules<
+  State,
+  Choice,
+  View,
+  Messages,
+  Team,
+  Offer,
+  number
+> & {
+  /** Whether this player is eliminated. Such a player may leave, and keeps the place that `end` gives them. */
+  out?(state: State, seat: number): boolean;
+};
+
+/** The rules of a game. `At` is the type of a seat; by default, the game has two. */
+export interface Rules<State, Choice, View = State, Messages = Record<string, unknown>, Team = null, Offer = Choice, At = Seat> {
   /** Starts a battle and returns its initial state. */
-  start(players: [Player<Team>, Player<Team>], tell: Tell<Messages>, ruleSet: RuleSet): State;
+  start(players: number extends At ? Player<Team>[] : [Player<Team>, Player<Team>], tell: Tell<Messages, At>, ruleSet: RuleSet): State;
 
   /** Returns the player's current choices, or none if it is not their turn. Only these, and valid values of these forms, reach `choose`. */
-  choices(state: State, seat: Seat): Offer[];
+  choices(state: State, seat: At): Offer[];
 
   /**
    * Returns the choices and forms that the player may make but need not, in or out of turn, such as offering a draw.
    * They reach `choose` like any other. They start no clock, and no timeout or bot takes them.
    */
-  optional?(state: State, seat: Seat): Offer[];
+  optional?(state: State, seat: At): Offer[];
 
   /** Returns what is wrong with a value that matches a form, for the player to read, or nothing if it is valid. Must not mutate the state. */
-  validate?(state: State, seat: Seat, value: Choice): string | string[] | boolean | null | undefined;
+  validate?(state: State, seat: At, value: Choice): string | string[] | boolean | null | undefined;
 
   /** Returns values for the player's forms that bots and tests should try. Players never see them. Must not mutate the state. */
-  suggest?(state: State, seat: Seat): Choice[];
+  suggest?(state: State, seat: At): Choice[];
 
   /** Applies a player's choice: mutate the state, and send messages with `tell`. */
-  choose(state: State, seat: Seat, choice: Choice, tell: Tell<Messages>): void;
+  choose(state: State, seat: At, choice: Choice, tell: Tell<Messages, At>): void;
 
   /** Returns the result of the battle, or nothing while it is in progress. */
-  end(state: State): End | false | null | undefined;
+  end(state: State): (number extends At ? TableEnd : End) | false | null | undefined;
 
   /** Returns the part of the state that the viewer may see. If omitted, every viewer sees the whole state. */
-  view?(state: State, viewer: Viewer): View;
+  view?(state: State, viewer: Viewer<At>): View;
 
   /**
    * Returns the effect of a message on a recipient's view: nothing or `false` for no change, `true` to compute the whole
    * view now, or a list of changes. Called inside `tell`. Defining it implies `views: 'message'`.
    */
-  changes?(state: State, viewer: Viewer, message: Message<Messages>): Change[] | boolean | null | undefined;
+  changes?(state: State, viewer: Viewer<At>, message: Message<Messages>): Change[] | boolean | null | undefined;
 
   /** Returns the state as plain JSON for a checkpoint, or nothing if it can't be saved now. Must not mutate it. Requires `load`. */
   save?(state: State): unknown;
 
   /** Restores the state from the result of `save`. Messages sent while it runs are dropped. */
-  load?(saved: unknown, tell: Tell<Messages>): State;
+  load?(saved: unknown, tell: Tell<Messages, At>): State;
 
   /** Called when a player runs out of time. If omitted, the player's first choice is played. */
-  timeout?(state: State, seat: Seat, tell: Tell<Messages>): void;
+  timeout?(state: State, seat: At, tell: Tell<Messages, At>): void;
 
   /** Whether the choice that this player has just made, such as an undo, earns no increment and no new turn time. */
-  continuesTurn?(state: State, seat: Seat): boolean;
+  continuesTurn?(state: State, seat: At): boolean;
 
-  /** Called when a player forfeits. If `end` then returns a result, such as a draw, it counts. Otherwise that player loses. */
-  leave?(state: State, seat: Seat, tell: Tell<Messages>, reason: LeaveReason): void;
+  /** Called when a player forfeits. If `end` then returns a result, such as a draw, it counts. Otherwise that player is last, and any others play on. */
+  leave?(state: State, seat: At, tell: Tell<Messages, At>, reason: LeaveReason): void;
 
   /** Validates a team before a player queues with it. Returns the problems, or nothing if the team is valid. */
   checkTeam?(team: unknown, ruleSet: RuleSet): string | string[] | boolean | null | undefined;
@@ -177,7 +202,7 @@ export interface Rules<State, Choice, View = State, Messages = Record<string, un
   invariant?(state: State): string | boolean | null | undefined;
 
   /** For `serverv2 rules test`: returns strings or objects that must not currently appear in this player's views or messages. */
-  hidden?(state: State, seat: Seat): unknown[];
+  hidden?(state: State, seat: At): unknown[];
 
   /**
    * `battle`: the rules send `BATTLE_START`, `TURN_ACTION` and `BATTLE_END` themselves, and their views, messages and
@@ -196,8 +221,8 @@ export interface Rules<State, Choice, View = State, Messages = Record<string, un
 }
 
 /** Like `Rules`, but any function may be `async`. */
-export type AsyncRules<State, Choice, View = State, Messages = Record<string, unknown>, Team = null, Offer = Choice> = Awaitable<
-  Rules<State, Choice, View, Messages, Team, Offer>
+export type AsyncRules<State, Choice, View = State, Messages = Record<string, unknown>, Team = null, Offer = Choice, At = Seat> = Awaitable<
+  Rules<State, Choice, View, Messages, Team, Offer, At>
 >;
 
 type Awaitable<Members> = {

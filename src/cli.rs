@@ -34,6 +34,7 @@ mod files;
 mod inspect;
 mod league;
 mod lifecycle;
+mod messages;
 mod operate;
 mod personal;
 mod player;

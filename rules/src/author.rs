@@ -33,8 +33,15 @@ pub use problem::BattleProblem;
 pub use random::{FAILED_BATTLE_FILE, TestOptions, TestResult, test};
 pub use replay::{ReplayOptions, ReplayResult, replay};
 pub use template::{CreateError, Template, create};
+pub(crate) use terminal::seat_numbers;
 
-/// Maximum number of steps in a battle. The server ends a battle that exceeds it.
+/// Maximum number of steps in a battle with up to two seats. The server ends a battle that exceeds it.
 pub const STEPS_MAX: usize = 5_000;
+
+/// Returns that limit for any number of seats.
+pub(crate) fn steps_max(seats: usize) -> usize {
+    STEPS_MAX / 2 * seats.max(2)
+}
+
 /// Maximum size of a choice, in bytes of JSON. Clients cannot send more.
 pub const CHOICE_BYTES_MAX: usize = 1_024;

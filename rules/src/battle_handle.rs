@@ -48,6 +48,8 @@ struct Request<'a, O> {
     #[serde(flatten)]
     command: &'a O,
     battle: u64,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    seats: Option<usize>,
     #[serde(flatten)]
     context: &'a RulesContext<'a>,
 }
@@ -68,6 +70,8 @@ enum Checkpoint<'a> {
 pub struct BattleHandle {
     pool: Arc<Pool>,
     battle: u64,
+    /// The number of seats, if the pack declares a range.
+    seats: Option<usize>,
     slot: Option<Arc<WorkerSlot>>,
     history: History,
     /// Whether the runner has another state than the history leads to.
@@ -87,6 +91,7 @@ impl BattleHandle {
         Self {
             pool,
             battle,
+            seats: None,
             slot: None,
             history: History::default(),
             is_stale: false,
@@ -96,6 +101,13 @@ impl BattleHandle {
             query_warnings: Vec::new(),
             heap: 0,
         }
+    }
+
+    /// Sets the number of the battle's seats, before the first call.
+    #[must_use]
+    pub fn with_seats(mut self, seats: usize) -> Self {
+        self.seats = self.pool.bundle().seats.map(|_| seats);
+        self
     }
 
     /// Sets the CPU time limit for each call.
@@ -195,7 +207,10 @@ impl BattleHandle {
         context: &RulesContext<'_>,
         expected: Expected,
     ) -> Result<(), RulesError> {
-        if !matches!(command, RulesCommand::View | RulesCommand::Team { .. }) {
+        if !matches!(
+            command,
+            RulesCommand::View | RulesCommand::Team { .. } | RulesCommand::Options { .. }
+        ) {
             self.history.push_step(self.request_for_replay(command, context)?, expected);
         }
         Ok(())
@@ -274,9 +289,10 @@ impl BattleHandle {
         command: &impl Serialize,
         context: &RulesContext<'_>,
     ) -> Result<String, RulesError> {
-        serde_json::to_string(&Request { command, battle: self.battle, context }).map_err(|error| {
-            RulesError::RunnerLost(format!("request could not be serialised: {error}"))
-        })
+        serde_json::to_string(&Request { command, battle: self.battle, seats: self.seats, context })
+            .map_err(|error| {
+                RulesError::RunnerLost(format!("request could not be serialised: {error}"))
+            })
     }
 
     /// Builds the request without views and checks, which a replay does not need.

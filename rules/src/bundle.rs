@@ -33,6 +33,26 @@ pub struct Bundle {
     /// The module that draws the game in browsers. Set it with [`Bundle::with_look`].
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub look: Option<Arc<str>>,
+    /// The numbers of seats, if the pack declares them. Set it with [`Bundle::with_seats`].
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub seats: Option<SeatCounts>,
+}
+
+/// The smallest and the largest number of seats.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct SeatCounts {
+    /// At least 1.
+    pub min: usize,
+    /// At most [`SEATS_MAX`](crate::SEATS_MAX).
+    pub max: usize,
+}
+
+impl SeatCounts {
+    /// Returns the numbers that a rule set allows, in the form in which the rules get it.
+    pub(crate) fn of_rule_set(rule_set: &serde_json::Value) -> Self {
+        Self::deserialize(&rule_set["seats"]).unwrap_or(Self { min: 2, max: 2 })
+    }
 }
 
 /// Error returned for an invalid bundle.
@@ -44,6 +64,12 @@ pub enum BundleError {
 }
 
 impl Bundle {
+    /// Declares the numbers of seats, which makes this another version of the rules. Call it before adding a look.
+    pub fn with_seats(self, seats: SeatCounts) -> Self {
+        let source = format!("{}\n// seats {} to {}", self.source, seats.min, seats.max).into();
+        Self { seats: Some(seats), source, ..self }
+    }
+
     /// Adds a look, which makes this another version of the rules.
     ///
     /// The look's hash is appended to the source as a comment. Builds that know nothing of looks therefore compute the

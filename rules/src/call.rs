@@ -10,10 +10,12 @@ use crate::change::ViewChange;
 use crate::fingerprint::{chain, of_json, of_text};
 use crate::lazy_json::LazyJson;
 
+const SEAT_NAMES: [&str; crate::SEATS_MAX] = ["0", "1", "2", "3", "4", "5", "6", "7"];
+
 /// A viewer of a battle, from the perspective of the rules.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Viewer {
-    /// The player in seat 0 or 1.
+    /// The player in this seat, from 0.
     Seat(usize),
     /// A spectator.
     Spectator,
@@ -22,11 +24,15 @@ pub enum Viewer {
 }
 
 impl Viewer {
+    /// Returns every viewer of a battle with this many seats.
+    pub fn all(seats: usize) -> Vec<Self> {
+        (0..seats).map(Self::Seat).chain([Self::Spectator, Self::Report]).collect()
+    }
+
     /// Returns the key of this viewer's view in a reply.
     pub fn name(self) -> &'static str {
         match self {
-            Self::Seat(0) => "0",
-            Self::Seat(_) => "1",
+            Self::Seat(seat) => SEAT_NAMES.get(seat).copied().unwrap_or("unseated"),
             Self::Spectator => "spectator",
             Self::Report => "report",
         }
@@ -48,7 +54,7 @@ impl Serialize for Viewer {
 pub enum RulesCommand<'a> {
     /// Starts a battle.
     Start {
-        /// Two players, each with `id`, `name` and `team`.
+        /// The players, each with `id`, `name` and `team`.
         players: &'a RawValue,
         /// `{"id": …, "settings": {…}}`.
         rule_set: &'a RawValue,
@@ -82,6 +88,13 @@ pub enum RulesCommand<'a> {
         /// The rule set that the team is to play in.
         rule_set: &'a RawValue,
     },
+    /// Validates a host's options, and the form that declares them. Independent of any battle.
+    Options {
+        /// The schema of each option, by name.
+        form: &'a Json,
+        /// The value of each option.
+        values: &'a Json,
+    },
 }
 
 impl RulesCommand<'_> {
@@ -104,13 +117,16 @@ pub struct RulesReply {
     /// The result, once the battle is over.
     #[serde(default)]
     pub end: Option<BattleResult>,
+    /// The seats that are eliminated.
+    #[serde(default)]
+    pub out: Vec<usize>,
     /// Whether the player who chose gets no new time for their next choice.
     #[serde(default)]
     pub continues_turn: bool,
     /// The requested views.
     #[serde(default, deserialize_with = "views")]
     pub views: Views,
-    /// The reason why the team was rejected, in reply to a team validation.
+    /// The reason why a team or the options were rejected.
     #[serde(default)]
     pub refused: Option<String>,
     /// The console output of the rules.
@@ -137,8 +153,17 @@ impl RulesReply {
         let choices = self.choices.iter();
         let choices =
             choices.map(|offers| offers.iter().map(|it| of_json(it.get())).fold(0, chain));
-        let end = self.end.iter().flat_map(|end| [seat(end.winner), of_text(&end.reason)]);
-        messages.chain(choices).chain(end).chain(self.continues_turn.then_some(1)).fold(0, chain)
+        let end = self.end.iter().flat_map(|end| {
+            let ranks = end.places.iter().chain(&end.winners).flatten().map(|it| *it as u64);
+            [seat(end.winner), of_text(&end.reason)].into_iter().chain(ranks)
+        });
+        let out = self.out.iter().map(|it| *it as u64);
+        messages
+            .chain(choices)
+            .chain(end)
+            .chain(out)
+            .chain(self.continues_turn.then_some(1))
+            .fold(0, chain)
     }
 }
 
@@ -146,12 +171,12 @@ impl RulesReply {
 pub type Views = BTreeMap<String, LazyJson>;
 
 /// The choices offered to each player.
-pub type Offers = [Vec<Box<RawValue>>; 2];
+pub type Offers = Vec<Vec<Box<RawValue>>>;
 
-/// A message from the rules to one or both players.
+/// A message from the rules to one player or to all.
 #[derive(Debug, Deserialize)]
 pub struct RulesMessage {
-    /// The recipient: `all`, 0 or 1.
+    /// The recipient: `all`, or a seat.
     to: Json,
     /// The message type.
     #[serde(rename = "type")]
@@ -186,19 +211,38 @@ fn changes<'de, D: Deserializer<'de>>(
 }
 
 impl RulesMessage {
-    /// Returns the seat of the only recipient, or `None` if the message is for both players.
+    /// Returns the seat of the only recipient, or `None` if the message is for all.
     pub fn recipient(&self) -> Option<usize> {
-        self.to.as_u64().map(|seat| usize::from(seat != 0))
+        self.to.as_u64().map(|seat| usize::try_from(seat).unwrap_or(usize::MAX))
     }
 }
 
 /// The result of a battle.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct BattleResult {
-    /// The winner's seat, or `None` for a draw.
+    /// The only winner's seat. Without it and the next two, the battle is a draw.
     pub winner: Option<usize>,
+    /// Each seat's place, from 1. Only a pack that declares seats has this or `winners`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub places: Option<Vec<usize>>,
+    /// The seats that have won; all others have lost.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub winners: Option<Vec<usize>>,
     /// The reason, as defined by the rules.
     pub reason: String,
+}
+
+impl BattleResult {
+    /// Returns the seats that have won, or `None` for a draw.
+    pub fn winning_seats(&self) -> Option<Vec<usize>> {
+        let Some(places) = &self.places else {
+            return self.winners.clone().or_else(|| Some(vec![self.winner?]));
+        };
+        let best = places.iter().min();
+        let first: Vec<usize> =
+            (0..places.len()).filter(|seat| places.get(*seat) == best).collect();
+        (first.len() < places.len()).then_some(first)
+    }
 }
 
 /// The results of the author's `invariant` and `hidden` checks on a state.
@@ -208,11 +252,11 @@ pub struct StateChecks {
     #[serde(rename = "wrong")]
     pub violation: Option<String>,
     /// For each player, the values that must not appear in anything they see.
-    pub hidden: [Vec<Json>; 2],
+    pub hidden: Vec<Vec<Json>>,
     /// For each player, the texts, defaults, examples and bounds of their forms.
-    pub forms: [Vec<Json>; 2],
+    pub forms: Vec<Vec<Json>>,
     /// For each player with hidden values, some values of their forms and the text, if any, from `validate`.
-    pub refusals: [Vec<(Json, Option<String>)>; 2],
+    pub refusals: Vec<Vec<(Json, Option<String>)>>,
     /// Whether the step had another result when it was repeated from the same state.
     pub uses_globals: bool,
 }

@@ -33,7 +33,7 @@ mod usage;
 pub mod workbench;
 
 pub use battle_handle::{BattleHandle, RulesContext};
-pub use bundle::{Bundle, BundleError};
+pub use bundle::{Bundle, BundleError, SeatCounts};
 pub use call::{
     BattleResult, BundleInfo, Offers, RulesCommand, RulesError, RulesMessage, RulesReply,
     TimedOutCall, Viewer, Views,
@@ -54,6 +54,12 @@ use serverv2_maths as _;
 /// Name and version of the interpreter and its host. A different engine may give a different result for the same
 /// bundle.
 pub const ENGINE: &str = "quickjs-0.18/1";
+
+/// Maximum number of seats in a battle.
+pub const SEATS_MAX: usize = 8;
+
+/// Maximum number of successive timeouts of players who have left. The next one ends the battle.
+pub const ABSENT_STEPS_MAX: u32 = 500;
 
 /// Maximum size of a bundle, in bytes.
 pub const BUNDLE_BYTES_MAX: u64 = 16 * 1024 * 1024;

@@ -7,16 +7,13 @@ use serde_json::Value as Json;
 use serde_json::value::{RawValue, to_raw_value};
 
 use crate::battle_handle::{BattleHandle, RulesContext as Wanted};
+use crate::bundle::SeatCounts;
 use crate::call::{BattleResult, Offers, RulesCommand, RulesError, RulesReply, Viewer};
 use crate::form::{CHECK_MAX, Forms, is_form, is_prompted};
 use crate::pool::Pool;
 use crate::record::{Player, RECORD_FORMAT, Record, Step, StepAction, StepTime};
 use crate::result_codec;
 use crate::rng::{BattleSeed, input_seed};
-
-/// Every viewer.
-const ALL_VIEWERS: [Viewer; 4] =
-    [Viewer::Seat(0), Viewer::Seat(1), Viewer::Spectator, Viewer::Report];
 
 /// A battle with its record and the replies so far.
 pub struct LocalBattle {
@@ -72,7 +69,7 @@ impl LocalBattle {
     /// Starts a battle for the workbench at time `at`. Its replies have no views; see [`Self::views`].
     pub(crate) fn for_workbench(
         pool: Arc<Pool>,
-        players: [Player; 2],
+        players: Vec<Player>,
         seed: [u8; 16],
         at: u64,
     ) -> Result<Self, RulesError> {
@@ -100,16 +97,17 @@ impl LocalBattle {
     pub(crate) fn restore(&mut self) -> Result<bool, RulesError> {
         let last = self.last_moment();
         let seed = input_seed(&self.seed, last.draw);
+        let seats = self.record.players.len();
         let context = Wanted {
             seed: &seed,
             now: last.at,
-            views: &ALL_VIEWERS,
+            views: &Viewer::all(seats),
             state: false,
             check: false,
             lazy: false,
         };
         let Some(saved) = self.battle_handle.save(&context)? else { return Ok(false) };
-        let mut battle_handle = self.pool.battle_handle();
+        let mut battle_handle = self.pool.battle_handle().with_seats(seats);
         self.replies = vec![battle_handle.load(&saved, &context)?];
         self.battle_handle = battle_handle;
         Ok(true)
@@ -138,7 +136,18 @@ impl LocalBattle {
         let rule_set = record.rule_set.as_ref().or_else(|| pool.rule_sets().first());
         let rule_set = to_raw_value(&rule_set).map_err(unwritable)?;
         let start = record.start;
-        let battle_handle = pool.battle_handle();
+        let (seats, counts) =
+            (record.players.len(), pool.bundle().seats.unwrap_or(SeatCounts { min: 2, max: 2 }));
+        if !(counts.min..=counts.max).contains(&seats) {
+            let message = format!(
+                "the battle has {seats} players, which `seats` in pack.json does not allow"
+            );
+            return Err(RulesError::Thrown { message, stack: String::new(), log: Vec::new() });
+        }
+        let mut battle_handle = pool.battle_handle().with_seats(seats);
+        battle_handle.set_time_limit(
+            battle_handle.time_limit() * u32::try_from(seats.max(2)).unwrap_or(2) / 2,
+        );
         let mut battle = Self { pool, battle_handle, seed, record, replies: Vec::new(), mode };
         let reply = battle.execute(
             &RulesCommand::Start { players: &players, rule_set: &rule_set },
@@ -158,7 +167,8 @@ impl LocalBattle {
     ) -> Result<RulesReply, RulesError> {
         let seed = input_seed(&self.seed, draw);
         let (check, lazy) = (self.mode == Mode::Observed, self.mode == Mode::Unobserved);
-        let views = if check { &ALL_VIEWERS[..] } else { views };
+        let all = Viewer::all(self.record.players.len());
+        let views = if check { &all } else { views };
         let context = Wanted { seed: &seed, now: at, views, state: check, check, lazy };
         let reply = self.battle_handle.execute(command, &context)?;
         if self.mode == Mode::Workbench {

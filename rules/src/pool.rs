@@ -85,7 +85,9 @@ impl Pool {
         mut rule_sets: Vec<Json>,
     ) -> Result<Arc<Self>, RulesError> {
         if rule_sets.is_empty() {
-            rule_sets.push(json!({"id": "casual_standard_ruleset", "settings": {}}));
+            let mut rule_set = json!({"id": "casual_standard_ruleset", "settings": {}});
+            bundle.seats.iter().for_each(|seats| rule_set["seats"] = json!(seats));
+            rule_sets.push(rule_set);
         }
         let start = || Runner::start(&launch, &bundle, limits);
         let (runner, info) = match start() {

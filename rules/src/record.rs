@@ -21,7 +21,7 @@ pub struct Record {
     /// The battle's seed: 32 hexadecimal digits.
     pub seed: String,
     /// The players, by seat.
-    pub players: [Player; 2],
+    pub players: Vec<Player>,
     /// The rule set, as passed to the rules. Older files have none, and are replayed with the default one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub rule_set: Option<Json>,
@@ -38,6 +38,27 @@ impl Record {
     /// Returns the format for a battle with this generator.
     pub fn format_for(generator: Generator) -> u32 {
         if generator == Generator::Xoshiro { 1 } else { RECORD_FORMAT }
+    }
+
+    /// Returns the seats that have left in the first `steps` steps, in order.
+    pub(crate) fn leavers(&self, steps: usize) -> Vec<usize> {
+        let left =
+            self.steps.iter().take(steps).filter(|it| matches!(it.action, StepAction::Leave(_)));
+        left.map(|step| step.seat).collect()
+    }
+
+    /// Returns the players who remain after that many steps, if they are too few to go on.
+    pub(crate) fn remaining(&self, steps: usize) -> Option<Vec<usize>> {
+        let leavers = self.leavers(steps);
+        let remaining: Vec<usize> =
+            (0..self.players.len()).filter(|it| !leavers.contains(it)).collect();
+        let is_cooperative = self
+            .rule_set
+            .as_ref()
+            .and_then(|it| it["sides"].as_array())
+            .is_some_and(|it| it.len() == 1);
+        let needed = if is_cooperative && self.players.len() > 2 { 1 } else { 2 };
+        (!leavers.is_empty() && remaining.len() < needed).then_some(remaining)
     }
 
     /// Returns the battle's seed. Invalid digits count as zero.
@@ -83,6 +104,16 @@ pub struct Player {
     pub team: Json,
 }
 
+impl Player {
+    /// Returns the player whom the author's tools put into a seat.
+    pub(crate) fn sample(seat: usize, team: Json) -> Self {
+        const NAMES: [&str; crate::SEATS_MAX] =
+            ["Ann", "Bob", "Cy", "Di", "Eve", "Flo", "Gus", "Hal"];
+        let name = NAMES[seat % NAMES.len()];
+        Self { id: name.to_lowercase(), name: name.into(), team }
+    }
+}
+
 /// The time of a step, and the number from which its random seed is derived.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct StepTime {
@@ -98,7 +129,7 @@ pub struct Step {
     /// The time and RNG draw.
     #[serde(flatten)]
     pub moment: StepTime,
-    /// The player's seat: 0 or 1.
+    /// The player's seat, from 0.
     pub seat: usize,
     /// The action.
     #[serde(flatten)]

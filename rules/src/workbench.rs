@@ -1,4 +1,4 @@
-//! The battle behind the workbench page, on which authors try their rules. It shows both seats and every earlier step,
+//! The battle behind the workbench page, on which authors try their rules. It shows all seats and every earlier step,
 //! and can switch rules in mid-battle.
 //!
 //! When the rules change, the battle is replayed with the new ones, up to the first step that they do not allow. The
@@ -25,7 +25,7 @@ pub use scene::{
 };
 use setup::BattleSetup;
 
-use crate::bundle::Bundle;
+use crate::bundle::{Bundle, SeatCounts};
 use crate::interpreter::Limits;
 use crate::pool::Pool;
 use crate::record::RulesVersion;
@@ -109,7 +109,8 @@ impl Workbench {
         Scene {
             number: revision,
             pack: Some(LoadedPack { id, version, digest, loaded: self.loaded }),
-            players: battle.setup.players.to_vec(),
+            players: battle.setup.players.clone(),
+            seat_counts: Some(BattleSetup::seat_counts(&battle.pool)),
             teams: battle.pool.info().teams.clone(),
             seed: battle.setup.seed.iter().map(|byte| format!("{byte:02x}")).collect(),
             steps: battle.steps().to_vec(),
@@ -147,7 +148,12 @@ impl Workbench {
         self.load_error = None;
         self.loaded = ms_since(started);
         let Some(previous) = self.battle.take() else {
-            let setup = BattleSetup::new(&pool, self.rng.at(at).seed(), [0, 1], at);
+            let setup = BattleSetup::new(
+                &pool,
+                self.rng.at(at).seed(),
+                &BattleSetup::first_teams(&pool),
+                at,
+            );
             self.battle = Some(WorkbenchBattle::start(pool, setup));
             return self.changed(None);
         };
@@ -159,11 +165,11 @@ impl Workbench {
     }
 
     /// Starts a new battle. `seed` is 32 hexadecimal digits, and defaults to a new seed. `teams` are indexes into the
-    /// rules' teams, and default to those of the previous battle.
+    /// rules' teams, one for each seat, and default to those of the previous battle.
     pub fn new_battle(
         &mut self,
         seed: Option<&str>,
-        teams: Option<[usize; 2]>,
+        teams: Option<&[usize]>,
         at: u64,
     ) -> Result<Scene, WorkbenchError> {
         let seed = match seed {
@@ -172,11 +178,15 @@ impl Workbench {
         };
         self.act(|battle, _| {
             let team_count = battle.pool.info().teams.len();
-            if let Some(unknown) = teams.into_iter().flatten().find(|team| *team >= team_count) {
+            if let Some(unknown) = teams.into_iter().flatten().find(|team| **team >= team_count) {
                 return Err(format!("There is no team {unknown}: the rules define {team_count}."));
             }
+            let SeatCounts { min, max } = BattleSetup::seat_counts(&battle.pool);
+            if teams.is_some_and(|teams| !(min..=max).contains(&teams.len())) {
+                return Err(format!("The number of players must be from {min} to {max}."));
+            }
             let setup =
-                BattleSetup::new(&battle.pool, seed, teams.unwrap_or(battle.setup.teams), at);
+                BattleSetup::new(&battle.pool, seed, teams.unwrap_or(&battle.setup.teams), at);
             *battle = WorkbenchBattle::start(battle.pool.clone(), setup);
             Ok(())
         })

@@ -108,7 +108,7 @@ fn recorded_battle(pool: &Arc<Pool>) -> BattleFile {
         format: RECORD_FORMAT,
         rules: pool.version(),
         seed: "5".repeat(32),
-        players: [player("1", "Ann", "calm"), player("2", "Bob", "bold")],
+        players: vec![player("1", "Ann", "calm"), player("2", "Bob", "bold")],
         rule_set: None,
         start: moment(1),
         steps: (0..4).map(step).collect(),

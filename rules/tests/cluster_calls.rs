@@ -122,7 +122,7 @@ fn lazy_calls_skip_unneeded_views_and_choices() {
     let mut battle = started("wire: 'battle', choose(state) { state.n += 1; }");
     assert!(battle.choose("go").unwrap().views.is_empty());
     let viewed = battle.execute(&RulesCommand::View).unwrap();
-    assert!(viewed.choices[0].is_empty() && viewed.views["0"].to_value()["n"] == 1);
+    assert!(viewed.choices.is_empty() && viewed.views["0"].to_value()["n"] == 1);
     battle.choose("go").unwrap();
     assert_eq!(battle.choose("go").unwrap().views["0"].to_value()["n"], 3);
 }

@@ -316,7 +316,7 @@ fn the_same_seed_and_choices_give_the_same_battle() {
 #[test]
 fn each_player_sees_only_their_own_sailors() {
     let mut bench = bench(HARBOUR);
-    let scene = bench.new_battle(Some(SEED), Some([0, 1]), AT).unwrap();
+    let scene = bench.new_battle(Some(SEED), Some(&[0, 1]), AT).unwrap();
     // The author's key order is preserved.
     assert!(scene.views.seats[0].view.get().starts_with(r#"{"you":0,"ship":{"name":"#));
     let scene = to_json(scene);
@@ -373,7 +373,7 @@ fn invalid_actions_are_rejected_and_change_nothing() {
         bench.choose(1, &json!({"add": 1}), AT),
         bench.choose(2, &json!({"add": 1}), AT),
         bench.new_battle(Some("seed"), None, AT),
-        bench.new_battle(None, Some([0, 1]), AT),
+        bench.new_battle(None, Some(&[0, 1]), AT),
     ]
     .map(|error| error.unwrap_err().to_string());
     assert_eq!(
@@ -396,7 +396,7 @@ fn players_keep_their_teams_when_the_team_list_changes() {
     };
     let mut bench = bench(COUNTING);
     bench.reload(with("['red', 'blue', 'green']"), AT);
-    bench.new_battle(None, Some([2, 1]), AT).unwrap();
+    bench.new_battle(None, Some(&[2, 1]), AT).unwrap();
     let teams =
         |scene: Scene| scene.players.into_iter().map(|player| player.team).collect::<Vec<_>>();
     assert_eq!(

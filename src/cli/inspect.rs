@@ -1,6 +1,5 @@
 //! The `room`, `player`, `queue` and `battle` commands, which inspect and manage game state through any node.
 
-use std::collections::HashMap;
 use std::process::ExitCode;
 
 use clap::{Arg, ArgMatches, Command, value_parser};
@@ -9,12 +8,13 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 use serde_json::Value as Json;
 use serverv2_base::system::output::print;
-use serverv2_machine::Seat;
+use serverv2_battle::places::Place;
 use serverv2_node::control::client::ControlError;
 use serverv2_node::operator::{
     ActionResult, BattleList, BattleRow, PlayerDetails, PlayerList, QueueList, RoomList, RoomRow,
 };
 
+use super::messages::format_messages;
 use super::operate::{self, Target, is_json, print_json, print_success, with_target};
 use super::table::{format_duration, table};
 use super::{export, league, personal, player};
@@ -292,21 +292,37 @@ fn rooms(all: &RoomList) -> String {
     if all.rooms.is_empty() { heading } else { format!("{heading}\n{}", rooms_table(&all.rooms)) }
 }
 
+/// Fills the two columns for players. The second has all but the first player.
+fn player_columns(mut names: impl Iterator<Item = String>) -> [String; 2] {
+    let first = names.next().unwrap_or_default();
+    [first, or_dash(names.reduce(|all, name| format!("{all}, {name}")))]
+}
+
+/// Returns the names of those who have won, given each player's id and name.
+fn winners<'a>(
+    players: impl Iterator<Item = (&'a str, &'a str)>,
+    winner: Option<&str>,
+    places: &[Place],
+) -> Option<String> {
+    let has_won = |id| {
+        winner == Some(id) || places.iter().any(|it| it.has_won() && it.player_id.as_str() == id)
+    };
+    let names: Vec<_> = players.filter(|(id, _)| has_won(id)).map(|(_, name)| name).collect();
+    (!names.is_empty()).then(|| names.join(", "))
+}
+
 fn rooms_table(rooms: &[RoomRow]) -> String {
     let row = |room: &RoomRow| {
-        let players = [Seat::A, room.players.after(Seat::A)].map(|seat| &room.players[seat]);
-        let [a, b] = players.map(|player| match &*player.state {
+        let [a, b] = player_columns(room.players.iter().map(|player| match &*player.state {
             "here" => player.player_name.clone(),
             "lost" => format!("{} (disconnected)", player.player_name),
             "gone" => format!("{} (left)", player.player_name),
             state => format!("{} ({state})", player.player_name),
-        });
+        }));
         let end = room.end.as_ref().map(|end| {
-            let winner = room.players.iter().find(|it| Some(&it.player_id) == end.winner.as_ref());
-            winner.map_or_else(
-                || end.reason.clone(),
-                |winner| format!("{} by {}", winner.player_name, end.reason),
-            )
+            let players = room.players.iter().map(|it| (&*it.player_id, &*it.player_name));
+            winners(players, end.winner.as_deref(), &end.places)
+                .map_or_else(|| end.reason.clone(), |names| format!("{names} by {}", end.reason))
         });
         [
             room.room_id.clone(),
@@ -375,10 +391,9 @@ fn battles(all: &BattleList) -> String {
 
 fn battles_table(battles: &[BattleRow]) -> String {
     let row = |battle: &BattleRow| {
-        let [a, b] = battle.players.each_ref().map(|side| side.player_name.clone());
-        let winner = battle.players.iter().find(|it| Some(&it.player_id) == battle.winner.as_ref());
-        let winner_name =
-            winner.map_or_else(|| "-".to_owned(), |winner| winner.player_name.clone());
+        let [a, b] = player_columns(battle.players.iter().map(|it| it.player_name.clone()));
+        let players = battle.players.iter().map(|it| (&*it.player_id, &*it.player_name));
+        let winner_name = or_dash(winners(players, battle.winner.as_deref(), &battle.places));
         let duration = battle.seconds.map(|seconds| format_duration(u64::from(seconds) * 1_000));
         [
             battle.battle_id.clone(),
@@ -392,59 +407,4 @@ fn battles_table(battles: &[BattleRow]) -> String {
     };
     let headers = ["battle", "player A", "player B", "winner", "reason", "duration", "started"];
     table(headers, battles.iter().map(row).collect())
-}
-
-/// Formats a battle's messages, one per line, with ids replaced by names.
-fn format_messages(heading: &str, battle: &Json, state: &str) -> String {
-    let mut names = HashMap::new();
-    let parts = |value: &Json| value.as_array().cloned().unwrap_or_default();
-    for player in parts(&battle[state]["players"]) {
-        let owner = player["name"].as_str().unwrap_or_default().to_owned();
-        for pet in parts(&player["team"]) {
-            if let (Some(id), Some(name)) = (pet["id"].as_str(), pet["name"].as_str()) {
-                names.insert(id.to_owned(), format!("{owner}'s {name}"));
-            }
-            for skill in parts(&pet["skills"]) {
-                if let (Some(id), Some(name)) = (skill["id"].as_str(), skill["baseId"].as_str()) {
-                    names.insert(id.to_owned(), name.to_owned());
-                }
-            }
-        }
-        if let Some(id) = player["id"].as_str() {
-            names.insert(id.to_owned(), owner);
-        }
-    }
-    let value = |value: &Json| format_with_names(value, &names);
-    let messages = parts(&battle["messages"]);
-    let lines = messages.iter().map(|message| {
-        let kind = message["type"].as_str().unwrap_or_default();
-        let data: Vec<String> = match &message["data"] {
-            Json::Object(data) => data
-                .iter()
-                .filter(|(_, it)| !it.is_null())
-                .map(|(name, it)| format!("{name}={}", value(it)))
-                .collect(),
-            Json::Null => Vec::new(),
-            other => vec![other.to_string()],
-        };
-        [format!("#{}", message["sequenceId"]), kind.to_owned(), data.join(" ")]
-    });
-    if messages.is_empty() {
-        let why =
-            battle["withoutMessages"].as_str().unwrap_or("no messages are stored, or none yet");
-        return format!("{heading}\n\n{why}");
-    }
-    let lines = lines.map(|[number, kind, data]| format!("{number:<5} {kind:<20} {data}"));
-    format!("{heading}\n\n{}", lines.collect::<Vec<_>>().join("\n"))
-}
-
-/// Formats a value with ids replaced by names.
-fn format_with_names(value: &Json, names: &HashMap<String, String>) -> String {
-    match value {
-        Json::String(text) => names.get(text).unwrap_or(text).clone(),
-        Json::Array(parts) => {
-            parts.iter().map(|part| format_with_names(part, names)).collect::<Vec<_>>().join(", ")
-        }
-        other => other.to_string(),
-    }
 }

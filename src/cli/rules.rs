@@ -183,12 +183,14 @@ fn load(dir: &Path) -> Result<Arc<Pool>, RulesCommandError> {
     };
     pack::left_out(dir).iter().for_each(|line| print_error(&format!("warning: {line}")));
     let rule_sets = scripted::rule_sets(&bundle);
-    Pool::with_rule_sets(scripted::launch(), bundle.clone(), Limits::default(), rule_sets).map_err(
-        |load_error| match author::print_load_error(&bundle, &load_error, colours(), &mut Output) {
+    let pool =
+        Pool::with_rule_sets(scripted::launch(), bundle.clone(), Limits::default(), rule_sets);
+    pool.and_then(|pool| scripted::check_pack(&pool).map(|()| pool)).map_err(|load_error| {
+        match author::print_load_error(&bundle, &load_error, colours(), &mut Output) {
             Ok(()) => RulesCommandError::AlreadyReported,
             Err(error) => RulesCommandError::Output(error),
-        },
-    )
+        }
+    })
 }
 
 fn create(flags: &ArgMatches) -> Result<bool, RulesCommandError> {

@@ -9,9 +9,9 @@ use serverv2_machine::limits::{
     ADDED_TIME_MAX_MS, ADJUSTMENTS_MAX, BANS_MAX, BLOCKS_MAX, CLIENT_KEYS_PER_SCOPE_MAX,
     CODE_RESEND_MS, CODE_TRIES_MAX, CODE_WINDOWS_MAX, CODES_MAX, CORRESPONDENCE_PER_PLAYER_MAX,
     EXTERNAL_ID_BYTES_MAX, HOLIDAY_MAX_MS, INPUTS_MAX, LOGINS_PER_PLAYER_MAX, OLDER_SOCKETS_MAX,
-    PLAYERS_MAX, PRIVATE_ROOM_SPECTATORS_MAX, PRIVATE_ROOMS_MAX, PRIVATE_ROOMS_PER_PLAYER_MAX,
-    REFERENCE_BYTES_MAX, REVOCATIONS_MAX, ROOMS_MAX, SESSIONS_MAX, SESSIONS_PER_PLAYER_MAX,
-    TICKETS_MAX, TOKEN_FAMILIES_MAX,
+    OPTIONS_BYTES_MAX, PLAYERS_MAX, PRIVATE_ROOM_SPECTATORS_MAX, PRIVATE_ROOMS_MAX,
+    PRIVATE_ROOMS_PER_PLAYER_MAX, REFERENCE_BYTES_MAX, REVOCATIONS_MAX, ROOMS_MAX, SESSIONS_MAX,
+    SESSIONS_PER_PLAYER_MAX, TICKETS_MAX, TOKEN_FAMILIES_MAX,
 };
 
 use super::{LimitRow, bytes, count, setting_default, time};
@@ -27,9 +27,10 @@ pub(super) fn rows() -> Vec<LimitRow> {
         ("Cancelled choices and animations of one player in a battle", count(SEAT_OPTIONAL_INPUTS_MAX),
             "600 for 30 turns with ten animations each",
             "`INVALID_SELECTION`, `disabled`; the first choice of each turn is always accepted"),
-        ("Choices and animations of a battle, of both players", count(INPUTS_MAX),
+        ("Choices and animations of a battle of two; each further seat adds half", count(INPUTS_MAX),
             "1,260 for the same battle played on both clients",
             "the battle is aborted"),
+        ("Options that a host sets, as JSON", bytes(OPTIONS_BYTES_MAX), "a few numbers", "`INVALID_CONFIG`"),
         ("Sessions of a player", count(SESSIONS_PER_PLAYER_MAX), "one per tab and device", "the client is disconnected"),
         ("Correspondence battles of a player, and requests for them", count(CORRESPONDENCE_PER_PLAYER_MAX), "five to twenty", "`GAMES_FULL`"),
         ("External id of a player", bytes(EXTERNAL_ID_BYTES_MAX), "a UUID has 36", "400 `VALIDATION_ERROR`"),

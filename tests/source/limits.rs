@@ -10,7 +10,7 @@ fn every_state_machine_bound_is_documented() {
     let bounds = read("raft/machine/src/limits.rs");
     let names =
         bounds.lines().filter_map(|line| line.strip_prefix("pub const ")?.split(':').next());
-    let names: Vec<&str> = names.collect();
+    let names: Vec<&str> = names.filter(|name| !name.starts_with("fn ")).collect();
     assert!(names.len() > 50, "too few bounds found: have they moved?");
     let rows = fs::read_dir(root().join("tests/limits")).expect("tests/limits exists").flatten();
     let rows: String = rows.map(|file| read(file.path())).collect();

@@ -8,11 +8,11 @@
 //! number per turn and player, and the total paused time per turn. No animation starts once a limit is reached.
 
 use serde::{Deserialize, Serialize};
-use serverv2_machine::{
-    Clocks as Limits, Input, LogTime, NanoId, PerSeat, PlayerId, Seat, Seats, WallTime,
-};
+use serverv2_machine::{Clocks as Limits, Input, LogTime, NanoId, PerSeat, Seat, Seats};
 
-use super::engine::{ClockSnapshot, PauseReason, TimerConfig, TimerPhase};
+use super::engine::TimerPhase;
+
+mod snapshots;
 
 /// Maximum number of concurrent animations.
 pub const ANIMATIONS_MAX: usize = 8;
@@ -24,8 +24,6 @@ pub const PAUSE_PER_TURN_MAX_MS: u64 = 60_000;
 const ANIMATION_GRACE_MS: u64 = 1_000;
 /// Represents "no limit" (a limit of 0 in the settings). Equal to JavaScript's `Number.MAX_SAFE_INTEGER`.
 const UNLIMITED_MS: i64 = 9_007_199_254_740_991;
-/// Allowed difference between a clock and the client's display, in seconds. Smaller differences are imperceptible.
-const DISPLAY_TOLERANCE_S: f64 = 0.1;
 
 /// What a rule set says about clocks besides their limits.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -82,6 +80,9 @@ struct SeatClock {
     /// The clocks are paused until this time.
     #[serde(default)]
     holiday_until: LogTime,
+    /// The battle goes on without this player, who has no time for any choice and cannot lose again.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    has_left: bool,
 }
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -102,6 +103,7 @@ impl Clocks {
             round_trip_ms: 0,
             added_ms: 0,
             holiday_until: LogTime::default(),
+            has_left: false,
         };
         Self {
             limits,
@@ -137,7 +139,7 @@ impl Clocks {
             let elapsed = i64::try_from(elapsed).unwrap_or(i64::MAX);
             seat.spent_ms = seat.spent_ms.saturating_add(elapsed);
             seat.turn_ms = seat.turn_ms.saturating_sub(elapsed);
-            if !seat.is_first_move(self.rules) {
+            if !seat.is_first_move(self.rules) && !seat.has_left {
                 seat.total_ms = seat.total_ms.saturating_sub(elapsed);
             }
         }
@@ -176,7 +178,8 @@ impl Clocks {
                 let is_first = seat.is_first_move(self.rules);
                 let limit =
                     limit_ms(if is_first { self.rules.first_move_s } else { self.limits.turn_s });
-                seat.turn_ms = with_added(limit, std::mem::take(&mut seat.added_ms));
+                let limit = with_added(limit, std::mem::take(&mut seat.added_ms));
+                seat.turn_ms = if seat.has_left { 0 } else { limit };
                 seat.spent_ms = 0;
                 seat.phase = TimerPhase::Running;
             }
@@ -204,6 +207,17 @@ impl Clocks {
             clock.total_ms =
                 clock.total_ms.saturating_add(i64::from(self.rules.increment_s) * 1000);
         }
+    }
+
+    /// Makes each turn of a player time out at once, from now on.
+    pub(crate) fn remove(&mut self, seat: Seat) {
+        let clock = &mut self.seats[seat];
+        (clock.has_left, clock.turn_ms, clock.round_trip_ms) = (true, 0, 0);
+        clock.holiday_until = LogTime::default();
+    }
+
+    pub(crate) fn has_left(&self, seat: Seat) -> bool {
+        self.seats[seat].has_left
     }
 
     pub(crate) fn is_correspondence(&self) -> bool {
@@ -240,6 +254,10 @@ impl Clocks {
     pub(crate) fn adjust(&mut self, input: &Input, now: LogTime) {
         self.settle(now);
         match *input {
+            Input::AddTime { seat, .. }
+            | Input::Holiday { seat, .. }
+            | Input::RoundTrip { seat, .. }
+                if self.has_left(seat) => {}
             // It also revives a clock that has run out.
             Input::ExtendClocks { ms } => {
                 for seat in self.seats.iter_mut().filter(|it| it.phase == TimerPhase::Running) {
@@ -323,7 +341,11 @@ impl Clocks {
             let left_ms = if turn_counts { total_ms.min(turn_ms) } else { total_ms };
             left_ms.saturating_add(clock.slack_ms(self.rules))
         };
-        let first = self.seats.seats().min_by_key(|seat| left_ms(*seat))?;
+        let first = self
+            .seats
+            .seats()
+            .filter(|it| !self.has_left(*it))
+            .min_by_key(|seat| left_ms(*seat))?;
         let stopped = self.seats[first].phase == TimerPhase::Stopped;
         (left_ms(first) <= 0 && !stopped).then_some(first)
     }
@@ -334,48 +356,6 @@ impl Clocks {
         clock.phase == TimerPhase::Running
             && clock.turn_ms <= -clock.slack_ms(self.rules)
             && self.animations.is_empty()
-    }
-
-    /// Returns the limits that a player's client shows. A first move has only its own.
-    fn config(&self, clock: SeatClock) -> TimerConfig {
-        let mut config = TimerConfig::from(self.limits);
-        if self.rules.ignores_animations {
-            (config.animation_pause_enabled, config.max_animation_duration) = (false, 0);
-        }
-        if clock.phase == TimerPhase::Running && clock.is_first_move(self.rules) {
-            (config.turn_time_limit, config.total_time_limit) =
-                (Some(self.rules.first_move_s), None);
-        }
-        config
-    }
-
-    /// Returns snapshots of the players' clocks at `now`, for sending to clients.
-    pub(crate) fn snapshots(
-        &self,
-        players: &Seats<PlayerId>,
-        now: LogTime,
-        WallTime(timestamp): WallTime,
-    ) -> Seats<ClockSnapshot> {
-        let advanced = self.at(now);
-        players.map_seats(|seat| {
-            let clock @ SeatClock { mut phase, turn_ms, total_ms, .. } = advanced.seats[seat];
-            if phase == TimerPhase::Running && clock.holiday_until > advanced.settled {
-                phase = TimerPhase::Paused;
-            }
-            let is_deferred = advanced.deferred[seat];
-            let reason = if is_deferred { PauseReason::Animation } else { PauseReason::System };
-            ClockSnapshot {
-                timestamp,
-                player_id: players[seat],
-                state: phase,
-                remaining_turn_time: seconds(turn_ms),
-                remaining_total_time: seconds(total_ms),
-                config: advanced.config(clock),
-                has_active_animations: !advanced.animations.is_empty(),
-                pause_reason: (phase == TimerPhase::Paused).then_some(reason),
-                last_update_time: timestamp,
-            }
-        })
     }
 
     /// Returns a copy of the clocks advanced to `now`.
@@ -396,28 +376,6 @@ impl SeatClock {
         let is_running = self.phase == TimerPhase::Running;
         if is_running { u32::from(self.round_trip_ms).min(rules.lag_credit_ms).into() } else { 0 }
     }
-}
-
-impl ClockSnapshot {
-    /// Whether a client that received this snapshot would display `later`, within the tolerance, just by counting down.
-    pub(crate) fn predicts(&self, later: &Self) -> bool {
-        let is_running = self.state == TimerPhase::Running && !self.has_active_animations;
-        let passed_ms = if is_running { later.timestamp.saturating_sub(self.timestamp) } else { 0 };
-        let is_close = |left: f64, actual: f64| {
-            ((left - passed_ms as f64 / 1000.0).max(0.0) - actual).abs() < DISPLAY_TOLERANCE_S
-        };
-        self.state == later.state
-            && self.config == later.config
-            && self.has_active_animations == later.has_active_animations
-            && self.pause_reason == later.pause_reason
-            && is_close(self.remaining_turn_time, later.remaining_turn_time)
-            && is_close(self.remaining_total_time, later.remaining_total_time)
-    }
-}
-
-/// Converts milliseconds to seconds for clients, clamping at 0.
-fn seconds(ms: i64) -> f64 {
-    ms.max(0) as f64 / 1000.0
 }
 
 fn is_limited(ms: i64) -> bool {

@@ -171,6 +171,11 @@ pub trait BattleEngine: Send + Sync {
         Ok(())
     }
 
+    /// Validates a value for each option of a rule set. Blocks until the scripted rules' process replies.
+    fn check_options(&self, _values: &Json, _rule_set: &RuleSet) -> Result<(), String> {
+        Err("Options need a pack with rules in JavaScript.".to_owned())
+    }
+
     /// Whether players can play without sending a team.
     fn is_teamless(&self) -> bool {
         false
@@ -198,7 +203,7 @@ pub struct AnimationRequest<'a> {
 
 /// A battle. Calls that advance it never panic or fail: a call that is not valid in the current state has no effect.
 pub trait Battle: Visible + Send {
-    /// Starts the battle once both players are ready.
+    /// Starts the battle once all players are ready.
     fn start(&mut self, call: CallContext, sink: &mut dyn Sink) -> Progress;
 
     /// Submits a player's choice.
@@ -224,7 +229,7 @@ pub trait Battle: Visible + Send {
     /// Ends a client's animation. Unknown ids are ignored.
     fn end_animation(&mut self, id: &str, call: CallContext, sink: &mut dyn Sink) -> Progress;
 
-    /// Ends the battle immediately because a player has left permanently.
+    /// Handles a player who has left permanently. The battle ends, unless enough others remain.
     fn leave(
         &mut self,
         seat: Seat,
@@ -236,7 +241,7 @@ pub trait Battle: Visible + Send {
     /// Whether a client's choice is a surrender, which is allowed at any time.
     fn is_surrender(&self, seat: Seat, selection: &Selection) -> bool;
 
-    /// Ends the battle immediately because a player gives up, even if it has not started.
+    /// Like `leave`, for a player who gives up, even if the battle has not started.
     fn surrender(&mut self, seat: Seat, call: CallContext, sink: &mut dyn Sink);
 
     /// Returns the battle's status without advancing it.
@@ -321,7 +326,7 @@ pub trait Battle: Visible + Send {
     fn deadline(&self, seat: Seat) -> Option<LogTime>;
 
     /// Ends a restored battle as it had ended after the backup. Only scripted battles need to tell their players.
-    fn end_as(&mut self, _winner: Option<Seat>, _reason: &str, _sink: &mut dyn Sink) {}
+    fn end_as(&mut self, _outcome: Outcome, _reason: &str, _sink: &mut dyn Sink) {}
 
     /// Whether the battle is over without a result, because it ended before each player had moved.
     fn is_aborted(&self) -> bool {

@@ -20,6 +20,7 @@ pub mod message;
 pub mod pack;
 #[cfg(test)]
 mod patch;
+pub mod places;
 pub mod recording;
 pub mod replica;
 pub mod rulesets;

@@ -51,7 +51,7 @@ impl Message {
         seat: Seat,
         delta: Option<&'a Delta<'a>>,
     ) -> Option<WireMessage<'a>> {
-        let Recipients { only, hidden_counts } = self.recipients;
+        let Recipients { only, hidden_counts, .. } = self.recipients;
         // Each client gets consecutive ids, because a gap would reveal that a private message was sent.
         let sequence_id = self.sequence_id - hidden_counts[seat];
         only.is_none_or(|only| only == seat).then_some(WireMessage {

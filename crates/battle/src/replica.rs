@@ -280,6 +280,12 @@ impl Replica {
             *turn.deadlines =
                 self.setup.players.seats().map(|it| self.battle.deadline(it)).collect();
             *turn.warning_ms = self.warning_ms;
+            *turn.left = self
+                .battle
+                .clocks(self.setup.at, self.setup.wall)
+                .iter()
+                .map(|it| it.has_left)
+                .collect();
             *news =
                 self.fanout.missed.as_ref().map(|it| it.news_after(recorded)).unwrap_or_default();
         }

@@ -9,14 +9,18 @@ mod clocks;
 pub mod dir;
 mod file;
 mod numbers;
+mod seats;
 mod settings;
 mod team;
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, LazyLock};
 
-use serde_json::{Value as Json, json};
-use serverv2_machine::{Clocks, Pairing, QueueConfig, RatingWindow, RuleSetChoice, RuleSetId};
+use serde_json::{Map, Value as Json, json};
+use serverv2_machine::{
+    Clocks, Pairing, QueueConfig, RatingWindow, RuleSetChoice, RuleSetId, Seat, SeatRange, Seating,
+};
+use serverv2_rules::Bundle;
 
 pub use self::clocks::TURN_S_MAX;
 pub use self::dir::{RULE_SETS_MAX, RuleSetFiles, paths, read};
@@ -30,13 +34,15 @@ use super::team::Team;
 /// Id that clients send to request the default rule set.
 const STANDARD: &str = "standard";
 
-static BUILT_IN: LazyLock<[Arc<RuleSet>; 2]> = LazyLock::new(|| {
+static BUILT_IN: LazyLock<[Arc<RuleSet>; 2]> = LazyLock::new(|| built_in(None));
+
+fn built_in(seats: Option<SeatRange>) -> [Arc<RuleSet>; 2] {
     [include_str!("rulesets/casual.toml"), include_str!("rulesets/competitive.toml")].map(|text| {
-        let parsed = file::read(text).map_err(|error| error.reason);
+        let parsed = file::read(text, seats).map_err(|error| error.reason);
         let rule_set = parsed.expect("the built-in rule sets are validated by a test").rule_set;
         Arc::new(RuleSet { is_built_in: true, ..rule_set })
     })
-});
+}
 
 /// Conditions under which players are matched.
 #[derive(Clone, Debug)]
@@ -63,6 +69,10 @@ pub struct RuleSet {
     has_team_rules: bool,
     is_built_in: bool,
     settings: RuleSetSettings,
+    /// The schema of each option, by name.
+    options: RuleSetSettings,
+    /// Whether its pack does.
+    declares_seats: bool,
 }
 
 impl RuleSet {
@@ -109,14 +119,62 @@ impl RuleSet {
             || self.clock_rules != ClockRules::default()
     }
 
-    /// Returns the time within which both players must be ready after a match, in milliseconds.
+    /// Returns the time within which all players must be ready after a match, in milliseconds.
     pub fn ready_ms(&self) -> u64 {
         u64::from(self.ready_s) * 1_000
     }
 
-    /// Returns what scripted rules receive: the id and the `[settings]` table.
+    /// Returns the number of its seats, and their sides.
+    pub fn seating(&self) -> &Seating {
+        &self.queue.seating
+    }
+
+    /// Returns the schema of each option that a host may set, by name.
+    pub fn options(&self) -> &Map<String, Json> {
+        &self.options.0
+    }
+
+    /// Returns what scripted rules receive in a battle from a queue.
     pub fn for_rules(&self) -> Json {
-        json!({"id": self.id(), "settings": self.settings.0})
+        self.for_rules_with(None)
+    }
+
+    /// Like [`Self::for_rules`], once with the lowest and once with the highest value of each option that has one.
+    pub(crate) fn with_extreme_options(&self) -> Vec<Json> {
+        let extreme = |is_high: bool| {
+            let value = |schema: &Json| match (&schema["enum"], schema["type"] == "boolean") {
+                (Json::Array(all), _) => if is_high { all.last() } else { all.first() }.cloned(),
+                (_, true) => Some(is_high.into()),
+                _ if schema.get("multipleOf").is_some() => None,
+                _ => schema.get(if is_high { "maximum" } else { "minimum" }).cloned(),
+            };
+            let values = self
+                .options()
+                .iter()
+                .filter_map(|(name, schema)| Some((name.clone(), value(schema)?)));
+            self.for_rules_with(Some(&values.collect::<Json>().to_string()))
+        };
+        [false, true].map(extreme).into_iter().filter(|it| *it != self.for_rules()).collect()
+    }
+
+    /// Returns what scripted rules receive: the id, the settings with a host's options, and the seats.
+    pub fn for_rules_with(&self, options: Option<&str>) -> Json {
+        let mut settings = self.settings.0.clone();
+        settings.extend(
+            options.and_then(|it| serde_json::from_str::<Map<_, _>>(it).ok()).unwrap_or_default(),
+        );
+        let mut value = json!({"id": self.id(), "settings": settings});
+        let Seating { range, sides, .. } = self.seating();
+        if self.declares_seats {
+            value["seats"] = json!({"min": range.min(), "max": range.max()});
+        }
+        if !sides.0.is_empty() {
+            let numbers = |side: &Vec<Seat>| -> Json {
+                side.iter().map(|seat| seat.index()).filter(|it| *it < range.max()).collect()
+            };
+            value["sides"] = sides.0.iter().map(numbers).collect();
+        }
+        value
     }
 
     /// Whether its file has a `[team]` table.
@@ -152,6 +210,9 @@ impl RuleSet {
         let times: Vec<_> = times.map(|(seconds, what)| format!("{seconds} s {what}")).collect();
         rules.extend((!times.is_empty()).then(|| format!("Time: {}", times.join(", "))));
         rules.extend(loses_on_timeout.then(|| "A player whose time runs out loses".to_owned()));
+        if self.seating().range != SeatRange::default() {
+            rules.push(format!("Players: {}", self.seating().range));
+        }
         if self.queue.battles_at_once > 0 {
             rules.push(format!("Battles at a time: {}", self.queue.battles_at_once));
         }
@@ -171,7 +232,7 @@ pub struct RuleSets {
     all: Vec<Arc<RuleSet>>,
     /// Used when a client requests no rule set or an unknown one.
     default: Arc<RuleSet>,
-    /// Whether builds below feature level 13 reject one of the files.
+    /// Whether builds below feature level 13 reject one of the files, or would ignore the pack's seats.
     has_new_file: bool,
 }
 
@@ -182,15 +243,25 @@ impl Default for RuleSets {
     }
 }
 
+/// Returns the numbers of seats that a pack declares.
+pub(crate) fn seats_of(bundle: &Bundle) -> Option<SeatRange> {
+    bundle.seats.and_then(|it| SeatRange::new(it.min, it.max))
+}
+
 impl RuleSets {
     /// Parses a pack's rule set files, and adds the built-in rule sets that they do not override.
     pub fn from_files(files: &RuleSetFiles) -> Result<Self, PackError> {
-        Self::parse(files, false)
+        Self::parse(files, None, false)
     }
 
-    /// Like [`Self::from_files`], but reads them as the build did that has stored them in the cluster.
-    pub fn from_stored(files: &RuleSetFiles) -> Result<Self, PackError> {
-        Self::parse(files, true)
+    /// Like [`Self::from_files`], for scripted rules.
+    pub fn from_bundle(bundle: &Bundle) -> Result<Self, PackError> {
+        Self::parse(&bundle.rule_sets, seats_of(bundle), false)
+    }
+
+    /// Like [`Self::from_bundle`], but reads them as the build did that has stored them in the cluster.
+    pub fn from_stored(bundle: &Bundle) -> Result<Self, PackError> {
+        Self::parse(&bundle.rule_sets, seats_of(bundle), true)
     }
 
     /// Whether builds below feature level 13 cannot read these rule sets.
@@ -198,8 +269,14 @@ impl RuleSets {
         self.has_new_file
     }
 
-    fn parse(files: &RuleSetFiles, is_stored: bool) -> Result<Self, PackError> {
-        let mut found = Self::default();
+    fn parse(
+        files: &RuleSetFiles,
+        seats: Option<SeatRange>,
+        is_stored: bool,
+    ) -> Result<Self, PackError> {
+        let all = if seats.is_some() { built_in(seats) } else { BUILT_IN.clone() };
+        let mut found =
+            Self { default: all[0].clone(), all: all.to_vec(), has_new_file: seats.is_some() };
         let mut files_by_id: BTreeMap<String, &str> = BTreeMap::new();
         let mut default_file: Option<&str> = None;
         for (name, text) in files {
@@ -207,7 +284,7 @@ impl RuleSets {
                 Err(PackError { file: format!("{}/{name}", dir::DIR), line, reason })
             };
             let file::ParsedRuleSet { rule_set, is_default, is_new, ambiguity } =
-                match file::read(text) {
+                match file::read(text, seats) {
                     Ok(parsed) => parsed,
                     Err(error) => return reject(error.line, error.reason),
                 };

@@ -17,12 +17,12 @@ use serde_json::Value as Json;
 use serde_json::value::to_raw_value;
 use serverv2_machine::{BattleSetup, Digest, PackRef};
 use serverv2_rules::{
-    Bundle, ENGINE, Launch, Limits, Pool, RulesCommand, RulesContext, RulesError,
+    Bundle, ENGINE, Launch, Limits, Pool, RulesCommand, RulesContext, RulesError, RulesReply,
 };
 
 use self::battle::ScriptedBattle;
 use super::engine::{Battle, BattleEngine, SetupError};
-use super::rulesets::{RuleSet, RuleSets};
+use super::rulesets::{self, RuleSet, RuleSets};
 use super::team::admission::{SampleFormat, TeamFormat};
 
 /// Command-line argument that runs this program as a rules interpreter.
@@ -55,7 +55,7 @@ impl ScriptedEngine {
     /// Creates an engine and loads the rules into its first interpreter.
     pub fn new(bundle: Arc<Bundle>) -> Result<Self, RulesError> {
         let reference = reference(&bundle);
-        let rule_sets = RuleSets::from_stored(&bundle.rule_sets).unwrap_or_else(|error| {
+        let rule_sets = RuleSets::from_stored(&bundle).unwrap_or_else(|error| {
             // The node that stored the rule sets was able to parse them.
             tracing::warn!(%reference, %error, "cannot parse the rule sets; using the built-in ones");
             RuleSets::default()
@@ -64,6 +64,7 @@ impl ScriptedEngine {
         for warning in &pool.info().warnings {
             tracing::warn!(%reference, warning, "the rules probably contain a mistake");
         }
+        check_rule_sets(&pool, &rule_sets)?;
         let samples = SampleFormat::classify(&pool.info().teams);
         Ok(Self { pool, reference, rule_sets, samples })
     }
@@ -89,17 +90,56 @@ impl ScriptedEngine {
     }
 }
 
+/// Checks what only loaded rules can tell about a pack: its options, and whether it may declare seats.
+pub fn check_pack(pool: &Arc<Pool>) -> Result<(), RulesError> {
+    check_rule_sets(pool, &RuleSets::from_stored(pool.bundle()).unwrap_or_default())
+}
+
+fn check_rule_sets(pool: &Arc<Pool>, rule_sets: &RuleSets) -> Result<(), RulesError> {
+    let thrown = |message| RulesError::Thrown { message, stack: String::new(), log: Vec::new() };
+    if pool.bundle().seats.is_some() && pool.info().wire == "battle" {
+        return Err(thrown(
+            "rules with wire: 'battle' have two players: remove \"seats\" from pack.json".into(),
+        ));
+    }
+    for rule_set in rule_sets.iter().filter(|it| !it.options().is_empty()) {
+        refusal_of_options(pool, rule_set, &Json::Null)
+            .map_err(|error| thrown(format!("in {}, {error}", rule_set.id())))?;
+    }
+    Ok(())
+}
+
+fn refusal_of_options(
+    pool: &Arc<Pool>,
+    rule_set: &RuleSet,
+    values: &Json,
+) -> Result<Option<String>, RulesError> {
+    let command = RulesCommand::Options { form: &rule_set.options().clone().into(), values };
+    let refusal = execute_alone(pool, &command)?.refused;
+    Ok(refusal.map(|text| text.replacen("The choice ", "The options ", 1)))
+}
+
+/// Runs a command that belongs to no battle.
+fn execute_alone(pool: &Arc<Pool>, command: &RulesCommand<'_>) -> Result<RulesReply, RulesError> {
+    let (seed, now) = ("0".repeat(32), 0);
+    let context =
+        RulesContext { seed: &seed, now, views: &[], state: false, check: false, lazy: true };
+    pool.battle_handle().execute(command, &context)
+}
+
 /// Returns the pack reference to which battles with these rules are pinned.
 pub fn reference(bundle: &Bundle) -> PackRef {
     PackRef { engine: ENGINE.into(), digest: Digest(bundle.digest()) }
 }
 
-/// Returns a bundle's rule sets in the form passed to its rules, the default one first.
+/// Returns a bundle's rule sets in the form passed to its rules, the default one first. Those with options follow
+/// again with extreme values.
 pub fn rule_sets(bundle: &Bundle) -> Vec<Json> {
-    let all = RuleSets::from_stored(&bundle.rule_sets).unwrap_or_default();
+    let all = RuleSets::from_stored(bundle).unwrap_or_default();
     let default = all.get_or_default(None);
     let others = all.iter().filter(|other| other.id() != default.id());
-    std::iter::once(default).chain(others).map(RuleSet::for_rules).collect()
+    let usual = std::iter::once(default).chain(others).map(RuleSet::for_rules);
+    usual.chain(all.iter().flat_map(RuleSet::with_extreme_options)).collect()
 }
 
 /// Formats a rules error with a stack trace that points into the author's source files.
@@ -123,20 +163,19 @@ impl BattleEngine for ScriptedEngine {
     fn check_scripted_team(&self, team: &Json, rule_set: &RuleSet) -> Result<(), String> {
         let team = to_raw_value(team).map_err(|error| error.to_string())?;
         let rule_set = to_raw_value(&rule_set.for_rules()).map_err(|error| error.to_string())?;
-        let (seed, now) = ("0".repeat(32), 0);
-        let context =
-            RulesContext { seed: &seed, now, views: &[], state: false, check: false, lazy: true };
-        match self
-            .pool
-            .battle_handle()
-            .execute(&RulesCommand::Team { team: &team, rule_set: &rule_set }, &context)
-        {
+        match execute_alone(&self.pool, &RulesCommand::Team { team: &team, rule_set: &rule_set }) {
             Ok(reply) => reply.refused.map_or(Ok(()), Err),
             Err(error) => {
                 tracing::warn!(fault = describe_error(&error, self.bundle()), "checkTeam failed");
                 Err("The rules can't read this team".to_owned())
             }
         }
+    }
+
+    fn check_options(&self, values: &Json, rule_set: &RuleSet) -> Result<(), String> {
+        refusal_of_options(&self.pool, rule_set, values)
+            .map_err(|error| error.to_string())?
+            .map_or(Ok(()), Err)
     }
 
     fn is_teamless(&self) -> bool {
@@ -152,6 +191,13 @@ impl BattleEngine for ScriptedEngine {
             return Err(SetupError(format!(
                 "the engine's pack is {}, but the battle needs {}",
                 self.reference, setup.pack
+            )));
+        }
+        let (allowed, seats) =
+            (rulesets::seats_of(self.bundle()).unwrap_or_default(), setup.players.count());
+        if !allowed.contains(seats) {
+            return Err(SetupError(format!(
+                "the battle has {seats} seats, but its rules allow {allowed}"
             )));
         }
         Ok(Box::new(ScriptedBattle::new(&self.pool, setup)?))

@@ -9,6 +9,7 @@ pub(crate) mod disconnector;
 pub(crate) mod extended;
 pub mod private_rooms;
 pub mod rate_limiter;
+mod seats;
 pub mod send_queue;
 pub mod sessions;
 pub(crate) mod socket;

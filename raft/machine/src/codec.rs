@@ -22,7 +22,8 @@ pub(crate) use self::added::{reads_form_of, writes_form_of};
 pub use self::blob::Blob;
 use crate::levels::LATEST_LEVEL;
 use crate::limits::{
-    ENTRY_BYTES_MAX, PENDING_REPORT_BYTES_MAX, RECORD_BYTES_MAX, SNAPSHOT_BYTES_MAX,
+    ENTRY_BYTES_MAX, PENDING_REPORT_BYTES_MAX, RECORD_BYTES_MAX, SEATS_MAX, SNAPSHOT_BYTES_MAX,
+    for_seats,
 };
 
 /// Ratio of the decoder's memory limit to the byte limit. The decoder counts in-memory sizes, which for small integers
@@ -142,8 +143,9 @@ pub(crate) fn decode_pending<T: DeserializeOwned>(
     format: u8,
     bytes: &[u8],
 ) -> Result<T, CodecError> {
-    check_len(bytes.len(), PENDING_REPORT_BYTES_MAX)?;
-    decode::<T, { PENDING_REPORT_BYTES_MAX * MEMORY_FACTOR }>(format, bytes)
+    const BYTES_MAX: usize = for_seats(PENDING_REPORT_BYTES_MAX, SEATS_MAX);
+    check_len(bytes.len(), BYTES_MAX)?;
+    decode::<T, { BYTES_MAX * MEMORY_FACTOR }>(format, bytes)
 }
 
 /// Encodes a value for a hash, without a format byte. The writer must not fail.

@@ -12,7 +12,7 @@ use crate::clock::{LogTime, WallTime};
 use crate::codec::{self, Added};
 use crate::ids::{NANO_ID_LEN, PlayerId, RoomId, RuleSetId};
 use crate::input::{BattleSetup, Digest, NumberedInput, PackRef};
-use crate::levels::BACKEND_LEVEL;
+use crate::levels::{BACKEND_LEVEL, SEATING_LEVEL};
 use crate::limits::{ENDED_CORRESPONDENCE_PER_PLAYER_MAX, RECORD_BYTES_MAX};
 use crate::outcome::{BattleResult, Outcome};
 use crate::packs::PacksWriter;
@@ -64,6 +64,8 @@ pub struct Turn {
     pub deadlines: Added<PerSeat<Option<LogTime>>, BACKEND_LEVEL>,
     /// How long before such a deadline the backend is told, in milliseconds; 0 for never.
     pub warning_ms: Added<u64, BACKEND_LEVEL>,
+    /// For each seat, whether the battle goes on without its player.
+    pub left: Added<PerSeat<bool>, SEATING_LEVEL>,
 }
 
 impl Turn {

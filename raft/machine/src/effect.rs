@@ -108,6 +108,15 @@ pub enum Effect {
         /// The sessions in the other seats, which must be notified.
         others: Vec<SessionKey>,
     },
+    /// A player has left a live battle that may go on without them. Their session is free again.
+    SeatLeft {
+        /// The room.
+        room: RoomId,
+        /// The seat.
+        seat: Seat,
+        /// The session that had it.
+        session: SessionKey,
+    },
     /// A session has taken or left its seat in a correspondence battle.
     GameSeat {
         /// The room.
@@ -117,7 +126,7 @@ pub enum Effect {
         /// Whether it has taken the seat.
         is_taken: bool,
     },
-    /// A correspondence battle has started or ended, or it is another player's turn.
+    /// A correspondence battle has started or ended, it is another player's turn, or an invitation's players have changed.
     CorrespondenceChanged {
         /// Its players.
         players: Seats<PlayerId>,
@@ -252,6 +261,9 @@ impl fmt::Display for Effect {
             }
             Self::SeatLost { room, seat, .. } => write!(f, "seat-lost {room} {seat}"),
             Self::SeatReconnected { room, seat, .. } => write!(f, "seat-back {room} {seat}"),
+            Self::SeatLeft { room, seat, session } => {
+                write!(f, "seat-left {room} {seat} {session}")
+            }
             Self::GameSeat { room, session, is_taken } => {
                 write!(
                     f,

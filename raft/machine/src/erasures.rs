@@ -149,6 +149,11 @@ impl<'a> ErasuresView<'a> {
         self.0.get(&erased_key(id.into())).is_some()
     }
 
+    /// Returns whether a rating's history may name an opponent whose own history names another player.
+    pub fn has_large_rated_battles(self) -> bool {
+        self.0.counter(Counter::LargeRatedBattles) > 0
+    }
+
     /// Returns the number of erased players.
     pub fn count(self) -> u64 {
         self.0.counter(Counter::Erasures)

@@ -119,18 +119,25 @@ nano_newtype!(
 const BOT_PREFIX: &str = "serverv2_bot_";
 
 impl PlayerId {
-    /// The placeholders for erased players: that of seat A, and that of all others. No account has these ids.
-    pub const ERASED: [Self; 2] =
-        [Self(NanoId(*b"deleted_player______A")), Self(NanoId(*b"deleted_player______B"))];
+    /// The placeholder for the opponent in the report of a solo battle.
+    pub const NOBODY: Self = Self(NanoId(*b"no_player____________"));
+
+    /// The placeholders: for an erased player in seat A, for one in any other seat, and [`Self::NOBODY`]. No account has
+    /// these ids.
+    pub const PLACEHOLDERS: [Self; 3] = [
+        Self(NanoId(*b"deleted_player______A")),
+        Self(NanoId(*b"deleted_player______B")),
+        Self::NOBODY,
+    ];
 
     /// Returns the placeholder id that replaces an erased player in reports.
     pub fn erased(seat: Seat) -> Self {
-        Self::ERASED[usize::from(seat != Seat::A)]
+        Self::PLACEHOLDERS[usize::from(seat != Seat::A)]
     }
 
-    /// Returns whether this is a placeholder for an erased player.
+    /// Returns whether this is a placeholder, such as that for an erased player.
     pub fn is_erased(self) -> bool {
-        Self::ERASED.contains(&self)
+        Self::PLACEHOLDERS.contains(&self)
     }
 
     /// Returns the id of one of the server's bots. Ids sort by this number.

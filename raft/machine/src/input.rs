@@ -8,7 +8,8 @@ use serde::{Deserialize, Serialize};
 use crate::clock::{LogTime, WallTime};
 use crate::codec::Added;
 use crate::ids::{NanoId, PlayerId, SessionId};
-use crate::levels::STEPS_LEVEL;
+use crate::levels::{SEATING_LEVEL, STEPS_LEVEL};
+use crate::outcome::Outcome;
 use crate::seats::{Seat, Seats};
 use crate::steps::{Fingerprint, StepRecord};
 
@@ -87,7 +88,7 @@ pub enum Input {
         /// Maximum duration in milliseconds; 0 ends this player's pause.
         ms: u32,
     },
-    /// A player gave up, which ends the battle immediately. Requires feature level 8.
+    /// A player gave up, and leaves immediately. Requires feature level 8.
     Surrender(Seat),
     /// Starts a battle whose steps are stored with their results, once both players are ready. Requires feature level
     /// 12.
@@ -120,8 +121,8 @@ pub enum Input {
     },
     /// Ends a restored battle with the result that it has reached since the backup, and that has been rated.
     FinalResult {
-        /// `None` for a draw.
-        winner: Option<Seat>,
+        /// The standings.
+        outcome: Outcome,
         /// The reason that players were told.
         reason: Arc<str>,
     },
@@ -163,8 +164,7 @@ impl fmt::Display for Input {
             Self::RoundTrip { seat, ms } => write!(f, "round-trip {seat} {ms}ms"),
             Self::AddTime { seat, ms } => write!(f, "add-time {seat} {ms}ms"),
             Self::Holiday { seat, ms } => write!(f, "holiday {seat} {ms}ms"),
-            Self::FinalResult { winner: Some(seat), .. } => write!(f, "final-result {seat} wins"),
-            Self::FinalResult { winner: None, .. } => f.write_str("final-result draw"),
+            Self::FinalResult { outcome, .. } => write!(f, "final-result {outcome}"),
         }
     }
 }
@@ -178,6 +178,9 @@ pub enum LeaveReason {
     GraceExpired,
     /// The player queued again from a session that had replaced the disconnected one.
     QueuedAgain,
+    /// The player is being erased. This ends the battle for all, because the rules' state has the name. Only for more than
+    /// two seats.
+    Erased,
 }
 
 impl fmt::Display for LeaveReason {
@@ -186,6 +189,7 @@ impl fmt::Display for LeaveReason {
             Self::Disconnected => "disconnected",
             Self::GraceExpired => "grace-expired",
             Self::QueuedAgain => "queued-again",
+            Self::Erased => "erased",
         })
     }
 }
@@ -265,6 +269,8 @@ pub struct BattleSetup {
     pub wall: WallTime,
     /// For scripted rules, the cluster's feature level at creation. It decides how they are run for the whole battle.
     pub level: Added<u32, STEPS_LEVEL>,
+    /// The options that the host has set, as a JSON object.
+    pub options: Added<Option<Arc<str>>, SEATING_LEVEL>,
 }
 
 impl BattleSetup {

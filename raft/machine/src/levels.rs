@@ -52,6 +52,7 @@
 //! | 13 | 0.5.0 | a spectator can join a persistent room during its battle ([`LATE_SPECTATORS_LEVEL`]) |
 //! | 13 | 0.5.0 | [`DeclineRematch`](crate::DeclineRematch): a ticket can offer a rematch, and the host of a persistent room can be ready ([`REMATCH_LEVEL`]) |
 //! | 13 | 0.5.0 | a [`SharedLink`](crate::SharedLink) finds its battle after its private room or invitation is gone ([`LINKS_LEVEL`]) |
+//! | 13 | 0.5.0 | a battle has one to eight seats, and a host can set its options ([`SEATING_LEVEL`]) |
 //! | 13 | 0.5.0 | a lost seat has the id of its last socket ([`LOST_SOCKET_LEVEL`]) |
 //! | 13 | 0.5.0 | [`StartBattle`](crate::StartBattle) and the other commands of a studio's backend ([`BACKEND_LEVEL`]) |
 //! | 13 | 0.5.0 | [`ChangeWebhooks`](crate::ChangeWebhooks): failed events are kept; events for little time and for news ([`BACKEND_LEVEL`]) |
@@ -167,3 +168,6 @@ pub(crate) const LINKS_LEVEL: u32 = 13;
 
 /// From this level on, a lost seat has the id of its last socket.
 pub(crate) const LOST_SOCKET_LEVEL: u32 = 13;
+
+/// From this level on, a battle can have another number of seats than two, sides, and options.
+pub const SEATING_LEVEL: u32 = 13;

@@ -99,6 +99,7 @@ mod records;
 mod rejection;
 mod released;
 mod reports;
+mod seating;
 mod seats;
 mod snapshot;
 mod state;
@@ -138,17 +139,16 @@ pub use input::{
 pub use levels::{
     ASSETS_LEVEL, BACKEND_LEVEL, COMPLETE_ERASURE_LEVEL, CORRESPONDENCE_LEVEL, EXPIRY_LEVEL,
     FIRST_LEVEL, FORMS_LEVEL, LATE_SPECTATORS_LEVEL, LATEST_LEVEL, PACKS_LEVEL, PRESENCE_LEVEL,
-    PROTECTION_LEVEL, REMATCH_LEVEL, RESULTS_LEVEL, SCRIPTED_LEVEL, SHARED_ASSETS_LEVEL,
-    SPREAD_LEVEL, STEPS_LEVEL, WEBHOOKS_LEVEL,
+    PROTECTION_LEVEL, REMATCH_LEVEL, RESULTS_LEVEL, SCRIPTED_LEVEL, SEATING_LEVEL,
+    SHARED_ASSETS_LEVEL, SPREAD_LEVEL, STEPS_LEVEL, WEBHOOKS_LEVEL,
 };
 pub use links::SharedLink;
 pub use networks::{InvalidNetwork, Network};
 pub use outcome::{ABORTED, BattleResult, EXPIRED, EndReason, Outcome, Score, Standing};
 pub use packs::{PacksView, StoredPack};
 pub use private_rooms::{
-    HashedPassword, Member, PRIVATE_ROOM_PLAYERS, PrivateRoom, PrivateRoomChanged,
-    PrivateRoomConfig, PrivateRoomNotice, PrivateRoomRejection, PrivateRoomResult,
-    PrivateRoomStage,
+    HashedPassword, Member, PrivateRoom, PrivateRoomChanged, PrivateRoomConfig, PrivateRoomNotice,
+    PrivateRoomRejection, PrivateRoomResult, PrivateRoomStage,
 };
 pub use queues::{
     BattleMode, Candidate, CandidatePool, Eligibility, Pairing, QueueConfig, RatingSystem,
@@ -163,12 +163,14 @@ pub use reports::{
     ERASED_NAME, MissingReason, PendingReport, PlayerStats, RULES_FAILED, ReportDetails, ReportEnd,
     ReportId, ReportMessages, ReportResult, ReportRow, ReportStatistics, ReportsView,
 };
+pub use seating::{SeatRange, Seating, Sides, Terms};
 pub use seats::{PerSeat, Seat, Seats};
 pub use snapshot::Snapshot;
 pub use state::accounts::AccountsLocation;
 pub use state::codes::{CodeLimits, Purpose};
 pub use state::dedup::{DedupFloor, KeyScope, ScopedKey};
 pub use state::departures::Departure;
+pub use state::invitations::Invitation;
 pub use state::rematches::Rematch;
 pub use state::restore::RestoreStage;
 pub use state::tokens::{Login, TokenLifetimes};

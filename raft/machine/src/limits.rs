@@ -57,11 +57,13 @@ pub const ROOMS_MAX: usize = 50_000;
 /// Maximum number of seats in a battle. Stored data with more cannot be decoded.
 pub const SEATS_MAX: usize = 8;
 
-/// Maximum number of inputs per battle. One more aborts the battle.
+/// Maximum size of the options that a host has set, as JSON text. Larger ones are rejected.
+pub const OPTIONS_BYTES_MAX: usize = 1024;
+/// Maximum number of inputs per battle, [for two seats](for_seats). One more aborts the battle.
 pub const INPUTS_MAX: u32 = 5_000;
 /// Maximum size of the result of one step. A larger one is rejected.
 pub const STEP_RESULT_BYTES_MAX: usize = 248 * 1024;
-/// Maximum total size of the results of a battle's steps. A further one is rejected (`INPUTS_FULL`).
+/// Maximum total size of the results of a battle's steps, [for two seats](for_seats). A further one is rejected (`INPUTS_FULL`).
 pub const STEP_RESULTS_BYTES_MAX: usize = 5 * 1024 * 1024;
 /// Maximum number of clock pauses and resumes per seat of a battle. Further pauses are rejected.
 pub const PAUSES_MAX: usize = 64;
@@ -269,7 +271,7 @@ pub const PENDING_BYTES_MAX: u64 = 64 * 1024 * 1024;
 pub const PENDING_REPORTS_WIDE_MAX: u64 = 50_000;
 /// Replaces [`PENDING_BYTES_MAX`] from feature level 4 on.
 pub const PENDING_BYTES_WIDE_MAX: u64 = 512 * 1024 * 1024;
-/// Maximum size of one pending battle's set-up and inputs. Above it, the report has no messages.
+/// Maximum size of one pending battle's set-up and inputs, [for two seats](for_seats). Above it, the report has no messages.
 pub const PENDING_REPORT_BYTES_MAX: usize = 1024 * 1024;
 /// Maximum size of the error message of a failed battle. A longer one is truncated.
 pub const FAILURE_BYTES_MAX: usize = 2_000;
@@ -277,7 +279,8 @@ pub const FAILURE_BYTES_MAX: usize = 2_000;
 pub const REPORTS_SWEPT_MAX: u32 = 100;
 
 const _: () = assert!(PROPOSAL_BYTES_MAX < REPORT_BYTES_MAX && REPORT_BYTES_MAX < ENTRY_BYTES_MAX);
-const _: () = assert!(PENDING_REPORT_BYTES_MAX / RECORD_BYTES_MAX < u16::MAX as usize);
+const _: () =
+    assert!(for_seats(PENDING_REPORT_BYTES_MAX, SEATS_MAX) / RECORD_BYTES_MAX < u16::MAX as usize);
 const _: () = assert!(CHECKPOINT_BYTES_MAX / RECORD_BYTES_MAX < u8::MAX as usize);
 const _: () = assert!(PROPOSAL_BYTES_MAX < ENTRY_BYTES_MAX);
 const _: () = assert!(PACK_PART_BYTES_MAX + 4096 <= PROPOSAL_BYTES_MAX);
@@ -287,6 +290,11 @@ const _: () = assert!(CODE_RESEND_MS < CODE_TTL_MS && CODE_TTL_MS < CODE_WINDOW_
 const _: () = assert!(LEFT_ROOM_LINGER_MS <= ENDED_ROOM_LINGER_MS);
 const _: () = assert!(ABSENCE_MIN_MS <= NODE_LOSS_GRACE_MIN_MS);
 const _: () = assert!(NODE_LOSS_GRACE_MIN_MS <= GRACE_MAX_MS);
+
+/// Returns a limit for a battle with this many seats. Each seat after the second adds half of the limit for two.
+pub const fn for_seats(limit: usize, seats: usize) -> usize {
+    if seats > 2 { limit / 2 * seats } else { limit }
+}
 
 /// Truncates `text` to at most `max` bytes, at a character boundary.
 pub(crate) fn truncated(text: &Arc<str>, max: usize) -> Arc<str> {

@@ -57,6 +57,17 @@ pub enum Score {
     Drew,
 }
 
+impl Score {
+    /// Returns the word that clients, webhooks and databases get.
+    pub fn name(self) -> &'static str {
+        match self {
+            Self::Won => "won",
+            Self::Lost => "lost",
+            Self::Drew => "drew",
+        }
+    }
+}
+
 impl Outcome {
     /// Creates the outcome of a battle with this many seats. A winner is first and all others are second. `None` is a
     /// draw.
@@ -102,6 +113,11 @@ impl Outcome {
         winners.next().filter(|_| winners.next().is_none()).map(|(seat, _)| seat)
     }
 
+    /// Returns whether the released fields, which name a winner of two players or none, say all of it.
+    pub fn is_duel(self) -> bool {
+        self == Self::new(2, self.sole_winner(), self.reason)
+    }
+
     /// Returns whether the battle with these inputs ended because a loser left permanently.
     pub fn is_disconnect(self, inputs: &[NumberedInput]) -> bool {
         let loser_left = |last: &NumberedInput| match last.input {
@@ -114,14 +130,15 @@ impl Outcome {
 
 impl fmt::Display for Outcome {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self.sole_winner() {
+        match self.sole_winner().filter(|_| self.is_duel()) {
             Some(seat) => write!(f, "{seat} wins")?,
             None if self.standings().all(|(_, it)| it.score == Score::Drew) => {
                 f.write_str("draw")?;
             }
             None => {
                 f.write_str("places")?;
-                self.standings().try_for_each(|(_, it)| write!(f, " {}", it.place))?;
+                self.standings()
+                    .try_for_each(|(_, it)| write!(f, " {} {}", it.place, it.score.name()))?;
             }
         }
         write!(f, ": {:?}", self.reason)
@@ -132,10 +149,7 @@ impl fmt::Display for Outcome {
 impl Serialize for Outcome {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         let winner = self.sole_winner();
-        if codec::writes_form_of::<S::Error>(
-            SEATS_LEVEL,
-            *self == Self::new(2, winner, self.reason),
-        )? {
+        if codec::writes_form_of::<S::Error>(SEATS_LEVEL, self.is_duel())? {
             let standings: Vec<_> = self.standings().map(|(_, standing)| standing).collect();
             return (standings, self.reason).serialize(serializer);
         }

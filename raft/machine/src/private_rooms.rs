@@ -1,4 +1,4 @@
-//! Private rooms: up to two players and their spectators join by code, get ready and play any number of battles. One
+//! Private rooms: players and their spectators join by code, get ready and play any number of battles. One
 //! member is the host.
 //!
 //! Like a battle, a private room is replicated and survives the loss of any node. Its state transitions are in
@@ -10,13 +10,13 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 
 use crate::clock::{LogTime, WallTime};
+use crate::codec::Added;
 use crate::ids::{NanoId, PlayerId, PrivateRoomCode, RoomId, RuleSetId, SessionKey};
 use crate::input::CodeHash;
+use crate::levels::SEATING_LEVEL;
 use crate::outcome::Outcome;
+use crate::seating::Terms;
 use crate::seats::Seats;
-
-/// Maximum number of players in a private room.
-pub const PRIVATE_ROOM_PLAYERS: usize = 2;
 
 /// State of a private room. All members may see it, except for the teams.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -29,7 +29,7 @@ pub struct PrivateRoom {
     pub config: PrivateRoomConfig,
     /// The member who controls the room.
     pub host: PlayerId,
-    /// At most [`PRIVATE_ROOM_PLAYERS`] players, in join order.
+    /// The players, in join order.
     pub players: Vec<Member>,
     /// Members who only watch.
     pub spectators: Vec<Member>,
@@ -86,6 +86,8 @@ pub struct PrivateRoomConfig {
     pub pack_lock: Option<Arc<str>>,
     /// Assets that all members must have, as JSON text.
     pub asset_lock: Option<Arc<str>>,
+    /// The rule set's number of seats, and the host's options.
+    pub terms: Added<Terms, SEATING_LEVEL>,
 }
 
 /// A hashed password, as stored in the Raft log.
@@ -320,8 +322,8 @@ pub enum PrivateRoomRejection {
     /// The session is not a spectator.
     #[error("the session is not a spectator")]
     NotASpectator,
-    /// Two players are required.
-    #[error("two players are needed")]
+    /// The rule set needs more players.
+    #[error("more players are needed")]
     TooFewPlayers,
     /// A player is not ready, is disconnected or has no team.
     #[error("not all players are ready")]

@@ -17,8 +17,11 @@ use imbl::{OrdMap, OrdSet};
 use serde::{Deserialize, Serialize};
 
 use crate::clock::LogTime;
+use crate::codec::Added;
 use crate::ids::{PlayerId, PrivateRoomCode, RuleSetId};
+use crate::levels::SEATING_LEVEL;
 use crate::limits::BLOCKS_MAX;
+use crate::seating::{Seating, Sides};
 
 /// Maximum number of players that one search examines. Blocks and rematch delays alone cannot leave this many players
 /// unpaired, so only a rating-based queue reaches it.
@@ -39,6 +42,8 @@ pub struct QueueConfig {
     pub rating: Option<RatingSystem>,
     /// Maximum number of concurrent battles per player; 0 means unlimited.
     pub battles_at_once: u32,
+    /// The number of players, and their sides.
+    pub seating: Added<Seating, SEATING_LEVEL>,
 }
 
 impl QueueConfig {
@@ -49,6 +54,17 @@ impl QueueConfig {
             pairing: Pairing::FirstCome,
             rating: Some(RatingSystem::Elo),
             battles_at_once: 0,
+            seating: Added::default(),
+        }
+    }
+
+    /// Returns the mode of a battle from this queue.
+    pub(crate) fn mode(&self, is_rated: bool) -> BattleMode {
+        BattleMode {
+            rule_set: self.rule_set.clone(),
+            rating: self.rating.filter(|_| is_rated),
+            private_room: None,
+            sides: Added(self.seating.sides.clone()),
         }
     }
 }
@@ -73,6 +89,15 @@ pub struct BattleMode {
     pub rating: Option<RatingSystem>,
     /// The private room that started the battle; `None` if the players were paired by matchmaking.
     pub private_room: Option<PrivateRoomCode>,
+    /// The seats that are not rated against each other.
+    pub sides: Added<Sides, SEATING_LEVEL>,
+}
+
+impl BattleMode {
+    /// Returns the mode of a battle between players who have chosen each other.
+    pub(crate) fn unrated(rule_set: RuleSetId, private_room: Option<PrivateRoomCode>) -> Self {
+        Self { rule_set, rating: None, private_room, sides: Added::default() }
+    }
 }
 
 /// Strategy for pairing players.
@@ -220,6 +245,11 @@ impl CandidatePool {
     /// Returns whether there is a candidate at this position.
     pub fn contains(&self, position: u64) -> bool {
         self.by_position.contains_key(&position)
+    }
+
+    /// Returns the candidate at this position.
+    pub fn get(&self, position: u64) -> Option<&Candidate> {
+        self.by_position.get(&position)
     }
 
     /// Returns the number of occupied positions.

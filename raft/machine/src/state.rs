@@ -28,6 +28,7 @@ pub(crate) mod departures;
 pub(crate) mod due;
 mod erasures;
 mod events;
+pub(crate) mod invitations;
 pub(crate) mod kicks;
 pub(crate) mod last_opponents;
 mod links;

@@ -19,6 +19,7 @@ use crate::rejection::Rejection;
 use crate::seats::{Seat, Seats};
 use crate::state::Machine;
 use crate::state::dedup::ScopedKey;
+use crate::state::invitations::Invitation;
 use crate::state::nodes::{Node, Nodes, ProcessStatus};
 use crate::state::queue::Ticket;
 use crate::state::rematches::Rematch;
@@ -145,6 +146,8 @@ pub struct TicketView<'a> {
     pub queue: Option<(&'a QueueConfig, u32)>,
     /// The rematch that the ticket offers.
     pub rematch: Option<&'a Rematch>,
+    /// The invitation that the ticket is, or has accepted.
+    pub invitation: &'a Invitation,
 }
 
 /// A node that has announced itself.
@@ -210,7 +213,7 @@ pub struct ClusterCounts {
     pub active_tickets: usize,
     /// Rooms, including ended ones.
     pub rooms: usize,
-    /// Twice the number of live rooms.
+    /// Seats in live rooms.
     pub players_in_rooms: usize,
 }
 
@@ -418,6 +421,7 @@ impl Machine {
             suspended: ticket.suspended.is_some(),
             queue: entry.map(|entry| (&entry.config, entry.rating)),
             rematch: ticket.rematch.as_ref(),
+            invitation: &ticket.invitation,
         }
     }
 

@@ -19,8 +19,8 @@ use std::hash::{DefaultHasher, Hasher as _};
 
 use serverv2_machine::limits::CLIENT_KEY_MS;
 use serverv2_machine::{
-    Applied, Command, CorrespondenceView, Digest, Effect, Entry, Input, LogTime, NodeId, Outcome,
-    Proposal, Rejection, Reply, RoomId, ScopedKey, SessionKey, encode_entry,
+    Applied, Command, CorrespondenceView, Digest, Effect, Entry, Input, JoinRuleSetQueue, LogTime,
+    NodeId, Outcome, Proposal, Rejection, Reply, RoomId, ScopedKey, SessionKey, encode_entry,
 };
 use serverv2_raft_simulated::simulation::ObservedEntry;
 use serverv2_raft_simulated::{CommandOutcome, SavedVote};
@@ -189,7 +189,9 @@ impl Checker {
         }
         let Some(key) = &proposal.client_key else { return };
         let join_of = match &proposal.command {
-            Command::JoinQueue(join) => Some(join.session.clone()),
+            Command::JoinQueue(join) | Command::JoinRuleSetQueue(JoinRuleSetQueue { join, .. }) => {
+                Some(join.session.clone())
+            }
             _ => None,
         };
         let logged = self.keys.entry(key.clone()).or_default();

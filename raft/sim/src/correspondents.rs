@@ -8,8 +8,8 @@ use serverv2_machine::limits::CORRESPONDENCE_LINGER_MS;
 use serverv2_machine::{
     AddTime, Added, AppendInput, Clocks, Command, CorrespondenceView, Digest, EndBattle, EndReason,
     Input, JoinChecked, JoinQueue, LeaveCorrespondence, Machine, OpenCorrespondence, Outcome,
-    PostTicket, QueueConfig, RecordTurn, Records, RuleSetChoice, Seat, SessionKey, SetHoliday,
-    Turn, WantedOpponent,
+    PostTicket, RecordTurn, Records, RuleSetChoice, Seat, SessionKey, SetHoliday, Turn,
+    WantedOpponent,
 };
 use serverv2_raft_simulated::{Cluster, simulation};
 
@@ -59,7 +59,7 @@ impl SimPlayer {
             let clocks = Clocks::correspondence(1, 0);
             let (session, socket) = (session.clone(), socket(connection).ok()?);
             let join = JoinQueue { session, socket, team: "[]".into(), clocks };
-            let (queue, choice) = (QueueConfig::casual(), RuleSetChoice::Default);
+            let (queue, choice) = (self.queue.clone(), RuleSetChoice::Default);
             let request = JoinChecked {
                 join,
                 queue,
@@ -68,7 +68,8 @@ impl SimPlayer {
                 choice,
                 rematch_of: Added(None),
             };
-            let post = PostTicket { request, opponent: WantedOpponent::Anyone };
+            let post =
+                PostTicket { request, opponent: WantedOpponent::Anyone, terms: Added::default() };
             self.submit_once(connection, post.into()).await;
         }
         if let Some((room, game)) = games.choose(&mut self.rng) {
@@ -101,17 +102,17 @@ impl SimPlayer {
 fn replica_commands(machine: &Machine, records: &dyn Records) -> Vec<Command> {
     let now = machine.last_at();
     let commands = machine.rooms().filter(|room| room.is_live()).filter_map(|view| {
-        let (room, after) = (view.id, view.last_number());
+        let (room, after, seats) = (view.id, view.last_number(), view.seats.count());
         let turn = CorrespondenceView::new(records).get(room)?.turn;
         if turn.after != after {
             let is_move = |input: &Input| matches!(input, Input::Select(..));
             let moves = view.inputs.iter().filter(|it| is_move(&it.input)).count();
-            let prompts = [0, 1].map(|seat| (moves % 2 == seat).then_some(after)).into();
+            let prompts = (0..seats).map(|seat| (moves % seats == seat).then_some(after)).collect();
             let turn =
                 Turn { after, prompts, deadline: Some(now.plus_ms(TURN_MS)), ..Turn::default() };
             return Some(RecordTurn { room, turn, news: Added::default() }.into());
         }
-        let outcome = Outcome::new(2, Some(Seat::A), EndReason::TotalTimeTimeout);
+        let outcome = Outcome::new(seats, Some(Seat::A), EndReason::TotalTimeTimeout);
         let end = EndBattle { room, after, outcome, digest: Digest([7; 32]) };
         (turn.deadline? <= now).then(|| end.into())
     });

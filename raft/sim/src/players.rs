@@ -5,11 +5,13 @@ use std::time::Duration;
 
 use rand::rngs::StdRng;
 use rand::{Rng as _, SeedableRng as _};
+use serverv2_machine::limits::SEATS_MAX;
 use serverv2_machine::{
     AppendInput, Clocks, CloseSession, Command, CreateGuestWithTokens, CreatePlayer, Digest,
-    EndBattle, EndReason, EndSessions, Input, Issued, JoinQueue, KeyScope, LeaveQueue, Machine,
-    NanoId, OpenSession, Outcome, PlayerId, RefreshTokens, Rejection, Reply, RevokeToken, RoomId,
-    ScopedKey, Seat, SessionKey, TokenId, TokenLifetimes,
+    EndBattle, EndReason, EndSessions, Input, Issued, JoinQueue, JoinRuleSetQueue, KeyScope,
+    LeaveQueue, Machine, NanoId, OpenSession, Outcome, PlayerId, QueueConfig, RefreshTokens,
+    Rejection, Reply, RevokeToken, RoomId, ScopedKey, Seat, SeatRange, Seating, SessionKey,
+    TokenId, TokenLifetimes,
 };
 use serverv2_raft_simulated::{CommandOutcome, ProposeError};
 use tokio::time::{sleep, timeout};
@@ -21,6 +23,8 @@ use crate::trace::note;
 pub(crate) struct SimPlayer {
     number: u64,
     nodes: u64,
+    /// The queue that all players of the run join.
+    pub(crate) queue: QueueConfig,
     pub(crate) rng: StdRng,
     pub(crate) shared: Shared,
     /// Number of ids generated so far.
@@ -52,7 +56,7 @@ impl SimPlayer {
     pub(crate) fn new(seed: u64, number: u64, nodes: u64, shared: Shared) -> Self {
         // Spread out the RNG seeds of consecutive run seeds.
         let rng = StdRng::seed_from_u64(seed.wrapping_mul(1_000_003).wrapping_add(number));
-        Self { number, nodes, rng, shared, ids: 0 }
+        Self { number, nodes, queue: queue_of(seed), rng, shared, ids: 0 }
     }
 
     /// Plays until the end of the run.
@@ -207,7 +211,10 @@ impl SimPlayer {
             team: r#"{"name":"team","pets":[]}"#.into(),
             clocks: Clocks::live(30, 300, 1_000),
         };
-        let command = Command::from(join);
+        let command = match self.queue == QueueConfig::casual() {
+            true => Command::from(join),
+            false => JoinRuleSetQueue { join, queue: self.queue.clone(), known: None }.into(),
+        };
         if self.rng.random_bool(0.4) {
             let scope = KeyScope::Player(connection.session.player);
             let first = self.key(scope.clone());
@@ -244,6 +251,9 @@ impl SimPlayer {
         for _ in 0..self.rng.random_range(1..6) {
             inputs.push(self.selection(seat));
         }
+        if self.rng.random_bool(0.2) {
+            inputs.push(Input::Surrender(seat));
+        }
         for input in inputs {
             let append = AppendInput { session: session.clone(), room, input };
             let response = self.submit_as(connection, append.into()).await;
@@ -259,9 +269,11 @@ impl SimPlayer {
             self.think(30).await;
         }
         if self.rng.random_bool(0.7) {
-            let after = move |machine: &Machine| machine.room(room).map(|room| room.last_number());
-            if let Some(Some(after)) = self.read(connection.node, after).await {
-                let outcome = Outcome::new(2, Some(seat), EndReason::Surrender);
+            let after = move |machine: &Machine| {
+                machine.room(room).map(|room| (room.last_number(), room.seats.count()))
+            };
+            if let Some(Some((after, seats))) = self.read(connection.node, after).await {
+                let outcome = Outcome::new(seats, Some(seat), EndReason::Surrender);
                 let end = EndBattle { room, after, outcome, digest: Digest([7; 32]) };
                 self.submit_as(connection, end.into()).await;
             }
@@ -378,6 +390,17 @@ async fn submit(
         }
     }
     result
+}
+
+/// Draws a run's number of seats. Half of the runs have two.
+fn queue_of(seed: u64) -> QueueConfig {
+    let (mut rng, mut queue) = (StdRng::seed_from_u64(seed), QueueConfig::casual());
+    let max = rng.random_range(1..=SEATS_MAX);
+    let range = SeatRange::new(rng.random_range(1..=max.min(3)), max);
+    if let Some(range) = range.filter(|_| rng.random_bool(0.5)) {
+        *queue.seating = Seating { range, ..Seating::default() };
+    }
+    queue
 }
 
 fn lifetimes() -> TokenLifetimes {

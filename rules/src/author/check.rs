@@ -18,7 +18,6 @@ use super::terminal::{
     Palette, WIDTH, abbreviate_value, escaped, padded, pluralise, truncate, wrapped,
 };
 use crate::pool::Pool;
-use crate::record::StepAction;
 
 /// Maximum width of a file name, in columns.
 const NAME_WIDTH_MAX: usize = 40;
@@ -229,9 +228,9 @@ pub(super) fn judge(pool: &Arc<Pool>, recorded: &BattleFile) -> Verdict {
         Some(Verdict::DifferentMessages { step, description })
     };
     let mut different = differs(0, &battle);
-    let leaver = record.steps.last().filter(|step| matches!(step.action, StepAction::Leave(_)));
+
     let before = || match outcome {
-        Some(outcome) => describe_outcome(outcome.end.as_ref(), leaver.map(|step| step.seat)),
+        Some(outcome) => describe_outcome(outcome.end.as_ref(), record.remaining(usize::MAX)),
         None => "unfinished".into(),
     };
     for (index, step) in record.steps.iter().enumerate() {
@@ -261,7 +260,7 @@ pub(super) fn judge(pool: &Arc<Pool>, recorded: &BattleFile) -> Verdict {
     if end != outcome.end.as_ref() {
         return Verdict::DifferentOutcome {
             before: before(),
-            now: describe_outcome(end, battle.leaver()),
+            now: describe_outcome(end, battle.remaining()),
         };
     }
     different.unwrap_or(Verdict::Same)

@@ -30,7 +30,7 @@ impl Coverage {
         self.has_timeout |= steps.iter().any(|step| matches!(step.action, StepAction::Timeout(_)));
         let last = steps.last().map(|step| &step.action);
         let has_left = matches!(last, Some(StepAction::Leave(_)));
-        self.has_leave |= has_left;
+        self.has_leave |= steps.iter().any(|step| matches!(step.action, StepAction::Leave(_)));
         let has_given_up = matches!(last, Some(StepAction::Choose(choice)) if gives_up(choice));
         self.given_up += u64::from(has_left || has_given_up);
     }
@@ -66,6 +66,11 @@ impl Coverage {
         }
         gaps.extend(
             matchups.unplayed_rule_sets(self.battles).map(|id| format!("no battle in {id}")),
+        );
+        let unplayed =
+            matchups.unplayed_seats(self.battles).into_iter().filter(|_| self.battles > 0);
+        gaps.extend(
+            unplayed.map(|seats| format!("no battle with {}", pluralise(seats as u64, "player"))),
         );
         gaps.extend(matchups.skipped.iter().cloned());
         gaps.truncate(GAPS_MAX);

@@ -8,6 +8,7 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 use serde_json::Value as Json;
 
+use super::terminal::seat_numbers;
 use crate::call::{BattleResult, RulesError, RulesReply};
 use crate::local_battle::LocalBattle;
 use crate::pool::Pool;
@@ -65,7 +66,7 @@ impl Outcome {
 /// A recorded message.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct RecordedMessage {
-    /// The recipient's seat, or `None` for both players.
+    /// The recipient's seat, or `None` for all.
     pub to: Option<usize>,
     /// The message type.
     #[serde(rename = "type")]
@@ -133,8 +134,16 @@ impl BattleFile {
         if seed.len() != 32 || !seed.bytes().all(|digit| digit.is_ascii_hexdigit()) {
             return Err("`seed` must be 32 hexadecimal digits".into());
         }
-        if let Some(index) = recorded.record.steps.iter().position(|step| step.seat > 1) {
-            return Err(format!("the `seat` of step {} must be 0 or 1", index + 1));
+        let seats = recorded.record.players.len();
+        if !(1..=crate::SEATS_MAX).contains(&seats) {
+            return Err(format!("`players` must have 1 to {} entries", crate::SEATS_MAX));
+        }
+        if let Some(index) = recorded.record.steps.iter().position(|step| step.seat >= seats) {
+            return Err(format!(
+                "the `seat` of step {} must be {}",
+                index + 1,
+                seat_numbers(seats)
+            ));
         }
         Ok(recorded)
     }

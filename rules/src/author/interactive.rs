@@ -6,12 +6,12 @@ use std::sync::Arc;
 
 use serde_json::Value as Json;
 
-use super::STEPS_MAX;
 use super::file::BattleFile;
 use super::play::FailedBattle;
 use super::printer::BattlePrinter;
 use super::problem::{BattleProblem, check_reply};
 use super::replay::{ReplayResult, run_extra_checks};
+use super::steps_max;
 use super::terminal::{WIDTH, abbreviate, pretty, truncate};
 use crate::form::is_form;
 use crate::lazy_json::LazyJson;
@@ -113,9 +113,8 @@ impl InteractiveReplay<'_, '_> {
             let Some((_, StepRejection::RulesFailed(error))) = &self.stopped else { return None };
             return Some(BattleProblem::RulesFailed(error.clone()));
         };
-        let step = at.checked_sub(1).and_then(|index| self.battle.record().steps.get(index));
-        let has_left = step.is_some_and(|step| matches!(step.action, StepAction::Leave(_)));
-        let is_endless = at >= STEPS_MAX && reply.end.is_none() && !has_left;
+        let has_left = self.battle.record().remaining(at).is_some();
+        let is_endless = at >= steps_max(reply.choices.len()) && reply.end.is_none() && !has_left;
         check_reply(reply, &self.battle.record().players, has_left)
             .or_else(|| is_endless.then_some(BattleProblem::Endless))
     }
@@ -144,9 +143,7 @@ impl InteractiveReplay<'_, '_> {
             let before = self.at.checked_sub(1).map(|before| &self.battle.replies()[before].views);
             self.printer.messages(reply)?;
             self.printer.view_changes(before, &reply.views)?;
-            let left = step
-                .filter(|step| matches!(step.action, StepAction::Leave(_)))
-                .map(|step| step.seat);
+            let left = self.battle.record().remaining(self.at);
             if reply.end.is_some() || left.is_some() {
                 self.printer.end(reply.end.as_ref(), left)?;
             }
@@ -217,10 +214,14 @@ impl InteractiveReplay<'_, '_> {
         let Some(reply) = self.battle.replies().get(self.at) else {
             return self.print_notice("There are no choices after this step.");
         };
+        let count = reply.choices.len();
         match words[..] {
-            [] | [Some(0 | 1)] => {
-                let seats =
-                    words.first().copied().flatten().map_or_else(|| vec![0, 1], |seat| vec![seat]);
+            [] | [Some(_)] if words.iter().flatten().all(|seat| *seat < count) => {
+                let seats = words
+                    .first()
+                    .copied()
+                    .flatten()
+                    .map_or_else(|| (0..count).collect(), |seat| vec![seat]);
                 if seats.iter().all(|seat| reply.choices[*seat].is_empty()) {
                     return self.print_notice("There is nothing to choose.");
                 }
@@ -237,7 +238,7 @@ impl InteractiveReplay<'_, '_> {
                 }
                 Ok(())
             }
-            [Some(seat @ (0 | 1)), Some(number)] => {
+            [Some(seat), Some(number)] if seat < count => {
                 let offer = number.checked_sub(1).and_then(|index| reply.choices[seat].get(index));
                 if offer.is_some_and(|offer| is_form(offer.get())) {
                     return self.fill_in("");
@@ -258,7 +259,11 @@ impl InteractiveReplay<'_, '_> {
     fn fill_in(&mut self, rest: &str) -> io::Result<()> {
         let (seat, value) = rest.split_once(' ').unwrap_or_default();
         match (seat.parse::<usize>(), serde_json::from_str::<Json>(value)) {
-            (Ok(seat @ (0 | 1)), Ok(value)) if self.at <= self.taken() => self.play(seat, value),
+            (Ok(seat), Ok(value))
+                if seat < self.battle.offers().len() && self.at <= self.taken() =>
+            {
+                self.play(seat, value)
+            }
             _ => self.print_notice("Fill in a form with f, the player and JSON: f 0 \"word\""),
         }
     }

@@ -3,6 +3,7 @@
 
 use std::sync::Arc;
 
+use serde_json::value::RawValue;
 use serde_json::{Value as Json, json};
 
 use super::diff::changes;
@@ -101,12 +102,10 @@ fn compare_replies(alone: &RulesReply, shared: &RulesReply) -> Option<BattleProb
 
 /// Returns the parts of a reply that reach clients.
 pub(super) fn visible(reply: &RulesReply) -> Json {
-    let choices = reply.choices.each_ref().map(|offers| {
-        offers
-            .iter()
-            .map(|offer| serde_json::from_str(offer.get()).unwrap_or_default())
-            .collect::<Vec<Json>>()
-    });
+    let parsed = |offers: &Vec<Box<RawValue>>| -> Vec<Json> {
+        offers.iter().map(|offer| serde_json::from_str(offer.get()).unwrap_or_default()).collect()
+    };
+    let choices: Vec<_> = reply.choices.iter().map(parsed).collect();
     json!({
         "choices": choices,
         "end": reply.end,

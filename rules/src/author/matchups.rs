@@ -1,5 +1,6 @@
 //! Selects the teams and the rule set of each random battle.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use serde_json::Value as Json;
@@ -8,6 +9,7 @@ use serde_json::value::to_raw_value;
 use super::problem::BattleProblem;
 use super::terminal::abbreviate_value;
 use crate::battle_handle::RulesContext;
+use crate::bundle::SeatCounts;
 use crate::call::{RulesCommand, RulesError};
 use crate::pool::Pool;
 use crate::record::Record;
@@ -78,12 +80,16 @@ impl Matchups {
     }
 
     /// Returns the rule set and teams of battle `number`. Rule sets rotate, and a team plays all others before it plays
-    /// itself.
-    pub(super) fn for_battle(&self, number: u64) -> (&Json, [&Json; 2]) {
+    /// itself. The number of seats rotates too, from the largest down.
+    pub(super) fn for_battle(&self, number: u64) -> (&Json, Vec<&Json>) {
         let (rule_set, teams) = nth(&self.sets, number);
         let turn = number / self.sets.len() as u64;
         let (first, distance) = (turn + self.offset, 1 + turn / teams.len() as u64);
-        (rule_set, [nth(teams, first), nth(teams, first + distance)])
+        let SeatCounts { min, max } = SeatCounts::of_rule_set(rule_set);
+        let counts: Vec<u64> = (min as u64..=max as u64).rev().collect();
+        // The second term keeps the number of seats from following the teams.
+        let seats = *nth(&counts, turn + turn / (counts.len() * teams.len()) as u64);
+        (rule_set, (0..seats).map(|seat| nth(teams, first + seat * distance)).collect())
     }
 
     /// Returns the number of distinct pairings that `battles` battles cover, and the total number of pairings.
@@ -93,6 +99,16 @@ impl Matchups {
             let pairings = (teams.len() as u64).pow(2);
             (played + battles.saturating_sub(index).div_ceil(count).min(pairings), all + pairings)
         })
+    }
+
+    /// Returns the numbers of seats that no battle among the first `battles` has.
+    pub(super) fn unplayed_seats(&self, battles: u64) -> Vec<usize> {
+        let ranges = self.sets.iter().map(|(rule_set, _)| SeatCounts::of_rule_set(rule_set));
+        let mut missing: BTreeSet<usize> = ranges.flat_map(|it| it.min..=it.max).collect();
+        let enough = (self.sets.len() * crate::SEATS_MAX) as u64;
+        (0..battles.min(enough))
+            .for_each(|number| _ = missing.remove(&self.for_battle(number).1.len()));
+        missing.into_iter().collect()
     }
 
     /// Returns the ids of the rule sets that `battles` battles do not reach.

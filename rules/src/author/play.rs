@@ -5,13 +5,15 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use serde_json::Value as Json;
+use serde_json::value::RawValue;
 
-use super::STEPS_MAX;
 use super::matchups::Matchups;
 use super::problem::{BattleProblem, check_reply};
+use super::steps_max;
 use super::strict::strict_check;
+use crate::ABSENT_STEPS_MAX;
 use crate::call::{BundleInfo, Offers};
-use crate::form::is_optional;
+use crate::form::{is_optional, is_prompted};
 use crate::local_battle::{LocalBattle, StepRejection};
 use crate::pool::Pool;
 use crate::record::{Player, RECORD_FORMAT, Record, Step, StepAction, StepTime};
@@ -25,6 +27,8 @@ const BIASED_STEPS_MAX: usize = 100;
 
 /// A random player leaves at one step in this many, and picks a choice that gives up with the same odds.
 const GIVE_UP_ODDS: u64 = 2_000;
+/// Replaces that for leaving a battle that goes on, which rules often mishandle.
+const LEAVE_ODDS: u64 = 150;
 /// A random player makes an optional choice at one step in this many.
 const OPTIONAL_ODDS: u64 = 30;
 /// Words that identify a choice that gives up. Case and separators are ignored.
@@ -62,14 +66,12 @@ pub(super) fn opening(
     rng: &mut SeededRng,
     number: u64,
 ) -> Record {
-    let (rule_set, [first, second]) = matchups.for_battle(number);
-    let player =
-        |id: &str, name: &str, team: Json| Player { id: id.into(), name: name.into(), team };
+    let (rule_set, teams) = matchups.for_battle(number);
     Record {
         format: RECORD_FORMAT,
         rules: pool.version(),
         seed: format!("{:016x}{:016x}", rng.next_u64(), rng.next_u64()),
-        players: [player("ann", "Ann", first.clone()), player("bob", "Bob", second.clone())],
+        players: (0..).zip(teams).map(|(seat, team)| Player::sample(seat, team.clone())).collect(),
         rule_set: Some(rule_set.clone()),
         start: StepTime { draw: 1, at: EARLIEST_START_MS + rng.below(FOUR_YEARS) },
         steps: Vec::new(),
@@ -82,26 +84,39 @@ pub(super) fn opening(
 /// `bias` biases the player towards some kinds of choice and excludes others. A uniformly random player would rarely
 /// reach states that need a sustained strategy, and would give up early if that is a choice.
 fn action(
-    offers: &Offers,
+    (offers, leavers): (&Offers, &[usize]),
     about: &BundleInfo,
     (bias, optional): (Option<u64>, bool),
     rng: &mut SeededRng,
 ) -> Option<(usize, StepAction)> {
-    let mut offers: [Vec<Json>; 2] = offers.each_ref().map(|offers| {
-        let wanted = offers.iter().filter(|offer| is_optional(offer.get()) == optional);
+    // The server plays for one who has left at once.
+    if let Some(seat) = leavers.iter().find(|seat| is_prompted(&offers[**seat])) {
+        return Some((*seat, StepAction::Timeout(true)));
+    }
+    let of_seat = |(seat, offers): (usize, &Vec<Box<RawValue>>)| {
+        let wanted = offers
+            .iter()
+            .filter(|it| is_optional(it.get()) == optional && !leavers.contains(&seat));
         wanted.filter_map(|offer| serde_json::from_str(offer.get()).ok()).collect()
-    });
+    };
+    let mut offers: Vec<Vec<Json>> = offers.iter().enumerate().map(of_seat).collect();
     let can_continue = offers.iter().flatten().any(|offer| !gives_up(offer));
     let can_give_up = offers.iter().flatten().any(gives_up);
     let is_giving_up = !can_continue || can_give_up && rng.below(GIVE_UP_ODDS) == 0;
     offers.iter_mut().for_each(|offers| offers.retain(|offer| gives_up(offer) == is_giving_up));
-    let active_seats: Vec<usize> = (0..2).filter(|seat| !offers[*seat].is_empty()).collect();
+    let active_seats: Vec<usize> =
+        (0..offers.len()).filter(|seat| !offers[*seat].is_empty()).collect();
     let seat = *active_seats.get(usize::try_from(rng.below(active_seats.len() as u64)).ok()?)?;
     if rng.below(60) == 0 {
         return Some((seat, StepAction::Timeout(true)));
     }
     if about.leave && rng.below(GIVE_UP_ODDS) == 0 {
         return Some((seat, StepAction::Leave(true)));
+    }
+    if offers.len() > leavers.len() + 2 && rng.below(LEAVE_ODDS) == 0 {
+        let present: Vec<usize> = (0..offers.len()).filter(|it| !leavers.contains(it)).collect();
+        let leaver = present.get(usize::try_from(rng.below(present.len() as u64)).ok()?)?;
+        return Some((*leaver, StepAction::Leave(true)));
     }
     let offers = std::mem::take(&mut offers[seat]);
     let weight = |offer| bias.map_or(1, |bias| weight(offer, bias));
@@ -166,7 +181,7 @@ impl FuzzPolicy {
         Self { bias: rng.next_u64(), rng, searches: [0; 2] }
     }
 
-    /// Returns the next step of the battle, or `None` if neither player has a choice.
+    /// Returns the next step of the battle, or `None` if no player has a choice.
     pub(super) fn step(&mut self, battle: &mut LocalBattle) -> Option<Step> {
         let tries_optional = battle.pool().info().optional && self.rng.below(OPTIONAL_ODDS) == 0;
         let optional = tries_optional.then(|| self.step_among(battle, true)).flatten();
@@ -178,8 +193,13 @@ impl FuzzPolicy {
     /// time.
     fn step_among(&mut self, battle: &mut LocalBattle, optional: bool) -> Option<Step> {
         let bias = Some(self.bias).filter(|_| battle.record().steps.len() < BIASED_STEPS_MAX);
-        let (seat, mut action) =
-            action(battle.offers(), battle.pool().info(), (bias, optional), &mut self.rng)?;
+        let leavers = battle.record().leavers(usize::MAX);
+        let (seat, mut action) = action(
+            (battle.offers(), &leavers),
+            battle.pool().info(),
+            (bias, optional),
+            &mut self.rng,
+        )?;
         if matches!(&action, StepAction::Choose(offer) if offer.get("$form").is_some()) {
             let draw = u32::try_from(self.rng.next_u64() >> 32).unwrap_or_default();
             // A `suggest` that fails has already failed the checks of the previous step.
@@ -212,7 +232,10 @@ pub(super) struct FailedBattle {
 /// A battle that is checked after every step.
 pub(super) struct CheckedBattle {
     local: LocalBattle,
+    /// Whether too few players are left.
     has_left: bool,
+    /// Number of successive timeouts of players who have left.
+    absent_steps: u32,
     /// Whether the checks in `strict` also apply.
     is_strict: bool,
     /// Duration of the last call.
@@ -250,6 +273,7 @@ impl CheckedBattle {
             None => Ok(Self {
                 local,
                 has_left: false,
+                absent_steps: 0,
                 is_strict: false,
                 call_duration: started.elapsed(),
             }),
@@ -279,7 +303,11 @@ impl CheckedBattle {
         if self.is_over() {
             return Err(StepError::NotOffered);
         }
-        let leaves = matches!(step.action, StepAction::Leave(_));
+        let (seat, is_absent) =
+            (step.seat, self.local.record().leavers(usize::MAX).contains(&step.seat));
+        if is_absent && !matches!(step.action, StepAction::Timeout(_)) {
+            return Err(StepError::NotOffered);
+        }
         let before = self.is_strict.then(|| self.local.last().views.clone());
         let started = Instant::now();
         let taken = self.local.apply(step.clone());
@@ -300,18 +328,22 @@ impl CheckedBattle {
             Ok(()) => {}
         }
         self.local.drop_history();
-        self.has_left = leaves;
+        self.has_left = self.remaining().is_some();
+        self.absent_steps = if is_absent { self.absent_steps + 1 } else { 0 };
         let (reply, players) = (self.local.last(), &self.local.record().players);
         let mistake = before.and_then(|before| strict_check(reply, before, players));
         // Report a misuse first, because it often causes the other problems.
         let problem = match mistake {
             Some(BattleProblem::ApiMisuse(_)) => mistake,
-            _ => check_reply(reply, players, leaves).or(mistake),
+            _ => check_reply(reply, players, self.has_left).or(mistake),
         };
         if let Some(problem) = problem {
             return failed(self.local.record().clone(), problem);
         }
-        if !self.is_over() && self.local.record().steps.len() >= STEPS_MAX {
+        if !self.is_over() && self.absent_steps >= ABSENT_STEPS_MAX {
+            return failed(self.local.record().clone(), BattleProblem::EndlessAbsence(seat));
+        }
+        if !self.is_over() && self.local.record().steps.len() >= steps_max(players.len()) {
             return failed(self.local.record().clone(), BattleProblem::Endless);
         }
         Ok(())
@@ -325,9 +357,9 @@ impl CheckedBattle {
         &mut self.local
     }
 
-    /// Returns the seat of the player who left, if any.
-    pub(super) fn leaver(&self) -> Option<usize> {
-        self.local.record().steps.last().filter(|_| self.has_left).map(|step| step.seat)
+    /// Returns the players who remain, if too few are left.
+    pub(super) fn remaining(&self) -> Option<Vec<usize>> {
+        self.local.record().remaining(usize::MAX)
     }
 
     pub(super) fn is_over(&self) -> bool {

@@ -14,7 +14,7 @@ use super::terminal::{
     Palette, WIDTH, abbreviate, abbreviate_value, member_path, padded, truncate, wrapped,
 };
 use crate::bundle::Bundle;
-use crate::call::{BattleResult, RulesError, RulesReply, Views};
+use crate::call::{BattleResult, RulesError, RulesReply, Viewer, Views};
 use crate::lazy_json::LazyJson;
 use crate::record::{Record, Step, StepAction};
 use crate::trace::SourcePosition;
@@ -114,7 +114,10 @@ impl BattlePrinter<'_> {
             }
         }
         for (to, lines) in groups {
-            let label = to.map_or_else(|| "to both".to_owned(), |seat| format!("to player {seat}"));
+            let label = to.map_or_else(
+                || format!("to {}", everyone(reply.choices.len())),
+                |seat| format!("to player {seat}"),
+            );
             self.lines(&label, to, &lines)?;
         }
         self.console(&reply.log)
@@ -130,7 +133,10 @@ impl BattlePrinter<'_> {
     /// Prints the changes to each player's view. If `before` is `None`, prints the full views.
     pub(super) fn view_changes(&mut self, before: Option<&Views>, now: &Views) -> io::Result<()> {
         let view = |views: &Views, name| views.get(name).map_or(Json::Null, LazyJson::to_value);
-        let [first, second] = ["0", "1"].map(|name| match before {
+        let seats = (0..crate::SEATS_MAX)
+            .map(|seat| Viewer::Seat(seat).name())
+            .filter(|it| now.contains_key(*it));
+        let seen = seats.map(|name| match before {
             Some(before) => {
                 let changes = changes(&view(before, name), &view(now, name));
                 changes.iter().map(|change| change.render(TEXT_WIDTH)).collect::<Vec<String>>()
@@ -157,23 +163,25 @@ impl BattlePrinter<'_> {
                 }
             }
         });
-        let only = |ours: &[String], theirs: &[String]| {
-            ours.iter().filter(|line| !theirs.contains(line)).cloned().collect::<Vec<String>>()
-        };
-        let both: Vec<String> =
-            first.iter().filter(|line| second.contains(line)).cloned().collect();
-        self.lines("both see", None, &both)?;
-        self.lines("0 sees", Some(0), &only(&first, &second))?;
-        self.lines("1 sees", Some(1), &only(&second, &first))
+        let seen: Vec<Vec<String>> = seen.collect();
+        let is_common =
+            |line: &String| seen.len() > 1 && seen.iter().all(|lines| lines.contains(line));
+        let common: Vec<String> =
+            seen.iter().take(1).flatten().filter(|it| is_common(it)).cloned().collect();
+        self.lines(&format!("{} see", everyone(seen.len())), None, &common)?;
+        seen.iter().enumerate().try_for_each(|(seat, lines)| {
+            let own: Vec<String> = lines.iter().filter(|it| !is_common(it)).cloned().collect();
+            self.lines(&format!("{seat} sees"), Some(seat), &own)
+        })
     }
 
     /// Prints the battle's outcome, or that it is unfinished.
     pub(super) fn end(
         &mut self,
         end: Option<&BattleResult>,
-        leaver: Option<usize>,
+        remaining: Option<Vec<usize>>,
     ) -> io::Result<()> {
-        let text = format!("{:INDENT$}{}", "", describe_outcome(end, leaver));
+        let text = format!("{:INDENT$}{}", "", describe_outcome(end, remaining));
         writeln!(self.out, "{}", self.palette.success(&text))
     }
 
@@ -304,15 +312,31 @@ pub(super) fn describe_step(step: &Step, width: usize) -> String {
     format!("player {} {}", step.seat, describe_action(step, width))
 }
 
-/// Describes a battle's outcome briefly. `leaver` is the seat of the player who left, if any.
-pub(super) fn describe_outcome(end: Option<&BattleResult>, leaver: Option<usize>) -> String {
-    match (end, leaver) {
-        (Some(BattleResult { winner: Some(winner), reason }), _) => {
-            format!("player {winner} wins: {reason}")
+fn everyone(seats: usize) -> &'static str {
+    if seats == 2 { "both" } else { "all" }
+}
+
+/// Describes a battle's outcome briefly. `remaining` are the players who have not left, if they are too few to go on.
+pub(super) fn describe_outcome(
+    end: Option<&BattleResult>,
+    remaining: Option<Vec<usize>>,
+) -> String {
+    let listed =
+        |numbers: &[usize]| numbers.iter().map(usize::to_string).collect::<Vec<_>>().join(", ");
+    let (winners, reason) = match (end, remaining) {
+        (Some(BattleResult { places: Some(places), reason, .. }), _) => {
+            return format!("places {}: {reason}", listed(places));
         }
-        (Some(BattleResult { winner: None, reason }), _) => format!("a draw: {reason}"),
-        (None, Some(leaver)) => format!("player {} wins: the opponent left", 1 - leaver.min(1)),
-        (None, None) => "unfinished".into(),
+        (Some(end), _) => (end.winning_seats(), &*end.reason),
+        (None, Some(remaining)) if remaining.is_empty() => (Some(remaining), "the player left"),
+        (None, Some(remaining)) => (Some(remaining), "the opponent left"),
+        (None, None) => return "unfinished".into(),
+    };
+    match winners.as_deref() {
+        None => format!("a draw: {reason}"),
+        Some([]) => format!("nobody wins: {reason}"),
+        Some([winner]) => format!("player {winner} wins: {reason}"),
+        Some(winners) => format!("players {} win: {reason}", listed(winners)),
     }
 }
 

@@ -4,6 +4,7 @@ use serde_json::Value as Json;
 
 use super::terminal::{abbreviate, abbreviate_value, count, member_path};
 use super::{CHOICE_BYTES_MAX, STEPS_MAX};
+use crate::ABSENT_STEPS_MAX;
 use crate::bundle::Bundle;
 use crate::call::{RulesError, RulesReply, StateChecks, TimedOutCall, Viewer};
 use crate::form::{is_form, is_prompted};
@@ -46,10 +47,12 @@ pub enum BattleProblem {
         /// Whether the second run had been saved and loaded.
         is_restored: bool,
     },
-    /// Neither player has a choice, but the battle has not ended.
+    /// No player has a choice, but the battle has not ended.
     Stuck,
     /// The battle reached the step limit.
     Endless,
+    /// Only the player in this seat, who has left, has had a choice for too many steps.
+    EndlessAbsence(usize),
     /// A choice is larger than clients may send.
     LongChoice {
         /// The seat to which it is offered.
@@ -94,6 +97,7 @@ impl BattleProblem {
             Self::Endless => {
                 format!("The battle has not ended after {} steps", count(STEPS_MAX as u64))
             }
+            Self::EndlessAbsence(_) => "The battle does not go on after a player has left".into(),
             Self::LongChoice { .. } => {
                 format!("A choice has more than {} bytes", count(CHOICE_BYTES_MAX as u64))
             }
@@ -167,6 +171,12 @@ impl BattleProblem {
                         .into(),
                 ]
             }
+            Self::EndlessAbsence(seat) => vec![
+                format!(
+                    "Player {seat} has run out of time {ABSENT_STEPS_MAX} times in a row, and the server would end the battle."
+                ),
+                "Define timeout() to end the turn, or skip the player after leave().".into(),
+            ],
             Self::LongChoice { seat, bytes, choice } => {
                 vec![format!("player {seat} may choose {choice} ({bytes} bytes)")]
             }
@@ -228,18 +238,18 @@ impl BattleProblem {
     }
 }
 
-/// Checks a reply and returns the first problem. With `has_left`, a player has left, so the battle is over regardless
+/// Checks a reply and returns the first problem. With `has_left`, too few players are left, so the battle is over regardless
 /// of the rules.
 pub(super) fn check_reply(
     reply: &RulesReply,
-    players: &[Player; 2],
+    players: &[Player],
     has_left: bool,
 ) -> Option<BattleProblem> {
     if let Some(violation) = reply.broken.as_ref().and_then(|broken| broken.violation.clone()) {
         return Some(BattleProblem::Invariant(violation));
     }
     if let Some(leak) =
-        [0, 1].into_iter().find_map(|seat| check_player_leak(reply, seat, &players[seat].team))
+        (0..).zip(players).find_map(|(seat, it)| check_player_leak(reply, seat, &it.team))
     {
         return Some(leak);
     }

@@ -141,7 +141,7 @@ fn print_all_steps(
     if let Some(failed) = run_extra_checks(pool, record) {
         return report_failure(pool, failed, printer);
     }
-    printer.end(battle.local().end(), battle.leaver())?;
+    printer.end(battle.local().end(), battle.remaining())?;
     if let Some(error) = &record.error {
         let first = error.lines().next().unwrap_or_default();
         writeln!(

@@ -22,7 +22,7 @@ const TIME_LIMIT: Duration = Duration::from_secs(5);
 
 /// Returns the shortest battle found that fails in the same way when played on `pool`.
 pub(super) fn shortest(pool: &Arc<Pool>, failed: FailedBattle, seed: u64) -> FailedBattle {
-    if failed.problem == BattleProblem::Endless {
+    if matches!(failed.problem, BattleProblem::Endless | BattleProblem::EndlessAbsence(_)) {
         // All endless battles have the same length.
         return failed;
     }

@@ -26,8 +26,9 @@ pub(super) struct TestStats {
     calls: u64,
     total_time: Duration,
     longest: Duration,
-    /// Wins of player 0, wins of player 1, and draws.
-    wins: [u64; 3],
+    /// The wins of each seat.
+    wins: Vec<u64>,
+    draws: u64,
     reasons: BTreeMap<String, u64>,
     has_hidden: bool,
     uses_globals: bool,
@@ -48,12 +49,16 @@ impl TestStats {
     pub(super) fn record_end(&mut self, battle: &CheckedBattle) {
         self.battles += 1;
         self.coverage.add(&battle.local().record().steps);
-        let (winner, reason) = match (battle.leaver(), battle.local().end()) {
-            (Some(left), end) => (end.map_or(Some(1 - left), |end| end.winner), "left"),
-            (None, Some(BattleResult { winner, reason })) => (*winner, &**reason),
+        let (winners, reason) = match (battle.remaining(), battle.local().end()) {
+            (Some(remaining), end) => {
+                (end.map_or(Some(remaining), BattleResult::winning_seats), "left")
+            }
+            (None, Some(end)) => (end.winning_seats(), &*end.reason),
             (None, None) => return,
         };
-        self.wins[winner.unwrap_or(2).min(2)] += 1;
+        self.wins.resize(self.wins.len().max(battle.local().record().players.len()), 0);
+        self.draws += u64::from(winners.is_none());
+        winners.into_iter().flatten().for_each(|seat| self.wins[seat] += 1);
         if self.reasons.len() < REASONS_MAX || self.reasons.contains_key(reason) {
             *self.reasons.entry(reason.to_owned()).or_default() += 1;
         }
@@ -75,6 +80,7 @@ pub(super) fn print_summary(
         total_time,
         longest,
         wins,
+        draws,
         reasons,
         has_hidden,
         uses_globals,
@@ -109,8 +115,12 @@ pub(super) fn print_summary(
             ms(*longest)
         ),
     )?;
-    let [first, second, draws] = wins.map(percentage);
-    line(out, "winners", &format!("player 0 {first}, player 1 {second}, draws {draws}"))?;
+    let shares =
+        wins.iter().enumerate().map(|(seat, wins)| format!("player {seat} {}", percentage(*wins)));
+    let shares: Vec<String> = shares.chain([format!("draws {}", percentage(*draws))]).collect();
+    for (at, shares) in shares.chunks(5).enumerate() {
+        line(out, if at == 0 { "winners" } else { "" }, &shares.join(", "))?;
+    }
     let mut reasons: Vec<(&String, &u64)> = reasons.iter().collect();
     reasons.sort_by_key(|(_, number)| std::cmp::Reverse(**number));
     let ends: Vec<String> = reasons

@@ -11,7 +11,7 @@ use crate::record::Player;
 pub(super) fn strict_check(
     reply: &RulesReply,
     before: Views,
-    players: &[Player; 2],
+    players: &[Player],
 ) -> Option<BattleProblem> {
     if !reply.warnings.is_empty() {
         return Some(BattleProblem::ApiMisuse(reply.warnings.join("\n")));
@@ -19,10 +19,10 @@ pub(super) fn strict_check(
     check_spectator_leak(reply, players).or_else(|| check_change_paths(reply, before))
 }
 
-/// A spectator can pass information to a player, so anything hidden from either player must be hidden from spectators.
-fn check_spectator_leak(reply: &RulesReply, players: &[Player; 2]) -> Option<BattleProblem> {
+/// A spectator can pass information to a player, so anything hidden from any player must be hidden from spectators.
+fn check_spectator_leak(reply: &RulesReply, players: &[Player]) -> Option<BattleProblem> {
     let hidden: Vec<&Json> =
-        (0..2).flat_map(|seat| secrets(reply, seat, &players[seat].team)).collect();
+        (0..).zip(players).flat_map(|(seat, it)| secrets(reply, seat, &it.team)).collect();
     let (leaked, location) = find_leak(reply, Viewer::Spectator, &hidden)?;
     Some(BattleProblem::LeakToSpectators { leaked, location })
 }

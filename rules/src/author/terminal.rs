@@ -49,7 +49,16 @@ impl Palette {
 
     /// Colours text in the colour of the player in `seat`.
     pub(super) fn seat(self, seat: usize, text: &str) -> String {
-        self.with(if seat == 0 { "36" } else { "35" }, text)
+        self.with(["36", "35", "34", "96", "95", "94", "93", "92"][seat % 8], text)
+    }
+}
+
+/// Names the seats of a battle with this many, for an error message.
+pub(crate) fn seat_numbers(seats: usize) -> String {
+    match seats {
+        0 | 1 => "0".into(),
+        2 => "0 or 1".into(),
+        _ => format!("from 0 to {}", seats - 1),
     }
 }
 

@@ -178,11 +178,34 @@
     return teams;
   }
 
+  /** @param {unknown} value @param {number} seats */
+  const isSeat = (value, seats) => Number.isInteger(value) && Number(value) >= 0 && Number(value) < seats;
+  /** Lists the seats for a message. @param {number} seats */
+  const seatNumbers = (seats) => (seats > 2 ? `0 to ${seats - 1}` : ['0', '1'].slice(0, seats).join(', '));
+
+  /** @param {unknown} list @param {number} seats @param {string} what @returns {number[]} Sorted, and each only once. */
+  function readSeats(list, seats, what) {
+    if (Array.isArray(list) && [...list].every((it) => isSeat(it, seats))) return [...new Set(list)].sort();
+    throw new TypeError(`${what} must be a list of seats (${seatNumbers(seats)}), not ${quoted(list)}`);
+  }
+
+  /** Reads `places` or `winners` from the result of `end`. @param {any} end @param {number} seats */
+  function readRanking(end, seats) {
+    const given = ['winner', 'places', 'winners'].filter((key) => !isNothing(end[key]));
+    if (given.length > 1) throw new TypeError(`end() returns both \`${given[0]}\` and \`${given[1]}\`: return one of them`);
+    if (given[0] === 'winners') return { winners: readSeats(end.winners, seats, 'the `winners` that end() returns') };
+    if (given[0] !== 'places') return null;
+    const isPlace = (/** @type {unknown} */ it) => Number.isSafeInteger(it) && Number(it) >= 1;
+    if (Array.isArray(end.places) && end.places.length === seats && [...end.places].every(isPlace)) return { places: [...end.places] };
+    throw new TypeError(`the \`places\` that end() returns must be ${seats} whole numbers from 1, one for each seat, not ${quoted(end.places)}`);
+  }
+
   /** @param {unknown} key */
   const isPathKey = (key) => typeof key === 'string' || (Number.isSafeInteger(key) && Number(key) >= 0);
 
   return {
     json,
+    readSeats,
     warn,
 
     /** @returns {string[]} The warnings since this was last called. */
@@ -224,10 +247,14 @@
       }
     },
 
-    /** Checks the arguments of `tell`. @param {unknown} to @param {unknown} type @param {string} wire */
-    checkMessage(to, type, wire) {
-      if (to !== 'all' && to !== 0 && to !== 1) {
-        throw new TypeError(`the first argument of tell() must be the recipient ('all', 0 or 1), not ${shown(to)}`);
+    /** Checks the arguments of `tell`. @param {unknown} to @param {unknown} type @param {string} wire @param {number} [seats] If the pack declares them. */
+    checkMessage(to, type, wire, seats) {
+      if (to !== 'all' && !isSeat(to, seats ?? 2)) {
+        const allowed = seats === undefined ? "'all', 0 or 1" : `'all', ${seatNumbers(seats)} or a list of seats`;
+        throw new TypeError(`the first argument of tell() must be the recipient (${allowed}), not ${shown(to)}`);
+      }
+      if (seats !== undefined && (type === 'BATTLE_END' || type === 'PLAYER_LEFT')) {
+        throw new TypeError(`tell() sends ${type}, which the server sends for a pack that declares seats: choose another type`);
       }
       if (typeof type !== 'string' || type === '') {
         throw new TypeError(`the second argument of tell() must be the message type (a non-empty string), not ${shown(type)}`);
@@ -240,18 +267,26 @@
       }
     },
 
-    /** @param {any} end The result of `end`. @returns {{ winner: 0 | 1 | null, reason: string } | null} */
-    readEnd(end) {
+    /**
+     * @param {any} end The result of `end`.
+     * @param {number} [seats] If the pack declares them.
+     * @returns {{ winner: number | null, places?: number[], winners?: number[], reason: string } | null}
+     */
+    readEnd(end, seats) {
       if (!end) return null;
       const { winner = null, reason = 'finished' } = end;
-      const expected = () => `end() must return {winner: 0, 1 or null}, not ${quoted(end)}`;
-      if (typeof end === 'number' || (winner !== null && winner !== 0 && winner !== 1)) throw new TypeError(expected());
-      if (end.winner === undefined) warn(`${expected()}, which is treated as a draw`);
+      const others = seats === undefined ? '' : ', {places} or {winners}';
+      const expected = () => `end() must return {winner: ${seatNumbers(seats ?? 2)} or null}${others}, not ${quoted(end)}`;
+      if (typeof end === 'number' || (winner !== null && !isSeat(winner, seats ?? 2))) throw new TypeError(expected());
+      const ranking = seats === undefined ? null : readRanking(end, seats);
+      if (end.winner === undefined && ranking === null) {
+        warn(`${expected()}, which is treated as a draw${seats === undefined && (end.places || end.winners) ? ': declare `seats` in pack.json' : ''}`);
+      }
       if (typeof reason !== 'string') warn(`the reason that end() returns must be a string, not ${quoted(reason)}`);
       for (const key of isObject(end) && end.reason === undefined ? Object.keys(end) : []) {
         if (key !== 'reason' && resembles(key, 'reason')) warn(`end() returns \`${key}\` but no \`reason\`: is it misspelt?`);
       }
-      return { winner, reason: String(reason) };
+      return { winner, ...ranking, reason: String(reason) };
     },
 
     /** @param {any} list The result of `choices` or `hidden`. @param {string} name @returns {unknown[]} */

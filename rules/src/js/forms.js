@@ -107,7 +107,7 @@
 
   /** Checks a schema, and adds the keywords whose defaults differ from JSON Schema's. @param {any} schema @param {string} path */
   function normalise(schema, path, depth = 1) {
-    const invalid = (/** @type {string} */ text) => new TypeError(`choices() returned an invalid form: ${path}${text}`);
+    const invalid = (/** @type {string} */ text) => new TypeError(`${path}${text}`);
     if (!isRecord(schema)) throw invalid(" must be an object, such as { type: 'string', maxLength: 20 }");
     if (depth > DEPTH_MAX) throw invalid(` is nested more than ${DEPTH_MAX} levels deep`);
     for (const [key, value] of Object.entries(schema)) {
@@ -296,13 +296,13 @@
     /** Whether an entry of `choices` is a form. @param {any} entry */
     isForm: (entry) => isRecord(entry) && Object.hasOwn(entry, '$form'),
 
-    /** Checks a form, and returns it as clients get it. @param {string} text The JSON of an entry of `choices`. @returns {{ $form: Schema }} */
-    read(text) {
+    /** Checks a form, and returns it as clients get it. @param {string} text The JSON of an entry of `choices`. @param {string} [source] Starts an error. @returns {{ $form: Schema }} */
+    read(text, source = 'choices() returned an invalid form') {
       if (text.length > FORM_CHARS_MAX) throw new TypeError(`a form has ${text.length} characters of JSON, but the limit is ${FORM_CHARS_MAX}`);
       const { $form, ...others } = parse(text);
       const [other] = Object.keys(others);
       if (other !== undefined) throw new TypeError(`choices() returned a form with \`${other}\` beside \`$form\`: move it into the schema`);
-      normalise($form, '$form');
+      normalise($form, `${source}: $form`);
       return { $form };
     },
 

@@ -8,7 +8,7 @@
 // between running all promise jobs and calling `leave`, until `leave` returns the answer.
 (/** @type {any} */ environment, /** @type {any} */ contract, /** @type {any} */ forms) => {
   'use strict';
-  const { Error, Map, Promise, String } = globalThis;
+  const { Array, Error, Map, Promise, String } = globalThis;
   const { parse, stringify } = JSON;
   const { shown } = environment;
 
@@ -20,7 +20,7 @@
   const DEFAULT_RULE_SET = '{"id":"casual_standard_ruleset","settings":{}}';
 
   /**
-   * @typedef {0 | 1 | 'spectator' | 'report'} Viewer
+   * @typedef {number | 'spectator' | 'report'} Viewer
    * @typedef {{ head: string, views: string[], changes: string[] }} Message Pieces of JSON.
    * @typedef {{ name: string, isSettled: boolean, isRejected?: boolean, value?: any }} Pending A promise of the rules.
    * @typedef {Generator<void, any, void>} Steps Yields whenever promise jobs have to run.
@@ -111,7 +111,7 @@
    * Adds to a message what each of its requested viewers sees change.
    * @param {Message} message
    * @param {unknown} state
-   * @param {0 | 1 | 'all'} to
+   * @param {number | 'all'} to
    * @param {{ type: string, data: unknown }} told
    */
   function observeMessage(message, state, to, told) {
@@ -151,11 +151,16 @@
     }
   }
 
-  /** @param {0 | 1 | 'all'} to @param {string} type @param {unknown} data */
+  /** @param {number | number[] | 'all'} to @param {string} type @param {unknown} data */
   function tell(to, type, data = {}) {
     if (call === null) throw new Error('tell() can only be used during a call to the rules');
     if (call.request.op === 'load') return;
-    contract.checkMessage(to, type, loaded.about.wire);
+    const { seats } = call.request;
+    if (seats !== undefined && Array.isArray(to)) {
+      for (const seat of contract.readSeats(to, seats, 'the first argument of tell()')) tell(seat, type, data);
+      return;
+    }
+    contract.checkMessage(to, type, loaded.about.wire, seats);
     if (call.mutedIn !== null) {
       contract.warn(`tell() has no effect in ${call.mutedIn}()`);
       return;
@@ -314,25 +319,37 @@
     leave: ({ battle, seat, reason = 'surrender' }) => loaded.about.leave && mutate('leave', battle, seat, tell, reason),
   };
 
+  /** An empty list for each seat. A request has `seats` only if the pack declares them. @param {{ seats?: number }} request @returns {any[][]} */
+  const perSeat = ({ seats }) => (seats === undefined ? [[], []] : Array.from({ length: seats }, () => []));
+
+  /** The result of a battle in which nothing could be chosen for this seat. @param {number} loser */
+  function lossBy(loser) {
+    const winners = [...perSeat(call.request).keys()].filter((seat) => seat !== loser);
+    return { ...(winners.length === 1 ? { winner: winners[0] } : { winner: null, winners }), reason: 'timeout' };
+  }
+
   /** How the battle stands and what each seat may choose. @param {unknown} state @returns {Steps} */
   function* outcome(state) {
     const { timedOut } = battles.get(call.request.battle);
-    const end = timedOut === undefined ? contract.readEnd(yield* query('end', state)) : { winner: 1 - timedOut, reason: 'timeout' };
-    if (end !== null) return { hasEnded: true, text: `"choices":[[],[]],"end":${stringify(end)}` };
+    const { op, seat, seats } = call.request;
+    const end = timedOut === undefined ? contract.readEnd(yield* query('end', state), seats) : lossBy(timedOut);
+    const out = [];
+    for (let at = 0; at < seats && typeof rules.out === 'function'; at += 1) if (yield* query('out', state, at)) out.push(at);
+    const eliminated = out.length > 0 ? `,"out":[${out}]` : '';
+    if (end !== null) return { hasEnded: true, text: `"choices":${stringify(perSeat(call.request))},"end":${stringify(end)}${eliminated}` };
     if (call.hasToldEnd && call.request.op !== 'leave' && loaded.about.wire === 'plain') {
       contract.warn('tell() sends BATTLE_END, but end() returns no result');
     }
     const offers = [];
-    for (const seat of [0, 1]) {
-      const choices = contract.readList(yield* query('choices', state, seat), 'choices');
-      const texts = choices.map((choice) => (forms.isForm(choice) ? stringify(readForm(choice, seat)) : json(choice, 'a choice', 'returned')));
-      const optional = loaded.about.optional ? contract.readList(yield* query('optional', state, seat), 'optional') : [];
+    for (const at of call.schemas.keys()) {
+      const choices = contract.readList(yield* query('choices', state, at), 'choices');
+      const texts = choices.map((choice) => (forms.isForm(choice) ? stringify(readForm(choice, at)) : json(choice, 'a choice', 'returned')));
+      const optional = loaded.about.optional ? contract.readList(yield* query('optional', state, at), 'optional') : [];
       offers.push(texts.concat(optional.map(optionalJson)));
     }
     if (!call.request.lazy) battles.get(call.request.battle).listed = offers;
-    const { op, seat } = call.request;
     const continues = op === 'choose' && typeof rules.continuesTurn === 'function' && (yield* observe('continuesTurn', state, seat));
-    return { hasEnded: false, text: `"choices":[[${offers.join('],[')}]],"end":null${continues ? ',"continues_turn":true' : ''}` };
+    return { hasEnded: false, text: `"choices":[[${offers.join('],[')}]],"end":null${eliminated}${continues ? ',"continues_turn":true' : ''}` };
   }
 
   /** The requested views of the state as it is now. @param {unknown} state @returns {Steps} */
@@ -354,7 +371,7 @@
   /** What is wrong with a state by the author's own word, and what each seat must not learn. @returns {Steps} */
   function* broken(/** @type {unknown} */ state) {
     const wrong = rules.invariant ? contract.readInvariant(yield* observe('invariant', state)) : null;
-    const checks = { wrong, hidden: [[], []], forms: call.schemas.map((schemas) => schemas.flatMap(forms.details)), refusals: [[], []], uses_globals: call.usesGlobals };
+    const checks = { wrong, hidden: perSeat(call.request), forms: call.schemas.map((schemas) => schemas.flatMap(forms.details)), refusals: perSeat(call.request), uses_globals: call.usesGlobals };
     for (const [seat, schemas] of call.schemas.entries()) {
       if (rules.hidden) checks.hidden[seat] = contract.readList(yield* observe('hidden', state, seat), 'hidden');
       // Called here so that its failure belongs to a step, which can be replayed.
@@ -492,6 +509,9 @@
     } else if (request.op === 'team') {
       const result = rules.checkTeam === undefined || rules.checkTeam === null ? null : yield* query('checkTeam', request.team, ruleSetOf(request));
       members = [`"refused":${stringify(contract.readRefusal(result, 'checkTeam'))}`];
+    } else if (request.op === 'options') {
+      const { $form } = forms.read(stringify({ $form: { type: 'object', properties: request.form } }), 'the rule set has invalid options');
+      members = [`"refused":${stringify(forms.check([$form], request.values))}`];
     } else if (request.op === 'validate' || request.op === 'sample') {
       members = [yield* queryForms(request), `"changed":${call.hasChangedState}`];
     } else {
@@ -533,7 +553,7 @@
     /** Begins a call. @param {string} text The request. */
     enter(text) {
       const request = parse(text);
-      call = { request, steps: respond(request), messages: [], observations: [], mutedIn: null, hasToldEnd: false, schemas: [[], []], hasChangedState: false, usesGlobals: false, answer: null };
+      call = { request, steps: respond(request), messages: [], observations: [], mutedIn: null, hasToldEnd: false, schemas: perSeat(request), hasChangedState: false, usesGlobals: false, answer: null };
       environment.reset(request.seed, request.now);
       contract.takeWarnings();
       advance();

@@ -12,6 +12,7 @@ use super::rng::WorkbenchRng;
 use super::scene::{SceneError, SceneStep, StepViews, StoppedStep};
 use super::setup::BattleSetup;
 use super::view_cache::ViewCache;
+use crate::author::{seat_numbers, steps_max};
 use crate::bundle::Bundle;
 use crate::call::RulesError;
 use crate::form::{is_form, is_optional, is_prompted};
@@ -29,8 +30,7 @@ const ATTEMPTS_MAX: u32 = 3;
 /// Number of steps before and after the requested one whose views are also cached, since they are likely to be
 /// requested next.
 const PREFETCH_STEPS: usize = 16;
-/// Maximum number of steps in a battle. The server ends a battle that exceeds it.
-const STEPS_MAX: usize = 5_000;
+
 /// Maximum total size of a battle's messages and console output, in MiB. Every scene includes all of them.
 const OUTPUT_MIB_MAX: usize = 32;
 
@@ -141,12 +141,14 @@ impl WorkbenchBattle {
     /// Checks that a move is allowed now, and returns its choice exactly as it was offered.
     fn check(&self, live: &mut LocalBattle, step: &Step) -> Result<Option<Box<RawValue>>, String> {
         let seat = self.setup.players.get(step.seat).zip(live.offers().get(step.seat));
-        let (player, offers) = seat.ok_or("The player must be 0 or 1.")?;
+        let seats = self.setup.players.len();
+        let (player, offers) =
+            seat.ok_or_else(|| format!("The player must be {}.", seat_numbers(seats)))?;
         let (name, choices) = (&player.name, offers.len());
         if live.end().is_some() {
             Err(OVER.into())
-        } else if self.shown.len() > STEPS_MAX {
-            Err(format!("A battle has at most {STEPS_MAX} steps."))
+        } else if self.shown.len() > steps_max(seats) {
+            Err(format!("A battle has at most {} steps.", steps_max(seats)))
         } else if self.output_bytes > OUTPUT_MIB_MAX << 20 {
             Err(format!(
                 "The rules have produced more than {OUTPUT_MIB_MAX} MiB of output in this battle."

@@ -6,7 +6,7 @@ use serde::Serialize;
 use serde_json::Value as Json;
 use serde_json::value::RawValue;
 
-use crate::bundle::Bundle;
+use crate::bundle::{Bundle, SeatCounts};
 use crate::call::{BattleResult, RulesError, RulesMessage, RulesReply, Viewer};
 use crate::local_battle::LocalBattle;
 use crate::record::Player;
@@ -20,6 +20,9 @@ pub struct Scene {
     pub pack: Option<LoadedPack>,
     /// The players, by seat.
     pub players: Vec<Player>,
+    /// The numbers of seats that a new battle can have.
+    #[serde(rename = "seatCounts")]
+    pub seat_counts: Option<SeatCounts>,
     /// The preset teams of the rules.
     pub teams: Vec<Json>,
     /// The battle's seed: 32 hexadecimal digits.
@@ -81,7 +84,7 @@ pub enum StepKind {
 /// A message sent to players.
 #[derive(Clone, Debug, Serialize)]
 pub struct SceneMessage {
-    /// The recipient: `all`, 0 or 1.
+    /// The recipient: `all`, or a seat.
     pub to: Json,
     /// The message type.
     #[serde(rename = "type")]
@@ -93,7 +96,7 @@ pub struct SceneMessage {
 /// All views at one step of the battle.
 #[derive(Clone, Debug, Default, Serialize)]
 pub struct StepViews {
-    /// The two players' views. Empty if the rules failed to compute them.
+    /// The players' views. Empty if the rules failed to compute them.
     pub seats: Vec<SeatView>,
     /// The report's view, in which nothing is hidden.
     pub report: Option<Box<RawValue>>,

@@ -87,7 +87,11 @@ pub(super) const TESTED_BY: &[(&str, &str)] = &[
         "Cancelled choices and animations of one player in a battle",
         "repeatable_inputs_are_limited_per_seat",
     ),
-    ("Choices and animations of a battle, of both players", "exceeding_input_limit_aborts_battle"),
+    (
+        "Choices and animations of a battle of two; each further seat adds half",
+        "exceeding_input_limit_aborts_battle",
+    ),
+    ("Options that a host sets, as JSON", "seats.test.mjs"),
     ("Players blocked by one player", "blocks_per_player_are_limited"),
     (
         "Failed attempts for one verification code",

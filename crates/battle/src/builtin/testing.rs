@@ -55,6 +55,7 @@ pub(crate) fn setup(
         at: LogTime(0),
         wall: WallTime(1_750_000_000_000),
         level: Default::default(),
+        options: Default::default(),
     }
 }
 

@@ -1,6 +1,9 @@
 //! Tests for clock behaviour that the battle scripts do not cover.
 
+use serverv2_machine::{PlayerId, WallTime};
+
 use super::*;
+use crate::engine::{ClockSnapshot, PauseReason};
 
 const LIMITS: Limits = Limits::live(30, 100, 20_000);
 

@@ -82,6 +82,10 @@ pub struct ClockSnapshot {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub pause_reason: Option<PauseReason>,
+    /// Present if the player has left or lost on time, and the battle goes on without them.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    #[schema(required = false)]
+    pub has_left: bool,
     /// The same as `timestamp`.
     pub last_update_time: u64,
 }

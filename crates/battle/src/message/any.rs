@@ -20,6 +20,9 @@ pub struct Recipients {
     /// Number of earlier messages that each player did not receive.
     #[serde(rename = "unheard")]
     pub hidden_counts: PerSeat<u64>,
+    /// Number of earlier messages for one player, which spectators did not receive. No stored message is for them.
+    #[serde(skip)]
+    pub private_count: u64,
 }
 
 /// An event of either kind of rules.
@@ -63,7 +66,7 @@ impl AnyEvent {
 
 impl Message {
     /// Returns the serialisable form for a viewer, or `None` if the message is not for them. Spectators only get
-    /// messages that both players get.
+    /// messages that all players get.
     pub fn for_viewer<'a>(
         &'a self,
         viewer: Viewer,
@@ -73,8 +76,8 @@ impl Message {
             Viewer::Player(seat) => self.for_seat(seat, delta),
             Viewer::Unrestricted => Some(self.on_wire(delta)),
             Viewer::Spectator => {
-                let Recipients { only, hidden_counts } = self.recipients;
-                let sequence_id = self.sequence_id - hidden_counts.iter().sum::<u64>();
+                let Recipients { only, private_count, .. } = self.recipients;
+                let sequence_id = self.sequence_id - private_count;
                 only.is_none().then_some(WireMessage { message: self, delta, sequence_id })
             }
         }

@@ -173,8 +173,8 @@ fn advance(
             battle.adjust_clocks(input, call);
             InputResult::Done
         }
-        Input::FinalResult { winner, reason } => {
-            battle.end_as(*winner, reason, sink);
+        Input::FinalResult { outcome, reason } => {
+            battle.end_as(*outcome, reason, sink);
             InputResult::Done
         }
         Input::Tick => {

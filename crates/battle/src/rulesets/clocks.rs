@@ -42,7 +42,10 @@ pub(super) enum Spelling {
 
 /// A duration of up to `MAX` seconds: a number, or text such as `"12h"`. `ZERO` says whether `"none"` and 0 turn it off.
 #[derive(Clone, Copy)]
-struct Seconds<const MAX: u32, const ZERO: u8>(u32, Spelling);
+pub(super) struct Seconds<const MAX: u32, const ZERO: u8>(pub(super) u32, Spelling);
+
+/// How long a queue waits for a full battle.
+pub(super) type FillAfter = Seconds<TURN_S_MAX, NONE_OR_ZERO>;
 
 impl<const MAX: u32, const ZERO: u8> Seconds<MAX, ZERO> {
     fn checked(seconds: u64, spelling: Spelling) -> Option<Self> {

@@ -4,10 +4,13 @@
 use serde::Deserialize;
 use serverv2_base::text;
 use serverv2_base::text::time::InvalidDuration;
-use serverv2_machine::{Pairing, QueueConfig, RatingSystem, RatingWindow, RuleSetId};
+use serverv2_machine::{
+    Added, Pairing, QueueConfig, RatingSystem, RatingWindow, RuleSetId, SeatRange,
+};
 
-use super::clocks::{RawClocks, Spelling};
-use super::numbers::BoundedInt;
+use super::clocks::{FillAfter, RawClocks, Spelling};
+use super::numbers::{BoundedInt, BoundedRange};
+use super::seats::RawSeating;
 use super::settings::RuleSetSettings;
 use super::team::TeamRules;
 use super::{RuleSet, STANDARD};
@@ -57,6 +60,12 @@ struct RawRuleSet {
     team: Option<TeamRules>,
     #[serde(default)]
     settings: RuleSetSettings,
+    #[serde(default)]
+    options: RuleSetSettings,
+    seats: Option<BoundedRange<1, 8>>,
+    sides: Option<Vec<Vec<BoundedInt<0, 7>>>>,
+    cooperative: Option<bool>,
+    fill_after: Option<FillAfter>,
 }
 
 fn first_version() -> String {
@@ -147,8 +156,11 @@ impl TryFrom<RawPairing> for ValidatedPairing {
     }
 }
 
-/// Parses the text of a rule set file.
-pub(super) fn read(text: &str) -> Result<ParsedRuleSet, RuleSetFileError> {
+/// Parses the text of a rule set file, for a pack that declares these seats.
+pub(super) fn read(
+    text: &str,
+    pack_seats: Option<SeatRange>,
+) -> Result<ParsedRuleSet, RuleSetFileError> {
     let raw: RawRuleSet = toml::from_str(text).map_err(|error| {
         let line = error.span().map(|span| {
             let before = text.get(..span.start).unwrap_or_default();
@@ -186,10 +198,17 @@ pub(super) fn read(text: &str) -> Result<ParsedRuleSet, RuleSetFileError> {
     let clocks = raw.clocks.limits(raw.correspondence, aborts_unplayed);
     let clocks = clocks.map_err(|it| invalid("clocks", it))?;
     let (spelling, key) = raw.clocks.spelling(clocks);
+    let RawRuleSet { seats, sides, cooperative, fill_after, .. } = raw;
+    let seating = RawSeating { seats, sides, cooperative, fill_after }.within(pack_seats);
+    let seating = seating.map_err(|(key, reason)| invalid(key, &reason))?;
+    let settings =
+        raw.settings.with_defaults_of(&raw.options).map_err(|it| invalid("options", &it))?;
     let rule_set = raw.id.0;
     Ok(ParsedRuleSet {
         is_default: raw.default,
-        is_new: spelling == Spelling::New || raw.abort_unplayed.is_some(),
+        is_new: spelling == Spelling::New
+            || raw.abort_unplayed.is_some()
+            || !raw.options.0.is_empty(),
         ambiguity: (spelling == Spelling::Ambiguous)
             .then(|| invalid(key, &format!("in `{key}`, {}", InvalidDuration::Ambiguous))),
         rule_set: RuleSet {
@@ -203,6 +222,7 @@ pub(super) fn read(text: &str) -> Result<ParsedRuleSet, RuleSetFileError> {
                 pairing,
                 rating,
                 battles_at_once: raw.battles_at_once.map_or(0, |it| it.0),
+                seating: Added(seating),
             },
             clocks,
             clock_rules: raw.clocks.rules(clocks, aborts_unplayed),
@@ -213,7 +233,9 @@ pub(super) fn read(text: &str) -> Result<ParsedRuleSet, RuleSetFileError> {
             has_team_rules: raw.team.is_some(),
             team: raw.team.unwrap_or_default(),
             is_built_in: false,
-            settings: raw.settings,
+            settings,
+            options: raw.options,
+            declares_seats: pack_seats.is_some(),
         },
     })
 }

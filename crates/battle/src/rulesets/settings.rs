@@ -1,4 +1,5 @@
-//! The `[settings]` table of a rule set: free-form values that the server passes to scripted rules as JSON.
+//! The `[settings]` table of a rule set: free-form values that the server passes to scripted rules as JSON. The
+//! `[options]` table has a schema for each further setting that a host may choose.
 
 use serde::Deserialize;
 use serde_json::{Map, Value as Json};
@@ -21,6 +22,29 @@ impl TryFrom<Table> for RuleSetSettings {
             Ok((key, value))
         };
         table.into_iter().map(convert).collect::<Result<_, _>>().map(Self)
+    }
+}
+
+impl RuleSetSettings {
+    /// Adds each option's default, which battles from a queue use.
+    pub(super) fn with_defaults_of(mut self, options: &Self) -> Result<Self, String> {
+        for (name, schema) in &options.0 {
+            let missing = || {
+                format!(
+                    "the option `{name}` needs a table with a `default`, such as {{ type = \"boolean\", default = false }}"
+                )
+            };
+            if self
+                .0
+                .insert(name.clone(), schema.get("default").ok_or_else(missing)?.clone())
+                .is_some()
+            {
+                return Err(format!(
+                    "`{name}` is both a setting and an option: remove it from [settings]"
+                ));
+            }
+        }
+        Ok(self)
     }
 }
 

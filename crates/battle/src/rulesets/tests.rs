@@ -39,6 +39,7 @@ fn casual_and_competitive_rule_sets_are_built_in() {
         pairing: Pairing::ByRating(window),
         rating: Some(RatingSystem::Elo),
         battles_at_once: 1,
+        seating: Default::default(),
     };
     assert_eq!((competitive.queue(), competitive.window()), (queue, Some(window)));
     let clocks = Clocks::live(30, 900, 10_000);

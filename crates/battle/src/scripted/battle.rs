@@ -1,8 +1,8 @@
 //! A battle with scripted rules.
 //!
 //! The rules define the available choices, the events, each viewer's view and the outcome. The server adds the messages
-//! that clients of any game need: `BATTLE_START`, `TURN_ACTION` whenever a player is prompted, and `BATTLE_END`. Rules
-//! whose `wire` is `battle` emit the first two themselves.
+//! that clients of any game need: `BATTLE_START`, `TURN_ACTION` whenever a player is prompted, `PLAYER_LEFT` and
+//! `BATTLE_END`. Rules whose `wire` is `battle` emit the first two themselves.
 //!
 //! If the rules fail, the error is stored ([`Battle::error`]) and the battle stops advancing. The host then ends it.
 
@@ -15,7 +15,7 @@ use serde_json::json;
 use serde_json::value::{RawValue, to_raw_value};
 use serverv2_machine::{
     BattleSetup, EndReason, Input, LeaveReason, LogTime, NanoId, Outcome, PerSeat, PlayerId,
-    STEPS_LEVEL, Seat, Seats, WallTime,
+    STEPS_LEVEL, Seat, Seats, Sides, WallTime,
 };
 use serverv2_rules::rng::{BattleSeed, Generator};
 use serverv2_rules::{BattleHandle, Pool, RulesCommand};
@@ -25,13 +25,17 @@ mod calls;
 mod checkpoint;
 mod ends;
 mod forms;
+mod leavers;
 mod offers;
+mod places;
 mod results;
 mod steps;
+mod timeouts;
 mod views;
 
 use self::ends::Ending;
 use self::forms::RateBudget;
+use self::leavers::Departures;
 use self::results::Results;
 use self::steps::Verification;
 use self::views::ViewCache;
@@ -68,6 +72,10 @@ pub(super) struct ScriptedBattle {
     setup: Box<RawValue>,
     /// The rule set's id and settings, as JSON for the rules.
     rule_set: Box<RawValue>,
+    /// The host's options, as JSON.
+    options: Option<Arc<str>>,
+    sides: Sides,
+    departures: Departures,
     /// Multiplier for the CPU limit of a call.
     cpu_factor: u32,
     clocks: Clocks,
@@ -88,6 +96,8 @@ pub(super) struct ScriptedBattle {
     next_sequence: u64,
     /// Number of messages so far that each player did not receive.
     hidden_counts: PerSeat<u64>,
+    /// Number of messages so far for one player.
+    private_count: u64,
     /// Input number and time of the last call that advanced the rules. Computing a view changes neither.
     last: (u32, u64),
     views: Mutex<ViewCache>,
@@ -117,12 +127,15 @@ impl ScriptedBattle {
         let generator = if is_current { Generator::ChaCha } else { Generator::Xoshiro };
         Ok(Self {
             pool: pool.clone(),
-            battle_handle: Mutex::new(pool.battle_handle()),
+            battle_handle: Mutex::new(pool.battle_handle().with_seats(setup.players.count())),
             seed: BattleSeed { bytes: setup.seed, generator },
             battle_id: NanoId::from_entropy(&hash.finalize().into()),
             players: setup.player_ids(),
             setup: players,
             rule_set: Box::default(),
+            options: setup.options.0.clone(),
+            sides: Sides::default(),
+            departures: Departures::default(),
             cpu_factor: 1,
             clocks: Clocks::new(setup.clocks, &setup.players, setup.at),
             status: Lifecycle::Unstarted,
@@ -138,6 +151,7 @@ impl ScriptedBattle {
             error: None,
             next_sequence: 0,
             hidden_counts: PerSeat::default(),
+            private_count: 0,
             last: (0, 0),
             views: Mutex::default(),
             saved_at: Duration::ZERO,
@@ -158,17 +172,6 @@ impl ScriptedBattle {
     fn pending(&self) -> impl Iterator<Item = Seat> {
         let is_active = self.status == Lifecycle::On && self.error.is_none();
         self.players.seats().filter(move |seat| is_active && self.is_prompted(*seat))
-    }
-
-    /// Whether this player has to choose, and their turn is over by these clocks.
-    fn has_timed_out(&self, seat: Seat, clocks: &Clocks) -> bool {
-        clocks.is_turn_over(seat) && self.pending().any(|pending| pending == seat)
-    }
-
-    /// Returns the player who has lost on time by these clocks. No timeout plays for one who is out of results.
-    fn loser(&self, clocks: &Clocks) -> Option<Seat> {
-        let is_stuck = |seat: &Seat| self.is_out_of_results(*seat) && clocks.is_turn_over(*seat);
-        clocks.loser().or_else(|| self.pending().find(is_stuck))
     }
 }
 
@@ -231,7 +234,10 @@ impl Battle for ScriptedBattle {
         self.clocks.settle(call.now);
         if let Some(loser) = self.loser(&self.clocks) {
             let reason = EndReason::TotalTimeTimeout;
-            self.forfeit(loser, (reason, reason_on_wire(reason)), call, sink);
+            match self.clocks.has_left(loser) {
+                true => self.end_for_remaining(sink),
+                false => self.forfeit(loser, (reason, reason_on_wire(reason)), call, sink),
+            }
             return self.progress();
         }
         for seat in self.players.seats() {
@@ -274,12 +280,16 @@ impl Battle for ScriptedBattle {
     fn leave(
         &mut self,
         seat: Seat,
-        _reason: LeaveReason,
+        reason: LeaveReason,
         call: CallContext,
         sink: &mut dyn Sink,
     ) -> Progress {
         self.clocks.settle(call.now);
-        self.forfeit(seat, (EndReason::Surrender, DISCONNECT), call, sink);
+        let reasons = (EndReason::Surrender, DISCONNECT);
+        match reason {
+            LeaveReason::Erased => self.end_for_erasure(seat, reasons, call, sink),
+            _ => self.forfeit(seat, reasons, call, sink),
+        }
         self.progress()
     }
 
@@ -301,12 +311,18 @@ impl Battle for ScriptedBattle {
 
     fn progress(&self) -> Progress {
         let is_running = self.status == Lifecycle::On && self.error.is_none();
-        let wake_at = self.clocks.wake_at().filter(|_| is_running).or_else(|| self.start_due_at());
-        Progress { pending: self.pending().collect(), wake_at, result: self.outcome }
+        let leave_at = self.departures.due.front().map(|_| self.started_at.0);
+        let wake_at = leave_at
+            .or_else(|| self.clocks.wake_at())
+            .filter(|_| is_running)
+            .or_else(|| self.start_due_at());
+        let pending = self.pending().filter(|seat| !self.clocks.has_left(*seat)).collect();
+        Progress { pending, wake_at, result: self.outcome }
     }
 
     fn available(&self, seat: Seat) -> Vec<Selection> {
-        self.offers_of(seat, false).cloned().map(Selection::Own).collect()
+        let offers = self.offers_of(seat, false).filter(|_| !self.clocks.has_left(seat));
+        offers.cloned().map(Selection::Own).collect()
     }
 
     fn check(&self, seat: Seat, selection: &Selection) -> ChoiceResult {
@@ -346,7 +362,9 @@ impl Battle for ScriptedBattle {
     }
 
     fn set_rule_set(&mut self, rule_set: &RuleSet) {
-        self.rule_set = to_raw_value(&rule_set.for_rules()).unwrap_or_default();
+        self.rule_set =
+            to_raw_value(&rule_set.for_rules_with(self.options.as_deref())).unwrap_or_default();
+        self.sides = rule_set.seating().sides.clone();
         self.clocks.rules = rule_set.clock_rules();
         self.clocks.rules.ignores_animations |=
             !self.has_battle_wire() && !rule_set.asks_for_animations();
@@ -391,8 +409,8 @@ impl Battle for ScriptedBattle {
         self.clocks.deadline(seat)
     }
 
-    fn end_as(&mut self, winner: Option<Seat>, reason: &str, sink: &mut dyn Sink) {
-        self.adopt_result(winner, reason, sink);
+    fn end_as(&mut self, outcome: Outcome, reason: &str, sink: &mut dyn Sink) {
+        self.adopt_result(outcome, reason, sink);
     }
 
     fn is_aborted(&self) -> bool {

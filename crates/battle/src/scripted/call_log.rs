@@ -29,7 +29,7 @@ impl CallLog {
             }
             RulesCommand::Timeout { seat } => (*seat, StepAction::Timeout(true)),
             RulesCommand::Leave { seat, .. } => (*seat, StepAction::Leave(true)),
-            RulesCommand::View | RulesCommand::Team { .. } => return,
+            RulesCommand::View | RulesCommand::Team { .. } | RulesCommand::Options { .. } => return,
         };
         let reason = match command {
             RulesCommand::Leave { reason, .. } => Some((*reason).to_owned()),

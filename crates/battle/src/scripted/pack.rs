@@ -8,7 +8,8 @@ use std::sync::Arc;
 
 use serde::Deserialize;
 use serverv2_base::text;
-use serverv2_rules::{BUNDLE_BYTES_MAX, Bundle};
+use serverv2_machine::SeatRange;
+use serverv2_rules::{BUNDLE_BYTES_MAX, Bundle, SeatCounts};
 
 use super::assets::{self, AssetFiles};
 use crate::pack::PackError;
@@ -20,6 +21,8 @@ const FILE_BYTES_MAX: u64 = BUNDLE_BYTES_MAX;
 /// Maximum size of a look, in bytes. Every player downloads it.
 pub const LOOK_BYTES_MAX: u64 = 4 * 1024 * 1024;
 
+const SEATS_FORM: &str =
+    r#""seats" must be like {"min": 2, "max": 5}, with whole numbers from 1 to 8"#;
 /// Maximum number of assets that [`left_out`] names.
 const NAMED_MAX: usize = 50;
 
@@ -42,6 +45,9 @@ struct RulesManifest {
     /// The directory of the look's assets. Older manifests may use this key for anything.
     #[serde(default)]
     assets: serde_json::Value,
+    /// The numbers of seats. Older manifests may use this key for anything but an object with `min` or `max`.
+    #[serde(default)]
+    seats: serde_json::Value,
     #[serde(flatten)]
     others: BTreeMap<String, serde_json::Value>,
 }
@@ -78,10 +84,14 @@ fn read_files(dir: &Path) -> Result<Option<LocalPack>, PackError> {
     let (id, version) = (manifest.id, manifest.version);
     let name = Path::new(&file).file_name().unwrap_or_default().to_string_lossy().into_owned();
     let rule_sets = rulesets::read(dir)?;
-    RuleSets::from_files(&rule_sets)?;
+
     let source = source.into();
     let mut bundle =
         Bundle { id, version, file: name, source, map, rule_sets, ..Bundle::default() };
+    if let Some(seats) = seats(&manifest.seats)? {
+        bundle = bundle.with_seats(seats);
+    }
+    RuleSets::from_bundle(&bundle)?;
     let mut files = AssetFiles::new();
     if let Some(look) = manifest.look {
         bundle = bundle.with_look(&read_named(dir, "look", &look, LOOK_BYTES_MAX)?);
@@ -96,13 +106,24 @@ fn read_files(dir: &Path) -> Result<Option<LocalPack>, PackError> {
     Ok(Some(LocalPack { bundle: bundle.into(), assets: files.into() }))
 }
 
-/// Describes what the pack in a directory seems to offer its look in vain, one line for each thing.
+fn seats(value: &serde_json::Value) -> Result<Option<SeatCounts>, PackError> {
+    if value.get("min").or_else(|| value.get("max")).is_none() {
+        return Ok(None);
+    }
+    let seats =
+        SeatCounts::deserialize(value).ok().filter(|it| SeatRange::new(it.min, it.max).is_some());
+    seats.map(Some).ok_or_else(|| reject(manifest::FILE, format!("{SEATS_FORM}, not {value}")))
+}
+
+/// Describes what the pack in a directory seems to declare in vain, one line for each thing.
 pub fn left_out(dir: &Path) -> Vec<String> {
     let Ok(Some(manifest)) = manifest(dir) else { return Vec::new() };
     let mut lines = Vec::new();
-    for (known, is_set) in
-        [("look", manifest.look.is_some()), ("assets", !manifest.assets.is_null())]
-    {
+    for (known, is_set) in [
+        ("look", manifest.look.is_some()),
+        ("assets", !manifest.assets.is_null()),
+        ("seats", !manifest.seats.is_null()),
+    ] {
         let is_near =
             |key: &&String| strsim::osa_distance(&key.to_lowercase(), known) <= known.len() / 3;
         if let Some(key) = manifest.others.keys().find(is_near).filter(|_| !is_set) {
@@ -111,6 +132,9 @@ pub fn left_out(dir: &Path) -> Vec<String> {
                 manifest::FILE
             ));
         }
+    }
+    if !manifest.seats.is_null() && matches!(seats(&manifest.seats), Ok(None)) {
+        lines.push(format!("{}: battles have two players, because {SEATS_FORM}", manifest::FILE));
     }
     let (Some(name), Some(_)) = (manifest.assets.as_str(), &manifest.look) else {
         let is_unused = !manifest.assets.is_null();

@@ -125,6 +125,7 @@ impl TestBattle {
             at: LogTime(0),
             wall: WallTime(1_000_000),
             level: Added(level),
+            options: Default::default(),
         };
         let room = "r".repeat(21).parse().unwrap();
         let mut replica = Replica::new(room, Arc::new(setup), None, engine).unwrap();

@@ -74,6 +74,7 @@ struct Handshake {
     extended: Option<String>,
     take_over: Option<String>,
     replaces: Option<String>,
+    seats: Option<String>,
 }
 
 impl Handshake {
@@ -89,6 +90,11 @@ fn is_on(flag: Option<&str>) -> bool {
 /// Returns whether a client asks for the extended protocol (docs/protocol §3.13).
 pub(super) fn is_extended(socket: &SocketRef) -> bool {
     is_on(Handshake::of(socket).extended.as_deref())
+}
+
+/// Returns the largest number of seats that a client can show, or 0 if it knows only battles of two.
+pub(super) fn seats_shown(socket: &SocketRef) -> usize {
+    Handshake::of(socket).seats.and_then(|it| it.parse().ok()).unwrap_or_default()
 }
 
 /// The identity of an authenticated client.

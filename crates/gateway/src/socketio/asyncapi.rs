@@ -191,9 +191,10 @@ fn document() -> Value {
             "playerId": schema_ref::<NanoIdText>(),
             "sessionId": {"type": "string", "maxLength": 64, "description": "Identifies this tab or app. Reconnecting with the same id resumes a battle."},
             "token": {"type": "string", "description": "The access token, for clients that cannot send it in `auth`."},
-            "extended": {"type": "boolean", "description": "Asks for the extended protocol: `sessionOpened`, `sessionClosing`, `battleDetails`, both players' clocks, numbered prompts, and private rooms that wait for their host."},
+            "extended": {"type": "boolean", "description": "Asks for the extended protocol: `sessionOpened`, `sessionClosing`, `battleDetails`, all players' clocks, numbered prompts, and private rooms that wait for their host."},
             "takeOver": {"type": "boolean", "description": "With `extended`: continues the session that holds the player's battle, private room or ticket."},
             "replaces": {"type": "string", "description": "With `extended`: the ids of this client's last sockets, separated by commas. If another socket has the session, the handshake is refused with `REPLACED`."},
+            "seats": {"type": "integer", "description": "The largest number of players that the client can show. Without it, the client is refused any queue, room or battle that may not have two."},
             "lang": {"type": "string", "description": "A language tag. Texts are in English unless it is absent or Chinese."},
         },
     });

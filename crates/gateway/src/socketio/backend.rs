@@ -7,7 +7,7 @@ use serde_json::Value as Json;
 use serverv2_battle::replica::Replica;
 use serverv2_battle::team::admission::{SubmittedTeam, TeamPurpose};
 use serverv2_machine::{
-    AssignedSeat, Assignment, Checkpoint, LogTime, Player, RoomId, RuleSetChoice, Seats,
+    AssignedSeat, Assignment, Checkpoint, LogTime, Player, RoomId, RuleSetChoice, SeatRange, Seats,
     StartBattle,
 };
 use tokio::sync::{Semaphore, oneshot};
@@ -31,6 +31,10 @@ pub enum StartError {
     NoRatings,
     /// The team of the player at this index is refused, for this reason.
     Team(usize, String),
+    /// The rule set has this number of seats instead.
+    Seats(SeatRange),
+    /// The options are refused, for this reason.
+    Options(String),
 }
 
 /// How a battle stands after one of its inputs.
@@ -62,7 +66,7 @@ impl Gateway {
     pub async fn start_command(
         &self,
         players: Seats<(Player, Json)>,
-        (rule_set_id, is_rated): (&str, Option<bool>),
+        (rule_set_id, is_rated, options): (&str, Option<bool>, Option<&Json>),
         assignment: Assignment,
     ) -> Result<StartBattle, StartError> {
         let active = self.active_pack().await.ok_or(StartError::NoPack)?;
@@ -70,6 +74,10 @@ impl Gateway {
         let unknown =
             || StartError::UnknownRuleSet(all.iter().map(|it| it.id().to_owned()).collect());
         let rule_set = all.get(rule_set_id).ok_or_else(unknown)?;
+        let terms = active.terms(rule_set_id, options).await.map_err(StartError::Options)?;
+        if !terms.seats.contains(players.count()) {
+            return Err(StartError::Seats(terms.seats));
+        }
         let mut queue = rule_set.queue();
         if is_rated == Some(true) && queue.rating.is_none() {
             return Err(StartError::NoRatings);
@@ -91,6 +99,7 @@ impl Gateway {
             clocks: self.settings.effective_clocks(rule_set.clocks()),
             ready_ms: rule_set.ready_ms(),
             assignment,
+            options: terms.options,
         })
     }
 

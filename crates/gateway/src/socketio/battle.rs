@@ -57,7 +57,8 @@ impl Gateway {
         let found = self.cluster.read(|machine, _| {
             let (id, seat) = machine.seat_of(&socket.session)?;
             let room = machine.room(id)?;
-            let left = room.seats.iter().any(|seat| seat.gone);
+            socket.check_seats(room.seats.count()).ok()?;
+            let left = room.seats.count() <= 2 && room.seats.iter().any(|seat| seat.gone);
             room.end.is_none_or(|end| end.result.is_some() && !left).then_some((id, seat))
         });
         found.value

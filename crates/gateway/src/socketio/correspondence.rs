@@ -2,19 +2,20 @@
 //! battle is open, it is played like any other.
 
 use serde::Deserialize as _;
-use serde_json::json;
+use serde_json::{Value as Json, json};
 use serverv2_base::events::Event;
 use serverv2_battle::team::admission::{SubmittedTeam, TeamPurpose};
 use serverv2_machine::limits::CORRESPONDENCE_PER_PLAYER_MAX;
 use serverv2_machine::{
-    Command, CorrespondenceView, LeaveCorrespondence, LeaveQueue, Machine, NanoId,
+    Added, Command, CorrespondenceView, LeaveCorrespondence, LeaveQueue, Machine, NanoId,
     OpenCorrespondence, PostTicket, Posted, PrivateRoomRejection, Rejection, Reply, RoomId,
-    RuleSetChoice, SessionKey, WantedOpponent,
+    RuleSetChoice, SeatRange, SessionKey, Terms, WantedOpponent,
 };
 use serverv2_raft::ProposeError;
 use tokio::sync::oneshot;
 use tokio::time::timeout;
 
+use super::teams::ActivePack;
 use super::{ACK_TIMEOUT, EventRequest, Gateway, rematches};
 use crate::sockets::correspondence::{Correspondence, invitation_code, parse_invitation};
 use crate::sockets::socket::Responder;
@@ -88,10 +89,20 @@ impl Gateway {
         let admitted = active.admit(candidate, &choice, TeamPurpose::Battle).await;
         let admitted =
             admitted.map_err(|it| AckError::new("TEAM_VALIDATION_FAILED", it.to_string()))?;
+        let cannot_show = |text| AckError::new("INVALID_STATE", text);
+        req.socket.check_range(admitted.rule_set.seating().range).map_err(cannot_show)?;
+        let terms = match opponent {
+            WantedOpponent::Invited => {
+                invitation_terms(&active, admitted.rule_set.id(), payload).await
+            }
+            _ if payload["seats"].is_null() && payload["options"].is_null() => Ok(Terms::default()),
+            _ => Err("Only an invitation can have `seats` and `options`.".to_owned()),
+        };
+        let terms = Added(terms.map_err(|text| AckError::new("INVALID_CONFIG", text))?);
         let sender = (session.clone(), req.socket.id.clone());
         let mut request = self.join_checked(sender, admitted, active.pack, choice).await;
         *request.rematch_of = rematch.map(|it| it.of);
-        Ok(PostTicket { request, opponent }.into())
+        Ok(PostTicket { request, opponent, terms }.into())
     }
 
     /// Looks up an invitation, which may just have been created through another node.
@@ -126,6 +137,10 @@ impl Gateway {
         let room = RoomId::deserialize(&req.payload()["roomId"]);
         let room =
             room.map_err(|_| refusal(event, &ProposeError::Rejected(Rejection::RoomUnknown)))?;
+        let row = self.cluster.read(|_, records| CorrespondenceView::new(records).get(room)).value;
+        let own = row.filter(|it| it.players.as_slice().contains(&session.player));
+        let checked = own.iter().try_for_each(|it| req.socket.check_seats(it.players.count()));
+        checked.map_err(|text| AckError::new("INVALID_STATE", text))?;
         self.close_battle(session).await.map_err(|error| refusal(event, &error))?;
         Ok(OpenCorrespondence { room, session: Some(session.clone()) }.into())
     }
@@ -164,6 +179,21 @@ impl Gateway {
                 self.commit_and_deliver(OpenCorrespondence { room, session: None }.into()).await;
         }
     }
+}
+
+/// Returns the size and the options that the author of an invitation has chosen.
+async fn invitation_terms(
+    active: &ActivePack,
+    rule_set: &str,
+    payload: &Json,
+) -> Result<Terms, String> {
+    let Terms { seats: range, options } = active.terms(rule_set, payload.get("options")).await?;
+    let count = match &payload["seats"] {
+        Json::Null => Some(range.queue_min()),
+        count => usize::deserialize(count).ok().filter(|it| range.contains(*it)),
+    };
+    let seats = count.and_then(|count| SeatRange::new(count, count));
+    Ok(Terms { seats: seats.ok_or_else(|| format!("`seats` must be {range}."))?, options })
 }
 
 /// Sends the ack for a command or its retry.

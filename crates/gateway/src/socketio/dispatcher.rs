@@ -7,6 +7,7 @@
 
 mod acks;
 mod correspondence;
+mod presence;
 mod private_rooms;
 mod reconcile;
 mod rematches;
@@ -33,6 +34,7 @@ use tracing::field::display;
 use tracing::{Span, debug, info, warn};
 
 pub(crate) use self::acks::{Acks, ProposalFailure};
+use self::correspondence::{LEFT, VACATED};
 use self::private_rooms::{DeliveredRooms, MemberRole};
 use self::subscriptions::Attachment;
 use super::precedence::Precedence;
@@ -42,9 +44,7 @@ use crate::sockets::counters::{DisconnectReason, SocketCounters};
 use crate::sockets::extended::SessionClosing;
 use crate::sockets::sessions::LocalSessions;
 use crate::sockets::socket::LocalSocket;
-use crate::sockets::wire::{
-    Envelope, MatchSuccess, Opponent, OpponentDisconnected, OpponentReconnected,
-};
+use crate::sockets::wire::{Envelope, MatchSuccess, Opponent};
 
 /// Log target for the lines that record each delivered effect. `demo` prints them.
 pub const TRANSCRIPT: &str = "transcript";
@@ -207,7 +207,8 @@ impl Dispatcher {
             }
             Effect::MatchFound { session, room, seat, opponent, opponent_name } => {
                 // A socket that connected in this entry has been sent the match already.
-                if !self.sessions.is_match_notified(session, *room) {
+                let is_seated = self.sessions.room(session).is_some_and(|(id, _)| id == *room);
+                if is_seated && !self.sessions.is_match_notified(session, *room) {
                     self.send_match_success(session, *room, *seat, *opponent, opponent_name);
                 }
             }
@@ -262,19 +263,22 @@ impl Dispatcher {
             Effect::RematchOffersChanged { player } => self.notify_offers_of_player(*player),
             Effect::RematchDeclined { session } => self.notify_declined(session),
             Effect::GameSeat { session, is_taken: true, .. } => self.take_game_seat(session),
-            Effect::GameSeat { session, is_taken: false, .. } => self.leave_game_seat(session),
+            Effect::GameSeat { session, is_taken: false, .. } => self.leave_seat(session, VACATED),
+            Effect::SeatLeft { session, .. } => self.leave_seat(session, LEFT),
             Effect::TicketRechecked { session, rejection } => {
                 rejection.iter().for_each(|reason| self.notify_ticket_rejected(session, reason));
             }
             Effect::PrivateRoomChanged(changed) => self.notify_private_room(changed),
-            Effect::SeatLost { room, player, others, grace_ms, .. } => {
+            Effect::SeatLost { room, seat, player, others, grace_ms } => {
+                others.iter().for_each(|it| {
+                    self.notify_presence(it, (*room, *seat), *player, Some(*grace_ms));
+                });
+            }
+            Effect::SeatReconnected { room, seat, player, others } => {
+                self.returned(*room, true);
                 others
                     .iter()
-                    .for_each(|it| self.notify_presence(it, *room, *player, Some(*grace_ms)));
-            }
-            Effect::SeatReconnected { room, player, others, .. } => {
-                self.returned(*room, true);
-                others.iter().for_each(|it| self.notify_presence(it, *room, *player, None));
+                    .for_each(|it| self.notify_presence(it, (*room, *seat), *player, None));
             }
             Effect::SessionEnded { socket, .. } => {
                 if let Some(local) = self.sessions.socket(socket) {
@@ -342,37 +346,6 @@ impl Dispatcher {
         }
     }
 
-    /// Notifies a session that its opponent has disconnected, with the remaining grace period, or has reconnected. Each
-    /// change is sent once.
-    fn notify_presence(
-        &self,
-        session: &SessionKey,
-        room: RoomId,
-        opponent: PlayerId,
-        grace_left_ms: Option<u64>,
-    ) {
-        if let Some(local) =
-            self.sessions.set_opponent_disconnected(session, room, grace_left_ms.is_some())
-        {
-            notify_presence(&local, opponent, grace_left_ms);
-        }
-    }
-
-    /// Like `notify_presence`, but ordered after the work already queued on the room's worker.
-    fn notify_presence_in_order(
-        &self,
-        session: &SessionKey,
-        room: RoomId,
-        opponent: PlayerId,
-        grace_left_ms: Option<u64>,
-    ) {
-        if let Some(local) =
-            self.sessions.set_opponent_disconnected(session, room, grace_left_ms.is_some())
-        {
-            self.host.after(room, move || notify_presence(&local, opponent, grace_left_ms));
-        }
-    }
-
     /// Detaches a socket that is no longer its session's current one from its seat.
     fn detach_from_seat(&self, session: &SessionKey, socket: &SocketId) {
         if let Some((room, seat)) = self.sessions.room(session) {
@@ -431,18 +404,5 @@ impl Dispatcher {
 
     fn me(&self) -> NodeId {
         self.cluster.node()
-    }
-}
-
-fn notify_presence(local: &LocalSocket, opponent: PlayerId, grace_left_ms: Option<u64>) {
-    match grace_left_ms {
-        Some(grace_time_remaining) => local.push(
-            Push::OpponentDisconnected,
-            &OpponentDisconnected { disconnected_player_id: opponent, grace_time_remaining },
-        ),
-        None => local.push(
-            Push::OpponentReconnected,
-            &OpponentReconnected { reconnected_player_id: opponent },
-        ),
     }
 }

@@ -143,6 +143,7 @@ fn setup(text: &str) -> BattleSetup {
         at: LogTime(0),
         wall: WallTime(0),
         level: Default::default(),
+        options: Default::default(),
     }
 }
 

@@ -64,6 +64,9 @@ impl Gateway {
             let text = "This rule set is played by correspondence: use requestCorrespondence.";
             return req.responder.error(text);
         }
+        if let Err(text) = socket.check_range(admitted.rule_set.seating().range) {
+            return req.responder.error(text);
+        }
         if !socket.record_queued() && self.is_matched_by_inherited_ticket(socket) {
             return req.responder.success(Status::QUEUED);
         }

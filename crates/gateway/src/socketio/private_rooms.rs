@@ -8,6 +8,7 @@ mod bot;
 mod code;
 mod config;
 mod errors;
+mod signals;
 mod teams;
 
 use std::sync::Arc;
@@ -16,14 +17,15 @@ use serde::Deserialize;
 use serde_json::{Value as Json, json};
 use serverv2_machine::{
     ChangePrivateRoom, Command, Departure, InPrivateRoom, JoinPrivateRoom, OpenPersistentRoom,
-    OpenPrivateRoom, PlayerId, PrivateRoom, PrivateRoomChange, PrivateRoomRejection, Rejection,
-    Reply, SessionKey,
+    OpenPrivateRoom, PlayerId, PrivateRoom, PrivateRoomChange, PrivateRoomConfig,
+    PrivateRoomRejection, Rejection, Reply, SessionKey,
 };
 use serverv2_raft::ProposeError;
 use tokio::time::timeout;
 
 use self::config::RoomConfigUpdate;
 use self::errors::from_rejection;
+pub use self::signals::SIGNAL_BYTES_MAX;
 pub(super) use self::teams::purpose;
 use serverv2_base::events::{Event, Push};
 use serverv2_battle::host::BattleSubscriber as _;
@@ -31,17 +33,13 @@ use serverv2_battle::team::admission::TeamPurpose;
 use serverv2_stores::credentials::passwords;
 
 use super::{ACK_TIMEOUT, EventRequest, Gateway};
-use crate::announce::{Announcement, To};
-use crate::sockets::private_rooms::{
-    PrivateRoomEvent, PrivateRoomInfo, SessionInfo, alias, battle_mode,
-};
+
+use crate::sockets::private_rooms::{PrivateRoomEvent, PrivateRoomInfo, SessionInfo, battle_mode};
 use crate::sockets::socket::{LocalSocket, Responder};
 use crate::sockets::wire::{AckError, Status, unavailable_error};
 
 /// Maximum number of attempts for a change if the rules keep changing concurrently.
 const ATTEMPTS_MAX: usize = 3;
-/// Maximum size of a peer signal, in bytes.
-pub const SIGNAL_BYTES_MAX: usize = 48 * 1024;
 
 impl Gateway {
     /// Handles a private room event.
@@ -108,8 +106,7 @@ impl Gateway {
         let session = socket.session.clone();
         let change = match event {
             Event::CreatePrivateRoom => {
-                let requested = RoomConfigUpdate::read(payload.get("config").unwrap_or(payload))?;
-                let config = requested.config(None, &self.codes, self.rule_set_resolver().await)?;
+                let config = self.requested_config(req, None).await?.0;
                 let open = OpenPrivateRoom { session, config };
                 let wait_ms = self.settings.host_wait_ms;
                 let persistent = || OpenPersistentRoom { open: open.clone(), wait_ms }.into();
@@ -129,6 +126,11 @@ impl Gateway {
                 let private_room = self.current_room_of(event, &session)?;
                 let rule_set = private_room.config.rule_set.clone();
                 let team = self.ready_team(&private_room, &session, payload).await?;
+                if team.is_some() {
+                    socket
+                        .check_range(private_room.config.terms.seats)
+                        .map_err(errors::cannot_show)?;
+                }
                 PrivateRoomChange::GetReady { team, rule_set }
             }
             Event::SwitchToSpectator => PrivateRoomChange::Watch,
@@ -145,16 +147,16 @@ impl Gateway {
                 let id =
                     payload.get("ruleSetId").and_then(Json::as_str).filter(|id| !id.is_empty());
                 let id = id.ok_or_else(errors::no_rule_set)?;
-                PrivateRoomChange::SetRules { rule_set: self.rule_set_resolver().await(Some(id)) }
+                let rule_set = self.rule_set_resolver().await(Some(id));
+                let is_among_peers = self.current_room_of(event, &session)?.config.is_among_peers;
+                let terms = self.room_terms(socket, (&rule_set, is_among_peers), None).await?;
+                PrivateRoomChange::SetRules { rule_set, terms }
             }
             Event::UpdatePrivateRoomConfig => {
                 let private_room = self.current_room_of(event, &session)?;
-                let requested = RoomConfigUpdate::read(payload.get("config").unwrap_or(payload))?;
-                let resets_ready = requested.has_rule_set();
-                let before = Some(&private_room.config);
-                let config =
-                    requested.config(before, &self.codes, self.rule_set_resolver().await)?;
-                PrivateRoomChange::Configure { config, again: resets_ready }
+                let (config, again) =
+                    self.requested_config(req, Some(&private_room.config)).await?;
+                PrivateRoomChange::Configure { config, again }
             }
             Event::TransferPrivateRoomHost => {
                 PrivateRoomChange::TransferHost { to: target(event, payload)? }
@@ -162,6 +164,26 @@ impl Gateway {
             _ => PrivateRoomChange::Kick { player: target(event, payload)? },
         };
         Ok(ChangePrivateRoom { session, change }.into())
+    }
+
+    /// Returns the configuration that an event asks for, and whether the players have to get ready again for it.
+    async fn requested_config(
+        &self,
+        req: &EventRequest,
+        before: Option<&PrivateRoomConfig>,
+    ) -> Result<(PrivateRoomConfig, bool), AckError> {
+        let payload = req.payload();
+        let mut requested = RoomConfigUpdate::read(payload.get("config").unwrap_or(payload))?;
+        let (has_rule_set, options) = (requested.has_rule_set(), requested.options.take());
+        let mut config = requested.config(before, &self.codes, self.rule_set_resolver().await)?;
+        let kept = before
+            .filter(|it| it.rule_set == config.rule_set)
+            .and_then(|it| it.terms.options.as_deref());
+        let options = options.or_else(|| serde_json::from_str(kept?).ok());
+        let rules = (&config.rule_set, config.is_among_peers);
+        config.terms = self.room_terms(&req.socket, rules, options.as_ref()).await?;
+        let has_new_terms = before.is_some_and(|it| it.terms != config.terms);
+        Ok((config, has_rule_set || has_new_terms))
     }
 
     async fn join_private_room(
@@ -176,7 +198,10 @@ impl Gateway {
         // The room may have been opened, or its password changed, on another node a moment ago.
         let salt = self.cluster.read_linearizable(|machine, _| {
             let private_room = machine.private_room(&code)?;
-            Some(private_room.config.password.map(|password| password.salt))
+            Some((
+                private_room.config.password.map(|password| password.salt),
+                private_room.config.terms.seats,
+            ))
         });
         let salt = salt.await.map_err(|_| unavailable_error(event))?;
         if self.guesses.is_blocked(&socket.address, session.player) {
@@ -185,6 +210,10 @@ impl Gateway {
         if salt.value.is_none() {
             self.guesses.record_miss(&socket.address, session.player, &code);
         }
+        salt.value
+            .iter()
+            .try_for_each(|(_, seats)| socket.check_range(*seats))
+            .map_err(errors::cannot_show)?;
         let password_text = payload.get("password").and_then(Json::as_str);
         let hash =
             |salt: [u8; 16]| password_text.map(|text| passwords::hash(&self.codes, &salt, text));
@@ -195,7 +224,7 @@ impl Gateway {
         let join = JoinPrivateRoom {
             session,
             code,
-            password: salt.value.flatten().and_then(hash),
+            password: salt.value.and_then(|(salt, _)| hash(salt?)),
             packs: lock("clientPackLock"),
             assets: lock("clientAssetLock"),
             watches: event == Event::JoinPrivateRoomAsSpectator,
@@ -362,54 +391,6 @@ impl Gateway {
             && result.players.as_slice().contains(&session.player)
         {
             req.socket.room_closed(result.room);
-        }
-    }
-
-    /// Relays a peer signal to another browser without inspecting it.
-    async fn relay_signal(&self, req: EventRequest) {
-        let event = req.responder.event();
-        let private_room = match self.current_room_of(event, &req.socket.session) {
-            Ok(private_room) => private_room,
-            Err(error) => return req.responder.reject(error),
-        };
-        if !private_room.config.is_among_peers {
-            return req.responder.reject(errors::no_signals());
-        }
-        let target = match target(event, req.payload()) {
-            Ok(target) => target,
-            Err(error) => return req.responder.reject(error),
-        };
-        let target_session = req.payload().get("targetSessionId").and_then(Json::as_str);
-        let is_target = |session: &SessionKey| {
-            session.player == target
-                && target_session
-                    .is_none_or(|id| id == session.session.as_str() || id == alias(session))
-        };
-        let Some(to) = private_room.members().find(|member| is_target(&member.session)) else {
-            return req
-                .responder
-                .reject(errors::no_target(private_room.member_of(target).is_some()));
-        };
-        let data = json!(PrivateRoomEvent::PeerSignal {
-            room_code: private_room.code.as_str(),
-            from: SessionInfo::new(&req.socket.session, Some(&to.session)),
-            to: SessionInfo::new(&to.session, Some(&to.session)),
-            signal: req.payload().get("signal").unwrap_or(&Json::Null),
-            timestamp: serverv2_base::system::random::wall_ms(),
-        });
-        if data.to_string().len() > SIGNAL_BYTES_MAX {
-            return req.responder.error("PAYLOAD_TOO_LARGE");
-        }
-        let it = Announcement {
-            to: To::Player(target),
-            event: Push::PrivateRoomEvent.name().to_owned(),
-            data,
-        };
-        match self.announcer.get() {
-            Some(announcer) if announcer.announce(it).await.is_ok() => {
-                req.responder.success(Status::new("FORWARDED"));
-            }
-            _ => req.responder.reject(unavailable_error(event)),
         }
     }
 }

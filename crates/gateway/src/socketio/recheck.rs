@@ -13,8 +13,8 @@ use std::time::Duration;
 use serverv2_base::events::{Event, Push};
 use serverv2_battle::team::admission::{SubmittedTeam, TeamPurpose, TeamRejection};
 use serverv2_machine::{
-    ChangePrivateRoom, Machine, Member, PrivateRoomChange, Readmission, RecheckTicket, Records,
-    RuleSetChoice, SessionKey,
+    Added, ChangePrivateRoom, Machine, Member, PrivateRoomChange, Readmission, RecheckTicket,
+    Records, RuleSetChoice, SeatRange, SessionKey, Terms,
 };
 use tokio::sync::watch;
 use tokio::task::JoinSet;
@@ -64,6 +64,8 @@ struct HeldTicket {
     position: u64,
     choice: RuleSetChoice,
     candidate: SubmittedTeam,
+    /// The terms of the invitation or rematch that it is for.
+    terms: Option<Terms>,
 }
 
 impl Gateway {
@@ -117,7 +119,14 @@ impl Gateway {
         let tickets = machine.held_tickets().filter(|ticket| is_here(ticket.session));
         let held = tickets.take(BATCH).map(|ticket| {
             let name = machine.display_name(records, ticket.session);
+            let terms = match ticket.rematch.map(|it| it.players.count()) {
+                Some(count) => {
+                    SeatRange::new(count, count).map(|seats| Terms { seats, options: None })
+                }
+                None => ticket.session.is_invitation().then(|| ticket.invitation.terms.clone()),
+            };
             HeldTicket {
+                terms,
                 session: ticket.session.clone(),
                 position: ticket.position,
                 choice: machine.rule_set_choice(ticket.session),
@@ -138,6 +147,17 @@ impl Gateway {
         if clocks.is_correspondence() != ticket.session.is_away() {
             return Err(TeamRejection::RuleSetGone(queue.rule_set).to_string());
         }
+        let range = queue.seating.range;
+        if let Some(terms) = &ticket.terms {
+            active.renewed_terms(queue.rule_set.as_str(), terms).await?;
+            if !range.contains(terms.seats.max()) {
+                return Err(format!("The game is now for {range} players."));
+            }
+        }
+        self.sessions
+            .current(&ticket.session)
+            .iter()
+            .try_for_each(|socket| socket.check_range(range))?;
         let known =
             self.reports.ratings.stored_rating(ticket.session.player, &queue.rule_set).await;
         Ok(Readmission { team: admitted.team, clocks, queue, known })
@@ -171,6 +191,18 @@ impl Gateway {
         };
         let Some(member) = private_room.member(session) else { return };
         let rule_set = private_room.config.rule_set.clone();
+        let seats = active.engine.rule_sets().get(rule_set.as_str()).map(|it| it.seating().range);
+        let config = &private_room.config;
+        if let Some(seats) = seats.filter(|it| *it != config.terms.seats && !config.is_among_peers)
+            && private_room.host == session.player
+        {
+            let terms = Added(Terms { seats, ..config.terms.0.clone() });
+            let change = PrivateRoomChange::SetRules { rule_set: rule_set.clone(), terms };
+            // After a failure, starting the battle still checks the number of players.
+            let _ = self
+                .commit_and_deliver(ChangePrivateRoom { session: session.clone(), change }.into())
+                .await;
+        }
         let choice = RuleSetChoice::Named(rule_set.clone());
         let checked = match ready_team(member) {
             Some(team) => {

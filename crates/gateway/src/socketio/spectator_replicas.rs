@@ -15,19 +15,18 @@ use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
 use serde::Serialize;
-use serde_json::json;
+
 use serde_json::value::{RawValue, to_raw_value};
 use serverv2_base::events::Push;
 use serverv2_base::system::random::wall_ms;
 use serverv2_battle::delta::Delta;
-use serverv2_battle::engine::{Viewer, reason_on_wire};
+use serverv2_battle::engine::Viewer;
 use serverv2_battle::engines::Engines;
 use serverv2_battle::host::BattleSubscriber as _;
+
 use serverv2_battle::replica::Replica;
 use serverv2_battle::view::View;
-use serverv2_machine::{
-    Checkpoint, LogTime, NumberedInput, Outcome, PlayerId, RoomId, Seats, WallTime,
-};
+use serverv2_machine::{Checkpoint, LogTime, NumberedInput, RoomId, WallTime};
 use serverv2_raft::Cluster;
 use tokio::sync::oneshot;
 use tracing::{debug, error};
@@ -256,20 +255,6 @@ struct FullStateMessage<'a> {
     state_delta: Option<Delta<'a>>,
 }
 
-/// Sends a spectator a `BATTLE_END` with only the result. Without an outcome, the battle was aborted.
-/// `rules_reason` is the reason that scripted rules gave, if it is known.
-pub(super) fn send_result(
-    socket: &LocalSocket,
-    players: &Seats<PlayerId>,
-    outcome: Option<Outcome>,
-    rules_reason: Option<&str>,
-) {
-    let winner = outcome.and_then(Outcome::sole_winner).map(|seat| players[seat]);
-    let reason = outcome.map_or("abandoned", |outcome| reason_on_wire(outcome.reason));
-    let data = json!({"winner": winner, "reason": rules_reason.unwrap_or(reason)});
-    socket.push(Push::BattleEvent, &json!({"type": "BATTLE_END", "data": data}));
-}
-
 impl SpectatorReplica {
     /// Opens a replica. It starts from the battle's checkpoint if that is older than the spectator delay.
     fn open(
@@ -323,7 +308,7 @@ impl SpectatorReplica {
         self.replica.battle().view(self.view.viewer)
     }
 
-    /// Sends both clocks to a client of the extended protocol, as they were the spectators' delay before `now`.
+    /// Sends all clocks to a client of the extended protocol, as they were the spectators' delay before `now`.
     fn send_clocks(&self, socket: &LocalSocket, now: LogTime) {
         if socket.is_extended {
             let at = LogTime(now.0.saturating_sub(self.view.delay_ms));
@@ -354,8 +339,7 @@ impl SpectatorReplica {
             if let Some((outcome, _)) = self.replica.end() {
                 let players = self.replica.setup().player_ids();
                 let reason = self.replica.battle().scripted_end_reason();
-                socket
-                    .while_watching(room, || send_result(&socket, &players, Some(outcome), reason));
+                socket.while_watching(room, || socket.send_result(&players, Some(outcome), reason));
             }
             self.spectators.push(socket);
             // The caller may not be waiting.
@@ -430,7 +414,7 @@ impl SpectatorReplica {
         if self.view.is_private && self.over && self.replica.end().is_none() {
             let players = self.replica.setup().player_ids();
             for socket in &sockets {
-                socket.while_watching(room, || send_result(socket, &players, None, reason));
+                socket.while_watching(room, || socket.send_result(&players, None, reason));
             }
         }
         self.on_end.take().into_iter().for_each(|callback| callback());

@@ -21,7 +21,7 @@ use serverv2_machine::{
 use serverv2_raft::Cluster;
 use tokio::sync::oneshot;
 
-use super::spectator_replicas::{SpectatorReplicas, SpectatorView, send_result};
+use super::spectator_replicas::{SpectatorReplicas, SpectatorView};
 use super::{EventRequest, Gateway};
 use crate::sockets::socket::{LocalSocket, Spectating};
 use crate::sockets::wire::{Status, unavailable_error};
@@ -82,6 +82,7 @@ impl Spectators {
                 Subscribe::Always => true,
             };
             if let Some(room) = battle_to_watch(machine, session).filter(may_start)
+                && machine.room(room).is_some_and(|it| socket.check_seats(it.seats.count()).is_ok())
                 && let Some(view) = self.allowed_view(machine, room, session)
             {
                 *spectating = Spectating::Watching(room);
@@ -131,7 +132,7 @@ impl Spectators {
             if let Some((players, outcome)) =
                 private.map(|it| (it.players, it.outcome)).or_else(public)
             {
-                send_result(socket, &players, outcome, None);
+                socket.send_result(&players, outcome, None);
             }
             socket.room_closed(room);
         });
@@ -192,9 +193,13 @@ impl Gateway {
             self.load_battle(room).await;
         }
         let allowed = self.cluster.read(|machine, _| {
-            Some((room?, self.spectators.allowed_view(machine, room?, &req.socket.session)?))
+            let view = self.spectators.allowed_view(machine, room?, &req.socket.session)?;
+            Some((room?, view, machine.room(room?)?.seats.count()))
         });
-        let Some((room, view)) = allowed.value else { return req.responder.error(REFUSED) };
+        let Some((room, view, seats)) = allowed.value else { return req.responder.error(REFUSED) };
+        if let Err(text) = req.socket.check_seats(seats) {
+            return req.responder.error(text);
+        }
         if !self.record_spectating(&req, Some(room).filter(|_| !view.is_private)).await {
             let error = unavailable_error(req.responder.event());
             return req.responder.reject(error);

@@ -3,13 +3,15 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use serde_json::{Map, Value as Json};
 use serverv2_base::system::random;
 use serverv2_battle::engine::BattleEngine;
 use serverv2_battle::team::admission::{
     self, AdmittedTeam, SubmittedTeam, TeamPurpose, TeamRejection,
 };
+use serverv2_machine::limits::OPTIONS_BYTES_MAX;
 use serverv2_machine::{
-    CORRESPONDENCE_LEVEL, Clocks, Command, PackRef, PacksView, RESULTS_LEVEL, RuleSetChoice,
+    CORRESPONDENCE_LEVEL, Clocks, Command, PackRef, PacksView, RESULTS_LEVEL, RuleSetChoice, Terms,
 };
 use tokio::task::spawn_blocking;
 use tokio::time::Instant;
@@ -66,6 +68,51 @@ impl ActivePack {
         }
         let failed = |_| Err(TeamRejection::Rules("The rules can't read this team".to_owned()));
         spawn_blocking(admit).await.unwrap_or_else(failed)
+    }
+
+    /// Returns a rule set's seats with a host's options. The error says what is wrong with those.
+    pub(super) async fn terms(
+        &self,
+        rule_set: &str,
+        options: Option<&Json>,
+    ) -> Result<Terms, String> {
+        let rule_set = self.engine.rule_sets().get_or_default(Some(rule_set)).clone();
+        let seats = rule_set.seating().range;
+        let default = |(name, schema): (&String, &Json)| (name.clone(), schema["default"].clone());
+        let defaults: Map<String, Json> = rule_set.options().iter().map(default).collect();
+        let mut values = defaults.clone();
+        match options.unwrap_or(&Json::Null) {
+            Json::Null => {}
+            Json::Object(given) => values.extend(given.clone()),
+            _ => return Err("The options must be an object.".to_owned()),
+        }
+        if values == defaults {
+            return Ok(Terms { seats, options: None });
+        }
+        let (engine, values) = (self.engine.clone(), Json::from(values));
+        let text = values.to_string();
+        if defaults.is_empty() {
+            return Err("This rule set has no options.".to_owned());
+        }
+        if text.len() > OPTIONS_BYTES_MAX {
+            return Err(format!(
+                "The options must have at most {OPTIONS_BYTES_MAX} bytes of JSON."
+            ));
+        }
+        let checked = spawn_blocking(move || engine.check_options(&values, &rule_set)).await;
+        checked.map_err(|error| error.to_string())??;
+        Ok(Terms { seats, options: Some(text.into()) })
+    }
+
+    /// Like [`Self::terms`], for options that were valid with an earlier pack.
+    pub(super) async fn renewed_terms(
+        &self,
+        rule_set: &str,
+        earlier: &Terms,
+    ) -> Result<Terms, String> {
+        let options = earlier.options.as_deref().and_then(|it| serde_json::from_str(it).ok());
+        let terms = self.terms(rule_set, options.as_ref()).await?;
+        Ok(Terms { options: earlier.options.clone(), ..terms })
     }
 }
 

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 use serverv2_base::text::time::iso_timestamp;
 use serverv2_battle::engine::reason_on_wire;
+use serverv2_battle::places::Place;
 use serverv2_battle::schema::NanoIdText;
 use serverv2_machine::limits::CORRESPONDENCE_PER_PLAYER_MAX;
 use serverv2_machine::{
@@ -35,12 +36,16 @@ pub struct CorrespondenceBattle {
     pub room_id: RoomId,
     /// The battle's rule set.
     pub rule_set_id: String,
-    /// The other player.
+    /// The player in the next seat.
     #[schema(value_type = NanoIdText)]
     pub opponent_id: PlayerId,
-    /// The other player's name.
+    /// That player's name.
     #[schema(value_type = String)]
     pub opponent_name: Arc<str>,
+    /// All players, in the order of their seats. Absent if there are two.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schema(required = false)]
+    pub players: Vec<CorrespondencePlayer>,
     /// ISO 8601.
     pub started_at: String,
     /// Whether the battle waits for this player.
@@ -56,6 +61,18 @@ pub struct CorrespondenceBattle {
     pub result: Option<CorrespondenceResult>,
 }
 
+/// A player of a correspondence battle.
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct CorrespondencePlayer {
+    #[schema(value_type = NanoIdText)]
+    id: PlayerId,
+    #[schema(value_type = String)]
+    name: Arc<str>,
+    /// Whether the battle has gone on without this player.
+    has_left: bool,
+}
+
 /// The end of a battle.
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
@@ -69,6 +86,10 @@ pub struct CorrespondenceResult {
     pub is_aborted: bool,
     /// ISO 8601.
     pub ended_at: String,
+    /// In the order of the seats. Absent if `winnerId` says everything about two players.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schema(required = false)]
+    pub places: Vec<Place>,
 }
 
 /// A request for a correspondence battle.
@@ -87,6 +108,10 @@ pub struct CorrespondenceTicket {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schema(value_type = Option<NanoIdText>, nullable = false)]
     pub rematch_of: Option<RoomId>,
+    /// For an invitation for more than two, or its acceptance: the number of players who have yet to accept.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub missing_players: Option<usize>,
 }
 
 /// Returns the code with which a friend accepts an invitation.
@@ -111,6 +136,7 @@ impl CorrespondenceResult {
             reason: reason.as_deref().unwrap_or(fallback).to_owned(),
             is_aborted: outcome.is_none(),
             ended_at: iso_timestamp(at),
+            places: Place::unless_duel(players, *outcome),
         }
     }
 }
@@ -122,6 +148,16 @@ impl Correspondence {
         let battle = |(room_id, game): (RoomId, CorrespondenceRow)| {
             let seat = game.players.find(|it| *it == player)?;
             let opponent = game.players.after(seat);
+            let name = |seat| {
+                records
+                    .player(game.players[seat])
+                    .map_or_else(|| game.names[seat].clone(), |it| it.name)
+            };
+            let listed = |(seat, &id)| CorrespondencePlayer {
+                id,
+                name: name(seat),
+                has_left: game.turn.left[seat],
+            };
             let ms_left = game
                 .end
                 .is_none()
@@ -131,9 +167,13 @@ impl Correspondence {
                 room_id,
                 rule_set_id: game.rule_set.to_string(),
                 opponent_id: game.players[opponent],
-                opponent_name: records
-                    .player(game.players[opponent])
-                    .map_or_else(|| game.names[opponent].clone(), |account| account.name),
+                opponent_name: name(opponent),
+                players: game
+                    .players
+                    .entries()
+                    .filter(|_| game.players.count() != 2)
+                    .map(listed)
+                    .collect(),
                 started_at: iso_timestamp(game.started),
                 is_your_turn: result.is_none() && game.turn.prompts[seat].is_some(),
                 deadline: ms_left.map(|ms| iso_timestamp(WallTime(wall.saturating_add(ms)))),
@@ -152,7 +192,17 @@ impl Correspondence {
             let invitation = ticket.is_invitation().then(|| invitation_code(player, ticket_id));
             let rule_set_id = ticket.queue?.0.rule_set.to_string();
             let rematch_of = ticket.rematch.map(|it| it.of);
-            Some(CorrespondenceTicket { ticket_id, rule_set_id, invitation, rematch_of })
+            let host =
+                ticket.invitation.host.as_ref().and_then(|it| machine.ticket(it)).unwrap_or(ticket);
+            let (seats, guests) = (host.invitation.terms.seats.max(), host.invitation.guests.len());
+            let missing_players = (seats > 2).then(|| seats.saturating_sub(guests + 1));
+            Some(CorrespondenceTicket {
+                ticket_id,
+                rule_set_id,
+                invitation,
+                rematch_of,
+                missing_players,
+            })
         });
         Self { battles, tickets: tickets.collect(), max: CORRESPONDENCE_PER_PLAYER_MAX }
     }

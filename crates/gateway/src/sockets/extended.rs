@@ -129,7 +129,7 @@ pub(crate) struct BattleDetails<'a> {
     #[schema(value_type = NanoIdText)]
     room_id: RoomId,
     /// In the order of their seats.
-    #[schema(value_type = Vec<Opponent>, min_items = 2, max_items = 2)]
+    #[schema(value_type = Vec<Opponent>, min_items = 1, max_items = 8)]
     players: Seats<Opponent<'a>>,
     /// Whether players may leave and come back at any time.
     is_correspondence: bool,

@@ -6,10 +6,11 @@ use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
 use serverv2_base::language::Language;
 use serverv2_battle::engine::reason_on_wire;
+use serverv2_battle::places::Place;
 use serverv2_battle::schema::NanoIdText;
 use serverv2_machine::{
-    Member, NanoId, PRIVATE_ROOM_PLAYERS, PlayerId, PrivateRoom, PrivateRoomChanged,
-    PrivateRoomConfig, PrivateRoomNotice, PrivateRoomResult, PrivateRoomStage, RoomId, SessionKey,
+    Member, NanoId, PlayerId, PrivateRoom, PrivateRoomChanged, PrivateRoomConfig,
+    PrivateRoomNotice, PrivateRoomResult, PrivateRoomStage, RoomId, SeatRange, SessionKey,
 };
 use utoipa::ToSchema;
 
@@ -21,7 +22,7 @@ pub(crate) struct PrivateRoomInfo<'a> {
     #[schema(value_type = NanoIdText)]
     id: NanoId,
     config: ConfigInfo<'a>,
-    /// At most two players, in the order in which they joined.
+    /// The players, in the order in which they joined.
     players: Vec<MemberInfo<'a>>,
     spectators: Vec<MemberInfo<'a>>,
     /// `waiting`, or `started` while a battle is running.
@@ -55,6 +56,14 @@ pub(crate) struct ConfigInfo<'a> {
     host_player_id: Option<PlayerId>,
     rule_set_id: &'a str,
     max_players: usize,
+    /// Absent if the rule set is for exactly two.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    min_players: Option<usize>,
+    /// The value of each of the rule set's options. Absent if all have their defaults.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(value_type = Option<Object>, nullable = false)]
+    options: Option<&'a RawValue>,
     is_private: bool,
     /// `server`, or `p2p` if a client requested it.
     battle_mode: &'static str,
@@ -134,6 +143,10 @@ pub(crate) struct ResultInfo {
     ended_at: u64,
     #[schema(value_type = NanoIdText)]
     battle_room_id: RoomId,
+    /// In the order of the seats. Absent if `winner` says everything about two players.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    #[schema(required = false)]
+    places: Vec<Place>,
 }
 
 impl From<&PrivateRoomResult> for ResultInfo {
@@ -143,6 +156,7 @@ impl From<&PrivateRoomResult> for ResultInfo {
             reason: result.outcome.map_or("aborted", |outcome| reason_on_wire(outcome.reason)),
             ended_at: result.at.0,
             battle_room_id: result.room,
+            places: Place::unless_duel(&result.players, result.outcome),
         }
     }
 }
@@ -301,7 +315,10 @@ impl<'a> ConfigInfo<'a> {
             room_code: private_room.code.as_str(),
             host_player_id: Some(private_room.host),
             rule_set_id: config.rule_set.as_str(),
-            max_players: PRIVATE_ROOM_PLAYERS,
+            max_players: config.terms.seats.max(),
+            min_players: (config.terms.seats != SeatRange::default())
+                .then(|| config.terms.seats.min()),
+            options: raw(&config.terms.options),
             is_private: config.is_private,
             battle_mode: battle_mode(config.is_among_peers),
             p2p_transport: &config.transport,

@@ -7,7 +7,7 @@ use std::collections::HashMap;
 use std::sync::Arc;
 
 use parking_lot::{Mutex, RwLock};
-use serverv2_machine::{RoomId, Seat, SessionKey, SocketId, TokenId};
+use serverv2_machine::{PerSeat, RoomId, Seat, SessionKey, SocketId, TokenId};
 use tokio_util::sync::CancellationToken;
 
 use super::socket::LocalSocket;
@@ -51,8 +51,8 @@ struct SeatBinding {
     socket: SocketId,
     /// Whether this node has sent the session the match notification for the room.
     match_notified: bool,
-    /// Whether the socket was last notified that the opponent is disconnected.
-    opponent_disconnected: bool,
+    /// For each other seat, whether the socket was last notified that its player is disconnected.
+    disconnected: PerSeat<bool>,
 }
 
 #[derive(Default)]
@@ -233,7 +233,7 @@ impl LocalSessions {
             previous,
             socket: local.id.clone(),
             match_notified,
-            opponent_disconnected: false,
+            disconnected: PerSeat::default(),
         };
         rooms.insert(local.session.clone(), seated);
         true
@@ -247,18 +247,17 @@ impl LocalSessions {
         seated.previous
     }
 
-    /// Records whether the opponent in this room is disconnected. Returns the socket to notify if that is a change.
+    /// Records whether the opponent in this seat is disconnected. Returns the socket to notify if that is a change.
     pub(crate) fn set_opponent_disconnected(
         &self,
         session: &SessionKey,
-        room: RoomId,
-        opponent_disconnected: bool,
+        (room, seat): (RoomId, Seat),
+        is_disconnected: bool,
     ) -> Option<Arc<LocalSocket>> {
         let local = self.current(session)?;
         let mut rooms = self.rooms.lock();
         let seated = rooms.get_mut(session).filter(|seated| seated.room == room)?;
-        (std::mem::replace(&mut seated.opponent_disconnected, opponent_disconnected)
-            != opponent_disconnected)
+        (std::mem::replace(&mut seated.disconnected[seat], is_disconnected) != is_disconnected)
             .then_some(local)
     }
 }

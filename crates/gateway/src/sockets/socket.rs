@@ -57,6 +57,8 @@ pub(crate) struct AdmittedClient {
     pub(crate) language: Language,
     /// Whether the client asked for the extended protocol.
     pub(crate) is_extended: bool,
+    /// The largest number of seats that the client can show, or 0 if it knows only battles of two.
+    pub(crate) seats_shown: usize,
 }
 
 /// The battle that a socket watches.
@@ -84,6 +86,8 @@ pub(crate) struct LocalSocket {
     pub(crate) language: Language,
     /// Whether the client asked for the extended protocol.
     pub(crate) is_extended: bool,
+    /// The largest number of seats that the client can show, or 0 if it knows only battles of two.
+    pub(crate) seats_shown: usize,
     /// Locked while a spectator's messages are sent, so that none follows a change.
     pub(crate) spectating: Mutex<Spectating>,
     /// Whether the client has asked to join the queue over this socket.
@@ -116,8 +120,15 @@ impl LocalSocket {
     ) -> Self {
         let id: SocketId =
             io.id.to_string().parse().expect("the library's ids are short and printable");
-        let AdmittedClient { session, address, client_chose_id, token, language, is_extended } =
-            client;
+        let AdmittedClient {
+            session,
+            address,
+            client_chose_id,
+            token,
+            language,
+            is_extended,
+            seats_shown,
+        } = client;
         let send_queue =
             SendQueue::new(id.clone(), session.player, io, traffic, disconnector, closed);
         Self {
@@ -128,6 +139,7 @@ impl LocalSocket {
             token,
             language,
             is_extended,
+            seats_shown,
             spectating: Mutex::new(Spectating::No),
             credited: Mutex::new(None),
             has_queued: AtomicBool::new(false),

@@ -107,7 +107,7 @@ impl Status {
 pub(crate) struct MatchSuccess<'a> {
     #[schema(value_type = NanoIdText)]
     pub(crate) room_id: RoomId,
-    /// The other player.
+    /// The player in the next seat.
     pub(crate) opponent: Opponent<'a>,
 }
 
@@ -126,7 +126,7 @@ pub(crate) struct RoomClosed {
     #[schema(value_type = NanoIdText)]
     pub(crate) room_id: RoomId,
     /// `rules_failed` if an error in the scripted rules aborted the battle. `vacated` if this session has left a
-    /// correspondence battle, which goes on.
+    /// correspondence battle, which goes on. `left` if the player has given up a live battle of more than two.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub(crate) reason: Option<&'static str>,
@@ -135,7 +135,7 @@ pub(crate) struct RoomClosed {
 /// The current state of the clocks.
 #[derive(Debug, Serialize, ToSchema)]
 pub(crate) struct TimerSnapshot<'a> {
-    /// The recipient's own clock. After a reconnect, and in the extended protocol, player A's and then player B's.
+    /// The recipient's own clock. After a reconnect, and in the extended protocol, all players' in the order of their seats.
     pub(crate) snapshots: &'a [ClockSnapshot],
 }
 
@@ -243,7 +243,7 @@ pub(crate) struct ServerState {
     pub(crate) matchmaking_queue: u64,
     /// Number of rooms in any status.
     pub(crate) rooms: u64,
-    /// Twice the number of running rooms.
+    /// Number of seats in running rooms.
     pub(crate) players_in_rooms: u64,
 }
 

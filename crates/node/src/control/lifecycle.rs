@@ -12,7 +12,7 @@ use futures::stream;
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use serverv2_gateway::health::backups;
-use serverv2_machine::{FORMS_LEVEL, PackRef, PacksView, Rejection};
+use serverv2_machine::{FORMS_LEVEL, PackRef, PacksView, Rejection, SEATING_LEVEL};
 use serverv2_raft::{BackupError, ProposeError, UpgradeError};
 
 use super::space;
@@ -122,7 +122,7 @@ pub(super) async fn activate(
 ) -> Result<Json<ActivePack>, OperatorError> {
     let pack = match find_scripted_rules(&app, &request.pack).await? {
         Some(rules) => {
-            check_forms_level(&app, &rules).await?;
+            check_level(&app, &rules).await?;
             let progress = Arc::new(Mutex::default());
             let report = |now| {
                 *progress.lock() = now;
@@ -142,23 +142,31 @@ pub(super) async fn activate(
     Ok(Json(ActivePack { pack: pack.to_string() }))
 }
 
-/// Rejects rules with forms while the cluster may contain nodes that would play them differently.
-async fn check_forms_level(app: &App, rules: &PackRef) -> Result<(), OperatorError> {
+/// Rejects rules with forms, seats or options while the cluster may contain nodes that would play them differently.
+async fn check_level(app: &App, rules: &PackRef) -> Result<(), OperatorError> {
     let level = app.cluster.read(|machine, _| machine.level()).value;
-    if level >= FORMS_LEVEL {
+    if level >= SEATING_LEVEL {
         return Ok(());
     }
     let (engines, rules) = (app.engines.clone(), rules.clone());
-    let has_forms = tokio::task::spawn_blocking(move || {
+    let newest = tokio::task::spawn_blocking(move || {
         // Loads rules that are only in the Raft log.
-        let _engine = engines.get(&rules);
-        engines.bundle(&rules).is_some_and(|bundle| bundle.mentions_forms())
+        let engine = engines.get(&rules);
+        let has_options =
+            engine.is_some_and(|it| it.rule_sets().iter().any(|it| !it.options().is_empty()));
+        match engines.bundle(&rules)? {
+            bundle if bundle.seats.is_some() => Some(("seats", SEATING_LEVEL)),
+            _ if has_options => Some(("options", SEATING_LEVEL)),
+            bundle => bundle.mentions_forms().then_some(("forms ($form)", FORMS_LEVEL)),
+        }
     });
-    if matches!(has_forms.await, Ok(false)) {
+    let newest =
+        newest.await.map_err(|error| OperatorError::new("PACK_UNUSABLE", error.to_string()))?;
+    let Some((feature, needed)) = newest.filter(|(_, needed)| level < *needed) else {
         return Ok(());
-    }
+    };
     let text = format!(
-        "these rules use forms ($form), which need feature level {FORMS_LEVEL}, but the cluster is at level {level}. \
+        "these rules use {feature}, which need feature level {needed}, but the cluster is at level {level}. \
          Upgrade every node, then run `serverv2 cluster upgrade`"
     );
     Err(OperatorError::new("PACK_UNUSABLE", text))

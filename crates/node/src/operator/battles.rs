@@ -4,8 +4,9 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value as Json;
 use serde_json::value::RawValue;
 use serverv2_base::text::time::iso_timestamp;
+use serverv2_battle::places::Place;
 use serverv2_machine::ReportId;
-use serverv2_stores::reports::{Report, ReportMetadata};
+use serverv2_stores::reports::{Report, ReportMetadata, ReportSeat, ReportSide};
 
 use super::{ListQuery, OperatorError};
 use crate::rest::App;
@@ -26,8 +27,11 @@ pub struct BattleRow {
     /// The battle's id.
     pub battle_id: String,
     pub(crate) room_id: Option<String>,
-    /// Players A and B.
-    pub players: [BattlePlayer; 2],
+    /// In the order of their seats.
+    pub players: Vec<BattlePlayer>,
+    /// The players' places, unless `winner` says everything about two players.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub places: Vec<Place>,
     /// Start time, in UTC.
     pub started_at: String,
     pub(crate) ended_at: Option<String>,
@@ -94,17 +98,20 @@ pub(super) async fn details(app: &App, id: &str) -> Result<BattleDetails, Operat
 }
 
 fn row(report: &Report) -> BattleRow {
-    let side = |side: usize| {
-        let it = &report.sides[side];
-        BattlePlayer { player_id: it.player.clone(), player_name: it.name.clone() }
+    let player = |it: &ReportSide| BattlePlayer {
+        player_id: it.player.clone(),
+        player_name: it.name.clone(),
     };
+    let place =
+        |seat: &ReportSeat| Some(Place::new(seat.side.player.parse().ok()?, seat.standing?));
     BattleRow {
         battle_id: report.id.clone(),
         room_id: match &report.metadata {
             ReportMetadata::Embedded { room, .. } => Some(room.clone()),
             ReportMetadata::Stored(_) => None,
         },
-        players: [side(0), side(1)],
+        players: report.players().into_iter().map(player).collect(),
+        places: report.seats.iter().filter_map(place).collect(),
         started_at: iso_timestamp(report.started),
         ended_at: report.end.as_ref().map(|end| iso_timestamp(end.at)),
         seconds: report.end.as_ref().map(|end| end.seconds),

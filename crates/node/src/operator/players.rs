@@ -247,17 +247,18 @@ fn rating(RankedRating { rule_set, rating, rank, .. }: RankedRating) -> RatingRo
     }
 }
 
-fn battle_row(PlayerReport { report, own_side }: &PlayerReport) -> PlayerBattleRow {
-    let result = match (&report.end, report.winner) {
+fn battle_row(own: &PlayerReport) -> PlayerBattleRow {
+    let report = &own.report;
+    let result = match (&report.end, own.is_winner()) {
         (None, _) => "open",
-        (Some(_), Some(winner)) if winner == *own_side => "won",
-        (Some(_), Some(_)) => "lost",
+        (Some(_), Some(true)) => "won",
+        (Some(_), Some(false)) => "lost",
         (Some(_), None) if report.result == "draw" => "draw",
         (Some(_), None) => "abandoned",
     };
     PlayerBattleRow {
         battle_id: report.id.clone(),
-        opponent_name: report.sides[1 - own_side].name.clone(),
+        opponent_name: own.opponent().name.clone(),
         result: result.to_owned(),
         started_at: iso_timestamp(report.started),
     }

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
 use serverv2_base::text::time::iso_timestamp;
+use serverv2_battle::places::Place;
 use serverv2_machine::{
     LogTime, Machine, Records, ReportId, ReportsView, RoomId, RoomView, Seat, SeatView, Seats,
 };
@@ -29,7 +30,7 @@ pub struct RoomList {
 pub struct RoomRow {
     /// The room's id.
     pub room_id: String,
-    /// `waiting` until both players are ready, then `active`, then `ended`.
+    /// `waiting` until all players are ready, then `active`, then `ended`.
     pub state: String,
     /// The room's coordinator.
     #[serde(rename = "home")]
@@ -61,8 +62,11 @@ pub struct SeatRow {
 /// Outcome of a room's battle.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct RoomEnd {
-    /// The winner's player id, or `None` for a draw.
+    /// The winner's player id, or `None` unless one player has won alone.
     pub winner: Option<String>,
+    /// The players' places, unless `winner` says everything about two players.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub places: Vec<Place>,
     /// `aborted`, or the same reasons as in battle reports.
     pub reason: String,
 }
@@ -138,11 +142,13 @@ pub(super) fn row(machine: &Machine, records: &dyn Records, room: &RoomView<'_>)
             details.reason.get_or_insert_with(|| "finished".into());
             RoomEnd {
                 winner: outcome.sole_winner().map(|seat| player(room, seat)),
+                places: Place::unless_duel(&room.setup.player_ids(), Some(outcome)),
                 reason: end_reason(outcome.reason, &details).into_owned(),
             }
         }
         None => RoomEnd {
             winner: None,
+            places: Vec::new(),
             reason: details().reason.as_deref().unwrap_or("aborted").to_owned(),
         },
     });

@@ -147,6 +147,8 @@ fn rule_set_row(rule_set: &RuleSet, default: &str) -> Value {
         "isDefault": rule_set.id() == default,
         "isBuiltIn": rule_set.is_built_in(),
         "isCorrespondence": rule_set.clocks().is_correspondence(),
+        "seats": {"min": rule_set.seating().range.min(), "max": rule_set.seating().range.max()},
+        "options": rule_set.options(),
         "clocks": {
             "turn": rule_set.clocks().turn_s,
             "total": rule_set.clocks().total_s,

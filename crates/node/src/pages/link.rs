@@ -12,8 +12,8 @@ use serde_json::{Value, json};
 use serverv2_gateway::net::client;
 use serverv2_gateway::sockets::correspondence::parse_invitation;
 use serverv2_machine::{
-    BattleSetup, CorrespondenceView, Machine, PrivateRoomStage, Records, ReportId, RoomId,
-    SessionKey, SharedLink, TicketView,
+    BattleSetup, CorrespondenceView, Invitation, Machine, PrivateRoomStage, Records, ReportId,
+    RoomId, RuleSetId, SessionKey, SharedLink, Terms, TicketView,
 };
 
 use crate::rest::{App, backend};
@@ -60,11 +60,16 @@ async fn of_room(app: &App, code: &str, request: &Parts) -> Result<Value, Status
         _ => room.last_result.as_ref().map(|it| it.room),
     };
     let mut link =
-        json!({"host": host, "ruleSetId": room.config.rule_set, "seated": room.players.len()});
+        offer(&json!(host), &room.config.rule_set, room.players.len(), &room.config.terms);
     if let Some(id) = last {
         link["battle"] = battle(app, id).await.unwrap_or_default();
     }
     Ok(link)
+}
+
+fn offer(host: &Value, rule_set: &RuleSetId, seated: usize, terms: &Terms) -> Value {
+    let options = terms.options.as_deref().and_then(|it| serde_json::from_str::<Value>(it).ok());
+    json!({"host": host, "ruleSetId": rule_set, "seated": seated, "seats": terms.seats.max(), "options": options})
 }
 
 async fn of_invitation(app: &App, code: &str) -> Result<Value, StatusCode> {
@@ -73,7 +78,8 @@ async fn of_invitation(app: &App, code: &str) -> Result<Value, StatusCode> {
         let waiting = machine.ticket(&inviter).filter(TicketView::is_invitation).and_then(|ticket| {
             let host =
                 json!({"id": inviter.player, "name": &*machine.display_name(records, &inviter)});
-            Some(json!({"host": host, "ruleSetId": ticket.queue?.0.rule_set, "seated": 1}))
+            let Invitation { terms, guests, .. } = ticket.invitation;
+            Some(offer(&host, &ticket.queue?.0.rule_set, guests.len() + 1, terms))
         });
         waiting.ok_or_else(|| accepted(machine, records, &inviter))
     });
@@ -106,7 +112,7 @@ async fn battle(app: &App, id: RoomId) -> Result<Value, StatusCode> {
     let players: Vec<_> =
         battle.players.iter().map(|it| json!({"id": it.id, "name": it.name})).collect();
     let result = battle.result.map(|it| {
-        json!({"winner": it.winner.map(|winner| winner.id), "reason": it.reason, "isAborted": it.is_aborted})
+        json!({"winner": it.winner.map(|winner| winner.id), "reason": it.reason, "isAborted": it.is_aborted, "places": it.places})
     });
     let is_private =
         app.cluster.read(|machine, _| machine.room(id).is_some_and(|it| it.is_private()));

@@ -232,7 +232,7 @@ async fn moment(
 #[derive(Deserialize)]
 struct NewBattleRequest {
     seed: Option<String>,
-    teams: Option<[usize; 2]>,
+    teams: Option<Vec<usize>>,
 }
 
 async fn new_battle(
@@ -240,7 +240,7 @@ async fn new_battle(
     Json(request): Json<NewBattleRequest>,
 ) -> SceneResponse {
     let new_battle = move |workbench: &mut Workbench| {
-        workbench.new_battle(request.seed.as_deref(), request.teams, random::wall_ms())
+        workbench.new_battle(request.seed.as_deref(), request.teams.as_deref(), random::wall_ms())
     };
     with_workbench(state, new_battle).await.map(Json)
 }

@@ -38,7 +38,7 @@ struct LiveBattle {
     #[schema(nullable = false)]
     rule_set_id: Option<String>,
     /// The players, in the order in which they joined.
-    #[schema(value_type = [LivePlayer; 2])]
+    #[schema(value_type = Vec<LivePlayer>, min_items = 1, max_items = 8)]
     players: Seats<LivePlayer>,
     started_at: String,
 }

@@ -6,9 +6,10 @@ use axum::extract::{Path, State};
 use axum::http::StatusCode;
 use axum::response::Response;
 use serde::Serialize;
+use serde_json::{Map, Value};
 use serverv2_battle::BattleEngine;
 use serverv2_battle::rulesets::RuleSet;
-use serverv2_machine::RatingWindow;
+use serverv2_machine::{RatingWindow, SeatRange};
 use utoipa::ToSchema;
 use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
@@ -45,6 +46,14 @@ struct Row<'a> {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     is_correspondence: Option<bool>,
+    /// The smallest and the largest number of players. Absent if there are exactly two.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    seats: Option<SeatCounts>,
+    /// The schema of each option that a host may set, by name. Absent if there are none.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(value_type = Option<Object>, nullable = false)]
+    options: Option<&'a Map<String, Value>>,
     matching_config: Matching,
     /// Present only if players are paired by rating. The same as in `matchingConfig`.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -58,6 +67,13 @@ struct Row<'a> {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     rules: Option<Vec<String>>,
+}
+
+/// How many players a battle has.
+#[derive(Serialize, ToSchema)]
+struct SeatCounts {
+    min: usize,
+    max: usize,
 }
 
 /// How players are paired.
@@ -108,6 +124,7 @@ impl From<RatingWindow> for Reach {
 impl<'a> Row<'a> {
     fn summary(rule_set: &'a RuleSet) -> Self {
         let elo_config = rule_set.window().map(Reach::from);
+        let range = rule_set.seating().range;
         let strategy = if elo_config.is_some() { Strategy::Elo } else { Strategy::Fifo };
         Self {
             id: rule_set.id(),
@@ -119,6 +136,9 @@ impl<'a> Row<'a> {
             enabled: true,
             rule_count: rule_set.describe().len(),
             is_correspondence: rule_set.clocks().is_correspondence().then_some(true),
+            seats: (range != SeatRange::default())
+                .then(|| SeatCounts { min: range.min(), max: range.max() }),
+            options: Some(rule_set.options()).filter(|it| !it.is_empty()),
             matching_config: Matching { strategy, elo_config },
             elo_config,
             is_elo_enabled: None,

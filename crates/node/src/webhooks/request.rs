@@ -11,6 +11,7 @@ use serde_json::{Value as Json, json};
 use serverv2_base::system::random::{nano_id, wall_ms};
 use serverv2_base::text::secret::hide;
 use serverv2_base::text::time::iso_timestamp;
+
 use serverv2_config::{TraceSettings, WebhookSettings};
 use serverv2_gateway::sockets::correspondence::CorrespondenceResult;
 use serverv2_machine::{
@@ -91,6 +92,9 @@ fn battle_data(records: &dyn Records, webhook: &Webhook) -> (&'static str, Json)
         WebhookEvent::Ended(result) => {
             let result = CorrespondenceResult::new(&webhook.players, result, webhook.wall);
             data["winner"] = json!(result.winner_id.map(player));
+            if !result.places.is_empty() {
+                data["places"] = json!(result.places);
+            }
             data["reason"] = result.reason.into();
             data["isAborted"] = result.is_aborted.into();
             data["reportId"] = ReportId::for_room(webhook.room).to_string().into();

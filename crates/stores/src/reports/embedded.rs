@@ -63,10 +63,7 @@ impl EmbeddedReports {
             (view.newest_of(player, offset, limit), view.count_of(player))
         });
         let (rows, total) = page.value;
-        let for_player = |row: ReportRow| {
-            let own_side = usize::from(row.players.iter().next() != Some(&player));
-            PlayerReport { report: self.report(&row), own_side }
-        };
+        let for_player = |row: ReportRow| PlayerReport::new(self.report(&row), player.as_str());
         Page { rows: rows.into_iter().map(for_player).collect(), total }
     }
 }

@@ -35,6 +35,7 @@ use crate::accounts::{Database, StoreError, StoreFuture};
 mod ratings;
 mod read;
 mod restored;
+mod seats;
 mod sweep;
 mod write;
 

@@ -8,8 +8,8 @@ use serde_json::value::RawValue;
 use serverv2_battle::engine::{DISCONNECT, reason_on_wire};
 use serverv2_machine::{
     ABORTED, EXPIRED, EndReason, FinalResult, Outcome, PlayerId, PlayerStats, RULES_FAILED,
-    ReportDetails, ReportMessages, ReportResult, ReportRow, ReportStatistics, RoomId, Seat,
-    WallTime,
+    ReportDetails, ReportMessages, ReportResult, ReportRow, ReportStatistics, RoomId, Score, Seat,
+    Seats, Standing, WallTime,
 };
 use tokio::time::Instant;
 
@@ -68,6 +68,27 @@ pub struct ReportSide {
     pub name: String,
 }
 
+/// One seat of a reported battle.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ReportSeat {
+    /// The player.
+    pub side: ReportSide,
+    /// `None` while the battle runs, or if it was aborted.
+    pub standing: Option<Standing>,
+}
+
+/// The name of the opponent in a solo battle.
+const NOBODY_NAME: &str = "-";
+
+/// Returns the two players that the released columns have: the best placed of more, or a placeholder for a missing one.
+fn released_sides(seats: &[ReportSeat]) -> [usize; 2] {
+    let mut order: Vec<usize> = (0..seats.len().max(2)).collect();
+    if seats.len() > 2 {
+        order.sort_by_key(|at| seats[*at].standing.map(|it| it.place));
+    }
+    [order[0], order[1]]
+}
+
 /// The end time and duration of a reported battle (docs/protocol §6.2).
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ReportEndTime {
@@ -82,8 +103,10 @@ pub struct ReportEndTime {
 pub struct Report {
     /// The report's public ID.
     pub id: String,
-    /// Seat A, then seat B.
+    /// Seat A, then seat B. Of more seats, the two best placed. A solo battle has a placeholder.
     pub sides: [ReportSide; 2],
+    /// All seats. Empty if the battle had two, and `sides` and `winner` say everything.
+    pub seats: Vec<ReportSeat>,
     /// Creation time of the room.
     pub started: WallTime,
     /// Creation time of the report.
@@ -146,7 +169,11 @@ fn abort_in_column(reason: &str) -> &'static str {
 }
 
 /// Converts a report's `battle_result` and actual reason.
-pub(crate) fn final_result(room: RoomId, result: &str, reason: &str) -> FinalResult {
+pub(crate) fn final_result(
+    room: RoomId,
+    (result, reason): (&str, &str),
+    seats: &[ReportSeat],
+) -> FinalResult {
     let is_aborted = result == ABANDONED;
     let reason = match reason {
         "timeout" if is_aborted => EXPIRED,
@@ -154,10 +181,22 @@ pub(crate) fn final_result(room: RoomId, result: &str, reason: &str) -> FinalRes
         other => other,
     };
     let winner = ["player_a_wins", "player_b_wins"].iter().position(|it| *it == result);
-    FinalResult { room, is_aborted, winner: winner.map(|at| Seat::ALL[at]), reason: reason.into() }
+    let outcome = match Seats::new(seats.iter().filter_map(|it| it.standing).collect()) {
+        Some(standings) => Outcome::with_standings(&standings, EndReason::Rules),
+        None => Outcome::new(2, winner.map(|at| Seat::ALL[at]), EndReason::Rules),
+    };
+    FinalResult { room, outcome: (!is_aborted).then_some(outcome), reason: reason.into() }
 }
 
 impl Report {
+    /// Returns the players, in the order of their seats.
+    pub fn players(&self) -> Vec<&ReportSide> {
+        match self.seats.is_empty() {
+            true => self.sides.iter().collect(),
+            false => self.seats.iter().map(|seat| &seat.side).collect(),
+        }
+    }
+
     /// Returns the closest value to the end reason that the `end_reason` column accepts.
     pub(crate) fn reason_in_column(&self) -> &'static str {
         let fallback = if self.result == ABANDONED {
@@ -186,21 +225,43 @@ impl Report {
             }
         };
         let reason = true_reason.as_deref().unwrap_or(&self.reason);
-        self.end.as_ref().map(|_| final_result(room, &self.result, reason))
+        self.end.as_ref().map(|_| final_result(room, (&self.result, reason), &self.seats))
     }
 
     /// Builds a report from a row in the cluster's records.
     pub(crate) fn from_row(row: &ReportRow, details: &ReportDetails) -> Self {
+        let outcome = match row.end.map(|end| end.result) {
+            Some(ReportResult::Played(outcome)) => Some(outcome),
+            _ => None,
+        };
+        let mut standings = outcome.iter().flat_map(Outcome::standings).map(|(_, it)| it);
+        let seat = |(player, name): (&PlayerId, &std::sync::Arc<str>)| ReportSeat {
+            side: ReportSide { player: player.to_string(), name: name.to_string() },
+            standing: standings.next(),
+        };
+        let mut seats: Vec<_> = row.players.iter().zip(&row.names).map(seat).collect();
+        let shown = released_sides(&seats);
+        let sides = [0, 1].map(|column| match seats.get(shown[column]) {
+            None => {
+                ReportSide { player: PlayerId::NOBODY.to_string(), name: NOBODY_NAME.to_owned() }
+            }
+            // The columns cannot have the same id, as several erased players may.
+            Some(ReportSeat { side, .. }) if row.players.as_slice()[shown[column]].is_erased() => {
+                ReportSide { player: PlayerId::PLACEHOLDERS[column].to_string(), ..side.clone() }
+            }
+            Some(seat) => seat.side.clone(),
+        });
+        if seats.len() == 2 && outcome.is_none_or(Outcome::is_duel) {
+            seats.clear();
+        }
         let (result, reason, winner) = match row.end.map(|end| end.result) {
-            Some(ReportResult::Played(outcome)) => (
-                match outcome.sole_winner() {
-                    Some(Seat::A) => "player_a_wins",
-                    Some(Seat::B) => "player_b_wins",
-                    _ => "draw",
-                },
-                end_reason(outcome.reason, details),
-                outcome.sole_winner().map(Seat::index).filter(|side| *side < 2),
-            ),
+            Some(ReportResult::Played(outcome)) => {
+                let winner = outcome
+                    .sole_winner()
+                    .and_then(|seat| shown.iter().position(|at| *at == seat.index()));
+                let result = winner.map_or("draw", |side| ["player_a_wins", "player_b_wins"][side]);
+                (result, end_reason(outcome.reason, details), winner)
+            }
             other => {
                 let is_timeout = other == Some(ReportResult::Abandoned { timeout: true });
                 let named =
@@ -219,13 +280,10 @@ impl Report {
             })) => Some(reason_on_wire(it).to_owned()),
             _ => (!END_REASON_VALUES.contains(&&*reason)).then(|| reason.to_string()),
         };
-        let side = |seat: Seat| ReportSide {
-            player: row.players[seat].as_str().to_owned(),
-            name: row.names[seat].to_string(),
-        };
         Self {
             id: row.id().to_string(),
-            sides: [Seat::A, row.players.after(Seat::A)].map(side),
+            sides,
+            seats,
             started: row.started,
             created: row.started,
             end: row.end.map(|end| ReportEndTime { at: end.at, seconds: end.seconds }),
@@ -253,8 +311,34 @@ impl Report {
 pub struct PlayerReport {
     /// The report.
     pub report: Report,
-    /// The player's side: 0 for A, 1 for B.
-    pub own_side: usize,
+    /// The player's index in [`Report::players`].
+    pub own_seat: usize,
+}
+
+impl PlayerReport {
+    pub(super) fn new(report: Report, player: &str) -> Self {
+        let own_seat =
+            report.players().iter().position(|it| it.player == player).unwrap_or_default();
+        Self { report, own_seat }
+    }
+
+    /// Returns the other player, or the best placed of several.
+    pub fn opponent(&self) -> &ReportSide {
+        let [a, b] = &self.report.sides;
+        if self.report.players()[self.own_seat].player == a.player { b } else { a }
+    }
+
+    /// Returns whether the player has won, unless the battle was a draw or has no result.
+    pub fn is_winner(&self) -> Option<bool> {
+        match self.report.seats.get(self.own_seat) {
+            Some(seat) => seat
+                .standing
+                .map(|it| it.score)
+                .filter(|it| *it != Score::Drew)
+                .map(|it| it == Score::Won),
+            None => self.report.winner.map(|winner| winner == self.own_seat),
+        }
+    }
 }
 
 /// One page of results.

@@ -16,11 +16,11 @@ use crate::ids::{PlayerId, SessionKey};
 use crate::input::{Clocks, PackRef};
 use crate::levels::BACKEND_LEVEL;
 use crate::limits::{
-    ABSENCE_MIN_MS, ASSIGNMENTS_MAX, GRACE_MAX_MS, NAME_CHARS_MAX, REFERENCE_BYTES_MAX, ROOMS_MAX,
-    TEAM_BYTES_MAX, truncated,
+    ABSENCE_MIN_MS, ASSIGNMENTS_MAX, GRACE_MAX_MS, NAME_CHARS_MAX, OPTIONS_BYTES_MAX,
+    REFERENCE_BYTES_MAX, ROOMS_MAX, TEAM_BYTES_MAX, truncated,
 };
 use crate::private_rooms::PrivateRoomRejection;
-use crate::queues::{BattleMode, QueueConfig};
+use crate::queues::QueueConfig;
 use crate::ratings::Rating;
 use crate::rejection::Rejection;
 use crate::seats::Seats;
@@ -43,6 +43,8 @@ pub struct StartBattle {
     pub ready_ms: u64,
     /// What the backend has said about the battle.
     pub assignment: Assignment,
+    /// The values of the rule set's options, as a JSON object.
+    pub options: Option<Arc<str>>,
 }
 
 /// One seat of a [`StartBattle`].
@@ -62,6 +64,7 @@ impl CommandHandler for StartBattle {
     const POSITION: u32 = 76;
     const KIND: u8 = 89;
     const LEVEL: u32 = BACKEND_LEVEL;
+    const IS_LARGE: bool = true;
 
     fn apply(
         &self,
@@ -76,12 +79,11 @@ impl CommandHandler for StartBattle {
         }
         self.check(machine, ctx)?;
         let sides = self.seats.each_ref().map(|seat| self.prepare(machine, ctx, seat));
-        let QueueConfig { rule_set, rating, .. } = self.queue.clone();
-        let mode = BattleMode { rule_set, rating, private_room: None };
+        let (mode, conditions) = (self.queue.mode(true), (self.clocks, self.options.clone()));
         // The battle's first event repeats the reference.
         let room = machine.new_room_id(ctx);
         assignments::insert(ctx.records, room, &self.assignment);
-        machine.open_room(ctx, self.pack.clone(), sides.clone(), self.clocks, Some(mode));
+        machine.open_room(ctx, self.pack.clone(), sides.clone(), conditions, Some(mode));
         // The ready deadline comes first, so that a player who never connects does not lose.
         let grace_ms = self.ready_ms.min(GRACE_MAX_MS);
         for (seat, side) in sides.entries().filter(|_| !self.clocks.is_correspondence()) {
@@ -103,7 +105,8 @@ impl StartBattle {
             self.seats.others(at).any(|other| self.seats[other].player == seat.player)
         };
         if reference.len() > REFERENCE_BYTES_MAX
-            || self.seats.count() != 2
+            || !self.queue.seating.range.contains(self.seats.count())
+            || self.options.as_ref().is_some_and(|it| it.len() > OPTIONS_BYTES_MAX)
             || self.seats.entries().any(is_twice)
             || self.seats.iter().any(|it| it.team.len() > TEAM_BYTES_MAX || it.player.is_bot())
             || self.clocks.is_correspondence() && !self.pack.is_scripted()

@@ -4,7 +4,7 @@
 //! therefore names the last input that it saw, and is rejected (`StaleInput`) if another has been appended since. The
 //! first recorded end wins, whichever replica computed it.
 //!
-//! A `Leave` or a `Surrender` is always the last input. Later ones are rejected (`BattleOver`). Otherwise an opponent
+//! A `Leave` or a `Surrender` of one of two players is the last input. Later ones are rejected (`BattleOver`). Otherwise an opponent
 //! could keep the battle open, by making every `EndBattle` stale with a new input.
 
 use std::fmt;
@@ -97,7 +97,12 @@ impl CommandHandler for AppendInput {
         if room.is_forfeited() {
             return Err(Rejection::BattleOver);
         }
-        if self.input == Input::Surrender(seat) && room.is_only_ready_player(seat) {
+        let gives_up = self.input == Input::Surrender(seat);
+        let outlasts = gives_up && room.outlasts_leavers();
+        if outlasts && room.has_left(seat) {
+            return Err(Rejection::BattleOver);
+        }
+        if gives_up && room.is_aborted_without(seat) {
             machine.finish(ctx, self.room, None);
             return Ok(Numbered { room: self.room, number: 0 });
         }
@@ -105,6 +110,11 @@ impl CommandHandler for AppendInput {
             room.seat_mut(seat).bound = false;
         }
         let number = machine.append(ctx, self.room, self.input.clone())?;
+        if outlasts
+            && let Some(left) = machine.give_up_seat(self.room, seat, LeaveReason::Disconnected)
+        {
+            ctx.emit(left);
+        }
         Ok(Numbered { room: self.room, number })
     }
 }

@@ -55,6 +55,7 @@ impl JoinChecked {
         };
         let fits = |it: &Rematch| {
             it.rule_set == self.queue.rule_set
+                && self.queue.seating.range.contains(it.players.count())
                 && it.is_correspondence == self.join.clocks.is_correspondence()
                 && it.players.iter().all(may_play)
         };
@@ -69,7 +70,7 @@ impl CommandHandler for JoinChecked {
     const LEVEL: u32 = CHECKS_LEVEL;
 
     fn required_level(&self) -> u32 {
-        self.rematch_of.layout().max(Self::LEVEL)
+        self.rematch_of.layout().max(self.queue.seating.layout()).max(Self::LEVEL)
     }
 
     fn apply(
@@ -146,6 +147,10 @@ impl CommandHandler for RecheckTicket {
     const POSITION: u32 = 52;
     const KIND: u8 = 53;
     const LEVEL: u32 = CHECKS_LEVEL;
+
+    fn required_level(&self) -> u32 {
+        self.result.as_ref().map_or(0, |it| it.queue.seating.layout()).max(Self::LEVEL)
+    }
 
     fn apply(&self, machine: &mut Machine, ctx: &mut ApplyContext<'_>) -> Result<Done, Rejection> {
         let Self { session, position, pack, result } = self;
@@ -225,6 +230,11 @@ impl CommandHandler for StartCheckedPrivateRoom {
     const POSITION: u32 = 53;
     const KIND: u8 = 54;
     const LEVEL: u32 = CHECKS_LEVEL;
+    const IS_LARGE: bool = true;
+
+    fn required_level(&self) -> u32 {
+        self.start.required_level().max(Self::LEVEL)
+    }
 
     fn apply(
         &self,

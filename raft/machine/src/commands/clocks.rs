@@ -12,7 +12,7 @@ use crate::ids::{PlayerId, RoomId};
 use crate::input::Input;
 use crate::levels::{BACKEND_LEVEL, RESULTS_LEVEL};
 use crate::limits::{
-    ADDED_TIME_MAX_MS, ADJUSTMENTS_MAX, HOLIDAY_MAX_MS, INPUTS_MAX, ROOMS_MAX, ROUND_TRIPS_MAX,
+    ADDED_TIME_MAX_MS, ADJUSTMENTS_MAX, HOLIDAY_MAX_MS, ROOMS_MAX, ROUND_TRIPS_MAX,
 };
 use crate::private_rooms::PrivateRoomRejection;
 use crate::rejection::Rejection;
@@ -31,7 +31,7 @@ fn check_room(
     let count = room.inputs.iter().filter(|it| is_counted(&it.input)).count();
     if room.is_forfeited() {
         Err(Rejection::BattleOver)
-    } else if count >= limit || room.inputs.len() + room.seats.count() > INPUTS_MAX as usize {
+    } else if count >= limit || room.inputs.len() + room.seats.count() > room.inputs_max() {
         Err(Rejection::InputsFull)
     } else {
         Ok(())

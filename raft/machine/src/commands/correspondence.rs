@@ -12,10 +12,12 @@ use crate::codec::Added;
 use crate::correspondence::{CorrespondenceView, CorrespondenceWriter, News, Turn};
 use crate::effect::Effect;
 use crate::ids::{NanoId, RoomId, SessionKey};
-use crate::levels::{BACKEND_LEVEL, CORRESPONDENCE_LEVEL};
+use crate::levels::{BACKEND_LEVEL, CORRESPONDENCE_LEVEL, SEATING_LEVEL};
 use crate::limits::{AWAY_TICKET_MS, AWAY_TICKETS_MAX, NEWS_MAX, ROOMS_MAX, TEAM_BYTES_MAX};
 use crate::private_rooms::PrivateRoomRejection;
 use crate::rejection::Rejection;
+use crate::seating::Terms;
+use crate::state::invitations::Invitation;
 use crate::state::queue::Ticket;
 use crate::state::{ApplyContext, Machine};
 use crate::view::TicketView;
@@ -27,6 +29,8 @@ pub struct PostTicket {
     pub request: JoinChecked,
     /// How the opponent is found.
     pub opponent: WantedOpponent,
+    /// For an invitation, the battle's size and options.
+    pub terms: Added<Terms, SEATING_LEVEL>,
 }
 
 /// The opponent that a player asks for. Append-only.
@@ -34,7 +38,7 @@ pub struct PostTicket {
 pub enum WantedOpponent {
     /// Any player in the queue, or those of the request's rematch. A player has one such ticket per rule set or rematch.
     Anyone,
-    /// The player who accepts this ticket as an invitation.
+    /// The players who accept this ticket as an invitation.
     Invited,
     /// The author of this invitation.
     Inviter(SessionKey),
@@ -46,7 +50,7 @@ impl CommandHandler for PostTicket {
     const LEVEL: u32 = CORRESPONDENCE_LEVEL;
 
     fn required_level(&self) -> u32 {
-        self.request.required_level().max(Self::LEVEL)
+        self.request.required_level().max(self.terms.layout()).max(Self::LEVEL)
     }
 
     fn apply(
@@ -69,8 +73,18 @@ impl CommandHandler for PostTicket {
         let key = SessionKey::for_ticket(player, ticket, is_between_friends);
         let (position, at, wall) = (machine.queue.next_position(), ctx.now, ctx.wall);
         let (team, clocks, rematch) = (Arc::clone(team), *clocks, Added(rematch));
-        let posted =
-            Ticket { position, at, wall, team, clocks, key: None, suspended: None, rematch };
+        let invitation = Added(self.invitation(machine));
+        let posted = Ticket {
+            position,
+            at,
+            wall,
+            team,
+            clocks,
+            key: None,
+            suspended: None,
+            rematch,
+            invitation,
+        };
         machine.queue.put(&key, posted);
         machine.queue.checks.put(&key, position, choice.clone(), false);
         let known = known.as_ref().filter(|_| machine.uses_external_database());
@@ -79,8 +93,10 @@ impl CommandHandler for PostTicket {
         machine.enqueue(&key, queue.clone(), rating);
         machine.suspend_ticket(at.plus_ms(AWAY_TICKET_MS), &key);
         ctx.emit(Effect::TicketAdded { session: key.clone() });
-        if let WantedOpponent::Inviter(inviter) = &self.opponent {
-            machine.open_matched_room(ctx, pack.clone(), inviter.clone(), key.clone());
+        match &self.opponent {
+            WantedOpponent::Inviter(inviter) => machine.start_if_complete(ctx, pack, inviter),
+            WantedOpponent::Invited => machine.start_if_complete(ctx, pack, &key),
+            WantedOpponent::Anyone => {}
         }
         machine.pair(ctx);
         let room = ctx.effects.iter().find_map(|effect| match effect {
@@ -94,11 +110,32 @@ impl CommandHandler for PostTicket {
 }
 
 impl PostTicket {
-    /// Returns the ticket that the player already has in this queue, or for this rematch.
+    fn invitation(&self, machine: &Machine) -> Invitation {
+        match &self.opponent {
+            WantedOpponent::Anyone => Invitation::default(),
+            WantedOpponent::Invited => {
+                Invitation { terms: self.terms.0.clone(), ..Invitation::default() }
+            }
+            WantedOpponent::Inviter(host) => Invitation {
+                terms: machine
+                    .queue
+                    .get(host)
+                    .map(|it| it.invitation.terms.clone())
+                    .unwrap_or_default(),
+                guests: Vec::new(),
+                host: Some(host.clone()),
+            },
+        }
+    }
+
+    /// Returns the ticket that the player already has in this queue, for this rematch, or for this invitation.
     fn existing_ticket(&self, machine: &Machine) -> Option<NanoId> {
         let JoinChecked { join, queue, rematch_of, .. } = &self.request;
         let is_wanted = |(key, ticket): &(&SessionKey, &Ticket)| {
             let entry = machine.queue.by_rule_set.get(key);
+            if let WantedOpponent::Inviter(host) = &self.opponent {
+                return ticket.invitation.host.as_ref() == Some(host);
+            }
             self.opponent == WantedOpponent::Anyone
                 && key.is_invitation() == rematch_of.is_some()
                 && ticket.rematch.as_ref().map(|it| it.of) == **rematch_of
@@ -116,25 +153,39 @@ impl PostTicket {
         }
         if !join.clocks.is_correspondence()
             || join.team.len() > TEAM_BYTES_MAX
+            || !self.terms.fits()
+            || self.opponent == WantedOpponent::Invited
+                && !queue.seating.range.contains(self.terms.seats.max())
             || self.request.rematch_of.is_some() && self.opponent != WantedOpponent::Anyone
         {
             return Err(Rejection::InputInvalid);
         }
         machine.check_game_limit(ctx.records, join.session.player)?;
+        let has_room =
+            || (machine.queue.len() < AWAY_TICKETS_MAX).then_some(()).ok_or(Rejection::QueueFull);
         let WantedOpponent::Inviter(inviter) = &self.opponent else {
-            let has_room = machine.queue.len() < AWAY_TICKETS_MAX;
-            return if has_room { Ok(()) } else { Err(Rejection::QueueFull) };
+            let starts_alone = self.terms.seats.max() == 1 && machine.rooms.len() >= ROOMS_MAX;
+            return if starts_alone {
+                Err(PrivateRoomRejection::TooManyRooms.into())
+            } else {
+                has_room()
+            };
         };
         let invitation = machine.ticket(inviter).filter(TicketView::is_invitation);
         let invitation = invitation.ok_or(PrivateRoomRejection::Unknown)?;
+        let Invitation { terms, guests, .. } = invitation.invitation;
+        let mut tickets = guests.iter().filter_map(|guest| machine.queue.get(guest));
         if inviter.player == join.session.player {
             Err(PrivateRoomRejection::TargetIsSelf.into())
         } else if machine.queue.checks.is_held(invitation.position)
+            || tickets.any(|it| machine.queue.checks.is_held(it.position))
             || invitation.queue.is_none_or(|(it, _)| it.rule_set != queue.rule_set)
         {
             Err(PrivateRoomRejection::RulesChanged.into())
         } else if machine.rooms.len() >= ROOMS_MAX {
             Err(PrivateRoomRejection::TooManyRooms.into())
+        } else if guests.len() + 2 < terms.seats.max() {
+            has_room()
         } else {
             Ok(())
         }
@@ -247,7 +298,12 @@ impl CommandHandler for RecordTurn {
     const LEVEL: u32 = CORRESPONDENCE_LEVEL;
 
     fn required_level(&self) -> u32 {
-        let added = self.turn.deadlines.layout().max(self.turn.warning_ms.layout());
+        let added = self
+            .turn
+            .deadlines
+            .layout()
+            .max(self.turn.warning_ms.layout())
+            .max(self.turn.left.layout());
         added.max(self.news.layout()).max(Self::LEVEL)
     }
 

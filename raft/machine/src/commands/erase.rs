@@ -42,7 +42,7 @@ impl CommandHandler for ErasePlayer {
         expel(machine, ctx, player);
         machine.forfeit_correspondence(ctx, player);
         // Wait for the battle to end, because that writes data about the player again.
-        if machine.live_rooms_of(player).next().is_some()
+        if machine.end_battles_naming(ctx, player)
             || !CorrespondenceView::new(ctx.records).running_of(player).is_empty()
         {
             return Ok(Swept { reports: 0, next: Some(0) });

@@ -8,16 +8,16 @@ use serde::{Deserialize, Serialize};
 use super::CommandHandler;
 use super::private_rooms::{check_host, check_waiting};
 use crate::applied::InPrivateRoom;
+use crate::codec::Added;
 use crate::ids::{PlayerId, PrivateRoomCode, RoomId, RuleSetId, SessionKey};
 use crate::input::Clocks;
-use crate::levels::{CORRESPONDENCE_LEVEL, QUEUES_LEVEL};
+use crate::levels::{CORRESPONDENCE_LEVEL, QUEUES_LEVEL, SEATING_LEVEL};
 use crate::limits::{ROOMS_MAX, TEAM_BYTES_MAX};
 use crate::persistent_rooms;
-use crate::private_rooms::{
-    Member, PRIVATE_ROOM_PLAYERS, PrivateRoomNotice, PrivateRoomRejection, PrivateRoomStage,
-};
+use crate::private_rooms::{Member, PrivateRoomNotice, PrivateRoomRejection, PrivateRoomStage};
 use crate::queues::BattleMode;
 use crate::rejection::Rejection;
+use crate::seating::Terms;
 use crate::seats::Seats;
 use crate::state::private_rooms::EditResult;
 use crate::state::rooms::RoomSide;
@@ -34,12 +34,18 @@ pub struct StartPrivateRoom {
     pub rule_set: RuleSetId,
     /// The time limits of that rule set.
     pub clocks: Clocks,
+    /// Its seats, and the room's options, which were validated against it.
+    pub terms: Added<Terms, SEATING_LEVEL>,
 }
 
 impl CommandHandler for StartPrivateRoom {
     const POSITION: u32 = 44;
     const KIND: u8 = 45;
     const LEVEL: u32 = QUEUES_LEVEL;
+
+    fn required_level(&self) -> u32 {
+        self.terms.layout().max(Self::LEVEL)
+    }
 
     fn apply(
         &self,
@@ -67,10 +73,15 @@ impl StartPrivateRoom {
         let (code, host) = (private_room.code.clone(), self.session.player);
         check_host(private_room, host)?;
         check_waiting(private_room)?;
-        if private_room.players.len() < PRIVATE_ROOM_PLAYERS {
+        if private_room.players.len() < self.terms.seats.min() {
             return Err(PrivateRoomRejection::TooFewPlayers.into());
         }
-        if private_room.config.rule_set != self.rule_set {
+        if private_room.players.len() > self.terms.seats.max() {
+            return Err(PrivateRoomRejection::Full.into());
+        }
+        if private_room.config.rule_set != self.rule_set
+            || private_room.config.terms.options != self.terms.options
+        {
             return Err(PrivateRoomRejection::RulesChanged.into());
         }
         let side = |member: &Member| {
@@ -128,17 +139,30 @@ impl StartPrivateRoom {
             machine.check_game_limit(ctx.records, side.session.player)?;
         }
         let last = machine.private_rooms.get(code).and_then(|it| it.last_result.as_ref());
-        let keeps_seat = |last: &Seats<PlayerId>| {
-            sides.iter().zip(last).any(|(side, player)| side.session.player == *player)
-        };
-        if last.is_some_and(|last| keeps_seat(&last.players))
-            && persistent_rooms::wait_ms(ctx.records, code).is_some()
+        if let Some(last) = last.filter(|_| persistent_rooms::wait_ms(ctx.records, code).is_some())
         {
-            sides = sides.map_seats(|seat| sides[sides.after(seat)].clone());
+            sides = next_seats(&sides, &last.players);
         }
-        let rule_set = self.rule_set.clone();
-        let mode = BattleMode { rule_set, rating: None, private_room: Some(code.clone()) };
-        Ok(machine.open_room(ctx, pack, sides, self.clocks, Some(mode)))
+        let mode = BattleMode::unrated(self.rule_set.clone(), Some(code.clone()));
+        Ok(machine.open_room(
+            ctx,
+            pack,
+            sides,
+            (self.clocks, self.terms.options.clone()),
+            Some(mode),
+        ))
+    }
+}
+
+/// Returns the seats of a rematch. The same players each move up one seat. Otherwise they sit in the order of joining,
+/// moved up by one if that would give anybody their last seat again.
+fn next_seats(sides: &Seats<RoomSide>, last: &Seats<PlayerId>) -> Seats<RoomSide> {
+    let of = |player: &PlayerId| sides.iter().find(|side| side.session.player == *player).cloned();
+    let as_before = last.iter().map(of).collect::<Option<_>>().and_then(Seats::new);
+    let sides = as_before.filter(|it| it.count() == sides.count()).unwrap_or_else(|| sides.clone());
+    match sides.iter().zip(last).any(|(side, player)| side.session.player == *player) {
+        true => sides.map_seats(|seat| sides[sides.after(seat)].clone()),
+        false => sides,
     }
 }
 

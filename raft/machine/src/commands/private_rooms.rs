@@ -8,19 +8,23 @@ use serde::{Deserialize, Serialize};
 
 use super::CommandHandler;
 use crate::applied::{Done, InPrivateRoom};
+use crate::codec::Added;
 use crate::ids::{PlayerId, PrivateRoomCode, RuleSetId, SessionKey};
 use crate::input::CodeHash;
-use crate::levels::{LATE_SPECTATORS_LEVEL, PERSISTENT_ROOMS_LEVEL, QUEUES_LEVEL, REMATCH_LEVEL};
+use crate::levels::{
+    LATE_SPECTATORS_LEVEL, PERSISTENT_ROOMS_LEVEL, QUEUES_LEVEL, REMATCH_LEVEL, SEATING_LEVEL,
+};
 use crate::limits::{
     HOST_WAIT_MAX_MS, PRIVATE_ROOM_LOCK_BYTES_MAX, PRIVATE_ROOM_SPECTATORS_MAX,
     PRIVATE_ROOM_TRANSPORT_LEN_MAX, TEAM_BYTES_MAX,
 };
 use crate::persistent_rooms;
 use crate::private_rooms::{
-    HashedPassword, Member, PRIVATE_ROOM_PLAYERS, PrivateRoom, PrivateRoomConfig,
-    PrivateRoomNotice, PrivateRoomRejection, PrivateRoomStage,
+    HashedPassword, Member, PrivateRoom, PrivateRoomConfig, PrivateRoomNotice,
+    PrivateRoomRejection, PrivateRoomStage,
 };
 use crate::rejection::Rejection;
+use crate::seating::Terms;
 use crate::state::private_rooms::EditResult;
 use crate::state::{ApplyContext, Machine};
 
@@ -37,6 +41,10 @@ impl CommandHandler for OpenPrivateRoom {
     const POSITION: u32 = 41;
     const KIND: u8 = 42;
     const LEVEL: u32 = QUEUES_LEVEL;
+
+    fn required_level(&self) -> u32 {
+        self.config.terms.layout().max(Self::LEVEL)
+    }
 
     fn apply(
         &self,
@@ -69,6 +77,10 @@ impl CommandHandler for OpenPersistentRoom {
     const KIND: u8 = 74;
     const LEVEL: u32 = PERSISTENT_ROOMS_LEVEL;
 
+    fn required_level(&self) -> u32 {
+        self.open.required_level().max(Self::LEVEL)
+    }
+
     fn apply(
         &self,
         machine: &mut Machine,
@@ -89,7 +101,8 @@ impl fmt::Display for OpenPersistentRoom {
 fn check_config(config: &PrivateRoomConfig) -> Result<(), Rejection> {
     let locks = [&config.pack_lock, &config.asset_lock];
     let fits = locks.into_iter().flatten().all(|lock| lock.len() <= PRIVATE_ROOM_LOCK_BYTES_MAX);
-    let fits = fits && config.transport.len() <= PRIVATE_ROOM_TRANSPORT_LEN_MAX;
+    let fits =
+        fits && config.terms.fits() && config.transport.len() <= PRIVATE_ROOM_TRANSPORT_LEN_MAX;
     if fits { Ok(()) } else { Err(Rejection::InputInvalid) }
 }
 
@@ -227,6 +240,8 @@ pub enum PrivateRoomChange {
     SetRules {
         /// The new rule set.
         rule_set: RuleSetId,
+        /// Its seats and options.
+        terms: Added<Terms, SEATING_LEVEL>,
     },
 }
 
@@ -234,6 +249,14 @@ impl CommandHandler for ChangePrivateRoom {
     const POSITION: u32 = 43;
     const KIND: u8 = 44;
     const LEVEL: u32 = QUEUES_LEVEL;
+
+    fn required_level(&self) -> u32 {
+        match &self.change {
+            PrivateRoomChange::Configure { config: PrivateRoomConfig { terms, .. }, .. }
+            | PrivateRoomChange::SetRules { terms, .. } => terms.layout().max(Self::LEVEL),
+            _ => Self::LEVEL,
+        }
+    }
 
     fn apply(&self, machine: &mut Machine, ctx: &mut ApplyContext<'_>) -> Result<Done, Rejection> {
         let Self { session, change } = self;
@@ -253,6 +276,9 @@ impl CommandHandler for ChangePrivateRoom {
                 return Err(Rejection::TeamTooLarge);
             }
             PrivateRoomChange::Configure { config, .. } => check_config(config)?,
+            PrivateRoomChange::SetRules { terms, .. } if !terms.fits() => {
+                return Err(Rejection::InputInvalid);
+            }
             _ => {}
         }
         let private_room =
@@ -319,7 +345,7 @@ impl ChangePrivateRoom {
                 check_waiting(private_room)?;
                 let at = position_in(&private_room.spectators)
                     .ok_or(PrivateRoomRejection::NotASpectator)?;
-                if private_room.players.len() >= PRIVATE_ROOM_PLAYERS {
+                if private_room.players.len() >= private_room.config.terms.seats.max() {
                     return Err(PrivateRoomRejection::Full);
                 }
                 let mut member = private_room.spectators.remove(at);
@@ -336,9 +362,10 @@ impl ChangePrivateRoom {
                 }
                 PrivateRoomNotice::Configured { before: before.into(), by: player }
             }
-            PrivateRoomChange::SetRules { rule_set } => {
+            PrivateRoomChange::SetRules { rule_set, terms } => {
                 check_host(private_room, player)?;
                 check_waiting(private_room)?;
+                private_room.config.terms = terms.clone();
                 private_room.config.rule_set = rule_set.clone();
                 private_room.players.iter_mut().for_each(|member| member.is_ready = false);
                 PrivateRoomNotice::RuleSetChanged { rule_set: rule_set.clone(), by: player }
@@ -386,7 +413,7 @@ impl fmt::Display for ChangePrivateRoom {
             PrivateRoomChange::TransferHost { to } => write!(f, "host={to}"),
             PrivateRoomChange::Kick { player } => write!(f, "kick={player}"),
             PrivateRoomChange::Return => f.write_str("return"),
-            PrivateRoomChange::SetRules { rule_set } => write!(f, "set-rules={rule_set}"),
+            PrivateRoomChange::SetRules { rule_set, .. } => write!(f, "set-rules={rule_set}"),
         }
     }
 }

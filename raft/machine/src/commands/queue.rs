@@ -109,8 +109,9 @@ impl JoinQueue {
         };
         let team = Arc::clone(&self.team);
         let (clocks, key) = (self.clocks, ctx.client_key.cloned());
-        let (suspended, rematch) = (None, Added(rematch));
-        let ticket = Ticket { position, at, wall, team, clocks, key, suspended, rematch };
+        let (suspended, rematch, invitation) = (None, Added(rematch), Added::default());
+        let ticket =
+            Ticket { position, at, wall, team, clocks, key, suspended, rematch, invitation };
         machine.queue.put(&self.session, ticket);
         machine.departures.remove(&self.session);
         if machine.has_rule_set_queues() {
@@ -170,6 +171,10 @@ impl CommandHandler for JoinRuleSetQueue {
     const POSITION: u32 = 38;
     const KIND: u8 = 39;
     const LEVEL: u32 = QUEUES_LEVEL;
+
+    fn required_level(&self) -> u32 {
+        self.queue.seating.layout().max(Self::LEVEL)
+    }
 
     fn apply(
         &self,

@@ -12,11 +12,11 @@ use crate::ids::{PlayerId, RoomId, RuleSetId};
 use crate::input::{Digest, Input};
 use crate::levels::RESULTS_LEVEL;
 use crate::limits::{END_REASON_BYTES_MAX, RESTORED_MAX, truncated};
-use crate::outcome::{EndReason, Outcome};
+use crate::outcome::Outcome;
 use crate::ratings::{Rating, RatingsWriter};
 use crate::records::{Counter, Single, counter_key, number, single_key};
 use crate::rejection::Rejection;
-use crate::seats::Seat;
+
 use crate::state::restore::RestoreStage;
 use crate::state::{ApplyContext, Machine};
 use crate::webhooks::{Subject, WebhooksView, WebhooksWriter};
@@ -48,10 +48,8 @@ pub enum RestoreStep {
 pub struct FinalResult {
     /// The battle's room.
     pub room: RoomId,
-    /// Whether it ended without a result.
-    pub is_aborted: bool,
-    /// `None` for a draw.
-    pub winner: Option<Seat>,
+    /// `None` if it was aborted.
+    pub outcome: Option<Outcome>,
     /// The reason that players were told.
     pub reason: Arc<str>,
 }
@@ -102,20 +100,20 @@ impl RestoreStep {
 
 impl FinalResult {
     fn adopt(&self, machine: &mut Machine, ctx: &mut ApplyContext<'_>) {
-        let Self { room: id, is_aborted, winner, .. } = *self;
+        let Self { room: id, outcome, .. } = *self;
         machine.open_correspondence(ctx, id, None);
         let Some(room) = machine.rooms.get(id).filter(|room| room.is_live()) else { return };
-        if room.has_final_result() || winner.is_some_and(|seat| room.seats.get(seat).is_none()) {
+        if room.has_final_result()
+            || outcome.is_some_and(|it| it.standings().count() != room.seats.count())
+        {
             return;
         }
         let reason = truncated(&self.reason, END_REASON_BYTES_MAX);
-        let outcome = Outcome::new(room.seats.count(), winner, EndReason::Rules);
+
         let is_scripted = room.setup.pack.is_scripted();
-        if is_aborted {
-            return machine.record_end(ctx, id, None, Some(reason));
-        }
+        let Some(outcome) = outcome else { return machine.record_end(ctx, id, None, Some(reason)) };
         // The replicas of a scripted battle tell its players, and then record the end as usual.
-        let input = Input::FinalResult { winner, reason: Arc::clone(&reason) };
+        let input = Input::FinalResult { outcome, reason: Arc::clone(&reason) };
         if machine.append(ctx, id, input).is_ok() && !is_scripted {
             machine.record_end(ctx, id, Some((outcome, Digest([0; 32]))), Some(reason));
         }

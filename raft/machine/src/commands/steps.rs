@@ -12,7 +12,7 @@ use crate::codec::Blob;
 use crate::ids::{RoomId, SessionKey};
 use crate::input::{Input, NumberedInput};
 use crate::levels::STEPS_LEVEL;
-use crate::limits::{STEP_RESULT_BYTES_MAX, STEP_RESULTS_BYTES_MAX};
+use crate::limits::{STEP_RESULT_BYTES_MAX, STEP_RESULTS_BYTES_MAX, for_seats};
 use crate::rejection::Rejection;
 use crate::state::{ApplyContext, Machine};
 use crate::steps::{Fingerprint, StepRecord};
@@ -61,7 +61,7 @@ pub struct AppendStep {
     pub room: RoomId,
     /// Number of the last input that the replica had applied.
     pub after: u32,
-    /// `Select` with a session. Otherwise `Start`, or `Tick` for a timeout.
+    /// `Select` with a session. Otherwise `Start`, or `Tick` for a timeout or the rules' `leave`.
     pub input: Input,
     /// The result: 1 to [`STEP_RESULT_BYTES_MAX`] bytes.
     pub result: Blob,
@@ -98,7 +98,9 @@ impl CommandHandler for AppendStep {
             return Err(outdated.unwrap_or(Rejection::StaleInput));
         }
         let stored = room.inputs.iter().filter_map(NumberedInput::result).map(<[u8]>::len);
-        if stored.sum::<usize>() + result.0.len() > STEP_RESULTS_BYTES_MAX {
+        if stored.sum::<usize>() + result.0.len()
+            > for_seats(STEP_RESULTS_BYTES_MAX, room.seats.count())
+        {
             return Err(Rejection::InputsFull);
         }
         let extension =

@@ -9,8 +9,9 @@ use crate::ids::{PlayerId, RoomId, RuleSetId};
 use crate::limits::RATING_HISTORY_MAX;
 use crate::outcome::{Outcome, Score};
 use crate::queues::RatingSystem;
-use crate::records::{KeyKind, KeyValue, Order, Records};
-use crate::seats::Seats;
+use crate::records::{self, Counter, KeyKind, KeyValue, Order, Records};
+use crate::seating::Sides;
+use crate::seats::{Seat, Seats};
 
 /// Format version of a stored rating and of a stored battle.
 pub(super) const ROW_FORMAT: u8 = 1;
@@ -141,10 +142,36 @@ pub(crate) struct EndedBattle<'a> {
     pub(crate) rule_set: &'a RuleSetId,
     pub(crate) system: RatingSystem,
     pub(crate) players: Seats<PlayerId>,
+    pub(crate) sides: &'a Sides,
     pub(crate) outcome: Outcome,
     pub(crate) at: WallTime,
     /// Whether the new ratings must be written to an external database.
     pub(crate) has_external_database: bool,
+}
+
+impl EndedBattle<'_> {
+    /// Returns whether all players have won or lost together, which says nothing about who is stronger.
+    fn is_cooperative(&self) -> bool {
+        let all =
+            |score| self.outcome.standings().all(|(_, it)| it.score == score && it.place == 1);
+        all(Score::Won) || all(Score::Lost)
+    }
+
+    /// Returns an opponent's rating, moved so that it differs from the player's own as their sides' means do.
+    fn as_opponent(&self, ratings: &Seats<Rating>, own: Seat, other: Seat) -> Rating {
+        let offset = |seat: Seat| {
+            let side = || ratings.entries().filter(|(it, _)| self.sides.are_partners(seat, *it));
+            let sum: i64 = side().map(|(_, it)| i64::from(it.value)).sum();
+            sum / side().map(|_| 1).sum::<i64>() - i64::from(ratings[seat].value)
+        };
+        let shift = i32::try_from(offset(other) - offset(own)).unwrap_or_default();
+        let mut rating = ratings[other].clone();
+        rating.value = rating.value.saturating_add_signed(shift);
+        if let Some(spread) = &mut rating.spread {
+            spread.exact = spread.exact.saturating_add_signed(shift.saturating_mul(1_000));
+        }
+        rating
+    }
 }
 
 /// Writes ratings.
@@ -153,13 +180,26 @@ pub(crate) struct RatingsWriter<'a>(pub(crate) &'a mut dyn Records);
 impl RatingsWriter<'_> {
     /// Updates the rating and history of each player who had an opponent. The outcome must have the players' seats.
     pub(crate) fn rate(&mut self, ended: &EndedBattle<'_>) {
+        if ended.is_cooperative() {
+            return;
+        }
+        if ended.players.count() > 2 {
+            records::count(self.0, Counter::LargeRatedBattles, 1);
+        }
         let set_key = leaderboard::rule_set_key(ended.rule_set);
         let existing = ended.players.each_ref().map(|player| self.get(*player, set_key));
         let before = existing.clone().map(|it| it.unwrap_or_else(|| Rating::new(ended.at)));
         for (seat, own) in ended.outcome.standings() {
-            let others = || ended.outcome.standings().filter(move |(other, _)| *other != seat);
+            let others = || {
+                ended
+                    .outcome
+                    .standings()
+                    .filter(move |(other, _)| !ended.sides.are_partners(seat, *other))
+            };
             let Some((best, _)) = others().min_by_key(|(_, other)| other.place) else { continue };
-            let duels: Vec<_> = others().map(|(at, it)| (&before[at], own.against(it))).collect();
+            let opponents = before.map_seats(|other| ended.as_opponent(&before, seat, other));
+            let duels: Vec<_> =
+                others().map(|(at, it)| (&opponents[at], own.against(it))).collect();
             let (value, spread) =
                 calculation::after_battle(ended.system, &before[seat], &duels, ended.at);
             let player = ended.players[seat];
@@ -305,7 +345,7 @@ impl RatingsWriter<'_> {
     pub(crate) fn erase_opponent(&mut self, key: &[u8], player: PlayerId) {
         let battle = self.0.get(key).map(|value| read_rated_battle(self.0, &value));
         if let Some(battle) = battle.filter(|battle| battle.opponent == player) {
-            let battle = RatedBattle { opponent: PlayerId::ERASED[0], ..battle };
+            let battle = RatedBattle { opponent: PlayerId::PLACEHOLDERS[0], ..battle };
             self.0.set(key.to_vec(), Some(codec::encode(ROW_FORMAT, &battle).into()));
         }
     }

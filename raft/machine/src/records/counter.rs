@@ -62,6 +62,8 @@ pub(crate) enum Counter {
     ReconciledRestore = 27,
     /// Number of the next battle that a shared link leads to.
     NextLink = 28,
+    /// Number of rated battles so far with more than two players.
+    LargeRatedBattles = 29,
 }
 
 /// Values that exist at most once. Append-only.

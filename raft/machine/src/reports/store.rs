@@ -14,7 +14,7 @@ use crate::ids::{NodeId, PlayerId};
 use crate::input::{BattleSetup, Digest, NumberedInput};
 use crate::limits::{
     PENDING_BYTES_MAX, PENDING_BYTES_WIDE_MAX, PENDING_REPORT_BYTES_MAX, PENDING_REPORTS_MAX,
-    PENDING_REPORTS_WIDE_MAX, RECORD_BYTES_MAX,
+    PENDING_REPORTS_WIDE_MAX, RECORD_BYTES_MAX, for_seats,
 };
 use crate::records::{self, Counter, KeyKind, Records, counter_key, number, read_number};
 
@@ -319,7 +319,7 @@ impl ReportsWriter<'_> {
             return Err(MissingReason::TooManyPending);
         }
         let bytes = codec::encode(PENDING_FORMAT, &battle);
-        if bytes.len() > PENDING_REPORT_BYTES_MAX {
+        if bytes.len() > for_seats(PENDING_REPORT_BYTES_MAX, battle.0.players.count()) {
             return Err(MissingReason::TooLarge);
         }
         let waiting = self.records().counter(Counter::PendingBytes);

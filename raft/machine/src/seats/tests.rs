@@ -28,8 +28,9 @@ fn battle_of(players: &Seats<PlayerId>, clocks: Clocks) -> (Machine, MemoryRecor
         players.clone().map(|it| RoomSide { session: SessionKey::away(it), team: "[]".into() });
     let pack = PackRef { engine: "js/1".into(), digest: Digest([1; 32]) };
     let (rule_set, rating) = ("rated".parse().unwrap(), Some(RatingSystem::Elo));
-    let mode = Some(BattleMode { rule_set, rating, private_room: None });
-    let room = machine.open_room(&mut test_context(&mut records, 1), pack, sides, clocks, mode);
+    let mode = Some(BattleMode { rule_set, rating, private_room: None, sides: Default::default() });
+    let room =
+        machine.open_room(&mut test_context(&mut records, 1), pack, sides, (clocks, None), mode);
     (machine, records, room)
 }
 
@@ -103,7 +104,10 @@ fn outcome_of_two_seats_is_stored_as_its_winner() {
     assert_eq!(encode(1, &Outcome::new(2, None, reason)), [1, 0, 1]);
     assert_eq!(encode(1, &Outcome::lost_by(2, Seat::A, reason)), [1, 1, 1, 1]);
     assert!(decode_record::<Outcome>(1, &[1, 1, 2, 1]).is_err());
-    assert_eq!(Outcome::lost_by(3, Seat::B, reason).to_string(), "places 1 3 1: Surrender");
+    assert_eq!(
+        Outcome::lost_by(3, Seat::B, reason).to_string(),
+        "places 1 won 3 lost 1 won: Surrender"
+    );
 }
 
 #[test]

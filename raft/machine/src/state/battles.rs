@@ -1,5 +1,6 @@
-//! The replicated part of a battle: its inputs, numbered consecutively from 1, and one recorded end. A `Leave` or a
-//! `Surrender` is always the last input, because engines end the battle there.
+//! The replicated part of a battle: its inputs, numbered consecutively from 1, and one recorded end. With up to two
+//! seats, a `Leave` or a `Surrender` is the last input, because engines end the battle there. With more, the engine decides
+//! whether the others play on.
 
 use std::sync::Arc;
 
@@ -13,11 +14,11 @@ use crate::clock::LogTime;
 use crate::codec::{Added, Blob};
 use crate::correspondence::CorrespondenceWriter;
 use crate::effect::Effect;
-use crate::ids::RoomId;
+use crate::ids::{PlayerId, RoomId, SessionKey};
 use crate::input::{Digest, Input, LeaveReason, NumberedInput};
 use crate::levels::{PRESENCE_LEVEL, REMATCH_LEVEL, RESULTS_LEVEL};
 use crate::limits::{
-    ENDED_ROOM_LINGER_MS, INPUTS_MAX, LEFT_ROOM_LINGER_MS, PAUSES_MAX, ROOM_AGE_MAX_MS,
+    ENDED_ROOM_LINGER_MS, INPUTS_MAX, LEFT_ROOM_LINGER_MS, PAUSES_MAX, ROOM_AGE_MAX_MS, for_seats,
 };
 use crate::outcome::{ABORTED, BattleResult, EXPIRED, Outcome};
 use crate::private_rooms::PrivateRoomChanged;
@@ -29,17 +30,32 @@ use crate::steps::StepRecord;
 use crate::webhooks::WebhookEvent;
 
 impl Room {
-    fn has_player_left(&self) -> bool {
-        self.seats.iter().any(|seat| seat.is_gone())
+    /// Returns whether the battle can go on after a player has left.
+    pub(crate) fn outlasts_leavers(&self) -> bool {
+        self.seats.count() > 2
     }
 
-    /// Returns whether a player has left or surrendered, in which case the battle only waits for its end to be
-    /// recorded.
+    pub(crate) fn inputs_max(&self) -> usize {
+        for_seats(INPUTS_MAX as usize, self.seats.count())
+    }
+
+    fn has_leaver_ended_it(&self) -> bool {
+        !self.outlasts_leavers() && self.seats.iter().any(|seat| seat.is_gone())
+    }
+
+    /// Returns whether this seat's player has left or surrendered. It reads all inputs.
+    pub(crate) fn has_left(&self, seat: Seat) -> bool {
+        let is_own = |input: &Input| matches!(input, Input::Leave(by, _) | Input::Surrender(by) if *by == seat);
+        self.inputs.iter().any(|it| is_own(&it.input))
+    }
+
+    /// Returns whether a player has ended the battle by leaving, in which case it only waits for its end to be recorded.
     pub(crate) fn is_forfeited(&self) -> bool {
-        let last = self.inputs.last().map(|last| &last.input);
-        self.has_player_left()
-            || matches!(last, Some(Input::Surrender(_)))
-            || self.has_final_result()
+        match self.inputs.last().map(|last| &last.input) {
+            Some(Input::Surrender(_)) if !self.outlasts_leavers() => true,
+            Some(Input::Leave(_, LeaveReason::Erased) | Input::FinalResult { .. }) => true,
+            _ => self.has_leaver_ended_it(),
+        }
     }
 
     /// Returns whether the battle was restored after it had ended, and has been rated then.
@@ -51,17 +67,19 @@ impl Room {
         self.inputs.iter().any(|numbered| numbered.input == Input::Ready(seat))
     }
 
-    /// Returns whether this player is ready and waits for an opponent who is not. Such a player may leave without
-    /// losing.
-    pub(crate) fn is_only_ready_player(&self, seat: Seat) -> bool {
-        !self.is_forfeited()
-            && self.is_ready(seat)
-            && self.seats.others(seat).any(|it| !self.is_ready(it))
+    /// Returns whether the battle is aborted if this player leaves, because another one is not ready. One of two players
+    /// who is not ready either loses.
+    pub(crate) fn is_aborted_without(&self, seat: Seat) -> bool {
+        let is_waiting = match self.outlasts_leavers() {
+            true => self.seats.seats().any(|it| !self.is_ready(it)),
+            false => self.is_ready(seat) && self.seats.others(seat).any(|it| !self.is_ready(it)),
+        };
+        is_waiting && !self.is_forfeited()
     }
 }
 
 impl Machine {
-    /// Marks a player as having left permanently. Only the first player to leave appends an input.
+    /// Marks a player as having left permanently. No input is appended once the battle is forfeited.
     pub(crate) fn leave_battle(
         &mut self,
         ctx: &mut ApplyContext<'_>,
@@ -69,22 +87,59 @@ impl Machine {
         seat: Seat,
         reason: LeaveReason,
     ) {
-        let Some(room) = self.rooms.edit(id) else { return };
-        if !room.is_live() || room.seat(seat).is_gone() {
+        let Some(room) = self.rooms.get(id).filter(|room| room.is_live()) else { return };
+        if room.seat(seat).is_gone() || room.outlasts_leavers() && room.has_left(seat) {
             return;
         }
-        if self.level >= PRESENCE_LEVEL && room.is_only_ready_player(seat) {
+        if self.level >= PRESENCE_LEVEL && room.is_aborted_without(seat) {
             return self.finish(ctx, id, None);
         }
-        let is_first_to_leave = !room.is_forfeited();
+        let is_open = !room.is_forfeited();
+        let left = self.give_up_seat(id, seat, reason);
+        if is_open {
+            // If the battle is at its input limit, this aborts it, so it ends either way.
+            let _ = self.append(ctx, id, Input::Leave(seat, reason));
+        }
+        left.into_iter().for_each(|effect| ctx.emit(effect));
+    }
+
+    /// Marks a seat as gone. If others may play on, its session is free at once, and the effect has to follow the input.
+    /// The session in such a correspondence battle can leave anyway, and may come back to watch.
+    pub(crate) fn give_up_seat(
+        &mut self,
+        id: RoomId,
+        seat: Seat,
+        reason: LeaveReason,
+    ) -> Option<Effect> {
+        let room =
+            self.rooms.edit(id).filter(|it| !(it.outlasts_leavers() && it.is_correspondence()))?;
         let previous = std::mem::replace(&mut room.seat_mut(seat).presence, Presence::Gone(reason));
         if let Presence::LostSeat(lost) = previous {
             self.due.cancel(lost.deadline, Due::Grace(id, seat));
         }
-        if is_first_to_leave {
-            // If the battle is at its input limit, this aborts it, so it ends either way.
-            let _ = self.append(ctx, id, Input::Leave(seat, reason));
+        let session = room.outlasts_leavers().then(|| room.seat(seat).session.clone())?;
+        self.rooms.reseat(id, seat, &SessionKey::away(session.player));
+        self.refresh_tickets_of(session.player);
+        Some(Effect::SeatLeft { room: id, seat, session })
+    }
+
+    /// Ends the battles that would go on without a player who is being erased. Returns whether any battle of theirs has
+    /// yet to end.
+    pub(crate) fn end_battles_naming(
+        &mut self,
+        ctx: &mut ApplyContext<'_>,
+        player: PlayerId,
+    ) -> bool {
+        let mut is_waiting = false;
+        for id in self.rooms.ids_of_player(player) {
+            let Some(room) = self.rooms.get(id).filter(|room| room.is_live()) else { continue };
+            let seat = room.seats.find(|it| it.session.player == player);
+            if let Some(seat) = seat.filter(|_| room.outlasts_leavers() && !room.is_forfeited()) {
+                let _ = self.append(ctx, id, Input::Leave(seat, LeaveReason::Erased));
+            }
+            is_waiting |= self.rooms.get(id).is_some_and(Room::is_live);
         }
+        is_waiting
     }
 
     /// Records a battle's end and releases its players. `None` aborts the battle.
@@ -129,7 +184,7 @@ impl Machine {
             }
         }
         self.due.cancel(room.setup.at.plus_ms(ROOM_AGE_MAX_MS), Due::RoomAge(id));
-        let ended_early = result.is_none() || room.has_player_left();
+        let ended_early = result.is_none() || room.has_leaver_ended_it();
         let linger_ms = if ended_early { LEFT_ROOM_LINGER_MS } else { ENDED_ROOM_LINGER_MS };
         let remove_at = ctx.now.plus_ms(linger_ms);
         let last_grace = room.seats.iter().filter_map(|seat| Some(seat.lost()?.deadline)).max();
@@ -180,7 +235,8 @@ impl Machine {
         id: RoomId,
         outcome: Option<Outcome>,
     ) -> Option<PrivateRoomChanged> {
-        let BattleMode { rule_set, rating, private_room } = self.rooms.modes.get(&id).cloned()?;
+        let BattleMode { rule_set, rating, private_room, sides } =
+            self.rooms.modes.get(&id).cloned()?;
         if let Some(code) = private_room {
             return self.end_private_battle(ctx, &code, id, outcome);
         }
@@ -188,12 +244,12 @@ impl Machine {
         let players = room.setup.player_ids();
         // A correspondence battle may end at any time, and must not replace the live one that can still have a rematch.
         let has_rematches = self.level >= REMATCH_LEVEL;
-        if let [one, other] = *players.as_slice()
-            && !(has_rematches && room.is_correspondence())
-        {
+        // One who has left may be in another battle by now.
+        let is_complete = !room.outlasts_leavers() || !room.seats.iter().any(|it| it.is_gone());
+        if is_complete && !(has_rematches && room.is_correspondence()) {
             let rematch =
                 has_rematches.then(|| Rematch::new(id, &players, rule_set.clone(), false));
-            self.last_opponents.record([one, other], ctx.now, rematch.as_ref());
+            self.last_opponents.record(&players, ctx.now, rematch.as_ref());
         }
         if let (Some(outcome), Some(system)) = (outcome, rating) {
             let (at, has_external_database) = (ctx.wall, self.uses_external_database());
@@ -202,6 +258,7 @@ impl Machine {
                 rule_set: &rule_set,
                 system,
                 players,
+                sides: &sides,
                 outcome,
                 at,
                 has_external_database,
@@ -259,7 +316,7 @@ impl Machine {
         result: Option<Blob>,
     ) -> Result<u32, Rejection> {
         let room = self.rooms.edit(id).ok_or(Rejection::RoomUnknown)?;
-        if room.last_number() >= INPUTS_MAX {
+        if room.inputs.len() >= room.inputs_max() {
             self.finish(ctx, id, None);
             return Err(Rejection::InputsFull);
         }

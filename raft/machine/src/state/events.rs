@@ -72,7 +72,9 @@ impl Machine {
             }
             reschedule_warning(ctx, (id, seat), before.low_time_at(seat), turn.low_time_at(seat));
         }
-        if before.prompts != turn.prompts || before.deadlines != turn.deadlines {
+        if (before.prompts, before.deadlines, before.left)
+            != (turn.prompts, turn.deadlines, turn.left)
+        {
             ctx.emit(Effect::CorrespondenceChanged { players: battle.players });
         }
     }

@@ -11,6 +11,7 @@ use crate::ids::{PlayerId, RoomId};
 use crate::levels::REMATCH_LEVEL;
 use crate::limits::{LAST_OPPONENT_TTL_MS, LAST_OPPONENTS_MAX};
 use crate::ord_map::Retain as _;
+use crate::seats::Seats;
 
 type LastRematch = Added<Option<Rematch>, REMATCH_LEVEL>;
 
@@ -23,17 +24,26 @@ pub(crate) struct LastOpponents {
     by_time: OrdSet<(LogTime, PlayerId)>,
 }
 
+/// Returns the players that an entry names.
+fn named(
+    player: PlayerId,
+    other: PlayerId,
+    rematch: &LastRematch,
+) -> impl Iterator<Item = PlayerId> {
+    [player, other].into_iter().chain(rematch.iter().flat_map(|it| &it.players).copied())
+}
+
 impl LastOpponents {
-    /// Records that two players' battle has ended, and evicts entries older than [`LAST_OPPONENT_TTL_MS`].
+    /// Records that these players' battle has ended, with each player's next seat as the opponent, and
+    /// evicts entries older than [`LAST_OPPONENT_TTL_MS`].
     pub(crate) fn record(
         &mut self,
-        players: [PlayerId; 2],
+        players: &Seats<PlayerId>,
         now: LogTime,
         rematch: Option<&Rematch>,
     ) {
-        let [a, b] = players;
-        for (player, other) in [(a, b), (b, a)] {
-            let entry = (other, now, Added(rematch.cloned()));
+        for (seat, &player) in players.entries() {
+            let entry = (players[players.after(seat)], now, Added(rematch.cloned()));
             if let Some((_, before, _)) = self.last.insert(player, entry) {
                 self.by_time.remove(&(before, player));
             }
@@ -70,12 +80,12 @@ impl LastOpponents {
     }
 
     pub(crate) fn players(&self) -> impl Iterator<Item = PlayerId> {
-        self.last.iter().flat_map(|(player, (other, ..))| [*player, *other])
+        self.last.iter().flat_map(|(player, (other, _, rematch))| named(*player, *other, rematch))
     }
 
     pub(crate) fn forget(&mut self, erased: PlayerId) {
-        self.last.retain(|player, (other, at, _)| {
-            let is_kept = *player != erased && *other != erased;
+        self.last.retain(|player, (other, at, rematch)| {
+            let is_kept = named(*player, *other, rematch).all(|it| it != erased);
             if !is_kept {
                 self.by_time.remove(&(*at, *player));
             }
@@ -102,11 +112,13 @@ mod tests {
         let is_tracked =
             |opponents: &LastOpponents, [a, b]: [PlayerId; 2]| opponents.until(a, b).is_some();
         let pairs = LAST_OPPONENTS_MAX / 2;
-        (0..pairs).for_each(|number| opponents.record(pair(number), LogTime(number as u64), None));
+        (0..pairs).for_each(|number| {
+            opponents.record(&pair(number).into(), LogTime(number as u64), None);
+        });
         assert!(is_tracked(&opponents, pair(0)) && opponents.last.len() == LAST_OPPONENTS_MAX);
         let now = LogTime(pairs as u64);
-        opponents.record(pair(0), now, None);
-        opponents.record(pair(pairs), now, None);
+        opponents.record(&pair(0).into(), now, None);
+        opponents.record(&pair(pairs).into(), now, None);
         assert!(
             is_tracked(&opponents, pair(0))
                 && is_tracked(&opponents, pair(pairs))
@@ -118,7 +130,7 @@ mod tests {
         );
 
         // After the TTL, only players with a newer battle remain.
-        opponents.record(pair(1), now.plus_ms(LAST_OPPONENT_TTL_MS + 1), None);
+        opponents.record(&pair(1).into(), now.plus_ms(LAST_OPPONENT_TTL_MS + 1), None);
         assert!(is_tracked(&opponents, pair(1)) && opponents.last.len() == 2);
     }
 }

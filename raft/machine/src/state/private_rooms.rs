@@ -26,8 +26,8 @@ use crate::ord_map::Retain as _;
 use crate::outcome::Outcome;
 use crate::persistent_rooms;
 use crate::private_rooms::{
-    Member, PRIVATE_ROOM_PLAYERS, PrivateRoom, PrivateRoomChanged, PrivateRoomConfig,
-    PrivateRoomNotice, PrivateRoomRejection, PrivateRoomResult, PrivateRoomStage,
+    Member, PrivateRoom, PrivateRoomChanged, PrivateRoomConfig, PrivateRoomNotice,
+    PrivateRoomRejection, PrivateRoomResult, PrivateRoomStage,
 };
 use crate::rejection::Rejection;
 
@@ -190,7 +190,7 @@ impl Machine {
         self.change_private_room(ctx, code, None, |private_room| {
             let (members, max) = match as_spectator {
                 true => (&mut private_room.spectators, PRIVATE_ROOM_SPECTATORS_MAX),
-                false => (&mut private_room.players, PRIVATE_ROOM_PLAYERS),
+                false => (&mut private_room.players, private_room.config.terms.seats.max()),
             };
             if members.len() >= max {
                 return Err(PrivateRoomRejection::Full);

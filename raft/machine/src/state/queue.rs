@@ -20,6 +20,7 @@ use serde::{Deserialize, Serialize};
 use super::checks::TicketChecks;
 use super::dedup::ScopedKey;
 use super::due::Due;
+use super::invitations::Invitation;
 use super::rematches::{Offers, Rematch};
 use super::rooms::RoomSide;
 use super::rule_set_queues::RuleSetQueues;
@@ -29,7 +30,7 @@ use crate::codec::Added;
 use crate::effect::Effect;
 use crate::ids::{PlayerId, SessionKey};
 use crate::input::Clocks;
-use crate::levels::{PRESENCE_LEVEL, REMATCH_LEVEL};
+use crate::levels::{PRESENCE_LEVEL, REMATCH_LEVEL, SEATING_LEVEL};
 use crate::limits::ROOMS_MAX;
 use crate::queues::QueueConfig;
 
@@ -73,6 +74,7 @@ pub(crate) struct Ticket {
     pub(crate) suspended: Option<LogTime>,
     /// The rematch that it offers, in place of a battle against anyone.
     pub(crate) rematch: Added<Option<Rematch>, REMATCH_LEVEL>,
+    pub(crate) invitation: Added<Invitation, SEATING_LEVEL>,
 }
 
 impl Queue {
@@ -127,6 +129,10 @@ impl Queue {
         self.by_rule_set.remove(session);
         self.checks.remove(session, ticket.position);
         self.offers.remove(session.player, &ticket);
+        if let Some(host) = ticket.invitation.host.as_ref().and_then(|it| self.tickets.get_mut(it))
+        {
+            host.invitation.guests.retain(|guest| guest != session);
+        }
         Some(ticket)
     }
 
@@ -135,6 +141,10 @@ impl Queue {
         self.suspended += usize::from(ticket.suspended.is_some());
         self.order.insert(ticket.position, session.clone());
         self.offers.add(&ticket);
+        if let Some(host) = ticket.invitation.host.as_ref().and_then(|it| self.tickets.get_mut(it))
+        {
+            host.invitation.guests.push(session.clone());
+        }
         self.tickets.insert(session.clone(), ticket);
     }
 
@@ -199,7 +209,7 @@ impl Machine {
                 RoomSide { session: first, team: a.team },
                 RoomSide { session: second, team: b.team },
             ];
-            self.open_room(ctx, pack, sides.into(), a.clocks, None);
+            self.open_room(ctx, pack, sides.into(), (a.clocks, None), None);
         }
     }
 
@@ -211,9 +221,10 @@ impl Machine {
     }
 
     pub(crate) fn drop_ticket(&mut self, ctx: &mut ApplyContext<'_>, session: &SessionKey) {
-        if self.take_ticket(session).is_some() {
+        if let Some(ticket) = self.take_ticket(session) {
             self.record_queue_departure(session);
             ctx.emit(Effect::TicketRemoved { session: session.clone() });
+            self.leave_invitation(ctx, &ticket.invitation);
         }
     }
 

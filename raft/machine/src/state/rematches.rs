@@ -191,8 +191,11 @@ impl Machine {
                     (self.new_room_id(ctx), Assignment { key: None, reference: None, ..hidden });
                 assignments::insert(ctx.records, room, &assignment);
             }
-            let mode = BattleMode { rule_set: rematch.rule_set, rating: None, private_room: None };
-            self.open_room(ctx, pack, sides, clocks, Some(mode));
+            let idle = || CorrespondenceView::new(ctx.records).idle_setup(of);
+            let earlier = self.rooms.get(of).map(|it| (*it.setup).clone()).or_else(idle);
+            let options = earlier.filter(|it| it.pack == pack).and_then(|it| it.options.0);
+            let mode = BattleMode::unrated(rematch.rule_set, None);
+            self.open_room(ctx, pack, sides, (clocks, options), Some(mode));
         }
         for player in std::mem::take(&mut self.queue.offers.changed) {
             ctx.emit(Effect::RematchOffersChanged { player });

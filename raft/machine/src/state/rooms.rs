@@ -150,11 +150,17 @@ impl Rooms {
         rooms.find(|(_, _, room)| room.is_live()).map(|(id, seat, _)| (id, seat))
     }
 
-    /// Returns the live rooms in which any session of this player has a seat, except correspondence battles.
+    /// Returns the live rooms in which any session of this player has a seat, except correspondence battles and those that
+    /// go on without the player.
     pub(crate) fn live_of_player(&self, player: PlayerId) -> impl Iterator<Item = (RoomId, &Room)> {
         let ids = self.by_player.get(&player).into_iter().flat_map(BTreeMap::values).flatten();
         let rooms = ids.filter_map(|id| Some((*id, self.get(*id)?)));
-        rooms.filter(|(_, room)| room.is_live() && !room.is_correspondence())
+        rooms.filter(move |(_, room)| {
+            let has_left = |seat: &SeatState| seat.session.player == player && seat.is_gone();
+            room.is_live()
+                && !room.is_correspondence()
+                && !(room.outlasts_leavers() && room.seats.iter().any(has_left))
+        })
     }
 
     /// Returns the rooms in which any session of this player has a seat, including ended ones.
@@ -288,7 +294,7 @@ impl Machine {
         ctx: &mut ApplyContext<'_>,
         pack: PackRef,
         sides: Seats<RoomSide>,
-        clocks: Clocks,
+        (clocks, options): (Clocks, Option<Arc<str>>),
         mode: Option<BattleMode>,
     ) -> RoomId {
         let id = self.new_room_id(ctx);
@@ -307,6 +313,7 @@ impl Machine {
             at: ctx.now,
             wall: ctx.wall,
             level: Added(if has_level { self.level } else { 0 }),
+            options: Added(options),
         });
         let keys = sides.map(|side| side.session);
         let is_matched = mode.as_ref().is_none_or(|mode| mode.private_room.is_none());

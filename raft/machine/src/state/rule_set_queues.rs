@@ -16,9 +16,10 @@ use crate::ids::{PlayerId, RuleSetId, SessionKey};
 use crate::input::PackRef;
 use crate::levels::{QUEUES_LEVEL, UNRATED_BOTS_LEVEL};
 use crate::limits::{REMATCH_MS, ROOMS_MAX};
-use crate::queues::{BattleMode, Candidate, CandidatePool, Eligibility, QueueConfig, SearchResult};
+use crate::queues::{Candidate, CandidatePool, Eligibility, QueueConfig, SearchResult};
 use crate::ratings::{RATING_START, RatingsView};
 use crate::records::Records;
+use crate::seats::Seats;
 
 /// Per-rule-set queue state of all tickets. Serialized separately because snapshot version 1 has no field for it.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -42,6 +43,24 @@ pub(crate) struct QueueEntry {
     /// Time of the next search; `None` if the ticket waits for another player to join.
     #[serde(rename = "look_at")]
     search_at: Option<LogTime>,
+}
+
+/// The result of a search for a battle's players.
+#[derive(Default)]
+pub(crate) struct FoundPlayers {
+    /// The positions of their tickets, the searching one first.
+    pub(crate) positions: Vec<u64>,
+    pub(crate) can_start: bool,
+    /// The time at which they stop waiting for more, if they are enough.
+    pub(crate) starts_at: Option<LogTime>,
+    /// The time at which another waiting player may become eligible.
+    pub(crate) next_at: Option<LogTime>,
+}
+
+impl FoundPlayers {
+    fn retry_at(&self) -> Option<LogTime> {
+        self.starts_at.into_iter().chain(self.next_at).min()
+    }
 }
 
 impl RuleSetQueues {
@@ -209,17 +228,13 @@ impl Machine {
             && let Some(position) = self.queue.by_rule_set.take_due()
         {
             let Some(session) = self.queue.at_position(position).cloned() else { continue };
-            let found = self.find_opponent(ctx.records, &session, position);
-            if let SearchResult::Opponent(other) = found
-                && let Some(opponent) = self.queue.at_position(other).cloned()
-            {
-                self.open_matched_room(ctx, pack, session, opponent);
+            let found = self.find_players(ctx.records, &session, position);
+            if found.can_start {
+                let sessions = found.positions.iter().filter_map(|it| self.queue.at_position(*it));
+                self.open_matched_room(ctx, pack, sessions.cloned().collect());
                 continue;
             }
-            let retry_at = match found {
-                SearchResult::RetryAt(at) => Some(at.max(ctx.now.plus_ms(1))),
-                SearchResult::Opponent(_) | SearchResult::NoOpponent => None,
-            };
+            let retry_at = found.retry_at().map(|at| at.max(ctx.now.plus_ms(1)));
             // Never reschedule for the current time, even if log time has saturated; that would loop forever.
             self.queue.by_rule_set.schedule_search(
                 &session,
@@ -229,65 +244,93 @@ impl Machine {
         }
     }
 
-    /// Opens a room for two matched tickets. The older ticket gets seat A, and its queue configuration and clocks
-    /// apply.
+    /// Opens a room for matched tickets, in the order of their age. The oldest one's queue configuration and clocks apply.
     pub(crate) fn open_matched_room(
         &mut self,
         ctx: &mut ApplyContext<'_>,
         pack: PackRef,
-        one: SessionKey,
-        other: SessionKey,
+        mut sessions: Vec<SessionKey>,
     ) {
-        let position = |session: &SessionKey| self.queue.get(session).map(|ticket| ticket.position);
-        let keys = if position(&one) <= position(&other) { [one, other] } else { [other, one] };
-        let config = self.queue.by_rule_set.get(&keys[0]).map(|entry| entry.config.clone());
-        let config = config.unwrap_or_else(QueueConfig::casual);
-        let has_bot = self.level >= UNRATED_BOTS_LEVEL && keys.iter().any(|it| it.player.is_bot());
-        let rating = config.rating.filter(|_| !has_bot && !keys[0].is_invitation());
-        let mode = BattleMode { rule_set: config.rule_set, rating, private_room: None };
-        let [a, b] = keys;
-        if let (Some(first), Some(second)) = (self.take_ticket(&a), self.take_ticket(&b)) {
-            let clocks = if b.is_away() && !a.is_away() { second.clocks } else { first.clocks };
-            for session in [&a, &b].into_iter().filter(|session| session.is_away()) {
-                ctx.emit(Effect::TicketRemoved { session: session.clone() });
-            }
-            let sides = [
-                RoomSide { session: a, team: first.team },
-                RoomSide { session: b, team: second.team },
-            ];
-            self.open_room(ctx, pack, sides.into(), clocks, Some(mode));
+        sessions.sort_by_key(|session| self.queue.get(session).map(|ticket| ticket.position));
+        let Some(first) = sessions.first() else { return };
+        let config = self.queue.by_rule_set.get(first).map(|entry| entry.config.clone());
+        let has_bot =
+            self.level >= UNRATED_BOTS_LEVEL && sessions.iter().any(|it| it.player.is_bot());
+        let mode =
+            config.unwrap_or_else(QueueConfig::casual).mode(!has_bot && !first.is_invitation());
+        let take = |session: SessionKey| Some((self.take_ticket(&session)?, session));
+        let Some(tickets) = Seats::new(sessions.into_iter().filter_map(take).collect()) else {
+            return;
+        };
+        let away = || tickets.iter().filter(|(_, session)| session.is_away());
+        let Some((oldest, _)) = away().chain(&tickets).next() else { return };
+        let conditions = (oldest.clocks, oldest.invitation.terms.options.clone());
+        for (_, session) in away() {
+            ctx.emit(Effect::TicketRemoved { session: session.clone() });
         }
+        let sides = tickets.map(|(ticket, session)| RoomSide { session, team: ticket.team });
+        self.open_room(ctx, pack, sides, conditions, Some(mode));
     }
 
-    /// Searches for an opponent for a pairable ticket.
-    pub(crate) fn find_opponent(
+    /// Searches for the other players of a pairable ticket's battle. Each must be eligible for all that were found before.
+    pub(crate) fn find_players(
         &self,
         records: &dyn Records,
         session: &SessionKey,
         position: u64,
-    ) -> SearchResult {
-        let Some(entry) = self.queue.by_rule_set.get(session) else {
-            return SearchResult::NoOpponent;
+    ) -> FoundPlayers {
+        let mut found = FoundPlayers { positions: vec![position], ..FoundPlayers::default() };
+        let Some(QueueEntry { config, .. }) = self.queue.by_rule_set.get(session) else {
+            return found;
         };
-        let Some(pool) = self.queue.by_rule_set.candidates(&entry.config.rule_set) else {
-            return SearchResult::NoOpponent;
-        };
-        pool.find_opponent(position, entry.config.pairing, self.now, |one, other| {
-            self.eligibility(records, pool, one, other)
-        })
+        let Some(pool) = self.queue.by_rule_set.candidates(&config.rule_set) else { return found };
+        let range = config.seating.range;
+        while found.positions.len() < range.max() {
+            let eligibility = |own: &Candidate, other: &Candidate| {
+                let mut partners = found.positions[1..].iter().filter_map(|it| pool.get(*it));
+                let excludes = |it: &Candidate| {
+                    it.player == other.player
+                        || BlocksView::new(records).is_either_blocked(it.player, other.player)
+                };
+                match partners.any(excludes) {
+                    true => Eligibility::Never,
+                    false => self.eligibility(records, (pool, config), own, other),
+                }
+            };
+            match pool.find_opponent(position, config.pairing, self.now, eligibility) {
+                SearchResult::Opponent(other) => found.positions.push(other),
+                SearchResult::RetryAt(at) => {
+                    found.next_at = Some(at);
+                    break;
+                }
+                SearchResult::NoOpponent => break,
+            }
+        }
+        let oldest = found.positions.iter().filter_map(|it| Some(pool.get(*it)?.since)).min();
+        let wait_ms = u64::from(config.seating.fill_after_s) * 1_000;
+        found.starts_at = oldest
+            .filter(|_| found.positions.len() >= range.queue_min())
+            .map(|it| it.plus_ms(wait_ms));
+        found.can_start = found
+            .starts_at
+            .is_some_and(|at| at <= self.now || found.positions.len() == range.max());
+        found
     }
 
     /// Returns whether two players may be paired, ignoring their ratings.
     pub(crate) fn eligibility(
         &self,
         records: &dyn Records,
-        pool: &CandidatePool,
+        (pool, config): (&CandidatePool, &QueueConfig),
         one: &Candidate,
         other: &Candidate,
     ) -> Eligibility {
         let (a, b) = (one.player, other.player);
         if BlocksView::new(records).is_either_blocked(a, b) {
             return Eligibility::Never;
+        }
+        if config.seating.range.max() > 2 {
+            return Eligibility::Now;
         }
         let rematch_at = one.since.max(other.since).plus_ms(REMATCH_MS);
         let allowed_at = self.last_opponents.until(a, b).map(|until| until.min(rematch_at));

@@ -10,8 +10,8 @@
 //! * A session that was connected when the seat was lost, or was lost with it, never can: a second tab must not take
 //!   over the battle. These sessions are recorded with the loss.
 //!
-//! If a grace period ends while the opponent is also disconnected, it is extended to the end of the opponent's. If
-//! neither has returned by then, the battle is aborted: an outage has no winner.
+//! If a grace period ends while all other players are also disconnected, it is extended to the end of the last one. If
+//! nobody has returned by then, the battle is aborted: an outage has no winner.
 //!
 //! A session that was bound to a seat has *inherited* the battle, and its player may be unaware of that. If they queue
 //! from that session, they therefore leave the battle first. Once a bound session has sent an input, the player is
@@ -161,9 +161,10 @@ impl Machine {
         if room.is_correspondence() {
             return self.expire_vacancy(ctx, id, seat);
         }
-        // The last deadline of the other seats, if they are all lost.
-        let deadlines =
-            room.seats.others(seat).map(|other| Some(room.seat(other).lost()?.deadline));
+        // The last deadline of the players who have not left, if they are all lost.
+        let others =
+            room.seats.others(seat).map(|other| room.seat(other)).filter(|it| !it.is_gone());
+        let deadlines = others.map(|other| Some(other.lost()?.deadline));
         let others = deadlines.reduce(|one, other| Some(one?.max(other?))).flatten();
         match others.filter(|_| self.level >= PRESENCE_LEVEL && !room.is_forfeited()) {
             None => self.leave_battle(ctx, id, seat, LeaveReason::GraceExpired),

@@ -7,7 +7,7 @@ use crate::clock::LogTime;
 use crate::ids::{PlayerId, PrivateRoomCode, RoomId, SessionKey};
 use crate::limits::ROOMS_MAX;
 use crate::private_rooms::PrivateRoom;
-use crate::queues::{Candidate, Eligibility, Pairing, QueueConfig, SearchResult};
+use crate::queues::{Candidate, Eligibility, Pairing, QueueConfig};
 use crate::records::Records;
 use crate::state::Machine;
 
@@ -58,6 +58,16 @@ pub enum WaitReason {
         /// Time from which both tickets accept it.
         until: LogTime,
     },
+    /// Some players are available, but fewer than the battle needs.
+    TooFewPlayers {
+        /// The number that is missing.
+        missing: usize,
+    },
+    /// Enough players are available, and they wait for more.
+    Filling {
+        /// Time at which they start anyway.
+        until: LogTime,
+    },
     /// An opponent is available, and pairing is imminent.
     OpponentFound,
 }
@@ -65,7 +75,7 @@ pub enum WaitReason {
 impl TicketView<'_> {
     /// Returns whether whoever has the ticket's code may accept it.
     pub fn is_invitation(&self) -> bool {
-        self.session.is_invitation() && self.rematch.is_none()
+        self.session.is_invitation() && self.rematch.is_none() && self.invitation.host.is_none()
     }
 }
 
@@ -128,7 +138,7 @@ impl Machine {
         } else if others == 0 {
             WaitReason::Alone
         } else {
-            self.no_match_reason(records, session, ticket.position, queue.pairing)
+            self.no_match_reason(records, session, ticket.position, queue)
         };
         Some(WaitStatus {
             queue,
@@ -151,24 +161,32 @@ impl Machine {
         records: &dyn Records,
         session: &SessionKey,
         position: u64,
-        pairing: Pairing,
+        queue: &QueueConfig,
     ) -> WaitReason {
-        let until = match self.find_opponent(records, session, position) {
-            SearchResult::Opponent(_) => return WaitReason::OpponentFound,
-            SearchResult::RetryAt(until) => until,
-            SearchResult::NoOpponent => return WaitReason::NoEligibleOpponent,
+        let found = self.find_players(records, session, position);
+        let until = match (found.starts_at, found.next_at, found.positions.len()) {
+            _ if found.can_start => return WaitReason::OpponentFound,
+            (Some(until), ..) => return WaitReason::Filling { until },
+            (None, Some(until), 1) => until,
+            (None, None, 1) => return WaitReason::NoEligibleOpponent,
+            (None, _, count) => {
+                return WaitReason::TooFewPlayers {
+                    missing: queue.seating.range.queue_min() - count,
+                };
+            }
         };
         let entry = self.queue.by_rule_set.get(session);
         let pool =
             entry.and_then(|entry| self.queue.by_rule_set.candidates(&entry.config.rule_set));
         let Some(pool) = pool else { return WaitReason::Alone };
-        let eligibility =
-            |one: &Candidate, other: &Candidate| self.eligibility(records, pool, one, other);
+        let eligibility = |one: &Candidate, other: &Candidate| {
+            self.eligibility(records, (pool, queue), one, other)
+        };
         let eligible_now = |one: &Candidate, other: &Candidate| match eligibility(one, other) {
             Eligibility::Now => Eligibility::Now,
             Eligibility::From(_) | Eligibility::Never => Eligibility::Never,
         };
-        match pairing {
+        match queue.pairing {
             Pairing::ByRating(_) => match pool.nearest_difference(position, eligible_now) {
                 Some(difference) => WaitReason::TooFarApart { difference, until },
                 None => WaitReason::RematchDelayed { until },

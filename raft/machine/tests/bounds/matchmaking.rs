@@ -50,6 +50,7 @@ fn config() -> PrivateRoomConfig {
         transport: "auto".into(),
         pack_lock: None,
         asset_lock: None,
+        terms: Default::default(),
     }
 }
 
@@ -224,6 +225,7 @@ fn private_room_settings_and_teams_are_size_limited() {
         team: text(length),
         rule_set: rule_set.clone(),
         clocks,
+        terms: Default::default(),
     };
     world.assert_rejected(start(TEAM_BYTES_MAX + 1), &Rejection::TeamTooLarge);
     assert_eq!(opened(&world.ok(start(TEAM_BYTES_MAX))).len(), 1);

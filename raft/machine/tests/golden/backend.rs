@@ -2,10 +2,11 @@
 
 use serverv2_machine::{
     AddTime, Added, AdvanceRestore, AssignedSeat, Assignment, ChangeWebhooks, Clocks, Command,
-    DeclineRematch, Digest, Effect, EndLogins, Entry, FinalResult, JoinChecked, JoinQueue,
-    LinkPlayer, LogTime, Machine, MemoryRecords, News, NodeUp, QueueConfig, RaiseLevel,
-    RecordRoundTrip, RecordTurn, RestoreStep, RoomId, RuleSetChoice, Seat, SessionKey, SetHoliday,
-    SetWebhooks, StartBattle, Turn, WebhookChange,
+    DeclineRematch, Digest, Effect, EndLogins, EndReason, Entry, FinalResult, JoinChecked,
+    JoinQueue, LinkPlayer, LogTime, Machine, MemoryRecords, News, NodeUp, Outcome, PostTicket,
+    QueueConfig, RaiseLevel, RecordRoundTrip, RecordTurn, RestoreStep, RoomId, RuleSetChoice, Seat,
+    SeatRange, Seating, SessionKey, SetHoliday, SetWebhooks, Sides, StartBattle, Terms, Turn,
+    WantedOpponent, WebhookChange,
 };
 
 use crate::{player, proposal, scripted_pack, scripted_state_with};
@@ -25,6 +26,7 @@ fn start() -> Command {
         clocks: Clocks::correspondence(259_200, 0),
         ready_ms: 90_000,
         assignment: Assignment { key, request, reference: Some("cüp/1".into()), is_listed: false },
+        options: Default::default(),
     };
     start.into()
 }
@@ -32,7 +34,14 @@ fn start() -> Command {
 fn commands(room: RoomId) -> [(&'static str, Command); 7] {
     let deadline = Some(LogTime(259_200_000));
     let (deadlines, warning_ms) = (Added([deadline, None].into()), Added(3_600_000));
-    let turn = Turn { after: 2, prompts: [Some(1), None].into(), deadline, deadlines, warning_ms };
+    let turn = Turn {
+        after: 2,
+        prompts: [Some(1), None].into(),
+        deadline,
+        deadlines,
+        warning_ms,
+        left: Default::default(),
+    };
     let news = Added(vec![News { input: 2, seat: Seat::B, name: "draw offer".into() }]);
     let change = |change| ChangeWebhooks { change }.into();
     [
@@ -46,28 +55,38 @@ fn commands(room: RoomId) -> [(&'static str, Command); 7] {
     ]
 }
 
-fn offer_rematch(of: RoomId) -> Command {
+fn join(rematch_of: Option<RoomId>) -> JoinChecked {
     let session = SessionKey { player: player("ann"), session: "tab".parse().unwrap() };
     let (socket, clocks) = ("k".parse().unwrap(), Clocks::live(30, 900, 1_000));
-    let offer = JoinChecked {
+    JoinChecked {
         join: JoinQueue { session, socket, team: "null".into(), clocks },
         queue: QueueConfig::casual(),
         known: None,
         pack: scripted_pack(5),
         choice: RuleSetChoice::Default,
-        rematch_of: Added(Some(of)),
-    };
-    offer.into()
+        rematch_of: Added(rematch_of),
+    }
+}
+
+fn invite_four() -> Command {
+    let (seats, mut request) = (SeatRange::new(4, 4).unwrap(), join(None));
+    let sides = Sides(vec![vec![Seat::A, Seat::C], vec![Seat::B, Seat::D]]);
+    *request.queue.seating = Seating { range: seats, fill_after_s: 20, sides };
+    let terms = Added(Terms { seats, options: Some(r#"{"rounds":3}"#.into()) });
+    PostTicket { request, opponent: WantedOpponent::Invited, terms }.into()
 }
 
 /// Returns an entry for every command, and for each kind of step.
 pub(crate) fn entries() -> Vec<(&'static str, Entry)> {
     let room = "room-________________".parse().unwrap();
     let restore = |step| AdvanceRestore { step }.into();
-    let result =
-        FinalResult { room, is_aborted: false, winner: Some(Seat::B), reason: "mate".into() };
+    let result = FinalResult {
+        room,
+        outcome: Some(Outcome::lost_by(3, Seat::B, EndReason::Rules)),
+        reason: "mate".into(),
+    };
     let link = LinkPlayer { player: player("ann"), external_id: "üser-7".into() };
-    let others: [(&str, Command); 11] = [
+    let others: [(&str, Command); 12] = [
         ("start-battle", start()),
         ("record-round-trip", RecordRoundTrip { room, seat: Seat::B, ms: 300 }.into()),
         ("resend", ChangeWebhooks { change: WebhookChange::Resend(1, 9) }.into()),
@@ -77,8 +96,9 @@ pub(crate) fn entries() -> Vec<(&'static str, Entry)> {
         ("restore-links", restore(RestoreStep::Links(vec![link]))),
         ("restore-reconciled", restore(RestoreStep::Reconciled)),
         ("restore-turns", restore(RestoreStep::AnnounceTurns)),
-        ("offer-rematch", offer_rematch(room)),
+        ("offer-rematch", join(Some(room)).into()),
         ("decline-rematch", DeclineRematch { player: player("ann"), of: room }.into()),
+        ("invite-four", invite_four()),
     ];
     let to_named_entry = |(number, (name, command))| {
         (name, Entry { floors: Vec::new(), proposals: vec![proposal(number, None, command)] })

@@ -24,6 +24,7 @@ pub(crate) fn entries_with_checks() -> Vec<(&'static str, Entry)> {
         team: Some("[3]".into()),
         rule_set: "cup".parse().unwrap(),
         clocks: CLOCKS,
+        terms: Default::default(),
     };
     let others = vec![CheckedTeam::new(player("bob"), "[1]", "[2]".into())];
     let commands: [(&str, Command); 6] = [

@@ -69,7 +69,10 @@ pub(crate) fn entries_of_level_5() -> Vec<(&'static str, Entry)> {
         ("party-return", change(PrivateRoomChange::Return)),
         (
             "party-rules",
-            change(PrivateRoomChange::SetRules { rule_set: "casual".parse().unwrap() }),
+            change(PrivateRoomChange::SetRules {
+                rule_set: "casual".parse().unwrap(),
+                terms: Default::default(),
+            }),
         ),
         ("start-party", start("ann", "ranked").into()),
     ];
@@ -203,7 +206,13 @@ fn join(name: &str, rule_set: &str, known: Option<Rating>) -> JoinRuleSetQueue {
     let rule_set = rule_set.parse().unwrap();
     JoinRuleSetQueue {
         join,
-        queue: QueueConfig { rule_set, pairing, rating, battles_at_once },
+        queue: QueueConfig {
+            rule_set,
+            pairing,
+            rating,
+            battles_at_once,
+            seating: Default::default(),
+        },
         known,
     }
 }
@@ -237,6 +246,7 @@ pub(crate) fn config(rule_set: &str) -> PrivateRoomConfig {
         transport: "auto".into(),
         pack_lock: None,
         asset_lock: None,
+        terms: Default::default(),
     }
 }
 
@@ -265,5 +275,11 @@ fn join_command(name: &str, code: &PrivateRoomCode) -> JoinPrivateRoom {
 
 fn start(name: &str, rule_set: &str) -> StartPrivateRoom {
     let (session, rule_set) = (session(name, "1"), rule_set.parse().unwrap());
-    StartPrivateRoom { session, team: Some("[3]".into()), rule_set, clocks: CLOCKS }
+    StartPrivateRoom {
+        session,
+        team: Some("[3]".into()),
+        rule_set,
+        clocks: CLOCKS,
+        terms: Default::default(),
+    }
 }

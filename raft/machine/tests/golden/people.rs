@@ -92,5 +92,5 @@ fn post(name: &str, opponent: WantedOpponent) -> Command {
     let (queue, choice) = (QueueConfig::casual(), RuleSetChoice::Default);
     let request =
         JoinChecked { join, queue, known: None, pack: pack(), choice, rematch_of: Added(None) };
-    PostTicket { request, opponent }.into()
+    PostTicket { request, opponent, terms: Default::default() }.into()
 }

@@ -6,8 +6,8 @@ use serverv2_machine::{
     AddTime, Added, AssignedSeat, Assignment, ChangeWebhooks, Clocks, Command, CorrespondenceView,
     DeclineRematch, Digest, EndLogins, JoinChecked, JoinQueue, LeaveCorrespondence, LinkPlayer,
     Machine, MemoryRecords, OpenCorrespondence, PostTicket, RecordTurn, Records, RemoveWebhooks,
-    RoomId, RuleSetChoice, SessionKey, SetHoliday, SetWebhooks, StartBattle, Turn, WantedOpponent,
-    WebhookChange, WebhooksView,
+    RoomId, RuleSetChoice, SeatRange, SessionKey, SetHoliday, SetWebhooks, StartBattle, Terms,
+    Turn, WantedOpponent, WebhookChange, WebhooksView,
 };
 
 use crate::steps::{Actor, actor};
@@ -47,9 +47,13 @@ pub(crate) fn command(
         let rematch_of = Added(rematch_of);
         let pack = machine.active_pack().unwrap().clone();
         let choice = RuleSetChoice::Default;
+        let size = queue.seating.range.max();
+        let seats = SeatRange::new(size, size).filter(|_| opponent == WantedOpponent::Invited);
+        let terms = Added(Terms { seats: seats.unwrap_or_default(), options: None });
         PostTicket {
             request: JoinChecked { join, queue, known: None, pack, choice, rematch_of },
             opponent,
+            terms,
         }
     };
     let post = |opponent| post_for(opponent, None);
@@ -57,9 +61,9 @@ pub(crate) fn command(
         28..33 => post_for(WantedOpponent::Anyone, Some(room)).into(),
         33 => DeclineRematch { player: session.player, of: room }.into(),
         34..40 => offer_live_rematch(session, room, machine),
-        0..4 => post(WantedOpponent::Anyone).into(),
-        4 => post(WantedOpponent::Invited).into(),
-        5 => {
+        0..3 => post(WantedOpponent::Anyone).into(),
+        3 => post(WantedOpponent::Invited).into(),
+        4..6 => {
             let mut keys = machine.all_tickets().map(|ticket| ticket.session);
             let inviter = keys.find(|key| key.is_invitation()).unwrap_or(&session);
             post(WantedOpponent::Inviter(inviter.clone())).into()
@@ -122,6 +126,7 @@ fn start_battle(choice: usize, session: &SessionKey, machine: &Machine, is_live:
         clocks: if is_live { Clocks::live(30, 900, 20_000) } else { CLOCKS },
         ready_ms: 90_000,
         assignment: Assignment { key, request, reference: None, is_listed: true },
+        options: Default::default(),
     };
     start.into()
 }

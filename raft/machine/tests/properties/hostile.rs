@@ -115,7 +115,8 @@ pub(crate) fn command(
         }
         36 => {
             let rule_set = extreme_queue_config().rule_set;
-            StartPrivateRoom { session, team: None, rule_set, clocks }.into()
+            StartPrivateRoom { session, team: None, rule_set, clocks, terms: Default::default() }
+                .into()
         }
         37 => PauseClocks { room, seat: by, ms: u32::MAX }.into(),
         38 => SaveCheckpoint { room, after: u32::MAX, bytes: Blob([selector].into()) }.into(),
@@ -140,7 +141,13 @@ fn extreme_queue_config() -> QueueConfig {
     let max = u32::MAX;
     let window = RatingWindow { initial: max, per_second: max, max: 0, timeout_s: max };
     let (pairing, rating) = (Pairing::ByRating(window), Some(RatingSystem::Glicko2));
-    QueueConfig { rule_set: "strange".parse().unwrap(), pairing, rating, battles_at_once: max }
+    QueueConfig {
+        rule_set: "strange".parse().unwrap(),
+        pairing,
+        rating,
+        battles_at_once: max,
+        seating: Default::default(),
+    }
 }
 
 fn extreme_rating() -> Rating {

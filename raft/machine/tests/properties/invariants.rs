@@ -13,7 +13,7 @@ use serverv2_machine::limits::{
     SESSIONS_PER_PLAYER_MAX, TEAM_BYTES_MAX, TICKETS_MAX, TOKEN_FAMILIES_MAX,
 };
 use serverv2_machine::{
-    Applied, Effect, Input, Machine, MemoryRecords, PacksView, PlayerId, Records, Seat, SessionKey,
+    Applied, Effect, Input, Machine, MemoryRecords, PacksView, PlayerId, Records, SessionKey,
     Snapshot, WaitReason,
 };
 
@@ -103,10 +103,10 @@ fn matched_ticket_is_removed(machine: &Machine, applied: &Applied) -> CheckResul
 
 fn seats_belong_to_different_players(machine: &Machine) -> CheckResult {
     for room in machine.rooms() {
-        let [a, b] = [Seat::A, Seat::B].map(|seat| room.seat(seat).session.player);
-        prop_assert_ne!(a, b);
+        let players = room.seats.each_ref().map(|seat| seat.session.player);
+        prop_assert_eq!(players.iter().collect::<BTreeSet<_>>().len(), players.count());
         // A seat may pass to another session, but never to another player.
-        prop_assert_eq!(room.setup.player_ids(), [a, b].into());
+        prop_assert_eq!(room.setup.player_ids(), players);
     }
     Ok(())
 }
@@ -182,9 +182,9 @@ fn no_ticket_has_available_opponent(
 
 fn counts_and_indexes_are_consistent(machine: &Machine) -> CheckResult {
     let counts = machine.counts();
-    let live = machine.rooms().filter(|room| room.is_live()).count();
+    let live = machine.rooms().filter(|room| room.is_live());
     prop_assert_eq!(counts.rooms, machine.rooms().count());
-    prop_assert_eq!(counts.players_in_rooms, 2 * live);
+    prop_assert_eq!(counts.players_in_rooms, live.map(|room| room.seats.count()).sum::<usize>());
     prop_assert_eq!(counts.tickets, machine.all_tickets().count());
     let players: BTreeSet<PlayerId> = machine.sessions().map(|(key, _)| key.player).collect();
     prop_assert_eq!(counts.online_players, players.len());

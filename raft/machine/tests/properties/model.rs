@@ -15,6 +15,7 @@ pub(crate) struct EffectModel {
     sessions: BTreeSet<SessionKey>,
     tickets: BTreeSet<SessionKey>,
     inputs: BTreeMap<RoomId, u32>,
+    seats: BTreeMap<RoomId, usize>,
     live: BTreeSet<RoomId>,
     /// Correspondence battles, which keep their inputs while they are not in memory.
     games: BTreeSet<RoomId>,
@@ -57,7 +58,7 @@ impl EffectModel {
                 );
             }
             Effect::RoomOpened { room, setup, .. } => {
-                prop_assert!(setup.players[Seat::A].player != setup.players[Seat::B].player);
+                self.seats.insert(*room, setup.players.count());
                 prop_assert!(self.live.insert(*room), "opened twice");
                 self.inputs.insert(*room, 0);
                 if setup.clocks.is_correspondence() {
@@ -99,6 +100,7 @@ impl EffectModel {
             }
             Effect::SeatBound { .. }
             | Effect::GameSeat { .. }
+            | Effect::SeatLeft { .. }
             | Effect::CorrespondenceChanged { .. }
             | Effect::RematchOffersChanged { .. }
             | Effect::RematchDeclined { .. }
@@ -154,7 +156,7 @@ impl EffectModel {
         let counts = machine.counts();
         prop_assert_eq!(
             counts.players_in_rooms,
-            2 * self.live.iter().filter(|it| is_loaded(it)).count()
+            self.live.iter().filter(|it| is_loaded(it)).map(|it| self.seats[it]).sum::<usize>()
         );
         prop_assert_eq!(counts.rooms, rooms.len());
         prop_assert_eq!(counts.tickets, tickets.len());

@@ -10,10 +10,11 @@ use serverv2_machine::limits::{
     TEAM_BYTES_MAX,
 };
 use serverv2_machine::{
-    Applied, ChangePrivateRoom, Clocks, CodeHash, Command, Effect, HashedPassword, InPrivateRoom,
-    JoinPrivateRoom, Machine, Member, OpenPersistentRoom, OpenPrivateRoom, PRIVATE_ROOM_PLAYERS,
-    PlayerId, PrivateRoom, PrivateRoomChange, PrivateRoomChanged, PrivateRoomCode,
-    PrivateRoomConfig, PrivateRoomStage, Reply, RuleSetId, SessionKey, StartPrivateRoom,
+    Added, Applied, ChangePrivateRoom, Clocks, CodeHash, Command, Effect, HashedPassword,
+    InPrivateRoom, JoinPrivateRoom, Machine, Member, OpenPersistentRoom, OpenPrivateRoom, PlayerId,
+    PrivateRoom, PrivateRoomChange, PrivateRoomChanged, PrivateRoomCode, PrivateRoomConfig,
+    PrivateRoomStage, Reply, RuleSetId, SEATING_LEVEL, SeatRange, SessionKey, StartPrivateRoom,
+    Terms,
 };
 
 use crate::steps::{Actor, actor};
@@ -107,8 +108,10 @@ pub(crate) fn command(
         10..15 => {
             let clocks = Clocks::live(30, 900, 1);
             let clocks = if step.action == 10 { crate::correspondence::CLOCKS } else { clocks };
+            let terms = private_room.map(|it| it.config.terms.clone()).unwrap_or_default();
             let (session, team) = (host().unwrap_or(session), Some(team(is_invalid)));
-            return StartPrivateRoom { session, team, rule_set: current_rule_set, clocks }.into();
+            return StartPrivateRoom { session, team, rule_set: current_rule_set, clocks, terms }
+                .into();
         }
         15..20 => {
             let team = (step.action > 15).then(|| team(is_invalid));
@@ -139,6 +142,14 @@ fn team(is_invalid: bool) -> Arc<str> {
     "x".repeat(if is_invalid { TEAM_BYTES_MAX + 1 } else { 2 }).into()
 }
 
+/// Returns the terms of a configuration. The first is for one to three players.
+fn terms(variant: usize) -> Added<Terms, SEATING_LEVEL> {
+    Added(Terms {
+        seats: SeatRange::new(1, 3).filter(|_| variant == 0).unwrap_or_default(),
+        options: None,
+    })
+}
+
 /// Returns one of three configurations. One has a password and one is peer-to-peer. If `is_invalid` is set, the pack
 /// lock is oversized.
 fn config(variant: usize, is_invalid: bool) -> PrivateRoomConfig {
@@ -151,6 +162,7 @@ fn config(variant: usize, is_invalid: bool) -> PrivateRoomConfig {
         transport: "auto".into(),
         pack_lock: is_invalid.then(|| "x".repeat(PRIVATE_ROOM_LOCK_BYTES_MAX + 1).into()),
         asset_lock: None,
+        terms: terms(variant),
     }
 }
 
@@ -255,7 +267,7 @@ fn host_is_a_member(machine: &Machine) -> CheckResult {
 fn member_limits_hold(machine: &Machine) -> CheckResult {
     let mut of_player: BTreeMap<PlayerId, usize> = BTreeMap::new();
     for private_room in machine.private_rooms() {
-        prop_assert!(private_room.players.len() <= PRIVATE_ROOM_PLAYERS);
+        prop_assert!(private_room.players.len() <= terms(0).seats.max());
         prop_assert!(private_room.spectators.len() <= PRIVATE_ROOM_SPECTATORS_MAX);
         let teams = private_room.members().filter_map(|member| member.team.as_ref());
         prop_assert!(teams.fold(0, |most, team| most.max(team.len())) <= TEAM_BYTES_MAX);

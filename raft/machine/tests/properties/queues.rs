@@ -11,7 +11,8 @@ use serverv2_machine::{
     Added, Applied, BattleMode, BlockPlayer, BlocksView, Clocks, Command, Effect, JoinChecked,
     JoinQueue, JoinRuleSetQueue, Machine, MarkRatingsStored, MemoryRecords, Pairing, PlayerId,
     QueueConfig, RATING_START, Rating, RatingSystem, RatingWindow, RatingsView, Readmission,
-    RecheckTicket, Records, RoomId, RuleSetChoice, RuleSetId, Seat, SessionKey, SocketId,
+    RecheckTicket, Records, RoomId, RuleSetChoice, RuleSetId, SeatRange, Seating, Seats,
+    SessionKey, SocketId,
 };
 
 use crate::steps::{Actor, actor};
@@ -102,7 +103,7 @@ pub(crate) fn command(
     }
 }
 
-/// Returns one of three queue configurations. The first is also the default for legacy clients.
+/// Returns one of three queue configurations. The first is also the default for legacy clients, and the last has up to three seats.
 pub(crate) fn queue_config(queue_index: u8) -> QueueConfig {
     // The window is narrow enough for one win to matter, and its timeout short enough for some pauses to exceed it.
     let window = RatingWindow { initial: 20, per_second: 5, max: 60, timeout_s: 30 };
@@ -113,13 +114,21 @@ pub(crate) fn queue_config(queue_index: u8) -> QueueConfig {
         _ => ("steady", RatingSystem::Glicko2, 0),
     };
     let rule_set = rule_set.parse().unwrap();
-    QueueConfig { rule_set, pairing, rating: Some(rating), battles_at_once }
+    let range = SeatRange::new(2, 3).filter(|_| queue_index > 1);
+    let seating = range.map(|range| Seating { range, fill_after_s: 5, ..Seating::default() });
+    QueueConfig {
+        rule_set,
+        pairing,
+        rating: Some(rating),
+        battles_at_once,
+        seating: Added(seating.unwrap_or_default()),
+    }
 }
 
 /// Model built from the effects, plus one lookup of each battle's mode.
 #[derive(Default)]
 pub(crate) struct QueueModel {
-    live: BTreeMap<RoomId, ([PlayerId; 2], Option<BattleMode>)>,
+    live: BTreeMap<RoomId, (Seats<PlayerId>, Option<BattleMode>)>,
     /// Correspondence battles, which do not count towards a limit on battles at once.
     games: BTreeSet<RoomId>,
     /// Wins, losses and draws.
@@ -142,7 +151,7 @@ impl QueueModel {
         for effect in &applied.effects {
             match effect {
                 Effect::RoomOpened { room, setup, .. } => {
-                    let players = [Seat::A, Seat::B].map(|seat| setup.players[seat].player);
+                    let players = setup.player_ids();
                     let mode = machine.room(*room).and_then(|view| view.mode).cloned();
                     if let Some(mode) = mode.as_ref().filter(|mode| mode.private_room.is_none())
                         && !matches!(applied.outcome, Ok(serverv2_machine::Reply::Started(_)))
@@ -153,8 +162,15 @@ impl QueueModel {
                             .iter()
                             .any(|seat| seat.session.as_str().contains("invitation"))
                     {
-                        self.blocked_players_are_never_paired(players, records)?;
-                        self.concurrent_battle_limit_holds(players, mode)?;
+                        for (seat, &player) in players.entries() {
+                            for other in players.others(seat) {
+                                self.blocked_players_are_never_paired(
+                                    [player, players[other]],
+                                    records,
+                                )?;
+                            }
+                        }
+                        self.concurrent_battle_limit_holds(players.as_slice(), mode)?;
                     }
                     if setup.clocks.is_correspondence() {
                         self.games.insert(*room);
@@ -166,9 +182,8 @@ impl QueueModel {
                     let Some(outcome) = outcome.filter(|_| mode.rating.is_some()) else {
                         continue;
                     };
-                    for (seat, player) in [Seat::A, Seat::B].into_iter().zip(players) {
-                        let result_index =
-                            outcome.sole_winner().map_or(2, |winner| usize::from(winner != seat));
+                    for (seat, &player) in players.entries() {
+                        let result_index = crate::reports::score_index(outcome, seat);
                         let key = (mode.rule_set.clone(), player);
                         self.scores.entry(key).or_default()[result_index] += 1;
                     }
@@ -210,7 +225,7 @@ impl QueueModel {
 
     fn concurrent_battle_limit_holds(
         &self,
-        players: [PlayerId; 2],
+        players: &[PlayerId],
         mode: &BattleMode,
     ) -> Result<(), TestCaseError> {
         if mode.rule_set == queue_config(1).rule_set {

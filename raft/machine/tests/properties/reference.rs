@@ -145,7 +145,7 @@ impl Reference {
                 let (room, by) = own.unwrap_or_else(|| (self.room(room), Seat::A));
                 let input = match kind {
                     0 => Input::Select(by, "{}".into()),
-                    1 => Input::Select(Seat::ALL[1 - by.index()], "{}".into()),
+                    1 => Input::Select(Seat::ALL[by.index() ^ 1], "{}".into()),
                     2 => Input::Tick,
                     3 => Input::Surrender(by),
                     _ => Input::Ready(by),
@@ -158,8 +158,9 @@ impl Reference {
             }
             Step::End { room, wrong_after, winner } => {
                 let (room, after) = self.room_after(room, wrong_after);
-                let winner = [Seat::A, Seat::B].get(usize::from(winner)).copied();
-                let outcome = Outcome::new(2, winner, EndReason::AllPetFainted);
+                let seats = self.machine.room(room).map_or(2, |it| it.seats.count());
+                let winner = Seat::ALL[..seats].get(usize::from(winner)).copied();
+                let outcome = Outcome::new(seats, winner, EndReason::AllPetFainted);
                 (self.live(2), EndBattle { room, after, outcome, digest: Digest([1; 32]) }.into())
             }
             Step::Abort { room, wrong_after, with_message } => {

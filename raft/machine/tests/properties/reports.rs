@@ -7,8 +7,8 @@ use proptest::test_runner::TestCaseError;
 use serverv2_machine::limits::{PENDING_BYTES_MAX, PENDING_REPORTS_MAX};
 use serverv2_machine::{
     Applied, Blob, CloseStaleReports, Command, Effect, ExpireReports, MemoryRecords, MissingReason,
-    PlayerId, Records, Rendered, ReportId, ReportMessages, ReportRow, ReportStatistics,
-    ReportsView, RoomId, Seat, SetReports, StoreReport, WallTime,
+    Outcome, PlayerId, Records, Rendered, ReportId, ReportMessages, ReportRow, ReportStatistics,
+    ReportsView, RoomId, Score, Seat, Seats, SetReports, StoreReport, WallTime,
 };
 
 /// A step that affects reports.
@@ -57,8 +57,8 @@ pub(crate) fn command(step: ReportStep, room: impl FnOnce(usize) -> RoomId) -> C
 /// Model of all battles, built only from the effects.
 #[derive(Default)]
 pub(crate) struct ReportModel {
-    players: BTreeMap<RoomId, [PlayerId; 2]>,
-    results: BTreeMap<RoomId, Option<Option<Seat>>>,
+    players: BTreeMap<RoomId, Seats<PlayerId>>,
+    results: BTreeMap<RoomId, Option<Outcome>>,
     stats: BTreeMap<PlayerId, [u64; 3]>,
 }
 
@@ -67,18 +67,17 @@ impl ReportModel {
         for effect in &applied.effects {
             match effect {
                 Effect::RoomOpened { room, setup, .. } => {
-                    let players = [Seat::A, Seat::B].map(|seat| setup.players[seat].player);
-                    self.players.insert(*room, players);
+                    self.players.insert(*room, setup.player_ids());
                 }
                 Effect::BattleEnded { room, outcome, .. } => {
-                    self.results.insert(*room, outcome.map(|outcome| outcome.sole_winner()));
+                    self.results.insert(*room, *outcome);
                 }
                 Effect::ReportClosed { room, .. } => {
                     let result = self.results.get(room).copied();
                     prop_assert!(result.is_some(), "a report was closed before its battle");
-                    let Some(Some(winner)) = result else { continue };
-                    for (seat, player) in [Seat::A, Seat::B].into_iter().zip(self.players[room]) {
-                        let result_index = winner.map_or(2, |winner| usize::from(winner != seat));
+                    let Some(Some(outcome)) = result else { continue };
+                    for (seat, &player) in self.players[room].entries() {
+                        let result_index = score_index(outcome, seat);
                         self.stats.entry(player).or_default()[result_index] += 1;
                     }
                 }
@@ -99,14 +98,24 @@ impl ReportModel {
     }
 }
 
+/// Returns the index of a seat's score among wins, losses and draws.
+pub(crate) fn score_index(outcome: Outcome, seat: Seat) -> usize {
+    [Score::Won, Score::Lost, Score::Drew]
+        .iter()
+        .position(|it| Some(*it) == outcome.score(seat))
+        .unwrap()
+}
+
 fn recount(records: &MemoryRecords) -> Result<(), TestCaseError> {
     let view = ReportsView::new(records);
     let rows = view.newest(0, usize::MAX);
     prop_assert_eq!(view.count(), rows.len() as u64);
     let ended: Vec<&ReportRow> = rows.iter().filter(|row| row.end.is_some()).collect();
     let side = |at: usize| {
-        let players =
-            ended.iter().map(|row| row.players[Seat::ALL[at]]).filter(|player| !player.is_erased());
+        let players = ended
+            .iter()
+            .filter_map(|row| row.players.get(Seat::ALL[at]))
+            .filter(|player| !player.is_erased());
         players.collect::<BTreeSet<_>>().len()
     };
     let statistics = ReportStatistics {

@@ -11,8 +11,8 @@ use serverv2_machine::{
     EndBattleWithReason, EndReason, EndSessions, ErasePlayer, FIRST_LEVEL, FailBattle, ForgetNode,
     Incarnation, Input, JoinQueue, LeaveQueue, LeaveReason, LiftBan, NanoId, NodeGone, NodeUp,
     OpenSession, Outcome, PauseClocks, ProtectGuest, PutBan, RaiseLevel, RefreshTokens,
-    RenamePlayer, RevokeToken, SaveCheckpoint, Seat, SocketId, Spectate, StateDigest, Tick,
-    TickBattle, TokenLifetimes, WallTime,
+    RenamePlayer, RevokeToken, SaveCheckpoint, Score, Seat, Seats, SocketId, Spectate, Standing,
+    StateDigest, Tick, TickBattle, TokenLifetimes, WallTime,
 };
 
 use crate::packs::{pack, store_pack};
@@ -190,9 +190,8 @@ impl World {
     ) -> Result<Command, ScriptError> {
         let session = self.session(positional(args)?)?;
         let room = self.room(positional(args)?)?;
-        let own = self.machine.room(room).and_then(|view| {
-            [Seat::A, Seat::B].into_iter().find(|seat| *view.seat(*seat).session == session)
-        });
+        let own =
+            self.machine.room(room).and_then(|view| view.seats.find(|it| *it.session == session));
         let by = match args.take_key("seat") {
             Some(text) => seat(text)?,
             None => own.unwrap_or(Seat::A),
@@ -282,7 +281,11 @@ impl World {
                     Some("rules") => EndReason::Rules,
                     _ => EndReason::Surrender,
                 };
-                let outcome = Outcome::new(2, winner, reason);
+                let seats = self.machine.room(room).map_or(2, |it| it.seats.count());
+                let outcome = match args.take_key("places") {
+                    Some(places) => ranked(places, reason)?,
+                    None => Outcome::new(seats, winner, reason),
+                };
                 let end = EndBattle { room, after, outcome, digest: Digest([9; 32]) };
                 match args.take_key("because") {
                     Some(reason) => EndBattleWithReason { end, reason: reason.into() }.into(),
@@ -294,9 +297,15 @@ impl World {
 }
 
 fn seat(text: &str) -> Result<Seat, ScriptError> {
-    match text {
-        "A" => Ok(Seat::A),
-        "B" => Ok(Seat::B),
-        _ => Err("invalid seat".into()),
-    }
+    Ok(Seat::ALL.into_iter().find(|it| it.to_string() == text).ok_or("invalid seat")?)
+}
+
+/// Returns the outcome with one digit for each seat's place, of which the first wins.
+fn ranked(places: &str, reason: EndReason) -> Result<Outcome, ScriptError> {
+    let standing = |digit: u8| Standing {
+        place: digit - b'0',
+        score: if digit == b'1' { Score::Won } else { Score::Lost },
+    };
+    let standings = Seats::new(places.bytes().map(standing).collect()).ok_or("invalid places")?;
+    Ok(Outcome::with_standings(&standings, reason))
 }

@@ -13,7 +13,7 @@ use serverv2_machine::{
     Webhook, WebhooksView, external_id,
 };
 
-use crate::matchmaking::queue_config;
+use crate::matchmaking::{queue_config, terms};
 use crate::world::{ScriptError, World, number, positional};
 
 const CLOCKS: Clocks = Clocks::correspondence(259_200, 0);
@@ -81,7 +81,7 @@ impl World {
         let choice = RuleSetChoice::Named(queue.rule_set.clone());
         let join = JoinQueue { session, socket: "any".parse()?, team: "[]".into(), clocks: CLOCKS };
         let request = JoinChecked { join, queue, known: None, pack, choice, rematch_of };
-        Ok(PostTicket { request, opponent }.into())
+        Ok(PostTicket { request, opponent, terms: terms(args)? }.into())
     }
 
     pub(crate) fn show_correspondence(

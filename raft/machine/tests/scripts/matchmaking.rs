@@ -1,7 +1,8 @@
 //! Parses the script commands for queues, ratings, blocks and private rooms.
 //!
 //! `queue ann/1 ranked` joins the queue of that rule set. `casual` is first come, first served; `ranked` pairs by rating
-//! and allows one battle per player at a time; `steady` uses Glicko-2. Private rooms are named p1, p2, … in creation
+//! and allows one battle per player at a time; `steady` uses Glicko-2; `table` has 2 to 4 seats, and `pairs` two sides of
+//! two. Private rooms are named p1, p2, … in creation
 //! order. With `for=PACK`, a join or a start names the pack against which its teams were validated.
 
 use std::fmt::Write as _;
@@ -12,8 +13,9 @@ use serverv2_machine::{
     HashedPassword, JoinChecked, JoinPrivateRoom, JoinQueue, JoinRuleSetQueue, Machine,
     MarkRatingsStored, OpenPersistentRoom, OpenPrivateRoom, Pairing, PrivateRoomChange,
     PrivateRoomCode, PrivateRoomConfig, QueueConfig, Rating, RatingSystem, RatingWindow,
-    RatingsView, Readmission, RecheckTicket, RuleSetChoice, RuleSetId, SessionKey,
-    StartCheckedPrivateRoom, StartPrivateRoom, WallTime,
+    RatingsView, Readmission, RecheckTicket, RuleSetChoice, RuleSetId, SEATING_LEVEL, Seat,
+    SeatRange, Seating, SessionKey, Sides, StartCheckedPrivateRoom, StartPrivateRoom, Terms,
+    WallTime,
 };
 
 use crate::packs::pack;
@@ -24,7 +26,7 @@ const CLOCKS: Clocks = Clocks::live(30, 900, 10_000);
 pub(crate) fn queue_config(name: &str) -> Result<QueueConfig, ScriptError> {
     let window = RatingWindow { initial: 100, per_second: 15, max: 400, timeout_s: 180 };
     let (pairing, battles_at_once) = match name {
-        "casual" => (Pairing::FirstCome, 0),
+        "casual" | "table" | "pairs" => (Pairing::FirstCome, 0),
         _ => (Pairing::ByRating(window), 1),
     };
     let rating = match name {
@@ -32,7 +34,27 @@ pub(crate) fn queue_config(name: &str) -> Result<QueueConfig, ScriptError> {
         "unrated" => None,
         _ => Some(RatingSystem::Elo),
     };
-    Ok(QueueConfig { rule_set: name.parse()?, pairing, rating, battles_at_once })
+    let seating = |min, sides| Seating {
+        range: SeatRange::new(min, 4).unwrap_or_default(),
+        fill_after_s: 20,
+        sides: Sides(sides),
+    };
+    let seating = Added(match name {
+        "table" => seating(2, Vec::new()),
+        "pairs" => seating(4, vec![vec![Seat::A, Seat::C], vec![Seat::B, Seat::D]]),
+        _ => Seating::default(),
+    });
+    Ok(QueueConfig { rule_set: name.parse()?, pairing, rating, battles_at_once, seating })
+}
+
+/// Reads `seats=MIN-MAX` or `seats=COUNT`.
+pub(crate) fn terms(
+    args: &mut ArgumentConsumer<'_>,
+) -> Result<Added<Terms, SEATING_LEVEL>, ScriptError> {
+    let text = args.take_key("seats").unwrap_or("2");
+    let (min, max) = text.split_once('-').unwrap_or((text, text));
+    let seats = SeatRange::new(number(min)?, number(max)?).ok_or("invalid seats")?;
+    Ok(Added(Terms { seats, options: None }))
 }
 
 fn password(text: &str) -> CodeHash {
@@ -90,7 +112,13 @@ impl World {
             "start-private-room" => {
                 let team = args.take_key("team").map(Into::into);
                 let rule_set = args.take_key("rules").unwrap_or("casual").parse()?;
-                let start = StartPrivateRoom { session, team, rule_set, clocks: CLOCKS };
+                let start = StartPrivateRoom {
+                    session,
+                    team,
+                    rule_set,
+                    clocks: CLOCKS,
+                    terms: terms(args)?,
+                };
                 let Some(pack) = args.take_key("for").map(pack) else { return Ok(start.into()) };
                 // `checked=TEXT` is the other player's team as the host's node saw it.
                 let stored = args.take_key("checked").unwrap_or("[]");
@@ -151,7 +179,10 @@ impl World {
             "watch" => PrivateRoomChange::Watch,
             "play" => PrivateRoomChange::Play { team: "[]".into() },
             "return" => PrivateRoomChange::Return,
-            "rules" => PrivateRoomChange::SetRules { rule_set: positional(args)?.parse()? },
+            "rules" => PrivateRoomChange::SetRules {
+                rule_set: positional(args)?.parse()?,
+                terms: terms(args)?,
+            },
             "host" => PrivateRoomChange::TransferHost { to: self.player(positional(args)?) },
             "kick" => PrivateRoomChange::Kick { player: self.player(positional(args)?) },
             "configure" => {
@@ -240,6 +271,7 @@ fn config(args: &mut ArgumentConsumer<'_>) -> Result<PrivateRoomConfig, ScriptEr
         transport: "auto".into(),
         pack_lock: args.take_key("packs").map(Into::into),
         asset_lock: None,
+        terms: terms(args)?,
     })
 }
 

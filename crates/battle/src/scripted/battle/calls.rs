@@ -19,8 +19,9 @@ use super::views::{BattleAtMessage, IntermediateViews, rules_viewer};
 use super::{Lifecycle, ScriptedBattle};
 use crate::engine::{CallContext, Sink};
 use crate::message::{AnyEvent, Message, Recipients};
+use crate::places::Place;
 
-/// CPU limit of one call on the battle's coordinator. Other nodes allow a multiple of it.
+/// CPU limit of one call on the battle's coordinator, for each two seats. Other nodes allow a multiple of it.
 const CALL_MAX: Duration = Duration::from_secs(1);
 /// A call's seed is derived from a number, `draw`. It is the input number, plus this offset for each earlier call
 /// within the same input.
@@ -43,6 +44,7 @@ pub(super) fn occasion(command: &RulesCommand<'_>, input: u32) -> String {
             format!("when player {seat} chose {choice} (input {input})")
         }
         RulesCommand::Timeout { seat } => format!("when player {seat} timed out (input {input})"),
+        RulesCommand::Leave { seat, .. } => format!("when player {seat} left (input {input})"),
         _ => format!("at input {input}"),
     }
 }
@@ -93,7 +95,8 @@ impl ScriptedBattle {
     /// Returns the CPU limit of a call that computes this many views. The base limit covers the players' views, and
     /// the report's view gets extra time.
     pub(super) fn limit(&self, views: usize) -> Duration {
-        let limit = CALL_MAX * self.cpu_factor;
+        let seats = u32::try_from(self.players.count().max(2)).unwrap_or(2);
+        let limit = CALL_MAX * self.cpu_factor * seats / 2;
         if views > self.players.count() { limit + limit / 2 } else { limit }
     }
 
@@ -132,8 +135,17 @@ impl ScriptedBattle {
         viewers: &[RulesViewer],
         sink: &mut dyn Sink,
     ) {
-        let RulesReply { messages, choices, mut end, log, views, warnings, continues_turn, .. } =
-            reply;
+        let RulesReply {
+            messages,
+            choices,
+            mut end,
+            log,
+            views,
+            warnings,
+            continues_turn,
+            out,
+            ..
+        } = reply;
         let is_start = matches!(command, RulesCommand::Start { .. });
         self.log_output(warnings, log);
         self.views.get_mut().advance(views);
@@ -151,11 +163,13 @@ impl ScriptedBattle {
             ));
             return;
         }
+        self.departures.out = out.into_iter().map(|seat| self.seat_at(seat)).collect();
         self.note_call(command, actor, end.as_mut());
         if self.status == Lifecycle::Aborted {
             return;
         }
-        if end.is_none() {
+        let is_deserted = end.is_none() && self.is_deserted_after(actor);
+        if end.is_none() && !is_deserted {
             if !self.players.seats().any(|seat| self.is_prompted(seat)) {
                 self.error = Some("no player has a choice, but the battle has not ended".into());
                 return;
@@ -171,10 +185,8 @@ impl ScriptedBattle {
         }
         let emits_end = messages.iter().any(|message| message.kind == "BATTLE_END");
         let end = end.filter(|_| !emits_end);
-        // Leaving ends the battle, so it prompts no player.
-        let prompts = self.outcome.is_none()
-            && !self.has_battle_wire()
-            && !matches!(command, RulesCommand::Leave { .. });
+        let prompts =
+            self.outcome.is_none() && !self.has_battle_wire() && !self.verification.is_forfeited;
         let has_server_message = end.is_some() || prompts;
         if has_server_message || !messages.is_empty() {
             self.fetch_views(viewers);
@@ -194,6 +206,8 @@ impl ScriptedBattle {
         }
         if let Some(end) = end {
             self.emit_end(&end.reason, sink);
+        } else if is_deserted {
+            self.end_for_remaining(sink);
         } else if prompts {
             let prompted: Vec<PlayerId> = self.pending().map(|seat| self.players[seat]).collect();
             self.emit("TURN_ACTION", &json!({"player": prompted}), sink);
@@ -225,22 +239,31 @@ impl ScriptedBattle {
     /// Emits `BATTLE_END`, once the outcome is set.
     pub(super) fn emit_end(&mut self, reason: &str, sink: &mut dyn Sink) {
         let winner = self.outcome.and_then(Outcome::sole_winner).map(|seat| self.players[seat]);
-        self.emit("BATTLE_END", &json!({"winner": winner, "reason": reason}), sink);
+        let mut data = json!({"winner": winner, "reason": reason});
+        if let Some(outcome) = self.outcome.filter(|_| self.pool.bundle().seats.is_some()) {
+            data["places"] = json!(Place::all(&self.players, outcome));
+        }
+        self.emit("BATTLE_END", &data, sink);
     }
 
     /// Emits a server-generated message to all viewers.
-    fn emit(&mut self, kind: &str, data: &Json, sink: &mut dyn Sink) {
+    pub(super) fn emit(&mut self, kind: &str, data: &Json, sink: &mut dyn Sink) {
         let message = self.next_message(None, kind, data.to_string().into());
         sink.message(message, self);
     }
 
     /// Builds a message with the next sequence id.
     fn next_message(&mut self, only: Option<Seat>, kind: &str, data: Arc<str>) -> Message {
-        let recipients = Recipients { only, hidden_counts: self.hidden_counts };
+        let recipients = Recipients {
+            only,
+            hidden_counts: self.hidden_counts,
+            private_count: self.private_count,
+        };
         let (sequence_id, event) =
             (self.next_sequence, AnyEvent::Scripted { kind: kind.into(), data });
         self.next_sequence += 1;
         if let Some(only) = only {
+            self.private_count += 1;
             self.players.others(only).for_each(|other| self.hidden_counts[other] += 1);
         }
         Message { sequence_id, battle_id: self.battle_id, event, recipients, end_reason: None }

@@ -13,6 +13,7 @@ use super::super::call_log::CallLog;
 use super::super::describe_error;
 use super::calls::call_context;
 use super::ends::Timeouts;
+use super::leavers::Departures;
 use super::{Lifecycle, ScriptedBattle};
 use crate::clocks::Clocks;
 
@@ -36,6 +37,10 @@ struct SavedBattle {
     next_sequence: u64,
     #[serde(rename = "unheard")]
     hidden_counts: PerSeat<u64>,
+    /// Released builds have none, because it is the sum of the two counts above.
+    private_count: Option<u64>,
+    #[serde(default)]
+    departures: Departures,
     /// Input number and time of the last call that advanced the rules.
     last: (u32, u64),
     #[serde(rename = "diary")]
@@ -82,6 +87,8 @@ impl ScriptedBattle {
             timeouts: self.ending.timeouts,
             next_sequence: self.next_sequence,
             hidden_counts: self.hidden_counts,
+            private_count: Some(self.private_count),
+            departures: self.departures.clone(),
             last: self.last,
             call_log: self.call_log.clone(),
         };
@@ -99,6 +106,8 @@ impl ScriptedBattle {
             timeouts,
             next_sequence,
             hidden_counts,
+            private_count,
+            departures,
             last,
             call_log,
         } = serde_json::from_str(saved.get()).map_err(|error| error.to_string())?;
@@ -121,6 +130,8 @@ impl ScriptedBattle {
         (clocks.rules, self.ending.timeouts) = (self.clocks.rules, timeouts);
         (self.clocks, self.offers, self.chosen) = (clocks, offers, chosen);
         (self.next_sequence, self.hidden_counts) = (next_sequence, hidden_counts);
+        self.private_count = private_count.unwrap_or_else(|| hidden_counts.iter().sum());
+        self.departures = departures;
         (self.last, self.call_log, self.optional_chosen) = (last, call_log, optional_chosen);
         Ok(())
     }

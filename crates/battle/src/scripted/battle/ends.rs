@@ -4,6 +4,7 @@ use serde::{Deserialize, Serialize};
 use serverv2_machine::{BattleSetup, EndReason, Outcome, PerSeat, RESULTS_LEVEL, Seat};
 use serverv2_rules::{BattleResult, RulesCommand};
 
+use super::places::Ranking;
 use super::{Lifecycle, SURRENDER, ScriptedBattle};
 use crate::engine::{ActualEnd, CallContext, Sink, reason_on_wire};
 use crate::rulesets::RuleSet;
@@ -39,9 +40,11 @@ fn parse_end_reason(reason: &str) -> EndReason {
 }
 
 impl ScriptedBattle {
-    /// Whether the battle would be aborted if it ended now, because of a player for whom `counts` is true.
+    /// Whether the battle would be aborted if it ended now, because of a player for whom `counts` is true. Two
+    /// players' moves make it count, since the rules may never prompt some of the others.
     pub(super) fn is_unplayed(&self, counts: impl Fn(Seat) -> bool) -> bool {
         self.ending.aborts_unplayed
+            && self.chosen.iter().filter(|it| **it > 0).count() < 2
             && self.players.seats().any(|it| self.chosen[it] == 0 && counts(it))
     }
 
@@ -78,15 +81,49 @@ impl ScriptedBattle {
         }
         self.status = Lifecycle::Ended;
         self.clocks.stop();
-        let winner = end.winner.map(|seat| self.seat_at(seat));
-        self.outcome =
-            Some(Outcome::new(self.players.count(), winner, parse_end_reason(&end.reason)));
+        let standings = Ranking::declared(&self.players, end).standings(&self.departures.leavers);
+        self.outcome = Some(Outcome::with_standings(&standings, parse_end_reason(&end.reason)));
         self.end_reason = Some(end.reason.clone());
     }
 
-    /// Ends the battle because of `seat`, for a reason outside the rules. That player loses, unless the rules' `leave`
-    /// declares a result. The pair holds the outcome's reason and the actual one.
+    /// Takes a player out of the battle, for a reason outside the rules. The pair holds the outcome's reason and the actual
+    /// one.
     pub(super) fn forfeit(
+        &mut self,
+        seat: Seat,
+        reasons: (EndReason, &'static str),
+        call: CallContext,
+        sink: &mut dyn Sink,
+    ) {
+        match self.outcome.is_some() || self.clocks.has_left(seat) {
+            true => {}
+            false if self.goes_on_without(seat) => self.remove_player(seat, reasons.1, call, sink),
+            false => self.end_without(seat, reasons, call, sink),
+        }
+    }
+
+    /// Ends the battle because a player is being erased. It has no result if the others would have played on.
+    pub(super) fn end_for_erasure(
+        &mut self,
+        seat: Seat,
+        reasons: (EndReason, &'static str),
+        call: CallContext,
+        sink: &mut dyn Sink,
+    ) {
+        if self.outcome.is_none() && (self.clocks.has_left(seat) || self.goes_on_without(seat)) {
+            self.verification.is_forfeited = true;
+            self.run_due_leaves(call, sink);
+            if self.outcome.is_none() {
+                self.stop(Lifecycle::Aborted);
+            }
+            return;
+        }
+        self.end_without(seat, reasons, call, sink);
+    }
+
+    /// Ends the battle because of `seat`. That player loses, unless the rules' `leave` declares another result in a pack
+    /// that does not declare seats.
+    pub(super) fn end_without(
         &mut self,
         seat: Seat,
         (reason, actual_reason): (EndReason, &'static str),
@@ -100,12 +137,20 @@ impl ScriptedBattle {
         if self.is_unplayed(|_| true) {
             return self.stop(Lifecycle::Aborted);
         }
-        let loss = Outcome::lost_by(self.players.count(), seat, reason);
+        self.run_due_leaves(call, sink);
+        if self.outcome.is_some() {
+            return;
+        }
+        self.place_last(seat);
+        let loss = self.outcome_by_forfeit(reason);
+        if self.pool.bundle().seats.is_none() {
+            self.departures.leavers.clear();
+        }
         let protocol_reasons_only = self.has_battle_wire();
         sink.ending(ActualEnd { reason: actual_reason, protocol_reasons_only });
         if self.status != Lifecycle::On {
             self.clear_previews();
-        } else if self.pool.info().leave && self.error.is_none() {
+        } else if self.pool.info().leave && self.error.is_none() && !self.clocks.has_left(seat) {
             let command = RulesCommand::Leave { seat: seat.index(), reason: actual_reason };
             self.play(&command, call, None, sink);
         }
@@ -132,7 +177,7 @@ impl ScriptedBattle {
     }
 
     /// See [`Battle::end_as`](super::Battle::end_as).
-    pub(super) fn adopt_result(&mut self, winner: Option<Seat>, reason: &str, sink: &mut dyn Sink) {
+    pub(super) fn adopt_result(&mut self, outcome: Outcome, reason: &str, sink: &mut dyn Sink) {
         if self.outcome.is_some() {
             return;
         }
@@ -141,7 +186,7 @@ impl ScriptedBattle {
             self.clear_previews();
         }
         self.stop(Lifecycle::Ended);
-        self.outcome = Some(Outcome::new(self.players.count(), winner, EndReason::Rules));
+        self.outcome = Some(outcome);
         self.end_reason = Some(reason.to_owned());
         self.emit_end(reason, sink);
     }

@@ -40,7 +40,7 @@ impl ScriptedBattle {
             true => self.optional_chosen[seat] < OPTIONAL_CHOICES_MAX,
             false => self.chosen[seat] < CHOICES_MAX,
         };
-        has_choices_left && !self.is_out_of_results(seat)
+        has_choices_left && !self.is_out_of_results(seat) && !self.clocks.has_left(seat)
     }
 
     /// Counts a choice towards its limit. Returns the `actor` for [`Self::play`].

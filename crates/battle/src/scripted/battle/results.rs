@@ -1,8 +1,8 @@
 //! Battles whose rules set `replicate: 'state'`. One node runs each step, and proposes it with its result. Every replica,
 //! including that node's own, then applies the result and runs the rules only for views.
 //!
-//! The player's node computes a choice, and the coordinator computes the start and the timeouts. `leave` is the
-//! exception: it ends the battle whatever it does, so every replica runs it.
+//! The player's node computes a choice, and the coordinator computes the start, the timeouts and `leave`. The exception
+//! is a `leave` that ends the battle whatever it does, so every replica runs it.
 
 use std::time::Instant;
 
@@ -30,14 +30,10 @@ const _: () = assert!(result_codec::RESULT_BYTES_MAX == STEP_RESULT_BYTES_MAX);
 const _: () =
     assert!(2 * SEAT_RESULTS_BYTES_MAX + 3 * STEP_RESULT_BYTES_MAX <= STEP_RESULTS_BYTES_MAX);
 
-/// The viewers of the views that belong to single messages. Other nodes cannot compute those from the state.
-const ALL_VIEWERS: [RulesViewer; 4] =
-    [RulesViewer::Seat(0), RulesViewer::Seat(1), RulesViewer::Spectator, RulesViewer::Report];
-
 /// What a battle knows of the results so far.
 #[derive(Default)]
 pub(super) struct Results {
-    /// Log time at which both players were ready.
+    /// Log time at which all players were ready.
     pub(super) ready_at: Option<LogTime>,
     /// The document of the last step that was taken (`result_codec.rs`).
     document: String,
@@ -53,8 +49,10 @@ pub(super) struct Results {
 struct StepHeader<'a> {
     #[serde(flatten)]
     moment: StepTime,
-    /// The player who chose or timed out.
+    /// The player who chose, timed out or left.
     seat: Option<Seat>,
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    is_leave: bool,
     /// Set if the rules have failed.
     error: Option<String>,
     #[serde(skip)]
@@ -132,6 +130,10 @@ impl ScriptedBattle {
             let command = RulesCommand::Start { players: &players, rule_set: &rule_set };
             return Some((Input::Start, self.result_or_failure(&command, None, call)));
         }
+        if let Some(&(seat, reason)) = self.departures.due.front() {
+            let command = RulesCommand::Leave { seat: seat.index(), reason };
+            return Some((Input::Tick, self.result_or_failure(&command, Some(seat), call)));
+        }
         let mut clocks = self.clocks.clone();
         clocks.settle(call.now);
         let seat = self.players.seats().find(|seat| self.has_timed_out(*seat, &clocks));
@@ -178,7 +180,11 @@ impl ScriptedBattle {
         (seat, moment): (Option<Seat>, StepTime),
         forms: Option<&Forms>,
     ) -> Result<Blob, NoResult> {
-        let views = if self.pool.info().views == "message" { &ALL_VIEWERS[..] } else { &[] };
+        // Other nodes cannot compute the views that belong to single messages from the state.
+        let all =
+            (self.pool.info().views == "message").then(|| RulesViewer::all(self.players.count()));
+        let (views, is_leave) =
+            (all.as_deref().unwrap_or_default(), matches!(command, RulesCommand::Leave { .. }));
         let (seed, limit) =
             (input_seed(&self.seed, moment.draw), self.limit(views.len()) / self.cpu_factor);
         let battle_handle = self.battle_handle.get_mut();
@@ -188,7 +194,7 @@ impl ScriptedBattle {
         let ComputedStep { result, refused, log, warnings } = computed.map_err(NoResult::Failed)?;
         self.log_output(warnings, log);
         let result = result.ok_or_else(|| NoResult::Refused(refused.unwrap_or_default()))?;
-        let header = StepHeader { moment, seat, error: None, reply: result.reply.get() };
+        let header = StepHeader { moment, seat, is_leave, error: None, reply: result.reply.get() };
         let encoded = self.encode(&header.document(result.state.get()));
         encoded.ok_or_else(|| NoResult::Refused(result_codec::too_large()))
     }
@@ -204,7 +210,8 @@ impl ScriptedBattle {
         let mut error = describe_error(error, self.pool.bundle());
         error.truncate(error.floor_char_boundary(FAILURE_BYTES_MAX));
         let error = Some(format!("{error}\n{}", occasion(command, call.input)));
-        let document = StepHeader { moment, seat, error, reply: "" }.document("");
+        let is_leave = matches!(command, RulesCommand::Leave { .. });
+        let document = StepHeader { moment, seat, is_leave, error, reply: "" }.document("");
         // Any other result that cannot be decoded fails the battle too.
         self.encode(&document).unwrap_or_else(|| Blob([0].into()))
     }
@@ -237,7 +244,14 @@ impl ScriptedBattle {
         };
         header.seat.iter().for_each(|seat| results.bytes[*seat] += result.len());
         let (players, rule_set) = (self.setup.clone(), self.rule_set.clone());
+        let is_leave = header.is_leave;
         let (command, actor) = match (input, header.seat) {
+            (Input::Tick, Some(seat)) if is_leave => {
+                match self.departures.due.pop_front_if(|it| it.0 == seat) {
+                    Some((_, reason)) => (RulesCommand::Leave { seat: seat.index(), reason }, None),
+                    None => return ChoiceResult::NotLegal,
+                }
+            }
             (Input::Start, _) if self.start_due_at().is_some() => {
                 self.status = Lifecycle::On;
                 (RulesCommand::Start { players: &players, rule_set: &rule_set }, None)
@@ -263,6 +277,9 @@ impl ScriptedBattle {
                 self.error = Some(error);
                 self.clocks.stop();
             }
+        }
+        if is_leave {
+            self.end_if_failed(sink);
         }
         if let Some(results) = &mut self.results {
             results.document = document;

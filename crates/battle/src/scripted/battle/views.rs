@@ -125,7 +125,7 @@ impl ScriptedBattle {
     fn wrap_view(&self, viewer: Viewer, state: LazyJson) -> View {
         let hidden_count = match viewer {
             Viewer::Player(seat) => self.hidden_counts[seat],
-            Viewer::Spectator => self.hidden_counts.iter().sum(),
+            Viewer::Spectator => self.private_count,
             Viewer::Unrestricted => 0,
         };
         View::Own(ScriptedView {

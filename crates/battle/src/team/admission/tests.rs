@@ -49,6 +49,7 @@ fn scripted(more: &str) -> ScriptedEngine {
         map: None,
         look: None,
         rule_sets: files.map(|(name, text)| (name.to_owned(), text.into())).into(),
+        seats: Default::default(),
     };
     ScriptedEngine::new(bundle.into()).unwrap()
 }

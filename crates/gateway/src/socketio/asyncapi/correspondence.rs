@@ -22,6 +22,8 @@ pub(super) fn event_doc(event: Event) -> EventDoc {
                 "ruleSetId": {"type": "string", "description": "Defaults to the first correspondence rule set."},
                 "team": {"description": "The team, if the game has teams."},
                 "invite": {"type": "boolean", "description": "Waits for a friend instead of for any opponent."},
+                "seats": {"type": "integer", "description": "With `invite`, the number of players. Defaults to the smallest that has an opponent."},
+                "options": {"type": "object", "description": "With `invite`, values for the rule set's options."},
                 "invitation": {"type": "string", "description": "The code of an invitation to accept."},
                 "rematchOf": {"type": "string", "description": "An ended battle, to offer or accept its rematch."},
             }})),
@@ -33,6 +35,7 @@ pub(super) fn event_doc(event: Event) -> EventDoc {
             &[
                 "AUTHENTICATION_REQUIRED",
                 "INVALID_RULESET",
+                "INVALID_CONFIG",
                 "TEAM_VALIDATION_FAILED",
                 "GAMES_FULL",
                 "INVITATION_NOT_FOUND",

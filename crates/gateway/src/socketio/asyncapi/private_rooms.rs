@@ -130,9 +130,10 @@ pub(super) fn event_doc(event: Event) -> EventDoc {
                 &["NOT_IN_ROOM", "NOT_HOST", "PLAYER_NOT_FOUND", "CANNOT_KICK_SELF"],
             ),
             Event::AddPrivateRoomBot => (
-                Some(object(&[], &[("team", team())])),
+                Some(object(&[], &[("team", team()), ("count", count())])),
                 status_ack("JOINED"),
                 &[
+                    "INVALID_CONFIG",
                     "NOT_IN_ROOM",
                     "NOT_HOST",
                     "ROOM_FULL",
@@ -191,6 +192,10 @@ fn ready() -> Value {
     json!({"type": "boolean", "description": "Whether to get ready, if scripted rules have no teams. Defaults to false."})
 }
 
+fn count() -> Value {
+    json!({"type": "integer", "description": "Seats bots until the room has this many. Defaults to 1."})
+}
+
 fn as_host() -> Value {
     json!({"type": "boolean", "description": "Lets the host of a persistent room get ready. Defaults to false."})
 }
@@ -204,6 +209,10 @@ fn config() -> Value {
         &[],
         &[
             ("ruleSetId", text()),
+            (
+                "options",
+                json!({"type": "object", "description": "Values for the rule set's options."}),
+            ),
             ("isPrivate", json!({"type": "boolean"})),
             ("password", text()),
             ("battleMode", json!({"enum": ["server", "p2p"], "default": "server"})),
@@ -224,8 +233,8 @@ fn event_text(event: Event) -> EventText {
         ),
         Event::JoinPrivateRoom => (
             "Join a private room as a player.",
-            "A room has two players. A session that is in another room, in the queue or in a battle must leave it \
-             first.",
+            "A room has up to `maxPlayers`. A session that is in another room, in the queue or in a battle must \
+             leave it first.",
         ),
         Event::JoinPrivateRoomAsSpectator => ("Join a private room as a spectator.", SPECTATORS),
         Event::LeavePrivateRoom => (
@@ -240,7 +249,7 @@ fn event_text(event: Event) -> EventText {
         ),
         Event::StartPrivateRoomBattle => (
             "Start the private room's battle.",
-            "Only the host may start it, once the other player is ready. `hostTeam` is empty if the host is a \
+            "Only the host may start it, once the other players are ready. `hostTeam` is empty if the host is a \
              spectator, and may be omitted if scripted rules have no teams. All members are notified by \
              `roomUpdate`; there is no `matchSuccess`.",
         ),
@@ -268,11 +277,11 @@ fn event_text(event: Event) -> EventText {
         ),
         Event::UpdatePrivateRoomRuleSet => (
             "Change the room's rule set.",
-            "Only the host may change it. The other player must get ready again.",
+            "Only the host may change it. The other players must get ready again.",
         ),
         Event::UpdatePrivateRoomConfig => (
             "Change the room's configuration.",
-            "Only the host may change it. If it includes a rule set, the other player must get ready again.",
+            "Only the host may change it. If it includes a rule set or changes the options, the other players must get ready again.",
         ),
         Event::TransferPrivateRoomHost => {
             ("Make another member the host.", "The new host may be a spectator.")

@@ -59,7 +59,7 @@ pub(super) fn for_event(event: Event) -> EventText {
             "Submit a choice: use a skill, switch, pass or surrender.",
             "A new choice replaces the previous one until all prompted players have chosen. The outcome is sent \
              as `battleEvent`. A surrender is accepted at any time, also before the start, and ends the battle at \
-             once.\n\nA choice is rejected if it is malformed (`INVALID_SELECTION_DATA`) or not currently legal \
+             once, unless enough other players remain.\n\nA choice is rejected if it is malformed (`INVALID_SELECTION_DATA`) or not currently legal \
              (`INVALID_SELECTION`).\n\nWith scripted rules, the payload is one of the listed choices, or a value \
              for one of the offered forms. If the form or the rules refuse the value, the code is `CHOICE_REFUSED` \
              and `details` is a text for the player. Nothing changes, and the player may choose again.",

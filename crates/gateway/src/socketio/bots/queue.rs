@@ -1,4 +1,5 @@
-//! Sends bots to this node's players who wait alone in a queue. A queue has at most one bot.
+//! Sends bots to this node's players who wait in a queue with too few others. A queue has no more bots than its
+//! smallest battle needs.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -79,18 +80,29 @@ pub(super) fn is_needed(machine: &Machine, bot: &SessionKey) -> bool {
     })
 }
 
-/// Finds the player on this node who has waited longest, and long enough, without an eligible opponent or a bot.
+/// Finds the player on this node who has waited longest, and long enough, without enough eligible opponents or bots.
 fn lone_player(gateway: &Gateway, machine: &Machine, records: &dyn Records) -> Option<Example> {
     let bots = machine.bot_sessions();
     let served: Vec<_> = bots.iter().filter_map(|bot| machine.ticket(bot)).collect();
     let (me, now) = (gateway.cluster.node(), random::wall_ms());
     let ticket = machine.queue().find(|ticket| {
         let reason = || machine.wait_status(records, ticket.session).map(|wait| wait.reason);
-        Duration::from_millis(now.saturating_sub(ticket.wall.0)) >= gateway.settings.bots_after
+        let seating = ticket.queue.map(|(queue, _)| queue.seating.0.clone()).unwrap_or_default();
+        let wait =
+            gateway.settings.bots_after.max(Duration::from_secs(seating.fill_after_s.into()));
+        let bots = || served.iter().filter(|bot| queue_of(bot) == queue_of(ticket)).count();
+        Duration::from_millis(now.saturating_sub(ticket.wall.0)) >= wait
             && is_waiting_player(machine, ticket)
             && machine.session(ticket.session).is_some_and(|held| held.node == me)
-            && served.iter().all(|bot| queue_of(bot) != queue_of(ticket))
-            && matches!(reason(), None | Some(WaitReason::Alone | WaitReason::NoEligibleOpponent))
+            && bots() + 1 < seating.range.queue_min()
+            && matches!(
+                reason(),
+                None | Some(
+                    WaitReason::Alone
+                        | WaitReason::NoEligibleOpponent
+                        | WaitReason::TooFewPlayers { .. }
+                )
+            )
     })?;
     Some(Example { choice: machine.rule_set_choice(ticket.session), team: ticket.team.clone() })
 }

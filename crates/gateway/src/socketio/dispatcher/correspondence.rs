@@ -9,7 +9,9 @@ use super::Dispatcher;
 use super::subscriptions::{Attachment, seat_info};
 
 /// The reason in `roomClosed` when the battle goes on without this session.
-const VACATED: &str = "vacated";
+pub(super) const VACATED: &str = "vacated";
+/// The reason when it goes on without this player.
+pub(super) const LEFT: &str = "left";
 
 impl Dispatcher {
     /// Attaches a session's socket to the battle whose seat it has taken.
@@ -23,26 +25,25 @@ impl Dispatcher {
     }
 
     /// Detaches a session's socket from the battle whose seat it has left.
-    pub(super) fn leave_game_seat(&self, session: &SessionKey) {
+    pub(super) fn leave_seat(&self, session: &SessionKey, reason: &'static str) {
         let Some(local) = self.sessions.current(session) else { return };
         if let Some((room, seat)) = self.sessions.unseat(session) {
             self.host.detach(room, seat, local.id.clone());
-            self.host.after(room, move || local.room_closed_for(room, Some(VACATED)));
+            self.host.after(room, move || local.room_closed_for(room, Some(reason)));
         }
     }
 
     /// Catches up on the effects above after a gap in the effect feed.
     pub(super) fn reconcile_games(&self, session: &SessionKey) {
-        let has_left = self.sessions.room(session).is_some_and(|(room, seat)| {
+        let reason = self.sessions.room(session).and_then(|(room, seat)| {
             let read = self.cluster.read(|machine, _| {
-                let room = machine.room(room).filter(|it| it.setup.clocks.is_correspondence());
-                room.is_some_and(|room| room.seat(seat).session != session)
+                let room = machine.room(room).filter(|it| it.seat(seat).session != session)?;
+                let has_left = room.seat(seat).gone.then_some(LEFT);
+                room.setup.clocks.is_correspondence().then_some(VACATED).or(has_left)
             });
             read.value
         });
-        if has_left {
-            self.leave_game_seat(session);
-        }
+        reason.into_iter().for_each(|reason| self.leave_seat(session, reason));
         self.notify_games_of_session(session);
     }
 

@@ -11,6 +11,7 @@ use serverv2_battle::host::{CommittedEnd, SeatSocket};
 use serverv2_machine::{BattleSetup, Digest, Input, Machine, RoomId, Seat, SessionKey, SetupSeat};
 
 use super::{Dispatcher, SeatSockets, single_seat};
+use crate::socketio::recheck::notify_rejected;
 use crate::socketio::spectators::Subscribe;
 use crate::sockets::extended::{BattleDetails, SessionOpened};
 use crate::sockets::socket::{LocalSocket, Spectating};
@@ -33,10 +34,16 @@ pub(super) struct SeatInfo {
     ended: Option<Option<Digest>>,
     /// Whether the player was matched and has not sent `ready`, and so may not know about this room.
     is_unconfirmed: bool,
-    /// The opponent's remaining grace period in milliseconds, or `None` if the opponent is connected.
+    opponents: Vec<OpponentInfo>,
+}
+
+/// The connection of a player in another seat.
+struct OpponentInfo {
+    seat: Seat,
+    /// The remaining grace period in milliseconds, or `None` if they are connected.
     grace_left_ms: Option<u64>,
-    /// Whether the opponent has disconnected and returned during this battle.
-    has_opponent_returned: bool,
+    /// Whether they have disconnected and returned during this battle.
+    has_returned: bool,
 }
 
 impl Dispatcher {
@@ -87,6 +94,9 @@ impl Dispatcher {
         attachment: Attachment,
     ) {
         let SeatInfo { room, seat, ended, .. } = *info;
+        if !can_show(local, &info.setup) {
+            return;
+        }
         let SetupSeat { player: opponent, ref name, .. } =
             info.setup.players[info.setup.players.after(seat)];
         let (session, returned) = (&local.session, attachment == Attachment::Returned);
@@ -109,11 +119,15 @@ impl Dispatcher {
         let sockets = should_attach.then(|| single_seat(seat, local.clone(), returned));
         self.open_room(room, sockets.unwrap_or_default());
         let Some(digest) = ended else {
-            if returned && info.has_opponent_returned {
-                // The client may still show the opponent as disconnected, so it must be told that they are back.
-                self.sessions.set_opponent_disconnected(session, room, true);
+            for OpponentInfo { seat, grace_left_ms, has_returned } in &info.opponents {
+                if returned && *has_returned {
+                    // The client may still show the opponent as disconnected, so it must be told that they are back.
+                    self.sessions.set_opponent_disconnected(session, (room, *seat), true);
+                }
+                let player = info.setup.players[*seat].player;
+                self.notify_presence_in_order(session, (room, *seat), player, *grace_left_ms);
             }
-            return self.notify_presence_in_order(session, room, opponent, info.grace_left_ms);
+            return;
         };
         self.host.ended(room, CommittedEnd { digest, audience: Vec::new(), before: None });
         if returned && is_new {
@@ -128,7 +142,7 @@ impl Dispatcher {
             for socket in self.sessions.of_session(&session) {
                 *socket.spectating.lock() = Spectating::No;
             }
-            let local = self.sessions.current(&session)?;
+            let local = self.sessions.current(&session).filter(|it| can_show(it, setup))?;
             self.sessions.seated(&local, room, seat);
             local.record_match();
             local.push_extended(Push::BattleDetails, &BattleDetails::new(room, setup));
@@ -148,12 +162,25 @@ impl Dispatcher {
     }
 }
 
+/// Returns whether a client can show a battle, and tells its player if not. Another client can still take the seat.
+fn can_show(local: &LocalSocket, setup: &BattleSetup) -> bool {
+    local
+        .check_seats(setup.players.count())
+        .inspect_err(|text| notify_rejected(local, text))
+        .is_ok()
+}
+
 /// Returns a session's seat in its live battle, or else in its most recently ended one.
 pub(super) fn seat_info(machine: &Machine, session: &SessionKey) -> Option<SeatInfo> {
     let (id, seat) = machine.seat_of(session)?;
     let room = machine.room(id)?;
-    let opponent = room.seat(room.seats.after(seat));
-    let (lost_until, opponent_session) = (opponent.lost_until, machine.session(opponent.session));
+    let opponent = |seat| OpponentInfo {
+        seat,
+        grace_left_ms: room.seat(seat).lost_until.map(|until| until.ms_since(machine.last_at())),
+        has_returned: machine
+            .session(room.seat(seat).session)
+            .is_some_and(|it| it.opened > room.setup.wall),
+    };
     let was_ready = room.inputs.iter().any(|input| input.input == Input::Ready(seat));
     Some(SeatInfo {
         room: id,
@@ -161,7 +188,6 @@ pub(super) fn seat_info(machine: &Machine, session: &SessionKey) -> Option<SeatI
         setup: room.setup.clone(),
         ended: room.end.map(|end| end.result.map(|(_, digest)| digest)),
         is_unconfirmed: !was_ready && !room.is_private(),
-        grace_left_ms: lost_until.map(|until| until.ms_since(machine.last_at())),
-        has_opponent_returned: opponent_session.is_some_and(|it| it.opened > room.setup.wall),
+        opponents: room.seats.others(seat).map(opponent).collect(),
     })
 }

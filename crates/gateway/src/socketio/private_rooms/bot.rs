@@ -1,9 +1,11 @@
-//! `addPrivateRoomBot`: seats one of the server's bots in a private room, ready for one battle.
+//! `addPrivateRoomBot`: seats one of the server's bots in a private room, ready for one battle. With `count`, it
+//! seats bots until the room has that many, so that a retry adds none.
 
 use std::sync::Arc;
 use std::time::Duration;
 
 use serverv2_battle::team::admission::TeamPurpose;
+use serverv2_machine::limits::SEATS_MAX;
 use serverv2_machine::{
     ChangePrivateRoom, JoinPrivateRoom, PrivateRoom, PrivateRoomChange, PrivateRoomRejection,
     SessionKey,
@@ -20,27 +22,49 @@ const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
 impl Gateway {
     pub(in crate::socketio) async fn add_private_room_bot(self: &Arc<Self>, req: EventRequest) {
-        match self.seat_bot(&req).await {
+        match self.seat_bots(&req).await {
             Ok(()) => req.responder.success(Status::new("JOINED")),
             Err(error) => req.responder.reject(error),
         }
     }
 
-    async fn seat_bot(self: &Arc<Self>, req: &EventRequest) -> Result<(), AckError> {
+    async fn seat_bots(self: &Arc<Self>, req: &EventRequest) -> Result<(), AckError> {
+        let count = match &req.payload()["count"] {
+            serde_json::Value::Null => Some(1),
+            count => count
+                .as_u64()
+                .and_then(|it| usize::try_from(it).ok())
+                .filter(|it| (1..=SEATS_MAX).contains(it)),
+        };
+        let invalid =
+            || errors::bad_config(format!("count must be a whole number from 1 to {SEATS_MAX}"));
+        for number in 1..=count.ok_or_else(invalid)? {
+            self.seat_bot(req, number).await?;
+        }
+        Ok(())
+    }
+
+    /// Seats a bot, unless the room has this many.
+    async fn seat_bot(self: &Arc<Self>, req: &EventRequest, count: usize) -> Result<(), AckError> {
         let (event, host) = (req.responder.event(), &req.socket.session);
         let private_room = loop {
             let private_room = self.current_room_of(event, host)?;
             if private_room.host != host.player {
                 return Err(from_rejection(event, &PrivateRoomRejection::NotHost.into()));
             }
-            match private_room.players.iter().find(|member| member.session.player.is_bot()) {
-                // This is a retry.
-                Some(bot) if bot.is_ready && bot.is_connected() => return Ok(()),
-                Some(_) if private_room.is_waiting() && Instant::now() < req.deadline => {
-                    sleep(POLL_INTERVAL).await;
-                }
-                _ => break private_room,
+            let bots =
+                || private_room.players.iter().filter(|member| member.session.player.is_bot());
+            let ready = bots().filter(|bot| bot.is_ready && bot.is_connected()).count();
+            if ready >= count {
+                return Ok(());
             }
+            if ready == bots().count()
+                || !private_room.is_waiting()
+                || Instant::now() >= req.deadline
+            {
+                break private_room;
+            }
+            sleep(POLL_INTERVAL).await;
         };
         let is_correspondence = self.active_pack().await.is_some_and(|active| {
             let rule_set = active.engine.rule_sets().get(private_room.config.rule_set.as_str());

@@ -25,6 +25,8 @@ pub(super) struct RoomConfigUpdate {
     transport: Option<String>,
     required_pack_lock: Option<Map<String, Json>>,
     required_asset_lock: Option<Map<String, Json>>,
+    /// The values of the rule set's options. Those that it lacks have their defaults.
+    pub(super) options: Option<Json>,
 }
 
 impl RoomConfigUpdate {
@@ -91,6 +93,7 @@ impl RoomConfigUpdate {
             transport: transport.transpose()?.unwrap_or_else(current_transport),
             pack_lock: lock(self.required_pack_lock, existing.map(|it| &it.pack_lock)),
             asset_lock: lock(self.required_asset_lock, existing.map(|it| &it.asset_lock)),
+            terms: existing.map(|it| it.terms.clone()).unwrap_or_default(),
         })
     }
 }

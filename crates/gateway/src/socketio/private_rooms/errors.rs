@@ -22,6 +22,9 @@ pub(super) fn from_rejection(event: Event, rejection: &Rejection) -> AckError {
         PrivateRoomRejection::Full if event == Event::SwitchToPlayer => {
             ("PLAYER_LIMIT_REACHED", "玩家数量已达上限")
         }
+        PrivateRoomRejection::Full if event == Event::StartPrivateRoomBattle => {
+            ("INVALID_STATE", "The room has more players than its rule set allows.")
+        }
         PrivateRoomRejection::Full => ("ROOM_FULL", "房间已满"),
         PrivateRoomRejection::Kicked => ("KICKED_FROM_ROOM", "你已被房主移出该房间，请稍后再试"),
         PrivateRoomRejection::NotHost => return not_host(event),
@@ -91,6 +94,11 @@ pub(super) fn too_many_guesses() -> AckError {
 
 pub(super) fn bad_config(details: impl Into<String>) -> AckError {
     AckError::new("INVALID_CONFIG", details)
+}
+
+/// The error for a client that cannot show a battle with the room's number of players.
+pub(super) fn cannot_show(details: String) -> AckError {
+    AckError::new("INVALID_STATE", details)
 }
 
 pub(super) fn no_rule_set() -> AckError {

@@ -6,13 +6,14 @@ use serde_json::Value as Json;
 use serverv2_battle::rulesets::RuleSets;
 use serverv2_battle::team::admission::{SubmittedTeam, TeamPurpose, TeamRejection};
 use serverv2_machine::{
-    CheckedTeam, Command, PrivateRoom, RuleSetChoice, RuleSetId, SessionKey,
-    StartCheckedPrivateRoom, StartPrivateRoom,
+    Added, CheckedTeam, Command, PrivateRoom, RuleSetChoice, RuleSetId, SEATING_LEVEL, SessionKey,
+    StartCheckedPrivateRoom, StartPrivateRoom, Terms,
 };
 
 use super::errors;
 use crate::socketio::Gateway;
 use crate::socketio::teams::ActivePack;
+use crate::sockets::socket::LocalSocket;
 use crate::sockets::wire::AckError;
 
 /// Returns the purpose for which this room's teams are validated.
@@ -57,6 +58,22 @@ impl Gateway {
         Ok((private_room.host != session.player || payload["asHost"] == true).then_some(team))
     }
 
+    /// Returns the terms of a room with this rule set, if the host's client can show its battles.
+    pub(super) async fn room_terms(
+        &self,
+        socket: &LocalSocket,
+        (rule_set, is_among_peers): (&RuleSetId, bool),
+        options: Option<&Json>,
+    ) -> Result<Added<Terms, SEATING_LEVEL>, AckError> {
+        // Browsers that run the battle themselves have their own rules.
+        let Some(active) = self.active_pack().await.filter(|_| !is_among_peers) else {
+            return Ok(Added::default());
+        };
+        let terms = active.terms(rule_set.as_str(), options).await.map_err(errors::bad_config)?;
+        socket.check_range(terms.seats).map_err(errors::cannot_show)?;
+        Ok(Added(terms))
+    }
+
     /// Builds the command that starts a room's battle. All teams are validated again against one pack, because the pack
     /// or the room may have changed since the players became ready.
     pub(super) async fn start_private_room(
@@ -85,7 +102,20 @@ impl Gateway {
         let rule_set = private_room.config.rule_set.clone();
         let clocks = active.engine.rule_sets().get_or_default(Some(rule_set.as_str())).clocks();
         let clocks = self.settings.effective_clocks(clocks);
-        let start = StartPrivateRoom { session: session.clone(), team, rule_set, clocks };
+        let terms = match private_room.config.is_among_peers {
+            true => Terms::default(),
+            false => active
+                .renewed_terms(rule_set.as_str(), &private_room.config.terms)
+                .await
+                .map_err(errors::bad_config)?,
+        };
+        let start = StartPrivateRoom {
+            session: session.clone(),
+            team,
+            rule_set,
+            clocks,
+            terms: Added(terms),
+        };
         let checked = StartCheckedPrivateRoom { start: start.clone(), pack: active.pack, others };
         Ok(self.newest_supported([checked.into()], start.into()))
     }

@@ -10,11 +10,12 @@ use axum::response::Response;
 use serde::{Deserialize, Serialize};
 use serverv2_base::system::random::wall_ms;
 use serverv2_base::text::time::iso_timestamp;
+use serverv2_battle::places::Place;
 use serverv2_battle::schema::NanoIdText;
 use serverv2_gateway::sockets::correspondence::CorrespondenceResult;
 use serverv2_machine::{
     AssignmentsView, CorrespondenceRow, CorrespondenceView, LogTime, Machine, PlayerId, Records,
-    ReportId, ReportsView, RoomId, RoomView, WallTime, external_id,
+    ReportId, ReportsView, RoomId, RoomView, Seats, WallTime, external_id,
 };
 use serverv2_stores::reports::Report;
 use tokio::time::{Instant, timeout_at};
@@ -84,9 +85,11 @@ pub struct BackendPlayer {
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct BackendResult {
-    /// Null for a draw, or if the battle was aborted.
+    /// Null unless one player has won alone.
     #[schema(required = true)]
     pub winner: Option<BackendPlayer>,
+    /// In the order of the seats. Empty if the battle was aborted.
+    pub places: Vec<Place>,
     /// As in `BATTLE_END`. An aborted battle has `aborted`, `expired` or `rules_failed`.
     pub reason: String,
     /// Whether the battle ended without a result.
@@ -178,12 +181,17 @@ impl BackendBattle {
         (battle.rule_set_id, battle.is_correspondence) =
             (Some(row.rule_set.to_string()), Some(true));
         if let Some((result, at)) = &row.end {
-            let CorrespondenceResult { winner_id, reason, is_aborted, ended_at } =
+            let CorrespondenceResult { winner_id, reason, is_aborted, ended_at, .. } =
                 CorrespondenceResult::new(&row.players, result, *at);
             let winner =
                 winner_id.and_then(|id| battle.players.iter().find(|it| it.id == id.as_str()));
-            battle.result =
-                Some(BackendResult { winner: winner.cloned(), reason, is_aborted, ended_at });
+            battle.result = Some(BackendResult {
+                places: result.outcome.map(|it| Place::all(&row.players, it)).unwrap_or_default(),
+                winner: winner.cloned(),
+                reason,
+                is_aborted,
+                ended_at,
+            });
             return battle;
         }
         let seats = row.players.map_seats(|seat| {
@@ -198,13 +206,21 @@ impl BackendBattle {
     }
 
     fn reported(records: &dyn Records, room: RoomId, report: &Report) -> Self {
-        let players = report.sides.iter().map(|side| (&*side.player, &*side.name));
+        let ids =
+            Seats::new(report.players().iter().filter_map(|it| it.player.parse().ok()).collect());
+        let players = report.players().into_iter().map(|side| (&*side.player, &*side.name));
         let mut battle = Self::new(records, (room, report.started), players);
         battle.result =
             report.final_result(room).zip(report.end.as_ref()).map(|(it, end)| BackendResult {
-                winner: it.winner.and_then(|seat| battle.players.get(seat.index()).cloned()),
+                winner: it
+                    .outcome
+                    .and_then(|it| battle.players.get(it.sole_winner()?.index()).cloned()),
+                places: ids
+                    .zip(it.outcome)
+                    .map(|(ids, it)| Place::all(&ids, it))
+                    .unwrap_or_default(),
                 reason: it.reason.to_string(),
-                is_aborted: it.is_aborted,
+                is_aborted: it.outcome.is_none(),
                 ended_at: iso_timestamp(end.at),
             });
         battle

@@ -9,7 +9,7 @@ use serde_json::{Value as Json, json};
 use serverv2_battle::schema::NanoIdText;
 use serverv2_gateway::auth::bans;
 use serverv2_gateway::socketio::StartError;
-use serverv2_machine::limits::CORRESPONDENCE_PER_PLAYER_MAX;
+use serverv2_machine::limits::{CORRESPONDENCE_PER_PLAYER_MAX, SEATS_MAX};
 use serverv2_machine::{
     Assignment, AssignmentsView, BACKEND_LEVEL, Digest, KeyScope, Player, PlayerId, Rejection,
     RoomId, Seats, StartBattle, Started,
@@ -27,10 +27,13 @@ use crate::rest::{App, idempotency, responses, studio};
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 struct StartForm {
     /// The players, in the order of their seats.
-    #[schema(min_items = 2, max_items = 2)]
+    #[schema(min_items = 1, max_items = 8)]
     players: Vec<NamedPlayer>,
     /// The rule set. It decides whether the battle is live or played by correspondence.
     rule_set_id: String,
+    /// Values for the rule set's options. Those that it lacks have their defaults.
+    #[schema(value_type = Option<Object>)]
+    options: Option<Json>,
     /// Whether the battle changes ratings. By default it does, if the rule set has ratings.
     is_rated: Option<bool>,
     /// Whether strangers find the battle in the lists of running ones, as they do by default.
@@ -104,13 +107,14 @@ pub(super) async fn start(
 
 impl StartForm {
     fn assignment(&self, header: Option<&str>) -> Result<Assignment, ApiError> {
-        let Self { players, rule_set_id, is_rated, is_listed, reference, idempotency_key } = self;
+        let Self { players, rule_set_id, options, is_rated, is_listed, reference, idempotency_key } =
+            self;
         reference.iter().try_for_each(|it| studio::check_id("reference", it))?;
         idempotency_key.iter().try_for_each(|it| studio::check_id("idempotencyKey", it))?;
         let is_listed = is_listed.unwrap_or(true);
         let players: Vec<_> =
             players.iter().map(|it| json!([it.id, it.external_id, it.team])).collect();
-        let mut request = json!([players, rule_set_id, is_rated, is_listed, reference]);
+        let mut request = json!([players, rule_set_id, is_rated, is_listed, reference, options]);
         request.sort_all_objects();
         Ok(Assignment {
             key: idempotency_key.as_deref().or(header).map(hash),
@@ -121,8 +125,10 @@ impl StartForm {
     }
 
     async fn command(self, app: &App, assignment: Assignment) -> Result<StartBattle, ApiError> {
-        if self.players.len() != 2 {
-            return Err(ApiError::validation("players must name exactly 2 players"));
+        if !(1..=SEATS_MAX).contains(&self.players.len()) {
+            return Err(ApiError::validation(format!(
+                "players must name 1 to {SEATS_MAX} players"
+            )));
         }
         let ids = request::player_ids(app, &self.players).await?;
         let mut players: Vec<(Player, Json)> = Vec::new();
@@ -133,13 +139,20 @@ impl StartForm {
             players.push((account, named.team.unwrap_or_default()));
         }
         let players = Seats::new(players).ok_or_else(ApiError::unavailable)?;
-        let command =
-            app.gateway.start_command(players, (&self.rule_set_id, self.is_rated), assignment);
+        let command = app.gateway.start_command(
+            players,
+            (&self.rule_set_id, self.is_rated, self.options.as_ref()),
+            assignment,
+        );
         command.await.map_err(|error| match error {
             StartError::NoPack => ApiError::unavailable(),
             StartError::UnknownRuleSet(known) => {
                 ApiError::validation(format!("ruleSetId must be one of {}", known.join(", ")))
             }
+            StartError::Seats(seats) => {
+                ApiError::validation(format!("players: this rule set is for {seats}"))
+            }
+            StartError::Options(why) => ApiError::validation(format!("options: {why}")),
             StartError::NoRatings => ApiError::validation("isRated: this rule set has no ratings"),
             StartError::Team(at, why) => ApiError::validation(format!("players[{at}].team: {why}")),
         })

@@ -91,6 +91,10 @@ enum Reason {
     FoughtJustNow,
     /// All other ratings are too far from the player's.
     TooFarApart,
+    /// Some players are waiting, but fewer than a battle needs.
+    TooFewPlayers,
+    /// Enough players are waiting for a battle, which starts when it is full or their time is up.
+    Filling,
     /// The player is being paired now.
     Now,
 }
@@ -125,7 +129,9 @@ impl Waiting {
             reason: Reason::from_machine(reason),
             fits_in_ms: match reason {
                 Some(
-                    WaitReason::RematchDelayed { until } | WaitReason::TooFarApart { until, .. },
+                    WaitReason::RematchDelayed { until }
+                    | WaitReason::TooFarApart { until, .. }
+                    | WaitReason::Filling { until },
                 ) => Some(until.ms_since(now)),
                 _ => None,
             },
@@ -196,6 +202,8 @@ impl Reason {
             WaitReason::NoEligibleOpponent => Self::NobodyAllowed,
             WaitReason::RematchDelayed { .. } => Self::FoughtJustNow,
             WaitReason::TooFarApart { .. } => Self::TooFarApart,
+            WaitReason::TooFewPlayers { .. } => Self::TooFewPlayers,
+            WaitReason::Filling { .. } => Self::Filling,
             WaitReason::OpponentFound => Self::Now,
         }
     }
@@ -223,6 +231,12 @@ fn english(why: Option<WaitReason>, now: LogTime) -> String {
             let seconds = seconds(until, now);
             format!("closest rating is {difference} away; match possible in {seconds} s")
         }
+        WaitReason::TooFewPlayers { missing } => {
+            format!("too few players are waiting; the battle needs {missing} more")
+        }
+        WaitReason::Filling { until } => {
+            format!("waiting for more players; the battle starts in {} s", seconds(until, now))
+        }
         WaitReason::OpponentFound => "an opponent was found; the battle is starting".into(),
     }
 }
@@ -243,6 +257,10 @@ fn chinese(why: Option<WaitReason>, now: LogTime) -> String {
         }
         WaitReason::TooFarApart { difference, until } => {
             format!("最接近的对手评分相差{difference}，{}秒后可以匹配", seconds(until, now))
+        }
+        WaitReason::TooFewPlayers { missing } => format!("还需要{missing}名玩家"),
+        WaitReason::Filling { until } => {
+            format!("正在等待更多玩家，{}秒后开始", seconds(until, now))
         }
         WaitReason::OpponentFound => "已找到对手，对战即将开始".into(),
     }

@@ -7,7 +7,9 @@ use serde_json::value::RawValue;
 use serverv2_base::text::time;
 use serverv2_battle::recording::RECORD_KEY;
 use serverv2_machine::{PlayerStats, ReportStatistics};
-use serverv2_stores::reports::{FoundPlayer, PlayerReport, Report, ReportBody, ReportMetadata};
+use serverv2_stores::reports::{
+    FoundPlayer, PlayerReport, Report, ReportBody, ReportMetadata, ReportSeat,
+};
 use utoipa::ToSchema;
 
 /// One page of a list.
@@ -63,6 +65,36 @@ pub(super) struct BattleRecord<'a> {
     #[schema(value_type = utoipa::openapi::Object)]
     metadata: MetadataRow<'a>,
     created_at: String,
+    /// All players, in the order of their seats. Absent if the fields above say everything about two players. Otherwise
+    /// A and B are the two best placed, and `battle_result` is `draw` unless one player has won alone.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    #[schema(required = false)]
+    players: Vec<ReportPlayer<'a>>,
+}
+
+/// A player of a reported battle.
+#[derive(Serialize, ToSchema)]
+struct ReportPlayer<'a> {
+    id: &'a str,
+    name: &'a str,
+    /// From 1. Null, like `result`, while the battle runs or if it was aborted.
+    #[schema(required = true)]
+    place: Option<u8>,
+    /// `won`, `lost` or `drew`.
+    #[schema(required = true)]
+    result: Option<&'a str>,
+}
+
+impl<'a> ReportPlayer<'a> {
+    fn all(report: &'a Report) -> Vec<Self> {
+        let player = |ReportSeat { side, standing }: &'a ReportSeat| Self {
+            id: &side.player,
+            name: &side.name,
+            place: standing.map(|it| it.place),
+            result: standing.map(|it| it.score.name()),
+        };
+        report.seats.iter().map(player).collect()
+    }
 }
 
 #[derive(Serialize)]
@@ -148,6 +180,7 @@ impl<'a> BattleRecord<'a> {
                 .map_or(RawOrEmpty::NoState, |body| RawOrEmpty::public_state(&body.final_state)),
             metadata: MetadataRow::new(&report.metadata, body.is_some()),
             created_at: time::as_stored(report.created),
+            players: ReportPlayer::all(report),
         }
     }
 }
@@ -168,16 +201,21 @@ pub(super) struct PlayerBattle<'a> {
     ended_at: Option<String>,
     #[schema(required = true)]
     duration_seconds: Option<u32>,
+    /// As in a battle's record.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    #[schema(required = false)]
+    players: Vec<ReportPlayer<'a>>,
 }
 
 impl<'a> PlayerBattle<'a> {
-    pub(super) fn new(PlayerReport { report, own_side }: &'a PlayerReport) -> Self {
-        let opponent = &report.sides[1 - own_side];
+    pub(super) fn new(own: &'a PlayerReport) -> Self {
+        let (report, opponent) = (&own.report, own.opponent());
         Self {
+            players: ReportPlayer::all(report),
             id: &report.id,
             opponent_id: &opponent.player,
             opponent_name: &opponent.name,
-            is_winner: report.winner.map(|winner| winner == *own_side),
+            is_winner: own.is_winner(),
             battle_result: &report.result,
             started_at: time::as_stored(report.started),
             ended_at: report.end.as_ref().map(|end| time::as_stored(end.at)),

@@ -18,6 +18,19 @@ use super::pool::{PgPool, PgTransaction};
 /// SQL that sets the statement timeout for an erasure.
 const SET_STATEMENT_TIMEOUT: &str = "set local statement_timeout = '15s'";
 
+/// SQL that removes everything from a battle's row that may name a player.
+const WITHOUT_TEXTS: &str = "battle_messages = '[]', final_state = '{}', \
+    metadata = coalesce(metadata, '{}') || '{\"battleMessages\": \"missing: a player was erased\"}' \
+    || case when metadata->>'endReason' not in ('total_time_timeout', 'rules_failed', 'aborted', 'expired') \
+    then '{\"endReason\": \"finished\"}'::jsonb else '{}'::jsonb end";
+
+/// Returns whether a battle has created `serverv2.battle_seats` (`reports/postgres/seats.rs`).
+pub(crate) async fn has_battle_seats(tx: &mut PgTransaction) -> Result<bool, QueryError> {
+    let sql = "select from pg_class c join pg_namespace n on n.oid = c.relnamespace \
+        where n.nspname = 'serverv2' and c.relname = 'battle_seats'";
+    Ok(tx.row(sql, &[]).await?.is_some())
+}
+
 /// Erases a player and returns the number of their battles.
 pub(super) async fn player(pool: &Arc<PgPool>, player: PlayerId) -> Result<u64, QueryError> {
     let id = player.to_string();
@@ -26,6 +39,9 @@ pub(super) async fn player(pool: &Arc<PgPool>, player: PlayerId) -> Result<u64, 
     let mut battles = 0;
     for (seat, side) in Seat::ALL.into_iter().zip(["player_a", "player_b"]) {
         battles += anonymise_battles(&mut tx, &id, seat, side).await?;
+    }
+    if has_battle_seats(&mut tx).await? {
+        battles += anonymise_seats(&mut tx, &id).await?;
     }
     let sql = "insert into serverv2.requests (scope, key, kind, player, at) \
                values ('erased', $1, 'erasure', '', 'infinity') on conflict do nothing";
@@ -99,11 +115,23 @@ async fn anonymise_battles(
     let sql = format!(
         "update battle_records set {side}_id = $2, {side}_name = $3, \
          winner_id = case when winner_id = $1 then $2 else winner_id end, \
-         battle_messages = '[]', final_state = '{{}}', \
-         metadata = coalesce(metadata, '{{}}') || '{{\"battleMessages\": \"missing: a player was erased\"}}' \
-         || case when metadata->>'endReason' not in ('total_time_timeout', 'rules_failed', 'aborted', 'expired') \
-             then '{{\"endReason\": \"finished\"}}'::jsonb else '{{}}'::jsonb end \
-         where {side}_id = $1"
+         {WITHOUT_TEXTS} where {side}_id = $1"
     );
     tx.run(&sql, &[id.into(), (&placeholder).into(), ERASED_NAME.into()]).await
+}
+
+/// Anonymises a player's seats, after the two columns of `battle_records`. Returns the number of battles that had them in
+/// neither column.
+async fn anonymise_seats(tx: &mut PgTransaction, id: &str) -> Result<u64, QueryError> {
+    let sql = format!(
+        "update battle_records set {WITHOUT_TEXTS} \
+         where id in (select battle_id from serverv2.battle_seats where player_id = $1) \
+         and metadata->>'battleMessages' is distinct from 'missing: a player was erased'"
+    );
+    let battles = tx.run(&sql, &[id.into()]).await?;
+    let sql = "update serverv2.battle_seats set player_id = case seat when 0 then $2 else $3 end, player_name = $4 \
+        where player_id = $1";
+    let [first, other, _] = PlayerId::PLACEHOLDERS.map(|id| id.to_string());
+    tx.run(sql, &[id.into(), first.into(), other.into(), ERASED_NAME.into()]).await?;
+    Ok(battles)
 }

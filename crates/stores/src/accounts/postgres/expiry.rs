@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use serverv2_machine::PlayerId;
 
+use super::erase::has_battle_seats;
 use super::error::QueryError;
 use super::pool::PgPool;
 
@@ -54,6 +55,10 @@ pub(in crate::accounts) async fn delete(
     if let Some(row) = tx.row(sql, &[(&id).into()]).await?
         && !row.try_get::<_, bool>(0)?
     {
+        return Ok(false);
+    }
+    let sql = "select from serverv2.battle_seats where player_id = $1 limit 1";
+    if has_battle_seats(&mut tx).await? && tx.row(sql, &[(&id).into()]).await?.is_some() {
         return Ok(false);
     }
     let mut deleted = 0;

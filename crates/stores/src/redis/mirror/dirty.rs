@@ -149,6 +149,7 @@ fn entities(effect: &Effect) -> (Option<MirrorEntity>, Option<MirrorEntity>) {
         | Effect::RoomRemoved { room } => (Some(MirrorEntity::Room(*room)), None),
         Effect::SeatBound { room, .. }
         | Effect::SeatLost { room, .. }
+        | Effect::SeatLeft { room, .. }
         | Effect::SeatReconnected { room, .. }
         | Effect::BattleEnded { room, .. } => {
             (Some(MirrorEntity::Room(*room)), Some(MirrorEntity::Seats(*room)))

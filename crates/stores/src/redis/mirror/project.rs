@@ -2,6 +2,7 @@
 //! result at the same index.
 
 use serde_json::json;
+use serverv2_battle::places::Place;
 use serverv2_machine::{Login, Machine, NodeId, PlayerId, Records, RoomId, TokenPair};
 
 use super::dirty::MirrorEntity;
@@ -97,10 +98,14 @@ fn room(machine: &Machine, names: &MirrorNames, id: RoomId) -> MirrorWrite {
     let players = room.setup.players.each_ref().map(|seat| seat.player.to_string());
     let sessions = room.seats.each_ref().map(|seat| seat.session.session.as_str().to_owned());
     let outcome = room.end.map(|end| match end.result {
-        Some((outcome, _)) => json!({
-            "reason": outcome.reason,
-            "winner": outcome.sole_winner().map(|seat| players[seat].clone()),
-        }),
+        Some((outcome, _)) => {
+            let winner = outcome.sole_winner().map(|seat| players[seat].clone());
+            let mut value = json!({"reason": outcome.reason, "winner": winner});
+            if !outcome.is_duel() {
+                value["places"] = json!(Place::all(&room.setup.player_ids(), outcome));
+            }
+            value
+        }
         None => json!({"reason": "aborted"}),
     });
     let fields = vec![

@@ -6,8 +6,10 @@ use serde_json::value::RawValue;
 use serverv2_machine::{PlayerId, PlayerStats, ReportStatistics, WallTime};
 use tokio_postgres::Row;
 
+use super::seats;
+use crate::accounts::postgres::erase::has_battle_seats;
 use crate::accounts::postgres::error::QueryError;
-use crate::accounts::postgres::pool::PgPool;
+use crate::accounts::postgres::pool::{PgPool, PgTransaction};
 use crate::accounts::postgres::value::SqlValue;
 use crate::reports::{
     FoundPlayer, Page, PlayerReport, Report, ReportBody, ReportEndTime, ReportMetadata, ReportSide,
@@ -45,12 +47,29 @@ fn report_from_row(row: &Row) -> Result<Report, QueryError> {
         end: ended.map(|at| ReportEndTime { at: wall(at), seconds }),
         id: text(0)?,
         sides,
+        seats: Vec::new(),
         started: time(5)?,
         created: time(6)?,
         result: text(10)?.into(),
         reason: Report::reason_from_column(text(11)?, row.try_get(13)?).into(),
         metadata: ReportMetadata::Stored(raw_json(text(12)?, "{}")),
     })
+}
+
+/// Converts rows, and reads the seats that they lack.
+async fn reports(tx: &mut PgTransaction, rows: &[Row]) -> Result<Vec<Report>, QueryError> {
+    let reports = rows.iter().map(report_from_row).collect::<Result<Vec<_>, _>>()?;
+    let seats = seats::read(tx, reports.iter().map(|it| it.id.clone()).collect()).await?;
+    Ok(reports.into_iter().zip(seats).map(|(report, seats)| Report { seats, ..report }).collect())
+}
+
+/// Returns the report with this id, and its row.
+async fn one(pool: &Arc<PgPool>, sql: &str, id: &str) -> Result<Option<(Report, Row)>, QueryError> {
+    let mut tx = pool.begin().await?;
+    let rows = tx.rows(sql, &[id.into()]).await?;
+    let reports = reports(&mut tx, &rows).await?;
+    tx.end_read_only();
+    Ok(reports.into_iter().zip(rows).next())
 }
 
 fn wall(ms: i64) -> WallTime {
@@ -94,16 +113,23 @@ pub(super) async fn ping(pool: &Arc<PgPool>) -> Result<(), QueryError> {
     Ok(())
 }
 
-/// Returns a page of report rows and the total count.
+/// Returns a page of all reports, or of one player's.
 async fn page_with_total(
     pool: &Arc<PgPool>,
-    filter: &'static str,
     player: Option<&str>,
     offset: u64,
     limit: usize,
-) -> Result<(Vec<Row>, u64), QueryError> {
+) -> Result<Page<Report>, QueryError> {
     let (offset, limit) = offset_and_limit(offset, limit);
     let mut tx = pool.begin().await?;
+    let filter = match player {
+        None => "",
+        Some(_) if has_battle_seats(&mut tx).await? => {
+            " where player_a_id = $1 or player_b_id = $1 \
+             or id = any (array(select battle_id from serverv2.battle_seats where player_id = $1))"
+        }
+        Some(_) => " where player_a_id = $1 or player_b_id = $1",
+    };
     let mut values: Vec<SqlValue<'_>> = player.map(Into::into).into_iter().collect();
     let total = tx.row(&format!("select count(*) from battle_records{filter}"), &values).await?;
     let total: i64 = total.map(|row| row.try_get(0)).transpose()?.unwrap_or_default();
@@ -115,8 +141,9 @@ async fn page_with_total(
     );
     values.extend([limit.into(), offset.into()]);
     let rows = tx.rows(&sql, &values).await?;
+    let rows = reports(&mut tx, &rows).await?;
     tx.end_read_only();
-    Ok((rows, count(total)))
+    Ok(Page { rows, total: count(total) })
 }
 
 pub(super) async fn page(
@@ -124,8 +151,7 @@ pub(super) async fn page(
     offset: u64,
     limit: usize,
 ) -> Result<Page<Report>, QueryError> {
-    let (rows, total) = page_with_total(pool, "", None, offset, limit).await?;
-    Ok(Page { rows: rows.iter().map(report_from_row).collect::<Result<_, _>>()?, total })
+    page_with_total(pool, None, offset, limit).await
 }
 
 pub(super) async fn find(pool: &Arc<PgPool>, id: &str) -> Result<Option<Report>, QueryError> {
@@ -133,7 +159,7 @@ pub(super) async fn find(pool: &Arc<PgPool>, id: &str) -> Result<Option<Report>,
         return Ok(None);
     }
     let sql = concat!("select ", report_columns!(), " from battle_records where id = $1");
-    rows(pool, sql, &[id.into()]).await?.first().map(report_from_row).transpose()
+    Ok(one(pool, sql, id).await?.map(|(report, _)| report))
 }
 
 /// Returns a report and its messages from a single query, so that they are consistent.
@@ -147,11 +173,10 @@ pub(super) async fn find_with_body(
         ", coalesce(battle_messages, '[]')::text, coalesce(final_state, '{}')::text \
          from battle_records where id = $1"
     );
-    let rows = rows(pool, sql, &[id.into()]).await?;
-    let Some(row) = rows.first() else { return Ok(None) };
+    let Some((report, row)) = one(pool, sql, id).await? else { return Ok(None) };
     let messages = raw_json(row.try_get(COLUMNS)?, "[]");
     let final_state = raw_json(row.try_get(COLUMNS + 1)?, "{}");
-    Ok(Some((report_from_row(row)?, ReportBody { messages, final_state })))
+    Ok(Some((report, ReportBody { messages, final_state })))
 }
 
 pub(super) async fn page_of(
@@ -163,13 +188,11 @@ pub(super) async fn page_of(
     if contains_nul(player) {
         return Ok(Page { rows: Vec::new(), total: 0 });
     }
-    let filter = " where player_a_id = $1 or player_b_id = $1";
-    let (rows, total) = page_with_total(pool, filter, Some(player), offset, limit).await?;
-    let for_player = |row| {
-        let report = report_from_row(row)?;
-        Ok(PlayerReport { own_side: usize::from(report.sides[0].player != player), report })
-    };
-    Ok(Page { rows: rows.iter().map(for_player).collect::<Result<_, QueryError>>()?, total })
+    let Page { rows, total } = page_with_total(pool, Some(player), offset, limit).await?;
+    Ok(Page {
+        rows: rows.into_iter().map(|report| PlayerReport::new(report, player)).collect(),
+        total,
+    })
 }
 
 /// Reads wins, losses, draws and the update time from a row, starting at column `first`.
@@ -226,7 +249,7 @@ pub(super) async fn named(
         return Ok(Vec::new());
     }
     let sql = "select id from players where name = $1 and id <> all ($3) order by id limit $2";
-    let placeholders = PlayerId::ERASED.map(|id| id.to_string()).to_vec();
+    let placeholders = PlayerId::PLACEHOLDERS.map(|id| id.to_string()).to_vec();
     let values = [name.into(), offset_and_limit(0, limit).1.into(), placeholders.into()];
     let mut found = Vec::new();
     for row in rows(pool, sql, &values).await? {
@@ -249,7 +272,7 @@ pub(super) async fn search(
                from players p left join player_stats s on s.player_id = p.id \
                where position(lower($1) in lower(p.name)) > 0 and p.id <> all ($3) \
                order by s.wins desc nulls last, p.name, p.id limit $2";
-    let placeholders = PlayerId::ERASED.map(|id| id.to_string()).to_vec();
+    let placeholders = PlayerId::PLACEHOLDERS.map(|id| id.to_string()).to_vec();
     let values = [term.into(), offset_and_limit(0, limit).1.into(), placeholders.into()];
     let rows = rows(pool, sql, &values).await?;
     let found = |row: &Row| {

@@ -21,13 +21,17 @@ impl PostgresReports {
         let query = |_| async {
             let mut tx = self.database.pool.begin().await?;
             let rows = tx.rows(sql, &[ids.clone().into()]).await?;
+            let seats = super::seats::read(&mut tx, ids.clone()).await?;
             tx.end_read_only();
             let mut results = Vec::new();
             for row in rows {
                 let (at, result, reason) =
                     (row.try_get::<_, i64>(0)?, row.try_get(1)?, row.try_get(2)?);
-                let room = usize::try_from(at - 1).ok().and_then(|at| rooms.get(at));
-                results.extend(room.map(|room| final_result(*room, result, reason)));
+                let found =
+                    usize::try_from(at - 1).ok().and_then(|at| rooms.get(at).zip(seats.get(at)));
+                results.extend(
+                    found.map(|(room, seats)| final_result(*room, (result, reason), seats)),
+                );
             }
             Ok(results)
         };

@@ -1,5 +1,6 @@
 //! Writes a report's row: inserts it when the battle starts and completes it when the battle ends.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -8,6 +9,7 @@ use serverv2_machine::{
     MissingReason, PlayerId, ReportDetails, ReportEnd, ReportResult, ReportRow, Score, Seats,
 };
 
+use super::seats;
 use crate::accounts::postgres::erase;
 use crate::accounts::postgres::error::QueryError;
 use crate::accounts::postgres::pool::{PgPool, PgTransaction};
@@ -42,7 +44,7 @@ async fn without_erased(tx: &mut PgTransaction, row: &ReportRow) -> Result<Repor
 /// `conflict_action` is the SQL after `on conflict do`, for a player who still exists.
 async fn ensure_players(
     tx: &mut PgTransaction,
-    row: &ReportRow,
+    report: &Report,
     conflict_action: &'static str,
 ) -> Result<(), QueryError> {
     let sql = format!(
@@ -50,8 +52,9 @@ async fn ensure_players(
          select id, name from unnest($1::text[], $2::text[]) as p (id, name) order by id \
          on conflict (id) do {conflict_action}"
     );
-    let players = row.players.iter().map(ToString::to_string).collect::<Vec<_>>();
-    let names = row.names.iter().map(ToString::to_string).collect::<Vec<_>>();
+    let all =
+        report.sides.iter().chain(report.players()).map(|it| (it.player.clone(), it.name.clone()));
+    let (players, names): (Vec<_>, Vec<_>) = all.collect::<BTreeMap<_, _>>().into_iter().unzip();
     tx.run(&sql, &[players.into(), names.into()]).await?;
     Ok(())
 }
@@ -63,9 +66,9 @@ fn seconds(ms: u64) -> f64 {
 pub(super) async fn open(pool: &Arc<PgPool>, row: &ReportRow) -> Result<(), QueryError> {
     let mut tx = pool.begin().await?;
     let mut opened = without_erased(&mut tx, row).await?;
-    ensure_players(&mut tx, &opened, "update set last_login_at = now()").await?;
     opened.end = None;
     let report = Report::from_row(&opened, &ReportDetails::default());
+    ensure_players(&mut tx, &report, "update set last_login_at = now()").await?;
     let [a, b] = &report.sides;
     let sql = "insert into battle_records (id, player_a_id, player_a_name, player_b_id, player_b_name, \
                started_at, battle_result, end_reason, metadata) \
@@ -83,6 +86,7 @@ pub(super) async fn open(pool: &Arc<PgPool>, row: &ReportRow) -> Result<(), Quer
         metadata(&report, None, None).into(),
     ];
     tx.run(sql, &values).await?;
+    seats::write(&mut tx, &report).await?;
     tx.commit().await?;
     Ok(())
 }
@@ -115,8 +119,13 @@ pub(super) async fn close(
         Ok(Some(body)) => (replace_nul(body.messages.get()), replace_nul(body.final_state.get())),
         Ok(None) | Err(_) => ("[]".to_owned(), "{}".to_owned()),
     };
-    ensure_players(&mut tx, row, "nothing").await?;
-    let sql = "insert into battle_records as r (id, player_a_id, player_a_name, player_b_id, player_b_name, \
+    ensure_players(&mut tx, &report, "nothing").await?;
+    let best_placed = match report.seats.len() > 2 {
+        true => ", player_a_id = $2, player_a_name = $3, player_b_id = $4, player_b_name = $5",
+        false => "",
+    };
+    let sql = format!(
+        "insert into battle_records as r (id, player_a_id, player_a_name, player_b_id, player_b_name, \
                started_at, battle_result, end_reason, metadata, ended_at, duration_seconds, winner_id, \
                battle_messages, final_state) \
                values ($1, $2, $3, $4, $5, to_timestamp($6), $7, $8, $9::jsonb, to_timestamp($10), $11, $12, \
@@ -124,8 +133,9 @@ pub(super) async fn close(
                on conflict (id) do update set battle_result = excluded.battle_result, \
                end_reason = excluded.end_reason, metadata = excluded.metadata, ended_at = excluded.ended_at, \
                duration_seconds = excluded.duration_seconds, winner_id = excluded.winner_id, \
-               battle_messages = excluded.battle_messages, final_state = excluded.final_state \
-               where r.ended_at is null";
+               battle_messages = excluded.battle_messages, final_state = excluded.final_state{best_placed} \
+               where r.ended_at is null"
+    );
     let values = [
         (&report.id).into(),
         (&a.player).into(),
@@ -142,11 +152,12 @@ pub(super) async fn close(
         messages.into(),
         state.into(),
     ];
-    let written = match tx.run(sql, &values).await? {
+    let written = match tx.run(&sql, &values).await? {
         0 => ReportWrite::AlreadyWritten,
         _ => ReportWrite::Written,
     };
     if written == ReportWrite::Written {
+        seats::write(&mut tx, &report).await?;
         update_stats(&mut tx, &row.players, end).await?;
     }
     tx.commit().await?;
@@ -180,7 +191,7 @@ async fn update_stats(
         column(Score::Lost).into(),
         column(Score::Drew).into(),
         seconds(end.at.0).into(),
-        PlayerId::ERASED.map(|id| id.to_string()).to_vec().into(),
+        PlayerId::PLACEHOLDERS.map(|id| id.to_string()).to_vec().into(),
     ];
     tx.run(sql, &values).await?;
     Ok(())

@@ -108,6 +108,7 @@ fn setup() -> BattleSetup {
         at: LogTime(0),
         wall: WallTime(0),
         level: Default::default(),
+        options: Default::default(),
     }
 }
 

@@ -33,6 +33,7 @@ fn add_ticket(machine: &mut Machine, name: &str, position: u64, search_at: Optio
         key: None,
         suspended: None,
         rematch: crate::Added(None),
+        invitation: Default::default(),
     };
     machine.queue.put(&session, ticket);
     let config = QueueConfig { rule_set: name.parse().unwrap(), ..QueueConfig::casual() };

@@ -123,7 +123,8 @@ async fn advance(app: &App, batch: &[(PlayerId, PendingErasure)]) -> Result<(), 
     for kind in [MentionKind::Webhook, MentionKind::FailedWebhook, MentionKind::Webhook] {
         mentions.extend(list::scan(app, kind, Arc::clone(&wanted)).await?);
     }
-    if has_old_battles {
+    let has_large = app.cluster.read(|_, it| ErasuresView::new(it).has_large_rated_battles()).value;
+    if has_old_battles || has_large {
         mentions.extend(list::scan(app, MentionKind::RatedBattle, wanted).await?);
     }
     for player in due {

@@ -1,0 +1,96 @@
+//! How many players a battle may have, which of them play together, and what its host has chosen.
+
+use std::fmt;
+use std::sync::Arc;
+
+use serde::{Deserialize, Serialize};
+
+use crate::limits::{OPTIONS_BYTES_MAX, SEATS_MAX};
+use crate::seats::Seat;
+
+/// The smallest and the largest number of seats. The default is exactly two.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct SeatRange {
+    min: u8,
+    max: u8,
+}
+
+impl Default for SeatRange {
+    fn default() -> Self {
+        Self { min: 2, max: 2 }
+    }
+}
+
+impl SeatRange {
+    /// Returns `None` unless `1 <= min <= max <= SEATS_MAX`.
+    pub fn new(min: usize, max: usize) -> Option<Self> {
+        let is_valid = 1 <= min && min <= max && max <= SEATS_MAX;
+        is_valid.then_some(Self { min: min.try_into().ok()?, max: max.try_into().ok()? })
+    }
+
+    /// Returns the smallest number. Like [`Self::max`], it is valid whatever was decoded.
+    pub fn min(self) -> usize {
+        usize::from(self.min).clamp(1, self.max())
+    }
+
+    /// Returns the largest number.
+    pub fn max(self) -> usize {
+        usize::from(self.max).clamp(1, SEATS_MAX)
+    }
+
+    /// Returns the smallest number in a queue, where a player waits for an opponent if the rules allow one.
+    pub fn queue_min(self) -> usize {
+        self.min().max(2).min(self.max())
+    }
+
+    /// Returns whether a battle may have this many seats.
+    pub fn contains(self, seats: usize) -> bool {
+        (self.min()..=self.max()).contains(&seats)
+    }
+}
+
+impl fmt::Display for SeatRange {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match (self.min(), self.max()) {
+            (min, max) if min == max => write!(f, "{min}"),
+            (min, max) => write!(f, "{min} to {max}"),
+        }
+    }
+}
+
+/// The seats that play together. By default, each seat is a side of its own.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Sides(pub Vec<Vec<Seat>>);
+
+impl Sides {
+    /// Returns whether two seats are on the same side.
+    pub fn are_partners(&self, one: Seat, other: Seat) -> bool {
+        one == other || self.0.iter().any(|side| side.contains(&one) && side.contains(&other))
+    }
+}
+
+/// How a rule set fills its battles.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Seating {
+    /// The number of seats.
+    pub range: SeatRange,
+    /// Seconds that the oldest ticket waits for a full battle, before a smaller one starts.
+    pub fill_after_s: u32,
+    /// The seats that play together.
+    pub sides: Sides,
+}
+
+/// What the host of a private room or the author of an invitation offers.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Terms {
+    /// The number of seats.
+    pub seats: SeatRange,
+    /// The values of the rule set's options, as a JSON object. `None` stands for the defaults.
+    pub options: Option<Arc<str>>,
+}
+
+impl Terms {
+    pub(crate) fn fits(&self) -> bool {
+        self.options.as_ref().is_none_or(|it| it.len() <= OPTIONS_BYTES_MAX)
+    }
+}

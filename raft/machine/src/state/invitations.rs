@@ -1,0 +1,55 @@
+//! Invitations to correspondence battles. Each player who accepts one leaves a ticket, and the battle starts when it has
+//! the size that its author chose. Those tickets are removed with the invitation.
+
+use serde::{Deserialize, Serialize};
+
+use super::{ApplyContext, Machine};
+use crate::effect::Effect;
+use crate::ids::SessionKey;
+use crate::input::PackRef;
+use crate::seating::Terms;
+
+/// What a ticket has to do with an invitation. An invitation for two without options has the default.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Invitation {
+    /// The battle's size, which is the largest number of the range, and its options.
+    pub terms: Terms,
+    /// The tickets that have accepted this one.
+    pub guests: Vec<SessionKey>,
+    /// The ticket that this one has accepted.
+    pub host: Option<SessionKey>,
+}
+
+impl Machine {
+    /// Starts an invitation's battle if it is complete.
+    pub(crate) fn start_if_complete(
+        &mut self,
+        ctx: &mut ApplyContext<'_>,
+        pack: &PackRef,
+        host: &SessionKey,
+    ) {
+        let Some(invitation) = self.queue.get(host).map(|ticket| &*ticket.invitation) else {
+            return;
+        };
+        let sessions: Vec<_> = [host].into_iter().chain(&invitation.guests).cloned().collect();
+        if sessions.len() >= invitation.terms.seats.max() {
+            self.open_matched_room(ctx, pack.clone(), sessions);
+        } else if sessions.len() > 1 {
+            self.announce_invitation(ctx, host);
+        }
+    }
+
+    /// Updates the other tickets of the same invitation after this one was removed without a match.
+    pub(super) fn leave_invitation(&mut self, ctx: &mut ApplyContext<'_>, invitation: &Invitation) {
+        invitation.guests.iter().for_each(|guest| self.drop_ticket(ctx, guest));
+        invitation.host.iter().for_each(|host| self.announce_invitation(ctx, host));
+    }
+
+    fn announce_invitation(&self, ctx: &mut ApplyContext<'_>, host: &SessionKey) {
+        let Some(ticket) = self.queue.get(host) else { return };
+        let players = [host].into_iter().chain(&ticket.invitation.guests).map(|it| it.player);
+        if let Some(players) = crate::seats::Seats::new(players.collect()) {
+            ctx.emit(Effect::CorrespondenceChanged { players });
+        }
+    }
+}
