@@ -2,7 +2,7 @@
 import type { BattleError } from './error.js';
 import type { MessageOf, OfferOf, ViewOf } from './game.js';
 import type { Tokens } from './guests.js';
-import type { PrivateRoom, StateDelta } from './protocol.js';
+import type { Place, PrivateRoom, StateDelta } from './protocol.js';
 export type Options = {
     /**
      * The server's URL, including any path prefix, or the URLs of its nodes.
@@ -81,14 +81,23 @@ export type RoomOptions = {
      * Needed to join the room, which then accepts no spectators. An empty one removes it.
      */
     password?: string;
+    /**
+     * Values for the rule set's options. Those that it lacks have their defaults.
+     */
+    options?: Record<string, unknown>;
 };
 export type End = {
     /**
-     * The winner's ID; null if there is none; absent if this client missed the end.
+     * The winner's ID; null unless one player has won alone; absent if this client missed the end.
      */
     winner?: string | null;
     /**
+     * In the order of the seats. It may be absent if `winner` says everything about two players.
+     */
+    places?: Place[];
+    /**
      * The reason from `BATTLE_END`, `rules_failed`, `expired` if nobody moved for too long,
+     * `left` if the others play on without this player,
      * `given_up` if the server aborted the battle otherwise, or `missed` if it ended while this client was disconnected and the server no longer has the result.
      */
     reason: string;
@@ -177,7 +186,7 @@ export type Offer = {
 /** @import { BattleError } from './error.js' */
 /** @import { MessageOf, OfferOf, ViewOf } from './game.js' */
 /** @import { Tokens } from './guests.js' */
-/** @import { PrivateRoom, StateDelta } from './protocol.js' */
+/** @import { Place, PrivateRoom, StateDelta } from './protocol.js' */
 /**
  * @typedef {object} Options
  * @property {string | string[]} url The server's URL, including any path prefix, or the URLs of its nodes.
@@ -212,11 +221,14 @@ export type Offer = {
  * @typedef {object} RoomOptions The settings of a private room.
  * @property {string} [ruleSetId] Defaults to the pack's default rule set.
  * @property {string} [password] Needed to join the room, which then accepts no spectators. An empty one removes it.
+ * @property {Record<string, unknown>} [options] Values for the rule set's options. Those that it lacks have their defaults.
  */
 /**
  * @typedef {object} End The result of a battle.
- * @property {string | null} [winner] The winner's ID; null if there is none; absent if this client missed the end.
+ * @property {string | null} [winner] The winner's ID; null unless one player has won alone; absent if this client missed the end.
+ * @property {Place[]} [places] In the order of the seats. It may be absent if `winner` says everything about two players.
  * @property {string} reason The reason from `BATTLE_END`, `rules_failed`, `expired` if nobody moved for too long,
+ *   `left` if the others play on without this player,
  *   `given_up` if the server aborted the battle otherwise, or `missed` if it ended while this client was disconnected and the server no longer has the result.
  */
 /**

@@ -3,7 +3,7 @@
 /** @import { BattleError } from './error.js' */
 /** @import { MessageOf, OfferOf, ViewOf } from './game.js' */
 /** @import { Tokens } from './guests.js' */
-/** @import { PrivateRoom, StateDelta } from './protocol.js' */
+/** @import { Place, PrivateRoom, StateDelta } from './protocol.js' */
 
 /**
  * @typedef {object} Options
@@ -42,12 +42,15 @@
  * @typedef {object} RoomOptions The settings of a private room.
  * @property {string} [ruleSetId] Defaults to the pack's default rule set.
  * @property {string} [password] Needed to join the room, which then accepts no spectators. An empty one removes it.
+ * @property {Record<string, unknown>} [options] Values for the rule set's options. Those that it lacks have their defaults.
  */
 
 /**
  * @typedef {object} End The result of a battle.
- * @property {string | null} [winner] The winner's ID; null if there is none; absent if this client missed the end.
+ * @property {string | null} [winner] The winner's ID; null unless one player has won alone; absent if this client missed the end.
+ * @property {Place[]} [places] In the order of the seats. It may be absent if `winner` says everything about two players.
  * @property {string} reason The reason from `BATTLE_END`, `rules_failed`, `expired` if nobody moved for too long,
+ *   `left` if the others play on without this player,
  *   `given_up` if the server aborted the battle otherwise, or `missed` if it ended while this client was disconnected and the server no longer has the result.
  */
 

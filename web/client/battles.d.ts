@@ -18,7 +18,7 @@ export type Snapshot = {
     isStopped: boolean;
 };
 /** Converts a result in which the server has its own word for an aborted battle. @param {End} result @returns {End} */
-export declare const endOf: ({ winner, reason }: End) => End;
+export declare function endOf({ winner, reason, places }: End): End;
 /** Returns the `BATTLE_END` that has arrived during the sync. @param {State} state */
 export declare const bufferedEnd: ({ sync }: State) => Message | undefined;
 /** Whether the snapshot is of a running battle, or of one whose last message is still to be applied. @param {State} state @param {Snapshot} snapshot */
@@ -81,10 +81,13 @@ export declare const battleEvents: {
     timerSnapshot(state: State, { snapshots }: {
         snapshots: ClockSnapshot[];
     }, now: number): State;
-    /** @param {State} state @param {{ graceTimeRemaining: number }} opponent @param {number} now */
-    opponentDisconnected: (state: State, { graceTimeRemaining }: {
+    /** @param {State} state @param {{ disconnectedPlayerId: string, graceTimeRemaining: number }} opponent @param {number} now */
+    opponentDisconnected: (state: State, { disconnectedPlayerId, graceTimeRemaining }: {
+        disconnectedPlayerId: string;
         graceTimeRemaining: number;
     }, now: number) => State;
-    /** @param {State} state */
-    opponentReconnected: (state: State) => State;
+    /** @param {State} state @param {{ reconnectedPlayerId: string }} opponent */
+    opponentReconnected: (state: State, { reconnectedPlayerId }: {
+        reconnectedPlayerId: string;
+    }) => State;
 };

@@ -26,7 +26,10 @@ const NO_DETAILS = { players: NONE, isCorrespondence: false, clocks: NONE }
 const aborted = () => ({ winner: null, reason: 'given_up' })
 
 /** Converts a result in which the server has its own word for an aborted battle. @param {End} result @returns {End} */
-export const endOf = ({ winner = null, reason }) => (['aborted', 'abandoned'].includes(reason) && !winner ? aborted() : { winner, reason })
+export function endOf({ winner = null, reason, places }) {
+  if (places?.length) return { winner, reason, places }
+  return ['aborted', 'abandoned'].includes(reason) && !winner ? aborted() : { winner, reason }
+}
 
 /** Whether a view is the empty one that scripted rules show before the start. @param {any} view */
 const isBlank = view => isObject(view) && Object.keys(view).every(key => key === 'sequenceId')
@@ -91,7 +94,9 @@ function apply(state, message) {
   const view = stateDelta ? patched(before ?? {}, stateDelta) : before
   // A battle can end before its rules have started.
   const hasStarted = before !== undefined || message.type !== 'BATTLE_END' || !isBlank(view)
-  return show(state, !hasStarted ? undefined : isObject(view) ? { .../** @type {object} */ (view), sequenceId } : view, message)
+  // Rules for two may use this type for their own ends.
+  const next = message.type === 'PLAYER_LEFT' && state.battle.players.length > 2 ? markLeft(state, message.data.player) : state
+  return show(next, !hasStarted ? undefined : isObject(view) ? { .../** @type {object} */ (view), sequenceId } : view, message)
 }
 
 /** Clears all that belongs to a running battle. @param {State} state @param {Partial<BattleState>} fields */
@@ -122,9 +127,17 @@ function returnTo(state, id) {
   return enter(forgotten, { id, role: 'player' }, state.battle.phase === 'matched' ? 'matched' : 'playing')
 }
 
-/** @param {State} state @param {number | undefined} awayUntil */
-function setOpponentAway(state, awayUntil) {
-  return update(state, 'battle', { players: state.battle.players.map(it => (it.id === state.playerId ? it : { ...it, awayUntil })) })
+/** @param {State} state @param {string} id @param {Partial<Player>} fields */
+function updatePlayer(state, id, fields) {
+  return update(state, 'battle', { players: state.battle.players.map(it => (it.id === id ? { ...it, ...fields } : it)) })
+}
+
+/** Notes that the battle goes on without this player. @param {State} state @param {string} id */
+function markLeft(state, id) {
+  if (!state.battle.players.some(it => it.id === id && !it.hasLeft)) return state
+  const marked = updatePlayer(state, id, { hasLeft: true, awayUntil: undefined })
+  // A correspondence battle stays open for its leaver to watch.
+  return id === state.playerId && state.battle.isCorrespondence ? update(marked, 'battle', { isSurrendering: false }) : marked
 }
 
 export const battleTransitions = {
@@ -232,14 +245,16 @@ export const battleEvents = {
   /** @param {State} state @param {{ snapshots: ClockSnapshot[] }} timers @param {number} now */
   timerSnapshot(state, { snapshots }, now) {
     const snapshot = snapshots.find(({ playerId }) => playerId === state.playerId)
-    const hasAll = snapshots.length > 1 && state.battle.phase !== 'ended'
+    const hasAll = (snapshots.length > 1 || state.battle.players.length === 1) && state.battle.phase !== 'ended'
     const all = hasAll && { clocks: snapshots.map(it => clockOf(it, it.config, 0)), clocksAt: now }
-    return update(state, 'battle', { ...all, ...(snapshot && { ownClock: { snapshot, at: now } }) })
+    const next = snapshots.reduce((state, it) => (it.hasLeft ? markLeft(state, it.playerId) : state), state)
+    return update(next, 'battle', { ...all, ...(snapshot && { ownClock: { snapshot, at: now } }) })
   },
 
-  /** @param {State} state @param {{ graceTimeRemaining: number }} opponent @param {number} now */
-  opponentDisconnected: (state, { graceTimeRemaining }, now) => setOpponentAway(state, now + graceTimeRemaining),
+  /** @param {State} state @param {{ disconnectedPlayerId: string, graceTimeRemaining: number }} opponent @param {number} now */
+  opponentDisconnected: (state, { disconnectedPlayerId, graceTimeRemaining }, now) =>
+    updatePlayer(state, disconnectedPlayerId, { awayUntil: now + graceTimeRemaining }),
 
-  /** @param {State} state */
-  opponentReconnected: state => setOpponentAway(state, undefined),
+  /** @param {State} state @param {{ reconnectedPlayerId: string }} opponent */
+  opponentReconnected: (state, { reconnectedPlayerId }) => updatePlayer(state, reconnectedPlayerId, { awayUntil: undefined }),
 }

@@ -121,10 +121,10 @@ export declare class BattleClient<Rules = BuiltIn, Messages = Record<string, any
      * @param {OptionalChoiceOf<Rules>} choice
      */
     chooseOptional(choice: OptionalChoiceOf<Rules>): Promise<boolean>;
-    /** Surrenders the battle. A battle that is still waiting for the opponent to be ready ends without a winner. */
+    /** Surrenders the battle, which goes on if enough players remain. One that is still waiting for a player to be ready ends without a winner. */
     surrender(): Promise<void>;
     /**
-     * Fetches both players' clocks, in the order of their seats. The list is empty for spectators and outside a battle.
+     * Fetches all players' clocks, in the order of their seats. The list is empty for spectators and outside a battle.
      * @returns {Promise<(Clock & { playerId: string })[]>}
      */
     clocks(): Promise<(Clock & {
@@ -182,7 +182,7 @@ export declare class BattleClient<Rules = BuiltIn, Messages = Record<string, any
      */
     switchToPlayer(...given: Seating<Rules>): Promise<void>;
     /**
-     * Seats one of the server's bots in the room, ready for one battle. Only the host may.
+     * Seats one more of the server's bots in the room, ready for one battle. Only the host may.
      * @param {Seating<Rules>} given The bot's team. Omit it if the rules have no teams.
      */
     addBot(...given: Seating<Rules>): Promise<void>;

@@ -14,7 +14,7 @@ import { userLanguage } from './rest.js'
 import { isNotLegal, Session } from './session.js'
 import { activeBattle, isFighting, isWatching } from './state.js'
 import { clockOf, StatusStore } from './status.js'
-import { bareTeam, ignore, isolated, randomId, wrapped } from './util.js'
+import { bareTeam, ignore, isBot, isolated, randomId, wrapped } from './util.js'
 
 export { BattleError }
 export { claimGuest, createGuest, rename } from './guests.js'
@@ -236,14 +236,14 @@ export class BattleClient {
     }
   }
 
-  /** Surrenders the battle. A battle that is still waiting for the opponent to be ready ends without a winner. */
+  /** Surrenders the battle, which goes on if enough players remain. One that is still waiting for a player to be ready ends without a winner. */
   async surrender() {
     this.#session.dispatch({ type: 'surrendering' })
     if (this.fighting) await this.#session.surrender()
   }
 
   /**
-   * Fetches both players' clocks, in the order of their seats. The list is empty for spectators and outside a battle.
+   * Fetches all players' clocks, in the order of their seats. The list is empty for spectators and outside a battle.
    * @returns {Promise<(Clock & { playerId: string })[]>}
    */
   async clocks() {
@@ -356,11 +356,14 @@ export class BattleClient {
   }
 
   /**
-   * Seats one of the server's bots in the room, ready for one battle. Only the host may.
+   * Seats one more of the server's bots in the room, ready for one battle. Only the host may.
    * @param {Seating<Rules>} given The bot's team. Omit it if the rules have no teams.
    */
   async addBot(...given) {
-    await this.#session.ask('addPrivateRoomBot', { team: bareTeam(given[0]) })
+    const { players = [], config } = this.room ?? {}
+    const hasRoom = config?.minPlayers !== undefined && players.length < config.maxPlayers
+    const count = hasRoom ? players.filter(it => isBot(it.playerId) && it.isReady).length + 1 : undefined
+    await this.#session.ask('addPrivateRoomBot', { team: bareTeam(given[0]), count })
   }
 
   /** Gives up the seat in the room, and stays as a spectator. */
@@ -432,4 +435,9 @@ const unless = code => (/** @type {unknown} */ error) => {
 }
 
 /** @param {RoomOptions} options */
-const configOf = ({ ruleSetId, password }) => ({ ruleSetId, password, isPrivate: password === undefined ? undefined : password !== '' })
+const configOf = ({ ruleSetId, password, options }) => ({
+  ruleSetId,
+  password,
+  options,
+  isPrivate: password === undefined ? undefined : password !== '',
+})

@@ -1,6 +1,6 @@
 // biome-ignore-all lint: made by tsc of correspondence.js
 import type { BattleClient } from './client.js';
-import type { BuiltIn, Joining, Seating } from './game.js';
+import type { BuiltIn, Joining, Seating, SeatOf } from './game.js';
 import type { Correspondence as List } from './protocol.js';
 /**
  * A player's correspondence battles. The first call of any method except `open` and `close` fills
@@ -34,20 +34,24 @@ export declare class Correspondence<Rules = BuiltIn> {
         roomId: string | null;
     }>;
     /**
-     * Creates an invitation, which a friend can `accept` while the player is offline.
-     * @param {Joining<Rules>} given As for `request`.
+     * Creates an invitation, which friends can `accept` while the player is offline.
+     * @param {Joining<Rules, { seats?: number, options?: Record<string, unknown> }>} given As for `request`, with the number
+     *   of players and values for the rule set's options.
      */
-    invite(...given: Joining<Rules>): Promise<{
+    invite(...given: Joining<Rules, {
+        seats?: number;
+        options?: Record<string, unknown>;
+    }>): Promise<{
         ticketId: string;
         invitation: string;
     }>;
     /**
-     * Accepts a friend's invitation, which starts the battle.
+     * Accepts a friend's invitation. That starts the battle, unless more players have to accept: then `roomId` is null.
      * @param {string} invitation
      * @param {Seating<Rules>} given The team. Omit it if the rules have no teams.
      */
     accept(invitation: string, ...given: Seating<Rules>): Promise<{
-        roomId: string;
+        roomId: unknown extends Rules ? string : number extends SeatOf<Rules> ? string | null : string;
     }>;
     /** Withdraws a ticket or an invitation. @param {string} ticketId */
     cancel(ticketId: string): Promise<void>;

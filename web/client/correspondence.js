@@ -1,7 +1,7 @@
 // Correspondence battles: the player's list, requests for more, and the one that is open.
 
 /** @import { BattleClient } from './client.js' */
-/** @import { BuiltIn, Joining, Seating } from './game.js' */
+/** @import { BuiltIn, Joining, Seating, SeatOf } from './game.js' */
 /** @import { Correspondence as List } from './protocol.js' */
 
 import { BattleError } from './error.js'
@@ -59,8 +59,9 @@ export class Correspondence {
   }
 
   /**
-   * Creates an invitation, which a friend can `accept` while the player is offline.
-   * @param {Joining<Rules>} given As for `request`.
+   * Creates an invitation, which friends can `accept` while the player is offline.
+   * @param {Joining<Rules, { seats?: number, options?: Record<string, unknown> }>} given As for `request`, with the number
+   *   of players and values for the rule set's options.
    */
   async invite(...given) {
     const { ticketId, invitation } = await this.#post(given[0], { ...given[1], invite: true })
@@ -68,12 +69,16 @@ export class Correspondence {
   }
 
   /**
-   * Accepts a friend's invitation, which starts the battle.
+   * Accepts a friend's invitation. That starts the battle, unless more players have to accept: then `roomId` is null.
    * @param {string} invitation
    * @param {Seating<Rules>} given The team. Omit it if the rules have no teams.
    */
   async accept(invitation, ...given) {
-    return { roomId: /** @type {string} */ ((await this.#post(given[0], { invitation })).roomId) }
+    return {
+      roomId: /** @type {unknown extends Rules ? string : number extends SeatOf<Rules> ? string | null : string} */ (
+        (await this.#post(given[0], { invitation })).roomId
+      ),
+    }
   }
 
   /** Withdraws a ticket or an invitation. @param {string} ticketId */

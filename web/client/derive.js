@@ -22,7 +22,7 @@ export function statusOf({ playerId, connection, closed, search, room, battle, p
     room: room.current,
     battle: current,
     isCorrespondence: Boolean(current) && battle.isCorrespondence,
-    seat: place === 0 || place === 1 ? place : undefined,
+    seat: place === -1 ? undefined : place,
     players: current ? players : NONE,
     view: current && isViewCurrent ? battle.view : undefined,
     messages: current ? /** @type {any[]} */ (battle.messages) : NONE,

@@ -1,7 +1,7 @@
 // Types that the client derives from a game's rules: new BattleClient<typeof rules>({ url, playerId })
 
 import type {
-  BattleMessage, BattleReconnect, BattleView, ClientEvents, PlayerSchema, PlayerSelection, ServerEvents, StateDelta,
+  BattleMessage, BattleReconnect, BattleView, ClientEvents, Place, PlayerSchema, PlayerSelection, ServerEvents, StateDelta,
 } from './protocol.js'
 
 /** Marker type for the built-in rules, whose types are in `protocol.d.ts`. */
@@ -82,6 +82,9 @@ export type OptionalChoiceOf<Rules> = unknown extends Rules
     ? OptionalEntryOf<Rules>
     : Listed<OptionalEntryOf<Rules>> | Accepted<Rules>
 
+/** The index of a seat: any number if the rules have the type `TableRules`, which alone has `out`. */
+export type SeatOf<Rules> = 'out' extends keyof Rules ? number : 0 | 1
+
 /** A player's view of a battle. */
 export type ViewOf<Rules> = Rules extends BuiltIn
   ? BattleView
@@ -97,7 +100,9 @@ export type TeamOf<Rules> = Rules extends BuiltIn
   : Rules extends { start(...given: infer Given): unknown }
     ? Given extends [[{ team: infer Team }, unknown], ...unknown[]]
       ? Wrapped<Team>
-      : unknown
+      : Given extends [ReadonlyArray<{ team: infer Team }>, ...unknown[]]
+        ? Wrapped<Team>
+        : unknown
     : never
 
 /** The server unwraps a top-level `team` key, so a team that has such a key must be wrapped. */
@@ -111,9 +116,9 @@ export interface JoinOptions {
 }
 
 /** The arguments of `join`. The team is optional if the rules have no teams. */
-export type Joining<Rules> = null extends TeamOf<Rules>
-  ? [team?: TeamOf<Rules>, options?: JoinOptions]
-  : [team: TeamOf<Rules>, options?: JoinOptions]
+export type Joining<Rules, More = unknown> = null extends TeamOf<Rules>
+  ? [team?: TeamOf<Rules>, options?: JoinOptions & More]
+  : [team: TeamOf<Rules>, options?: JoinOptions & More]
 
 /** The arguments of the methods that take a team for a private room. */
 export type Seating<Rules> = null extends TeamOf<Rules>
@@ -127,7 +132,12 @@ interface ServerMessages {
     /** The IDs of the players who may choose. */
     player: string[]
   }
-  BATTLE_END: { winner: string | null, reason: string }
+  BATTLE_END: { winner: string | null, reason: string, places?: Place[] }
+}
+
+/** Messages that the server sends only if the pack declares `seats`. */
+interface TableMessages {
+  PLAYER_LEFT: { player: string, reason: string }
 }
 
 type Told<Messages> = {
@@ -142,7 +152,9 @@ type Told<Messages> = {
 }[keyof Messages & string]
 
 /** A battle message. `Messages` maps each type to its data, as in the rules. */
-export type MessageOf<Rules, Messages> = Rules extends BuiltIn ? BattleMessage : Told<ServerMessages> | Told<Messages>
+export type MessageOf<Rules, Messages> = Rules extends BuiltIn
+  ? BattleMessage
+  : Told<ServerMessages> | Told<Messages> | (number extends SeatOf<Rules> ? Told<TableMessages> : never)
 
 /** Events that the server emits, by name. */
 export type ServerEventsOf<Rules, Messages> = Omit<ServerEvents, 'battleEvent' | 'battleReconnect' | 'connect_error'> & {

@@ -5,7 +5,7 @@ export type BattleDetails = {
   /** Whether players may leave and come back at any time. */
   isCorrespondence: boolean
   /** In the order of their seats. */
-  players: [Opponent, Opponent]
+  players: Array<Opponent>
   roomId: NanoIdText
 }
 
@@ -281,6 +281,8 @@ export type ClockSnapshot = {
   config: TimerConfig
   /** Whether an animation is playing, which pauses all clocks. */
   hasActiveAnimations: boolean
+  /** Present if the player has left or lost on time, and the battle goes on without them. */
+  hasLeft?: boolean
   /** The same as `timestamp`. */
   lastUpdateTime: number
   /** Reason why this player's clocks are `paused`. */
@@ -315,10 +317,12 @@ export type CorrespondenceBattle = {
   isYourTurn: boolean
   /** Milliseconds until then. */
   msLeft: number | null
-  /** The other player. */
+  /** The player in the next seat. */
   opponentId: NanoIdText
-  /** The other player's name. */
+  /** That player's name. */
   opponentName: string
+  /** All players, in the order of their seats. Absent if there are two. */
+  players?: Array<CorrespondencePlayer>
   result: CorrespondenceResult | null
   /** The battle, for `openBattle`. */
   roomId: NanoIdText
@@ -328,12 +332,22 @@ export type CorrespondenceBattle = {
   startedAt: string
 }
 
+/** A player of a correspondence battle. */
+export type CorrespondencePlayer = {
+  /** Whether the battle has gone on without this player. */
+  hasLeft: boolean
+  id: NanoIdText
+  name: string
+}
+
 /** The end of a battle. */
 export type CorrespondenceResult = {
   /** ISO 8601. */
   endedAt: string
   /** Whether the battle ended without a result. */
   isAborted: boolean
+  /** In the order of the seats. Absent if `winnerId` says everything about two players. */
+  places?: Array<Place>
   /** As in `BATTLE_END`. An aborted battle has `aborted`, `expired` or `rules_failed`. */
   reason: string
   winnerId: NanoIdText | null
@@ -343,6 +357,8 @@ export type CorrespondenceResult = {
 export type CorrespondenceTicket = {
   /** The code for the friend, or null if the ticket is no invitation. */
   invitation: string | null
+  /** For an invitation for more than two, or its acceptance: the number of players who have yet to accept. */
+  missingPlayers?: number
   /** The battle whose rematch the ticket offers. */
   rematchOf?: NanoIdText
   /** The requested rule set. */
@@ -378,7 +394,7 @@ export type MarkView = {
 
 /** Notification of a new match. */
 export type MatchSuccess = {
-  /** The other player. */
+  /** The player in the next seat. */
   opponent: Opponent
   roomId: NanoIdText
 }
@@ -500,6 +516,16 @@ export type PetView = {
   stats?: StatsView
 }
 
+/** One player's part of a battle's result. */
+export type Place = {
+  /** From 1. Players who tie share it. */
+  place: number
+  /** The player. */
+  playerId: NanoIdText
+  /** `won`, `lost` or `drew`. */
+  result: string
+}
+
 /** A team in the unwrapped form accepted by `joinMatchmaking`. */
 export type PlayerSchema = {
   /** Id of the connected player. */
@@ -564,6 +590,8 @@ export type PrivateBattleResult = {
   battleRoomId: NanoIdText
   /** Milliseconds since the Unix epoch. */
   endedAt: number
+  /** In the order of the seats. Absent if `winner` says everything about two players. */
+  places?: Array<Place>
   /** As in `BATTLE_END`, or `aborted` if the battle could not continue. */
   reason: string
   winner?: NanoIdText | null
@@ -581,7 +609,7 @@ export type PrivateRoom = {
   /** Time of the last change. Reads do not count. */
   lastActivity: number
   lastBattleResult?: PrivateBattleResult
-  /** At most two players, in the order in which they joined. */
+  /** The players, in the order in which they joined. */
   players: Array<PrivateRoomMember>
   spectators: Array<PrivateRoomMember>
   /** `waiting`, or `started` while a battle is running. */
@@ -596,6 +624,10 @@ export type PrivateRoomConfig = {
   hostPlayerId?: NanoIdText
   isPrivate: boolean
   maxPlayers: number
+  /** Absent if the rule set is for exactly two. */
+  minPlayers?: number
+  /** The value of each of the rule set's options. Absent if all have their defaults. */
+  options?: Record<string, unknown>
   p2pTransport: string
   requiredAssetLock?: Record<string, unknown>
   requiredPackLock?: Record<string, unknown>
@@ -768,7 +800,7 @@ export type RematchOffers = {
 
 /** Notification that a room was closed. */
 export type RoomClosed = {
-  /** `rules_failed` if an error in the scripted rules aborted the battle. `vacated` if this session has left a correspondence battle, which goes on. */
+  /** `rules_failed` if an error in the scripted rules aborted the battle. `vacated` if this session has left a correspondence battle, which goes on. `left` if the player has given up a live battle of more than two. */
   reason?: string
   roomId: NanoIdText
 }
@@ -779,7 +811,7 @@ export type ServerState = {
   matchmakingQueue: number
   /** Players with at least one live connection. */
   onlinePlayers: number
-  /** Twice the number of running rooms. */
+  /** Number of seats in running rooms. */
   playersInRooms: number
   /** Number of rooms in any status. */
   rooms: number
@@ -882,7 +914,7 @@ export type TimerPhase = "stopped" | "running" | "paused" | "timeout"
 
 /** The current state of the clocks. */
 export type TimerSnapshot = {
-  /** The recipient's own clock. After a reconnect, and in the extended protocol, player A's and then player B's. */
+  /** The recipient's own clock. After a reconnect, and in the extended protocol, all players' in the order of their seats. */
   snapshots: Array<ClockSnapshot>
 }
 
@@ -969,6 +1001,8 @@ export interface ServerEvents {
 export interface ClientEvents {
   /** Seat a bot, which is ready with this team. */
   addPrivateRoomBot: { payload: {
+    /** Seats bots until the room has this many. Defaults to 1. */
+    count?: number
     team?: Array<PetSchema>
   }, data: {
     status: "JOINED"
@@ -992,6 +1026,8 @@ export interface ClientEvents {
     config?: {
       battleMode?: "server" | "p2p"
       isPrivate?: boolean
+      /** Values for the rule set's options. */
+      options?: Record<string, unknown>
       p2pTransport?: "auto" | "webrtc" | "webtransport" | "relay"
       password?: string
       requiredAssetLock?: Record<string, unknown>
@@ -1113,10 +1149,14 @@ export interface ClientEvents {
     invitation?: string
     /** Waits for a friend instead of for any opponent. */
     invite?: boolean
+    /** With `invite`, values for the rule set's options. */
+    options?: Record<string, unknown>
     /** An ended battle, to offer or accept its rematch. */
     rematchOf?: string
     /** Defaults to the first correspondence rule set. */
     ruleSetId?: string
+    /** With `invite`, the number of players. Defaults to the smallest that has an opponent. */
+    seats?: number
     /** The team, if the game has teams. */
     team?: unknown
   }, data: {
@@ -1184,6 +1224,8 @@ export interface ClientEvents {
   updatePrivateRoomConfig: { payload: {
     battleMode?: "server" | "p2p"
     isPrivate?: boolean
+    /** Values for the rule set's options. */
+    options?: Record<string, unknown>
     p2pTransport?: "auto" | "webrtc" | "webtransport" | "relay"
     password?: string
     requiredAssetLock?: Record<string, unknown>

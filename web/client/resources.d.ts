@@ -39,9 +39,16 @@ export type RuleSet = {
     strategy: "fifo" | "elo"
   }
   name: string
+  /** The schema of each option that a host may set, by name. Absent if there are none. */
+  options?: Record<string, unknown>
   ruleCount: number
   /** Human-readable rules. Present only when a single rule set is requested. */
   rules?: Array<string>
+  /** The smallest and the largest number of players. Absent if there are exactly two. */
+  seats?: {
+    max: number
+    min: number
+  }
   tags: Array<string>
   version: string
 }

@@ -33,6 +33,8 @@ import { ignore, isObject, pause } from './util.js'
 const REPEATED_END_MS = 2_000
 /** How long the end waits after `BATTLE_END` for `roomClosed`, which says that the result is committed. */
 const COMMIT_MS = 5_000
+/** The largest battle that the status can describe. */
+const SEATS_MAX = 8
 const NO_BATTLE = ['BATTLE_NOT_FOUND', 'NOT_IN_BATTLE', 'ROOM_NOT_FOUND']
 
 /** @param {unknown} error */
@@ -68,6 +70,7 @@ export class Session {
         sessionId: client.sessionId,
         lang: language,
         extended: true,
+        seats: SEATS_MAX,
         takeOver: takeOver && !this.state.hasSession,
         ...(yields && this.state.hasSession && { replaces: String(sockets) }),
       }),
@@ -130,8 +133,10 @@ export class Session {
     // This throws for a value that cannot be sent, while the prompt is still open.
     const text = JSON.stringify(choice)
     const { offer, decision } = this.state.prompt
-    // After a lost connection, the next decision may be another one.
-    const wanted = () => this.state.prompt.decision === decision
+    const battle = this.state.battle.current?.id
+    // Others may have moved during a lost connection. With the prompt's number, the server can tell whether it is still open.
+    const isNumbered = () => typeof offer?.serverPrompt === 'number' && isFighting(this.state) && this.state.battle.current?.id === battle
+    const wanted = () => this.state.prompt.decision === decision || isNumbered()
     const choosing = this.ask('submitPlayerSelection', choice, { wanted, prompt: offer?.serverPrompt })
     this.#choosing = choosing.catch(ignore)
     this.dispatch({ type: 'choosing' })

@@ -1,6 +1,6 @@
 // biome-ignore-all lint: made by tsc of status.js
 import type { Battle, Clock, End } from './api.js';
-import type { BuiltIn, MessageOf, OfferOf, OptionalOfferOf, ViewOf } from './game.js';
+import type { BuiltIn, MessageOf, OfferOf, OptionalOfferOf, SeatOf, ViewOf } from './game.js';
 import type { Correspondence, PrivateRoom, RematchOffer, SessionClosing, TimerConfig, TimerState } from './protocol.js';
 export type Player = {
     id: string;
@@ -9,6 +9,10 @@ export type Player = {
      * While they are disconnected: the end of their grace period, as a `performance.now()`.
      */
     awayUntil?: number;
+    /**
+     * Whether the battle goes on without them, because they have left or lost on time.
+     */
+    hasLeft?: boolean;
 };
 export type Closed = {
     code: string;
@@ -43,7 +47,7 @@ export type Status<Rules = BuiltIn, Messages = Record<string, any>> = {
     /**
      * Absent for a spectator.
      */
-    seat?: 0 | 1;
+    seat?: SeatOf<Rules>;
     /**
      * In the order of their seats.
      */
@@ -96,13 +100,14 @@ export type Status<Rules = BuiltIn, Messages = Record<string, any>> = {
     };
 };
 /** @import { Battle, Clock, End } from './api.js' */
-/** @import { BuiltIn, MessageOf, OfferOf, OptionalOfferOf, ViewOf } from './game.js' */
+/** @import { BuiltIn, MessageOf, OfferOf, OptionalOfferOf, SeatOf, ViewOf } from './game.js' */
 /** @import { Correspondence, PrivateRoom, RematchOffer, SessionClosing, TimerConfig, TimerState } from './protocol.js' */
 /**
  * @typedef {object} Player A player of the battle.
  * @property {string} id
  * @property {string} name
  * @property {number} [awayUntil] While they are disconnected: the end of their grace period, as a `performance.now()`.
+ * @property {boolean} [hasLeft] Whether the battle goes on without them, because they have left or lost on time.
  */
 /** @typedef {{ code: string } & Partial<SessionClosing>} Closed Why the client has stopped. */
 /**
@@ -117,7 +122,7 @@ export type Status<Rules = BuiltIn, Messages = Record<string, any>> = {
  * @property {PrivateRoom} [room]
  * @property {Battle} [battle] The battle that is played or watched. It stays after its end, until the next one.
  * @property {boolean} isCorrespondence Whether the players of `battle` may leave and come back at any time.
- * @property {0 | 1} [seat] Absent for a spectator.
+ * @property {SeatOf<Rules>} [seat] Absent for a spectator.
  * @property {Player[]} players In the order of their seats.
  * @property {ViewOf<Rules>} [view]
  * @property {MessageOf<Rules, Messages>[]} messages The last 200 that this client has received.
@@ -145,12 +150,12 @@ export declare class StatusStore {
     publish(status: Status<any, any>): void;
 }
 /**
- * Returns both players' clocks as of now.
+ * Returns all players' clocks as of now.
  * @param {Pick<Status, 'clocks' | 'clocksAt'>} status
  * @returns {Clock[]}
  */
 export declare const clocksOf: (status: Pick<Status, 'clocks' | 'clocksAt'>) => Clock[];
-/** Returns both players' clocks at a `performance.now()`. @param {Pick<Status, 'clocks' | 'clocksAt'>} status @param {number} now */
+/** Returns all players' clocks at a `performance.now()`. @param {Pick<Status, 'clocks' | 'clocksAt'>} status @param {number} now */
 export declare const clocksAt: ({ clocks, clocksAt }: Pick<Status, 'clocks' | 'clocksAt'>, now: number) => Clock[];
 /**
  * Returns a clock as it is some seconds after a reading.

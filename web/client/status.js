@@ -1,7 +1,7 @@
 // The client's status: one immutable object with all that a user interface shows.
 
 /** @import { Battle, Clock, End } from './api.js' */
-/** @import { BuiltIn, MessageOf, OfferOf, OptionalOfferOf, ViewOf } from './game.js' */
+/** @import { BuiltIn, MessageOf, OfferOf, OptionalOfferOf, SeatOf, ViewOf } from './game.js' */
 /** @import { Correspondence, PrivateRoom, RematchOffer, SessionClosing, TimerConfig, TimerState } from './protocol.js' */
 
 /**
@@ -9,6 +9,7 @@
  * @property {string} id
  * @property {string} name
  * @property {number} [awayUntil] While they are disconnected: the end of their grace period, as a `performance.now()`.
+ * @property {boolean} [hasLeft] Whether the battle goes on without them, because they have left or lost on time.
  */
 
 /** @typedef {{ code: string } & Partial<SessionClosing>} Closed Why the client has stopped. */
@@ -25,7 +26,7 @@
  * @property {PrivateRoom} [room]
  * @property {Battle} [battle] The battle that is played or watched. It stays after its end, until the next one.
  * @property {boolean} isCorrespondence Whether the players of `battle` may leave and come back at any time.
- * @property {0 | 1} [seat] Absent for a spectator.
+ * @property {SeatOf<Rules>} [seat] Absent for a spectator.
  * @property {Player[]} players In the order of their seats.
  * @property {ViewOf<Rules>} [view]
  * @property {MessageOf<Rules, Messages>[]} messages The last 200 that this client has received.
@@ -74,13 +75,13 @@ export class StatusStore {
 }
 
 /**
- * Returns both players' clocks as of now.
+ * Returns all players' clocks as of now.
  * @param {Pick<Status, 'clocks' | 'clocksAt'>} status
  * @returns {Clock[]}
  */
 export const clocksOf = status => clocksAt(status, performance.now())
 
-/** Returns both players' clocks at a `performance.now()`. @param {Pick<Status, 'clocks' | 'clocksAt'>} status @param {number} now */
+/** Returns all players' clocks at a `performance.now()`. @param {Pick<Status, 'clocks' | 'clocksAt'>} status @param {number} now */
 export const clocksAt = ({ clocks, clocksAt }, now) => clocks.map(clock => after(clock, (now - clocksAt) / 1_000))
 
 /** @param {Clock} clock @param {number} seconds @returns {Clock} */

@@ -41,3 +41,5 @@ export declare const bareTeam: (team: unknown) => any;
 export declare const pause: (ms: number) => Promise<any>;
 /** Returns a random ID in the server's format. It comes from Web Crypto where that exists, which excludes Node 18. */
 export declare function randomId(): string;
+/** @param {string} playerId */
+export declare const isBot: (playerId: string) => boolean;

@@ -75,3 +75,6 @@ export function randomId() {
   const bytes = globalThis.crypto?.getRandomValues(new Uint8Array(21)) ?? new Uint8Array(21).map(() => Math.random() * 256)
   return Array.from(bytes, byte => letters[byte % letters.length]).join('')
 }
+
+/** @param {string} playerId */
+export const isBot = playerId => playerId.startsWith('serverv2_bot_')
