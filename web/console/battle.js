@@ -61,7 +61,7 @@ export async function room(id, signal) {
   const draw = () => [
     head(found.end ? '#/ended' : '#/rooms', 'Battles', links(found.players)),
     facts(
-      found.end ? outcome(found.players, found.end.winner, found.end.reason) : presence(found),
+      found.end ? outcome(found.players, found.end) : presence(found),
       found.end ? ['Started ', time(found.startedAt)] : `Running for ${span(since(found.startedAt))}`,
       `Coordinator: node ${found.home}`,
       count(found.inputs, 'choice'),
@@ -72,7 +72,7 @@ export async function room(id, signal) {
       h(
         'p',
         { class: 'buttons' },
-        button('Announce to both…', () => announce('both players', { room: found.roomId })),
+        button('Announce to the players…', () => announce('the players', { room: found.roomId })),
         button('Close the room…', () => closeRoom(found), 'danger'),
       ),
     viewer(steps),
@@ -91,7 +91,7 @@ export async function report(id, signal) {
   const draw = () => [
     head('#/battles', 'Reports', links(found.players)),
     facts(
-      found.endedAt ? outcome(found.players, found.winner, found.reason) : 'Running',
+      found.endedAt ? outcome(found.players, found) : 'Running',
       ['Started ', time(found.startedAt)],
       found.seconds !== null && `Lasted ${span(found.seconds * 1000)}`,
       found.roomId && !found.endedAt && h('a', { href: `#/rooms/${found.roomId}` }, 'Watch live'),
@@ -135,7 +135,7 @@ function story(messages, now) {
 
 /** @param {Step[]} steps */
 function viewer(steps) {
-  if (steps.length === 0) return nothing('No turns have been played yet.', 'The battle starts when both players are ready.')
+  if (steps.length === 0) return nothing('No turns have been played yet.', 'The battle starts when all players are ready.')
   const last = steps.length - 1
   const at = Math.min(chosen.step ?? last, last)
   const { state, turn, message } = steps[at]

@@ -25,12 +25,14 @@ const top = chosen => h('header', { class: 'head' }, h('h1', null, 'Battles'), c
 export async function running(_, signal) {
   /** @type {{total: number, rooms: Room[]}} */
   const { total, rooms } = await ask('rooms?state=live', { signal })
-  const inTrouble = rooms.filter(({ players }) => players.some(seat => seat.state === 'lost' || seat.state === 'gone'))
+  const inTrouble = rooms.filter(({ players }) =>
+    players.some(seat => seat.state === 'lost' || (seat.state === 'gone' && players.length <= 2)),
+  )
   const rest = rooms.filter(room => !inTrouble.includes(room))
   return () => [
     top('#/rooms'),
     rooms.length === 0
-      ? nothing('No battles are running.', 'A room opens when two players are matched.')
+      ? nothing('No battles are running.', 'A room opens when players are matched.')
       : [
           h(
             'p',
@@ -70,7 +72,7 @@ export async function ended(_, signal) {
             'Recently ended battles',
             [
               { name: 'Players', kind: 'first', cell: room => h('a', { href: `#/rooms/${room.roomId}` }, versus(room.players)) },
-              { name: 'Result', kind: 'wide', cell: room => outcome(room.players, room.end?.winner ?? null, room.end?.reason ?? null) },
+              { name: 'Result', kind: 'wide', cell: room => outcome(room.players, room.end) },
               { name: 'Started', kind: 'number', cell: room => time(room.startedAt) },
               { name: 'Choices', kind: 'number', cell: room => number(room.inputs) },
             ],
@@ -107,7 +109,7 @@ export async function reports(page, signal) {
               {
                 name: 'Result',
                 kind: 'wide',
-                cell: battle => (battle.endedAt ? outcome(battle.players, battle.winner, battle.reason) : state('good', 'running')),
+                cell: battle => (battle.endedAt ? outcome(battle.players, battle) : state('good', 'running')),
               },
               { name: 'Started', kind: 'number', cell: battle => time(battle.startedAt) },
               { name: 'Duration', kind: 'number', cell: battle => battle.seconds !== null && span(battle.seconds * 1000) },
@@ -134,12 +136,15 @@ function pages(offset, total) {
 
 /** @param {{playerId: string, playerName: string}[]} players */
 const versus = players =>
-  players.map(({ playerId, playerName }, at) => [at > 0 && h('span', { class: 'soft' }, ' and '), h('bdi', null, playerName || playerId)])
+  players.map(({ playerId, playerName }, at) => [
+    at > 0 && h('span', { class: 'soft' }, at + 1 < players.length ? ', ' : ' and '),
+    h('bdi', null, playerName || playerId),
+  ])
 
 /** Who is there. @param {Room} room */
 export function presence(room) {
   const away = room.players.filter(seat => seat.state !== 'here')
-  if (away.length === 0) return h('span', { class: 'soft' }, room.state === 'waiting' ? 'About to start' : 'Both players connected')
+  if (away.length === 0) return h('span', { class: 'soft' }, room.state === 'waiting' ? 'About to start' : 'All players connected')
   return away.map(seat =>
     state(
       // Being away from a correspondence battle is normal.
@@ -162,15 +167,25 @@ const REASONS = {
   abandoned: 'the battle was abandoned',
 }
 
-/** @param {{playerId: string, playerName: string}[]} players @param {string | null} winner @param {string | null} reason */
-export function outcome(players, winner, reason) {
+/** @param {{playerId: string, playerName: string}[]} players @param {import('./types.js').End | null} end */
+export function outcome(players, end) {
+  const { winner, reason, places } = end ?? {}
   const why = reason && Object.hasOwn(REASONS, reason) ? REASONS[reason] : reason
   const name = players.find(player => player.playerId === winner)?.playerName
+  const ranked = places?.map((it, seat) => ({ ...it, name: players[seat]?.playerName })).sort((one, other) => one.place - other.place)
+  if (ranked)
+    return [
+      ranked.map((it, at) => [at > 0 && ', ', `${it.place}. `, h('bdi', null, it.name || it.playerId), ` (${it.result})`]),
+      why && h('span', { class: 'soft' }, `; ${why}`),
+    ]
   return winner
     ? [h('bdi', null, name ?? winner), ' won', why && h('span', { class: 'soft' }, `, ${why}`)]
     : ['No winner', why && h('span', { class: 'soft' }, `, ${why}`)]
 }
 
-/** Links to both players. @param {{playerId: string, playerName: string}[]} players */
+/** Links to the players. @param {{playerId: string, playerName: string}[]} players */
 export const links = players =>
-  players.map(({ playerId, playerName }, at) => [at > 0 && h('span', { class: 'soft' }, ' and '), player(playerId, playerName)])
+  players.map(({ playerId, playerName }, at) => [
+    at > 0 && h('span', { class: 'soft' }, at + 1 < players.length ? ', ' : ' and '),
+    player(playerId, playerName),
+  ])

@@ -57,7 +57,7 @@
  * @property {number} inputs
  * @property {string} startedAt
  * @property {Seat[]} players
- * @property {{winner: string | null, reason: string} | null} end
+ * @property {End | null} end
  *
  * @typedef {object} BattleRow
  * @property {string} battleId
@@ -67,6 +67,7 @@
  * @property {string | null} endedAt
  * @property {number | null} seconds
  * @property {string | null} winner
+ * @property {End['places']} [places]
  * @property {string} reason `running` until it ends
  *
  * @typedef {{type: string, sequenceId: number, data: Record<string, any>, stateDelta?: any}} Message
@@ -107,5 +108,7 @@
  * @typedef {{at: string, kind: 'leader' | 'node' | 'service' | 'operator' | 'delivery', isBad: boolean, text: string}} Happening
  * @typedef {{everyMs: number, samples: Sample[], events: Happening[]}} Past
  */
+
+/** @typedef {{winner: string | null, reason: string | null, places?: {playerId: string, place: number, result: string}[]}} End */
 
 export {}

@@ -10,14 +10,14 @@ import { nextFit, UNSCALED } from './scale.js'
  * What a look draws; docs/rules.md describes the fields.
  * @typedef {object} Picture
  * @property {Json} view
- * @property {0 | 1 | 'spectator'} seat
+ * @property {number | 'spectator'} seat
  * @property {string[]} names
  * @property {Json[]} choices
  * @property {Schema[]} forms
  * @property {Json[]} optional
  * @property {Schema[]} optionalForms
  * @property {{type: string, data: Json}[]} messages
- * @property {{winner: number | null, reason: string} | null} end
+ * @property {{winner: number | null, reason: string, places?: number[], winners?: number[]} | null} end
  * @property {Json} [pending]
  * @property {boolean} [isConnected]
  * @property {string} language

@@ -8,20 +8,21 @@
 
 import { BattleError, logIn } from '../web/client/client.js'
 import { INITIAL_STATUS } from '../web/client/status.js'
-import { ignore, pause } from '../web/client/util.js'
+import { ignore, isBot, pause } from '../web/client/util.js'
 import { takeLogin } from './address.js'
 import { at } from './dom.js'
 import { fetchGame, loadLook, look } from './game.js'
 import { Guest, refusalOf } from './guest.js'
 import { loadRatings, ruleSetOf, teamOf } from './lobby.js'
 import { joining, useSpecies } from './pack.js'
-import { acceptedRematch, hasOffered, isBot } from './rematch.js'
+import { acceptedRematch, hasOffered } from './rematch.js'
 import { advance, reserveForBot, wantBattle, wantsBattle } from './room.js'
 import { ask, nodes, SERVER } from './server.js'
 import { shownRuleSet, stage } from './stage.js'
 import { linkOf, losesRoom, screenOf, targetOf } from './state.js'
 import { profile } from './storage.js'
 import { dispatch, page, redraw } from './store.js'
+import { chosenOptions, chosenSize, seatsOf } from './terms.js'
 import { language } from './words.js'
 
 /** @typedef {(client: BattleClient<any>, game: Game) => Promise<void>} Action */
@@ -48,6 +49,7 @@ export const guest = new Guest(client => {
 })
 
 nodes.connected = () => guest.client?.nodeUrl
+nodes.isOnline = () => guest.client?.status.connection === 'online'
 
 /** Whether this visitor would have to be a guest, on a server that has none. */
 export const needsLogin = () =>
@@ -55,6 +57,9 @@ export const needsLogin = () =>
 
 /** @param {unknown} error */
 export const codeOf = error => (error instanceof BattleError ? error.code : '')
+
+/** @param {unknown} error */
+const messageOf = error => (error instanceof BattleError && error.details) || (error instanceof Error ? error.message : String(error))
 
 /** Shows a status, and takes the steps that need no press of a button. @param {BattleClient<any>} client @param {Status<any>} status */
 async function showStatus(client, status) {
@@ -67,30 +72,13 @@ async function showStatus(client, status) {
   if (status.connection === 'online' && game && status.room && !address.room) advance(client, game).catch(fail)
   if (status.connection === 'closed' && ['online', 'lost'].includes(before.status.connection)) outlastRefusal(client, status)
   followRematches(before, status)
-  noteUnseenResult()
+
   // The room removes a guest who is away for long, for example while the phone is locked.
   const { room, connection } = before.status
   if (room && losesRoom(before, status) && connection !== 'online' && room.config.hostPlayerId !== client.playerId) {
     const isSpectator = room.spectators.some(({ playerId }) => playerId === client.playerId)
     enterRoom(room.config.roomCode, isSpectator, wantsBattle(room, client.playerId))
   }
-}
-
-/** Remembers the player's live battle until its result has been on the screen. */
-export function noteUnseenResult() {
-  const { battle, result, isCorrespondence } = page.state.status
-  if (battle?.id && battle.role === 'player' && !isCorrespondence) profile.set('unseen', result && !document.hidden ? '' : battle.id)
-}
-
-/** Shows the result of a live battle that has ended while the page was closed. */
-export async function showUnseenResult() {
-  const [game, { client }] = [profile.get('unseen'), guest]
-  if (!game || !client || client.battle || client.room || client.status.queue || targetOf(page.state)) return
-  const link = await ask('link', { game })
-  if (link) profile.set('unseen', '')
-  if (!link?.battle?.result) return
-  dispatch({ type: 'address', address: { game } })
-  dispatch({ type: 'link', link: { ...link, of: game } })
 }
 
 /** Says so if the server has refused a reconnect, and returns once its settings are corrected. @param {BattleClient<any>} client @param {Status<any>} status */
@@ -124,7 +112,7 @@ export function fail(error) {
   const code = codeOf(error)
   // The status has the reason.
   if (['REPLACED', 'DISCONNECTED', 'BANNED', 'CLOSED'].includes(code)) return
-  const message = (error instanceof BattleError && error.details) || (error instanceof Error ? error.message : String(error))
+  const message = messageOf(error)
   if (!guest.client) showPlayer()
   dispatch({ type: 'failed', code, message })
   // Otherwise the other player would wait in the room for ever.
@@ -218,8 +206,8 @@ export async function switchTo(player) {
 export async function followLogin() {
   const token = takeLogin()
   // The Back button and a link in an email lead here again, after the first visit has used the token up.
-  const refused = (/** @type {unknown} */ error) => (codeOf(error) === 'REFRESH_TOKEN_INVALID' && guest.stored?.isExternal) || fail(error)
-  if (token) await logIn(SERVER, token, { language: language() }).then(player => become({ ...player, isExternal: true }), refused)
+  const failed = (/** @type {unknown} */ error) => (codeOf(error) === 'REFRESH_TOKEN_INVALID' && guest.stored?.isExternal) || fail(error)
+  if (token) await logIn(SERVER, token, { language: language() }).then(player => become({ ...player, isExternal: true }), failed)
 }
 
 /** Asks for the active game, which may have changed. */
@@ -288,10 +276,17 @@ export async function leave(client) {
   if (client.room) await client.leaveRoom()
 }
 
-/** @type {Action} */
-export async function findOpponent(client, game) {
+/** Looks for an opponent in the mode of the battle that is shown. @type {Action} */
+export const findAnother = (client, game) =>
+  findOpponent(
+    client,
+    game,
+    game.ruleSets.find(({ id }) => id === shownRuleSet()),
+  )
+
+/** @param {BattleClient<any>} client @param {Game} game */
+export async function findOpponent(client, game, ruleSet = ruleSetOf(game)) {
   await leave(client)
-  const ruleSet = ruleSetOf(game)
   const asked = joining(game, nameField.value, teamOf(game), ruleSet)
   if (!ruleSet.isCorrespondence) return await client.join(...asked)
   const { roomId } = await client.correspondence.request(...asked)
@@ -301,25 +296,44 @@ export async function findOpponent(client, game) {
 /** @type {Action} */
 export async function inviteFriend(client, game) {
   const ruleSet = ruleSetOf(game)
-  if (!ruleSet.isCorrespondence) return await openRoom(false)(client, game)
-  await client.correspondence.invite(...joining(game, nameField.value, teamOf(game), ruleSet))
+  if (!ruleSet.isCorrespondence) return await openRoom()(client, game)
+  const [team, options] = joining(game, nameField.value, teamOf(game), ruleSet)
+  await client.correspondence.invite(team, { ...options, seats: chosenSize(ruleSet), options: chosenOptions(game, ruleSet) })
 }
 
 /** @type {Action} */
 export async function acceptInvitation(client, game) {
   const { roomId } = await client.correspondence.accept(page.state.address.invitation ?? '', { team: teamOf(game) })
   dispatch({ type: 'address', address: { invitation: undefined } })
-  await openGame(roomId)
+  if (roomId) await openGame(roomId)
 }
 
-/** @param {boolean} isForBot @returns {Action} */
-export const openRoom = isForBot => async (client, game) => {
+/** Opens a private room for friends, or for a battle of this size with bots in the other seats. @param {number} [size] @returns {Action} */
+const openRoom = size => async (client, game) => {
   await leave(client)
   if (client.status.battle && !client.status.result) return
-  const room = await client.createRoom({ ruleSetId: ruleSetOf(game).id })
-  if (isForBot) reserveForBot(room)
+  const room = await client.createRoom({ ruleSetId: ruleSetOf(game).id, options: chosenOptions(game, ruleSetOf(game)) })
+  if (size) reserveForBot(room, size)
   await advance(client, game)
 }
+
+/** @type {Action} */
+export const playBots = (client, game) => openRoom(Math.max(seatsOf(ruleSetOf(game)).min, 2))(client, game)
+
+/** @type {Action} */
+export const playAlone = (client, game) => (ruleSetOf(game).isCorrespondence ? findOpponent : openRoom(1))(client, game)
+
+/** Says why a request has failed, and leaves the player where they are. @param {unknown} error */
+export const refused = error => dispatch({ type: 'failed', code: codeOf(error), message: messageOf(error) })
+
+/** Handles a host's change to their room. @param {Action} action */
+export function manageRoom(action) {
+  dispatch({ type: 'notice' })
+  request(action, refused)
+}
+
+/** @type {Action} */
+export const startEarly = (client, game) => client.startBattle(teamOf(game))
 
 /** Asks for the next battle of the player's private room. @type {Action} */
 export async function playInRoom(client, game) {
@@ -349,7 +363,8 @@ export const rematch =
 export function playAgain() {
   const { battle, room, players, isCorrespondence } = page.state.status
   if (room && !isCorrespondence) return start(playInRoom)
-  if (players.some(({ id }) => isBot(id))) return start(openRoom(true))
+  if (players.some(({ id }) => isBot(id))) return start(openRoom(players.length))
+  if (players.length === 1) return start(playAlone)
   if (!page.state.game?.hasRematches) return start(isCorrespondence ? inviteFriend : findOpponent)
   dispatch({ type: 'notice' })
   if (battle?.id) request(rematch({ roomId: battle.id, ruleSetId: shownRuleSet(), isCorrespondence }), fail, { staysOpen: true })
@@ -384,7 +399,7 @@ export async function takeSeat(client, game) {
 }
 
 /**
- * Enters a room; as a spectator if both seats are taken. If it accepts nobody during its battle, this waits for the end.
+ * Enters a room; as a spectator if all seats are taken. If it accepts nobody during its battle, this waits for the end.
  * @param {string} code
  * @param {boolean} spectator
  * @param {boolean} [isReady] Whether the player wants the room's next battle.

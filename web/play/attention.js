@@ -82,9 +82,7 @@ function reasonsOf(status, me, asking) {
   const due = correspondence?.battles.filter(({ roomId, isYourTurn }) => isYourTurn && roomId !== battle?.id) ?? []
   return [
     ...(own && choices.length > 0 && !isSending ? [{ key: `move ${prompt}`, text: say.yourTurn, stays: true }] : []),
-    ...(own && (result || !isCorrespondence)
-      ? [{ key: `${own.id} ${!result}`, text: result ? say.over : say.hasStarted, stays: false }]
-      : []),
+    ...(own && !result && !isCorrespondence ? [{ key: `${own.id} started`, text: say.hasStarted, stays: false }] : []),
     ...(own && !result ? optional.map(it => ({ key: `optional ${JSON.stringify(it)}`, text: say.newChoice, stays: false })) : []),
     ...(guest ? [{ key: `guest ${guest.playerId}`, text: say.waitsInRoom(guest.playerName), stays: true }] : []),
     ...(asking ? [{ key: `again ${asking.playerId}`, text: say.wantsRematch(asking.playerName), stays: false }] : []),
@@ -93,6 +91,7 @@ function reasonsOf(status, me, asking) {
       text: say.wantsRematch(playerName),
       stays: false,
     })),
+    ...(own && result ? [{ key: `${own.id} ended`, text: say.over, stays: false }] : []),
     ...due.map(({ roomId }) => ({ key: roomId, text: say.yourTurn, stays: true })),
   ]
 }

@@ -16,8 +16,14 @@ const SILENT = ['finished', 'draw', 'rules', 'done', 'win', 'won', 'all_pet_fain
 const RATING_WAITS_MS = [0, 500, 1_500, 4_000, 10_000]
 
 /** Says how a battle ended for this viewer. @param {End} how @param {string} me @param {Player[]} [players] */
-export function resultOf({ winner, reason }, me, players = []) {
+export function resultOf({ winner, reason, places }, me, players = []) {
   const say = words()
+  if (reason === 'left') return say.youLeft
+  const own = places?.find(({ playerId }) => playerId === me)
+  if (own?.result === 'won') return say.won
+  if (own?.result === 'lost')
+    return own.place > 1 && Number(places?.length) > 2 ? say.yourPlace(own.place, Number(places?.length)) : say.beaten
+  if (!winner && places?.some(({ result }) => result !== 'drew')) return say.over
   if (['missed', 'rules_failed', 'expired', 'aborted'].includes(reason)) return say.over
   if (winner === null) return reason === 'given_up' ? say.draw : say.drawn
   const isWatching = players.length > 0 && players.every(({ id }) => id !== me)
@@ -26,9 +32,11 @@ export function resultOf({ winner, reason }, me, players = []) {
 }
 
 /** Says why, in a sentence. @param {End} how @param {string} me @param {Player[]} players @param {string} [detail] Replaces a reason of the game's own. */
-export function reasonOf({ winner, reason }, me, players, detail) {
+export function reasonOf({ winner, reason, places = [] }, me, players, detail) {
   const say = words()
-  const [victor, loser] = [players.find(({ id }) => id === winner), winner ? players.find(({ id }) => id !== winner) : undefined]
+  const victors = players.filter(({ id }) => id === winner || places.some(it => it.playerId === id && it.result === 'won'))
+  // With more players, the result does not say whose departure has ended the battle.
+  const loser = players.length === 1 || (winner && players.length === 2) ? players.find(({ id }) => id !== winner) : undefined
   const tooSlow = loser && (loser.id === me ? say.youWereSlow : say.tooSlow(loser.name))
   const reasons = new Map([
     ['surrender', loser && (loser.id === me ? say.youGaveUp : say.gaveUp(loser.name))],
@@ -36,13 +44,16 @@ export function reasonOf({ winner, reason }, me, players, detail) {
     ['timeout', tooSlow],
     ['disconnect', loser && say.stayedAway(loser.name)],
     ['missed', say.missed],
+    ['left', say.othersPlayOn],
     ['given_up', say.calledOff],
     ['aborted', say.calledOff],
     ['expired', say.expired],
     ['rules_failed', say.rulesFailed],
   ])
   const own = detail ?? (SILENT.includes(reason) ? '' : /^[a-z]\w+$/.test(reason) ? titleOf(reason).toLowerCase() : reason)
-  return reasons.get(reason) ?? say.sentence(victor ? say.wins(victor.name) : say.isDrawn, own)
+  const noWinner = places.some(({ result }) => result === 'lost') ? say.nobodyWins : say.isDrawn
+  const outcome = victors.length > 0 ? (victors.length > 1 ? say.shareWin : say.wins)(victors.map(({ name }) => name).join(', ')) : noWinner
+  return reasons.get(reason) ?? say.sentence(outcome, reasons.has(reason) && players.length !== 2 ? say.tooFewLeft : own)
 }
 
 /** Resolves to a player's rating before and after a battle, if it has changed them. @param {BattleRow} battle @param {string} me */
@@ -59,12 +70,13 @@ export async function fetchRatingChange({ isRated, ruleSetId, reportId }, me) {
 
 /** @param {End} how @param {string} me @param {Player[]} players @param {string} [detail] As for `reasonOf`. */
 export function showEnd(how, me, players, detail) {
-  const { winner } = how
+  const { winner, places } = how
+  const hasWon = winner === me || places?.some(it => it.playerId === me && it.result === 'won')
   at('result').textContent = resultOf(how, me, players)
   at('reason').textContent = reasonOf(how, me, players, detail)
   at('news').hidden = true
   at('choices').replaceChildren()
-  at('battle').dataset.result = winner === me ? 'won' : winner ? 'lost' : 'over'
+  at('battle').dataset.result = hasWon ? 'won' : winner ? 'lost' : 'over'
   if (at('end').hidden) {
     at('end').hidden = false
     at('result').focus({ preventScroll: true })

@@ -1,5 +1,11 @@
 // What the page says in English.
 
+/** @param {number} place From 1 to 8. */
+const ordinal = place => `${place}${['st', 'nd', 'rd'][place - 1] ?? 'th'}`
+
+/** @param {number} min @param {number} max */
+const playerRange = (min, max) => (max === 1 ? '1 player' : min === max ? `${max} players` : `${min} to ${max} players`)
+
 export const ENGLISH = {
   title: 'Battle',
   welcome: 'Play a friendly battle',
@@ -24,7 +30,7 @@ export const ENGLISH = {
   roomClosed: 'The room has closed.',
   roomBusy: 'Your friends are in the middle of a battle.',
   joinLater: 'You will join them as soon as it is over.',
-  seatsTaken: 'Both seats are taken. You will watch the next battle.',
+  seatsTaken: 'All seats are taken. You will watch the next battle.',
   sit: 'Take the free seat',
   watchNext: 'Stay here to watch the next battle.',
   pressAgain: 'The next battle starts when each player has pressed “Play again”.',
@@ -39,7 +45,7 @@ export const ENGLISH = {
   ratings: 'Ratings',
   yourRating: (/** @type {number} */ rating) => `Your rating: ${rating}`,
   mode: 'Mode',
-  waitsForYou: 'This game waits for you. You and your opponent need not be online at the same time.',
+  waitsForYou: 'This game waits for you. The players need not be online at the same time.',
   comeBack: 'You can close this page, and come back later.',
   yourGames: 'Your games',
   theirTurn: 'Their turn',
@@ -55,7 +61,7 @@ export const ENGLISH = {
   another: 'New opponent',
   offeredRematch: 'Waiting for an answer to your offer to play again…',
   rematchDeclined: 'Your opponent does not want to play again.',
-  noRematch: 'A rematch is no longer possible: your opponent has declined or left, or the game ended too long ago.',
+  noRematch: 'A rematch is not possible now: your opponent has declined or is offline, or the game ended too long ago.',
   expired: 'Nobody moved for too long.',
   gamesFull: 'You have too many games. Finish one, or cancel a request.',
   ownInvitation: 'This is your own invitation. Send the link to a friend.',
@@ -103,7 +109,7 @@ export const ENGLISH = {
   ended: 'The server has disconnected you. You can connect again.',
   banned: (/** @type {string | undefined} */ until) => (until ? `You are banned until ${until}.` : 'You are banned.'),
   because: (/** @type {string} */ reason) => `Reason: ${reason}`,
-  isAway: (/** @type {string} */ player) => `${player} is away. The battle starts when you are both here.`,
+  isAway: (/** @type {string} */ player) => `${player} is away. The battle starts when everyone is here.`,
   otherPack: 'This server uses a different pack and does not accept this page’s creatures.',
   failed: (/** @type {string} */ why) => `Something went wrong: ${why}`,
   quick: 'Quick turns',
@@ -172,7 +178,7 @@ export const ENGLISH = {
   invites: (/** @type {string} */ host) => `${host} invites you to play.`,
   arePlaying: (/** @type {string} */ players) => `${players}: the game is running.`,
   lastGame: (/** @type {string} */ result) => `Last game: ${result}`,
-  noSeat: 'Both seats are taken, but you can watch.',
+  noSeat: 'All seats are taken, but you can watch.',
   each: (/** @type {string} */ time) => `${time} each`,
   perMove: (/** @type {string} */ time) => `${time} per move`,
   increment: (/** @type {string} */ time) => `+${time} after each move`,
@@ -204,5 +210,27 @@ export const ENGLISH = {
   wins: (/** @type {string} */ player) => `${player} wins`,
   isDrawn: 'The game is drawn',
   sentence: (/** @type {string} */ outcome, /** @type {string} */ detail) => `${outcome}${detail && ` (${detail})`}.`,
+  playerRange,
+  forPlayers: (/** @type {number} */ min, /** @type {number} */ max) => `A game for ${playerRange(min, max)}.`,
+  alone: 'Play alone',
+  solo: 'Solo game',
+  addBot: 'Add a bot',
+  kick: (/** @type {string} */ player) => `Remove ${player}`,
+  startWith: (/** @type {number} */ count) => `Start with ${playerRange(count, count)}`,
+  seated: (/** @type {number} */ count, /** @type {number} */ seats) => `Seats taken: ${count} of ${seats}.`,
+  sendLinks: 'Send this link to your friends',
+  missing: (/** @type {number} */ count) => `Waiting for ${count} more ${count === 1 ? 'player' : 'players'}`,
+  terms: 'Options for a private game',
+  everyone: 'the other players',
+  gone: 'left',
+  hasLeft: (/** @type {string} */ player) => `${player} has left the game.`,
+  youLeft: 'You have left the game',
+  youAreOut: 'You are out of this game. You can watch or leave.',
+  othersPlayOn: 'The other players continue.',
+  tooFewLeft: 'too few players remain',
+  place: ordinal,
+  yourPlace: (/** @type {number} */ place, /** @type {number} */ count) => `You came ${ordinal(place)} of ${count}`,
+  shareWin: (/** @type {string} */ players) => `${players} win`,
+  nobodyWins: 'Nobody wins',
   newRating: (/** @type {number} */ rating, /** @type {string} */ change) => `Your rating: ${rating} (${change})`,
 }

@@ -4,7 +4,9 @@ import { Look } from '../web/game/look.js'
 import { at } from './dom.js'
 import { ask, nodes } from './server.js'
 import { profile } from './storage.js'
+import { words } from './words.js'
 
+/** @import { Schema } from '../web/game/form.js' */
 /** @import { Json } from '../web/game/json.js' */
 /** @import { Species } from './pack.js' */
 
@@ -18,6 +20,8 @@ import { profile } from './storage.js'
  * @property {boolean} isBuiltIn
  * @property {boolean} [isCorrespondence]
  * @property {{turn: number, total: number, increment: number}} [clocks] In seconds; 0 for none.
+ * @property {{min: number, max: number}} [seats] Absent on a node of version 0.4.0.
+ * @property {Record<string, Schema>} [options] What the host of a private battle may set.
  */
 /**
  * @typedef {object} Game
@@ -84,3 +88,6 @@ export const usesArena = game => game.wire === 'battle' && !game.look
 
 /** Whether the page supplies the creatures. @param {Game} game */
 export const usesCreatures = game => game.wire === 'battle' && game.teams.every(team => team === null)
+
+/** @param {RuleSet} ruleSet */
+export const modeOf = ({ id, name, isBuiltIn }) => (isBuiltIn ? (id.startsWith('casual') ? words().casual : words().competitive) : name)

@@ -8,6 +8,7 @@ import { h, show } from '../web/dom.js'
 import { linkTo } from './address.js'
 import { at, copy } from './dom.js'
 import { resultOf } from './end.js'
+import { modeOf } from './game.js'
 import { duration } from './versus.js'
 import { words } from './words.js'
 
@@ -29,13 +30,30 @@ export function drawGames({ correspondence, rematchOffers }, game, me, { isCurre
   const list = correspondence ?? { battles: [], tickets: [], at: 0 }
   if (list.battles.length + list.tickets.length + rematchOffers.length === 0) return show(at('games'))
   const say = words()
-  const modeOf = (/** @type {string} */ id) => game?.ruleSets.find(ruleSet => ruleSet.id === id)?.name ?? id
+  const nameOf = (/** @type {string} */ id) => game?.ruleSets.filter(ruleSet => ruleSet.id === id).map(modeOf)[0] ?? id
   const line = (/** @type {string} */ title, /** @type {string} */ ruleSetId) =>
-    h('span', null, h('b', null, title), h('small', { class: 'soft' }, modeOf(ruleSetId)))
+    h('span', null, h('b', null, title), h('small', { class: 'soft' }, nameOf(ruleSetId)))
 
   /** @param {CorrespondenceBattle} battle */
-  const battleRow = ({ roomId, ruleSetId, opponentName, isYourTurn, deadline, msLeft, result }) => {
-    const state = result ? resultOf({ winner: result.winnerId, reason: result.reason }, me) : isYourTurn ? say.yourTurn : say.theirTurn
+  const rivalsOf = ({ players, opponentName }) =>
+    players
+      ? players
+          .filter(({ id }) => id !== me)
+          .map(({ name }) => name)
+          .join(', ') || say.solo
+      : opponentName
+
+  /** @param {CorrespondenceBattle} battle */
+  const battleRow = battle => {
+    const { roomId, ruleSetId, isYourTurn, deadline, msLeft, result, players } = battle
+    const hasLeft = players?.some(it => it.id === me && it.hasLeft)
+    const state = result
+      ? resultOf({ ...result, winner: result.winnerId }, me)
+      : hasLeft
+        ? say.youLeft
+        : isYourTurn
+          ? say.yourTurn
+          : say.theirTurn
     const seconds = Math.max((msLeft ?? 0) - (performance.now() - list.at), 0) / 1_000
     const left =
       isCurrent &&
@@ -48,15 +66,15 @@ export function drawGames({ correspondence, rematchOffers }, game, me, { isCurre
     const button = h(
       'button',
       { type: 'button', class: isYourTurn && 'asked', disabled: isLocked, onclick: () => open(roomId) },
-      line(opponentName, ruleSetId),
+      line(rivalsOf(battle), ruleSetId),
       h('span', { class: 'state' }, h('b', null, state), left),
     )
     return h('li', { key: roomId }, button)
   }
 
   /** @param {CorrespondenceTicket} ticket */
-  const ticketRow = ({ ticketId, ruleSetId, invitation, rematchOf }) => {
-    const rival = list.battles.find(({ roomId }) => roomId === rematchOf)?.opponentName
+  const ticketRow = ({ ticketId, ruleSetId, invitation, rematchOf, missingPlayers }) => {
+    const rival = list.battles.filter(({ roomId }) => roomId === rematchOf).map(rivalsOf)[0]
     const link = invitation && linkTo('invitation', invitation)
     const onclick = async (/** @type {any} */ { target }) => {
       if (link && (await copy(target.parentNode.querySelector('input')))) copied = link
@@ -73,7 +91,18 @@ export function drawGames({ correspondence, rematchOffers }, game, me, { isCurre
     return h(
       'li',
       { key: ticketId, class: 'ticket' },
-      line(link ? say.sendLink : rival ? say.wait(rival) : rematchOf ? say.offeredRematch : say.looking, ruleSetId),
+      line(
+        missingPlayers
+          ? say.missing(missingPlayers)
+          : link
+            ? say.sendLink
+            : rival
+              ? say.wait(rival)
+              : rematchOf
+                ? say.offeredRematch
+                : say.looking,
+        ruleSetId,
+      ),
       h('button', { type: 'button', class: 'quiet danger', onclick: () => cancel(ticketId) }, say.withdraw),
       share,
     )

@@ -7,6 +7,7 @@ import { h, show } from '../web/dom.js'
 import { at } from './dom.js'
 import { reasonOf, resultOf } from './end.js'
 import { describeMode } from './lobby.js'
+import { describeOptions } from './terms.js'
 import { words } from './words.js'
 
 /**
@@ -15,22 +16,29 @@ import { words } from './words.js'
  * @property {Player | null} [host] Of a private room, or of an invitation that waits.
  * @property {string} [ruleSetId]
  * @property {number} [seated]
+ * @property {number} [seats]
+ * @property {Record<string, unknown> | null} [options]
  * @property {(BattleRow & { canWatch: boolean, result: End | null }) | null} [battle] In a private room, the last one.
  */
+
+/** Says how a battle has ended, if it has. @param {NonNullable<Link['battle']>} battle @param {string} me */
+export const describeResult = ({ result, players }, me) =>
+  result ? `${resultOf(result, me, players)} · ${reasonOf(result, me, players)}` : ''
 
 /** @param {Link | undefined} link @param {boolean} isInvited @param {Game | undefined} game @param {string} me @param {(battle: string) => void} watch */
 export function drawLink(link, isInvited, game, me, watch) {
   const say = words()
-  const { host, battle, seated = 0 } = link ?? {}
+  const { host, battle, seated = 0, seats = 2, options } = link ?? {}
   const ruleSet = game?.ruleSets.find(({ id }) => id === (link?.ruleSetId ?? battle?.ruleSetId))
   const names = battle?.players.map(({ name }) => name).join(' – ') ?? ''
-  const result = battle?.result && `${resultOf(battle.result, me, battle.players)} · ${reasonOf(battle.result, me, battle.players)}`
+  const result = battle && describeResult(battle, me)
   const heading = isInvited ? (host ? say.invites(host.name) : say.invited) : battle && (result ? names : say.arePlaying(names))
   const lines = [
     ruleSet && describeMode(ruleSet),
+    isInvited && ruleSet && describeOptions(ruleSet, options),
     isInvited && battle && !result && say.arePlaying(names),
     result && (isInvited ? say.lastGame(result) : result),
-    seated > 1 && say.noSeat,
+    seated >= seats ? say.noSeat : seats > 2 && say.seated(seated, seats),
   ]
   show(
     at('invited'),

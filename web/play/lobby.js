@@ -8,10 +8,11 @@ import { label, short } from '../web/game/json.js'
 import { brand } from './attention.js'
 import { creature } from './creature.js'
 import { at } from './dom.js'
-import { look, usesCreatures } from './game.js'
+import { look, modeOf, usesCreatures } from './game.js'
 import { SERVER } from './server.js'
 import { drawTeam, elementOf, known, schemaOf } from './pack.js'
 import { profile, tab } from './storage.js'
+import { seatsOf } from './terms.js'
 import { duration } from './versus.js'
 import { named, words } from './words.js'
 
@@ -51,9 +52,6 @@ function ruleSetsOf({ ruleSets, wire }) {
 /** @param {Game} game */
 export const ruleSetOf = game =>
   ruleSetsOf(game).find(({ id }) => id === tab.get('ruleSet')) ?? game.ruleSets.find(({ isDefault }) => isDefault) ?? game.ruleSets[0]
-
-/** @param {RuleSet} ruleSet */
-export const modeOf = ({ id, name, isBuiltIn }) => (isBuiltIn ? (id.startsWith('casual') ? words().casual : words().competitive) : name)
 
 /** @param {RuleSet} ruleSet */
 function describeClocks({ clocks }) {
@@ -128,6 +126,7 @@ export function drawLobby(game, me, { isInvited, watch, changed }) {
   const say = words()
   const hasCreatures = usesCreatures(game)
   const about = look?.about
+  const { min, max } = seatsOf(ruleSetOf(game))
   at('meadow').hidden = !hasCreatures
   at('cover').hidden = hasCreatures
   at('quick').hidden = game.wire !== 'battle'
@@ -150,7 +149,7 @@ export function drawLobby(game, me, { isInvited, watch, changed }) {
     const title = about?.title || named(game.id.replaceAll('-', '_'))
     setBrand(title, imageUrl(about?.cover || initialIcon([...title][0])))
     show(at('title'), title)
-    show(at('about'), about?.about || say.anyGame)
+    show(at('about'), about?.about || (min === 2 && max === 2 ? say.anyGame : say.forPlayers(min, max)))
     show(at('cover'), about?.cover ? h('img', { alt: '', src: imageUrl(about.cover) }) : h('span', { 'aria-hidden': true }, [...title][0]))
   }
   const teams = game.teams.map((team, value) => ({
@@ -165,7 +164,12 @@ export function drawLobby(game, me, { isInvited, watch, changed }) {
     select('teamIndex', say.team, teams, changed),
     !isInvited && [
       select('ruleSet', say.mode, ruleSets, changed),
-      ruleSets.length > 1 && h('p', { class: 'soft' }, describeClocks(ruleSetOf(game))),
+      ruleSets.length > 1 &&
+        h(
+          'p',
+          { class: 'soft' },
+          [describeClocks(ruleSetOf(game)), (min !== 2 || max !== 2) && say.playerRange(min, max)].filter(Boolean).join(' · '),
+        ),
       ruleSetOf(game).isCorrespondence && h('p', { class: 'soft' }, say.waitsForYou),
     ],
   )

@@ -9,11 +9,12 @@ import { hurry } from './battle.js'
 import { at, copy } from './dom.js'
 import { checkLookNode, listeners } from './game.js'
 import { changeCreatures } from './lobby.js'
-import { isBotRoom, wantsBattle } from './room.js'
+import { addBot, isBotRoom, wantsBattle } from './room.js'
 import { rewrite, tick } from './stage.js'
 import { playsByCorrespondence, screenOf } from './state.js'
 import { claimPlayer, profile } from './storage.js'
 import { dispatch, page, redraw } from './store.js'
+import { noteUnseenResult, showUnseenResult } from './unseen.js'
 import { draw } from './view.js'
 import { switchLanguage, words } from './words.js'
 
@@ -26,13 +27,16 @@ at('start').addEventListener('submit', event => {
   else start(invitation ? actions.acceptInvitation : actions.findOpponent)
 })
 at('spectate').onclick = () => actions.enterRoom(page.state.address.room ?? '', true)
-at('bot').onclick = at('bot-too').onclick = () => start(actions.openRoom(true))
+at('bot').onclick = at('bot-too').onclick = () => start(actions.playBots)
+at('alone').onclick = () => start(actions.playAlone)
+at('begin').onclick = () => actions.manageRoom(actions.startEarly)
+at('add-bot').onclick = () => actions.manageRoom(addBot)
 at('invite').onclick = () => start(actions.inviteFriend)
 at('again').onclick = actions.playAgain
 at('ready').onclick = () => start(actions.playInRoom)
 at('withdraw').onclick = actions.withdrawRematch
 at('refuse').onclick = actions.refuseRematch
-at('another').onclick = () => start(actions.findOpponent)
+at('another').onclick = () => start(actions.findAnother)
 at('back').onclick = () => {
   if (screenOf(page.state) !== 'battle') at('games').scrollIntoView()
   else if (playsByCorrespondence(page.state.status)) actions.closeGame()
@@ -49,7 +53,7 @@ at('notify').onclick = async () => {
 }
 for (const event of ['pointerup', 'keydown']) addEventListener(event, unlockSound, true)
 addEventListener('keydown', ({ key }) => key === 'Escape' && dispatch({ type: 'list', isOpen: false }))
-for (const listener of [redraw, actions.noteUnseenResult]) document.addEventListener('visibilitychange', listener)
+document.addEventListener('visibilitychange', redraw)
 at('home').onclick = () => (playsByCorrespondence(page.state.status) ? actions.closeGame() : start(actions.leave))
 at('leave').onclick = at('stop').onclick = at('cancel').onclick = () => start(actions.leave)
 at('decline').onclick = () => dispatch({ type: 'declined' })
@@ -74,7 +78,10 @@ at('quick').onclick = () => {
   profile.set('quick', at('quick').getAttribute('aria-pressed') === 'true' ? '' : 'yes')
   setPace()
 }
-page.draw = () => draw(page.state)
+page.draw = () => {
+  draw(page.state)
+  noteUnseenResult()
+}
 listeners.changed = () => {
   page.draw()
   rewrite()
@@ -116,6 +123,6 @@ await actions.followAddress()
 const { client } = guest
 if (client?.room && !client.battle && isBotRoom(client.room) && !wantsBattle(client.room, client.playerId))
   await client.leaveRoom().catch(ignore)
-await actions.showUnseenResult()
+await showUnseenResult()
 await pause(0)
 dispatch({ type: 'phase', phase: 'ready' })

@@ -8,9 +8,6 @@ import { at } from './dom.js'
 import { askingRivalOf } from './room.js'
 import { words } from './words.js'
 
-/** @param {string} playerId */
-export const isBot = playerId => playerId.startsWith('serverv2_bot_')
-
 /** Returns the offer for the battle that is shown. @param {Status<any>} status */
 const offerFor = ({ rematchOffers, battle }) => rematchOffers.find(({ roomId }) => roomId === battle?.id)
 
@@ -30,12 +27,15 @@ export function drawRematch({ status, notice }, me) {
   const isOwn = status.battle?.role === 'player' && (status.isCorrespondence || !status.room)
   const [offer, isWaiting] = [isOwn && offerFor(status), isOwn && hasOffered(status)]
   const refusal = isOwn && (notice?.key === 'rematchDeclined' || notice?.key === 'noRematch') && say[notice.key]
-  at('again').hidden = isWaiting || (isOwn && notice?.key === 'rematchDeclined' && !offer)
+  // One who has left may be in another battle by now.
+  const isIncomplete = isOwn && !status.isCorrespondence && status.players.some(({ hasLeft }) => hasLeft)
+  at('again').hidden =
+    isWaiting || status.result?.reason === 'left' || isIncomplete || (isOwn && notice?.key === 'rematchDeclined' && !offer)
   at('withdraw').hidden = !isWaiting
   at('refuse').hidden = isOwn ? !offer || isWaiting : !askingRivalOf(status.room, me ?? '')
-  at('another').hidden = !isOwn || status.isCorrespondence || isWaiting || Boolean(offer)
+  at('another').hidden = !isOwn || status.players.length === 1 || status.isCorrespondence || isWaiting || Boolean(offer)
   if (!isOwn) return
-  const rival = status.players.find(({ id }) => id !== me)?.name ?? ''
+  const rival = status.players.length > 2 ? say.everyone : (status.players.find(({ id }) => id !== me)?.name ?? '')
   const failure = status.result && notice?.key === 'failed' && say.failed(notice.message)
   show(
     at('rematch'),

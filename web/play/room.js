@@ -33,8 +33,11 @@ export const askingRivalOf = (room, me) =>
     ? room.players.find(({ playerId, isReady }) => playerId !== me && isReady)
     : undefined
 
-/** @param {PrivateRoom} room */
-export const reserveForBot = room => profile.set('botRoom', room.id)
+/** Notes that bots take the room's other seats. @param {PrivateRoom} room @param {number} size */
+export function reserveForBot(room, size) {
+  profile.set('botRoom', room.id)
+  profile.set('botRoomSize', String(size))
+}
 
 /** @param {PrivateRoom} room */
 export const isBotRoom = room => profile.get('botRoom') === room.id
@@ -42,8 +45,28 @@ export const isBotRoom = room => profile.get('botRoom') === room.id
 /** @param {PrivateRoom['players'][number]} member */
 const isAway = member => member.connectionStatus === 'offline'
 
+/** Whether the host could start the room's battle now. @param {PrivateRoom} room */
+const canStart = ({ config, players }) =>
+  players.length >= (config.minPlayers ?? config.maxPlayers) &&
+  players.every(it => it.playerId === config.hostPlayerId || (it.isReady && !isAway(it)))
+
+/** The number of players with which the room's battle starts by itself: all seats, or as many as in its last one. @param {PrivateRoom} room */
+function sizeOf(room) {
+  if (isBotRoom(room)) return Number(profile.get('botRoomSize') ?? 2)
+  const last = room.lastBattleResult
+  return last && last.reason !== 'aborted'
+    ? Math.min(Math.max(last.places?.length ?? 0, 2), room.config.maxPlayers)
+    : room.config.maxPlayers
+}
+
+/** @param {BattleClient<any>} client @param {Game} game */
+export function addBot(client, game) {
+  const team = usesCreatures(game) ? schemaOf(drawTeam()) : game.teams[Math.floor(Math.random() * game.teams.length)]
+  return client.addBot(/** @type {any} */ (team ?? undefined))
+}
+
 /**
- * Gets ready. The host starts the battle once the other player is ready and there.
+ * Gets ready. The host starts the battle once enough players are ready and there.
  * @param {BattleClient<any>} client
  * @param {Game} game
  */
@@ -57,16 +80,11 @@ export async function advance(client, game) {
   try {
     if (room.config.hostPlayerId !== me.playerId) {
       if (!me.isReady) await client.setReady(teamOf(game))
-    } else if (rival?.isReady && !isAway(rival)) await client.startBattle(teamOf(game))
-    else if (isBotRoom(room))
-      await client.addBot(
-        /** @type {any} */ (
-          usesCreatures(game) ? schemaOf(drawTeam()) : (game.teams[Math.floor(Math.random() * game.teams.length)] ?? undefined)
-        ),
-      )
+    } else if (room.players.length >= sizeOf(room) && canStart(room)) await client.startBattle(teamOf(game))
+    else if (isBotRoom(room)) await addBot(client, game)
     else if (rival && room.lastBattleResult && !me.isReady && game.hasRematches) await client.setHostReady(teamOf(game))
   } catch (error) {
-    // The other player may just have left.
+    // Another player may just have left.
     if (!hasCode(error, 'INVALID_STATE')) throw error
   } finally {
     isAdvancing = false
@@ -74,18 +92,28 @@ export async function advance(client, game) {
   if (client.room !== room) await advance(client, game)
 }
 
-/** @param {PrivateRoom | undefined} room @param {string | undefined} me */
-export function drawRoom(room, me) {
+/** @param {PrivateRoom | undefined} room @param {string | undefined} me @param {(playerId: string) => void} kick */
+export function drawRoom(room, me, kick) {
   at('sit-too').hidden = true
   if (!room) return show(at('rematch'))
   const say = words()
-  const { players, spectators } = room
-  const rival = players.find(({ playerId }) => playerId !== me)
+  const { players, spectators, config } = room
+  const others = players.filter(({ playerId }) => playerId !== me)
+  const rival = others.find(isAway) ?? others.find(({ isReady }) => isReady) ?? others[0]
+  const isTable = config.minPlayers !== undefined && !isBotRoom(room)
+  const isManaged = isTable && config.hostPlayerId === me && room.status === 'waiting' && wantsBattle(room, me)
   const isPlayer = players.some(({ playerId }) => playerId === me)
-  const hasFreeSeat = players.length < 2
+  const hasFreeSeat = players.length < config.maxPlayers
   const state = () => {
+    if (isTable && room.status === 'started') return say.roomBusy
     if (!isPlayer) return hasFreeSeat ? say.waitForBattle : say.seatsTaken
     if (isBotRoom(room)) return wantsBattle(room, me) ? say.waitForBattle : say.pressAgain
+    if (isTable && wantsBattle(room, me) && !(rival && isAway(rival))) {
+      const host = players.find(({ playerId }) => playerId === config.hostPlayerId)
+      const late = others.find(it => it !== host && !it.isReady)
+      const next = late ? say.wait(late.playerName) : isManaged ? say.sendLinks : host ? say.wait(host.playerName) : say.waitForBattle
+      return `${say.seated(players.length, config.maxPlayers)} ${next}`
+    }
     if (!rival) return room.lastBattleResult ? say.resendLink : say.sendLink
     if (isAway(rival)) return say.isAway(rival.playerName)
     if (wantsBattle(room, me)) return say.wait(rival.playerName)
@@ -96,15 +124,36 @@ export function drawRoom(room, me) {
   at('link').setAttribute('value', linkTo('room', room.config.roomCode))
   show(
     at('members'),
-    players.map(player => h('li', { class: isAway(player) && 'soft' }, player.playerName)),
+    players.map(player =>
+      h(
+        'li',
+        { key: player.playerId, class: isAway(player) && 'soft' },
+        player.playerName,
+        isManaged &&
+          player.playerId !== me &&
+          h(
+            'button',
+            { type: 'button', class: 'quiet', 'aria-label': say.kick(player.playerName), onclick: () => kick(player.playerId) },
+            '×',
+          ),
+      ),
+    ),
     spectators.map(({ playerName }) => h('li', { class: 'soft' }, say.watcher(playerName))),
   )
+  at('begin').hidden = !isManaged || !canStart(room)
+  show(at('begin'), say.startWith(players.length))
+  at('add-bot').hidden = !isManaged || !hasFreeSeat
   at('sit').hidden = at('sit-too').hidden = isPlayer || !hasFreeSeat
   at('ready').hidden = !isPlayer || wantsBattle(room, me)
   // Below the result.
   show(
     at('rematch'),
     !isBotRoom(room) &&
-      (!isPlayer ? !hasFreeSeat && say.watchNext : !rival ? say.rivalLeft : rival.isReady && say.wantsRematch(rival.playerName)),
+      room.status === 'waiting' &&
+      (!isPlayer
+        ? !hasFreeSeat && say.watchNext
+        : !rival
+          ? !isTable && say.rivalLeft
+          : rival.isReady && say.wantsRematch(rival.playerName)),
   )
 }

@@ -14,11 +14,14 @@ export const nodes = {
   alive: SERVER,
   /** Returns the one that the player is connected to. @type {() => string | undefined} */
   connected: () => undefined,
+  isOnline: () => false,
 }
 
 /** Resolves to a route's JSON, or to undefined if no node can tell now. @param {string} route @param {Record<string, string>} query @returns {Promise<any>} */
 export async function ask(route, query) {
-  for (const node of new Set([nodes.alive, nodes.connected()?.replace(/\/?$/, '/') ?? SERVER, SERVER])) {
+  const connected = nodes.connected()?.replace(/\/?$/, '/') ?? SERVER
+  // The node that has answered last may hang, which takes long to find out.
+  for (const node of new Set([nodes.isOnline() ? connected : nodes.alive, nodes.alive, connected, SERVER])) {
     try {
       const url = new URL(`play/api/${route}?${new URLSearchParams(query)}`, node)
       const response = await withTimeout(ANSWER_MS, signal => fetch(url, { signal }))

@@ -62,7 +62,7 @@ function begin(client, status, game, row) {
 function update(client, battle, status) {
   // A node of version 0.3.0 does not name the players.
   const players = battle.row?.players ?? []
-  const seat = /** @type {0 | 1 | -1} */ (players.findIndex(({ id }) => id === client.playerId))
+  const seat = players.findIndex(({ id }) => id === client.playerId)
   battle.status = status.players.length > 0 ? status : { ...status, players, seat: seat === -1 ? undefined : seat }
   battle.board.update(battle.status)
   if (!status.result || !battle.row || battle.asksForRating || status.battle?.role !== 'player') return

@@ -21,7 +21,7 @@
  * @property {number} navigations How many changes of the address are still being followed.
  */
 
-/** @typedef {{ key: (typeof FAILURES)[keyof typeof FAILURES] | 'otherPack' | 'roomClosed' | 'notYourGame' | 'gameGone' | 'notifyDenied' } | { key: 'failed', message: string }} Notice */
+/** @typedef {{ key: (typeof FAILURES)[keyof typeof FAILURES] | 'otherPack' | 'roomClosed' | 'notYourGame' | 'gameGone' | 'notifyDenied' } | { key: 'failed', message: string } | { key: 'lastBattle', battle: NonNullable<Link['battle']> }} Notice */
 /** @typedef {typeof transitions} Transitions */
 /** @typedef {{ [Type in keyof Transitions]: { type: Type } & (Parameters<Transitions[Type]> extends [any, infer Data] ? Data : unknown) }[keyof Transitions]} Event */
 

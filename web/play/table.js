@@ -18,7 +18,7 @@ import { at } from './dom.js'
 import { showEnd } from './end.js'
 import { listeners, look } from './game.js'
 import { readable, readableChoice, titleOf } from './plain.js'
-import { knownClocks, newsOf } from './versus.js'
+import { awaitedNames, knownClocks, newsOf } from './versus.js'
 import { language, words } from './words.js'
 
 /** With more choices there is a field to search them. */
@@ -49,6 +49,8 @@ const fresh = () => ({
   refusal: '',
   search: '',
   isGivingUp: false,
+  /** Whether the player has confirmed it. The client sends it as soon as it can. */
+  hasGivenUp: false,
   /** Whether the player has put the look aside, which may have stopped working without an error. */
   isPlain: false,
 })
@@ -212,12 +214,21 @@ function buttons(choices) {
 
 /** The buttons that change how the board is shown, and the one that gives up. */
 function otherButtons() {
-  const isPlaying = status.seat !== undefined && !status.result
+  const isPlaying = status.seat !== undefined && !status.result && !(status.isCorrespondence && status.players[status.seat]?.hasLeft)
   const ask = (/** @type {boolean} */ isGivingUp) => {
     battle.isGivingUp = isGivingUp
     rewrite()
   }
-  const onclick = () => (battle.isGivingUp ? client.surrender().catch(() => {}) : ask(true))
+  const onclick = () => {
+    if (!battle.isGivingUp) return ask(true)
+    const own = battle
+    own.hasGivenUp = true
+    client
+      .surrender()
+      .catch(() => {})
+      .finally(() => (own.hasGivenUp = false))
+    ask(false)
+  }
   // Removing the button blurs it in the middle of a redraw.
   const onblur = () => setTimeout(ask, 0, false)
   const toggle = () => {
@@ -237,7 +248,11 @@ function otherButtons() {
       (!status.result || battle.isPlain) &&
       h('button', { key: 'plain', type: 'button', class: 'quiet', onclick: toggle }, battle.isPlain ? words().showLook : words().showPlain),
     isPlaying &&
-      h('button', { type: 'button', class: 'danger quiet', onclick, onblur }, battle.isGivingUp ? words().really : words().surrender),
+      h(
+        'button',
+        { type: 'button', class: 'danger quiet', onclick, onblur },
+        battle.isGivingUp ? words().really : status.players.length > 2 ? words().leave : words().surrender,
+      ),
   ]
   return all.some(Boolean) && h('div', { key: 'others', class: 'others' }, all)
 }
@@ -255,7 +270,11 @@ export function rewrite() {
   const drawn = look?.error || battle.isPlain ? undefined : look
   if (view !== undefined) {
     const winner = players.findIndex(({ id }) => id === result?.winner)
-    const end = result ? { winner: winner < 0 ? null : winner, reason: result.reason } : null
+    const ranking = result?.places && {
+      places: result.places.map(({ place }) => place),
+      winners: result.places.flatMap((it, seat) => (it.result === 'won' ? [seat] : [])),
+    }
+    const end = result ? { winner: winner < 0 ? null : winner, reason: result.reason, ...ranking } : null
     look?.draw({
       view,
       seat,
@@ -281,13 +300,15 @@ export function rewrite() {
   show(
     at('log'),
     messages.map(({ type, data }) =>
-      h(
-        'p',
-        null,
-        h('b', null, titleOf(type === type.toUpperCase() ? type.toLowerCase() : type)),
-        ' ',
-        data !== null && data !== undefined && JSON.stringify(data) !== '{}' && short(label(readable(data, names())), 300),
-      ),
+      type === 'PLAYER_LEFT' && players.length > 2
+        ? h('p', null, say.hasLeft(players.find(({ id }) => id === /** @type {any} */ (data).player)?.name ?? ''))
+        : h(
+            'p',
+            null,
+            h('b', null, titleOf(type === type.toUpperCase() ? type.toLowerCase() : type)),
+            ' ',
+            data !== null && data !== undefined && JSON.stringify(data) !== '{}' && short(label(readable(data, names())), 300),
+          ),
     ),
   )
   show(at('refusal'), refusal)
@@ -301,13 +322,14 @@ export function rewrite() {
 /** Says whose turn it is, and gives the look the clocks. */
 export function tick() {
   const say = words()
-  const rival = status.players.find(({ id }) => id !== client.playerId)?.name ?? ''
-  const prompt = status.choices.length > 0 ? say.yourTurn : status.battle?.role === 'spectator' ? say.watching : say.wait(rival)
+  const isOut = status.seat !== undefined && status.players[status.seat]?.hasLeft
+  const waiting = isOut ? say.youAreOut : status.players.length === 1 ? '' : say.wait(awaitedNames(status))
+  const prompt = status.choices.length > 0 ? say.yourTurn : status.battle?.role === 'spectator' ? say.watching : waiting
   const isWaiting = status.isCorrespondence && status.seat !== undefined && status.choices.length === 0 && latest.connection === 'online'
   at('hint').hidden = !isWaiting || Boolean(status.result)
   show(at('prompt'), !status.result && prompt)
   const isLoading = look && !look.about && !look.error && !battle.isPlain
-  const news = newsOf(latest, battle.pending !== undefined) ?? (isLoading ? say.loadingBoard : undefined)
+  const news = newsOf(latest, battle.pending !== undefined || battle.hasGivenUp) ?? (isLoading ? say.loadingBoard : undefined)
   show(at('said'), news ?? prompt)
   at('said').classList.toggle('due', !news && status.choices.length > 0)
   look?.setClocks(knownClocks(latest))

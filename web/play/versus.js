@@ -40,11 +40,18 @@ export function drawVersus(status) {
   at('versus').classList.toggle('many', status.players.length > 2)
   show(
     at('versus'),
-    status.players.map(({ name, awayUntil = 0 }, seat) => {
+    status.players.map(({ name, awayUntil = 0, hasLeft }, seat) => {
+      const place = status.players.length > 2 && status.result?.places?.[seat]?.place
       const who = h('span', null, h('b', { title: name }, name), seat === status.seat && h('small', { class: 'soft' }, say.you))
-      const time = status.clocks[seat] && timer(clocks[seat] ?? status.clocks[seat], status.isCorrespondence)
-      const state = [clocks[seat]?.running && 'asked', awayUntil > performance.now() && !status.result && 'away']
-      return h('li', { class: state.filter(Boolean).join(' ') }, who, time && (clocks[seat] ? time : unknown()))
+      const time = !place && !hasLeft && status.clocks[seat] && timer(clocks[seat] ?? status.clocks[seat], status.isCorrespondence)
+      const state = [clocks[seat]?.running && 'asked', awayUntil > performance.now() && !status.result && 'away', hasLeft && 'gone']
+      return h(
+        'li',
+        { class: state.filter(Boolean).join(' ') },
+        who,
+        time && (clocks[seat] ? time : unknown()),
+        place ? h('span', { class: 'place' }, say.place(place)) : hasLeft && h('small', { class: 'soft' }, say.gone),
+      )
     }),
   )
 }
@@ -56,8 +63,21 @@ export function newsOf(status, isPending) {
   return absenceOf(status) ?? (isPending ? say.sending : undefined)
 }
 
-/** Says how long the opponent has to reconnect, if they are away. @param {Status<any>} status */
-export function absenceOf({ players, result }) {
-  const absent = players.find(({ awayUntil = 0 }) => awayUntil > performance.now())
+/** Names the players whom the battle waits for. @param {Status<any>} status */
+export function awaitedNames({ players, seat, messages, clocks }) {
+  const others = players.filter(({ hasLeft }, at) => at !== seat && !hasLeft)
+  if (players.length === 2) return others[0]?.name ?? ''
+  const asked = messages.filter(({ type }) => type === 'TURN_ACTION').pop()?.data.player
+  const awaited = others.filter(player =>
+    clocks.some(it => it.running) ? clocks[players.indexOf(player)]?.running : asked?.includes(player.id),
+  )
+  return awaited.length > 0 && awaited.length < 3 ? awaited.map(({ name }) => name).join(', ') : words().everyone
+}
+
+/** Says how long an opponent has to reconnect, if they are away. @param {Status<any>} status */
+export function absenceOf({ players, result, choices }) {
+  // At a larger table, the player's own move matters more.
+  if (players.length > 2 && choices.length > 0) return undefined
+  const absent = players.find(({ awayUntil = 0, hasLeft }) => awayUntil > performance.now() && !hasLeft)
   return absent?.awayUntil && !result ? words().away(absent.name, Math.ceil((absent.awayUntil - performance.now()) / 1000)) : undefined
 }

@@ -9,10 +9,12 @@ import {
   become,
   declineRematch,
   guest,
+  manageRoom,
   nameField,
   needsLogin,
   openGame,
   refreshRatings,
+  refused,
   rematch,
   request,
   start,
@@ -23,14 +25,15 @@ import { at } from './dom.js'
 import { resultOf } from './end.js'
 import { drawBack, drawGames, offersElsewhere, waitingGuestOf } from './games.js'
 import { EARLIER_MAX, hasLogin } from './guest.js'
-import { drawLink } from './link.js'
+import { describeResult, drawLink } from './link.js'
 import { drawLobby, ruleSetOf } from './lobby.js'
 import { drawRematch } from './rematch.js'
 import { askingRivalOf, drawRoom } from './room.js'
 import { tick } from './stage.js'
 import { isInvited, linkOf, playsByCorrespondence, screenOf } from './state.js'
 import { PLAYER } from './storage.js'
-import { redraw } from './store.js'
+import { dispatch, redraw } from './store.js'
+import { drawTerms, seatsOf } from './terms.js'
 import { translate, words } from './words.js'
 
 /** Whether the server is on this computer, as with `serverv2 dev`. */
@@ -47,6 +50,7 @@ function noticeOf({ status: { closed, result, battle }, notice, dismissed }) {
   const reason = closed?.message ? ` ${say.because(closed.message)}` : ''
   if (closed?.reason === 'banned' || closed?.code === 'BANNED') return say.banned(until) + reason
   if (closed?.code === 'DISCONNECTED') return say.ended + reason
+  if (notice?.key === 'lastBattle') return say.lastBattle(describeResult(notice.battle, guest.client?.playerId ?? ''))
   if (notice && notice.key !== 'notifyDenied') return notice.key === 'failed' ? say.failed(notice.message) : say[notice.key]
   if (needsLogin()) return say.noGuests
   return result && !battle && result !== dismissed.result ? say.lastBattle(resultOf(result, guest.client?.playerId ?? '')) : ''
@@ -71,6 +75,8 @@ export function draw(state) {
   const isRefused = status.connection === 'closed' && guest.stored && ['refused', 'loginEnded'].includes(state.notice?.key ?? '')
   const waiting = isOpenGame && waitingGuestOf(status, me ?? '')
   const hasCorrespondence = address.game || status.correspondence?.battles.length || game?.ruleSets.some(it => it.isCorrespondence)
+  const ruleSet = game && ruleSetOf(game)
+  const { min, max } = seatsOf(ruleSet)
   const isShown = {
     pause: screen === 'pause',
     here: isReplaced,
@@ -92,9 +98,10 @@ export function draw(state) {
     invited: screen === 'lobby' && (hasInvitation || link),
     accept: hasInvitation,
     spectate: address.room,
-    find: !hasInvitation,
-    invite: !hasInvitation,
-    bot: !hasInvitation && !(game && ruleSetOf(game).isCorrespondence),
+    find: !hasInvitation && max > 1,
+    invite: !hasInvitation && max > 1,
+    bot: !hasInvitation && max > 1 && !ruleSet?.isCorrespondence,
+    alone: !hasInvitation && min === 1 && (max === 1 || !ruleSet?.isCorrespondence),
     others: screen === 'lobby',
     community: screen === 'lobby' && !hasInvitation,
     notice: noticeOf(state),
@@ -125,11 +132,17 @@ export function draw(state) {
   at('connection').dataset.state = connection
   show(at('counts'), status.connection === 'online' && counts && say.counts(counts.onlinePlayers, counts.matchmakingQueue))
   show(at('notice'), isShown.notice)
+  at('notice').classList.toggle('result', isShown.notice.startsWith(say.lastBattle('')))
   show(at('announced'), announcement)
   const ticket = status.correspondence?.tickets.find(({ invitation }) => invitation)
   const shared = status.room ? `&room=${status.room.config.roomCode}` : ticket ? `&invitation=${ticket.invitation}` : ''
   at('second').setAttribute('href', `?player=2${shared}`)
-  drawRoom(status.room, me)
+  drawRoom(status.room, me, id => manageRoom(client => client.kick(id)))
+  const room = screen === 'room' ? status.room : undefined
+  const termsOf = room ? game?.ruleSets.find(({ id }) => id === room.config.ruleSetId) : isShown.start && !hasInvitation && ruleSet
+  drawTerms(game && termsOf ? { game, ruleSet: termsOf, room } : undefined, me, options => {
+    guest.client?.configureRoom({ options }).then(() => dispatch({ type: 'notice' }), refused)
+  })
   drawRematch(state, me)
   if (game)
     drawLobby(game, me, {

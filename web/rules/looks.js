@@ -1,14 +1,13 @@
 // The pack's look, as each player would see the shown step.
 
-import { show } from '../web/dom.js'
+import { h, show } from '../web/dom.js'
 import { Look } from '../web/game/look.js'
 import { isOptional } from '../web/game/offers.js'
 import { ask } from './api.js'
-import { app, asOptional, nameOf, offersAt, shownStep } from './state.js'
+import { allSeats, app, asOptional, nameOf, offersAt, ranked, shownStep } from './state.js'
 
 /** @import { Json, Seat } from './types.js' */
 
-const SEATS = /** @type {Seat[]} */ ([0, 1])
 const MESSAGES_MAX = 200
 
 /** @type {Look[]} */
@@ -16,22 +15,27 @@ let looks = []
 /** The version of the pack whose look was requested. @type {string | undefined} */
 let digest
 
+/** The number of seats that it was requested for. */
+let seatCount = 0
+
 /** @param {string} id */
 const place = id => /** @type {HTMLElement} */ (document.getElementById(id))
 
 /** @param {(seat: Seat, choice: Json) => Promise<boolean>} choose */
 async function load(choose) {
   const wanted = (digest = app.scene?.pack?.digest)
+  const seats = allSeats()
+  seatCount = seats.length
   /** @type {any} */
   const answer = await ask('look').catch(() => (digest = undefined))
-  if (digest !== wanted || !answer) return
+  if (digest !== wanted || seatCount !== seats.length || !answer) return
   const assetsOf = answer.assetsOf ?? undefined
-  if (answer.look === looks[0]?.code && assetsOf === looks[0]?.assetsOf) return
+  if (answer.look === looks[0]?.code && assetsOf === looks[0]?.assetsOf && looks.length === seats.length) return
   for (const look of looks) look.remove()
-  const seats = answer.look === null ? [] : SEATS
+  place('frames').replaceChildren(...seats.map(seat => h('div', { id: `look-${seat}` }, h('h2'))))
   const send = (/** @type {Seat} */ seat, /** @type {Json} */ choice) =>
     choose(seat, isOptional(offersAt(seat), choice) ? asOptional(choice) : choice)
-  looks = seats.map(
+  looks = (answer.look === null ? [] : seats).map(
     seat =>
       new Look(
         place(`look-${seat}`),
@@ -42,10 +46,10 @@ async function load(choose) {
   app.redraw()
 }
 
-/** Draws both seats, and loads the look again whenever the pack has changed. @param {(seat: Seat, choice: Json) => Promise<boolean>} choose */
+/** Draws all seats, and loads the look again whenever the pack has changed. @param {(seat: Seat, choice: Json) => Promise<boolean>} choose */
 export function drawLooks(choose) {
   const { scene, turn } = app
-  if (scene?.pack && scene.pack.digest !== digest) load(choose)
+  if (scene?.pack && (scene.pack.digest !== digest || scene.players.length !== seatCount)) load(choose)
   const error = looks.map(look => look.error).find(Boolean) ?? looks.map(look => look.warning).find(Boolean)
   place('looks').hidden = looks.length === 0
   place('look-error').hidden = !error
@@ -53,13 +57,22 @@ export function drawLooks(choose) {
   const moment = app.moments[shownStep()]
   if (!scene || !moment) return
   const told = scene.steps.slice(0, shownStep() + 1).flatMap(step => step.messages)
-  for (const seat of SEATS) {
+  for (const seat of allSeats().slice(0, looks.length)) {
     const messages = told
       .filter(({ to }) => to === 'all' || to === seat)
       .slice(-MESSAGES_MAX)
       .map(({ type, data }) => ({ type, data }))
     show(/** @type {Element} */ (place(`look-${seat}`).firstElementChild), `What ${nameOf(seat)} sees`)
     const { view } = moment.seats[seat]
-    looks[seat]?.draw({ view, seat, names: SEATS.map(nameOf), ...offersAt(seat), messages, end: moment.end, language: 'en', turn })
+    looks[seat]?.draw({
+      view,
+      seat,
+      names: allSeats().map(nameOf),
+      ...offersAt(seat),
+      messages,
+      end: moment.end && ranked(moment.end),
+      language: 'en',
+      turn,
+    })
   }
 }

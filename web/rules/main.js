@@ -1,4 +1,4 @@
-// The page on which authors try their rules: two players side by side, made from what the rules say alone.
+// The page on which authors try their rules: the players side by side, made from what the rules say alone.
 
 import { h, show } from '../web/dom.js'
 import { sign } from '../web/sign.js'
@@ -8,7 +8,7 @@ import { printed, tellStep, timeline } from './history.js'
 import { label, same, short } from '../web/game/json.js'
 import { drawLooks } from './looks.js'
 import { asked, offered, player } from './seat.js'
-import { app, comparison, forgetFilters, missing, movesAt, nameOf, shownStep, take } from './state.js'
+import { allSeats, app, outcomeOf, comparison, forgetFilters, missing, movesAt, nameOf, shownStep, take } from './state.js'
 import { tree, trees } from '../web/game/tree.js'
 import { wrong } from './wrong.js'
 
@@ -171,10 +171,13 @@ const playToEnd = () =>
 /** @param {string} [seed] */
 const begin = seed =>
   act(async () => {
-    const teams = [.../** @type {NodeListOf<HTMLSelectElement>} */ (document.querySelectorAll('#bar select'))].map(({ value }) =>
-      Number(value),
-    )
-    await tell('new', { ...(seed && { seed }), ...(teams.length === 2 && { teams }) })
+    const valuesOf = (/** @type {string} */ name) =>
+      [.../** @type {NodeListOf<HTMLSelectElement>} */ (document.querySelectorAll(`#bar select[name=${name}]`))].map(({ value }) =>
+        Number(value),
+      )
+    const [chosen, [seats = allSeats().length]] = [valuesOf('team'), valuesOf('seats')]
+    const teams = Array.from({ length: seats }, (_, seat) => chosen[seat] ?? 0)
+    await tell('new', { ...(seed && { seed }), ...((chosen.length > 0 || seats !== allSeats().length) && { teams }) })
     app.at = null
     app.dropped = null
   })
@@ -219,8 +222,9 @@ const button = (word, onclick, { key, look = '', off = false } = {}) =>
   )
 
 /** @param {Scene} scene */
-function bar({ pack, seed, teams, players, end, replayed }) {
+function bar({ pack, seed, seatCounts, teams, players, end, replayed }) {
   const off = isOver()
+  const counts = seatCounts ? Array.from({ length: seatCounts.max + 1 }, (_, count) => count).slice(seatCounts.min) : []
   /** @param {{target: HTMLFormElement, preventDefault: () => void}} event */
   const onsubmit = event => {
     event.preventDefault()
@@ -250,6 +254,17 @@ function bar({ pack, seed, teams, players, end, replayed }) {
     h(
       'form',
       { class: 'setup', onsubmit },
+      counts.length > 1 &&
+        h(
+          'label',
+          { key: `seats ${players.length}` },
+          h('span', null, 'Players'),
+          h(
+            'select',
+            { name: 'seats', onchange: () => begin() },
+            counts.map(value => h('option', { value, selected: value === players.length }, value)),
+          ),
+        ),
       teams.length > 1 &&
         players.map(({ name, team }, seat) =>
           h(
@@ -258,7 +273,7 @@ function bar({ pack, seed, teams, players, end, replayed }) {
             h('span', null, name),
             h(
               'select',
-              { title: 'Team for the next battle' },
+              { name: 'team', title: 'Team for the next battle' },
               teams.map((one, at) => h('option', { value: at, selected: same(one, team) }, short(label(one), 40))),
             ),
           ),
@@ -288,7 +303,7 @@ function where() {
   const step = shownStep()
   const { by } = comparison()
   const end = moments[step]?.end
-  const outcome = end && ` – ${end.winner === null ? 'a draw' : `${nameOf(end.winner)} has won`}: ${end.reason}`
+  const outcome = end && ` – ${outcomeOf(end)}`
   return h(
     'div',
     { id: 'where' },
@@ -330,7 +345,12 @@ function battle() {
     lines.length > 0 &&
       h('div', { key: 'console', class: 'console card', tabindex: 0, role: 'region', 'aria-label': 'Console output of the rules' }, lines),
     why && h('div', { key: 'unseen', class: 'notice card warn' }, h('p', null, why)),
-    moment && h('div', { key: 'seats', id: 'seats' }, player(0, { choose, timeout }), player(1, { choose, timeout })),
+    moment &&
+      h(
+        'div',
+        { key: 'seats', id: 'seats' },
+        allSeats().map(seat => player(seat, { choose, timeout })),
+      ),
     moment &&
       h(
         'section',
@@ -367,11 +387,11 @@ function announce() {
   const last = (scene?.steps.length ?? 0) - 1
   const moment = moments[last]
   if (!moment || app.running) return
-  const who = /** @type {Seat[]} */ ([0, 1])
+  const who = allSeats()
     .filter(seat => movesAt(seat, last) > 0)
     .map(seat => `${nameOf(seat)} has ${count(movesAt(seat, last), 'choice')}`)
   const { end } = moment
-  const text = `${tellStep(scene?.steps[last])}. ${end ? `${end.winner === null ? 'A draw' : `${nameOf(end.winner)} has won`}: ${end.reason}` : who.join(', ')}.`
+  const text = `${tellStep(scene?.steps[last])}. ${end ? outcomeOf(end) : who.join(', ')}.`
   if (place('said').textContent !== text) place('said').textContent = text
 }
 

@@ -3,7 +3,7 @@
 import { h } from '../web/dom.js'
 import { count } from '../web/words.js'
 import { isTree, label, same, short } from '../web/game/json.js'
-import { app, asOptional, comparison, forms, movesAt, nameOf, offersAt, optionalForms, shownStep } from './state.js'
+import { allSeats, app, ranked, asOptional, comparison, forms, movesAt, nameOf, offersAt, optionalForms, shownStep } from './state.js'
 import { row, tree } from '../web/game/tree.js'
 
 /** @import { Child } from '../web/dom.js' */
@@ -18,12 +18,12 @@ const TELLING_MAX = 30
 const MESSAGE_CHARS = 120
 
 /** The seat for which the digits choose: the first that is asked. @returns {Seat | undefined} */
-export const asked = () => /** @type {Seat[]} */ ([0, 1]).find(seat => movesAt(seat) > 0)
+export const asked = () => allSeats().find(seat => movesAt(seat) > 0)
 
 /** What this player may choose, and is looked for. @param {Seat} seat */
 export function offered(seat) {
   const { choices } = offersAt(seat)
-  const wanted = app.filters[seat].toLowerCase().split(/\s+/)
+  const wanted = (app.filters[seat] ?? '').toLowerCase().split(/\s+/)
   return choices
     .map(choice => ({ choice, text: label(choice) }))
     .filter(({ text }) => wanted.every(part => text.toLowerCase().includes(part)))
@@ -38,7 +38,7 @@ export function player(seat, act) {
   const isAsked = movesAt(seat) > 0
   return h(
     'section',
-    { key: `seat-${seat}`, class: `seat card ${isAsked ? 'asked' : ''}`, 'aria-labelledby': `name-${seat}` },
+    { key: `seat-${seat}`, class: `seat seat-${seat} card ${isAsked ? 'asked' : ''}`, 'aria-labelledby': `name-${seat}` },
     h(
       'header',
       null,
@@ -79,7 +79,11 @@ function stand(seat) {
   const moment = app.moments[shownStep()]
   if (!moment) return ''
   const { end } = moment
-  if (end) return end.winner === null ? 'draw' : end.winner === seat ? 'has won' : 'has lost'
+  if (end) {
+    const { winners, places } = ranked(end)
+    if (winners.length === 0 && !end.winners) return 'draw'
+    return winners.includes(seat) ? 'has won' : places.length > 2 ? `has place ${places[seat]}` : 'has lost'
+  }
   return movesAt(seat) > 0 ? 'is choosing' : 'is waiting'
 }
 

@@ -4,7 +4,7 @@ import { Forms } from '../web/game/form.js'
 import { offersOf } from '../web/game/offers.js'
 import { label, same } from '../web/game/json.js'
 
-/** @import { Json, Scene, Seat, Sight, Step } from './types.js' */
+/** @import { End, Json, Scene, Seat, Sight, Step } from './types.js' */
 
 /**
  * Steps that were given up to play on from `keep`; they can be had back while the scene has this number. `setup` begins
@@ -12,6 +12,8 @@ import { label, same } from '../web/game/json.js'
  * @typedef {{keep: number, steps: Step[], number: number, setup?: {seed: string, teams?: number[]}}} Dropped
  */
 /** What everybody saw after a step. `digest` names the rules that said so. @typedef {Sight & {digest: string}} Moment */
+
+const SEATS_MAX = 8
 
 export const app = {
   /** @type {Scene | null} */
@@ -35,7 +37,7 @@ export const app = {
   /** Whether steps are being played one after the other. */
   running: false,
   /** What is looked for among a player's choices. */
-  filters: ['', ''],
+  filters: /** @type {string[]} */ ([]),
   /** Counts how often that was forgotten, since the fields have to forget it, too. */
   turn: 0,
   /** Draws again from what is known. */
@@ -43,10 +45,10 @@ export const app = {
 }
 
 /** What has been entered for each seat. */
-export const forms = [0, 1].map(() => new Forms(() => app.redraw()))
+export const forms = Array.from({ length: SEATS_MAX }, () => new Forms(() => app.redraw()))
 
 /** The same for their optional forms. */
-export const optionalForms = [0, 1].map(() => new Forms(() => app.redraw()))
+export const optionalForms = Array.from({ length: SEATS_MAX }, () => new Forms(() => app.redraw()))
 
 /** Marks a choice as optional, as the server does. @param {Json} choice */
 export const asOptional = choice => ({ $optional: choice })
@@ -59,7 +61,7 @@ function unwrapped(entry) {
 
 /** What a seat is offered after a step. @param {Seat} seat */
 export function offersAt(seat, step = shownStep()) {
-  const entries = app.moments[step]?.seats[seat].choices ?? []
+  const entries = app.moments[step]?.seats[seat]?.choices ?? []
   return offersOf(
     entries.filter(entry => unwrapped(entry) === undefined),
     entries.map(unwrapped).filter(entry => entry !== undefined),
@@ -80,7 +82,7 @@ export const shownStep = () => app.at ?? (app.scene?.steps.length ?? 0) - 1
 
 /** Other choices are there: what was looked for means nothing now. */
 export function forgetFilters() {
-  app.filters = ['', '']
+  app.filters = []
   app.turn += 1
   for (const entered of [...forms, ...optionalForms]) entered.clear()
 }
@@ -140,3 +142,22 @@ export function comparison() {
 
 /** A player's name. @param {Seat} seat */
 export const nameOf = seat => app.scene?.players[seat]?.name || `Player ${seat + 1}`
+
+/** The seats of the battle. */
+export const allSeats = () => [...(app.scene?.players.keys() ?? [])]
+
+/** Returns a result as a look gets it: with each seat's place, and all winners. @param {End} end */
+export function ranked({ winner, places, winners, reason }) {
+  const named = winners ?? (winner === null ? undefined : [winner])
+  const ranks = places ?? allSeats().map(seat => (named?.includes(seat) ? 1 : 2))
+  const counted = ranks.map(rank => ranks.filter(other => other < rank).length + 1)
+  const best = named ?? (counted.some(place => place > 1) ? allSeats().filter(seat => counted[seat] === 1) : [])
+  return { winner: best.length === 1 ? best[0] : null, places: counted, winners: best, reason }
+}
+
+/** Says who has won. @param {End} end */
+export function outcomeOf(end) {
+  const { winners, reason } = ranked(end)
+  const nobody = end.winners ? 'Nobody has won' : 'A draw'
+  return `${winners.length === 0 ? nobody : `${winners.map(nameOf).join(', ')} ${winners.length === 1 ? 'has' : 'have'} won`}: ${reason}`
+}

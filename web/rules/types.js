@@ -1,11 +1,11 @@
 // What the server says of the battle; `api/scene` gives a Scene.
 
 /** @typedef {import('../web/game/json.js').Json} Json */
-/** @typedef {0 | 1} Seat */
+/** @typedef {number} Seat */
 /** @typedef {{id: string, name: string, team: Json}} Player */
 /** @typedef {{to: 'all' | Seat, type: string, data: Json}} Message */
 /** @typedef {{kind: 'start' | 'choose' | 'timeout', seat: Seat | null, choice?: Json, messages: Message[], log: string[]}} Step */
-/** @typedef {{winner: Seat | null, reason: string}} End */
+/** @typedef {{winner: Seat | null, places?: number[], winners?: Seat[], reason: string}} End */
 /** @typedef {{view: Json, choices: Json[]}} Seen What a player sees, and what he may choose. */
 /** @typedef {{seats: Seen[], report: Json, end: End | null}} Sight What everybody sees at one moment; `api/moment` gives it for any step. */
 /** @typedef {{message: string, where: string | null, stack: string[], excerpt: {line: number, text: string}[] | null, step: number | null, log: string[]}} Fault */
@@ -16,6 +16,7 @@
  *   pack: {id: string, version: string, digest: string, loaded: number},
  *   players: Player[],
  *   teams: Json[],
+ *   seatCounts: {min: number, max: number} | null,
  *   seed: string,
  *   steps: Step[],
  *   fault: Fault | null,

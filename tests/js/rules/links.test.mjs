@@ -58,6 +58,16 @@ test("a closed room's link shows its last result", async () => {
   await says(cy, 'Ann has won')
 })
 
+test('a host who returns after the end of a battle sees its result in the room', async () => {
+  const node = await serve({}, { DISCONNECT_GRACE_PERIOD_TTL: '1' })
+  const { ann, bob } = await pair(node)
+  await ann.goto('about:blank')
+  await result(bob, 'You have won!')
+  await ann.goto(`${node.url}/play/`)
+  await ann.locator('#notice', { hasText: 'Your last battle: You have lost' }).waitFor()
+  await ann.locator('#room').waitFor()
+})
+
 test('a player who returns after the end of a live battle sees its result, once', async () => {
   const { url } = await serve()
   const [ann, bob] = [await open(`${url}/play/`, 'Ann'), await open(`${url}/play/`, 'Bob')]

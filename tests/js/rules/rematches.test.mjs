@@ -14,6 +14,8 @@ const reads = (page, text) => page.locator('#rematch', { hasText: text }).waitFo
 test('a rematch after the queue can be declined, withdrawn and accepted, and swaps the seats', async () => {
   const { url } = await serve()
   const [ann, bob] = [await open(`${url}/play/`, 'Ann'), await open(`${url}/play/`, 'Bob')]
+  await ann.getByLabel('Mode').selectOption('Slow')
+  await ann.getByLabel('Mode').selectOption('Blitz')
   await press(ann, 'Find an opponent')
   await ann.getByText('1 waiting').waitFor()
   await press(bob, 'Find an opponent')
@@ -36,6 +38,11 @@ test('a rematch after the queue can be declined, withdrawn and accepted, and swa
   await press(bob, 'win')
   await result(ann, 'You have lost')
   assert.equal(await ann.locator('#rating').innerText(), '')
+
+  // The lobby has another mode than the battle.
+  await ann.evaluate(() => Object.keys(sessionStorage).filter(key => key.endsWith('ruleSet')).forEach(key => sessionStorage.setItem(key, 'slow')))
+  await press(ann, 'New opponent')
+  await ann.getByRole('button', { name: 'Stop looking' }).waitFor()
 })
 
 test('the offer of a correspondence rematch waits for an opponent who is offline', async () => {
