@@ -120,6 +120,7 @@ bench: ## Compare the server and the rules interpreter with Node, or with the bu
 	@bash tests/setup/node.sh
 	$(if $(AGAINST),,cargo bench --locked --bench compare -- $(BENCH))
 	$(WITH_RELEASE) node tests/bench/$(if $(AGAINST),followers.mjs "$(AGAINST)" $(BENCH),scaling.mjs showdown 3)
+	$(if $(AGAINST),,$(WITH_RELEASE) node tests/bench/seats.mjs)
 	$(if $(AGAINST),,cargo bench --locked -p serverv2-rules --bench rounds)
 
 scaling: ## Measure the CPU time of one more move on 3, 6 and 12 nodes. SCALING="showdown 3 12" selects games and sizes.

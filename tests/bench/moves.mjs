@@ -26,7 +26,7 @@ export const RATES = { builtin: 240, pets: 160, harbour: 200, words: 240, decisi
 const OWN_PACK_RATE = 12
 /** A multiple of each cluster size, so that all nodes get as many players. */
 const PAIRS = 24
-/** A player surrenders after this many moves. */
+/** A battle of two is given up after this many moves, and a larger one after as many for each player. */
 const MOVES_MAX = 40
 const BATTLES_PER_READ_REPORT = 10
 const MS_PER_TICK = 10
@@ -97,7 +97,7 @@ function pick(offers, draw) {
   return listed[draw % listed.length] ?? offers.find(it => it.$form)?.$form.minimum
 }
 
-/** Pairs of players who battle until they are stopped. A late move does not postpone the following ones. */
+/** Pairs or larger groups of players who battle until they are stopped. A late move does not postpone the following ones. */
 export class Load {
   #intervalMs = 0
   #moves = 0
@@ -111,21 +111,27 @@ export class Load {
   #teams
   /** @type {Strategy | undefined} */
   #strategy
+  /** @type {string | undefined} */
+  #ruleSetId
 
-  /** Connects the players. Opponents share a node about as often as by chance. @param {Node[]} nodes @param {Strategy} [strategy] */
-  static async connect(nodes, strategy) {
+  /**
+   * Connects the players. Opponents share a node about as often as by chance.
+   * @param {Node[]} nodes @param {Strategy} [strategy] @param {{ seats: number, ruleSetId?: string }} [table]
+   */
+  static async connect(nodes, strategy, { seats, ruleSetId } = { seats: 2 }) {
     const player = async number => {
       const { url } = nodes[number % nodes.length]
       const id = (await createGuest(url)).playerId
-      const socket = open(url, { playerId: id, sessionId: `js-${id}` })
+      const socket = open(url, { playerId: id, sessionId: `js-${id}`, ...(ruleSetId && { seats }) })
       await within('connection', next({ socket }, 'connect'))
       return { id, url, socket }
     }
-    const pair = (_, at) => Promise.all([at, at + 1 + Math.floor(at / nodes.length)].map(player))
+    const pair = (_, at) => Promise.all(Array.from({ length: seats }, (_, seat) => player(at + seat * (1 + Math.floor(at / nodes.length)) + Math.floor(seat / 2))))
     const load = new Load(await Promise.all(Array.from({ length: PAIRS }, pair)))
     const { species, teams } = await get(`${nodes[0].url}/play/api/game`)
     if (!species) load.#teams = teams
     load.#strategy = strategy
+    load.#ruleSetId = ruleSetId
     return load
   }
 
@@ -164,11 +170,12 @@ export class Load {
     // Choices do not depend on timing, so rules with a fixed seed play the same battles in every run.
     let draw = at
     // The first battles differ in length, so that battles start and end at an even rate.
-    for (let moves = Math.ceil((MOVES_MAX * (at + 1)) / PAIRS); !this.#isStopped; moves = MOVES_MAX) {
+    const length = (MOVES_MAX * pair.length) / 2
+    for (let moves = Math.ceil((length * (at + 1)) / PAIRS); !this.#isStopped; moves = length) {
       let isOver = false
-      const closed = next(pair[0], 'roomClosed').then(() => (isOver = true))
+      const closed = next(pair.at(-1), 'roomClosed').then(() => (isOver = true))
       await this.#start(pair, at)
-      for (let seat = 0; moves > 0 && !isOver && !this.#isStopped; seat = 1 - seat) {
+      for (let seat = 0; moves > 0 && !isOver && !this.#isStopped; seat = (seat + 1) % pair.length) {
         await sleep(due - performance.now())
         const { data = [] } = await ask(pair[seat], 'getAvailableSelection')
         const asksStrategy = this.#strategy && data.length > 0
@@ -177,7 +184,7 @@ export class Load {
         if (choice === undefined || (await ask(pair[seat], 'submitPlayerSelection', choice)).status !== 'SUCCESS') continue
         ;[due, moves, draw, this.#moves] = [due + this.#intervalMs, moves - 1, (75 * draw + 74) % 65_537, this.#moves + 1]
       }
-      if (!isOver) await ask(pair[0], 'submitPlayerSelection', { type: 'surrender', player: pair[0].id })
+      for (const player of pair.slice(0, -1)) if (!isOver) await ask(player, 'submitPlayerSelection', { type: 'surrender', player: player.id })
       await within('the end of the battle', closed)
       if (++this.#battles % BATTLES_PER_READ_REPORT === 0 && !this.#isStopped) await this.#readReport(pair[0])
     }
@@ -190,7 +197,7 @@ export class Load {
       const matched = Promise.all(pair.map(player => next(player, 'matchSuccess')))
       for (const [seat, player] of pair.entries()) {
         const teams = this.#teams
-        const payload = teams ? { id: player.id, team: teams[(at + seat) % teams.length] ?? null } : teamOf(seat, player.id)
+        const payload = teams ? { id: player.id, team: teams[(at + seat) % teams.length] ?? null, ruleSetId: this.#ruleSetId } : teamOf(seat, player.id)
         const ack = await ask(player, 'joinMatchmaking', payload)
         assert.equal(ack.status, 'SUCCESS', JSON.stringify(ack))
       }

@@ -18,8 +18,8 @@ import { Finding } from './finding.mjs'
 import { Site } from './site.mjs'
 import { outlasting, PATIENCE_MS } from './timing.mjs'
 
-/** @typedef {{name: string, guest: any, node: number, client?: BattleClient<any>, invitation?: string, isBanned?: boolean}} Person */
-/** @typedef {{id: string, players: Person[], words: string[], movedOn: number, end?: {winner?: Person, on: number}}} Battle */
+/** @typedef {{name: string, guest: any, node: number, client?: BattleClient<any>, invitation?: {code: string, seats: number, guests: Person[]}, isBanned?: boolean}} Person */
+/** @typedef {{id: string, players: Person[], words: string[], mover: Person, gone: Person[], movedOn: number, end?: {winner?: Person, on: number}}} Battle */
 
 const NAMES = ['ann', 'bob', 'cy']
 const [TURN_DAYS, LISTED_DAYS, DAY_MS] = [3, 14, 86_400_000]
@@ -59,13 +59,25 @@ class Club {
 
   /** @param {string} id @param {Person[]} players */
   started(id, players) {
-    this.battles.push({ id, players, words: [], movedOn: this.today })
+    this.battles.push({ id, players, words: [], mover: players[0], gone: [], movedOn: this.today })
+  }
+
+  /** @param {Battle} battle */
+  pass(battle) {
+    const { players, gone } = battle
+    do battle.mover = players[(players.indexOf(battle.mover) + 1) % players.length]
+    while (gone.includes(battle.mover))
+    battle.movedOn = this.today
   }
 
   /** @param {Battle} battle @param {Person} loser */
   lose(battle, loser, on = this.today) {
-    const isAborted = battle.words.length < 2 && !battle.words.includes('win')
-    battle.end ??= { winner: isAborted ? undefined : battle.players.find(it => it !== loser), on }
+    if (!plays(battle, loser)) return
+    battle.gone.push(loser)
+    const others = battle.players.filter(it => plays(battle, it))
+    if (battle.words.length < 2) battle.end = { on }
+    else if (others.length === 1) battle.end = { winner: others[0], on }
+    else if (battle.mover === loser) this.pass(battle)
   }
 
   /** Advances log time, and commits an entry so that the next leader continues from there. @param {number} ms */
@@ -86,7 +98,7 @@ class Club {
         const shown = [row?.isYourTurn, row?.result?.winnerId, open?.id === battle.id && view?.words]
         // An aborted battle has a view only for a player who had it open.
         const words = battle.end && !battle.end.winner && !view ? undefined : battle.words
-        const expected = [!battle.end && mover(battle) === person, battle.end && (battle.end.winner?.guest.playerId ?? null), open?.id === battle.id && words]
+        const expected = [!battle.end && battle.mover === person, battle.end && (battle.end.winner?.guest.playerId ?? null), open?.id === battle.id && words]
         if (isDeepStrictEqual(shown, expected)) continue
         return new Finding('picture', 'correspondence', `${person.name} sees ${JSON.stringify(shown)} instead of ${JSON.stringify(expected)}`)
       }
@@ -102,8 +114,8 @@ class Club {
   }
 }
 
-/** @param {Battle} battle */
-const mover = ({ players, words }) => players[words.length % 2]
+/** Whether a battle still has this player. @param {Battle} battle @param {Person} person */
+const plays = ({ end, gone }, person) => !end && !gone.includes(person)
 
 /** An action of a connected person. @param {(person: Person, club: Club, ...args: string[]) => Promise<unknown>} act */
 const online =
@@ -133,26 +145,32 @@ const ACTIONS = {
     if (roomId) club.started(roomId, [club.waiting, person])
     club.waiting = roomId ? undefined : person
   }),
-  invite: online(async person => {
-    person.invitation = (await person.client.correspondence.invite(undefined, { ruleSetId })).invitation
+  invite: online(async (person, _, size = '2') => {
+    const seats = Number(size)
+    const { invitation } = await person.client.correspondence.invite(undefined, { ruleSetId: seats === 2 ? ruleSetId : 'table' })
+    person.invitation = { code: invitation, seats, guests: [] }
   }),
   accept: online(async (person, club, name) => {
     const host = await club.person(name)
-    if (!host.invitation) return false
-    club.started((await person.client.correspondence.accept(host.invitation)).roomId, [host, person])
+    if (!host.invitation || host.invitation.guests.includes(person)) return false
+    const { roomId } = await person.client.correspondence.accept(host.invitation.code)
+    const guests = (host.invitation.guests = [...host.invitation.guests.filter(it => !it.isBanned), person])
+    if (guests.length + 1 < host.invitation.seats) return
+    club.started(roomId, [host, ...guests])
     host.invitation = undefined
   }),
   write: inBattle(
-    (battle, person) => !battle.end && mover(battle) === person,
+    (battle, person) => !battle.end && battle.mover === person,
     async (battle, person, club, word) => {
       await until('choices', () => person.client.status.choices.length > 0)
       await person.client.choose(word)
-      Object.assign(battle, { words: [...battle.words, word], movedOn: club.today })
-      if (word === 'win') club.lose(battle, mover(battle))
+      battle.words.push(word)
+      if (word === 'win') battle.end = { winner: person, on: club.today }
+      else club.pass(battle)
     },
   ),
-  wave: inBattle(battle => !battle.end, (_, { client }) => client.chooseOptional({ wave: true }).catch(error => /rate|quick|often/i.test(error.message) || Promise.reject(error))),
-  resign: inBattle(battle => !battle.end, (battle, person, club) => person.client.surrender().then(() => club.lose(battle, person))),
+  wave: inBattle(plays, (_, { client }) => client.chooseOptional({ wave: true }).catch(error => /rate|quick|often/i.test(error.message) || Promise.reject(error))),
+  resign: inBattle(plays, (battle, person, club) => person.client.surrender().then(() => club.lose(battle, person))),
   review: online(async (person, club) => {
     const battle = club.battles.findLast(({ players, end }) => players.includes(person) && end && club.today - end.on < LISTED_DAYS - TURN_DAYS)
     return battle ? person.client.correspondence.open(battle.id) : false
@@ -180,7 +198,7 @@ const ACTIONS = {
     await club.skip(Number(days) * DAY_MS)
     club.today += Number(days)
     for (const battle of club.battles) {
-      if (club.today - battle.movedOn >= TURN_DAYS) club.lose(battle, mover(battle), battle.movedOn + TURN_DAYS)
+      if (club.today - battle.movedOn >= TURN_DAYS) club.lose(battle, battle.mover, battle.movedOn + TURN_DAYS)
     }
   },
   crash: async ({ site }, node, how) => {
@@ -193,11 +211,14 @@ const ACTIONS = {
 function generate(seed) {
   const dice = new Dice(seed)
   const scene = () => {
-    const [a, b] = dice.some(NAMES, 2)
-    const start = dice.pick([[`request ${a}`, `away ${a}`, `request ${b}`], [`invite ${a}`, `away ${a}`, `accept ${b} ${a}`]])
+    const players = dice.some(NAMES, dice.pick([2, 3]))
+    const [a, ...guests] = players
+    const invited = [`invite ${a} ${players.length}`, `away ${a}`, ...guests.map(it => `accept ${it} ${a}`)]
+    const start = guests.length === 1 && dice.chance(0.5) ? [`request ${a}`, `away ${a}`, `request ${guests[0]}`] : invited
     const visit = (who, word) => [`back ${who} ${dice.pick([1, 2, 3])}`, `write ${who} ${word}`, dice.pick([`leave ${who}`, `away ${who}`, `wave ${who}`])]
     const days = () => `days ${dice.pick([1, 1, 2])}`
-    return { players: [a, b], lines: [`back ${a} 1`, `back ${b} 2`, ...start, ...visit(a, 'one'), days(), ...visit(b, 'two'), days(), ...visit(a, dice.pick(['three', 'win'])), days()] }
+    const round = players.flatMap((who, at) => [...visit(who, `word${at}`), ...(at < 2 ? [days()] : [])])
+    return { players, lines: [...players.map((who, at) => `back ${who} ${at + 1}`), ...start, ...round, ...visit(a, dice.pick(['last', 'win'])), days()] }
   }
   const interruption = ({ players }) => {
     const who = dice.pick(players)
@@ -210,7 +231,7 @@ function generate(seed) {
 /** Needs a server with failpoints. @returns {Promise<import('./report.mjs').Journeys>} */
 export async function startCorrespondents() {
   const skipFile = join(temporary(), 'skip')
-  const site = await Site.start(async dir => void lettersPack({ dir }), { FAILPOINTS: `skip=return(${skipFile})` })
+  const site = await Site.start(async dir => void lettersPack({ dir, seats: NAMES.length }), { FAILPOINTS: `skip=return(${skipFile})` })
 
   async function travel(steps, { patienceMs = PATIENCE_MS, trace = () => {} } = {}) {
     const [club, taken] = [new Club(site, skipFile), []]

@@ -15,22 +15,30 @@ export const HIDDEN = 'a hidden card'
  * The players take turns to write a word. `win` wins, and a timeout writes `pass`. After `truce`, a forfeit is a draw.
  * @param {number} version
  */
-const rules = version => `export default {
-  start: () => ({ words: [], notes: [], hidden: '${HIDDEN}' }),
-  choices: ({ words }, seat) => (seat === words.length % 2 ? ['pass', { $form: { type: 'string', maxLength: 40 } }] : []),
+const rules = version => `function pass(state) {
+  do state.turn = (state.turn + 1) % state.size
+  while (state.gone.includes(state.turn))
+}
+export default {
+  start: players => ({ words: [], notes: [], hidden: '${HIDDEN}', size: players.length, turn: 0, gone: [] }),
+  choices: ({ turn }, seat) => (seat === turn ? ['pass', { $form: { type: 'string', maxLength: 40 } }] : []),
   optional: () => [{ draw: true }, { wave: true }, { $form: { type: 'integer', minimum: 1, maximum: 9 } }],
   validate: (state, seat, value) => (value === 7 ? 'Not seven.' : null),
   choose(state, seat, choice, tell) {
-    if (choice.wave) tell(1 - seat, 'WAVE', { seat })
-    if (choice === 9) tell(1 - seat, '$news', { name: 'nine' })
+    if (choice.wave) tell((seat + 1) % state.size, 'WAVE', { seat })
+    if (choice === 9) tell((seat + 1) % state.size, '$news', { name: 'nine' })
     if (choice === 'fail') throw new Error('a planned failure')
     state[typeof choice === 'string' ? 'words' : 'notes'].push(choice)
+    if (typeof choice === 'string' && choice !== 'win') pass(state)
   },
-  leave: state => void (state.hasLeft = true),
-  end({ words, notes, hasLeft }) {
-    if (hasLeft && words.includes('truce')) return { winner: null, reason: 'truce' }
+  leave(state, seat) {
+    state.gone.push(seat)
+    if (state.size > 2 && state.turn === seat) pass(state)
+  },
+  end({ words, notes, gone, turn }) {
+    if (gone.length > 0 && words.includes('truce')) return { winner: null, reason: 'truce' }
     if (notes.at(-1)?.draw) return { winner: null, reason: 'agreement' }
-    return words.at(-1) === 'win' && { winner: 1 - (words.length % 2), reason: 'said so' }
+    return words.at(-1) === 'win' && { winner: turn, reason: 'said so' }
   },
   view: ({ words, notes }) => ({ version: ${version}, words, notes }),
   save: state => state,
@@ -41,13 +49,15 @@ const rules = version => `export default {
 export const byMail = clocks => `correspondence = true\n[clocks]\n${clocks}`
 
 /**
- * Writes the pack, and returns its directory. It always has the rule sets `days` and `live`.
- * @param {{ ruleSets?: Record<string, string>, version?: number, dir?: string }} [options]
+ * Writes the pack, and returns its directory. It always has the rule sets `days` and `live`. With `seats`, it has `table` for that many.
+ * @param {{ ruleSets?: Record<string, string>, version?: number, dir?: string, seats?: number }} [options]
  */
-export function lettersPack({ ruleSets = {}, version = 1, dir } = {}) {
+export function lettersPack({ ruleSets = {}, version = 1, dir, seats } = {}) {
   const all = Object.entries({ days: byMail('timeout = "lose"'), live: 'default = true\n[clocks]\nturn = "10m"', ...ruleSets })
-  const files = Object.fromEntries(all.map(([id, text]) => [`rulesets/${id}.toml`, `id = "${id}"\n${text}\n`]))
-  return writeFiles({ ...files, 'pack.json': '{"id": "letters", "version": "1.0.0", "rules": "rules.js"}', 'rules.js': rules(version) }, dir)
+  const sized = seats ? [...all.map(([id, text]) => [id, `seats = 2\n${text}`]), ['table', `seats = ${seats}\n${byMail('timeout = "lose"')}`]] : all
+  const files = Object.fromEntries(sized.map(([id, text]) => [`rulesets/${id}.toml`, `id = "${id}"\n${text}\n`]))
+  const manifest = { id: 'letters', version: '1.0.0', rules: 'rules.js', seats: seats && { min: 2, max: seats } }
+  return writeFiles({ ...files, 'pack.json': JSON.stringify(manifest), 'rules.js': rules(version) }, dir)
 }
 
 /** Like `PATIENT`, but it leaves the clocks to the rule sets. */
