@@ -38,7 +38,7 @@ export function drawLink(link, isInvited, game, me, watch) {
     isInvited && ruleSet && describeOptions(ruleSet, options),
     isInvited && battle && !result && say.arePlaying(names),
     result && (isInvited ? say.lastGame(result) : result),
-    seated >= seats ? say.noSeat : seats > 2 && say.seated(seated, seats),
+    seated >= seats ? say.noSeat(seats) : seats > 2 && say.seated(seated, seats),
   ]
   show(
     at('invited'),

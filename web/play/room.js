@@ -106,7 +106,7 @@ export function drawRoom(room, me, kick) {
   const hasFreeSeat = players.length < config.maxPlayers
   const state = () => {
     if (isTable && room.status === 'started') return say.roomBusy
-    if (!isPlayer) return hasFreeSeat ? say.waitForBattle : say.seatsTaken
+    if (!isPlayer) return hasFreeSeat ? say.waitForBattle : say.seatsTaken(config.maxPlayers)
     if (isBotRoom(room)) return wantsBattle(room, me) ? say.waitForBattle : say.pressAgain
     if (isTable && wantsBattle(room, me) && !(rival && isAway(rival))) {
       const host = players.find(({ playerId }) => playerId === config.hostPlayerId)
