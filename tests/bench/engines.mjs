@@ -41,8 +41,11 @@ const MEASUREMENTS = {
     size: 1,
     battles: MANY_BATTLES,
     async measure({ nodes, load }) {
-      await load.measure(nodes, NODE_RATE, msFor(WARM_MOVES), msFor(WARM_MOVES))
-      return { [`runners of ${MANY_BATTLES} battles, MiB`]: sum(children(nodes[0].pid).map(mebibytesOf)) }
+      const size = () => sum(children(nodes[0].pid).map(mebibytesOf))
+      await load.playUntil(0, CLUSTER_RATE)
+      const atFirst = size()
+      await load.playUntil(2 * WARM_MOVES, NODE_RATE)
+      return { [`runners of ${MANY_BATTLES} new battles, MiB`]: atFirst, [`the same after ${2 * WARM_MOVES} moves, MiB`]: size() }
     },
   },
   cluster: {

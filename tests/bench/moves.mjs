@@ -115,6 +115,8 @@ export class Load {
   #moves = 0
   #battles = 0
   #isStopped = false
+  /** @type {Set<number>} */
+  #begun = new Set()
   /** Pairs queue one at a time, so that each player meets their partner. */
   #queue = Promise.resolve()
   /** @type {Promise<unknown> | undefined} */
@@ -158,16 +160,26 @@ export class Load {
    * @returns {Promise<Measurement>}
    */
   async measure(nodes, rate, warmUpMs, ms) {
-    this.#intervalMs = (1_000 * this.pairs.length) / rate
-    this.#playing ??= Promise.all(this.pairs.map((pair, at) => this.#play(pair, at)))
-    await Promise.race([this.#playing, sleep(warmUpMs)])
+    await this.#playFor(warmUpMs, rate)
     const [entries, before, moves, started] = [await entriesApplied(nodes), cpu(nodes), this.#moves, performance.now()]
-    await Promise.race([this.#playing, sleep(ms)])
+    await this.#playFor(ms, rate)
     const seconds = (performance.now() - started) / 1_000
     const perSecond = (after, at) => Object.fromEntries(Object.keys(after).map(part => [part, (after[part] - before[at][part]) / seconds]))
     const measurement = { rate: (this.#moves - moves) / seconds, cpu: cpu(nodes).map(perSecond), entries: ((await entriesApplied(nodes)) - entries) / seconds }
     if (measurement.rate < 0.9 * rate) console.error(`only ${measurement.rate.toFixed(0)} of ${rate} moves per second: the host is saturated`)
     return measurement
+  }
+
+  /** Plays until each pair has begun, and this many moves have been made. @param {number} moves @param {number} rate */
+  async playUntil(moves, rate) {
+    while (this.#begun.size < this.pairs.length || this.#moves < moves) await this.#playFor(100, rate)
+  }
+
+  /** @param {number} ms @param {number} rate */
+  #playFor(ms, rate) {
+    this.#intervalMs = (1_000 * this.pairs.length) / rate
+    this.#playing ??= Promise.all(this.pairs.map((pair, at) => this.#play(pair, at)))
+    return Promise.race([this.#playing, sleep(ms)])
   }
 
   async stop() {
@@ -187,6 +199,7 @@ export class Load {
       let isOver = false
       const closed = next(pair.at(-1), 'roomClosed').then(() => (isOver = true))
       await this.#start(pair, at)
+      this.#begun.add(at)
       for (let seat = 0; moves > 0 && !isOver && !this.#isStopped; seat = (seat + 1) % pair.length) {
         await sleep(Math.max(0, due - performance.now()))
         const { data = [] } = await ask(pair[seat], 'getAvailableSelection')
