@@ -44,6 +44,13 @@ pub(super) async fn run(
                  it: {reason}"
             )));
         }
+        if battle["withoutMessages"] == "pending" {
+            return Err(ControlError::Failed(
+                "this battle's report has not been rendered yet. Try again, on a node that has its engine: \
+                 `serverv2 cluster engines` lists them"
+                    .to_owned(),
+            ));
+        }
         return Err(ControlError::Failed(
             "only finished scripted battles can be exported; this one used the built-in rules, is still running, \
              or was not stored"

@@ -80,10 +80,17 @@ fn print_heading(
             Verdict::Fails { step, .. } => format!("The replay fails at step {step}."),
             Verdict::Unreadable(reason) => reason,
         };
-        let warning = format!(
-            "  It was recorded with different rules from those of {} {}.",
-            ours.id, ours.version
-        );
+        let warning = if ours.engine == *engine {
+            format!(
+                "  It was recorded with different rules from those of {} {}.",
+                ours.id, ours.version
+            )
+        } else {
+            format!(
+                "  It was recorded in the engine {engine:.64}, and this pack runs in {}.",
+                ours.engine
+            )
+        };
         writeln!(
             printer.out,
             "{}\n  {}\n",
