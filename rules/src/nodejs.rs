@@ -5,12 +5,14 @@
 //! the same. Every runner repeats the probes before it loads the rules.
 
 use std::collections::BTreeMap;
+use std::os::unix::fs::MetadataExt as _;
 use std::os::unix::process::ExitStatusExt as _;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output, Stdio};
 use std::sync::OnceLock;
 use std::sync::atomic::{AtomicBool, Ordering};
 
+use parking_lot::Mutex;
 use serde_json::{Value as Json, json};
 use sha2::{Digest as _, Sha256};
 
@@ -24,6 +26,7 @@ pub const SETTING: &str = "NODEJS_PATHS";
 const HOST_VERSION: u32 = 1;
 /// The first versions with `vm.constants.DONT_CONTEXTIFY`.
 const OLDEST: [(u32, u32); 2] = [(20, 18), (22, 8)];
+const SUPPORTED: &str = "rules need Node.js 20.18, 22.8 or later";
 /// V8's stack size in KiB: half of the usual size of the main thread's stack.
 const STACK_KIB: usize = 4_000;
 const RUNNER: &str = include_str!("js/node-runner.js");
@@ -34,6 +37,8 @@ static INSTALLED: OnceLock<Installed> = OnceLock::new();
 static ON_LOSS: OnceLock<fn(&str) -> !> = OnceLock::new();
 static IS_NEEDED: OnceLock<Box<IsNeeded>> = OnceLock::new();
 
+/// A file's inode and the time of its last change, if it exists.
+type Stamp = Option<(u64, i64, i64)>;
 type IsNeeded = dyn Fn(&str) -> bool + Send + Sync;
 
 /// An executable of Node.js that has run the probes.
@@ -47,6 +52,8 @@ pub struct Nodejs {
     pub engine: String,
     /// Whether its last probes have failed.
     is_lost: AtomicBool,
+    /// The state of the file before it was last probed.
+    stamp: Mutex<Stamp>,
 }
 
 /// The executables that this process was given.
@@ -95,7 +102,7 @@ pub fn stop_only_for(is_needed: Box<IsNeeded>) {
     IS_NEEDED.get_or_init(|| is_needed);
 }
 
-/// Whether an executable provides this engine, and did so when it was last started.
+/// Whether an executable provides this engine, and did so when it was last probed.
 pub fn is_available(engine: &str) -> bool {
     installed().find(engine).is_ok_and(|it| !it.is_lost.load(Ordering::Relaxed))
 }
@@ -118,6 +125,9 @@ impl Installed {
     }
 
     fn lack_of(&self, major: u32) -> String {
+        if major < OLDEST[0].0 {
+            return format!("asks for Node.js {major}, but {SUPPORTED}");
+        }
         let usable =
             self.usable.iter().map(|it| format!("{} is {}", it.path.display(), it.version));
         let others: Vec<String> = usable.chain(self.problems.iter().cloned()).collect();
@@ -140,10 +150,10 @@ impl Nodejs {
             })
             .ok_or_else(|| format!("is not a working Node.js: {}", failure_of(&output)))?;
         if numbers < OLDEST[usize::from(numbers.0 > OLDEST[0].0)] {
-            return Err(format!("is {version}, but rules need Node.js 20.18, 22.8 or later"));
+            return Err(format!("is {version}, but {SUPPORTED}"));
         }
-        let mut nodejs =
-            Self { path, version, numbers, engine: String::new(), is_lost: false.into() };
+        let (stamp, is_lost) = (stamp_of(&path).into(), false.into());
+        let mut nodejs = Self { path, version, numbers, engine: String::new(), is_lost, stamp };
         nodejs.engine = nodejs.engine_for(&nodejs.probe()?);
         Ok(nodejs)
     }
@@ -177,8 +187,13 @@ impl Nodejs {
             "--disallow-code-generation-from-strings",
             "--experimental-vm-modules",
             "--no-warnings",
+            // Keeps the thread that waits for SIGINT, which each call would otherwise start and join.
+            "--trace-sigint",
             // Helper threads shorten a collection, but cost more CPU in total.
             "--single-threaded-gc",
+            // By default, the heap grows to a multiple of its live data before it is collected.
+            "--heap-growing-percent=30",
+            "--max-semi-space-size=16",
             &format!("--max-old-space-size={}", limits.memory >> 20),
             &format!("--stack-size={STACK_KIB}"),
             "--eval",
@@ -188,34 +203,51 @@ impl Nodejs {
     }
 
     /// Checks the results of a runner's probes.
-    pub(crate) fn verify(&self, probe_results: &[u8]) -> Result<(), String> {
-        if self.engine_for(probe_results) == self.engine {
-            self.is_lost.store(false, Ordering::Relaxed);
-            return Ok(());
-        }
-        Err(self.lost("was replaced by a version that computes other results"))
+    pub(crate) fn verify(&self, probe_results: Vec<u8>) -> Result<(), String> {
+        self.record(Ok(probe_results)).inspect_err(|message| self.stop_if_needed(message))
     }
 
     /// Checks that the executable still provides its engine.
     pub(crate) fn probe_again(&self) -> Result<(), String> {
-        self.verify(&self.probe().map_err(|reason| self.lost(&reason))?)
+        self.record(self.probe()).inspect_err(|message| self.stop_if_needed(message))
     }
 
-    /// Reports that this executable no longer provides its engine. Returns the message, unless that stops the process.
-    fn lost(&self, reason: &str) -> String {
-        let Self { path, version, engine, .. } = self;
-        let message = format!(
-            "{} {reason}: restore Node.js {version}, which the rules on {engine} need",
-            path.display()
-        );
-        self.is_lost.store(true, Ordering::Relaxed);
-        if let Some(stop) = ON_LOSS.get()
-            && IS_NEEDED.get().is_none_or(|is_needed| is_needed(engine))
-        {
-            stop(&message);
-        }
-        message
+    /// Repeats the probes if the file has changed, and returns their result. Blocks. A failure does not stop this process,
+    /// because its runners still work, and the file may be restored before it needs another.
+    pub fn probe_if_changed(&self) -> Option<Result<(), String>> {
+        let now = stamp_of(&self.path);
+        let before = std::mem::replace(&mut *self.stamp.lock(), now);
+        (before != now).then(|| self.record(self.probe()))
     }
+
+    /// Remembers whether these results are those of the engine, and otherwise returns what to do.
+    fn record(&self, probe_results: Result<Vec<u8>, String>) -> Result<(), String> {
+        let Self { path, version, engine, .. } = self;
+        let problem = match probe_results {
+            Ok(results) if self.engine_for(&results) == *engine => None,
+            Ok(_) => Some("was replaced by a version that computes other results".into()),
+            Err(reason) => Some(reason),
+        };
+        self.is_lost.store(problem.is_some(), Ordering::Relaxed);
+        problem.map_or(Ok(()), |reason| {
+            let path = path.display();
+            Err(format!(
+                "{path} {reason}: restore Node.js {version}, which the rules on {engine} need"
+            ))
+        })
+    }
+
+    fn stop_if_needed(&self, message: &str) {
+        if let Some(stop) = ON_LOSS.get()
+            && IS_NEEDED.get().is_none_or(|is_needed| is_needed(&self.engine))
+        {
+            stop(message);
+        }
+    }
+}
+
+fn stamp_of(path: &Path) -> Stamp {
+    path.metadata().ok().map(|it| (it.ino(), it.ctime(), it.ctime_nsec()))
 }
 
 /// Returns the scripts that a runner evaluates, by name.

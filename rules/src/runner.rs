@@ -248,7 +248,7 @@ impl Runner {
         );
         if let Some(nodejs) = nodejs {
             let results = sent.and_then(|()| runner.receive()).map_err(early_error)?;
-            nodejs.verify(&results).map_err(|message| start_error(&message))?;
+            nodejs.verify(results).map_err(|message| start_error(&message))?;
             let resident = runner.process.id().and_then(|id| usage::memory_of(id, "VmRSS:"));
             runner.resident_max = Some(resident.unwrap_or(0) + limits.memory as u64 / 2 * 3);
             runner.room = isize::try_from(limits.memory / 2).ok();

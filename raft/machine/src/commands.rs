@@ -172,6 +172,7 @@ table::commands! {
         ChangeWebhooks => Swept,
         AdvanceRestore => Done,
         DeclineRematch => Done,
+        SetEngines => Done,
     }
 }
 

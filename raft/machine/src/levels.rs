@@ -53,7 +53,7 @@
 //! | 13 | 0.5.0 | [`DeclineRematch`](crate::DeclineRematch): a ticket can offer a rematch, and the host of a persistent room can be ready ([`REMATCH_LEVEL`]) |
 //! | 13 | 0.5.0 | a [`SharedLink`](crate::SharedLink) finds its battle after its private room or invitation is gone ([`LINKS_LEVEL`]) |
 //! | 13 | 0.5.0 | a battle has one to eight seats, and a host can set its options ([`SEATING_LEVEL`]) |
-//! | 13 | 0.5.0 | [`NodeUp`](crate::NodeUp) and [`ActivatePack`](crate::ActivatePack) check the engines in Node.js ([`ENGINES_LEVEL`]) |
+//! | 13 | 0.5.0 | [`NodeUp`](crate::NodeUp) and [`ActivatePack`](crate::ActivatePack) check the engines in Node.js, and [`SetEngines`](crate::SetEngines) changes a node's ([`ENGINES_LEVEL`]) |
 //! | 13 | 0.5.0 | [`EndReason::Undecided`](crate::EndReason::Undecided) ([`RESULTS_LEVEL`]) |
 //! | 13 | 0.5.0 | a lost seat has the id of its last socket ([`LOST_SOCKET_LEVEL`]) |
 //! | 13 | 0.5.0 | [`StartBattle`](crate::StartBattle) and the other commands of a studio's backend ([`BACKEND_LEVEL`]) |

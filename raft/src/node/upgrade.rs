@@ -79,8 +79,8 @@ pub enum UpgradeError {
     PackMissing(NodeId),
     /// A member cannot run the pack's engine.
     #[error(
-        "node {0} does not have the engine {1}: restart it with the same version of Node.js in its NODEJS_PATHS \
-         first. `serverv2 cluster engines` shows what each node has"
+        "node {0} does not have the engine {1}: restore its Node.js, or restart it with the same version in its \
+         NODEJS_PATHS. `serverv2 cluster engines` shows what each node has"
     )]
     EngineMissing(NodeId, std::sync::Arc<str>),
     /// The proposal failed.

@@ -57,6 +57,12 @@ test('rules are deployed once every node has their Node, which can be removed af
   assert.match(await failure(activate()), /node n3 does not have the engine node-.*NODE_LACKS_ENGINE/)
   const path = installNode(join(temporary(), 'node'))
   await restart(three, { NODEJS_PATHS: `${path},${process.execPath}` })
+  const hasEngine = async () => Object.keys((await nodeEngine(one))[1].nodes).includes('3')
+  rmSync(path)
+  await until('the withdrawal', async () => !(await hasEngine()))
+  assert.match(await failure(activate()), /node n3 does not have the engine node-.*NODE_LACKS_ENGINE/)
+  installNode(path)
+  await until('the announcement', hasEngine)
   await activate()
 
   const [ann, bob] = await writers(two, three)
@@ -77,8 +83,9 @@ test('rules are deployed once every node has their Node, which can be removed af
   assert.match(await render(), /remain deferred: 1/)
   await restart(three, { NODEJS_PATHS: path })
   assert.match(await render(), /remain deferred: 1/)
-  assert.match(await one.cli('cluster', 'engines', '--render', OWN_ENGINE), new RegExp(`${name} +unused`))
   const [{ battleId }] = (await one.operate('player', 'show', bob.id)).battles
+  assert.match(await failure(three.cli('battle', 'export', battleId, '--output', '-')), /on a node that has its engine/)
+  assert.match(await one.cli('cluster', 'engines', '--render', OWN_ENGINE), new RegExp(`${name} +unused`))
   await until('the report', async () => JSON.stringify(await rest(three, `/battles/${battleId}`)).includes('"win"'))
 })
 
@@ -158,6 +165,7 @@ test("rules test uses the pack's engine, and says what keeps it from doing so", 
   assert.match(await failure(testOnce(packOf('async choose() { await import("node:fs") }', OWN_ENGINE))), /rules must be a single file/)
   assert.match(await failure(testOnce(packOf('choose() { ) }', OWN_ENGINE))), /SyntaxError[\s\S]*rules.js:3:18/)
   assert.match(await failure(testOnce(packOf('', 'node-99'))), /needs Node.js 99: add its executable to NODEJS_PATHS \(.* is v\d+/)
+  assert.match(await failure(testOnce(packOf('', 'node-18'))), /\/pack.json: asks for Node.js 18, but rules need Node.js 20.18/)
   const { stdout, stderr } = await testOnce(packOf('choose(state) { for (state.value = 0; state.value < 2e6; ) state.value += 1 }', 'nodejs'))
   assert.match(stderr, /run in QuickJS, because "engine" must be/)
   assert.match(stdout, /These rules are heavy/)

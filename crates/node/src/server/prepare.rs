@@ -96,7 +96,7 @@ pub fn prepare(settings: &Settings) -> Result<Prepared, UnusableSettings> {
 /// Probes the executables of Node.js. One that cannot be used stops the node only if rules need it.
 fn find_nodejs(settings: &Settings) {
     if settings.mode == Mode::Dev && settings.nodejs_paths.is_empty() {
-        // Any pack may be edited to choose Node.js, and a node announces its engines only once.
+        // Any pack may be edited to choose Node.js, and a node looks for executables only once.
         if settings.packs_dir.is_some() {
             nodejs::installed();
         }

@@ -92,6 +92,7 @@ pub async fn start(
     }));
     engines.fetch_from(Box::new(move |pack, part| packs::stored_part(&pack_source, pack, part)));
     engines.set_failures_dir(settings.data_dir.join("failed-battles"));
+    tokio::spawn(packs::engines::watch(cluster.clone()));
     tokio::spawn(packs::run(cluster.clone(), engines.clone(), settings.data_dir.clone()));
     let history = Arc::<History>::default();
     let secret = signing_secret(&settings)?;

@@ -87,6 +87,46 @@ impl fmt::Display for NodeUp {
     }
 }
 
+/// Replaces the [engines](crate::engines) that the proposing process has announced, after an executable was removed,
+/// changed or restored. Rejected if it leaves out one that is needed.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct SetEngines {
+    /// From [`PackRef::for_nodejs`]. They count towards [`crate::limits::PACKS_PER_NODE_MAX`].
+    pub engines: Vec<PackRef>,
+}
+
+impl CommandHandler for SetEngines {
+    const POSITION: u32 = 84;
+    const KIND: u8 = 97;
+    const LEVEL: u32 = ENGINES_LEVEL;
+
+    fn apply(&self, machine: &mut Machine, ctx: &mut ApplyContext<'_>) -> Result<Done, Rejection> {
+        let is_valid = |it: &PackRef| it.needs_nodejs() && it.engine.len() <= PACK_ENGINE_LEN_MAX;
+        if !self.engines.iter().all(is_valid) {
+            return Err(Rejection::InputInvalid);
+        }
+        if machine.missing_engine(ctx.records, &self.engines).is_some() {
+            return Err(Rejection::UnsupportedByNode);
+        }
+        let RequestId { node, incarnation, .. } = ctx.request;
+        if let Some(process) = machine.nodes.live_process(node, incarnation) {
+            let others = process.packs.iter().filter(|it| !it.needs_nodejs());
+            let packs: Vec<_> = others.chain(&self.engines).cloned().collect();
+            if packs.len() > PACKS_PER_NODE_MAX {
+                return Err(Rejection::NodesFull);
+            }
+            process.packs = packs;
+        }
+        Ok(Done)
+    }
+}
+
+impl fmt::Display for SetEngines {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "set-engines count={}", self.engines.len())
+    }
+}
+
 /// Marks a process dead, because the leader has had no contact with it for too long.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct NodeGone {

@@ -3,10 +3,10 @@
 use serverv2_machine::{
     AddTime, Added, AdvanceRestore, AssignedSeat, Assignment, ChangeWebhooks, Clocks, Command,
     DeclineRematch, Digest, Effect, EndLogins, EndReason, Entry, FinalResult, JoinChecked,
-    JoinQueue, LinkPlayer, LogTime, Machine, MemoryRecords, News, NodeUp, Outcome, PostTicket,
-    QueueConfig, RaiseLevel, RecordRoundTrip, RecordTurn, RestoreStep, RoomId, RuleSetChoice, Seat,
-    SeatRange, Seating, SessionKey, SetHoliday, SetWebhooks, Sides, StartBattle, Terms, Turn,
-    WantedOpponent, WebhookChange,
+    JoinQueue, LinkPlayer, LogTime, Machine, MemoryRecords, News, NodeUp, Outcome, PackRef,
+    PostTicket, QueueConfig, RaiseLevel, RecordRoundTrip, RecordTurn, RestoreStep, RoomId,
+    RuleSetChoice, Seat, SeatRange, Seating, SessionKey, SetEngines, SetHoliday, SetWebhooks,
+    Sides, StartBattle, Terms, Turn, WantedOpponent, WebhookChange,
 };
 
 use crate::{player, proposal, scripted_pack, scripted_state_with};
@@ -86,7 +86,7 @@ pub(crate) fn entries() -> Vec<(&'static str, Entry)> {
         reason: "mate".into(),
     };
     let link = LinkPlayer { player: player("ann"), external_id: "üser-7".into() };
-    let others: [(&str, Command); 12] = [
+    let others: [(&str, Command); 13] = [
         ("start-battle", start()),
         ("record-round-trip", RecordRoundTrip { room, seat: Seat::B, ms: 300 }.into()),
         ("resend", ChangeWebhooks { change: WebhookChange::Resend(1, 9) }.into()),
@@ -99,6 +99,10 @@ pub(crate) fn entries() -> Vec<(&'static str, Entry)> {
         ("offer-rematch", join(Some(room)).into()),
         ("decline-rematch", DeclineRematch { player: player("ann"), of: room }.into()),
         ("invite-four", invite_four()),
+        (
+            "set-engines",
+            SetEngines { engines: vec![PackRef::for_nodejs("node-24/1", "v24.1.0")] }.into(),
+        ),
     ];
     let to_named_entry = |(number, (name, command))| {
         (name, Entry { floors: Vec::new(), proposals: vec![proposal(number, None, command)] })

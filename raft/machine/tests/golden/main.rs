@@ -93,7 +93,7 @@ fn every_command_has_golden_entry() {
         .map(|kind| format!("{kind:?}"))
         .collect();
     // Update this number when adding a command. It appears nowhere else.
-    assert_eq!(kinds.len(), 84);
+    assert_eq!(kinds.len(), 85);
 }
 
 #[test]

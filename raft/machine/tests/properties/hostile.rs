@@ -11,8 +11,8 @@ use serverv2_machine::{
     JoinQueue, JoinRuleSetQueue, LeaveReason, MarkRatingsStored, NanoId, NodeGone, NodeId, NodeUp,
     OpenExternalSession, OpenSession, Outcome, PackRef, Pairing, PauseClocks, PlayerId,
     QueueConfig, RaiseLevel, Rating, RatingSystem, RatingWindow, RenamePlayer, RoomId,
-    SaveCheckpoint, Seat, SessionKey, SetAccountsLocation, SocketId, StartPrivateRoom, StateDigest,
-    StorePack, TickBattle, WallTime,
+    SaveCheckpoint, Seat, SessionKey, SetAccountsLocation, SetEngines, SocketId, StartPrivateRoom,
+    StateDigest, StorePack, TickBattle, WallTime,
 };
 
 /// Builds one such command for this session, socket and room.
@@ -80,6 +80,10 @@ pub(crate) fn command(
                 rebuilt: selector.is_multiple_of(2),
             }
             .into()
+        }
+        27 if selector >= 128 => {
+            let count = [0, 1, PACKS_PER_NODE_MAX + 1][usize::from(selector % 3)];
+            SetEngines { engines: vec![PackRef::for_nodejs("node-24/1", "v24.1.0"); count] }.into()
         }
         27 => ForgetNode { node: NodeId(u64::from(selector % 5)) }.into(),
         28 => {

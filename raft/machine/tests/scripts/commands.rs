@@ -11,8 +11,8 @@ use serverv2_machine::{
     EndBattleWithReason, EndReason, EndSessions, ErasePlayer, FIRST_LEVEL, FailBattle, ForgetNode,
     Incarnation, Input, JoinQueue, LeaveQueue, LeaveReason, LiftBan, NanoId, NodeGone, NodeUp,
     OpenSession, Outcome, PauseClocks, ProtectGuest, PutBan, RaiseLevel, RefreshTokens,
-    RenamePlayer, RevokeToken, SaveCheckpoint, Score, Seat, Seats, SocketId, Spectate, Standing,
-    StateDigest, Tick, TickBattle, TokenLifetimes, WallTime,
+    RenamePlayer, RevokeToken, SaveCheckpoint, Score, Seat, Seats, SetEngines, SocketId, Spectate,
+    Standing, StateDigest, Tick, TickBattle, TokenLifetimes, WallTime,
 };
 
 use crate::packs::{pack, store_pack};
@@ -27,6 +27,9 @@ impl World {
         Ok(match name {
             "up" | "gone" | "drain" => self.node_command(name, args)?,
             "activate" => ActivatePack { pack: pack(positional(args)?) }.into(),
+            "engines" => {
+                SetEngines { engines: args.next_pos().map(pack).into_iter().collect() }.into()
+            }
             "forget" => ForgetNode { node: node_id(positional(args)?)? }.into(),
             "raise" => RaiseLevel { level: number(positional(args)?)? }.into(),
             "create" | "rename" => {
