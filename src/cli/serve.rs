@@ -170,7 +170,6 @@ async fn start(mut settings: Settings, is_child: bool) -> Result<(), ServeError>
     control_server.wait_until_open().await;
     readiness.resume();
 
-    let announced = tokio::spawn(announce(app.clone(), bound, is_child));
     let mut extra_routes = Router::new();
     match console_listener {
         Some(listener) => drop(tokio::spawn(async move {
@@ -185,6 +184,8 @@ async fn start(mut settings: Settings, is_child: bool) -> Result<(), ServeError>
     {
         extra_routes = extra_routes.merge(page);
     }
+    // The workbench already watches the rules, so it sees any change after this has read them.
+    let announced = tokio::spawn(announce(app.clone(), bound, is_child));
     let stopping = stop.clone().cancelled_owned();
     let serving = tokio::spawn(run_with(listener, app.clone(), extra_routes, stopping));
     let stop_reason = tokio::select! {
