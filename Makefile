@@ -203,7 +203,7 @@ netns-test: server ## Test the packet faults and the cleanup of chaos's netns mo
 	@bash tests/setup/debian.sh
 	@bash tests/setup/node.sh
 	$(BUILD) --bin chaos
-	$(WITH_SERVER) CHAOS_BIN="$(CHAOS_BIN)" \
+	$(WITH_SERVER) CHAOS_BIN="$(CHAOS_BIN)" CHAOS_OUT="$(TARGET_DIR)/chaos/netns" \
 		CHAOS_TESTS="$$(cargo test --locked --workspace --bin chaos --no-run --message-format=json 2>/dev/null | \
 			sed -n 's/.*"executable":"\([^"]*chaos-[^"]*\)".*/\1/p')" bash tests/netns/run.sh
 

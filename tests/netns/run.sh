@@ -6,6 +6,7 @@ set -euo pipefail
 cd "$(dirname "$0")/../.."
 : "${SERVERV2_BIN:?must name the server binary}"
 : "${CHAOS_BIN:?must name the chaos binary}"
+: "${CHAOS_OUT:?must name a directory for the report}"
 : "${CHAOS_TESTS:?must name the binary of its unit tests}"
 if [[ $(id -u) != 0 ]]; then
     printf 'NOT RUN: network namespaces can be made by root alone\n' >&2
@@ -28,7 +29,7 @@ done <"$work/tests"
 holds_packets() { pgrep -P "$1" -f hold-packets >/dev/null; }
 
 # It fails where the official client served nobody; a machine that is too busy may leave it undecided.
-"$CHAOS_BIN" run --mode netns --seed 1 --for 15s --faults kill-any --server "$SERVERV2_BIN" --out "$work/judged" ||
+"$CHAOS_BIN" run --mode netns --seed 1 --for 15s --faults kill-any --server "$SERVERV2_BIN" --out "$CHAOS_OUT" ||
     { status=$?; [[ $status == 2 ]] || exit "$status"; }
 
 . tests/setup/nothing-left.sh

@@ -77,7 +77,6 @@ function commands(seed, isShare) {
     make('slow', `journey CORRESPONDENCE=1 FOR=20s SEED=${seed}`, { name: 'journey-correspondence' }),
     make('slow', 'test-damage'),
     make('slow', `sim SEEDS=${seed}..${seed + 100} SEED=`, { compiles: true, weight: 3 }),
-    make('slow', 'netns-test', { compiles: true, needsRoot: true }),
     make('release', 'mixed', { compiles: true }),
     make('release', 'valkey-test', { compiles: true, weight: 3 }),
     make('release', 'compose-test', { compiles: true, needsRoot: true, env: { COMPOSE_TEST: 'processes' } }),
@@ -87,6 +86,7 @@ function commands(seed, isShare) {
     make('release', 'demo', { compiles: true }),
     // These run alone, because a busy host makes them inconclusive.
     make('slow', 'bugs', { compiles: true, weight: CAPACITY, env: { BUGS: isShare ? `--rotate ${seed}` : '' } }),
+    make('slow', 'netns-test', { compiles: true, weight: CAPACITY, needsRoot: true }),
     make('release', 'outage', { compiles: true, weight: CAPACITY, env: { OUTAGE: '20 30 10' } }),
     make('release', `chaos SEED=${seed}`, { compiles: true, weight: CAPACITY }),
     make('release', 'chaos-nodejs', { compiles: true, weight: CAPACITY }),
