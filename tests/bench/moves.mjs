@@ -11,7 +11,7 @@ import { temporary } from '../js/programs.mjs'
 import { bundle } from '../js/rules/bundles.mjs'
 import { createGuest, OWN_ENGINE, PATIENT, writeFiles } from '../js/server.mjs'
 import { teamOf } from '../js/teams.mjs'
-import { DEADLINE_MS, within } from '../js/wait.mjs'
+import { DEADLINE_MS, until, within } from '../js/wait.mjs'
 
 /**
  * @typedef {import('../js/server.mjs').Node} Node
@@ -229,7 +229,9 @@ export class Load {
       await within('a match', matched)
     })
     await this.#queue
-    await Promise.all([...pair.map(player => ask(player, 'ready')), within('the start', begun)])
+    // An overloaded node asks for a retry.
+    const beReady = (/** @type {Player} */ player) => until('ready', async () => (await ask(player, 'ready')).details !== 'BATTLE_OWNER_TEMP_UNAVAILABLE')
+    await Promise.all([...pair.map(beReady), within('the start', begun)])
   }
 
   /** @param {Player} player */
