@@ -44,8 +44,8 @@ const MEASUREMENTS = {
       const size = () => sum(children(nodes[0].pid).map(mebibytesOf))
       await load.playUntil(0, CLUSTER_RATE)
       const atFirst = size()
-      await load.playUntil(2 * WARM_MOVES, NODE_RATE)
-      return { [`runners of ${MANY_BATTLES} new battles, MiB`]: atFirst, [`the same after ${2 * WARM_MOVES} moves, MiB`]: size() }
+      await load.playUntil(WARM_MOVES, CLUSTER_RATE)
+      return { [`runners of ${MANY_BATTLES} new battles, MiB`]: atFirst, [`the same after ${WARM_MOVES} moves, MiB`]: size() }
     },
   },
   cluster: {
