@@ -11,8 +11,10 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Output, Stdio};
 use std::sync::OnceLock;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
+use rustix::process::Signal;
 use serde_json::{Value as Json, json};
 use sha2::{Digest as _, Sha256};
 
@@ -27,6 +29,8 @@ const HOST_VERSION: u32 = 1;
 /// The first versions with `vm.constants.DONT_CONTEXTIFY`.
 const OLDEST: [(u32, u32); 2] = [(20, 18), (22, 8)];
 const SUPPORTED: &str = "rules need Node.js 20.18, 22.8 or later";
+/// Interval between the probes of an executable that has failed them, possibly for a passing reason.
+const RETRY_INTERVAL: Duration = Duration::from_secs(5);
 /// V8's stack size in KiB: half of the usual size of the main thread's stack.
 const STACK_KIB: usize = 4_000;
 const RUNNER: &str = include_str!("js/node-runner.js");
@@ -52,8 +56,8 @@ pub struct Nodejs {
     pub engine: String,
     /// Whether its last probes have failed.
     is_lost: AtomicBool,
-    /// The state of the file before it was last probed.
-    stamp: Mutex<Stamp>,
+    /// The state of the file before it was last probed, and the time of that.
+    stamp: Mutex<(Stamp, Instant)>,
 }
 
 /// The executables that this process was given.
@@ -83,8 +87,8 @@ pub fn install(paths: &[PathBuf]) -> &'static Installed {
 /// else `node` on the `PATH`.
 pub fn installed() -> &'static Installed {
     let listed = std::env::var(SETTING).ok().filter(|it| !it.trim().is_empty());
-    let paths = listed.as_deref().unwrap_or("node").split(',').map(|it| it.trim().into());
-    install(&paths.collect::<Vec<_>>())
+    let listed = listed.as_deref().unwrap_or("node").replace(',', " ");
+    install(&listed.split_whitespace().map(PathBuf::from).collect::<Vec<_>>())
 }
 
 /// Whether anything has asked for the executables so far.
@@ -104,7 +108,7 @@ pub fn stop_only_for(is_needed: Box<IsNeeded>) {
 
 /// Whether an executable provides this engine, and did so when it was last probed.
 pub fn is_available(engine: &str) -> bool {
-    installed().find(engine).is_ok_and(|it| !it.is_lost.load(Ordering::Relaxed))
+    installed().find(engine).is_ok_and(|it| !it.is_lost())
 }
 
 /// Returns the major version that an engine's name, or a pack's choice of one, asks for.
@@ -118,9 +122,10 @@ impl Installed {
         self.usable.iter().find(|it| it.numbers.0 == major).ok_or_else(|| self.lack_of(major))
     }
 
-    /// Returns the executable that provides an engine, or what to do about its absence.
+    /// Returns the first executable that provides an engine, preferring those that still work, or what to do about its absence.
     pub fn find(&self, engine: &str) -> Result<&Nodejs, String> {
-        let found = self.usable.iter().find(|it| it.engine == engine);
+        let found =
+            self.usable.iter().filter(|it| it.engine == engine).min_by_key(|it| it.is_lost());
         found.ok_or_else(|| self.lack_of(major_of(engine).unwrap_or_default()))
     }
 
@@ -152,7 +157,7 @@ impl Nodejs {
         if numbers < OLDEST[usize::from(numbers.0 > OLDEST[0].0)] {
             return Err(format!("is {version}, but {SUPPORTED}"));
         }
-        let (stamp, is_lost) = (stamp_of(&path).into(), false.into());
+        let (stamp, is_lost) = ((stamp_of(&path), Instant::now()).into(), false.into());
         let mut nodejs = Self { path, version, numbers, engine: String::new(), is_lost, stamp };
         nodejs.engine = nodejs.engine_for(&nodejs.probe()?);
         Ok(nodejs)
@@ -212,12 +217,20 @@ impl Nodejs {
         self.record(self.probe()).inspect_err(|message| self.stop_if_needed(message))
     }
 
-    /// Repeats the probes if the file has changed, and returns their result. Blocks. A failure does not stop this process,
-    /// because its runners still work, and the file may be restored before it needs another.
+    /// Whether its last probes have failed.
+    pub fn is_lost(&self) -> bool {
+        self.is_lost.load(Ordering::Relaxed)
+    }
+
+    /// Repeats the probes if the file has changed or has failed them, and returns a new result. Blocks. A failure does not
+    /// stop this process, because its runners still work, and the file may be restored before it needs another.
     pub fn probe_if_changed(&self) -> Option<Result<(), String>> {
-        let now = stamp_of(&self.path);
-        let before = std::mem::replace(&mut *self.stamp.lock(), now);
-        (before != now).then(|| self.record(self.probe()))
+        let (now, (before, at)) = (stamp_of(&self.path), *self.stamp.lock());
+        if now == before && !(self.is_lost() && at.elapsed() >= RETRY_INTERVAL) {
+            return None;
+        }
+        *self.stamp.lock() = (now, Instant::now());
+        Some(self.record(self.probe())).filter(|result| now != before || result.is_ok())
     }
 
     /// Remembers whether these results are those of the engine, and otherwise returns what to do.
@@ -239,6 +252,7 @@ impl Nodejs {
 
     fn stop_if_needed(&self, message: &str) {
         if let Some(stop) = ON_LOSS.get()
+            && !is_available(&self.engine)
             && IS_NEEDED.get().is_none_or(|is_needed| is_needed(&self.engine))
         {
             stop(message);
@@ -265,6 +279,9 @@ fn failure_of(Output { status, stderr, .. }: &Output) -> String {
         return format!(
             "{status}. Under systemd, it needs MemoryDenyWriteExecute=false (docs/install.md)"
         );
+    }
+    if status.signal() == Some(Signal::SEGV.as_raw()) {
+        return format!("{status}. The file may be damaged, or `ulimit -s` below 8 MiB");
     }
     let text = String::from_utf8_lossy(stderr);
     let line = text.lines().find(|line| !line.trim().is_empty());

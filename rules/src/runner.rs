@@ -225,11 +225,26 @@ impl Runner {
         bundle: &Bundle,
         limits: Limits,
     ) -> Result<(Self, BundleInfo), RulesError> {
+        let nodejs = bundle.nodejs.as_deref().map(|engine| nodejs::installed().find(engine));
+        let nodejs = nodejs.transpose().map_err(RulesError::RunnerLost)?;
+        match Self::start_in(nodejs, launch, bundle, limits) {
+            // Another executable provides the same engine.
+            Err(_) if nodejs.is_some_and(|it| it.is_lost() && nodejs::is_available(&it.engine)) => {
+                Self::start(launch, bundle, limits)
+            }
+            started => started,
+        }
+    }
+
+    fn start_in(
+        nodejs: Option<&Nodejs>,
+        launch: &Launch,
+        bundle: &Bundle,
+        limits: Limits,
+    ) -> Result<(Self, BundleInfo), RulesError> {
         let start_error = |error: &dyn std::fmt::Display| {
             RulesError::RunnerLost(format!("failed to start: {error}"))
         };
-        let nodejs = bundle.nodejs.as_deref().map(|engine| nodejs::installed().find(engine));
-        let nodejs = nodejs.transpose().map_err(RulesError::RunnerLost)?;
         let mut init = serde_json::json!(InitFrame { file: bundle.file.clone(), limits });
         if nodejs.is_some() {
             init["scripts"] = nodejs::scripts();

@@ -107,7 +107,14 @@ impl Engines {
         let mut packs = Vec::new();
         if let Some(dir) = packs_dir {
             for pack in pack_dirs(dir)? {
-                packs.push(match read_local(&pack)? {
+                // Every pack has a manifest, so its name alone does not identify the pack.
+                let with_directory = |mut error: PackError| {
+                    if error.file == manifest::FILE && pack != dir {
+                        error.file = pack.join(manifest::FILE).display().to_string();
+                    }
+                    error
+                };
+                packs.push(match read_local(&pack).map_err(with_directory)? {
                     Some(local) => LoadedPack::Scripted(local),
                     None => LoadedPack::Data(Pack::from_dir(&pack)?.into()),
                 });

@@ -2,8 +2,8 @@
 //!
 //! Unlike the built-in interpreter, such an engine is installed on each host. A node announces it among its packs, as
 //! a reference whose digest holds the version of its executable. From [`ENGINES_LEVEL`] on, a node cannot join without
-//! an engine that is needed, and a pack cannot be activated unless all live nodes have its engine. Every live node can
-//! therefore run every battle.
+//! an engine that is needed, and a pack cannot be activated unless all live nodes have its engine. A node that later loses
+//! one withdraws it, and stops when it needs another runner. Every live node can therefore run every battle.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;

@@ -55,30 +55,34 @@ test('rules are deployed once every node has their Node, which can be removed af
   await restart(two, { NODEJS_PATHS: `/nowhere/node,${process.execPath}` })
   await restart(three, { NODEJS_PATHS: installNode(join(temporary(), 'node'), OTHER_RESULTS) })
   assert.match(await failure(activate()), /node n3 does not have the engine node-.*NODE_LACKS_ENGINE/)
-  const path = installNode(join(temporary(), 'node'))
-  await restart(three, { NODEJS_PATHS: `${path},${process.execPath}` })
-  const hasEngine = async () => Object.keys((await nodeEngine(one))[1].nodes).includes('3')
-  rmSync(path)
-  await until('the withdrawal', async () => !(await hasEngine()))
-  assert.match(await failure(activate()), /node n3 does not have the engine node-.*NODE_LACKS_ENGINE/)
-  installNode(path)
-  await until('the announcement', hasEngine)
+  const [path, spare] = [0, 1].map(() => installNode(join(temporary(), 'node')))
+  await restart(three, { NODEJS_PATHS: `${path},${spare}` })
   await activate()
 
   const [ann, bob] = await writers(two, three)
   await meet([ann, bob])
   await ann.choose('one')
   await bob.sees('one')
+  // A node that loses the engine keeps its runners, and prevents a deployment.
+  const executables = async () => (await nodeEngine(one))[1].nodes[3]?.length ?? 0
+  for (const it of [path, spare]) rmSync(it)
+  await until('the withdrawal', async () => (await executables()) === 0)
+  assert.match(await failure(activate()), /node n3 does not have the engine node-.*NODE_LACKS_ENGINE/)
+  for (const it of [path, spare]) installNode(it)
+  await until('the announcement', async () => (await executables()) === 2)
+  // The second executable stands in for the first.
+  rmSync(path)
+  killRunners(three)
   await bob.choose('win')
   const [name, engine] = await eventually('a deferred report', () => nodeEngine(one).then(it => it[1].deferredReports === 1 && it))
-  assert.deepEqual([engine.isActive, Object.values(engine.nodes)], [true, [[process.version], [process.version], [process.version, process.version]]])
+  assert.deepEqual([engine.isActive, engine.nodes[1], engine.nodes[2]], [true, [process.version], [process.version]])
 
   lettersPack({ dir: pack })
   await activate()
   await until('the end of the room', async () => !(await nodeEngine(one))[1].isNeeded)
   // A report stops no node, and is not given up.
   const render = () => failure(three.cli('cluster', 'engines', '--render', OWN_ENGINE))
-  rmSync(path)
+  rmSync(spare)
   killRunners(three)
   assert.match(await render(), /remain deferred: 1/)
   await restart(three, { NODEJS_PATHS: path })
@@ -105,7 +109,7 @@ test('a correspondence battle is held while its Node computes other results or i
   const changes = [
     [() => installNode(path, OTHER_RESULTS), /computes other results/],
     [() => rmSync(path), /No such file/],
-    [() => writeFileSync(path, '#!/bin/sh\nkill -BUS $$'), /SIGBUS/],
+    [() => writeFileSync(path, '#!/bin/sh\nkill -SEGV $$'), /SIGSEGV.*ulimit -s/],
   ]
   for (const [change, reason] of changes) {
     installNode(path)
@@ -125,6 +129,17 @@ test('a correspondence battle is held while its Node computes other results or i
   assert.deepEqual((await player.open(roomId)).words, ['one'])
   await player.choose('win')
   assert.deepEqual(await player.result(roomId), [bob.id, 'said so'])
+})
+
+test('an executable that has failed its probes for a passing reason is tried again', async t => {
+  const [path, obstacle] = ['node', 'obstacle'].map(name => join(temporary(), name))
+  const node = await devNode({ ...STEADY, PACKS_DIR: lettersPack(), NODEJS_PATHS: installNode(path) }).start()
+  t.after(() => node.kill())
+  writeFileSync(obstacle, '')
+  writeFileSync(path, readFileSync(path, 'utf8').replace('exec ', `[ -e '${obstacle}' ] && exit 1\nexec `))
+  await until('the withdrawal', async () => !(await nodeEngine(node)))
+  rmSync(obstacle)
+  await until('the announcement', () => nodeEngine(node))
 })
 
 test('a development server follows a pack from QuickJS to Node.js', async t => {
@@ -165,7 +180,7 @@ test("rules test uses the pack's engine, and says what keeps it from doing so", 
   assert.match(await failure(testOnce(packOf('async choose() { await import("node:fs") }', OWN_ENGINE))), /rules must be a single file/)
   assert.match(await failure(testOnce(packOf('choose() { ) }', OWN_ENGINE))), /SyntaxError[\s\S]*rules.js:3:18/)
   assert.match(await failure(testOnce(packOf('', 'node-99'))), /needs Node.js 99: add its executable to NODEJS_PATHS \(.* is v\d+/)
-  assert.match(await failure(testOnce(packOf('', 'node-18'))), /\/pack.json: asks for Node.js 18, but rules need Node.js 20.18/)
+  assert.match(await failure(testOnce(packOf('', 'node-18'))), /pack.json: asks for Node.js 18, but rules need Node.js 20.18/)
   const { stdout, stderr } = await testOnce(packOf('choose(state) { for (state.value = 0; state.value < 2e6; ) state.value += 1 }', 'nodejs'))
   assert.match(stderr, /run in QuickJS, because "engine" must be/)
   assert.match(stdout, /These rules are heavy/)

@@ -95,8 +95,8 @@ fn read_files(dir: &Path) -> Result<Option<LocalPack>, PackError> {
         bundle = bundle.with_seats(seats);
     }
     if let Some(major) = nodejs_major(&manifest.engine) {
-        let file = dir.join(manifest::FILE).display().to_string();
-        let found = nodejs::installed().of_major(major).map_err(|reason| reject(&file, reason))?;
+        let found =
+            nodejs::installed().of_major(major).map_err(|reason| reject(manifest::FILE, reason))?;
         bundle = bundle.with_engine(&found.engine);
     }
     RuleSets::from_bundle(&bundle)?;

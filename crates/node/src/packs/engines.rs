@@ -34,15 +34,14 @@ fn change(cluster: &Cluster, usable: &[Nodejs]) -> Option<SetEngines> {
             None => {}
         }
     }
-    let available = usable.iter().filter(|it| nodejs::is_available(&it.engine));
+    let available = usable.iter().filter(|it| !it.is_lost());
     let engines: Vec<_> =
         available.map(|it| PackRef::for_nodejs(&it.engine, &it.version)).collect();
-    let is_outdated = cluster.read(|machine, records| {
+    let is_outdated = cluster.read(|machine, _| {
         let own = machine.nodes().find(|it| it.id == cluster.node() && it.live)?;
         let announced = own.packs.iter().filter(|it| it.nodejs_version().is_some());
         let differs = announced.collect::<BTreeSet<_>>() != engines.iter().collect();
-        let is_allowed = || machine.missing_engine(records, &engines).is_none();
-        (machine.level() >= ENGINES_LEVEL && differs && is_allowed()).then_some(())
+        (machine.level() >= ENGINES_LEVEL && differs).then_some(())
     });
     is_outdated.value.map(|()| SetEngines { engines })
 }

@@ -88,7 +88,7 @@ impl fmt::Display for NodeUp {
 }
 
 /// Replaces the [engines](crate::engines) that the proposing process has announced, after an executable was removed,
-/// changed or restored. Rejected if it leaves out one that is needed.
+/// changed or restored. A process that withdraws a needed one keeps the runners that it has.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SetEngines {
     /// From [`PackRef::for_nodejs`]. They count towards [`crate::limits::PACKS_PER_NODE_MAX`].
@@ -104,9 +104,6 @@ impl CommandHandler for SetEngines {
         let is_valid = |it: &PackRef| it.needs_nodejs() && it.engine.len() <= PACK_ENGINE_LEN_MAX;
         if !self.engines.iter().all(is_valid) {
             return Err(Rejection::InputInvalid);
-        }
-        if machine.missing_engine(ctx.records, &self.engines).is_some() {
-            return Err(Rejection::UnsupportedByNode);
         }
         let RequestId { node, incarnation, .. } = ctx.request;
         if let Some(process) = machine.nodes.live_process(node, incarnation) {
