@@ -6,7 +6,7 @@ import { join } from 'node:path'
 import { afterEach, test } from 'node:test'
 
 import { closeAll } from '../player.mjs'
-import { children, launch, temporary } from '../programs.mjs'
+import { children, launch, run, temporary } from '../programs.mjs'
 import { devNode, OWN_ENGINE, serverv2, startCluster, writeFiles } from '../server.mjs'
 import { eventually, until } from '../wait.mjs'
 import { invite, lettersPack, meet, rest, STEADY, Writer, writers } from './letters.mjs'
@@ -184,6 +184,21 @@ test("rules test uses the pack's engine, and says what keeps it from doing so", 
   const { stdout, stderr } = await testOnce(packOf('choose(state) { for (state.value = 0; state.value < 2e6; ) state.value += 1 }', 'nodejs'))
   assert.match(stderr, /run in QuickJS, because "engine" must be/)
   assert.match(stdout, /These rules are heavy/)
+})
+
+test('a missing Node.js is reported with the path of the pack, and with each executable', async () => {
+  const packs = writeFiles({ 'one/pack.json': JSON.stringify({ id: 'one', rules: 'rules.js', engine: 'node-99' }), 'one/rules.js': '' })
+  const env = { NODEJS_PATHS: `/nowhere/node ${process.execPath}` }
+  const expected = new RegExp(`[^/\\w]${packs}/one/pack.json: needs Node.js 99: .* is ${process.version}; /nowhere/node cannot be started`)
+  assert.match(await failure(run(process.env.SERVERV2_BIN, ['rules', 'test', `${packs}/one`], { env })), expected)
+  await assert.rejects(devNode({ ...env, PACKS_DIR: packs }).start(), expected)
+})
+
+test('rules replay names the engine that a battle was recorded in', async () => {
+  const dir = packOf('choose() { null.x }')
+  await failure(testOnce(dir))
+  const replay = serverv2('rules', 'replay', join(dir, 'failed-battle.json'), '--rules', packOf('choose(state) { state.value = 1 }', OWN_ENGINE))
+  assert.match((await replay).stdout, new RegExp(`recorded in the engine quickjs.*, and this pack runs in ${OWN_ENGINE}/`))
 })
 
 test('a runner that loops ends after the death of its parent', async () => {
