@@ -5,7 +5,7 @@ use std::rc::Rc;
 use std::sync::Arc;
 use std::time::Duration;
 
-use serverv2_machine::{CreatePlayer, KeyScope, NanoId, PlayerId, ScopedKey, Tick};
+use serverv2_machine::{CreatePlayer, KeyScope, NanoId, PlayerId, Rejection, ScopedKey, Tick};
 use serverv2_raft_simulated::simulation::{self, Disk};
 use serverv2_raft_simulated::{Cluster, NodeConfig};
 use tokio::time::sleep;
@@ -88,7 +88,8 @@ pub(crate) async fn converge(shared: &Shared, nodes: u64) {
             if let Some(Ok(response)) = submitted.await {
                 note!("n{node} accepts a command at {}", response.index);
                 shared.checker(|checker| checker.acknowledged(&key, &response));
-                if response.outcome.is_ok() {
+                // An attempt that timed out may have been applied, and a skip of log time expires its key.
+                if matches!(response.outcome, Ok(_) | Err(Rejection::PlayerExists)) {
                     break;
                 }
             }
