@@ -22,13 +22,14 @@ use parking_lot::Mutex;
 use tokio::time::{sleep, timeout};
 
 use super::Raft;
+use crate::environment::Net;
 use crate::transport::peers::Peers;
 use crate::types::{TypeConfig, Vote};
 
 /// Timeout for a probe, in addition to the round-trip time.
 const PROBE_TIMEOUT: Duration = Duration::from_millis(100);
 /// Delay before each probe, in milliseconds.
-const PROBE_DELAYS_MS: [u64; 5] = [0, 3, 6, 12, 24];
+const PROBE_DELAYS_MS: [u64; 10] = [0, 3, 6, 12, 24, 48, 96, 192, 384, 768];
 /// Delay before the first follower starts an election, so that the others can detect the failure too.
 const FIRST_ELECTION_DELAY: Duration = Duration::from_millis(15);
 /// Additional delay for each further follower. A successful election takes less.
@@ -111,7 +112,9 @@ impl Failover {
     /// Handles the loss of a connection over which this node received entries.
     pub(crate) async fn connection_lost(&self, node: u64) {
         let Some(vote) = self.vote_of(node) else { return };
-        if !self.has_exited(node).await || self.released.lock().replace(vote) == Some(vote) {
+        // Another leader may have been elected during the probes.
+        let is_vacant = self.has_exited(node).await && self.vote_of(node) == Some(vote);
+        if !is_vacant || self.released.lock().replace(vote) == Some(vote) {
             return;
         }
         tracing::info!(node, "the leader's process has exited");
@@ -154,19 +157,42 @@ impl Failover {
         (metrics.current_leader == Some(node)).then_some(metrics.vote)
     }
 
-    /// Returns whether the node refuses connections. Probes several times, because an exiting process closes its
-    /// sockets one by one and its listener may briefly still accept.
     async fn has_exited(&self, node: u64) -> bool {
         let Some(address) = self.peers.address(node) else { return false };
         let max_wait = PROBE_TIMEOUT + self.peers.own.rtts.rtt(node);
-        for pause in PROBE_DELAYS_MS.map(Duration::from_millis) {
-            sleep(pause).await;
-            match timeout(max_wait, self.peers.own.net.connect(&address)).await {
-                Ok(Err(error)) => return error.kind() == ErrorKind::ConnectionRefused,
-                Ok(Ok(_)) => {}
-                Err(_) => return false,
-            }
+        is_refused(&*self.peers.own.net, &address, max_wait).await
+    }
+}
+
+/// Returns whether the address refuses connections. Probes several times, because an exiting process closes its sockets
+/// one by one. On a busy host, its listener may accept or reset connections for a while.
+async fn is_refused(net: &dyn Net, address: &str, max_wait: Duration) -> bool {
+    for pause in PROBE_DELAYS_MS.map(Duration::from_millis) {
+        sleep(pause).await;
+        let result = timeout(max_wait, net.connect(address)).await;
+        if matches!(result, Ok(Err(error)) if error.kind() == ErrorKind::ConnectionRefused) {
+            return true;
         }
-        false
+    }
+    false
+}
+
+#[cfg(test)]
+mod tests {
+    use tokio::net::TcpListener;
+
+    use super::*;
+    use crate::environment::Tcp;
+
+    #[tokio::test]
+    async fn exit_is_detected_although_the_listener_closes_late() {
+        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let address = listener.local_addr().unwrap().to_string();
+        tokio::spawn(async move {
+            for _ in 0..6 {
+                listener.accept().await.unwrap();
+            }
+        });
+        assert!(is_refused(&Tcp, &address, PROBE_TIMEOUT).await);
     }
 }
