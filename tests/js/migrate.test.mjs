@@ -42,7 +42,7 @@ test('the migration guide leads to a battle on three nodes behind HAProxy', asyn
 
   await runOnFirst(blocks('2. Copy the settings', PAGE)[0])
   await eventually('the test email', () => relay.mails().length === 1)
-  await runOnFirst(replace(/serverv2 rules test[^`]+/.exec(section('3. Package your engine', PAGE))[0], '200', '2 --seed 1'))
+  await runOnFirst(replace(/serverv2 rules test[^`]+/.exec(section('3. Package your engine', PAGE))[0], '--seconds 240', '--battles 2 --seed 1'))
   const first = startOn(1, blocks('4. Try one node alongside the Node server', PAGE)[0])
   assert.ok(await first.line('READY '), first.tail)
   for (const id of [2, 3]) {
