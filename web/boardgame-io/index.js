@@ -125,7 +125,7 @@ export function toRules(game, options = {}) {
       if (state.waiting.awaited.length > 0) return
       const { likely } = state.waiting
       const waitsForLeavers = likely.length > 0 && likely.every(playerID => state.left.includes(playerID))
-      state.result = waitsForLeavers ? referee.lossOnTime(state, likely[0]) : { undecided: true }
+      state.result = waitsForLeavers ? referee.lossOnTime(state, likely[0]) : referee.stalledEnd(state.match, state.active)
     },
 
     /** @param {State} state @param {number} seat @param {unknown} _tell @param {string} reason */

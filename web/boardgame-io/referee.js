@@ -66,6 +66,13 @@ export class Referee {
     return { undecided: "the game's endIf returns 0, which boardgame.io ignores: pass `endIf` to toRules(), and return the winner" }
   }
 
+  /** Nobody has moved in time, and nobody is known to be at fault. @param {Match} match @param {string[]} active */
+  stalledEnd(match, active) {
+    const position = positionOf(match)
+    if (active.some(playerID => this.engine.movesOf(position, playerID).length > 0)) return { undecided: true }
+    return { undecided: `the game may be stuck: the active players ${JSON.stringify(active)} have no move in the phase ${position.ctx.phase}` }
+  }
+
   /** The game cannot go on without this player's move. @param {Turn & { table: Table }} turn @param {string} loser */
   lossOnTime({ table: { count, isCooperative }, out }, loser) {
     if (count === 1 || isCooperative) return { winners: [], reason: 'timeout' }
@@ -79,12 +86,12 @@ export class Referee {
     const { engine, enumerate, options } = this
     const { G, ctx } = position
     const isAwaited = (/** @type {string} */ playerID) => {
-      if (options.isAwaited) return active.length === 1 || options.isAwaited({ G, ctx, playerID })
+      if (options.isAwaited) return options.isAwaited({ G, ctx, playerID })
       // The clocks would show everybody what it has found in the secret state.
-      if (!enumerate || (engine.hasSecrets && active.length > 1)) return false
-      return active.length === 1 || orElse(() => this.enumerated(match, playerID).length > 0, false)
+      return Boolean(enumerate) && !engine.hasSecrets && orElse(() => this.enumerated(match, playerID).length > 0, false)
     }
-    const awaited = active.filter(isAwaited)
+    // The guess is certain of a sole active player, unless they have no move.
+    const awaited = active.length > 1 ? active.filter(isAwaited) : []
     if (awaited.length > 0) return certainly(awaited)
     return guess(ctx, Object.fromEntries(active.map(playerID => [playerID, engine.movesOf(position, playerID)])), rested)
   }

@@ -23,11 +23,24 @@
  * @property {(message: Chat) => Promise<boolean>} [say]
  */
 
+/**
+ * @typedef {object} Series Actions of this player that do not outdate each other.
+ * @property {number} reached The `_stateID` after the last accepted one, which the view may not have yet.
+ */
+
 /** Further actions are dropped. */
 const QUEUE_MAX = 32
 /** These stay below the server's limit on optional choices. */
 const OPTIONAL_INTERVAL_MS = 550
 const OPTIONAL_BURST = 4
+
+const USER_INPUT = /click|pointer|mouse|touch|key|drag|drop|submit|change|input/
+
+/** Returns the click or other input that is being handled, if there is one. */
+function currentInput() {
+  const { event } = globalThis
+  return event && USER_INPUT.test(event.type) ? event : undefined
+}
 
 /** Whether a form of the rules takes actions, and not chat. @param {any} schema */
 export const takesActions = schema => schema?.properties?.action !== undefined
@@ -42,11 +55,13 @@ export function isActive({ view: { ctx }, seat, isOver }) {
 export class Sender {
   /** All boards appear at once, so the moves that they make then, such as joining, would outdate each other. */
   isMounting = true
-  /** The first is being sent, or is next. @type {{ choice: Action, isPredicted: boolean }[]} */
+  /** The first is being sent, or is next. @type {{ choice: Action, isPredicted: boolean, series: Series }[]} */
   #queue = []
   #isSending = false
-  /** The `_stateID` after this player's last accepted action, which the view may not have yet. */
-  #reached = 0
+  /** @type {Series} */
+  #series = { reached: 0 }
+  /** The input that led to the last action, and whether the board may lack the effect of that. @type {{ input?: Event, isUnseen: boolean }} */
+  #last = { isUnseen: false }
   /** @type {Prediction | undefined} */
   #ahead
   #pacedUntil = 0
@@ -90,7 +105,11 @@ export class Sender {
     const isChecked = !this.isMounting && view.hasSecrets !== undefined
     const canPredict = isChecked && !view.hasSecrets && this.#queue.every(it => it.isPredicted)
     const ahead = canPredict ? this.#predict?.(this.shown(view), String(seat), choice) : undefined
-    this.#queue.push({ choice: isChecked ? { ...choice, stateID: view._stateID } : choice, isPredicted: ahead !== undefined })
+    const input = currentInput() ?? this.#last.input
+    // A further click is meant for the board that the player sees.
+    if (input !== this.#last.input && this.#last.isUnseen) this.#series = { reached: 0 }
+    this.#last = { input, isUnseen: isChecked && !ahead }
+    this.#queue.push({ choice: isChecked ? { ...choice, stateID: view._stateID } : choice, isPredicted: ahead !== undefined, series: this.#series })
     this.flush()
     if (ahead) this.#show(ahead)
   }
@@ -126,11 +145,10 @@ export class Sender {
 
   /** @param {(action: Action) => Promise<boolean>} send */
   async #sendFirst(send) {
-    const [{ choice }] = this.#queue
-    // A player's own earlier actions do not outdate this one.
-    const stateID = choice.stateID === undefined ? undefined : Math.max(choice.stateID, this.#reached)
+    const [{ choice, series }] = this.#queue
+    const stateID = choice.stateID === undefined ? undefined : Math.max(choice.stateID, series.reached)
     const isAccepted = await send(stateID === undefined ? choice : { ...choice, stateID }).finally(() => this.#queue.shift())
-    if (isAccepted) this.#reached = stateID === undefined ? (this.#current().table?.view._stateID ?? 0) : stateID + 1
+    if (isAccepted) series.reached = stateID === undefined ? (this.#current().table?.view._stateID ?? 0) : stateID + 1
     else this.#show(undefined)
   }
 }

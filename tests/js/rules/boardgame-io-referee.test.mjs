@@ -93,6 +93,14 @@ test('an awaited player who does not move is placed between the others and the e
   assert.deepEqual([battle.end.places, battle.end.reason], [[2, 1, 1, 3], 'timeout'])
 })
 
+test('a sole active player without a move does not lose on time', async () => {
+  const { battle, call } = await start(`export default { phases: { over: { start: true }, play: { moves: { go() {} } } } }
+    export const options = { isAwaited: () => true }`)
+  const { warnings } = await call('timeout', { seat: 0 })
+  assert.equal(battle.end.reason, 'undecided')
+  assert.match(warnings.join(), /may be stuck.*"0".*phase over/)
+})
+
 test('ai.enumerate decides whose clock runs only in a game without secrets', async () => {
   const game = more => `export default { ${more} moves: { go() {} }, turn: { activePlayers: { all: 'any' } }, ai: { enumerate: (G, ctx, id) => (id === '0' ? [{ move: 'go' }] : []) } }`
   assert.deepEqual((await start(game(''))).awaited(), [0])
@@ -147,4 +155,21 @@ test("a board's moves show at once, follow each other, and are taken back after 
   await answer(true)
   await answer(false)
   assert.deepEqual([sent.map(it => it.stateID), seat.propsOf(table).G.count], [[4, 5, 5], 0])
+})
+
+test('a further click is outdated while the board does not show the first', async t => {
+  const [table, sent] = [{ view: { G: {}, ctx: { currentPlayer: '0' }, _stateID: 4, hasSecrets: true }, seat: 0, names: ['Ann', 'Bob'] }, []]
+  // The server takes a move for its current state.
+  const send = async ({ action, stateID }) => stateID === 4 + sent.length && sent.push(action) > 0
+  const seat = new Seat(['moves.play', 'moves.draw'], () => ({ table, send }), undefined, () => {})
+  seat.sender.isMounting = false
+  const { moves } = seat.propsOf(table)
+  t.after(() => delete globalThis.event)
+  for (const type of ['click', 'message', 'click']) {
+    globalThis.event = new Event(type)
+    moves.play()
+    moves.draw()
+  }
+  await new Promise(setImmediate)
+  assert.deepEqual(sent, ['moves.play', 'moves.draw', 'moves.play', 'moves.draw'])
 })
