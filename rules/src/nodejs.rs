@@ -18,7 +18,7 @@ use rustix::process::Signal;
 use serde_json::{Value as Json, json};
 use sha2::{Digest as _, Sha256};
 
-use crate::bundle::hex;
+use crate::bundle::{Bundle, hex};
 use crate::frames;
 use crate::interpreter::{self, Limits};
 
@@ -43,7 +43,7 @@ static IS_NEEDED: OnceLock<Box<IsNeeded>> = OnceLock::new();
 
 /// A file's inode and the time of its last change, if it exists.
 type Stamp = Option<(u64, i64, i64)>;
-type IsNeeded = dyn Fn(&str) -> bool + Send + Sync;
+type IsNeeded = dyn Fn(&Bundle) -> bool + Send + Sync;
 
 /// An executable of Node.js that has run the probes.
 #[derive(Debug)]
@@ -101,7 +101,7 @@ pub fn on_loss(stop: fn(&str) -> !) {
     ON_LOSS.get_or_init(|| stop);
 }
 
-/// Limits [`on_loss`] to the engines for whose name this returns true at the time.
+/// Limits [`on_loss`] to the rules for which this returns true when their runner fails to start.
 pub fn stop_only_for(is_needed: Box<IsNeeded>) {
     IS_NEEDED.get_or_init(|| is_needed);
 }
@@ -207,14 +207,14 @@ impl Nodejs {
         command
     }
 
-    /// Checks the results of a runner's probes.
-    pub(crate) fn verify(&self, probe_results: Vec<u8>) -> Result<(), String> {
-        self.record(Ok(probe_results)).inspect_err(|message| self.stop_if_needed(message))
+    /// Checks the results of the probes in a runner for these rules.
+    pub(crate) fn verify(&self, probe_results: Vec<u8>, bundle: &Bundle) -> Result<(), String> {
+        self.record(Ok(probe_results)).inspect_err(|message| self.stop_if_needed(bundle, message))
     }
 
-    /// Checks that the executable still provides its engine.
-    pub(crate) fn probe_again(&self) -> Result<(), String> {
-        self.record(self.probe()).inspect_err(|message| self.stop_if_needed(message))
+    /// Checks that the executable still provides the engine of these rules.
+    pub(crate) fn probe_again(&self, bundle: &Bundle) -> Result<(), String> {
+        self.record(self.probe()).inspect_err(|message| self.stop_if_needed(bundle, message))
     }
 
     /// Whether its last probes have failed.
@@ -250,10 +250,10 @@ impl Nodejs {
         })
     }
 
-    fn stop_if_needed(&self, message: &str) {
+    fn stop_if_needed(&self, bundle: &Bundle, message: &str) {
         if let Some(stop) = ON_LOSS.get()
             && !is_available(&self.engine)
-            && IS_NEEDED.get().is_none_or(|is_needed| is_needed(&self.engine))
+            && IS_NEEDED.get().is_none_or(|is_needed| is_needed(bundle))
         {
             stop(message);
         }

@@ -57,6 +57,18 @@ struct WorkerSlots {
     spare: Option<JoinHandle<Result<Runner, RulesError>>>,
 }
 
+impl WorkerSlots {
+    /// Removes the slots without a battle, except those that can take another and are kept warm or the newest.
+    fn remove_idle(&mut self) {
+        let newest = self.active.iter().rfind(|slot| !slot.is_closed()).cloned();
+        self.active.retain(|slot| {
+            slot.has_battles()
+                || (!slot.is_closed() && Instant::now() < *slot.kept_until.lock())
+                || newest.as_ref().is_some_and(|newest| Arc::ptr_eq(newest, slot))
+        });
+    }
+}
+
 /// The pool of runners for one bundle.
 pub struct Pool {
     launch: Launch,
@@ -178,6 +190,11 @@ impl Pool {
         BattleHandle::new(self.clone(), self.battles.fetch_add(1, Ordering::Relaxed))
     }
 
+    /// Ends the runners that are no longer needed. Otherwise, that happens only when a battle needs a runner.
+    pub fn end_idle_runners(&self) {
+        self.slots.lock().remove_idle();
+    }
+
     /// Reserves room for one battle in a shared runner.
     pub(crate) fn acquire(&self) -> Result<Arc<WorkerSlot>, RulesError> {
         if let Some(slot) = self.acquire_running() {
@@ -196,12 +213,7 @@ impl Pool {
         let mut slots = self.slots.lock();
         // Only runners with room are checked, because each check is a system call.
         slots.active.retain(|slot| slot.free_capacity() == 0 || !slot.is_gone());
-        let newest = slots.active.iter().rfind(|slot| !slot.is_exclusive()).cloned();
-        slots.active.retain(|slot| {
-            slot.has_battles()
-                || Instant::now() < *slot.kept_until.lock()
-                || newest.as_ref().is_some_and(|newest| Arc::ptr_eq(newest, slot))
-        });
+        slots.remove_idle();
         let with_room = slots.active.iter().filter(|slot| slot.free_capacity() > 0);
         let slot = with_room.min_by_key(|slot| slot.free_capacity())?.clone();
         slot.battles.fetch_add(1, Ordering::Relaxed);
@@ -306,9 +318,12 @@ impl WorkerSlot {
         self.is_exclusive.load(Ordering::Relaxed)
     }
 
+    fn is_closed(&self) -> bool {
+        self.is_exclusive() || self.is_full.load(Ordering::Relaxed)
+    }
+
     fn free_capacity(&self) -> usize {
-        let is_closed = self.is_exclusive() || self.is_full.load(Ordering::Relaxed);
-        let capacity = if is_closed { 0 } else { self.capacity };
+        let capacity = if self.is_closed() { 0 } else { self.capacity };
         capacity.saturating_sub(self.battles.load(Ordering::Relaxed))
     }
 

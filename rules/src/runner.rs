@@ -251,7 +251,7 @@ impl Runner {
             init["is_module"] = interpreter::is_module(&bundle.source).into();
         }
         // No rules have run so far, so the executable may be the cause.
-        let early_error = |error: io::Error| match nodejs.map(Nodejs::probe_again) {
+        let early_error = |error: io::Error| match nodejs.map(|it| it.probe_again(bundle)) {
             Some(Err(message)) => start_error(&message),
             _ => start_error(&error),
         };
@@ -263,7 +263,7 @@ impl Runner {
         );
         if let Some(nodejs) = nodejs {
             let results = sent.and_then(|()| runner.receive()).map_err(early_error)?;
-            nodejs.verify(results).map_err(|message| start_error(&message))?;
+            nodejs.verify(results, bundle).map_err(|message| start_error(&message))?;
             let resident = runner.process.id().and_then(|id| usage::memory_of(id, "VmRSS:"));
             runner.resident_max = Some(resident.unwrap_or(0) + limits.memory as u64 / 2 * 3);
             runner.room = isize::try_from(limits.memory / 2).ok();

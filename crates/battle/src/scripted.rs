@@ -84,6 +84,11 @@ impl ScriptedEngine {
         self.pool.info()
     }
 
+    /// Ends the interpreters that are no longer needed.
+    pub fn end_idle_runners(&self) {
+        self.pool.end_idle_runners();
+    }
+
     /// Whether no battle is using this engine.
     pub fn is_idle(&self) -> bool {
         Arc::strong_count(&self.pool) == 1

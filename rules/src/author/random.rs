@@ -193,7 +193,8 @@ fn complete(
     printer: &mut BattlePrinter<'_>,
 ) -> io::Result<Option<TestResult>> {
     let (pool, dir) = (failures.pool, &failures.options.dir);
-    let mut problem = replay_recorded(pool, dir, &mut jobs.stats.lock().coverage, printer)?;
+    let mut problem =
+        replay_recorded(pool, jobs.other_engine, dir, &mut jobs.stats.lock().coverage, printer)?;
     let progress = || {
         let coverage = &jobs.stats.lock().coverage;
         (coverage.has_moved, coverage.has_finished)

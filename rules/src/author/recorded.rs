@@ -7,6 +7,7 @@ use std::sync::Arc;
 
 use super::check::{Verdict, files, judge};
 use super::coverage::Coverage;
+use super::engines::compare_engines;
 use super::file::BattleFile;
 use super::play::CheckedBattle;
 use super::printer::BattlePrinter;
@@ -32,9 +33,11 @@ pub fn save_recorded(pack: &Path, battle: &BattleFile) -> io::Result<String> {
     Err(io::Error::other(format!("{DIR} has {FILES_MAX} battles: delete some")))
 }
 
-/// Replays a pack's recorded battles, each in a new interpreter. Prints and returns the first problem.
+/// Replays a pack's recorded battles, each in a new interpreter, and in the other engine if there is one. Prints and
+/// returns the first problem.
 pub(super) fn replay_recorded(
     pool: &Arc<Pool>,
+    other_engine: Option<&Pool>,
     pack: &Path,
     coverage: &mut Coverage,
     printer: &mut BattlePrinter<'_>,
@@ -44,7 +47,7 @@ pub(super) fn replay_recorded(
         paths => paths?,
     };
     for path in &paths {
-        if let Err(problem) = replay(pool, path, coverage) {
+        if let Err(problem) = replay(pool, other_engine, path, coverage) {
             let place = format!(": {}", escaped(&path.to_string_lossy()));
             printer.problem(&problem, &place, pool.bundle())?;
             return Ok(Some(problem));
@@ -55,7 +58,12 @@ pub(super) fn replay_recorded(
     Ok(None)
 }
 
-fn replay(pool: &Arc<Pool>, path: &Path, coverage: &mut Coverage) -> Result<(), BattleProblem> {
+fn replay(
+    pool: &Arc<Pool>,
+    other_engine: Option<&Pool>,
+    path: &Path,
+    coverage: &mut Coverage,
+) -> Result<(), BattleProblem> {
     let battle = BattleFile::read(path).map_err(BattleProblem::Changed)?;
     let fresh = pool.fresh_copy().map_err(BattleProblem::RulesFailed)?;
     match judge(&fresh, &battle, CheckedBattle::start_strict) {
@@ -65,6 +73,11 @@ fn replay(pool: &Arc<Pool>, path: &Path, coverage: &mut Coverage) -> Result<(), 
         }
         // New messages leave the game as it was.
         _ => {}
+    }
+    if let Some(failed) =
+        other_engine.and_then(|other| compare_engines([pool, other], &battle.record, |_| {}))
+    {
+        return Err(failed.problem);
     }
     coverage
         .add_moves(&battle.record.steps, battle.outcome.as_ref().and_then(|it| it.end.as_ref()));

@@ -1,7 +1,7 @@
 // Rules that run in an installed Node.js: deploying them, and what happens when that Node is missing or has changed.
 
 import assert from 'node:assert/strict'
-import { chmodSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { appendFileSync, chmodSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { afterEach, test } from 'node:test'
 
@@ -68,6 +68,10 @@ test('rules are deployed once every node has their Node, which can be removed af
   for (const it of [path, spare]) rmSync(it)
   await until('the withdrawal', async () => (await executables()) === 0)
   assert.match(await failure(activate()), /node n3 does not have the engine node-.*NODE_LACKS_ENGINE/)
+  // It fails to load a new version, which does not stop it.
+  appendFileSync(join(pack, 'rules.js'), '\n// A new version.\n')
+  assert.match(await failure(activate()), /NODE_LACKS_ENGINE/)
+  await until('the failure to load', () => three.lines('failed to load rules').length > 0)
   for (const it of [path, spare]) installNode(it)
   await until('the announcement', async () => (await executables()) === 2)
   // The second executable stands in for the first.
@@ -184,6 +188,30 @@ test("rules test uses the pack's engine, and says what keeps it from doing so", 
   const { stdout, stderr } = await testOnce(packOf('choose(state) { for (state.value = 0; state.value < 2e6; ) state.value += 1 }', 'nodejs'))
   assert.match(stderr, /run in QuickJS, because "engine" must be/)
   assert.match(stdout, /These rules are heavy/)
+})
+
+test('recorded battles are compared in both engines', async () => {
+  const source = packOf("choices: (state, seat) => (seat === 0 ? ['open sesame'] : []), choose() { null.x }")
+  await failure(testOnce(source))
+  // Random players do not find these words.
+  const dir = packOf(`choices: (state, seat) => (seat === 0 ? [{ $form: { type: 'string', maxLength: 40 } }] : []),
+    validate: (state, seat, words) => (words === 'open sesame' ? null : 'Wrong.'),
+    choose(state) { try { null.x } catch (error) { state.value = error.message } }`)
+  writeFiles({ 'recorded-battles/battle-1.json': readFileSync(join(source, 'failed-battle.json'), 'utf8') }, dir)
+  assert.match(await failure(testOnce(dir, '--compare-engines')), /different result in the other engine: .*battle-1.json/)
+})
+
+test('a runner that has grown too large ends with its last battle', async t => {
+  const dir = lettersPack({ engine: OWN_ENGINE })
+  const rules = readFileSync(join(dir, 'rules.js'), 'utf8')
+  writeFiles({ 'rules.js': rules.replace('if (choice.wave)', 'globalThis.ballast ??= new Uint8Array(280 << 20).fill(1); $&') }, dir)
+  const node = await devNode({ ...STEADY, PACKS_DIR: dir }).start()
+  t.after(() => node.kill())
+  const [ann, bob] = await writers(node, node)
+  await meet([ann, bob])
+  const runners = children(node.pid).map(it => it.pid)
+  await ann.choose('win')
+  await until('the end of the runner', () => runners.some(pid => children(node.pid).every(it => it.pid !== pid)))
 })
 
 test('a missing Node.js is reported with the path of the pack, and with each executable', async () => {

@@ -76,7 +76,7 @@ impl Engines {
     }
 
     /// Unloads the rules that have no battle, except for `kept`, the packs that the node started with, and the version
-    /// that was used last, if that was within `linger`. May block while their interpreters stop.
+    /// that was used last, if that was within `linger`. Ends the idle interpreters of the others. May block while they stop.
     pub fn unload(&self, kept: &[PackRef], linger: Duration) {
         let is_unused = |pack: &PackRef, loaded: &LoadedRules| {
             let is_idle = Arc::strong_count(&loaded.engine) == 1 && loaded.engine.is_idle();
@@ -89,9 +89,13 @@ impl Engines {
         let unloaded: Vec<_> = all
             .extract_if(.., |pack, loaded| is_unused(pack, loaded) && Some(loaded.used_at) != last)
             .collect();
+        let remaining: Vec<_> = all.values().map(|loaded| loaded.engine.clone()).collect();
         // The interpreters stop without the lock.
         drop(all);
         drop(unloaded);
+        for engine in remaining {
+            engine.end_idle_runners();
+        }
     }
 
     fn is_initial(&self, pack: &PackRef) -> bool {

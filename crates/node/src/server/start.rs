@@ -84,11 +84,11 @@ pub async fn start(
     .await?;
     let pack_source = Arc::new(cluster.clone());
     let source = Arc::downgrade(&pack_source);
-    nodejs::stop_only_for(Box::new(move |engine| {
+    nodejs::stop_only_for(Box::new(move |bundle| {
         let in_use = source
             .upgrade()
             .map(|it| it.read(|machine, records| machine.packs_in_use(records)).value);
-        in_use.is_some_and(|packs| packs.iter().any(|it| *it.engine == *engine))
+        in_use.is_some_and(|packs| packs.contains(&serverv2_battle::scripted::reference(bundle)))
     }));
     engines.fetch_from(Box::new(move |pack, part| packs::stored_part(&pack_source, pack, part)));
     engines.set_failures_dir(settings.data_dir.join("failed-battles"));
