@@ -70,7 +70,9 @@ export class Referee {
   stalledEnd(match, active) {
     const position = positionOf(match)
     if (active.some(playerID => this.engine.movesOf(position, playerID).length > 0)) return { undecided: true }
-    return { undecided: `the game may be stuck: the active players ${JSON.stringify(active)} have no move in the phase ${position.ctx.phase}` }
+    return {
+      undecided: `the game may be stuck: the active players ${JSON.stringify(active)} have no move in the phase ${position.ctx.phase}`,
+    }
   }
 
   /** The game cannot go on without this player's move. @param {Turn & { table: Table }} turn @param {string} loser */

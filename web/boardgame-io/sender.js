@@ -109,7 +109,11 @@ export class Sender {
     // A further click is meant for the board that the player sees.
     if (input !== this.#last.input && this.#last.isUnseen) this.#series = { reached: 0 }
     this.#last = { input, isUnseen: isChecked && !ahead }
-    this.#queue.push({ choice: isChecked ? { ...choice, stateID: view._stateID } : choice, isPredicted: ahead !== undefined, series: this.#series })
+    this.#queue.push({
+      choice: isChecked ? { ...choice, stateID: view._stateID } : choice,
+      isPredicted: ahead !== undefined,
+      series: this.#series,
+    })
     this.flush()
     if (ahead) this.#show(ahead)
   }
