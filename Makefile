@@ -194,6 +194,12 @@ ifneq ($(and $(GAMES),$(filter-out compose,$(MODE))),)
 		--out "$(TARGET_DIR)/chaos/games" $(UNLESS_UNKNOWN)
 endif
 
+chaos-conclusive: ## Run chaos with SEED=N, and with the next seed if a fault may not have been injected. A failure is final.
+	$(MAKE) chaos SEED=$(or $(SEED),1) UNKNOWN=fine
+	if grep -q '"verdict": *"unknown"' "$(TARGET_DIR)/chaos/seed-$(or $(SEED),1)/verdict.json"; then \
+		$(MAKE) chaos SEED=$$(($(or $(SEED),1) + 1)) GAMES=; \
+	fi
+
 chaos-nodejs: server ## Kill nodes and their runners during battles whose rules run in Node.js.
 	$(BUILD) --bin chaos
 	$(CHAOS) --games harbour-node --seed 1 --for 40s --faults kill-runners,kill-leader,kill-all \

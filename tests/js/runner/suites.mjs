@@ -88,7 +88,7 @@ function commands(seed, isShare) {
     make('slow', 'bugs', { compiles: true, weight: CAPACITY, env: { BUGS: isShare ? `--rotate ${seed}` : '' } }),
     make('slow', 'netns-test', { compiles: true, weight: CAPACITY, needsRoot: true }),
     make('release', 'outage', { compiles: true, weight: CAPACITY, env: { OUTAGE: '20 30 10' } }),
-    make('release', `chaos SEED=${seed}`, { compiles: true, weight: CAPACITY }),
+    make('release', `chaos-conclusive SEED=${seed}`, { name: 'chaos', compiles: true, weight: CAPACITY }),
     make('release', 'chaos-nodejs', { compiles: true, weight: CAPACITY }),
   ]
 }
