@@ -45,7 +45,8 @@ export function rankingOf(gameover, count) {
   )
   const isTied = [draw, isDrawn, tie].includes(true) || isDraw(result)
   // Those who tie may be fewer than all.
-  if (isTied && !(count > 2 && winner && seatsOf(gameover[winner], count)?.length)) return null
+  const named = (winner && seatsOf(gameover[winner], count)?.length) || 0
+  if (isTied && !(count > 2 && named > 0 && named < count)) return null
   if (winner) return gameover[winner] === null && draw === false ? undefined : winnersOf(gameover[winner], count)
   if (loser) {
     const losers = seatsOf(gameover[loser], count)
@@ -55,6 +56,12 @@ export function rankingOf(gameover, count) {
   // Only a list in descending order shows that more is better.
   if (!Array.isArray(scoreboard) || scoreboard.some((row, at) => row?.score > scoreboard[at - 1]?.score)) return undefined
   return byScores(Object.fromEntries(scoreboard.map(row => [seatOf(row, count), row?.score])), count)
+}
+
+/** Some games list all players as `winners`, in the order in which they have finished. @param {Ranking} ranking @param {number} count */
+export function mayBeOrder(ranking, count) {
+  const winners = ranking && 'winners' in ranking ? ranking.winners : []
+  return count > 2 && winners.length === count && winners.some((seat, at) => seat !== at)
 }
 
 /** Reads what the options `winner` and `endIf` return. Their author knows what a list and `scores` mean here. @param {any} value @param {number} count @returns {Ranking} */

@@ -4,7 +4,7 @@
 /** @import { Engine, Match, Position } from './match.js' */
 /** @import { Waiting } from './waiting.js' */
 
-import { endOf, ownRankingOf, rankingOf } from './gameover.js'
+import { endOf, mayBeOrder, ownRankingOf, rankingOf } from './gameover.js'
 import { playersOf, positionOf, Refusal } from './match.js'
 import { TAKES_CONTEXT } from './version.js'
 import { certainly, guess } from './waiting.js'
@@ -105,8 +105,10 @@ export class Referee {
     const isDeclared = Boolean(declared) || declared === 0
     if (!isDeclared && ctx.gameover === undefined) return null
     const own = isDeclared ? declared : orElse(() => winner?.(ctx.gameover, { G, ctx }), undefined)
-    const end = endOf(own === undefined ? rankingOf(ctx.gameover, table.count) : ownRankingOf(own, table.count), table)
-    if (end) return end
+    const ranking = own === undefined ? rankingOf(ctx.gameover, table.count) : ownRankingOf(own, table.count)
+    const isUnclear = own === undefined && !table.isCooperative && mayBeOrder(ranking, table.count)
+    const end = endOf(ranking, table)
+    if (end && !isUnclear) return end
     const quoted = String(JSON.stringify(own === undefined ? ctx.gameover : own)).slice(0, QUOTED_CHARS_MAX)
     const problem = own === undefined ? `the gameover ${quoted}: pass \`winner\` to toRules(), and` : `the options' result ${quoted}:`
     return { undecided: `cannot tell who won from ${problem} return a player's ID, a list of them, { scores } or 'draw'` }

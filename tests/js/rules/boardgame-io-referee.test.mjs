@@ -26,6 +26,15 @@ test('the usual shapes of gameover name a result, and no other shape does', () =
   assert.deepEqual(result({ loser: '0' }, 1).winners, [])
 })
 
+test('winners in the order in which they have finished are no draw', async () => {
+  const dir = await built(project('export default { moves: { end: ({ events }, gameover) => events.endGame(gameover) } }'))
+  for (const [gameover, reason] of [[{ winners: [2, 0, 1] }, 'undecided'], [{ winners: [0, 1, 2] }, 'draw'], [{ winners: [2, 0, 1], draw: true }, 'draw']]) {
+    const { battle, send } = await localBattle(dir, 3)
+    await send(0, 'moves.end', gameover)
+    assert.equal(battle.end.reason, reason)
+  }
+})
+
 test("a result in G ends the battle, and the host's options reach setup", async () => {
   const { battle, send } = await start(
     `export default { setup: (_, data) => ({ ...data }), moves: { win: ({ G, playerID }) => void (G.champion = playerID) } }

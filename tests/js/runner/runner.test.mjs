@@ -13,7 +13,7 @@ import { summary, testsOf, times } from './summary.mjs'
 /** Targets of the Makefile that are no suites. */
 const OTHER_TARGETS = {
   tools: ['help', 'server', 'setup', 'prepare', 'fix', 'package', 'screenshot'],
-  'selections of suites': ['test', 'test-all', 'test-share', 'test-rust', 'test-clients', 'quick', 'check-source', 'conformance'],
+  'selections of suites': ['test', 'test-all', 'test-share', 'test-rust', 'test-clients', 'quick', 'check-source', 'conformance', 'chaos'],
   // They judge speed, so they need a release build and an idle host.
   benchmarks: ['bench', 'scaling', 'load', 'abuse'],
 }
