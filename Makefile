@@ -196,8 +196,9 @@ endif
 
 chaos-conclusive: ## Run chaos with SEED=N, and with the next seed if a fault may not have been injected. A failure is final.
 	$(MAKE) chaos SEED=$(or $(SEED),1) UNKNOWN=fine
-	if grep -q '"verdict": *"unknown"' "$(TARGET_DIR)/chaos/seed-$(or $(SEED),1)/verdict.json"; then \
-		$(MAKE) chaos SEED=$$(($(or $(SEED),1) + 1)) GAMES=; \
+	if grep -q '"verdict": *"unknown"' "$(TARGET_DIR)/chaos/seed-$(or $(SEED),1)/verdict.json" \
+		$(if $(GAMES),"$(TARGET_DIR)/chaos/games/seed-377/verdict.json"); then \
+		$(MAKE) chaos SEED=$$(($(or $(SEED),1) + 1)); \
 	fi
 
 chaos-nodejs: server ## Kill nodes and their runners during battles whose rules run in Node.js.
