@@ -79,6 +79,16 @@ impl Bundle {
         Self { nodejs: Some(engine.into()), source, ..self }
     }
 
+    /// Returns the source without the lines that declare seats and an engine, and what follows them.
+    pub(crate) fn own_source(&self) -> &str {
+        let added = match (self.seats, &self.nodejs) {
+            (Some(_), _) => "\n// seats ",
+            (None, Some(_)) => "\n// engine ",
+            (None, None) => return &self.source,
+        };
+        self.source.rsplit_once(added).map_or(&self.source, |(own, _)| own)
+    }
+
     /// Returns the name of the engine that runs these rules.
     pub fn engine(&self) -> &str {
         self.nodejs.as_deref().unwrap_or(QUICKJS)

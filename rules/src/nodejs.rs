@@ -5,16 +5,17 @@
 //! the same. Every runner repeats the probes before it loads the rules.
 
 use std::collections::BTreeMap;
+use std::io;
 use std::os::unix::fs::MetadataExt as _;
-use std::os::unix::process::ExitStatusExt as _;
+use std::os::unix::process::{CommandExt as _, ExitStatusExt as _};
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output, Stdio};
-use std::sync::OnceLock;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{OnceLock, mpsc};
 use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
-use rustix::process::Signal;
+use rustix::process::{Pid, Signal, kill_process_group};
 use serde_json::{Value as Json, json};
 use sha2::{Digest as _, Sha256};
 
@@ -31,6 +32,8 @@ const OLDEST: [(u32, u32); 2] = [(20, 18), (22, 8)];
 const SUPPORTED: &str = "rules need Node.js 20.18, 22.8 or later";
 /// Interval between the probes of an executable that has failed them, possibly for a passing reason.
 const RETRY_INTERVAL: Duration = Duration::from_secs(5);
+/// An executable that has not answered within this time is killed.
+const TIMEOUT: Duration = Duration::from_secs(30);
 /// V8's stack size in KiB: half of the usual size of the main thread's stack.
 const STACK_KIB: usize = 4_000;
 const RUNNER: &str = include_str!("js/node-runner.js");
@@ -145,7 +148,8 @@ impl Nodejs {
     fn open(path: &Path) -> Result<Self, String> {
         let mut identify = Command::new(path);
         let identify = identify.args(["-p", IDENTIFY]).env_remove("NODE_OPTIONS");
-        let output = identify.output().map_err(|error| format!("cannot be started: {error}"))?;
+        let output = output_of(identify, None, TIMEOUT)
+            .map_err(|error| format!("cannot be started: {error}"))?;
         let identity = serde_json::from_slice(&output.stdout).ok();
         let (path, version, numbers) = identity
             .and_then(|(path, version): (PathBuf, String)| {
@@ -159,21 +163,13 @@ impl Nodejs {
         }
         let (stamp, is_lost) = ((stamp_of(&path), Instant::now()).into(), false.into());
         let mut nodejs = Self { path, version, numbers, engine: String::new(), is_lost, stamp };
-        nodejs.engine = nodejs.engine_for(&nodejs.probe()?);
+        nodejs.engine = nodejs.engine_for(&results_of(nodejs.probe())?);
         Ok(nodejs)
     }
 
-    fn probe(&self) -> Result<Vec<u8>, String> {
-        let failed = |error| format!("cannot run rules: {error}");
-        let mut command = self.command(Limits::default());
-        command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
-        let mut child = command.spawn().map_err(failed)?;
-        // If it does not read this, its output says why.
+    fn probe(&self) -> io::Result<Output> {
         let init = json!({"scripts": scripts()}).to_string();
-        let _ = child.stdin.take().map(|input| frames::write(input, init.as_bytes()));
-        let output = child.wait_with_output().map_err(failed)?;
-        let results = frames::read(&output.stdout[..]).ok().flatten();
-        results.ok_or_else(|| format!("cannot run rules: {}", failure_of(&output)))
+        output_of(&mut self.command(Limits::default()), Some(init.as_bytes()), TIMEOUT)
     }
 
     fn engine_for(&self, probe_results: &[u8]) -> String {
@@ -214,7 +210,16 @@ impl Nodejs {
 
     /// Checks that the executable still provides the engine of these rules.
     pub(crate) fn probe_again(&self, bundle: &Bundle) -> Result<(), String> {
-        self.record(self.probe()).inspect_err(|message| self.stop_if_needed(bundle, message))
+        let output = self.probe();
+        let is_interrupted = match &output {
+            Ok(output) => output.status.signal() == Some(Signal::KILL.as_raw()),
+            Err(error) => error.kind() == io::ErrorKind::TimedOut,
+        };
+        // The machine may be short of memory, which says nothing about a file that has passed before.
+        if is_interrupted && !self.is_lost() && stamp_of(&self.path) == self.stamp.lock().0 {
+            return Ok(());
+        }
+        self.record(results_of(output)).inspect_err(|message| self.stop_if_needed(bundle, message))
     }
 
     /// Whether its last probes have failed.
@@ -230,7 +235,7 @@ impl Nodejs {
             return None;
         }
         *self.stamp.lock() = (now, Instant::now());
-        Some(self.record(self.probe())).filter(|result| now != before || result.is_ok())
+        Some(self.record(results_of(self.probe()))).filter(|result| now != before || result.is_ok())
     }
 
     /// Remembers whether these results are those of the engine, and otherwise returns what to do.
@@ -260,6 +265,34 @@ impl Nodejs {
     }
 }
 
+/// Runs a command to its end, with at most one frame as its input. After the timeout, it is killed with its children.
+fn output_of(command: &mut Command, frame: Option<&[u8]>, timeout: Duration) -> io::Result<Output> {
+    command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
+    let mut child = command.process_group(0).spawn()?;
+    let group = Pid::from_child(&child);
+    let (running, ended) = mpsc::channel::<()>();
+    let watchdog = std::thread::Builder::new().name("nodejs-probe".into()).spawn(move || {
+        ended.recv_timeout(timeout) == Err(mpsc::RecvTimeoutError::Timeout)
+            && kill_process_group(group, Signal::KILL).is_ok()
+    });
+    // If it does not read this, its output says why.
+    let _ = child.stdin.take().zip(frame).map(|(input, frame)| frames::write(input, frame));
+    let output = child.wait_with_output();
+    drop(running);
+    if watchdog.is_ok_and(|it| it.join().unwrap_or(false)) {
+        let message = format!("no answer within {} s", timeout.as_secs());
+        return Err(io::Error::new(io::ErrorKind::TimedOut, message));
+    }
+    output
+}
+
+/// Returns the results of the probes, or why there are none.
+fn results_of(output: io::Result<Output>) -> Result<Vec<u8>, String> {
+    let output = output.map_err(|error| format!("cannot run rules: {error}"))?;
+    let results = frames::read(&output.stdout[..]).ok().flatten();
+    results.ok_or_else(|| format!("cannot run rules: {}", failure_of(&output)))
+}
+
 fn stamp_of(path: &Path) -> Stamp {
     path.metadata().ok().map(|it| (it.ino(), it.ctime(), it.ctime_nsec()))
 }
@@ -286,4 +319,17 @@ fn failure_of(Output { status, stderr, .. }: &Output) -> String {
     let text = String::from_utf8_lossy(stderr);
     let line = text.lines().find(|line| !line.trim().is_empty());
     line.map_or_else(|| status.to_string(), |line| format!("{status}: {line:.200}"))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_script_that_hangs_is_killed_with_its_children() {
+        let mut command = Command::new("sh");
+        command.args(["-c", "sleep 1000; exit"]);
+        let error = output_of(&mut command, None, Duration::from_millis(50)).unwrap_err();
+        assert_eq!(error.kind(), io::ErrorKind::TimedOut);
+    }
 }

@@ -51,7 +51,7 @@ impl SourceMapper {
             Some(DecodedMap::Index(index)) => index.flatten().ok(),
             _ => None,
         };
-        Self { file: bundle.file.clone(), source: bundle.source.clone(), map }
+        Self { file: bundle.file.clone(), source: bundle.own_source().into(), map }
     }
 
     /// Parses an interpreter stack trace into source positions, innermost first. Frames outside the bundle are omitted.

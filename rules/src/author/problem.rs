@@ -158,6 +158,10 @@ impl BattleProblem {
     /// Returns the details, one per line. Empty if the title is sufficient.
     pub fn details(&self) -> Vec<String> {
         match self {
+            Self::RulesFailed(error @ RulesError::TimedOut(_)) => vec![
+                error.to_string(),
+                "Unless this is an endless loop, Node.js may be fast enough. See docs/engines.md.".into(),
+            ],
             Self::RulesFailed(error) => vec![error.to_string()],
             Self::Invariant(violation) => vec![format!("invariant() returned: {violation}")],
             Self::ApiMisuse(mistakes) => mistakes.lines().map(str::to_owned).collect(),

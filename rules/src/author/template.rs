@@ -151,7 +151,7 @@ pub(super) fn print_next_steps(
     writeln!(out, "{} {summary}\n", palette.bold(title))?;
     let mut commands = [
         (format!("serverv2 dev --packs-dir {quoted_path}"), "play it"),
-        (format!("serverv2 rules test {quoted_path}"), "test it with random battles"),
+        (format!("serverv2 rules test {quoted_path}"), "test it"),
         (
             format!("{enter}npm install && npm run watch"),
             "rebuild rules.js on every save (needs Node)",

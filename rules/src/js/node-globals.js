@@ -69,7 +69,8 @@
       return letters.join('').padEnd(4 * Math.ceil(letters.length / 4), '=');
     },
     atob(text) {
-      const letters = [...`${text}`.replace(/[\t\n\f\r ]/g, '').replace(/==?$/, '')];
+      const padded = `${text}`.replace(/[\t\n\f\r ]/g, '');
+      const letters = [...(padded.length % 4 === 0 ? padded.replace(/==?$/, '') : padded)];
       const numbers = letters.length % 4 === 1 ? [-1] : letters.map((it) => ALPHABET.indexOf(it));
       return regroup(numbers, 6, 8).map((it) => String.fromCharCode(it)).join('');
     },

@@ -146,6 +146,24 @@ test('an executable that has failed its probes for a passing reason is tried aga
   await until('the announcement', () => nodeEngine(node))
 })
 
+test('a node goes on if its starting runners and probes are killed', async t => {
+  const [path, killer] = ['node', 'killer'].map(name => join(temporary(), name))
+  writeFileSync(installNode(path), readFileSync(path, 'utf8').replace('exec ', () => `[ -e '${killer}' ] && echo >>'${killer}' && kill -9 $$\nexec `))
+  const node = await devNode({ ...STEADY, PACKS_DIR: lettersPack({ engine: OWN_ENGINE }), NODEJS_PATHS: path }).start()
+  t.after(() => node.kill())
+  const [ann, bob] = await writers(node, node)
+  const roomId = await invite(ann, bob)
+  await ann.open(roomId)
+  writeFileSync(killer, '')
+  killRunners(node)
+  const moved = ann.choose('one').catch(() => {})
+  await until('a killed runner and its probe', () => readFileSync(killer).length >= 2)
+  rmSync(killer)
+  await moved
+  await eventually('the move', async () => (await bob.open(roomId)).words.length > 0 || (await ann.choose('one')))
+  assert.equal(node.child.exitCode, null)
+})
+
 test('a development server follows a pack from QuickJS to Node.js', async t => {
   const dir = lettersPack()
   const node = await devNode({ ...STEADY, PACKS_DIR: dir }).start()
@@ -172,7 +190,7 @@ test('both engines have the same globals, and rules test finds where they differ
     ['a', 'B', 'é', 'ab', ''].flatMap(left => ['a', 'e\u0301', 'b'].map(right => left.localeCompare(right, 'de'))),
     [(1234.5).toLocaleString('de'), [1234n, new Date(5e10)].toLocaleString(), 'I'.toLocaleLowerCase('tr'), String(new Date(0)), new Date(5e10).toTimeString()],
     String(new InternalError('deep')),
-    [btoa('ÿes?'), atob('aGk='), atob('aG k')],
+    [btoa('ÿes?'), atob('aGk='), atob('aG k'), (() => { try { return atob('aG=') } catch { return null } })()],
   ]`
   await testOnce(packOf(`choose(state) { state.value = ${same} }`, OWN_ENGINE), '--compare-engines')
   const differs = packOf('choose(state) { try { null.x } catch (error) { state.value = error.message } }')
@@ -220,6 +238,17 @@ test('a missing Node.js is reported with the path of the pack, and with each exe
   const expected = new RegExp(`[^/\\w]${packs}/one/pack.json: needs Node.js 99: .* is ${process.version}; /nowhere/node cannot be started`)
   assert.match(await failure(run(process.env.SERVERV2_BIN, ['rules', 'test', `${packs}/one`], { env })), expected)
   await assert.rejects(devNode({ ...env, PACKS_DIR: packs }).start(), expected)
+})
+
+test('a pack that names an engine in full runs only in that one', async () => {
+  const pinned = packOf('choose(state) { state.value = 1 }', `${OWN_ENGINE}/1-000000000000`)
+  assert.match(await failure(testOnce(pinned)), new RegExp(`but the installed Node.js provides ${OWN_ENGINE}/1-.*"${OWN_ENGINE}"`))
+})
+
+test('an excerpt shows only what the author wrote', async () => {
+  const output = await failure(testOnce(packOf('choose(state) { null.x }', OWN_ENGINE)))
+  assert.match(output, /null\.x/)
+  assert.doesNotMatch(output, /\/\/ engine/)
 })
 
 test('rules replay names the engine that a battle was recorded in', async () => {

@@ -95,8 +95,17 @@ fn read_files(dir: &Path) -> Result<Option<LocalPack>, PackError> {
         bundle = bundle.with_seats(seats);
     }
     if let Some(major) = nodejs_major(&manifest.engine) {
-        let found =
-            nodejs::installed().of_major(major).map_err(|reason| reject(manifest::FILE, reason))?;
+        let installed = nodejs::installed();
+        let named = manifest.engine.as_str().unwrap_or_default().trim().to_lowercase();
+        let found = installed.find(&named).or_else(|_| installed.of_major(major));
+        let found = found.map_err(|reason| reject(manifest::FILE, reason))?;
+        if named.contains('/') && named != found.engine {
+            let reason = format!(
+                "asks for the engine {named}, but the installed Node.js provides {}: write \"node-{major}\" to accept that",
+                found.engine
+            );
+            return Err(reject(manifest::FILE, reason));
+        }
         bundle = bundle.with_engine(&found.engine);
     }
     RuleSets::from_bundle(&bundle)?;
