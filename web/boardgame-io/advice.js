@@ -11,6 +11,10 @@ const SEATS_MAX = 8
 const EVENTS = ['endTurn', 'pass', 'endPhase', 'setPhase', 'endStage', 'setStage', 'setActivePlayers']
 const REQUESTS = /\bfetch\(|\bfrom\s*["'](axios|superagent|ky)["']/
 const PICTURE_URL = /["'`]\/([\w-]+\/)[^"'`\n]*\.(?:png|svg|jpe?g|webp|gif)["'`]/g
+const REMOTE_FILE = /https?:\/\/[^"'`\s()]{1,300}\.(?:woff2?|ttf|otf|mp3|wav|ogg|glb|gltf|hdr)\b/g
+const REMOTE_FILES_SHOWN = 3
+/** Turning the event off is no use of it. */
+const ACTIVE_PLAYERS = /activePlayers(?!["']?\s*:\s*false)/i
 const SEVERAL_ACTIVE = /\b(all|others)["']?\s*:|ActivePlayers\s*\.\s*(ALL|OTHERS)|\bvalue\s*[:,}]|setActivePlayers\W*\(\s*[[\w]/
 
 /**
@@ -53,7 +57,7 @@ export function adviceFor({ game, options, engine, rules, styles }, source, { mi
     warnings.push('the game never sets gameover, so its winner can lose on time. Pass `endIf` to toRules(), and return the winner from G.')
   }
   const isEnumerated = (options.enumerate ?? game.ai?.enumerate) && !engine.hasSecrets
-  if (max > 1 && !options.isAwaited && !isEnumerated && /activePlayers/i.test(source) && SEVERAL_ACTIVE.test(source)) {
+  if (max > 1 && !options.isAwaited && !isEnumerated && ACTIVE_PLAYERS.test(source) && SEVERAL_ACTIVE.test(source)) {
     warnings.push(
       'several players can be active. If one of them stalls, the battle ends unrated, unless you pass `isAwaited` to toRules().',
     )
@@ -82,4 +86,12 @@ export function boardAdviceFor(source, files) {
   const missing = [...source.matchAll(PICTURE_URL)].find(([, dir]) => !files.some(file => file.startsWith(dir)))
   if (missing) warnings.push(`the public directory has nothing at /${missing[1]}. Pass \`public: { dir, url }\` in build.mjs.`)
   return warnings
+}
+
+/** Returns the warnings about fonts, sounds and models on other sites, without which a board may stay blank. @param {string} code The built look, with its packages. */
+export function remoteAdviceFor(code) {
+  const urls = [...new Set(code.match(REMOTE_FILE))]
+  const more = urls.length > REMOTE_FILES_SHOWN ? ` and ${urls.length - REMOTE_FILES_SHOWN} more` : ''
+  const named = urls.slice(0, REMOTE_FILES_SHOWN).join(', ') + more
+  return named ? [`the board or one of its packages may need ${named}. A look cannot load from another site: import a copy instead.`] : []
 }

@@ -8,7 +8,7 @@ import { existsSync, readFileSync } from 'node:fs'
 import { dirname, join, posix, resolve } from 'node:path'
 import { fileURLToPath } from 'node:url'
 
-import { adviceFor, boardAdviceFor, seatsFor } from './advice.js'
+import { adviceFor, boardAdviceFor, remoteAdviceFor, seatsFor } from './advice.js'
 import { NEXT_ID } from './ids.js'
 import { bundlerImports, filesIn, globalsOf, MEDIA, nodeModules, nonStrictPackages } from './imports.js'
 import { inspectRules, replace, resetAssets, writeLook, writeRules } from './output.js'
@@ -73,6 +73,7 @@ async function buildPack(root, project, { watch = false, seats: writesSeats = fa
     writeLook(result, join(root, pack.look), assets, project ? PROJECT_PAGE : BLANK_PAGE)
     const source = sourceOf(result)
     if (project) boardAdviceFor(source, files).forEach(warn)
+    remoteAdviceFor(readText(join(root, pack.look))).forEach(warn)
     if (usesChat === source.includes('sendChatMessage')) return
     usesChat = !usesChat
     rules?.again()

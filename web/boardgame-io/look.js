@@ -3,7 +3,7 @@
 /** @import { Game } from 'boardgame.io' */
 /** @import { Connection } from './sender.js' */
 
-import { createElement, useEffect } from 'react'
+import { createElement, useEffect, useState } from 'react'
 import { createRoot } from 'react-dom/client'
 
 import { predictorOf } from './predict.js'
@@ -15,12 +15,15 @@ const HIDDEN = {
   zh: '此游戏无法观战，因为观战会显示玩家的秘密信息。',
 }
 
-/** Its effect runs after those of the board. @param {{ seat: Seat, children?: import('react').ReactNode }} props */
-function Mounted({ seat, children }) {
+/** Its effect runs after those of the board. @param {{ seat: Seat, Board: import('react').ComponentType<any>, props: object }} props */
+function Mounted({ seat, Board, props }) {
+  const [, setMounted] = useState(false)
   useEffect(() => {
     seat.sender.isMounting = false
+    // boardgame.io's client renders again too, and some boards read their refs only then.
+    setMounted(true)
   }, [seat])
-  return children
+  return createElement('div', { className: 'bgio-client' }, createElement(Board, props))
 }
 
 /** @param {import('react').ComponentType<any>} Board @param {{ game?: Game<any, any> }} [options] */
@@ -37,8 +40,7 @@ export function toLook(Board, { game } = {}) {
     if (!current.table || !shown) return
     const { key, seat, props: before } = shown
     const props = (shown.props = seat.propsOf(current.table))
-    const board = createElement('div', { className: 'bgio-client' }, createElement(Board, props))
-    if (props !== before) mounted.root.render(createElement(Mounted, { key, seat }, board))
+    if (props !== before) mounted.root.render(createElement(Mounted, { key, seat, Board, props }))
   }
 
   return (/** @type {any} */ { view, seat, names, end, forms, optionalForms = [], isConnected = true, language, choose }) => {

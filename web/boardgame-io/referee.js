@@ -92,8 +92,9 @@ export class Referee {
       // The clocks would show everybody what it has found in the secret state.
       return Boolean(enumerate) && !engine.hasSecrets && orElse(() => this.enumerated(match, playerID).length > 0, false)
     }
-    // The guess is certain of a sole active player, unless they have no move.
-    const awaited = active.length > 1 ? active.filter(isAwaited) : []
+    // The guess is certain of a sole active player, unless they have no move. An event may be what the game waits for.
+    const mayCallEvent = options.isAwaited && Object.values(engine.game.events ?? {}).includes(true)
+    const awaited = active.length > 1 || mayCallEvent ? active.filter(isAwaited) : []
     if (awaited.length > 0) return certainly(awaited)
     return guess(ctx, Object.fromEntries(active.map(playerID => [playerID, engine.movesOf(position, playerID)])), rested)
   }

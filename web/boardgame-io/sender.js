@@ -42,6 +42,10 @@ function currentInput() {
   return event && USER_INPUT.test(event.type) ? event : undefined
 }
 
+/** Counts the user's gestures, because a library for drag and drop may call a move only after its animation. */
+let gestures = 0
+for (const type of ['pointerup', 'drop', 'keydown']) globalThis.addEventListener?.(type, () => gestures++, true)
+
 /** Whether a form of the rules takes actions, and not chat. @param {any} schema */
 export const takesActions = schema => schema?.properties?.action !== undefined
 
@@ -60,8 +64,8 @@ export class Sender {
   #isSending = false
   /** @type {Series} */
   #series = { reached: 0 }
-  /** The input that led to the last action, and whether the board may lack the effect of that. @type {{ input?: Event, isUnseen: boolean }} */
-  #last = { isUnseen: false }
+  /** The input that led to the last action, and whether the board may lack the effect of that. @type {{ input?: Event, gestures: number, isUnseen: boolean }} */
+  #last = { gestures, isUnseen: false }
   /** @type {Prediction | undefined} */
   #ahead
   #pacedUntil = 0
@@ -105,10 +109,11 @@ export class Sender {
     const isChecked = !this.isMounting && view.hasSecrets !== undefined
     const canPredict = isChecked && !view.hasSecrets && this.#queue.every(it => it.isPredicted)
     const ahead = canPredict ? this.#predict?.(this.shown(view), String(seat), choice) : undefined
-    const input = currentInput() ?? this.#last.input
-    // A further click is meant for the board that the player sees.
-    if (input !== this.#last.input && this.#last.isUnseen) this.#series = { reached: 0 }
-    this.#last = { input, isUnseen: isChecked && !ahead }
+    const input = currentInput()
+    const isFurther = input ? input !== this.#last.input : gestures !== this.#last.gestures
+    // A further click or drag is meant for the board that the player sees.
+    if (isFurther && this.#last.isUnseen) this.#series = { reached: 0 }
+    this.#last = { input: input ?? this.#last.input, gestures, isUnseen: isChecked && !ahead }
     this.#queue.push({
       choice: isChecked ? { ...choice, stateID: view._stateID } : choice,
       isPredicted: ahead !== undefined,

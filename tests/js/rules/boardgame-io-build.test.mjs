@@ -116,7 +116,7 @@ test('the build warns of what a board would lack, and takes pictures from anothe
   const dir = project('export default { moves: {} }', {
     'package.json': '{}',
     'pack.json': JSON.stringify({ id: 'game', version: '1.0.0', rules: 'rules.js', look: 'look.js', assets: 'assets' }),
-    'src/look.js': "export default card => [fetch('/api/deck'), '/static/cards/ace.png']",
+    'src/look.js': "export default card => [fetch('/api/deck'), '/static/cards/ace.png', 'https://fonts.example/a.woff']",
     'art/cards/ace.png': 'ace',
   })
   async function warnings(options) {
@@ -124,7 +124,7 @@ test('the build warns of what a board would lack, and takes pictures from anothe
     assert.ok(await build({ dir, project: '.', ...options }))
     return warn.mock.calls.map(call => call.arguments[0]).join()
   }
-  assert.match(await warnings(), /send requests.*nothing at \/static\//)
+  assert.match(await warnings(), /send requests.*nothing at \/static\/.*may need https:\/\/fonts.example\/a.woff\./)
   assert.doesNotMatch(await warnings({ public: { dir: 'art', url: 'static/' } }), /nothing at/)
   assert.equal(readFileSync(join(dir, 'assets/built/public/static/cards/ace.png'), 'utf8'), 'ace')
 })

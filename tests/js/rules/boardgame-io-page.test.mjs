@@ -85,6 +85,38 @@ test('a move shows before the server has it, and is taken back if the opponent w
   await Promise.all([look(bob).getByText('Got []').waitFor(), look(ann).getByText('Got [gem]').waitFor()])
 })
 
+test('a board renders again after it has mounted, and a repeated drag that it does not show is outdated', async t => {
+  const game = `export default {
+    setup: () => ({ row: ['gem', 'curse', 'coin'], got: [] }),
+    moves: { take: ({ G }) => void G.got.push(G.row.shift()), mark: { ignoreStaleStateID: true, move: ({ G }) => void G.got.push('|') } },
+  }`
+  const dir = project(game, {
+    'pack.json': JSON.stringify({ id: 'row', rules: 'rules.js', look: 'look.js' }),
+    'src/look.js': `import { useRef, useState } from 'react'
+      import { toLook } from 'serverv2-boardgame-io/look'
+      const Card = ({ name, moves, isActive }) => {
+        const [drops, setDrops] = useState(0)
+        const drop = () => setTimeout(() => (moves.take(), drops === 1 && moves.mark(), setDrops(drops + 1)))
+        return <><button disabled={!isActive} onPointerUp={drop}>{name}</button><p>{drops} drops</p></>
+      }
+      export default toLook(({ G, ...props }) => {
+        const got = useRef()
+        return <>{got.current && <Card name={G.row[0]} {...props} />}<p ref={got}>Got [{G.got}]</p></>
+      })`,
+  })
+  const { url, stop } = await startServer({ ...PATIENT, PACKS_DIR: await built(dir) })
+  t.after(stop)
+  const [ann] = await playOn(url)
+  await ann.getByText('Your turn').first().waitFor()
+  await ann.context().setOffline(true)
+  for (const drops of [1, 2]) {
+    await press(look(ann), 'gem')
+    await look(ann).getByText(`${drops} drops`).waitFor()
+  }
+  await ann.context().setOffline(false)
+  assert.equal(await look(ann).getByText('|').textContent(), 'Got [gem|]')
+})
+
 test('a board makes several moves in one click and hears of a refusal, as a look and with the hooks in strict mode', async t => {
   const dir = writeFiles({
     'pack.json': JSON.stringify({ id: 'tally', version: '1.0.0', rules: 'rules.js', look: 'look.js' }),

@@ -110,6 +110,13 @@ test('a sole active player without a move does not lose on time', async () => {
   assert.match(warnings.join(), /may be stuck.*"0".*phase over/)
 })
 
+test('an awaited player who can only call an event loses on time', async () => {
+  const { battle, call } = await start(`export default { events: { endTurn: true }, phases: { over: { start: true }, play: { moves: { go() {} } } } }
+    export const options = { isAwaited: () => true }`)
+  await call('timeout', { seat: 0 })
+  assert.equal(battle.end.reason, 'timeout')
+})
+
 test('ai.enumerate decides whose clock runs only in a game without secrets', async () => {
   const game = more => `export default { ${more} moves: { go() {} }, turn: { activePlayers: { all: 'any' } }, ai: { enumerate: (G, ctx, id) => (id === '0' ? [{ move: 'go' }] : []) } }`
   assert.deepEqual((await start(game(''))).awaited(), [0])
