@@ -95,3 +95,9 @@ export function remoteAdviceFor(code) {
   const named = urls.slice(0, REMOTE_FILES_SHOWN).join(', ') + more
   return named ? [`the board or one of its packages may need ${named}. A look cannot load from another site: import a copy instead.`] : []
 }
+
+/** Returns the warning about a board that cannot tell which of several players it serves. @param {string} source The board's own files. @param {Seats} seats */
+export const seatAdviceFor = (source, { max }) =>
+  max > 1 && !/\b(playerID|isActive)\b/.test(source)
+    ? ['the board never reads playerID or isActive. If it was made for one shared screen, it may move for the wrong player.']
+    : []

@@ -8,7 +8,7 @@ import { existsSync, readFileSync } from 'node:fs'
 import { dirname, join, posix, resolve } from 'node:path'
 import { fileURLToPath } from 'node:url'
 
-import { adviceFor, boardAdviceFor, remoteAdviceFor, seatsFor } from './advice.js'
+import { adviceFor, boardAdviceFor, remoteAdviceFor, seatAdviceFor, seatsFor } from './advice.js'
 import { NEXT_ID } from './ids.js'
 import { bundlerImports, filesIn, globalsOf, MEDIA, nodeModules, nonStrictPackages } from './imports.js'
 import { inspectRules, replace, resetAssets, writeLook, writeRules } from './output.js'
@@ -57,24 +57,25 @@ async function buildPack(root, project, { watch = false, seats: writesSeats = fa
   const stored = assets && publicDir ? filesIn(publicDir).filter(file => !UNUSED.test(file)) : []
   const files = stored.map(file => posix.join('/', served?.url ?? '', file).slice(1))
   if (assets) resetAssets(assets, new Map(stored.map((file, at) => [files[at], join(String(publicDir), file)])))
-  /** The files of the game or the board, without those of packages. @param {BuildResult} result */
+  /** The files of the game or the board, without those of packages unless it names them by their path. @param {BuildResult} result */
   const sourceOf = ({ metafile }) =>
-    Object.keys(metafile?.inputs ?? {})
+    [...new Set(Object.entries(metafile?.inputs ?? {}).flatMap(ownFilesOf))]
       .map(file => resolve(root, file))
-      .filter(file => /\.[cm]?[jt]sx?$/.test(file) && !file.includes('node_modules') && dirname(file) !== OWN_DIR && existsSync(file))
+      .filter(file => /\.[cm]?[jt]sx?$/.test(file) && dirname(file) !== OWN_DIR && existsSync(file))
       .map(readText)
       .join('\n')
 
   let usesChat = false
+  let boardSource = ''
   /** @type {Awaited<ReturnType<typeof bundle>> | undefined} */
   let rules
   /** @param {BuildResult} result */
   function finishLook(result) {
     writeLook(result, join(root, pack.look), assets, project ? PROJECT_PAGE : BLANK_PAGE)
-    const source = sourceOf(result)
-    if (project) boardAdviceFor(source, files).forEach(warn)
+    boardSource = sourceOf(result)
+    if (project) boardAdviceFor(boardSource, files).forEach(warn)
     remoteAdviceFor(readText(join(root, pack.look))).forEach(warn)
-    if (usesChat === source.includes('sendChatMessage')) return
+    if (usesChat === boardSource.includes('sendChatMessage')) return
     usesChat = !usesChat
     rules?.again()
   }
@@ -88,6 +89,7 @@ async function buildPack(root, project, { watch = false, seats: writesSeats = fa
     }
     const declared = readPack().seats ?? { min: 2, max: 2 }
     if (inspected) adviceFor(inspected, sourceOf(result), declared, existsSync(join(root, 'rulesets'))).forEach(warn)
+    if (project && boardSource) seatAdviceFor(boardSource, declared).forEach(warn)
     writeRules(result, join(root, pack.rules), assets)
   }
 
@@ -114,6 +116,10 @@ async function buildPack(root, project, { watch = false, seats: writesSeats = fa
   rules = await bundle(esbuild, pack.rules, options, watch, finishRules)
   return isBuilt && rules.isBuilt
 }
+
+/** @param {[string, import('esbuild').Metafile['inputs'][string]]} input */
+const ownFilesOf = ([file, { imports }]) =>
+  file.includes('node_modules') ? [] : [file, ...imports.filter(it => it.original?.startsWith('.')).map(it => it.path)]
 
 /** The options that have the author's own among them. @param {EsbuildOptions} options */
 const mergedOf = ({ loader, define }) => ({ loader, define })

@@ -27,11 +27,14 @@ export function inspectRules({ outputFiles = [] }, path) {
   const quiet = { ...console, log() {}, info() {}, debug() {} }
   // Like the server, this has no timers, `process` or `window`.
   const globals = { console: quiet, crypto: globalThis.crypto, performance, structuredClone, TextEncoder, TextDecoder, serverv2Inspect }
-  runInNewContext(
-    /** @type {OutputFile} */ (outputFiles.find(file => file.path === path)).text,
-    { module, exports: module.exports, ...globals },
-    path,
-  )
+  const { text } = /** @type {OutputFile} */ (outputFiles.find(file => file.path === path))
+  try {
+    runInNewContext(text, { module, exports: module.exports, ...globals }, path)
+  } catch (error) {
+    const [, name] = /^ReferenceError: (\w+) is not defined$/.exec(String(error)) ?? []
+    if (!name) throw error
+    throw new Error(`${name} is not defined. Rules have no browser: set globalThis.${name} in a file that src/rules imports first.`)
+  }
   if (typeof module.exports.default?.start !== 'function') throw new Error('src/rules must have `export default toRules(game)`')
   return inspected
 }

@@ -76,9 +76,17 @@ test('the build says why a game cannot run', async () => {
   for (const [source, message] of [
     ['export default { minPlayers: 9, moves: {} }', /needs at least 9 players/],
     ['export default { moves: { take(G, ctx) { G.by = ctx.currentPlayer } } }', /npm install boardgame.io@0.49/],
+    ["export default { level: sessionStorage.getItem('level') }", /set globalThis.sessionStorage/],
     ['export const other = {}', /takes a boardgame.io Game/],
     ["import { randomInt } from 'node:crypto'; export default { moves: { randomInt } }", /src\/game.js:1: "node:crypto" is part of Node/],
   ]) assert.match(await failure(run(process.execPath, [join(project(source), 'build.mjs')])), message)
+})
+
+test('the build reads a game that lies in a package, and takes no event that is turned off for its use', async () => {
+  const dir = project("export { default } from './node_modules/mine/game.js'", {
+    'src/node_modules/mine/game.js': 'export default { events: { setActivePlayers: false }, moves: { win: ({ events }) => events.endGame({ value: 1 }) } }',
+  })
+  assert.doesNotMatch((await run(process.execPath, [join(dir, 'build.mjs')])).stderr, /never sets gameover|several players/)
 })
 
 test('the build warns of open events, of a game that cannot end, and of what spectators would see', async () => {
@@ -124,7 +132,7 @@ test('the build warns of what a board would lack, and takes pictures from anothe
     assert.ok(await build({ dir, project: '.', ...options }))
     return warn.mock.calls.map(call => call.arguments[0]).join()
   }
-  assert.match(await warnings(), /send requests.*nothing at \/static\/.*may need https:\/\/fonts.example\/a.woff\./)
+  assert.match(await warnings(), /send requests.*nothing at \/static\/.*may need https:\/\/fonts.example\/a.woff\..*one shared screen/)
   assert.doesNotMatch(await warnings({ public: { dir: 'art', url: 'static/' } }), /nothing at/)
   assert.equal(readFileSync(join(dir, 'assets/built/public/static/cards/ace.png'), 'utf8'), 'ace')
 })
