@@ -57,9 +57,9 @@ async function buildPack(root, project, { watch = false, seats: writesSeats = fa
   const stored = assets && publicDir ? filesIn(publicDir).filter(file => !UNUSED.test(file)) : []
   const files = stored.map(file => posix.join('/', served?.url ?? '', file).slice(1))
   if (assets) resetAssets(assets, new Map(stored.map((file, at) => [files[at], join(String(publicDir), file)])))
-  /** The files of the game or the board, without those of packages unless it names them by their path. @param {BuildResult} result */
+  /** The text of the game or the board. @param {BuildResult} result */
   const sourceOf = ({ metafile }) =>
-    [...new Set(Object.entries(metafile?.inputs ?? {}).flatMap(ownFilesOf))]
+    ownFilesOf(metafile?.inputs ?? {})
       .map(file => resolve(root, file))
       .filter(file => /\.[cm]?[jt]sx?$/.test(file) && dirname(file) !== OWN_DIR && existsSync(file))
       .map(readText)
@@ -117,9 +117,14 @@ async function buildPack(root, project, { watch = false, seats: writesSeats = fa
   return isBuilt && rules.isBuilt
 }
 
-/** @param {[string, import('esbuild').Metafile['inputs'][string]]} input */
-const ownFilesOf = ([file, { imports }]) =>
-  file.includes('node_modules') ? [] : [file, ...imports.filter(it => it.original?.startsWith('.')).map(it => it.path)]
+/** Returns the files outside packages, and all that relative imports lead to from there. @param {import('esbuild').Metafile['inputs']} inputs */
+function ownFilesOf(inputs) {
+  const files = new Set(Object.keys(inputs).filter(file => !file.includes('node_modules')))
+  for (const file of files) {
+    for (const { original, path } of inputs[file]?.imports ?? []) if (original?.startsWith('.')) files.add(path)
+  }
+  return [...files]
+}
 
 /** The options that have the author's own among them. @param {EsbuildOptions} options */
 const mergedOf = ({ loader, define }) => ({ loader, define })

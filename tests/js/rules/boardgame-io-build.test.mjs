@@ -83,7 +83,8 @@ test('the build says why a game cannot run', async () => {
 })
 
 test('the build reads a game that lies in a package, and takes no event that is turned off for its use', async () => {
-  const dir = project("export { default } from './node_modules/mine/game.js'", {
+  const dir = project("export { default } from './node_modules/mine/index.js'", {
+    'src/node_modules/mine/index.js': "export { default } from './game.js'",
     'src/node_modules/mine/game.js': 'export default { events: { setActivePlayers: false }, moves: { win: ({ events }) => events.endGame({ value: 1 }) } }',
   })
   assert.doesNotMatch((await run(process.execPath, [join(dir, 'build.mjs')])).stderr, /never sets gameover|several players/)
