@@ -174,7 +174,7 @@ fn command() -> Command {
              restarted.\n[default: 1] [allowed: an integer from 1 to 7]",
         );
     Command::new("serverv2")
-        .about("A replicated server for two-player, turn-based battles that never loses an acknowledged turn.")
+        .about("A replicated server for turn-based games of one to eight players that never loses an acknowledged turn.")
         .version(version::SHORT)
         .long_version(version::LONG.as_str())
         .subcommand_required(true)
