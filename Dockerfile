@@ -17,7 +17,6 @@ COPY raft/Cargo.toml raft/
 COPY raft/machine/Cargo.toml raft/machine/
 COPY raft/sim/Cargo.toml raft/sim/
 COPY raft/sim/raft/Cargo.toml raft/sim/raft/
-COPY raft/uncounted raft/uncounted/
 COPY storage/Cargo.toml storage/
 COPY rules/Cargo.toml rules/
 COPY rules/maths/Cargo.toml rules/maths/

@@ -6,7 +6,6 @@
 //! `status.rs` reports the status.
 
 pub(crate) mod batcher;
-pub(crate) mod detached;
 pub(crate) mod failover;
 pub(crate) mod forward;
 pub(crate) mod network;
@@ -20,8 +19,8 @@ pub(crate) mod timers;
 
 use std::sync::Arc;
 
-use openraft::Config;
-use openraft::errors::Fatal;
+use openraft::errors::{Fatal, RaftError};
+use openraft::{Config, ConfigError};
 
 use self::network::Network;
 use crate::disk::Disk;
@@ -42,7 +41,7 @@ pub(crate) async fn start(
     network: Network,
     shared_state: SharedState,
     applier: ApplierHandle,
-) -> Result<Raft, Fatal<TypeConfig>> {
+) -> Result<Raft, RaftError<TypeConfig, ConfigError>> {
     let config = Arc::new(config);
     let state_machine = StateMachine::new(shared_state.clone(), applier, disk.clone());
     match disk {
@@ -51,13 +50,13 @@ pub(crate) async fn start(
             if let Err(error) = log.purge_damaged_entries().await {
                 // `Disk::start_error` reports it.
                 stores.record_error(error);
-                return Err(Fatal::Stopped);
+                return Err(Fatal::Stopped.into());
             }
             // All of openraft is compiled once per log type, so simulation builds leave out the unused on-disk log.
             #[cfg(feature = "simulation")]
             return {
                 drop(log);
-                Err(Fatal::Stopped)
+                Err(Fatal::Stopped.into())
             };
             #[cfg(not(feature = "simulation"))]
             Raft::new(node, config, network, log, state_machine).await

@@ -12,8 +12,7 @@ use std::sync::Arc;
 use openraft::EntryPayload;
 use openraft::entry::RaftEntry as _;
 use openraft::raft::{
-    AppendEntriesRequest, AppendEntriesResponse, SnapshotResponse, TransferLeaderRequest,
-    VoteRequest, VoteResponse,
+    AppendEntriesRequest, SnapshotResponse, TransferLeaderRequest, VoteRequest, VoteResponse,
 };
 use openraft::vote::leader_id_adv::LeaderId;
 use serverv2_machine::{
@@ -22,6 +21,7 @@ use serverv2_machine::{
 use serverv2_storage::Record as _;
 
 use crate::disk::snapshot_format::SnapshotHeader;
+use crate::transport::append::AppendResponse;
 use crate::transport::handshake;
 use crate::transport::message::{PeerRequest, PeerResponse};
 use crate::types::codec::{self, LogRecord};
@@ -77,8 +77,7 @@ fn header() -> SnapshotHeader {
 }
 
 fn requests() -> Vec<(&'static str, PeerRequest)> {
-    let mut vote_request = VoteRequest::new(vote(), Some(id(70_000)));
-    vote_request.leadership_transfer = true;
+    let vote_request = VoteRequest::new(vote(), Some(id(70_000)));
     vec![
         (
             "request-append",
@@ -89,7 +88,10 @@ fn requests() -> Vec<(&'static str, PeerRequest)> {
                 leader_commit: Some(id(69_998)),
             }),
         ),
-        ("request-vote", PeerRequest::Vote { pre_vote: true, request: vote_request }),
+        (
+            "request-vote",
+            PeerRequest::Vote { pre_vote: true, is_transfer: true, request: vote_request },
+        ),
         ("request-forward", PeerRequest::Forward(batch())),
         ("request-read-index", PeerRequest::ReadIndex),
         (
@@ -117,13 +119,13 @@ fn versions() -> SupportedVersions {
 
 fn responses() -> Vec<(&'static str, PeerResponse)> {
     vec![
-        ("response-appended", PeerResponse::Append(AppendEntriesResponse::Success)),
+        ("response-appended", PeerResponse::Append(AppendResponse::Success)),
         (
             "response-appended-up-to",
-            PeerResponse::Append(AppendEntriesResponse::PartialSuccess(Some(id(70_000)))),
+            PeerResponse::Append(AppendResponse::PartialSuccess(Some(id(70_000)))),
         ),
-        ("response-conflict", PeerResponse::Append(AppendEntriesResponse::Conflict)),
-        ("response-higher-vote", PeerResponse::Append(AppendEntriesResponse::HigherVote(vote()))),
+        ("response-conflict", PeerResponse::Append(AppendResponse::Conflict)),
+        ("response-higher-vote", PeerResponse::Append(AppendResponse::HigherVote(vote()))),
         ("response-vote", PeerResponse::Vote(VoteResponse::new(vote(), Some(id(70_000)), true))),
         ("response-forward", PeerResponse::Forward(Some(70_000))),
         ("response-read-index", PeerResponse::ReadIndex(None)),

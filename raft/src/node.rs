@@ -299,7 +299,7 @@ async fn build(
     let peers = listener.is_some().then_some(peers);
     let raft = consensus::start(&disk, id, openraft_config, network, shared_state.clone(), applier)
         .await
-        .map_err(|fatal| disk.start_error(&fatal))?;
+        .map_err(|error| disk.start_error(&error))?;
     if let Some(listen_error) = listen_error {
         let members = raft.metrics().borrow_watched().membership_config.nodes().count();
         if members > 1 {

@@ -13,6 +13,7 @@
 //! connection, and the client reconnects for its next request.
 
 pub(crate) mod address_book;
+pub(crate) mod append;
 pub(crate) mod client;
 pub(crate) mod frame;
 pub(crate) mod handshake;

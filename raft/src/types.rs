@@ -12,7 +12,7 @@ pub(crate) mod versions;
 use std::fmt;
 use std::sync::Arc;
 
-use serde::{Deserialize, Deserializer, Serialize, Serializer};
+use serde::{Deserialize, Serialize};
 use serverv2_machine::Entry;
 
 openraft::declare_raft_types!(
@@ -40,18 +40,6 @@ pub(crate) struct Batch(pub(crate) Arc<Entry>);
 impl fmt::Display for Batch {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{} proposals", self.0.proposals.len())
-    }
-}
-
-impl Serialize for Batch {
-    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        self.0.serialize(serializer)
-    }
-}
-
-impl<'de> Deserialize<'de> for Batch {
-    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        Entry::deserialize(deserializer).map(|entry| Self(Arc::new(entry)))
     }
 }
 

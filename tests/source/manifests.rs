@@ -25,9 +25,6 @@ const CRATES: [(&str, &[&str]); 14] = [
     ("storage", &["storage/src", "storage/tests"]),
 ];
 
-/// Dependencies between a line that starts with this text and the next blank line are listed only to pin their versions.
-const PINNED_ONLY_MARKER: &str = "# Not used by our code.";
-
 fn read_all(dir: &Path, text: &mut String) {
     for entry in fs::read_dir(dir).into_iter().flatten().flatten() {
         let path = entry.path();
@@ -39,17 +36,16 @@ fn read_all(dir: &Path, text: &mut String) {
     }
 }
 
-/// Returns a manifest's dependencies, except those listed only to pin their versions.
+/// Returns a manifest's dependencies.
 fn dependencies(manifest: &str) -> Vec<&str> {
-    let (mut found, mut depends, mut is_explained) = (Vec::new(), false, false);
+    let (mut found, mut depends) = (Vec::new(), false);
     for line in manifest.lines() {
         if line.starts_with('[') {
             depends = line.ends_with("dependencies]") && line != "[workspace.dependencies]";
         }
-        is_explained = line.starts_with(PINNED_ONLY_MARKER) || (is_explained && !line.is_empty());
         let name = line.split(['=', '.', ' ']).next().unwrap_or_default();
         let is_name = name.starts_with(|c: char| c.is_ascii_alphabetic());
-        if depends && !is_explained && is_name {
+        if depends && is_name {
             found.push(name);
         }
     }
@@ -57,7 +53,7 @@ fn dependencies(manifest: &str) -> Vec<&str> {
 }
 
 #[test]
-fn every_dependency_is_used_or_explained() {
+fn every_dependency_is_used() {
     let root = root();
     let mut unused = Vec::new();
     for (crate_dir, dirs) in CRATES {

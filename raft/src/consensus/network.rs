@@ -14,8 +14,8 @@ use futures::stream::{BoxStream, Stream, StreamExt as _};
 use openraft::errors::{RPCError, ReplicationClosed, StreamingError, Timeout, Unreachable};
 use openraft::network::{RPCOption, RPCTypes};
 use openraft::raft::{
-    AppendEntriesRequest, AppendEntriesResponse, SnapshotResponse, StreamAppendResult,
-    TransferLeaderRequest, TransferLeaderResponse, VoteRequest, VoteResponse,
+    AppendEntriesRequest, AppendResult, SnapshotResponse, TransferLeaderRequest,
+    TransferLeaderResponse, VoteRequest, VoteResponse,
 };
 use openraft::{OptionalSend, RaftNetworkFactory, RaftNetworkV2};
 use parking_lot::Mutex;
@@ -27,6 +27,7 @@ use crate::disk::DiskSnapshot;
 use crate::disk::stores::Stores;
 use crate::disk::transfer::OutgoingSnapshot;
 use crate::log_limit::OngoingCondition;
+use crate::transport::append::{AppendRange, AppendResponse};
 use crate::transport::client::{CallError, PeerClient};
 use crate::transport::message::{PeerRequest, PeerResponse};
 use crate::transport::peers::Peers;
@@ -45,8 +46,8 @@ const RESEND_DELAY_MAX: Duration = Duration::from_secs(16);
 /// node requests regularly, so their number would grow with the square of the cluster's size. Only voters confirm reads.
 const LEARNER_HEARTBEAT_INTERVAL: Duration = Duration::from_millis(100);
 
-/// Result of one append request in a stream.
-type AppendResult = Result<StreamAppendResult<TypeConfig>, RPCError<TypeConfig>>;
+/// The reply to one append request, or the reason why there is none.
+type AppendReply = Result<AppendResult<TypeConfig>, RPCError<TypeConfig>>;
 
 /// Factory for openraft's network clients.
 pub(crate) struct Network {
@@ -155,9 +156,12 @@ impl RaftNetworkV2<TypeConfig> for RaftClient {
         &mut self,
         request: AppendEntriesRequest<TypeConfig>,
         option: RPCOption,
-    ) -> Result<AppendEntriesResponse<TypeConfig>, RPCError<TypeConfig>> {
+    ) -> AppendReply {
+        let range = AppendRange::of(&request);
         match self.call(&PeerRequest::Append(request), APPEND_TIMEOUT).await {
-            Ok(PeerResponse::Append(response)) => Ok(response),
+            Ok(PeerResponse::Append(response)) if let Some(result) = range.result(response) => {
+                Ok(result)
+            }
             Ok(_) => Err(unexpected_reply().into()),
             Err(error) => Err(self.to_rpc_error(RPCTypes::AppendEntries, &error, &option)),
         }
@@ -168,27 +172,28 @@ impl RaftNetworkV2<TypeConfig> for RaftClient {
         &'s mut self,
         input: S,
         option: RPCOption,
-    ) -> BoxFuture<'s, Result<BoxStream<'s, AppendResult>, RPCError<TypeConfig>>>
+    ) -> BoxFuture<'s, Result<BoxStream<'s, AppendReply>, RPCError<TypeConfig>>>
     where
         S: Stream<Item = AppendEntriesRequest<TypeConfig>> + OptionalSend + Unpin + 'static,
     {
         let (peer, reachability) = (self.client.peer(), self.reachability.clone());
         let own = self.client.own().node;
+        // openraft sends no further heartbeat until this one has ended.
+        let timeout = if self.heartbeat_at.is_some() { option.hard_ttl() } else { APPEND_TIMEOUT };
         let to_rpc_error = move |error: &CallError| {
             to_rpc_error(RPCTypes::AppendEntries, error, own, option.hard_ttl())
         };
-        let sent = Arc::<Mutex<VecDeque<[Option<LogId>; 2]>>>::default();
+        let sent = Arc::<Mutex<VecDeque<AppendRange>>>::default();
         let in_flight = sent.clone();
         let requests = input.map(move |request| {
-            let last = request.entries.last().map(|entry| entry.log_id).or(request.prev_log_id);
-            in_flight.lock().push_back([request.prev_log_id, last]);
+            in_flight.lock().push_back(AppendRange::of(&request));
             PeerRequest::Append(request)
         });
         let on_open = reachability.clone();
         let stores = if self.heartbeat_at.is_none() { self.stores.clone() } else { Weak::new() };
         Box::pin(async move {
             self.pace_heartbeat().await;
-            let opened = self.client.pipeline(requests, APPEND_TIMEOUT).await;
+            let opened = self.client.pipeline(requests, timeout).await;
             if opened.is_err() {
                 on_open.log_result(peer, &opened);
             }
@@ -197,16 +202,16 @@ impl RaftNetworkV2<TypeConfig> for RaftClient {
                 reachability.log_result(peer, &result);
                 match (result, sent.lock().pop_front()) {
                     // openraft purges no entry that is being replicated, so the stream has to end.
-                    (Ok(PeerResponse::Append(response)), Some([before, last]))
-                        if response.is_success()
-                            && before == last
-                            && let Some(error) = damage_after(&stores, last) =>
+                    (Ok(PeerResponse::Append(AppendResponse::Success)), Some(range))
+                        if range.previous == range.last
+                            && let Some(error) = damage_after(&stores, range.last) =>
                     {
                         (false, Err(Unreachable::new(&error).into()))
                     }
-                    (Ok(PeerResponse::Append(response)), Some([before, last])) => {
-                        let is_success = response.is_success();
-                        (is_success, Ok(response.into_stream_result(before, last)))
+                    (Ok(PeerResponse::Append(response)), Some(range))
+                        if let Some(result) = range.result(response) =>
+                    {
+                        (response == AppendResponse::Success, Ok(result))
                     }
                     (Ok(_), _) => (false, Err(unexpected_reply().into())),
                     (Err(error), _) => (false, Err(to_rpc_error(&error))),
@@ -339,7 +344,7 @@ impl RaftClient {
     async fn pace_heartbeat(&mut self) {
         let Some(last) = self.heartbeat_at else { return };
         let roster = self.client.own().shared_state.roster();
-        if roster.members.membership().learner_ids().any(|id| id == self.client.peer()) {
+        if roster.members.membership().non_write_voter_ids().any(|id| id == self.client.peer()) {
             sleep_until(last + LEARNER_HEARTBEAT_INTERVAL).await;
         }
         self.heartbeat_at = Some(Instant::now());
@@ -387,10 +392,9 @@ impl RaftClient {
         if let Some(spare) = spare {
             self.client = spare;
         }
-        match self
-            .call(&PeerRequest::Vote { pre_vote: is_pre_vote, request }, option.hard_ttl())
-            .await
-        {
+        let is_transfer = request.leadership_transfer_from.is_some();
+        let request = PeerRequest::Vote { pre_vote: is_pre_vote, is_transfer, request };
+        match self.call(&request, option.hard_ttl()).await {
             Ok(PeerResponse::Vote(response)) => {
                 let next = self.client.unconnected();
                 *self.reachability.spare.lock() = Some(std::mem::replace(&mut self.client, next));

@@ -17,7 +17,6 @@ use tokio::task::JoinSet;
 use tokio::time::{Instant, MissedTickBehavior, interval, timeout, timeout_at};
 
 use super::Raft;
-use super::detached::run_detached;
 use super::forward::{self, Forwarder};
 use crate::state::SharedState;
 use crate::state::liveness::STALE_AFTER;
@@ -63,15 +62,10 @@ impl IndexReader {
                 tokio::time::sleep(RETRY).await;
                 continue;
             }
-            // Detach the call, because the reader may time out and drop this future at any time.
-            let raft = self.raft.clone();
-            let result =
-                run_detached(async move { raft.ensure_linearizable(ReadPolicy::ReadIndex).await })
-                    .await;
-            match result {
-                Some(Ok(_)) => return true,
-                Some(Err(RaftError::APIError(_))) => tokio::time::sleep(RETRY).await,
-                Some(Err(RaftError::Fatal(_))) | None => return false,
+            match self.raft.ensure_linearizable(ReadPolicy::ReadIndex).await {
+                Ok(_) => return true,
+                Err(RaftError::APIError(_)) => tokio::time::sleep(RETRY).await,
+                Err(RaftError::Fatal(_)) => return false,
             }
         }
     }

@@ -3,15 +3,14 @@
 //! Messages have no checksum of their own, so a corrupted one must either be rejected or decode as another valid
 //! message.
 
-use openraft::raft::{
-    AppendEntriesRequest, AppendEntriesResponse, SnapshotResponse, VoteRequest, VoteResponse,
-};
+use openraft::raft::{AppendEntriesRequest, SnapshotResponse, VoteRequest, VoteResponse};
 use proptest::collection::vec;
 use proptest::prelude::*;
 use proptest::test_runner::TestCaseError;
 
 use super::{batch, damaged, damages, log_entry, log_id, number, vote};
 use crate::disk::snapshot_format::SnapshotHeader;
+use crate::transport::append::AppendResponse;
 use crate::transport::frame::{self, FRAME_BYTES_MAX, FrameKind, HANDSHAKE_BYTES_MAX};
 use crate::transport::message::{PeerRequest, PeerResponse};
 use crate::types::members::{
@@ -30,9 +29,8 @@ fn request() -> impl Strategy<Value = PeerRequest> {
             })
         }),
         1 => (any::<bool>(), vote(), maybe(), any::<bool>()).prop_map(|(pre_vote, vote, last, transfer)| {
-            let mut request = VoteRequest::new(vote, last);
-            request.leadership_transfer = transfer;
-            PeerRequest::Vote { pre_vote, request }
+            let request = VoteRequest::new(vote, last);
+            PeerRequest::Vote { pre_vote, is_transfer: transfer, request }
         }),
         2 => batch().prop_map(PeerRequest::Forward),
         1 => Just(()).prop_map(|()| PeerRequest::ReadIndex),
@@ -110,10 +108,10 @@ fn header() -> impl Strategy<Value = SnapshotHeader> {
 fn response() -> impl Strategy<Value = PeerResponse> {
     let maybe = || prop::option::of(log_id());
     prop_oneof![
-        Just(()).prop_map(|()| PeerResponse::Append(AppendEntriesResponse::Success)),
-        Just(()).prop_map(|()| PeerResponse::Append(AppendEntriesResponse::Conflict)),
-        maybe().prop_map(|upto| PeerResponse::Append(AppendEntriesResponse::PartialSuccess(upto))),
-        vote().prop_map(|vote| PeerResponse::Append(AppendEntriesResponse::HigherVote(vote))),
+        Just(()).prop_map(|()| PeerResponse::Append(AppendResponse::Success)),
+        Just(()).prop_map(|()| PeerResponse::Append(AppendResponse::Conflict)),
+        maybe().prop_map(|upto| PeerResponse::Append(AppendResponse::PartialSuccess(upto))),
+        vote().prop_map(|vote| PeerResponse::Append(AppendResponse::HigherVote(vote))),
         (vote(), maybe(), any::<bool>()).prop_map(|(vote, last, granted)| {
             PeerResponse::Vote(VoteResponse::new(vote, last, granted))
         }),

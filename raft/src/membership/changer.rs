@@ -12,7 +12,6 @@ use tokio::time::{Instant, sleep, timeout};
 
 use super::addresses::RecordedAddress;
 use crate::consensus::Raft;
-use crate::consensus::detached::run_detached;
 use crate::consensus::failover;
 use crate::consensus::snapshots::SnapshotReceivers;
 use crate::consensus::status;
@@ -292,13 +291,14 @@ impl MembershipChanger {
         loop {
             // A removed voter is retained as a learner. Removing the node is a separate step.
             let (raft, changes) = (self.raft.clone(), changes.clone());
-            match run_detached(async move { raft.change_membership(changes, true).await }).await {
-                Some(Ok(written)) => {
+            // Spawned, so that a caller who gives up does not leave the cluster in a joint membership.
+            match tokio::spawn(async move { raft.change_membership(changes, true).await }).await {
+                Ok(Ok(written)) => {
                     self.wait_until_visible(written.log_id.index).await;
                     return Ok(());
                 }
-                Some(Err(error)) => map_raft_error(error)?,
-                None => return Err(ChangeFailure::NotLeader),
+                Ok(Err(error)) => map_raft_error(error)?,
+                Err(_) => return Err(ChangeFailure::NotLeader),
             }
             sleep(POLL_INTERVAL).await;
         }

@@ -153,6 +153,7 @@ impl NodeConfig {
             broadcast_submitted_on_append: Some(true),
             // This crate drives heartbeats and elections (`consensus/timers.rs`).
             enable_tick: false,
+            enable_elect: false,
             ..Config::default()
         };
         let config = config.validate().map_err(|error| StartError::Setting(error.to_string()))?;

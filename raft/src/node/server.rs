@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use openraft::ReadPolicy;
-use openraft::raft::AppendEntriesResponse;
+use openraft::async_runtime::WatchReceiver as _;
 use parking_lot::Mutex;
 use serverv2_machine::Entry;
 use tokio::io::{BufStream, split};
@@ -24,6 +24,7 @@ use crate::disk::Disk;
 use crate::environment::{self, Listener, Stream};
 use crate::membership::MembershipChanger;
 use crate::state::log_clock::LogClock;
+use crate::transport::append::{AppendRange, AppendResponse};
 use crate::transport::frame::{self, FRAME_BYTES_MAX, FrameKind};
 use crate::transport::handshake::{self, HandshakeError, NodeIdentity};
 use crate::transport::keep_alive::{self, with_keep_alive};
@@ -195,11 +196,7 @@ impl PeerServer {
             let reading = responses.send_until(frame::read(&mut reader, FRAME_BYTES_MAX));
             // Keep replication connections open, so that the next entries need not wait for a reconnect.
             let (kind, bytes) = if *appends {
-                let read = reading.await.and_then(|read| read);
-                if read.is_err() {
-                    responses.abandon().await;
-                }
-                read?
+                reading.await??
             } else {
                 let Ok(read) = timeout(IDLE_TIMEOUT, reading).await else { return Ok(()) };
                 read??
@@ -218,17 +215,14 @@ impl PeerServer {
                     responses.push(task::unconstrained(async move {
                         let response = self.handle_request(peer, PeerRequest::Append(append)).await;
                         let is_success =
-                            matches!(&response, PeerResponse::Append(it) if it.is_success());
+                            matches!(&response, PeerResponse::Append(AppendResponse::Success));
                         (response, can_wait && is_success)
                     }));
                     continue;
                 }
                 request => request,
             };
-            if let Err(error) = responses.drain().await {
-                responses.abandon().await;
-                return Err(error);
-            }
+            responses.drain().await?;
             let sends_keep_alives = responses.sends_keep_alives;
             let response = match request {
                 Ok(PeerRequest::Introduce(theirs)) if versions::negotiation_enabled() => {
@@ -277,9 +271,11 @@ impl PeerServer {
             PeerRequest::Append(request) => {
                 let received_at = environment::now();
                 let _heartbeat_guard = self.election_timer.record_message(peer, received_at);
+                let range = AppendRange::of(&request);
                 match self.raft.append_entries(request).await {
-                    Ok(response) => {
-                        if !matches!(response, AppendEntriesResponse::HigherVote(_)) {
+                    Ok(result) => {
+                        let response = range.response(&result);
+                        if !matches!(response, AppendResponse::HigherVote(_)) {
                             self.clock.record_leader_contact(received_at);
                         }
                         PeerResponse::Append(response)
@@ -287,16 +283,18 @@ impl PeerServer {
                     Err(error) => failed(&error),
                 }
             }
-            PeerRequest::Vote { pre_vote: false, request } => self
-                .raft
-                .vote(request)
-                .await
-                .map_or_else(|error| failed(&error), PeerResponse::Vote),
-            PeerRequest::Vote { pre_vote: true, request } => self
-                .raft
-                .pre_vote(request)
-                .await
-                .map_or_else(|error| failed(&error), PeerResponse::Vote),
+            PeerRequest::Vote { pre_vote, is_transfer, mut request } => {
+                // The message does not name the leader that is handing over. No read depends on a lease, so it is safe
+                // to assume the one that this node follows.
+                request.leadership_transfer_from =
+                    is_transfer.then(|| self.raft.metrics().borrow_watched().vote);
+                let response = if pre_vote {
+                    self.raft.pre_vote(request).await
+                } else {
+                    self.raft.vote(request).await
+                };
+                response.map_or_else(|error| failed(&error), PeerResponse::Vote)
+            }
             PeerRequest::Forward(entry) => self.propose(entry).await,
             PeerRequest::ReadIndex => {
                 let index = self.raft.get_read_log_id(ReadPolicy::ReadIndex).await;

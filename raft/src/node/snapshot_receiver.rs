@@ -18,7 +18,6 @@ use tokio::sync::{Mutex, OwnedMutexGuard, watch};
 use tokio::time::timeout;
 
 use crate::consensus::Raft;
-use crate::consensus::detached::run_detached;
 use crate::disk::Disk;
 use crate::disk::snapshot_format::SnapshotHeader;
 use crate::disk::state_machine::{BuiltSnapshot, position};
@@ -57,7 +56,7 @@ impl InstallPermit {
             let _held = self.0;
             raft.install_full_snapshot(vote, snapshot).await
         };
-        run_detached(installing).await.unwrap_or(Err(Fatal::Stopped))
+        tokio::spawn(installing).await.unwrap_or(Err(Fatal::Stopped))
     }
 }
 

@@ -4,13 +4,13 @@
 //! our own format, followed by any entries in the Raft log's storage format.
 
 use openraft::raft::{
-    AppendEntriesRequest, AppendEntriesResponse, SnapshotResponse, TransferLeaderRequest,
-    VoteRequest, VoteResponse,
+    AppendEntriesRequest, SnapshotResponse, TransferLeaderRequest, VoteRequest, VoteResponse,
 };
 use serde::{Deserialize, Serialize};
 use serverv2_machine::{Entry, decode_entry, encode_entry};
 use serverv2_storage::Record;
 
+use super::append::AppendResponse;
 use super::frame::FRAME_BYTES_MAX;
 use crate::disk::snapshot_format::SnapshotHeader;
 use crate::types::codec::{self, LogRecord, StoredLogId, StoredVote};
@@ -24,6 +24,8 @@ pub(crate) enum PeerRequest {
     Append(AppendEntriesRequest<TypeConfig>),
     Vote {
         pre_vote: bool,
+        /// Whether the leader has asked the candidate to take over.
+        is_transfer: bool,
         request: VoteRequest<TypeConfig>,
     },
     /// Proposals that a follower forwards to the leader, not yet stamped.
@@ -56,7 +58,7 @@ pub(crate) enum PeerRequest {
 /// A response from a peer.
 #[cfg_attr(test, derive(Debug))]
 pub(crate) enum PeerResponse {
-    Append(AppendEntriesResponse<TypeConfig>),
+    Append(AppendResponse),
     Vote(VoteResponse<TypeConfig>),
     /// The index at which the forwarded proposals were committed. `None` if they were not accepted: retry with the
     /// current leader.
@@ -168,11 +170,11 @@ impl PeerRequest {
                     lengths,
                 }
             }
-            Self::Vote { pre_vote, request } => RequestHeader::Vote {
+            Self::Vote { pre_vote, is_transfer, request } => RequestHeader::Vote {
                 trial: *pre_vote,
                 vote: (&request.vote).into(),
                 last: request.last_log_id.map(StoredLogId::from),
-                transfer: request.leadership_transfer,
+                transfer: *is_transfer,
             },
             Self::Forward(entry) => {
                 rest = encode_entry(entry).map_err(|error| error.to_string())?;
@@ -224,9 +226,8 @@ impl PeerRequest {
                 })
             }
             RequestHeader::Vote { trial: pre_vote, vote, last, transfer } => {
-                let mut request = VoteRequest::new(vote.into(), last.map(LogId::from));
-                request.leadership_transfer = transfer;
-                Self::Vote { pre_vote, request }
+                let request = VoteRequest::new(vote.into(), last.map(LogId::from));
+                Self::Vote { pre_vote, is_transfer: transfer, request }
             }
             RequestHeader::Forward => {
                 let entry = decode_entry(rest).map_err(|error| error.to_string())?;
@@ -258,12 +259,12 @@ impl PeerRequest {
 impl PeerResponse {
     pub(crate) fn encode(&self) -> Vec<u8> {
         codec::encode(&match self {
-            Self::Append(AppendEntriesResponse::Success) => ResponseHeader::Appended,
-            Self::Append(AppendEntriesResponse::PartialSuccess(upto)) => {
+            Self::Append(AppendResponse::Success) => ResponseHeader::Appended,
+            Self::Append(AppendResponse::PartialSuccess(upto)) => {
                 ResponseHeader::AppendedUpTo(upto.map(StoredLogId::from))
             }
-            Self::Append(AppendEntriesResponse::Conflict) => ResponseHeader::Conflict,
-            Self::Append(AppendEntriesResponse::HigherVote(vote)) => {
+            Self::Append(AppendResponse::Conflict) => ResponseHeader::Conflict,
+            Self::Append(AppendResponse::HigherVote(vote)) => {
                 ResponseHeader::HigherVote(vote.into())
             }
             Self::Vote(response) => ResponseHeader::Vote {
@@ -287,13 +288,13 @@ impl PeerResponse {
 
     pub(crate) fn decode(bytes: &[u8]) -> Result<Self, String> {
         Ok(match codec::decode::<ResponseHeader>(bytes)? {
-            ResponseHeader::Appended => Self::Append(AppendEntriesResponse::Success),
+            ResponseHeader::Appended => Self::Append(AppendResponse::Success),
             ResponseHeader::AppendedUpTo(upto) => {
-                Self::Append(AppendEntriesResponse::PartialSuccess(upto.map(LogId::from)))
+                Self::Append(AppendResponse::PartialSuccess(upto.map(LogId::from)))
             }
-            ResponseHeader::Conflict => Self::Append(AppendEntriesResponse::Conflict),
+            ResponseHeader::Conflict => Self::Append(AppendResponse::Conflict),
             ResponseHeader::HigherVote(vote) => {
-                Self::Append(AppendEntriesResponse::HigherVote(vote.into()))
+                Self::Append(AppendResponse::HigherVote(vote.into()))
             }
             ResponseHeader::Vote { vote, granted, last } => {
                 Self::Vote(VoteResponse::new(Vote::from(vote), last.map(LogId::from), granted))

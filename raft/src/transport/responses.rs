@@ -87,12 +87,6 @@ impl<W: AsyncWrite + Unpin, F: Future<Output = Deferrable>> Responses<W, F> {
         Ok(())
     }
 
-    /// Completes the pending requests of a broken connection, because calls into openraft must not be cancelled
-    /// (`consensus/detached.rs`).
-    pub(crate) async fn abandon(&mut self) {
-        while self.pending.next().await.is_some() {}
-    }
-
     /// Sends a response now, after any that was deferred.
     pub(crate) async fn send(&mut self, response: &PeerResponse) -> io::Result<()> {
         (self.has_deferred, self.silent_since) = (false, Instant::now());
