@@ -1,4 +1,7 @@
 //! The consensus API used by the rest of the server: submitting commands, reading state and inspecting the cluster.
+//!
+//! Futures are boxed, because every calling crate would compile an `async fn` again, with the parts of openraft that it
+//! uses.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -40,7 +43,6 @@ impl Cluster {
     /// Opens the data directory, recovers, finds or becomes the leader, and announces this process. The effect feed
     /// starts with that announcement, after all earlier entries.
     pub fn start(config: NodeConfig) -> BoxFuture<'static, Result<(Self, EffectFeed), StartError>> {
-        // Boxed because an `async fn` would be compiled, together with all of openraft, in every calling crate.
         Box::pin(async move {
             let (node, gate) = RaftNode::start(&config).await?;
             Self::join(config, node, &gate).await
@@ -128,17 +130,25 @@ impl Cluster {
         &self,
         read: impl FnOnce(&Machine, &dyn Records) -> T,
     ) -> Result<Stamped<T>, ProposeError> {
-        // Run on the consensus runtime, whose timers openraft uses.
-        let confirmed = self.0.handle.spawn(self.0.freshness.clone().check());
-        let abort = confirmed.abort_handle();
-        match tokio::time::timeout(self.0.propose_deadline, confirmed).await {
-            Ok(Ok(true)) => Ok(self.read(read)),
-            Ok(Ok(false) | Err(_)) => Err(ProposeError::Stopped),
-            Err(_) => {
-                abort.abort();
-                Err(ProposeError::Busy)
+        self.catch_up().await?;
+        Ok(self.read(read))
+    }
+
+    /// Waits until this node has applied everything that any node has acknowledged.
+    fn catch_up(&self) -> BoxFuture<'_, Result<(), ProposeError>> {
+        Box::pin(async move {
+            // Run on the consensus runtime, whose timers openraft uses.
+            let confirmed = self.0.handle.spawn(self.0.freshness.clone().check());
+            let abort = confirmed.abort_handle();
+            match tokio::time::timeout(self.0.propose_deadline, confirmed).await {
+                Ok(Ok(true)) => Ok(()),
+                Ok(Ok(false) | Err(_)) => Err(ProposeError::Stopped),
+                Err(_) => {
+                    abort.abort();
+                    Err(ProposeError::Busy)
+                }
             }
-        }
+        })
     }
 
     /// Returns the maximum staleness of this node's state: everything acknowledged by any node longer ago is applied
@@ -156,19 +166,21 @@ impl Cluster {
 
     /// Waits until every node that may consider its state fresh has applied this index, which this node must already
     /// have applied. Returns `false` if a live node does not confirm within `timeout`.
-    pub async fn applied_everywhere(&self, index: u64, timeout: Duration) -> bool {
-        let mut nodes = self.0.shared_state.liveness().possibly_fresh(environment::now());
-        nodes.retain(|(node, _)| *node != self.node());
-        let peers = self.0.peers.clone();
-        let waiting = async move {
-            let confirmations = nodes.into_iter().map(async |(node, fresh_for)| {
-                let timeout = fresh_for.map_or(timeout, |fresh_for| fresh_for.min(timeout));
-                wait_until_applied(peers.as_ref(), node, index, timeout).await
-                    || fresh_for.is_some()
-            });
-            !join_all(confirmations).await.contains(&false)
-        };
-        self.0.handle.spawn(waiting).await.unwrap_or(false)
+    pub fn applied_everywhere(&self, index: u64, timeout: Duration) -> BoxFuture<'_, bool> {
+        Box::pin(async move {
+            let mut nodes = self.0.shared_state.liveness().possibly_fresh(environment::now());
+            nodes.retain(|(node, _)| *node != self.node());
+            let peers = self.0.peers.clone();
+            let waiting = async move {
+                let confirmations = nodes.into_iter().map(async |(node, fresh_for)| {
+                    let timeout = fresh_for.map_or(timeout, |fresh_for| fresh_for.min(timeout));
+                    wait_until_applied(peers.as_ref(), node, index, timeout).await
+                        || fresh_for.is_some()
+                });
+                !join_all(confirmations).await.contains(&false)
+            };
+            self.0.handle.spawn(waiting).await.unwrap_or(false)
+        })
     }
 
     /// Registers the listener for notices that other nodes send with [`Self::send_notice`]. Returns `false` if one is
@@ -186,20 +198,22 @@ impl Cluster {
 
     /// Sends a notice to these nodes concurrently, bypassing the Raft log, and returns the replies received within
     /// `timeout`. Delivery is not guaranteed, and a node that did not reply may still have received it.
-    pub async fn send_notice(
+    pub fn send_notice(
         &self,
         to: Vec<NodeId>,
         notice: Vec<u8>,
         timeout: Duration,
-    ) -> BTreeMap<NodeId, Vec<u8>> {
-        let node = self.0.clone();
-        let sending = async move {
-            match &node.peers {
-                Some(peers) => node.notices.broadcast(peers, &to, &notice, timeout).await,
-                None => BTreeMap::new(),
-            }
-        };
-        self.0.handle.spawn(sending).await.unwrap_or_default()
+    ) -> BoxFuture<'_, BTreeMap<NodeId, Vec<u8>>> {
+        Box::pin(async move {
+            let node = self.0.clone();
+            let sending = async move {
+                match &node.peers {
+                    Some(peers) => node.notices.broadcast(peers, &to, &notice, timeout).await,
+                    None => BTreeMap::new(),
+                }
+            };
+            self.0.handle.spawn(sending).await.unwrap_or_default()
+        })
     }
 
     /// Returns the cluster's unique id, generated randomly when the cluster was formed.
@@ -235,12 +249,14 @@ impl Cluster {
 
     /// Transfers leadership to another node if this one is the leader. Returns the new leader, or `None` if no other
     /// node leads within `timeout`.
-    pub async fn transfer_leadership(&self, timeout: Duration) -> Option<NodeId> {
-        let (raft, own) = (self.0.raft.clone(), self.node().0);
-        let transferring =
-            async move { failover::transfer_leadership(&raft, own, None, timeout).await };
-        // Run on the consensus runtime, whose timers openraft uses.
-        self.0.handle.spawn(transferring).await.ok().flatten().map(NodeId)
+    pub fn transfer_leadership(&self, timeout: Duration) -> BoxFuture<'_, Option<NodeId>> {
+        Box::pin(async move {
+            let (raft, own) = (self.0.raft.clone(), self.node().0);
+            let transferring =
+                async move { failover::transfer_leadership(&raft, own, None, timeout).await };
+            // Run on the consensus runtime, whose timers openraft uses.
+            self.0.handle.spawn(transferring).await.ok().flatten().map(NodeId)
+        })
     }
 
     /// Announces that this process is about to stop. It stops coordinating battles but otherwise keeps working. Returns
@@ -272,17 +288,17 @@ impl Cluster {
     }
 
     /// Changes the membership through the current leader, with a timeout.
-    pub async fn change(
+    pub fn change(
         &self,
         change: MembershipChange,
         timeout: Duration,
-    ) -> Result<ChangeApplied, ChangeError> {
-        self.0.change(change, timeout).await
+    ) -> BoxFuture<'_, Result<ChangeApplied, ChangeError>> {
+        Box::pin(self.0.change(change, timeout))
     }
 
     /// Returns the cluster's members as seen by the leader, or else by this node.
-    pub async fn members(&self) -> MembersView {
-        self.0.members().await
+    pub fn members(&self) -> BoxFuture<'_, MembersView> {
+        Box::pin(self.0.members())
     }
 
     /// Returns the cluster's members as seen by this node, without waiting.
@@ -301,32 +317,34 @@ impl Cluster {
     }
 
     /// Raises the feature level to the highest that this build supports, and returns the resulting active level.
-    pub async fn upgrade(&self) -> Result<u32, UpgradeError> {
-        self.0.upgrade().await
+    pub fn upgrade(&self) -> BoxFuture<'_, Result<u32, UpgradeError>> {
+        Box::pin(self.0.upgrade())
     }
 
     /// Makes this the pack for new battles.
-    pub async fn activate_pack(&self, pack: PackRef) -> Result<(), UpgradeError> {
-        self.0.activate_pack(pack).await
+    pub fn activate_pack(&self, pack: PackRef) -> BoxFuture<'_, Result<(), UpgradeError>> {
+        Box::pin(self.0.activate_pack(pack))
     }
 
     /// Starts a backup of everything that this node has applied.
-    pub async fn backup(&self) -> Result<Backup, BackupError> {
-        Backup::start(self.0.clone()).await
+    pub fn backup(&self) -> BoxFuture<'_, Result<Backup, BackupError>> {
+        Box::pin(Backup::start(self.0.clone()))
     }
 
     /// Removes from this node's data directory everything that was deleted by the entries applied so far. This purges
     /// the Raft log and rewrites the records' files that contain deleted data.
-    pub async fn scrub(&self) -> Result<(), ScrubError> {
-        let applied = self.read(|_, _| ()).index;
-        // Run on the consensus runtime, whose timers openraft uses.
-        let scrubbing = self.0.handle.spawn(self.0.clone().scrub(applied));
-        scrubbing.await.unwrap_or(Err(ScrubError::Stopped))
+    pub fn scrub(&self) -> BoxFuture<'_, Result<(), ScrubError>> {
+        Box::pin(async move {
+            let applied = self.read(|_, _| ()).index;
+            // Run on the consensus runtime, whose timers openraft uses.
+            let scrubbing = self.0.handle.spawn(self.0.clone().scrub(applied));
+            scrubbing.await.unwrap_or(Err(ScrubError::Stopped))
+        })
     }
 
     /// Returns the time since this data directory's last complete scrub, if it had one.
-    pub async fn time_since_scrub(&self) -> Result<Option<Duration>, ScrubError> {
-        self.0.time_since_scrub().await
+    pub fn time_since_scrub(&self) -> BoxFuture<'_, Result<Option<Duration>, ScrubError>> {
+        Box::pin(self.0.time_since_scrub())
     }
 
     /// Waits until the node has stopped and returns the reason. Unless the stop was requested, the process must exit
@@ -338,8 +356,8 @@ impl Cluster {
     }
 
     /// Shuts the node down gracefully and flushes queued writes. The data directory can be reopened once this returns.
-    pub async fn shutdown(&self) {
-        self.0.shutdown().await;
+    pub fn shutdown(&self) -> BoxFuture<'_, ()> {
+        Box::pin(self.0.shutdown())
     }
 }
 

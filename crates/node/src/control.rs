@@ -21,6 +21,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use axum::Router;
+use futures::future::BoxFuture;
 use rustix::process::geteuid;
 use serverv2_gateway::net::LocalConnections;
 use serverv2_raft::log_limited;
@@ -126,30 +127,35 @@ impl ControlSocket {
     /// Accepts connections for as long as the future is polled, and serves each with the latest routes. Connections
     /// outlive the future, until [`ControlConnections::close_all`]: a client detects the exit of this process by its
     /// connection closing.
-    pub async fn serve(
+    pub fn serve(
         self,
         routes: watch::Receiver<Router>,
         ControlConnections { permits, shutdown }: ControlConnections,
-    ) {
-        let connections =
-            LocalConnections::with_write_timeout(CLIENTS_MAX, Some(IDLE_TIMEOUT), STALL_TIMEOUT);
-        loop {
-            let Ok(permit) = permits.clone().acquire_owned().await else { return };
-            match self.listener.accept().await {
-                Ok((stream, _)) => {
-                    let (routes, connections) = (routes.borrow().clone(), connections.clone());
-                    let shutdown = shutdown.clone();
-                    tokio::spawn(async move {
-                        serve_connection(stream, routes, connections, shutdown).await;
-                        drop(permit);
-                    });
-                }
-                Err(error) => {
-                    log_limited!(warn, error; %error, "failed to accept a control connection");
-                    sleep(ACCEPT_RETRY_DELAY).await;
+    ) -> BoxFuture<'static, ()> {
+        Box::pin(async move {
+            let connections = LocalConnections::with_write_timeout(
+                CLIENTS_MAX,
+                Some(IDLE_TIMEOUT),
+                STALL_TIMEOUT,
+            );
+            loop {
+                let Ok(permit) = permits.clone().acquire_owned().await else { return };
+                match self.listener.accept().await {
+                    Ok((stream, _)) => {
+                        let (routes, connections) = (routes.borrow().clone(), connections.clone());
+                        let shutdown = shutdown.clone();
+                        tokio::spawn(async move {
+                            serve_connection(stream, routes, connections, shutdown).await;
+                            drop(permit);
+                        });
+                    }
+                    Err(error) => {
+                        log_limited!(warn, error; %error, "failed to accept a control connection");
+                        sleep(ACCEPT_RETRY_DELAY).await;
+                    }
                 }
             }
-        }
+        })
     }
 }
 

@@ -233,40 +233,42 @@ pub struct OpenedAccounts {
 }
 
 /// Opens the configured backend and records it in the Raft log as the cluster's backend.
-pub async fn open(
-    cluster: &Cluster,
-    settings: &DatabaseSettings,
+pub fn open<'a>(
+    cluster: &'a Cluster,
+    settings: &'a DatabaseSettings,
     codes: Arc<CodeKey>,
-) -> Result<OpenedAccounts, OpenAccountsError> {
-    let (recorded, players) = cluster
-        .read(|machine, records| (machine.accounts_location(), records.player_count()))
-        .value;
-    let Some(target) = &settings.target else {
-        record_backend(cluster, AccountsLocation::Cluster).await?;
-        let accounts = Arc::new(EmbeddedAccounts::new(cluster.clone(), codes));
-        return Ok(OpenedAccounts { accounts, database: None });
-    };
-    // Check before anything is created in the database.
-    if recorded == Some(AccountsLocation::Cluster) || (recorded.is_none() && players > 0) {
-        return Err(OpenAccountsError::BackendMismatch(DATABASE_URL_UNEXPECTED));
-    }
-    let expected = match recorded {
-        Some(AccountsLocation::Database(id)) => Some(id),
-        Some(AccountsLocation::Cluster) | None => None,
-    };
-    let database = PostgresAccounts::open(
-        cluster.clone(),
-        target.clone(),
-        settings.connections_max,
-        codes,
-        expected,
-    )
-    .await?;
-    if let Some(id) = database.id() {
-        record_backend(cluster, AccountsLocation::Database(id)).await?;
-    }
-    let connections = Some(database.connections());
-    Ok(OpenedAccounts { accounts: Arc::new(database), database: connections })
+) -> BoxFuture<'a, Result<OpenedAccounts, OpenAccountsError>> {
+    Box::pin(async move {
+        let (recorded, players) = cluster
+            .read(|machine, records| (machine.accounts_location(), records.player_count()))
+            .value;
+        let Some(target) = &settings.target else {
+            record_backend(cluster, AccountsLocation::Cluster).await?;
+            let accounts = Arc::new(EmbeddedAccounts::new(cluster.clone(), codes));
+            return Ok(OpenedAccounts { accounts, database: None });
+        };
+        // Check before anything is created in the database.
+        if recorded == Some(AccountsLocation::Cluster) || (recorded.is_none() && players > 0) {
+            return Err(OpenAccountsError::BackendMismatch(DATABASE_URL_UNEXPECTED));
+        }
+        let expected = match recorded {
+            Some(AccountsLocation::Database(id)) => Some(id),
+            Some(AccountsLocation::Cluster) | None => None,
+        };
+        let database = PostgresAccounts::open(
+            cluster.clone(),
+            target.clone(),
+            settings.connections_max,
+            codes,
+            expected,
+        )
+        .await?;
+        if let Some(id) = database.id() {
+            record_backend(cluster, AccountsLocation::Database(id)).await?;
+        }
+        let connections = Some(database.connections());
+        Ok(OpenedAccounts { accounts: Arc::new(database), database: connections })
+    })
 }
 
 async fn record_backend(

@@ -2,9 +2,11 @@
 //!
 //! The library's own deserializer allocates memory for the claimed length, so corrupt input would abort the process.
 
-use std::collections::BTreeMap;
+use std::fmt;
+use std::marker::PhantomData;
 
 use imbl::OrdMap;
+use serde::de::{MapAccess, Visitor};
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
 pub(crate) fn serialize<K: Ord + Serialize, V: Serialize, S: Serializer>(
@@ -23,7 +25,29 @@ where
     V: Clone + Deserialize<'de>,
     D: Deserializer<'de>,
 {
-    Ok(BTreeMap::<K, V>::deserialize(deserializer)?.into_iter().collect())
+    deserializer.deserialize_map(MapVisitor(PhantomData))
+}
+
+struct MapVisitor<K, V>(PhantomData<(K, V)>);
+
+impl<'de, K, V> Visitor<'de> for MapVisitor<K, V>
+where
+    K: Ord + Clone + Deserialize<'de>,
+    V: Clone + Deserialize<'de>,
+{
+    type Value = OrdMap<K, V>;
+
+    fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("a map")
+    }
+
+    fn visit_map<A: MapAccess<'de>>(self, mut entries: A) -> Result<Self::Value, A::Error> {
+        let mut map = OrdMap::new();
+        while let Some((key, value)) = entries.next_entry()? {
+            map.insert(key, value);
+        }
+        Ok(map)
+    }
 }
 
 pub(crate) trait Retain<K, V> {

@@ -1,7 +1,9 @@
 //! Access to the replicated state through this node: proposals and local reads.
 
+use std::fmt::Display;
 use std::time::Duration;
 
+use futures::future::BoxFuture;
 use serverv2_machine::limits::REPLIES_PER_NODE_MAX;
 use serverv2_machine::{
     Command, FIRST_LEVEL, Machine, Records, Rejection, Request, RequestId, ScopedKey,
@@ -40,25 +42,27 @@ impl RaftNode {
     }
 
     /// Proposes a command and waits until it is applied locally or the deadline passes.
-    pub(crate) async fn submit_with_deadline(
+    pub(crate) fn submit_with_deadline(
         &self,
         deadline: Instant,
         request: RequestId,
         command: Command,
         key: Option<ScopedKey>,
-    ) -> Result<CommandOutcome, ProposeError> {
-        let started_at = Instant::now();
-        let outcome = self.submit_inner(deadline, request, command, key).await;
-        self.counters.record_proposal(&outcome, started_at.elapsed());
-        match &outcome {
-            Ok(CommandOutcome { index, .. }) => {
-                tracing::debug!(request.id = %request, raft.index = index, "proposal applied locally");
+    ) -> BoxFuture<'_, Result<CommandOutcome, ProposeError>> {
+        Box::pin(async move {
+            let started_at = Instant::now();
+            let outcome = self.submit_inner(deadline, request, command, key).await;
+            self.counters.record_proposal(&outcome, started_at.elapsed());
+            match &outcome {
+                Ok(CommandOutcome { index, .. }) => {
+                    tracing::debug!(request.id = %request, raft.index = index, "proposal applied locally");
+                }
+                Err(error) => {
+                    tracing::debug!(request.id = %request, %error, "proposal failed");
+                }
             }
-            Err(error) => {
-                tracing::debug!(request.id = %request, %error, "proposal failed");
-            }
-        }
-        outcome
+            outcome
+        })
     }
 
     async fn submit_inner(
@@ -123,11 +127,7 @@ impl RaftNode {
             self.submit(self.requests.next(), request.into(), key).await?;
         match R::Reply::try_from(outcome?) {
             Ok(reply) => Ok(Committed { index, reply }),
-            Err(error) => {
-                // Only reachable if a client reuses its own id for two different commands.
-                crate::log_limited!(error, error; %error, "reply has an unexpected type");
-                Err(ProposeError::Unknown)
-            }
+            Err(error) => Err(unexpected_reply(&error)),
         }
     }
 
@@ -149,4 +149,10 @@ impl RaftNode {
             }
         }
     }
+}
+
+/// Reports a reply of the wrong type, which happens only if a client reuses its own id for two different commands.
+fn unexpected_reply(error: &dyn Display) -> ProposeError {
+    crate::log_limited!(error, error; %error, "reply has an unexpected type");
+    ProposeError::Unknown
 }

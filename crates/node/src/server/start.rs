@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures::future::BoxFuture;
 use serverv2_config::{MailProvider, Mode, Settings};
 use serverv2_gateway::announce::Announcer;
 use serverv2_gateway::health::{
@@ -58,7 +59,16 @@ pub enum ServerStartError {
 
 /// Recovers this node's Raft log and assembles the components. Returns once this process has been announced in the Raft
 /// log; nothing can be read or proposed before that.
-pub async fn start(
+pub fn start(
+    settings: Settings,
+    prepared: Prepared,
+    readiness: Arc<LocalReadiness>,
+    connections: Arc<LocalConnections>,
+) -> BoxFuture<'static, Result<Arc<App>, ServerStartError>> {
+    Box::pin(assemble(settings, prepared, readiness, connections))
+}
+
+async fn assemble(
     settings: Settings,
     prepared: Prepared,
     readiness: Arc<LocalReadiness>,

@@ -8,6 +8,7 @@ use std::collections::HashSet;
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures::future::BoxFuture;
 use serverv2_base::system::random;
 use serverv2_machine::{
     EXPIRY_LEVEL, ExpireGuests, ExpiryStep, PlayerId, RecordVisit, Rejection, ReportsView,
@@ -53,14 +54,20 @@ pub async fn record_visit(cluster: &Cluster, accounts: &dyn Accounts, player: Pl
 }
 
 /// Runs for as long as the process. Only the leader expires guests, and its `period_ms` applies to the cluster.
-pub async fn run(cluster: Cluster, database: Option<Arc<Database>>, period_ms: Option<u64>) {
-    let mut expiry = Expiry { cluster, database, scan: None, last_scan: None };
-    loop {
-        sleep(CHECK_INTERVAL).await;
-        if let Err(error) = Box::pin(expiry.tick(period_ms)).await {
-            debug!(%error, "failed to expire guests; will retry");
+pub fn run(
+    cluster: Cluster,
+    database: Option<Arc<Database>>,
+    period_ms: Option<u64>,
+) -> BoxFuture<'static, ()> {
+    Box::pin(async move {
+        let mut expiry = Expiry { cluster, database, scan: None, last_scan: None };
+        loop {
+            sleep(CHECK_INTERVAL).await;
+            if let Err(error) = Box::pin(expiry.tick(period_ms)).await {
+                debug!(%error, "failed to expire guests; will retry");
+            }
         }
-    }
+    })
 }
 
 struct Expiry {

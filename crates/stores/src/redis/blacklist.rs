@@ -14,6 +14,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
+use futures::future::BoxFuture;
 use futures::future::try_join_all;
 use parking_lot::Mutex;
 use redis::cmd;
@@ -145,40 +146,47 @@ impl Blacklist {
     }
 
     /// Rewrites all revocations whenever some may be missing from Redis.
-    pub async fn run_sync(self: Arc<Self>, cluster: Cluster, mirror: Arc<Mirror>) {
-        let mut written: Option<((u64, u64), Instant)> = None;
-        let mut ticker = interval(CHECK_INTERVAL);
-        loop {
-            ticker.tick().await;
-            let status = self.redis.status();
-            let is_leader = cluster.status().is_leader;
-            // Changes whenever Redis may have lost data. The mirror detects a flush even if the connection stays up.
-            let generation = (status.connection, mirror.projections());
-            let is_current = written.is_some_and(|(written_generation, written_at)| {
-                written_generation == generation && written_at.elapsed() < REWRITE_INTERVAL
-            });
-            if !is_leader {
-                written = None;
-            }
-            let is_due = (is_leader && !is_current) || self.write_failed.load(Ordering::Relaxed);
-            if !status.up || !is_due {
-                continue;
-            }
-            // Clear the flag first, so that a write that fails in the meantime sets it again.
-            self.write_failed.store(false, Ordering::Relaxed);
-            match self.write_all(&cluster).await {
-                Ok(count) => {
-                    if count > 0 {
-                        info!(revocations = count, "wrote the full blacklist to Redis");
+    pub fn run_sync(
+        self: Arc<Self>,
+        cluster: Cluster,
+        mirror: Arc<Mirror>,
+    ) -> BoxFuture<'static, ()> {
+        Box::pin(async move {
+            let mut written: Option<((u64, u64), Instant)> = None;
+            let mut ticker = interval(CHECK_INTERVAL);
+            loop {
+                ticker.tick().await;
+                let status = self.redis.status();
+                let is_leader = cluster.status().is_leader;
+                // Changes whenever Redis may have lost data. The mirror detects a flush even if the connection stays up.
+                let generation = (status.connection, mirror.projections());
+                let is_current = written.is_some_and(|(written_generation, written_at)| {
+                    written_generation == generation && written_at.elapsed() < REWRITE_INTERVAL
+                });
+                if !is_leader {
+                    written = None;
+                }
+                let is_due =
+                    (is_leader && !is_current) || self.write_failed.load(Ordering::Relaxed);
+                if !status.up || !is_due {
+                    continue;
+                }
+                // Clear the flag first, so that a write that fails in the meantime sets it again.
+                self.write_failed.store(false, Ordering::Relaxed);
+                match self.write_all(&cluster).await {
+                    Ok(count) => {
+                        if count > 0 {
+                            info!(revocations = count, "wrote the full blacklist to Redis");
+                        }
+                        written = is_leader.then(|| (generation, Instant::now()));
                     }
-                    written = is_leader.then(|| (generation, Instant::now()));
-                }
-                Err(error) => {
-                    debug!(%error, "failed to write the blacklist");
-                    self.write_failed.store(true, Ordering::Relaxed);
+                    Err(error) => {
+                        debug!(%error, "failed to write the blacklist");
+                        self.write_failed.store(true, Ordering::Relaxed);
+                    }
                 }
             }
-        }
+        })
     }
 
     async fn write_all(&self, cluster: &Cluster) -> Result<usize, RedisError> {

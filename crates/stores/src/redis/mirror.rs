@@ -27,6 +27,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
+use futures::future::BoxFuture;
 use parking_lot::Mutex;
 use redis::cmd;
 use serverv2_raft::{Cluster, log_limited};
@@ -109,32 +110,34 @@ pub struct Mirror {
 
 impl Mirror {
     /// Creates a mirror in this Redis. Fails if Redis responds in time and contains another cluster's mirror.
-    pub async fn new(
+    pub fn new(
         redis: Redis,
         cluster: Cluster,
         settings: MirrorSettings,
-    ) -> Result<Arc<Self>, ForeignMirror> {
-        let id = format!("{:032x}", cluster.id().unwrap_or_default());
-        if !settings.takeover && is_foreign(&redis, &id).await {
-            return Err(ForeignMirror);
-        }
-        let names = MirrorNames {
-            prefix: redis.prefix().to_owned(),
-            me: cluster.node(),
-            instance: settings.instance.clone(),
-        };
-        let metrics = MirrorMetrics::default();
-        Ok(Arc::new(Self {
-            redis,
-            cluster,
-            id,
-            dirty: Arc::default(),
-            settings,
-            names,
-            metrics,
-            is_writer: AtomicBool::new(false),
-            writing_since: Mutex::default(),
-        }))
+    ) -> BoxFuture<'static, Result<Arc<Self>, ForeignMirror>> {
+        Box::pin(async move {
+            let id = format!("{:032x}", cluster.id().unwrap_or_default());
+            if !settings.takeover && is_foreign(&redis, &id).await {
+                return Err(ForeignMirror);
+            }
+            let names = MirrorNames {
+                prefix: redis.prefix().to_owned(),
+                me: cluster.node(),
+                instance: settings.instance.clone(),
+            };
+            let metrics = MirrorMetrics::default();
+            Ok(Arc::new(Self {
+                redis,
+                cluster,
+                id,
+                dirty: Arc::default(),
+                settings,
+                names,
+                metrics,
+                is_writer: AtomicBool::new(false),
+                writing_since: Mutex::default(),
+            }))
+        })
     }
 
     /// Returns the dirty set, which must be notified of every effect.

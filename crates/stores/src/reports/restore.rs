@@ -6,6 +6,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures::future::BoxFuture;
 use serverv2_machine::limits::RESTORED_MAX;
 use serverv2_machine::{
     AdvanceRestore, CorrespondenceView, RatingsView, RestoreStage, RestoreStep, RoomId,
@@ -26,18 +27,23 @@ fn stage(cluster: &Cluster) -> Option<RestoreStage> {
 }
 
 /// Waits until a restore has been reconciled, so that no battle is played twice, and does the rest in the background.
-pub async fn complete(cluster: Cluster, database: Option<Arc<PostgresReports>>) {
-    while stage(&cluster) == Some(RestoreStage::Reconcile) {
-        advance(&cluster, database.as_deref(), RestoreStage::Reconcile).await;
-    }
-    tokio::spawn(async move {
-        loop {
-            match stage(&cluster).filter(|_| cluster.status().is_leader) {
-                Some(stage) => advance(&cluster, database.as_deref(), stage).await,
-                None => sleep(INTERVAL).await,
-            }
+pub fn complete(
+    cluster: Cluster,
+    database: Option<Arc<PostgresReports>>,
+) -> BoxFuture<'static, ()> {
+    Box::pin(async move {
+        while stage(&cluster) == Some(RestoreStage::Reconcile) {
+            advance(&cluster, database.as_deref(), RestoreStage::Reconcile).await;
         }
-    });
+        tokio::spawn(async move {
+            loop {
+                match stage(&cluster).filter(|_| cluster.status().is_leader) {
+                    Some(stage) => advance(&cluster, database.as_deref(), stage).await,
+                    None => sleep(INTERVAL).await,
+                }
+            }
+        });
+    })
 }
 
 async fn advance(cluster: &Cluster, database: Option<&PostgresReports>, stage: RestoreStage) {

@@ -6,6 +6,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures::future::BoxFuture;
 use serverv2_base::system::random;
 use serverv2_config::Retention;
 use serverv2_machine::limits::REPORTS_SWEPT_MAX;
@@ -43,41 +44,47 @@ pub async fn sync_reports_enabled(cluster: &Cluster, enabled: bool) {
 }
 
 /// Runs until the node stops. Only the leader sweeps.
-pub async fn run(cluster: Cluster, database: Option<Arc<PostgresReports>>, retention: Retention) {
-    tokio::spawn(super::scrubber::run(cluster.clone(), retention));
-    let mut last_sweep: Option<Instant> = None;
-    loop {
-        sleep(CHECK_INTERVAL).await;
-        if !cluster.status().is_leader {
-            last_sweep = None;
-            continue;
-        }
-        sync_reports_enabled(&cluster, retention.enabled).await;
-        if last_sweep.is_some_and(|at| at.elapsed() < sweep_period(retention)) {
-            continue;
-        }
-        match sweep(&cluster, retention).await {
-            Ok(()) => {}
-            Err(ProposeError::Stopped) => return,
-            Err(error) => {
-                debug!(%error, "failed to sweep reports; will retry");
+pub fn run(
+    cluster: Cluster,
+    database: Option<Arc<PostgresReports>>,
+    retention: Retention,
+) -> BoxFuture<'static, ()> {
+    Box::pin(async move {
+        tokio::spawn(super::scrubber::run(cluster.clone(), retention));
+        let mut last_sweep: Option<Instant> = None;
+        loop {
+            sleep(CHECK_INTERVAL).await;
+            if !cluster.status().is_leader {
+                last_sweep = None;
                 continue;
             }
-        }
-        if let Some(database) = database.as_ref().filter(|_| retention.enabled) {
-            match database.sweep(retention).await {
-                Ok(Some((closed, deleted))) => log_sweep(closed, deleted),
-                Ok(None) => continue,
-                // The cause has already been logged.
-                Err(StoreError::Failed) => {}
+            sync_reports_enabled(&cluster, retention.enabled).await;
+            if last_sweep.is_some_and(|at| at.elapsed() < sweep_period(retention)) {
+                continue;
+            }
+            match sweep(&cluster, retention).await {
+                Ok(()) => {}
+                Err(ProposeError::Stopped) => return,
                 Err(error) => {
-                    debug!(%error, "failed to sweep reports in the database; will retry");
+                    debug!(%error, "failed to sweep reports; will retry");
                     continue;
                 }
             }
+            if let Some(database) = database.as_ref().filter(|_| retention.enabled) {
+                match database.sweep(retention).await {
+                    Ok(Some((closed, deleted))) => log_sweep(closed, deleted),
+                    Ok(None) => continue,
+                    // The cause has already been logged.
+                    Err(StoreError::Failed) => {}
+                    Err(error) => {
+                        debug!(%error, "failed to sweep reports in the database; will retry");
+                        continue;
+                    }
+                }
+            }
+            last_sweep = Some(Instant::now());
         }
-        last_sweep = Some(Instant::now());
-    }
+    })
 }
 
 async fn sweep(cluster: &Cluster, retention: Retention) -> Result<(), ProposeError> {

@@ -3,6 +3,7 @@
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
+use futures::future::BoxFuture;
 use parking_lot::Mutex;
 use serverv2_config::addresses::postgres::{PostgresHost, PostgresTarget, SslMode};
 use tokio::sync::oneshot;
@@ -54,36 +55,38 @@ impl PgConnector {
     }
 
     /// Opens a connection. Host names are resolved again each time, because their addresses may have changed.
-    pub(super) async fn connect(&self) -> Result<PgConnection, QueryError> {
-        let count = self.target.hosts.len();
-        if count == 1 {
-            return self.connect_to(&self.target.hosts[0], self.target.must_write).await;
-        }
-        let (first, mut read_only_host, mut problem) =
-            (self.last_host.load(Ordering::Relaxed), None, None);
-        for index in (first..first + count).map(|index| index % count) {
-            let connecting = self.connect_to(&self.target.hosts[index], true);
-            match timeout(HOST_TIMEOUT, connecting).await.unwrap_or(Err(QueryError::Timeout)) {
-                Ok(connection) => {
-                    self.last_host.store(index, Ordering::Relaxed);
-                    return Ok(connection);
-                }
-                Err(QueryError::Connect(error)) if is_read_only(&error) => {
-                    read_only_host.get_or_insert(index);
-                    problem = Some(QueryError::Connect(error));
-                }
-                Err(other) => {
-                    problem.get_or_insert(other);
+    pub(super) fn connect(&self) -> BoxFuture<'_, Result<PgConnection, QueryError>> {
+        Box::pin(async move {
+            let count = self.target.hosts.len();
+            if count == 1 {
+                return self.connect_to(&self.target.hosts[0], self.target.must_write).await;
+            }
+            let (first, mut read_only_host, mut problem) =
+                (self.last_host.load(Ordering::Relaxed), None, None);
+            for index in (first..first + count).map(|index| index % count) {
+                let connecting = self.connect_to(&self.target.hosts[index], true);
+                match timeout(HOST_TIMEOUT, connecting).await.unwrap_or(Err(QueryError::Timeout)) {
+                    Ok(connection) => {
+                        self.last_host.store(index, Ordering::Relaxed);
+                        return Ok(connection);
+                    }
+                    Err(QueryError::Connect(error)) if is_read_only(&error) => {
+                        read_only_host.get_or_insert(index);
+                        problem = Some(QueryError::Connect(error));
+                    }
+                    Err(other) => {
+                        problem.get_or_insert(other);
+                    }
                 }
             }
-        }
-        match read_only_host {
-            // Fall back to a read-only server, so that reads still work.
-            Some(index) if !self.target.must_write => {
-                self.connect_to(&self.target.hosts[index], false).await
+            match read_only_host {
+                // Fall back to a read-only server, so that reads still work.
+                Some(index) if !self.target.must_write => {
+                    self.connect_to(&self.target.hosts[index], false).await
+                }
+                _ => Err(problem.unwrap_or(QueryError::Timeout)),
             }
-            _ => Err(problem.unwrap_or(QueryError::Timeout)),
-        }
+        })
     }
 
     async fn connect_to(

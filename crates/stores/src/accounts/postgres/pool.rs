@@ -13,6 +13,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures::future::BoxFuture;
 use parking_lot::Mutex;
 use tokio::sync::{Notify, OwnedSemaphorePermit, Semaphore};
 use tokio::time::{Instant, sleep, sleep_until, timeout, timeout_at};
@@ -91,20 +92,22 @@ impl PgPool {
     }
 
     /// Starts a transaction.
-    pub(crate) async fn begin(self: &Arc<Self>) -> Result<PgTransaction, QueryError> {
-        let deadline = Instant::now() + CONNECTION_TIMEOUT;
-        let permit = timeout_at(deadline, self.permits.clone().acquire_owned()).await;
-        let permit = permit.ok().and_then(Result::ok).ok_or(QueryError::Timeout)?;
-        let connection = match self.idle(deadline).await {
-            Some(connection) => connection,
-            None => self.new_or_returned(deadline).await?,
-        };
-        let pooled = PooledConnection { connection, pool: self.clone(), _permit: permit };
-        Ok(PgTransaction {
-            pooled: Some(pooled),
-            is_in_flight: false,
-            is_broken: false,
-            end_statement: "rollback",
+    pub(crate) fn begin(self: &Arc<Self>) -> BoxFuture<'_, Result<PgTransaction, QueryError>> {
+        Box::pin(async move {
+            let deadline = Instant::now() + CONNECTION_TIMEOUT;
+            let permit = timeout_at(deadline, self.permits.clone().acquire_owned()).await;
+            let permit = permit.ok().and_then(Result::ok).ok_or(QueryError::Timeout)?;
+            let connection = match self.idle(deadline).await {
+                Some(connection) => connection,
+                None => self.new_or_returned(deadline).await?,
+            };
+            let pooled = PooledConnection { connection, pool: self.clone(), _permit: permit };
+            Ok(PgTransaction {
+                pooled: Some(pooled),
+                is_in_flight: false,
+                is_broken: false,
+                end_statement: "rollback",
+            })
         })
     }
 
@@ -246,18 +249,20 @@ pub(crate) struct PgTransaction {
 
 impl PgTransaction {
     /// Runs a query and returns its rows.
-    pub(crate) async fn rows(
-        &mut self,
-        sql: &str,
-        values: &[SqlValue<'_>],
-    ) -> Result<Vec<Row>, QueryError> {
-        let pooled = self.pooled.as_ref().ok_or(QueryError::Timeout)?;
-        let values: Vec<_> = values.iter().map(SqlValue::typed).collect();
-        self.is_in_flight = true;
-        let result = pooled.connection.client.query_typed(sql, &values).await;
-        self.is_in_flight = false;
-        self.is_broken |= result.is_err();
-        Ok(result?)
+    pub(crate) fn rows<'a>(
+        &'a mut self,
+        sql: &'a str,
+        values: &'a [SqlValue<'_>],
+    ) -> BoxFuture<'a, Result<Vec<Row>, QueryError>> {
+        Box::pin(async move {
+            let pooled = self.pooled.as_ref().ok_or(QueryError::Timeout)?;
+            let values: Vec<_> = values.iter().map(SqlValue::typed).collect();
+            self.is_in_flight = true;
+            let result = pooled.connection.client.query_typed(sql, &values).await;
+            self.is_in_flight = false;
+            self.is_broken |= result.is_err();
+            Ok(result?)
+        })
     }
 
     /// Runs a query and returns its first row, if any.
@@ -270,18 +275,20 @@ impl PgTransaction {
     }
 
     /// Executes a statement and returns the number of affected rows.
-    pub(crate) async fn run(
-        &mut self,
-        sql: &str,
-        values: &[SqlValue<'_>],
-    ) -> Result<u64, QueryError> {
-        let pooled = self.pooled.as_ref().ok_or(QueryError::Timeout)?;
-        let values: Vec<_> = values.iter().map(SqlValue::typed).collect();
-        self.is_in_flight = true;
-        let result = pooled.connection.client.execute_typed(sql, &values).await;
-        self.is_in_flight = false;
-        self.is_broken |= result.is_err();
-        Ok(result?)
+    pub(crate) fn run<'a>(
+        &'a mut self,
+        sql: &'a str,
+        values: &'a [SqlValue<'_>],
+    ) -> BoxFuture<'a, Result<u64, QueryError>> {
+        Box::pin(async move {
+            let pooled = self.pooled.as_ref().ok_or(QueryError::Timeout)?;
+            let values: Vec<_> = values.iter().map(SqlValue::typed).collect();
+            self.is_in_flight = true;
+            let result = pooled.connection.client.execute_typed(sql, &values).await;
+            self.is_in_flight = false;
+            self.is_broken |= result.is_err();
+            Ok(result?)
+        })
     }
 
     /// Ends a read-only transaction in the background, without waiting.
