@@ -14,8 +14,6 @@ from pathlib import Path
 
 ROOT = Path(__file__).resolve().parent.parent
 SERVER = "serverv2"
-# Needed while building alone, but their files are in the server: the page of the API's document.
-EMBEDDED = ["utoipa-swagger-ui-vendored"]
 LICENCE_FILE = re.compile(r"(licen[cs]e|copying|copyright|notice|unlicense)", re.IGNORECASE)
 NAMESPACE = uuid.uuid5(uuid.NAMESPACE_URL, SERVER)
 
@@ -39,10 +37,6 @@ def linked(target: str) -> tuple[dict, dict]:
             edges[above[-1]].add(crate)
         edges.setdefault(crate, set())
         above.append(crate)
-    server = next(crate for crate in edges if crate[0] == SERVER)
-    for crate in [crate for crate in known if crate[0] in EMBEDDED]:
-        edges[crate] = set()
-        edges[server].add(crate)
     return {crate: known[crate] for crate in sorted(edges)}, edges
 
 

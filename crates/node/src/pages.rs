@@ -8,4 +8,5 @@ mod game;
 mod link;
 mod packages;
 pub(crate) mod play;
+mod web;
 pub mod workbench;

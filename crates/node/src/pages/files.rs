@@ -1,19 +1,14 @@
 //! Serves the static files in `web/` to browsers.
-//!
-//! The files are embedded in the binary. A debug build reads them from the source tree, so pages can be edited without
-//! rebuilding.
 
-use std::borrow::Cow;
-
-use axum::body::Bytes;
 use axum::extract::Path;
 use axum::http::StatusCode;
 use axum::http::header::{
     CACHE_CONTROL, CONTENT_SECURITY_POLICY, CONTENT_TYPE, X_CONTENT_TYPE_OPTIONS,
 };
 use axum::response::{IntoResponse, Response};
-use rust_embed::RustEmbed;
 use serverv2_gateway::health::Instance;
+
+use super::web;
 
 /// Content security policy: no resources from other hosts, and no embedding in frames.
 const CSP: &str = "default-src 'self'; style-src 'self' 'unsafe-inline'; img-src 'self' data:; \
@@ -29,32 +24,14 @@ const LOOK_CSP: &str = "sandbox allow-scripts allow-forms; default-src 'self' da
 /// The files change with the server version, so browsers must revalidate them.
 const REVALIDATE: &str = "no-cache";
 
-#[derive(RustEmbed)]
-#[folder = "../../web"]
-#[include = "*.html"]
-#[include = "*.css"]
-#[include = "*.js"]
-#[include = "*.svg"]
-#[exclude = "*node_modules/*"]
-struct WebAssets;
-
 /// Returns the response for a file, given its path relative to `web/`.
 pub(crate) fn file(path: &str) -> Option<Response> {
-    // Prevent path traversal when files are read from disk.
-    if path.split('/').any(|part| part.is_empty() || part.starts_with('.')) {
-        return None;
-    }
-    let file = WebAssets::get(path)?;
-    let bytes = match file.data {
-        Cow::Borrowed(bytes) => Bytes::from_static(bytes),
-        Cow::Owned(bytes) => bytes.into(),
-    };
     let content_type = match path.rsplit('.').next() {
         Some("html") => "text/html; charset=utf-8",
         Some("css") => "text/css; charset=utf-8",
         Some("js") => "text/javascript; charset=utf-8",
         Some("svg") => "image/svg+xml",
-        _ => "application/octet-stream",
+        _ => return None,
     };
     let headers = [
         (CONTENT_TYPE, content_type),
@@ -62,7 +39,7 @@ pub(crate) fn file(path: &str) -> Option<Response> {
         (X_CONTENT_TYPE_OPTIONS, "nosniff"),
         (CACHE_CONTROL, REVALIDATE),
     ];
-    Some((headers, bytes).into_response())
+    Some((headers, web::read(path)?).into_response())
 }
 
 /// Returns a page that may also load from these other nodes, for the case that its own dies.

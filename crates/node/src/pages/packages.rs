@@ -8,20 +8,15 @@ use axum::http::header::{CACHE_CONTROL, CONTENT_TYPE};
 use axum::response::{IntoResponse as _, Response};
 use flate2::Compression;
 use flate2::write::GzEncoder;
-use rust_embed::RustEmbed;
+
+use super::web;
 
 /// The packages' directories in `web/`. A package's name is its directory's, after `serverv2-`.
 const DIRS: [&str; 2] = ["client", "boardgame-io"];
 /// The time that npm itself gives each file, so that equal files make equal tarballs.
 const MODIFIED_AT: u64 = 499_162_500;
-
-#[derive(RustEmbed)]
-#[folder = "../../web"]
-#[include = "client/*"]
-#[include = "boardgame-io/*"]
-#[exclude = "*node_modules/*"]
-#[exclude = "client/types.mjs"]
-struct PackageFiles;
+/// A tool for the client's developers.
+const UNPUBLISHED: &str = "client/types.mjs";
 
 /// Returns the response for `serverv2-NAME.tgz`.
 pub(super) fn tarball(name: &str) -> Option<Response> {
@@ -34,19 +29,18 @@ pub(super) fn tarball(name: &str) -> Option<Response> {
 
 fn pack(dir: &str) -> io::Result<Vec<u8>> {
     let mut archive = tar::Builder::new(GzEncoder::new(Vec::new(), Compression::default()));
-    let mut paths: Vec<_> = PackageFiles::iter().collect();
-    paths.sort();
-    for path in paths {
-        let Some((name, file)) = path.strip_prefix(dir).zip(PackageFiles::get(&path)) else {
+    for path in web::paths().iter().filter(|path| *path != UNPUBLISHED) {
+        let Some((_, name)) = path.split_once('/').filter(|(first, _)| *first == dir) else {
             continue;
         };
+        let bytes = web::read(path).ok_or(io::ErrorKind::NotFound)?;
         let mut header = tar::Header::new_ustar();
-        header.set_size(file.data.len() as u64);
+        header.set_size(bytes.len() as u64);
         header.set_mode(0o644);
         header.set_uid(0);
         header.set_gid(0);
         header.set_mtime(MODIFIED_AT);
-        archive.append_data(&mut header, format!("package{name}"), &*file.data)?;
+        archive.append_data(&mut header, format!("package/{name}"), &*bytes)?;
     }
     archive.into_inner()?.finish()
 }
