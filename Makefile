@@ -23,7 +23,9 @@ SUITES ?=
 RUNNER = $(WITH_SERVER) node tests/js/runner/main.mjs
 
 # The release from which `make mixed` upgrades.
-PREVIOUS ?= beca73e
+PREVIOUS ?= 8646819
+# An executable of Node.js 20, in which `make mixed` continues released battles.
+NODEJS_20 ?= $(shell command -v node)
 
 # Scenarios or alerts for `make alerts`; all if empty.
 SCENARIOS ?=
@@ -142,7 +144,7 @@ outage: ## Kill, flush, fill and freeze Redis during battles; fails if a request
 
 mixed: ## Play a battle during a rolling upgrade from the previous release, or from the commit PREVIOUS.
 	previous=$$(bash tests/setup/previous.sh "$(PREVIOUS)" "$(TARGET_DIR)"); SERVERV2_PREVIOUS="$$previous" \
-		cargo test --locked --workspace --test it -- --ignored real_older_build
+		NODEJS_20="$(NODEJS_20)" cargo test --locked --workspace --test it -- --ignored real_older_build released::
 
 compose-test: server ## Kill and partition the containers of docker-compose.yml during battles. Needs root on Debian.
 	@bash tests/setup/debian.sh

@@ -1,5 +1,7 @@
 //! Data stored by released versions must open without loss. See tests/released/README.md.
 
+mod tables;
+
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -25,10 +27,14 @@ const SETTINGS: [(&str, &str); 6] = [
     ("BIND_HOST", "127.0.0.1"),
 ];
 
-fn stored() -> impl Iterator<Item = PathBuf> {
+/// Returns the fixtures that have this file of expected values.
+fn fixtures(file: &str) -> Vec<PathBuf> {
     let all = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/released");
     let entries = fs::read_dir(all).expect("tests/released exists");
-    entries.map(|entry| entry.expect("list the directory").path()).filter(|path| path.is_dir())
+    let paths = entries.map(|entry| entry.expect("list the directory").path());
+    let found: Vec<_> = paths.filter(|path| path.join(file).exists()).collect();
+    assert!(!found.is_empty(), "no fixture has a {file}");
+    found
 }
 
 fn read_json(path: &Path) -> Value {
@@ -95,22 +101,27 @@ async fn assert_intact(server: &Server, expected: &Value) {
     }
 }
 
-fn unpacked(stored: &Path) -> tempfile::TempDir {
+fn unpacked(archive: &Path) -> tempfile::TempDir {
     let dir = tempfile::tempdir().expect("create a directory");
     let mut tar = Command::new("tar");
-    tar.args(["--strip-components=1", "-xzf"]).arg(stored.join("data.tar.gz"));
+    tar.args(["--strip-components=1", "-xzf"]).arg(archive);
     assert!(tar.arg("-C").arg(dir.path()).status().expect("tar is installed").success());
+    dir
+}
+
+async fn restored(backup: &Path) -> tempfile::TempDir {
+    let dir = tempfile::tempdir().expect("create a directory");
+    let [from, to] = [backup, dir.path()].map(|path| path.to_str().expect("plain"));
+    success_output(&run_to_exit(&["restore", "--from", from, "--data-dir", to], &[]).await);
     dir
 }
 
 /// Returns the fixture's data directory and, if it has a backup, a directory restored from that.
 async fn directories(stored: &Path) -> Vec<tempfile::TempDir> {
-    let (mut all, backup) = (vec![unpacked(stored)], stored.join("backup.bin"));
+    let (mut all, backup) =
+        (vec![unpacked(&stored.join("data.tar.gz"))], stored.join("backup.bin"));
     if backup.exists() {
-        let dir = tempfile::tempdir().expect("create a directory");
-        let [from, to] = [&*backup, dir.path()].map(|path| path.to_str().expect("plain"));
-        success_output(&run_to_exit(&["restore", "--from", from, "--data-dir", to], &[]).await);
-        all.push(dir);
+        all.push(restored(&backup).await);
     }
     all
 }
@@ -118,11 +129,13 @@ async fn directories(stored: &Path) -> Vec<tempfile::TempDir> {
 /// The format migration runs within the first few hundred milliseconds.
 #[tokio::test]
 async fn power_cut_during_first_open_of_a_released_dir_loses_nothing() {
-    let stored = stored()
+    let stored = fixtures("state.json")
+        .into_iter()
         .find(|path| path.ends_with("5f1cf36"))
         .expect("the fixture with the first format exists");
     let expected = read_json(&stored.join("state.json"));
-    let mut server = node_with(Options::default().on_power_loss_disk(), unpacked(&stored));
+    let mut server =
+        node_with(Options::default().on_power_loss_disk(), unpacked(&stored.join("data.tar.gz")));
     for ms in [1, 5, 20, 40, 60, 90, 130, 180, 250, 350] {
         server.start_again();
         tokio::time::sleep(Duration::from_millis(ms)).await;
@@ -135,7 +148,7 @@ async fn power_cut_during_first_open_of_a_released_dir_loses_nothing() {
 
 #[tokio::test]
 async fn data_dirs_and_backups_of_released_versions_open_intact() {
-    for stored in stored().filter(|path| !is_waiting(path)) {
+    for stored in fixtures("state.json") {
         let expected = read_json(&stored.join("state.json"));
         for dir in directories(&stored).await {
             let mut server = node_with(Options::default(), dir);
@@ -145,15 +158,9 @@ async fn data_dirs_and_backups_of_released_versions_open_intact() {
     }
 }
 
-fn is_waiting(stored: &Path) -> bool {
-    stored.join("waiting.json").exists()
-}
-
 #[tokio::test]
 async fn what_waited_in_a_released_version_continues() {
-    let fixtures: Vec<_> = stored().filter(|path| is_waiting(path)).collect();
-    assert!(!fixtures.is_empty());
-    for stored in fixtures {
+    for stored in fixtures("waiting.json") {
         let expected = read_json(&stored.join("waiting.json"));
         for dir in directories(&stored).await {
             let (receiver, secret) = (Receiver::start(StatusCode::OK).await, "a".repeat(32));
