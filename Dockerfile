@@ -27,7 +27,7 @@ COPY crates/base/Cargo.toml crates/base/
 COPY crates/battle/Cargo.toml crates/battle/
 COPY crates/config/Cargo.toml crates/config/
 COPY crates/gateway/Cargo.toml crates/gateway/
-COPY crates/malloc/Cargo.toml crates/malloc/
+COPY crates/platform/Cargo.toml crates/platform/
 COPY crates/node/Cargo.toml crates/node/
 COPY crates/stores/Cargo.toml crates/stores/
 COPY crates/testkit/Cargo.toml crates/testkit/

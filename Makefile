@@ -9,7 +9,8 @@ SHELL := /bin/bash
 TARGET_DIR := $(abspath $(or $(CARGO_TARGET_DIR),target))
 SERVER := $(TARGET_DIR)/debug/serverv2
 # The features of `cargo test --workspace`, so that the demo and all suites share one build.
-BUILD := cargo build --locked --workspace --features serverv2-battle/failpoints,serverv2-stores/failpoints
+FEATURES := --features serverv2-battle/failpoints,serverv2-stores/failpoints
+BUILD := cargo build --locked --workspace $(FEATURES)
 # A server to test instead of the one that is built here.
 SERVERV2_BIN ?=
 TESTED = $(or $(SERVERV2_BIN),$(SERVER))
@@ -102,6 +103,11 @@ check: check-source ## Also check lints, types and licences. Changes no file.
 	@bash tests/setup/clippy.sh
 	@bash tests/setup/deny.sh
 	@bash tests/setup/lint.sh
+
+check-macos: ## Type-check the server for macOS on ARM. Needs micromamba.
+	rust=$$(rustc --version | cut -d ' ' -f 2); dir="$(TARGET_DIR)/macos-$$rust"; \
+		bash tests/setup/conda.sh "$$dir" zig lib/rustlib/aarch64-apple-darwin:rust-std-aarch64-apple-darwin=$$rust -- \
+		bash tests/setup/macos.sh "$$dir" $(FEATURES)
 
 fix: ## Format the code in place.
 	cargo fmt --all

@@ -71,7 +71,7 @@ pub(crate) fn main() -> ExitCode {
     if std::env::args_os().nth(1).is_some_and(|word| word == scripted::RUNNER) {
         return run_rules();
     }
-    serverv2_malloc::limit_kept_memory();
+    serverv2_platform::limit_kept_memory();
     scripted::run_in_processes();
     output::install_panic_hook();
     let (code, is_server) = match command().try_get_matches() {

@@ -11,7 +11,7 @@ use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
 use futures::future::BoxFuture;
 use serverv2_machine::WallTime;
-use socket2::{SockRef, TcpKeepalive};
+use serverv2_platform::net;
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::{TcpListener, TcpStream};
 
@@ -85,15 +85,7 @@ const KEEPALIVE_PROBES: u32 = 3;
 /// Makes the kernel close a connection whose peer has disappeared without closing it, for example after a power loss or
 /// when a firewall drops its state.
 fn enable_keepalive(stream: &TcpStream) {
-    let socket = SockRef::from(stream);
-    let keepalive = TcpKeepalive::new().with_time(KEEPALIVE_IDLE).with_interval(KEEPALIVE_INTERVAL);
-    let set = socket.set_tcp_keepalive(&keepalive.with_retries(KEEPALIVE_PROBES));
-    // With unacknowledged data, the kernel sends no keep-alive probes and by default only gives up after about 15
-    // minutes.
-    #[cfg(target_os = "linux")]
-    let set = set.and_then(|()| {
-        socket.set_tcp_user_timeout(Some(KEEPALIVE_IDLE + KEEPALIVE_INTERVAL * KEEPALIVE_PROBES))
-    });
+    let set = net::enable_keepalive(stream, KEEPALIVE_IDLE, KEEPALIVE_INTERVAL, KEEPALIVE_PROBES);
     if let Err(error) = set {
         tracing::debug!(%error, "failed to enable TCP keep-alive; a dead peer will be detected late");
     }

@@ -5,11 +5,9 @@
 //! allocations only well above the limit. A call that starts within the limit therefore sees that exception only if it
 //! needs more than half the limit by itself.
 
-use std::fs::File;
-use std::os::unix::fs::FileExt as _;
 use std::time::Duration;
 
-use crate::usage::memory_of;
+use serverv2_platform::process::{DataSize, Memory};
 
 /// Minimum CPU time of a call for the peak to be checked. The peak is slower to read than the current size, and a
 /// shorter call cannot have filled much memory.
@@ -17,8 +15,8 @@ const PEAK_CHECK_FROM: Duration = Duration::from_millis(5);
 
 /// Measures the memory that this process has allocated since the meter was created.
 pub(crate) struct MemoryMeter {
-    /// `None` if the process does other work too, or has no `/proc`.
-    statm: Option<File>,
+    /// `None` if the process does other work too, or the system cannot measure it.
+    data: Option<DataSize>,
     limit: usize,
     data_at_start: usize,
     resident_at_start: u64,
@@ -26,32 +24,27 @@ pub(crate) struct MemoryMeter {
 
 impl MemoryMeter {
     pub(crate) fn new(limit: usize, is_own_process: bool) -> Self {
-        let statm = is_own_process.then(|| File::open("/proc/self/statm").ok()).flatten();
-        let resident_at_start = memory_of(std::process::id(), "VmRSS:").unwrap_or(0);
-        let meter = Self { statm, limit, data_at_start: 0, resident_at_start };
+        let data = is_own_process.then(DataSize::open).flatten();
+        let resident_at_start = Memory::own().map_or(0, |it| it.resident);
+        let meter = Self { data, limit, data_at_start: 0, resident_at_start };
         Self { data_at_start: meter.used(), ..meter }
     }
 
     /// Returns the size at which the interpreter itself fails allocations.
     pub(crate) fn hard_limit(&self) -> usize {
-        if self.statm.is_some() { self.limit.saturating_add(self.limit / 2) } else { self.limit }
+        if self.data.is_some() { self.limit.saturating_add(self.limit / 2) } else { self.limit }
     }
 
     /// Bytes allocated now; 0 if that is unknown.
     pub(crate) fn used(&self) -> usize {
-        let pages = || {
-            let mut text = [0; 128];
-            let length = self.statm.as_ref()?.read_at(&mut text, 0).ok()?;
-            str::from_utf8(&text[..length]).ok()?.split(' ').nth(5)?.parse::<usize>().ok()
-        };
-        (pages().unwrap_or(0) * rustix::param::page_size()).saturating_sub(self.data_at_start)
+        self.data.as_ref().and_then(DataSize::bytes).unwrap_or(0).saturating_sub(self.data_at_start)
     }
 
     /// Returns whether a call that took `cpu` and left `used` bytes allocated exceeded the limit.
     pub(crate) fn is_exceeded(&self, used: usize, cpu: Duration) -> bool {
-        let peak = || memory_of(std::process::id(), "VmHWM:").unwrap_or(0);
+        let peak = || Memory::own().and_then(|it| it.peak).unwrap_or(0);
         used > self.limit
-            || self.statm.is_some()
+            || self.data.is_some()
                 && cpu >= PEAK_CHECK_FROM
                 && peak().saturating_sub(self.resident_at_start) > self.limit as u64
     }

@@ -7,6 +7,7 @@ use std::time::{Duration, Instant};
 
 use parking_lot::{FairMutex, Mutex};
 use serde_json::{Value as Json, json};
+use serverv2_platform::process::Memory;
 
 use crate::battle_handle::BattleHandle;
 use crate::bundle::Bundle;
@@ -15,7 +16,6 @@ use crate::interpreter::Limits;
 use crate::process::Process;
 use crate::record::RulesVersion;
 use crate::runner::{Launch, RawReply, Runner, RunnerLoss};
-use crate::usage;
 
 /// Maximum number of battles per runner. With more, garbage collection pauses would be noticeable.
 const BATTLES_MAX: usize = 32;
@@ -182,7 +182,7 @@ impl Pool {
 
     /// Returns the highest peak memory of the pool's processes, in bytes, or `None` if it is not available.
     pub fn memory(&self) -> Option<u64> {
-        self.process_ids().into_iter().filter_map(|id| usage::memory_of(id, "VmHWM:")).max()
+        self.process_ids().into_iter().filter_map(|id| Memory::of(id)?.peak).max()
     }
 
     /// Returns a handle for a new battle, which has not started yet.

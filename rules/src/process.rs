@@ -9,6 +9,7 @@ use std::thread;
 use parking_lot::Mutex;
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
 use rustix::io::retry_on_intr;
+use serverv2_platform::process::ticks_if_idle;
 
 use crate::usage;
 use crate::watch::Watch;
@@ -163,34 +164,5 @@ impl Write for Pipe<PipeWriter> {
 
     fn flush(&mut self) -> io::Result<()> {
         Ok(())
-    }
-}
-
-/// The CPU ticks of a process, or `None` if one of its threads is runnable. A process that is starved of CPU is
-/// runnable.
-fn ticks_if_idle(id: u32) -> Option<u64> {
-    let mut ticks = 0;
-    for task in std::fs::read_dir(format!("/proc/{id}/task")).ok()? {
-        ticks +=
-            task_ticks_if_idle(&std::fs::read_to_string(task.ok()?.path().join("stat")).ok()?)?;
-    }
-    Some(ticks)
-}
-
-fn task_ticks_if_idle(stat: &str) -> Option<u64> {
-    usage::state_and_ticks(stat).and_then(|(state, ticks)| (state != "R").then_some(ticks))
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_runnable_task_is_never_idle() {
-        let stat = |state: &str| format!("7 (a) R b) {state} 1 7 7 0 -1 0 90 0 0 0 30 12 5 5 20 0");
-        assert_eq!(task_ticks_if_idle(&stat("R")), None);
-        for state in ["S", "T", "t", "D"] {
-            assert_eq!(task_ticks_if_idle(&stat(state)), Some(42));
-        }
     }
 }

@@ -15,10 +15,11 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::thread;
 use std::time::Duration;
 
-use rustix::process::{Pid, Resource, Rlimit, Signal, prlimit};
+use rustix::process::Signal;
 use rustix::time::ClockId;
 use serde::de::{DeserializeOwned, IgnoredAny};
 use serde::{Deserialize, Serialize};
+use serverv2_platform::process::{Memory, OrphanGuard, disable_core_dump};
 
 use crate::bundle::Bundle;
 use crate::call::{BundleInfo, RulesError, TimedOutCall};
@@ -167,6 +168,7 @@ pub(crate) struct Runner {
     resident_max: Option<u64>,
     /// For a runner in Node, the bytes by which it may still grow before it takes no further battles.
     room: Option<isize>,
+    _guard: Option<OrphanGuard>,
 }
 
 /// Error returned when a runner is lost and a call has no reply.
@@ -264,7 +266,7 @@ impl Runner {
         if let Some(nodejs) = nodejs {
             let results = sent.and_then(|()| runner.receive()).map_err(early_error)?;
             nodejs.verify(results, bundle).map_err(|message| start_error(&message))?;
-            let resident = runner.process.id().and_then(|id| usage::memory_of(id, "VmRSS:"));
+            let resident = runner.process.id().and_then(Memory::of).map(|it| it.resident);
             runner.resident_max = Some(resident.unwrap_or(0) + limits.memory as u64 / 2 * 3);
             runner.room = isize::try_from(limits.memory / 2).ok();
             runner.watch(limits.load);
@@ -296,6 +298,7 @@ impl Runner {
                 // Use the same time zone on every node. glibc's arenas for further threads grow in small steps, and
                 // distort the measured memory.
                 command.args(arguments).env_clear().env("TZ", "UTC0").env("MALLOC_ARENA_MAX", "1");
+                command.envs(serverv2_platform::inherited_env());
                 Some(command)
             }
             (None, Launch::Thread) => None,
@@ -309,12 +312,13 @@ impl Runner {
                 .spawn(move || serve(child_input, child_output, false))?;
             None
         };
-        if let Some(child) = child.as_ref().filter(|_| nodejs.is_some()) {
-            // Node aborts when its heap is full, which must not leave a core dump. It may have exited already.
-            let none = Rlimit { current: Some(0), maximum: Some(0) };
-            let _ = prlimit(Some(Pid::from_child(child)), Resource::Core, none);
-        }
         let process = Arc::new(Process::new(child));
+        let mut guard = None;
+        if let Some(id) = process.id().filter(|_| nodejs.is_some()) {
+            // Node aborts when its heap is full.
+            disable_core_dump(id);
+            guard = OrphanGuard::start(id)?;
+        }
         let (calls, replies) = (Pipe::new(calls, &process)?, Pipe::new(replies, &process)?);
         Ok(Self {
             calls,
@@ -322,6 +326,7 @@ impl Runner {
             process,
             resident_max: None,
             room: None,
+            _guard: guard,
         })
     }
 

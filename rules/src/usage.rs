@@ -5,6 +5,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use parking_lot::Mutex;
+use serverv2_platform::process::Memory;
 
 static CALLS: AtomicU64 = AtomicU64::new(0);
 static CPU_MICROS: AtomicU64 = AtomicU64::new(0);
@@ -34,41 +35,9 @@ pub fn usage() -> Usage {
         calls: CALLS.load(Ordering::Relaxed),
         cpu: Duration::from_micros(CPU_MICROS.load(Ordering::Relaxed)),
         processes: processes.len() as u64,
-        resident_bytes: processes.iter().filter_map(|id| memory_of(*id, "VmRSS:")).sum(),
+        resident_bytes: processes.iter().filter_map(|id| Some(Memory::of(*id)?.resident)).sum(),
         restarts: RESTARTS.load(Ordering::Relaxed),
     }
-}
-
-/// A memory field of `/proc/ID/status`, in bytes.
-pub(crate) fn memory_of(id: u32, field: &str) -> Option<u64> {
-    let status = std::fs::read_to_string(format!("/proc/{id}/status")).ok()?;
-    let value = status.lines().find_map(|line| line.strip_prefix(field))?;
-    value.trim().strip_suffix(" kB")?.parse::<u64>().ok().map(|kib| 1024 * kib)
-}
-
-/// The CPU time of a process's main thread, to about 10 ms.
-pub(crate) fn main_thread_cpu(id: u32) -> Option<Duration> {
-    cpu_in(&format!("/proc/{id}/task/{id}/stat"))
-}
-
-/// The same for all of its threads.
-pub(crate) fn process_cpu(id: u32) -> Option<Duration> {
-    cpu_in(&format!("/proc/{id}/stat"))
-}
-
-fn cpu_in(path: &str) -> Option<Duration> {
-    let stat = std::fs::read_to_string(path).ok()?;
-    let (_, ticks) = state_and_ticks(&stat)?;
-    Some(Duration::from_millis(1_000 * ticks / rustix::param::clock_ticks_per_second().max(1)))
-}
-
-/// Parses a thread's `stat` file.
-pub(crate) fn state_and_ticks(stat: &str) -> Option<(&str, u64)> {
-    // The name before the last parenthesis may contain anything.
-    let mut fields = stat.rsplit_once(')')?.1.split_whitespace();
-    let state = fields.next()?;
-    let ticks = fields.skip(10).take(2).map(|ticks| ticks.parse::<u64>().ok());
-    Some((state, ticks.sum::<Option<u64>>()?))
 }
 
 pub(crate) fn count_call(cpu: Duration) {

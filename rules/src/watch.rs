@@ -3,9 +3,8 @@
 use std::io;
 use std::time::{Duration, Instant};
 
-use rustix::process::{Pid, Resource, Rlimit, Signal, getrlimit, kill_process, prlimit};
-
-use crate::usage::{main_thread_cpu, memory_of, process_cpu};
+use rustix::process::{Pid, Signal, kill_process};
+use serverv2_platform::process::{Memory, limit_further_cpu, main_thread_clock};
 
 /// CPU time, beyond twice its limit, after which a call that ignores its interruption is taken to be inside a built-in.
 const KILL_AFTER: Duration = Duration::from_millis(500);
@@ -36,12 +35,7 @@ impl Lease {
             return;
         }
         self.renewed_at = Some(Instant::now());
-        if let Some((pid, used)) = self.pid().zip(process_cpu(self.process)) {
-            let current = Some(used.as_secs() + 1 + LEASE_SECONDS);
-            // The process may have exited.
-            let _ =
-                prlimit(Some(pid), Resource::Cpu, Rlimit { current, ..getrlimit(Resource::Cpu) });
-        }
+        limit_further_cpu(self.process, LEASE_SECONDS);
     }
 }
 
@@ -72,11 +66,11 @@ impl Watch {
     /// Interrupts a call that has used up its time. An error means that the process must be killed.
     pub(crate) fn check(&mut self) -> io::Result<()> {
         self.lease.renew();
-        if memory_of(self.lease.process, "VmRSS:").is_some_and(|bytes| bytes > self.resident_max) {
+        if Memory::of(self.lease.process).is_some_and(|it| it.resident > self.resident_max) {
             self.excess = Some(Excess::Memory);
             return Err(io::ErrorKind::OutOfMemory.into());
         }
-        let Some(cpu) = main_thread_cpu(self.lease.process) else { return Ok(()) };
+        let Some(cpu) = main_thread_clock(self.lease.process) else { return Ok(()) };
         let used = cpu.saturating_sub(*self.cpu_at_first.get_or_insert(cpu));
         if used > self.time_limit.saturating_mul(2).saturating_add(KILL_AFTER)
             && self.excess.is_some()

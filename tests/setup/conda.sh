@@ -2,7 +2,7 @@
 # conda.sh DIR PROGRAM[:PACKAGE]... -- COMMAND...
 #
 # Runs a command that needs programs which Debian does not package. If one is not on the path, micromamba installs the
-# packages from conda-forge into DIR. Without micromamba, says what to install and fails.
+# packages from conda-forge into DIR. Without micromamba, says what to install and fails. A PROGRAM may also be a path in DIR.
 set -euo pipefail
 
 dir=$1
@@ -12,7 +12,7 @@ packages=()
 missing=()
 while [[ $1 != -- ]]; do
     packages+=("${1#*:}")
-    command -v "${1%%:*}" >/dev/null || missing+=("${1%%:*}")
+    command -v "${1%%:*}" >/dev/null || [[ -e $dir/${1%%:*} ]] || missing+=("${1%%:*}")
     shift
 done
 shift

@@ -8,6 +8,7 @@ mod limits;
 mod manifests;
 mod manual;
 mod pages;
+mod platform;
 mod tidy;
 
 use std::fs;

@@ -61,7 +61,7 @@ pub(crate) fn web_sources() -> Vec<Source> {
     sources_in(&["web"], ".js")
 }
 
-fn sources_in(dirs: &[&str], extension: &str) -> Vec<Source> {
+pub(crate) fn sources_in(dirs: &[&str], extension: &str) -> Vec<Source> {
     let root = root();
     let mut found = Vec::new();
     for dir in dirs {

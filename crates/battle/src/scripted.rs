@@ -10,7 +10,6 @@ mod battle;
 mod call_log;
 pub mod pack;
 
-use std::path::PathBuf;
 use std::sync::{Arc, OnceLock};
 
 use serde_json::Value as Json;
@@ -33,8 +32,7 @@ static LAUNCH: OnceLock<Launch> = OnceLock::new();
 /// Runs rules in child processes. Only call this in a program that handles [`RUNNER`]. By default, rules run in
 /// threads.
 pub fn run_in_processes() {
-    // This path refers to the running executable, even if its file has been replaced.
-    let program = PathBuf::from("/proc/self/exe");
+    let program = serverv2_platform::own_executable();
     LAUNCH.get_or_init(|| Launch::Process(program, vec![RUNNER.to_owned()]));
 }
 

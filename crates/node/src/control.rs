@@ -10,11 +10,9 @@
 //! Only one process can hold the directory's lock, so any file at the socket's path at startup was left by a dead
 //! process and is replaced. If the socket cannot be created, the node logs a warning and serves without it.
 
-use std::ffi::OsStr;
-use std::fs::{File, Permissions};
+use std::fs::Permissions;
 use std::io;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
-use std::os::fd::AsRawFd as _;
 use std::os::unix::fs::{MetadataExt as _, PermissionsExt as _};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -24,6 +22,7 @@ use axum::Router;
 use futures::future::BoxFuture;
 use rustix::process::geteuid;
 use serverv2_gateway::net::LocalConnections;
+use serverv2_platform::net::SocketPath;
 use serverv2_raft::log_limited;
 use tokio::net::{UnixListener, UnixStream};
 use tokio::sync::{Semaphore, watch};
@@ -57,8 +56,6 @@ pub use starting::starting_router;
 pub(crate) const SOCKET: &str = "control.sock";
 /// Temporary name of the socket until its permissions are set.
 const TEMP_SOCKET: &str = "control.new";
-/// Maximum length of a Unix socket path, in bytes.
-const ADDRESS_BYTES_MAX: usize = 107;
 /// Maximum number of concurrent clients. Further clients wait.
 pub const CLIENTS_MAX: usize = 16;
 /// Timeout for a client to start sending its first request.
@@ -199,29 +196,6 @@ async fn serve_connection(
     if let Some(stream) = connections.admit(stream, NO_ADDRESS) {
         let handle = stream.connection().clone();
         run::serve_http(stream, handle, routes, shutdown).await;
-    }
-}
-
-/// A socket path that fits in a Unix socket address. If the directory's path is too long, the directory is opened and
-/// the path goes through its file descriptor, which stays open for the lifetime of this value.
-struct SocketPath {
-    path: PathBuf,
-    _dir: Option<File>,
-}
-
-impl SocketPath {
-    fn in_dir(dir: &Path, name: impl AsRef<OsStr>) -> io::Result<Self> {
-        let path = dir.join(name.as_ref());
-        if path.as_os_str().len() <= ADDRESS_BYTES_MAX {
-            return Ok(Self { path, _dir: None });
-        }
-        let open = File::open(dir)?;
-        let path = PathBuf::from(format!("/proc/self/fd/{}", open.as_raw_fd())).join(name.as_ref());
-        Ok(Self { path, _dir: Some(open) })
-    }
-
-    fn path(&self) -> &Path {
-        &self.path
     }
 }
 

@@ -83,6 +83,7 @@ function commands(seed, isShare) {
     make('release', 'soak', { compiles: true, weight: 3 }),
     make('release', 'fuzz FOR=10', { compiles: true, weight: 4 }),
     make('release', 'check', { compiles: true }),
+    make('release', 'check-macos', { compiles: true }),
     make('release', 'demo', { compiles: true }),
     // These run alone, because a busy host makes them inconclusive.
     make('slow', 'bugs', { compiles: true, weight: CAPACITY, env: { BUGS: isShare ? `--rotate ${seed}` : '' } }),

@@ -39,15 +39,8 @@ pub struct ChildServer {
 
 /// Builds a command that runs `serverv2 <subcommand>` with the current executable.
 pub fn command(subcommand: &str) -> io::Result<Command> {
-    let program = std::env::current_exe()?;
-    // If the binary is rebuilt while this process runs, children must still use the running version.
-    let mut command = if cfg!(target_os = "linux") {
-        let mut command = Command::new("/proc/self/exe");
-        command.arg0(program);
-        command
-    } else {
-        Command::new(program)
-    };
+    let mut command = Command::new(serverv2_platform::own_executable());
+    command.arg0(std::env::current_exe()?);
     command.arg(subcommand).arg(format!("--{EXIT_WITH_STDIN_FLAG}"));
     Ok(command)
 }

@@ -16,7 +16,8 @@ pub const CONNECTIONS_DEFAULT: usize = 20_000;
 /// any.
 pub fn connections_max(configured: Option<usize>) -> usize {
     let Rlimit { current: before, maximum } = getrlimit(Resource::Nofile);
-    if let Err(error) = setrlimit(Resource::Nofile, Rlimit { current: maximum, maximum }) {
+    let current = serverv2_platform::open_files_max(maximum);
+    if let Err(error) = setrlimit(Resource::Nofile, Rlimit { current, maximum }) {
         warn!(%error, before, maximum, "failed to raise the open file limit");
     }
     // `None` means unlimited, and is omitted from the log.

@@ -1,11 +1,11 @@
 //! Service manager notifications, for systemd's `Type=notify` and `WatchdogSec=`. Does nothing without a service
 //! manager.
 
-use std::ffi::OsStr;
 use std::io;
-use std::os::unix::net::{SocketAddr, UnixDatagram};
+use std::os::unix::net::UnixDatagram;
 use std::time::Duration;
 
+use serverv2_platform::net::unix_address;
 use tracing::debug;
 
 /// The variable that names the service manager's socket.
@@ -61,18 +61,8 @@ pub fn is_managed() -> bool {
 /// Sends one message of the `sd_notify(3)` protocol. The `sd-notify` crate cannot reach abstract sockets.
 fn send(message: &str) -> io::Result<()> {
     let Some(socket) = std::env::var_os(SOCKET_VARIABLE) else { return Ok(()) };
-    UnixDatagram::unbound()?.send_to_addr(message.as_bytes(), &address(&socket)?)?;
+    UnixDatagram::unbound()?.send_to_addr(message.as_bytes(), &unix_address(&socket)?)?;
     Ok(())
-}
-
-/// Parses a socket's path or, after `@`, its name in Linux's abstract namespace.
-fn address(socket: &OsStr) -> io::Result<SocketAddr> {
-    #[cfg(target_os = "linux")]
-    if let Some(name) = socket.as_encoded_bytes().strip_prefix(b"@") {
-        use std::os::linux::net::SocketAddrExt;
-        return SocketAddr::from_abstract_name(name);
-    }
-    SocketAddr::from_pathname(socket)
 }
 
 /// Pings the watchdog periodically, if it is enabled, to show that tasks still run.

@@ -163,8 +163,7 @@ fn checkpoint_within(
 
 /// Gives sockets and Raft priority over the calling thread.
 pub(super) fn lower_priority() {
-    // On Linux, this affects only the calling thread.
-    if let Err(error) = rustix::process::setpriority_process(None, WORKER_NICENESS) {
+    if let Err(error) = serverv2_platform::set_thread_niceness(WORKER_NICENESS) {
         debug!(%error, "cannot lower the priority of a battle worker");
     }
 }

@@ -15,7 +15,6 @@ use std::time::Duration;
 
 use axum::http::HeaderMap;
 use parking_lot::Mutex;
-use socket2::{SockRef, TcpKeepalive};
 use tokio::net::TcpStream;
 use tokio::time::Instant;
 
@@ -36,12 +35,7 @@ const PROXY_HEADERS: [&str; 6] =
 /// Makes the kernel close the connection about 85 s after the remote host disappears, even with unacknowledged data in
 /// flight.
 pub fn enable_keepalive(stream: &TcpStream) -> std::io::Result<()> {
-    let socket = SockRef::from(stream);
-    let keepalive = TcpKeepalive::new().with_time(KEEPALIVE).with_interval(KEEPALIVE_PERIOD);
-    socket.set_tcp_keepalive(&keepalive.with_retries(KEEPALIVE_TRIES))?;
-    #[cfg(target_os = "linux")]
-    socket.set_tcp_user_timeout(Some(KEEPALIVE + KEEPALIVE_PERIOD * KEEPALIVE_TRIES))?;
-    Ok(())
+    serverv2_platform::net::enable_keepalive(stream, KEEPALIVE, KEEPALIVE_PERIOD, KEEPALIVE_TRIES)
 }
 
 /// Tracks a connection's read deadline. It has a lock, because the HTTP layer and the stream both update it.

@@ -15,6 +15,7 @@ use hyper_util::rt::TokioIo;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use serverv2_base::system::user::operator;
+use serverv2_platform::process::is_running;
 use tokio::net::UnixStream;
 use tokio::task::JoinHandle;
 use tokio::time::{sleep, timeout};
@@ -248,12 +249,4 @@ fn connection_error(error: &dyn std::fmt::Display) -> ControlError {
         "the node closed the connection before responding ({error}), so the command may or may not have taken \
          effect. Check its logs and `serverv2 cluster status`, then try again"
     ))
-}
-
-/// Returns whether the process exists and is not a zombie.
-fn is_running(pid: i32) -> bool {
-    let state = std::fs::read_to_string(format!("/proc/{pid}/stat"));
-    state.is_ok_and(|state| {
-        state.rsplit_once(") ").is_some_and(|(_, rest)| !rest.starts_with(['Z', 'X']))
-    })
 }

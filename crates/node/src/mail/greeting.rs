@@ -4,15 +4,11 @@
 use serverv2_config::MailSettings;
 use serverv2_config::addresses::mail::{domain_of, is_host_name};
 
-/// File from which the host name is read.
-const HOSTNAME_FILE: &str = "/proc/sys/kernel/hostname";
-
 /// Returns `SMTP_HELO_NAME` if set, otherwise this host's name, or the sender's domain if that name is not fully
 /// qualified.
 pub(super) fn name(settings: &MailSettings) -> String {
-    let hostname = || std::fs::read_to_string(HOSTNAME_FILE).ok();
     let domain = || Some(domain_of(&settings.from).to_owned());
-    choose(settings.smtp_helo_name.clone(), hostname, domain)
+    choose(settings.smtp_helo_name.clone(), serverv2_platform::hostname, domain)
 }
 
 fn choose(

@@ -1,7 +1,6 @@
 //! Metrics of the process, which a starting node exports too. Values that the kernel does not provide are omitted.
 
 use std::fmt;
-use std::fs;
 use std::time::{Duration, UNIX_EPOCH};
 
 use rustix::process::{Resource, getrlimit};
@@ -10,28 +9,10 @@ use serverv2_base::system::cpu;
 use serverv2_base::system::cpu::CpuSampler;
 use serverv2_base::system::output;
 use serverv2_gateway::health::LocalReadiness;
+use serverv2_platform::process::Memory;
 
 use super::names::{self, legacy};
 use super::page::MetricsPage;
-
-/// Resident memory, in bytes.
-#[derive(Debug, Default, PartialEq, Eq)]
-struct Memory {
-    all: u64,
-    /// Memory not backed by a file: heap and stacks.
-    anonymous: u64,
-}
-
-impl Memory {
-    fn read(status: &str) -> Option<Self> {
-        let field = |name: &str| {
-            let line = status.lines().find_map(|line| line.strip_prefix(name))?;
-            let kib: u64 = line.split_whitespace().nth(1)?.parse().ok()?;
-            Some(kib * 1024)
-        };
-        Some(Self { all: field("VmRSS")?, anonymous: field("RssAnon")? })
-    }
-}
 
 /// Process values for one scrape.
 #[derive(Debug)]
@@ -54,8 +35,8 @@ impl ProcessSample {
             started: started.as_secs_f64(),
             cpu,
             cpu_percent: cpu_sampler.percent(cpu, readiness.uptime()),
-            memory: fs::read_to_string("/proc/self/status").ok().and_then(|it| Memory::read(&it)),
-            open_files: open_files(),
+            memory: Memory::own(),
+            open_files: serverv2_platform::open_files(),
             files_max: getrlimit(Resource::Nofile).current,
             certificates: expiry::in_use(),
         }
@@ -69,7 +50,7 @@ impl ProcessSample {
         page.counter(legacy::CPU_SECONDS, self.cpu.as_secs_f64())?;
         page.gauge(legacy::CPU, self.cpu_percent)?;
         page.counter(names::LOG_LINES_DROPPED, output::dropped())?;
-        if let Some(Memory { all, anonymous }) = self.memory {
+        if let Some(Memory { resident: all, anonymous: Some(anonymous), .. }) = self.memory {
             page.gauge(names::MEMORY, all)?;
             page.gauge(legacy::RESIDENT, all)?;
             let rest = all.saturating_sub(anonymous);
@@ -96,28 +77,9 @@ impl ProcessSample {
     }
 }
 
-/// Counts open file descriptors. Linux reports the count as the size of their directory, except before 6.2, where the
-/// size is 0.
-fn open_files() -> Option<u64> {
-    const DIR: &str = "/proc/self/fd";
-    match fs::metadata(DIR).ok()?.len() {
-        // Exclude the descriptor used to read the directory.
-        0 => u64::try_from(fs::read_dir(DIR).ok()?.count().saturating_sub(1)).ok(),
-        open => Some(open),
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn memory_is_parsed_from_proc_status() {
-        let status = "Name:\tserverv2\nVmRSS:\t   10240 kB\nRssAnon:\t    8192 kB\n";
-        let memory = Memory { all: 10 * 1024 * 1024, anonymous: 8 * 1024 * 1024 };
-        assert_eq!(Memory::read(status), Some(memory));
-        assert_eq!(Memory::read("VmRSS:\tmuch\n"), None);
-    }
 
     #[test]
     fn cpu_percent_covers_the_time_between_scrapes() {

@@ -95,7 +95,7 @@ pub(super) fn start(
 
 impl Renderer {
     fn run(mut self) {
-        if let Err(error) = rustix::process::setpriority_process(None, NICENESS) {
+        if let Err(error) = serverv2_platform::set_thread_niceness(NICENESS) {
             debug!(%error, "failed to lower the priority of the report renderer");
         }
         let mut last_scan = Instant::now();
