@@ -57,6 +57,8 @@ UNKNOWN ?=
 # Scripted games for a second, short chaos run; none if empty. MODE=compose plays only the built-in game.
 GAMES ?= bullseye,showdown
 CHAOS = "$(CHAOS_BIN)" run --mode $(MODE) --server "$(TESTED)"
+# Without these programs and packages, chaos would leave out some faults, clients and games.
+BUILD_CHAOS = bash tests/setup/debian.sh redis-server && bash tests/setup/node.sh && $(BUILD) --bin chaos
 UNLESS_UNKNOWN = || { status=$$?; [[ $$status == 2 && "$(UNKNOWN)" == fine ]]; }
 # Arguments that select planted bugs; all if empty.
 BUGS ?=
@@ -99,7 +101,7 @@ check-source: ## Check formatting, conventions and docs, without building the se
 	@cargo fetch --locked --quiet
 	cargo test --locked --quiet -p serverv2-source-checks
 
-check: check-source ## Also check lints, types and licences. Changes no file.
+check: check-source setup ## Also check lints, types and licences. Changes no file.
 	@bash tests/setup/clippy.sh
 	@bash tests/setup/deny.sh
 	@bash tests/setup/lint.sh
@@ -156,7 +158,7 @@ compose-test: server ## Kill and partition the containers of docker-compose.yml 
 	@bash tests/setup/debian.sh
 	@bash tests/setup/node.sh
 	$(WITH_SERVER) bash tests/compose/run.sh
-	$(BUILD) --bin chaos
+	$(BUILD_CHAOS)
 	$(WITH_SERVER) CHAOS_BIN="$(CHAOS_BIN)" bash tests/compose/signals.sh
 
 proxy-test: server ## Restart three nodes in turn behind each documented configuration of nginx and HAProxy.
@@ -194,7 +196,7 @@ test-damage: server ## Damage a large data directory, and check that the node se
 	$(WITH_SERVER) node --test tests/js/long/damage.test.mjs
 
 chaos: server ## Inject faults into three nodes for FOR=90s, check invariants, write target/chaos/…/report.html. MODE=netns needs root.
-	$(BUILD) --bin chaos
+	$(BUILD_CHAOS)
 	$(CHAOS) $(if $(SEED),--seed $(SEED)) --for $(FOR) --out "$(TARGET_DIR)/chaos" $(UNLESS_UNKNOWN)
 ifneq ($(and $(GAMES),$(filter-out compose,$(MODE))),)
 	@# This seed kills a node during each of the two games within 12 s.
@@ -210,20 +212,18 @@ chaos-conclusive: ## Run chaos with SEED=N, and with the next seed if a fault ma
 	fi
 
 chaos-nodejs: server ## Kill nodes and their runners during battles whose rules run in Node.js.
-	$(BUILD) --bin chaos
+	$(BUILD_CHAOS)
 	$(CHAOS) --games harbour-node --seed 1 --for 40s --faults kill-runners,kill-leader,kill-all \
 		--out "$(TARGET_DIR)/chaos/nodejs" $(UNLESS_UNKNOWN)
 
 netns-test: server ## Test the packet faults and the cleanup of chaos's netns mode. Needs root on Linux.
-	@bash tests/setup/debian.sh
-	@bash tests/setup/node.sh
-	$(BUILD) --bin chaos
+	$(BUILD_CHAOS)
 	$(WITH_SERVER) CHAOS_BIN="$(CHAOS_BIN)" CHAOS_OUT="$(TARGET_DIR)/chaos/netns" \
 		CHAOS_TESTS="$$(cargo test --locked --workspace --bin chaos --no-run --message-format=json 2>/dev/null | \
 			sed -n 's/.*"executable":"\([^"]*chaos-[^"]*\)".*/\1/p')" bash tests/netns/run.sh
 
 bugs: ## Check that chaos detects each planted bug. BUGS="--only a,b" or "--rotate 5" selects some.
-	$(BUILD) --bin chaos
+	$(BUILD_CHAOS)
 	bash chaos/bugs/plant.sh "$(TARGET_DIR)/planted"
 	$(BUILD) --bin serverv2-planted --manifest-path "$(TARGET_DIR)/planted/Cargo.toml" --target-dir "$(TARGET_DIR)"
 	"$(CHAOS_BIN)" bugs $(if $(SEED),--seed $(SEED)) $(BUGS) --out "$(TARGET_DIR)/chaos/bugs" --server "$(SERVER)-planted"

@@ -59,7 +59,7 @@ END
 
 start_engine() {
     PATH=$PATH:/usr/sbin:/sbin
-    bash tests/setup/debian.sh dockerd:docker.io
+    bash tests/setup/debian.sh dockerd:docker.io || exit
     export DOCKER_HOST="unix://$work/docker.sock"
     # What it mounts goes with its namespace.
     unshare --net --mount --propagation private bash -c 'ip link set lo up && exec dockerd "$@"' dockerd \

@@ -45,6 +45,7 @@ trap 'exit 130' HUP INT PIPE TERM
 
 engine=
 if [[ ${COMPOSE_TEST:-containers} == containers ]]; then
+    bash tests/setup/debian.sh dockerd:docker.io
     engine=yes
     if COMPILE=yes bash tests/compose/engine.sh start "$work/engine"; then
         export DOCKER_HOST="unix://$work/engine/docker.sock"

@@ -7,6 +7,7 @@ use hyper::StatusCode;
 use serde_json::{Value, json};
 
 use crate::harness::process::Options;
+use crate::harness::programs::program;
 use crate::harness::relay::SmtpRelay;
 use crate::harness::{Http, HttpResponse, Server, guest};
 
@@ -31,8 +32,9 @@ fn certificates(script: &str) -> tempfile::TempDir {
     let dir = tempfile::tempdir().expect("create a temporary directory");
     let new = "new='-newkey ec -pkeyopt ec_paramgen_curve:prime256v1 -nodes'";
     let script = format!("set -e; {new}; {script}");
+    program("openssl");
     let result = Command::new("/bin/sh").args(["-c", &script]).current_dir(&dir).output();
-    let result = result.expect("openssl is installed by `make setup`");
+    let result = result.expect("run openssl");
     assert!(result.status.success(), "{}", String::from_utf8_lossy(&result.stderr));
     dir
 }

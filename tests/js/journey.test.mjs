@@ -12,7 +12,7 @@ import { startClients } from './journey/travel.mjs'
 /** Between them they contain every kind of action, and none waits out the grace period after an outage. */
 const SEEDS = [4, 523, 1294]
 const SHRINK_MS = 60_000
-const skip = !process.env.SERVERV2_BIN && 'needs SERVERV2_BIN, because it stops and starts nodes'
+const skip = !process.env.SERVERV2_BIN && Boolean(process.env.SERVERV2_URL) && 'needs SERVERV2_BIN, because it stops and starts nodes'
 
 let journeys
 before(async () => {

@@ -16,7 +16,7 @@ import { clusterNodes, createGuest, devNode, Node, PATIENT, writeFiles } from '.
 import { until } from './wait.mjs'
 
 const BINARY = process.env.SERVERV2_BIN ?? ''
-const OPTIONS = { skip: !BINARY && 'needs SERVERV2_BIN' }
+const OPTIONS = { skip: !BINARY && Boolean(process.env.SERVERV2_URL) && 'needs SERVERV2_BIN' }
 const SOURCES = new URL('../..', import.meta.url).pathname
 const NOBODY = 65534
 const root = temporary()

@@ -1,7 +1,7 @@
 // Child processes, temporary directories and ports. None of them outlives this process.
 
 import { execFile, spawn } from 'node:child_process'
-import { chmodSync, mkdtempSync, readdirSync, readFileSync, realpathSync, rmSync } from 'node:fs'
+import { chmodSync, existsSync, mkdtempSync, readdirSync, readFileSync, realpathSync, rmSync } from 'node:fs'
 import { createServer } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -26,6 +26,9 @@ process.once('exit', () => {
 
 /** Runs a command to its end. Rejects if it fails. */
 export const run = promisify(execFile)
+
+/** Returns the first of these programs that is on the path. @param {...string} names */
+export const onPath = (...names) => names.flatMap(name => process.env.PATH.split(':').map(dir => join(dir, name))).find(existsSync)
 
 /** @param {string} path */
 export const remove = path => rmSync(path, { recursive: true, force: true, maxRetries: 10 })

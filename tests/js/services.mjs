@@ -5,7 +5,7 @@ import { chmod, chown, readdir, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 
-import { freePorts, launch, run, temporary } from './programs.mjs'
+import { freePorts, launch, onPath, run, temporary } from './programs.mjs'
 import { eventually } from './wait.mjs'
 
 /**
@@ -24,7 +24,7 @@ export async function startRedis(configuration = 'save ""', ...flags) {
 export async function startPostgres() {
   const [port, data] = [String((await freePorts(1))[0]), temporary()]
   const [version] = await readdir('/usr/lib/postgresql').catch(() => [])
-  const program = name => (version ? `/usr/lib/postgresql/${version}/bin/${name}` : name)
+  const program = name => (version && !onPath('initdb') ? `/usr/lib/postgresql/${version}/bin/${name}` : name)
   // It refuses to run as root.
   const id = flag => Number(execFileSync('id', [flag, 'postgres']))
   const options = { cwd: data, ...(process.getuid() === 0 && { uid: id('-u'), gid: id('-g') }) }

@@ -30,8 +30,6 @@ def unshare():
 
 def can_have_own_hosts():
     """Whether this machine lets us."""
-    if not shutil.which("unshare"):
-        return False
     tried = subprocess.run([*unshare(), "sh", "-c", OWN_HOSTS, "/etc/hosts", "true"], capture_output=True)
     return tried.returncode == 0
 

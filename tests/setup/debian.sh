@@ -1,55 +1,45 @@
 #!/usr/bin/env bash
-# Makes sure that the programs which the tests call are there. Installs Debian packages only for
-# those that are missing, only as root; anywhere else it says what to install and fails.
+# Installs the programs that the tests call, if they are missing and this is root on Debian. Elsewhere it names them, and
+# fails only in CI or if a required one is missing.
 #
-# Further programs may be given as arguments, with their package where that has another name: `ip:iproute2`.
+#   debian.sh [PROGRAM[:PACKAGE]]...    Also requires these programs.
+#   debian.sh --list                    Only prints PROGRAM:PACKAGE for each missing program.
 set -euo pipefail
 
 # Where Debian keeps programs that ordinary users seldom start.
 PATH=$PATH:/usr/sbin
-missing=()
 
-# Debian's package for a program that is not there.
-need() {
-    local program=$1 package=$2
-    if ! command -v "$program" >/dev/null; then
-        missing+=("$package")
-    fi
+is_installed() {
+    case $1 in
+    chromium) command -v "${CHROMIUM:-chromium}" || command -v chromium-browser || command -v google-chrome ;;
+    # Debian keeps PostgreSQL's own programs out of the path.
+    initdb) command -v initdb || compgen -G '/usr/lib/postgresql/*/bin/initdb' ;;
+    # Debian ships Python without what a virtual environment needs.
+    venv) python3 -c 'import ensurepip, venv' ;;
+    *) command -v "$1" ;;
+    esac >/dev/null 2>&1
 }
 
-need cc build-essential
-need chromium chromium
-need curl curl
-need faketime faketime
-need haproxy haproxy
-need node nodejs
-need npm npm
-need openssl openssl
-need pgbouncer pgbouncer
-need promtool prometheus
-need psql postgresql-client
-need python3 python3
-need redis-server redis-server
-need shellcheck shellcheck
-for program in "$@"; do
-    need "${program%%:*}" "${program#*:}"
-done
-# Debian ships Python without what a virtual environment needs.
-if ! python3 -c 'import ensurepip, venv' 2>/dev/null; then
-    missing+=(python3-venv)
-fi
+list_missing() {
+    local entry
+    for entry; do
+        is_installed "${entry%%:*}" || echo "${entry%%:*}:${entry#*:}"
+    done
+}
 
-# Debian keeps PostgreSQL's own programs out of the path.
-if ! compgen -G '/usr/lib/postgresql/*/bin/initdb' >/dev/null; then
-    missing+=(postgresql)
+required=(cc:build-essential node:nodejs npm "$@")
+optional=(chromium curl faketime haproxy initdb:postgresql openssl pgbouncer promtool:prometheus psql:postgresql-client
+    python3 redis-server script:bsdutils shellcheck venv:python3-venv)
+if [[ ${1:-} == --list ]]; then
+    list_missing "${optional[@]}"
+    exit
 fi
+read -ra missing <<<"$(list_missing "${required[@]}" "${optional[@]}" | cut -d: -f2 | sort -u | tr '\n' ' ')"
 
-if ((${#missing[@]} > 0)); then
-    if [[ $(id -u) != 0 ]] || ! command -v apt-get >/dev/null; then
-        printf 'These packages are needed by the tests and missing: %s\n' "${missing[*]}" >&2
-        printf 'They can be installed automatically only as root on Debian; please install them and try again.\n' >&2
-        exit 1
-    fi
+if ((${#missing[@]} > 0)) && { [[ $(id -u) != 0 ]] || ! command -v apt-get >/dev/null; }; then
+    printf 'setup: some tests need these Debian packages, or their equivalents: %s\n' "${missing[*]}" >&2
+    [[ -z ${CI:-} && -z $(list_missing "${required[@]}") ]] || exit 1
+elif ((${#missing[@]} > 0)); then
     printf 'setup: installing %s\n' "${missing[*]}"
     export DEBIAN_FRONTEND=noninteractive
     # Suites that run at the same time take turns, because apt does not wait for its own locks.

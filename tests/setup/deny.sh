@@ -1,10 +1,11 @@
 #!/usr/bin/env bash
-# Licences and sources of all dependencies, where cargo-deny is installed. Where it isn't, says so:
-# a check that did not run must not look like one that passed.
+# Checks the licences, bans and sources of deny.toml. A missing cargo-deny is installed into the target directory.
 set -euo pipefail
 
-if ! command -v cargo-deny >/dev/null; then
-    printf 'NOT RUN: cargo deny (not installed; `cargo install cargo-deny` brings it)\n'
-    exit 0
+cd "$(dirname "$0")/../.."
+dir=$(realpath -m "${CARGO_TARGET_DIR:-target}")/cargo-deny
+PATH=$dir/bin:$PATH
+if ! command -v cargo-deny >/dev/null && ! command -v micromamba >/dev/null; then
+    env -u RUSTC_WORKSPACE_WRAPPER cargo install --locked --debug --root "$dir" cargo-deny
 fi
-cargo deny --all-features check bans licenses sources
+bash tests/setup/conda.sh "$dir" cargo-deny -- cargo-deny --locked --all-features --workspace check bans licenses sources

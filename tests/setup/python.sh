@@ -8,6 +8,8 @@ stamp=.venv/.requirements-cksum
 if [[ -f $stamp && $(<"$stamp") == "$wanted" ]] && .venv/bin/python -c '' 2>/dev/null; then
     exit 0
 fi
+# debian.sh reports this, and whatever needs the packages then fails or is named as not run.
+python3 -c 'import ensurepip, venv' 2>/dev/null || exit 0
 printf 'setup: python packages into tests/py/.venv\n'
 rm -rf .venv
 python3 -m venv .venv

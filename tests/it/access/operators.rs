@@ -10,6 +10,7 @@ use tokio::process::Command;
 
 use super::{AccessFixture, AccessTable};
 use crate::harness::Http;
+use crate::harness::programs::program;
 
 const NOBODY_UID: u32 = 65_534;
 
@@ -53,14 +54,14 @@ async fn reaches_handler_via_socket(
     path: &str,
     user: Option<u32>,
 ) -> bool {
-    let mut curl = Command::new("curl");
+    let mut curl = Command::new(program("curl"));
     curl.args(["--silent", "--noproxy", "*", "--max-time", "20", "--request", method]);
     curl.args(["--write-out", "%{stderr}%{http_code}", "--unix-socket"]).arg(socket);
     if let Some(user) = user {
         curl.uid(user).gid(user);
     }
     let output = curl.arg(format!("http://localhost{path}")).output().await;
-    let output = output.expect("curl is installed by `make setup`");
+    let output = output.expect("run curl");
     reached_handler(
         String::from_utf8_lossy(&output.stderr).parse().expect("a status"),
         &output.stdout,
@@ -80,6 +81,12 @@ async fn operator_route_access_matches_the_docs() {
 
     let names = callers.iter().map(|caller| caller.name);
     let mut table = AccessTable::new("Action", names.chain(["other user", "node's user"]));
+    let is_root = rustix::process::geteuid().is_root();
+    if !is_root {
+        // The test harness would capture `eprintln!`.
+        let notice = b"NOT RUN: control requests from another user, for lack of root\n";
+        std::io::Write::write_all(&mut std::io::stderr(), notice).expect("write the notice");
+    }
     for (route, method) in &found {
         // This id matches no player, room or node, so the requests change nothing.
         let path = route.replace("{id}", "99").replace("{player}", "99");
@@ -90,8 +97,6 @@ async fn operator_route_access_matches_the_docs() {
             let response = response.send().await;
             table.record(route, method, reached_handler(response.status.as_u16(), &response.body));
         }
-        // Only root can run as another user.
-        let is_root = rustix::process::geteuid().is_root();
         table.record(
             route,
             method,

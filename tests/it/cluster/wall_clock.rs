@@ -6,6 +6,7 @@ use serde_json::{Value, json};
 
 use crate::harness::cluster::TestCluster;
 use crate::harness::process::Options;
+use crate::harness::programs::program;
 use crate::harness::{Http, Server, TestBattle, TestPlayer};
 
 /// Gives each node its own wall clock, controlled by a file. Monotonic clocks are unaffected.
@@ -25,10 +26,11 @@ fn with_own_clock(dir: &Path) -> impl Fn(usize, Options) -> Options {
 }
 
 fn faketime() -> String {
-    let dirs = ["x86_64-linux-gnu", "aarch64-linux-gnu"];
-    let paths = dirs.map(|dir| format!("/usr/lib/{dir}/faketime/libfaketimeMT.so.1"));
-    let found = paths.into_iter().find(|path| Path::new(path).exists());
-    found.expect("the faketime package is installed by `make setup`")
+    let mut faketime = std::process::Command::new(program("faketime"));
+    let output = faketime.args(["-m", "-f", "+0", "printenv", "LD_PRELOAD"]).output();
+    let output = output.expect("run faketime");
+    assert!(output.status.success(), "{output:?}");
+    String::from_utf8_lossy(&output.stdout).trim().to_owned()
 }
 
 fn clock_file(dir: &Path, node: usize) -> String {

@@ -7,6 +7,7 @@ use super::failed_start;
 use crate::harness::guest;
 use crate::harness::postgres::{Postgres, chown_to_postgres};
 use crate::harness::process::Options;
+use crate::harness::programs::program;
 
 const SETTINGS: [&str; 3] = ["ssl = on", "ssl_cert_file = 'cert.pem'", "ssl_key_file = 'key.pem'"];
 
@@ -16,12 +17,12 @@ async fn with_certificate() -> Postgres {
     postgres.kill();
     let data = postgres.data();
     let openssl = |args: &[&str]| {
-        let output = Command::new("openssl")
+        let output = Command::new(program("openssl"))
             .args(args)
             .current_dir(&data)
             .stderr(Stdio::piped())
             .output()
-            .expect("openssl is installed by `make setup`");
+            .expect("run openssl");
         assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
     };
     let ec = ["-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes", "-days", "2"];
@@ -117,8 +118,8 @@ async fn sslmode_is_enforced_for_private_ca_certificate() {
 
 /// Runs `openssl` in a directory. The arguments contain no spaces.
 fn openssl(dir: &Path, args: &str) {
-    let output = Command::new("openssl").args(args.split(' ')).current_dir(dir).output();
-    let output = output.expect("openssl is installed by `make setup`");
+    let output = Command::new(program("openssl")).args(args.split(' ')).current_dir(dir).output();
+    let output = output.expect("run openssl");
     assert!(output.status.success(), "{args}: {}", String::from_utf8_lossy(&output.stderr));
 }
 

@@ -28,6 +28,7 @@ pub(crate) mod postgres;
 #[path = "../../faults/powercut.rs"]
 mod powercut;
 pub(crate) mod process;
+pub(crate) mod programs;
 pub(crate) mod raw;
 pub(crate) mod redis;
 pub(crate) mod relay;

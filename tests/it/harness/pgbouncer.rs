@@ -1,10 +1,11 @@
-//! A real connection pooler for one test: Debian's `pgbouncer`, with default settings where possible.
+//! A real connection pooler for one test: `pgbouncer`, with default settings where possible.
 
 use std::process::{Child, Command, Stdio};
 
 use super::eventually;
 use super::ports::Port;
 use super::postgres::{Database, PASSWORD, as_unprivileged_user, chown_to_postgres};
+use super::programs::program;
 
 /// A running pooler. It is killed when this is dropped.
 pub(crate) struct PgBouncer {
@@ -32,7 +33,7 @@ impl PgBouncer {
         );
         write("pgbouncer.ini", &text);
         let log = std::fs::File::create(dir.path().join("log")).expect("create the log file");
-        let mut command = Command::new("/usr/sbin/pgbouncer");
+        let mut command = Command::new(program("pgbouncer"));
         let child = as_unprivileged_user(&mut command)
             .arg("pgbouncer.ini")
             .current_dir(dir.path())
@@ -40,7 +41,7 @@ impl PgBouncer {
             .stdout(Stdio::null())
             .stderr(log)
             .spawn()
-            .expect("`make setup` installs PgBouncer");
+            .expect("start PgBouncer");
         let this = Self { child, port, _dir: dir };
         let pooled = this.database(database);
         let is_up = || async { pooled.try_sql("select 1").is_ok() };

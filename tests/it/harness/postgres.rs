@@ -15,6 +15,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 
 use super::ports::Port;
 use super::process::{Options, signal};
+use super::programs::program;
 use super::{DEADLINE, eventually};
 
 /// The database owner's password. Tests check that it does not appear in logs or responses.
@@ -38,6 +39,8 @@ impl Postgres {
 
     /// Creates the directory, reserves a port, and starts the cleanup guard.
     fn prepare() -> Self {
+        // Without PostgreSQL, its user is missing too, which would hide the cause.
+        program("initdb");
         let dir = create_temp_dir();
         // The guard cleans up once its pipe closes, which happens when this process exits.
         let script = "read -r _; test -f \"$0/data/postmaster.pid\" && \
@@ -69,7 +72,7 @@ impl Postgres {
             .arg(this.data())
             .current_dir(&this.dir)
             .output()
-            .expect("initdb is installed by `make setup`");
+            .expect("run initdb");
         assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
         this
     }
@@ -244,22 +247,22 @@ impl Database {
 }
 
 fn psql(port: u16, database: &str, sql: &str) -> Result<String, String> {
-    let output = Command::new("psql")
+    let output = Command::new(program("psql"))
         .args(["-X", "-q", "-A", "-t", "-v", "ON_ERROR_STOP=1", "-h", "127.0.0.1", "-U", OWNER])
         .args(["-p", &port.to_string(), "-d", database, "-c", sql])
         .env("PGPASSWORD", PASSWORD)
         .env("PGCONNECT_TIMEOUT", DEADLINE.as_secs().to_string())
         .output()
-        .expect("psql is installed by `make setup`");
+        .expect("run psql");
     match output.status.success() {
         true => Ok(String::from_utf8_lossy(&output.stdout).trim_end().to_owned()),
         false => Err(String::from_utf8_lossy(&output.stderr).into_owned()),
     }
 }
 
-/// Returns a command for a program of the newest installed PostgreSQL, which runs as a non-root user.
-fn postgres_command(program: &str) -> Command {
-    let mut command = Command::new(bin().join(program));
+/// Returns a command for a program of PostgreSQL, which runs as a non-root user.
+fn postgres_command(name: &str) -> Command {
+    let mut command = Command::new(program("initdb").with_file_name(name));
     as_unprivileged_user(&mut command).env_clear().env("PATH", "/usr/bin:/bin").env("LC_ALL", "C");
     command
 }
@@ -270,15 +273,6 @@ pub(crate) fn as_unprivileged_user(command: &mut Command) -> &mut Command {
         Some((uid, gid)) => command.uid(uid).gid(gid),
         None => command,
     }
-}
-
-/// Returns the newest version's `bin` directory. Debian keeps these programs out of `PATH`.
-fn bin() -> PathBuf {
-    let versions = std::fs::read_dir("/usr/lib/postgresql").into_iter().flatten().flatten();
-    let newest = versions.max_by_key(|entry| {
-        entry.file_name().to_str().and_then(|name| name.parse::<u32>().ok()).unwrap_or_default()
-    });
-    newest.map(|entry| entry.path().join("bin")).expect("`make setup` installs PostgreSQL")
 }
 
 /// Returns the uid and gid of the `postgres` user, if the tests run as root.

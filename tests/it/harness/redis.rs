@@ -11,6 +11,7 @@ use redis::{Client, Cmd, FromRedisValue, Value};
 
 use super::ports::Port;
 use super::process::{Options, signal};
+use super::programs::program;
 use super::{DEADLINE, eventually};
 
 /// The password of servers that require one. Tests check that it does not appear in logs or responses.
@@ -87,7 +88,7 @@ impl Redis {
     pub(crate) fn launch(&mut self) {
         assert!(self.process.is_none(), "the server is already running");
         let log = std::fs::File::create(self.dir.path().join("log")).expect("create the log file");
-        let mut command = Command::new("redis-server");
+        let mut command = Command::new(program("redis-server"));
         command
             .args(["--port", &self.port.number.to_string(), "--bind", "127.0.0.1", "--save", ""])
             .args(["--appendonly", "no", "--dir"])
@@ -155,7 +156,7 @@ impl Drop for Redis {
 /// Spawns a process, and a guard that kills it when the test process exits.
 pub(super) fn spawn_guarded(command: &mut Command) -> (Child, Child) {
     let started = command.stdin(Stdio::null()).stderr(Stdio::null()).process_group(0).spawn();
-    let child = started.expect("redis-server is installed by `make setup`");
+    let child = started.expect("run redis-server");
     let guard = Command::new("/bin/sh")
         .args(["-c", "read -r _; kill -s KILL -- \"-$0\"", &child.id().to_string()])
         .stdin(Stdio::piped())
@@ -194,7 +195,7 @@ impl RedisCluster {
         for _ in 0..3 {
             masters.push(start_cluster_node().await);
         }
-        let output = Command::new("redis-cli")
+        let output = Command::new(program("redis-cli"))
             .args(["--cluster", "create"])
             .args(
                 masters
@@ -203,7 +204,7 @@ impl RedisCluster {
             )
             .args(["--cluster-replicas", "0", "--cluster-yes"])
             .output()
-            .expect("redis-cli is installed by `make setup`");
+            .expect("run redis-cli");
         assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stdout));
         let (masters, buses) = masters.into_iter().unzip();
         let cluster = Self { masters, buses };

@@ -35,11 +35,7 @@ impl SmtpRelay {
     pub(crate) async fn launch(args: &[&str]) -> Self {
         let dir = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/py");
         let python: PathBuf = dir.join(".venv/bin/python");
-        assert!(
-            python.exists(),
-            "`make setup` installs what this test needs: {}",
-            python.display()
-        );
+        assert!(python.exists(), "missing program: venv in tests/py; run `make setup`");
         let mut child = Command::new(python)
             .args(["-B", "relay.py"])
             .args(args)

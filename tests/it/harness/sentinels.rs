@@ -6,6 +6,7 @@ use redis::{Client, Cmd, FromRedisValue};
 
 use super::eventually;
 use super::ports::Port;
+use super::programs::program;
 use super::redis::{Redis, kill_guarded, spawn_guarded};
 
 /// The name of the monitored master.
@@ -46,7 +47,7 @@ impl Sentinels {
                 count / 2 + 1,
             );
             std::fs::write(&path, settings).expect("write the configuration");
-            let mut command = Command::new("redis-server");
+            let mut command = Command::new(program("redis-server"));
             command.arg(&path).arg("--sentinel").stdout(Stdio::null());
             Sentinel { port: sentinel_port, process: Some(spawn_guarded(&mut command)) }
         };

@@ -11,6 +11,7 @@ use super::run_json;
 use crate::account_storage::{AccountStorage, for_each_account_storage};
 use crate::control::{failure_output, run_cli, success_output};
 use crate::harness::process::binary;
+use crate::harness::programs::program;
 use crate::harness::{DEADLINE, Http, Server, TestBattle, TestPlayer, guest};
 
 /// A name that has the form of an id.
@@ -135,7 +136,7 @@ async fn command_without_effect_fails(storage: AccountStorage) {
 
 /// Runs a command on a pseudo-terminal and types an answer. Returns whether it succeeded, and its output.
 async fn on_a_terminal(server: &Server, command: &str, answer: &str) -> (bool, String) {
-    let mut script = Command::new("script");
+    let mut script = Command::new(program("script"));
     let line = format!(r#""$BINARY" {command}"#);
     script.args(["--quiet", "--return", "--command", &line, "/dev/null"]);
     script.env("SHELL", "/bin/sh").env("BINARY", binary()).env("DATA_DIR", server.dir());

@@ -5,6 +5,7 @@ use std::process::Command;
 use serde_json::Value;
 
 use crate::harness::process::{Options, run_to_exit};
+use crate::harness::programs::program;
 use crate::harness::redis::{PASSWORD, Redis};
 use crate::harness::{Http, Server, TestBattle, eventually};
 use crate::metrics::scrape;
@@ -180,8 +181,9 @@ async fn tls_requires_a_trusted_certificate() {
     let dir = tempfile::tempdir().expect("create a temporary directory");
     let script = "openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:prime256v1 -nodes -days 2 -keyout key.pem \
         -out cert.pem -subj /CN=localhost -addext subjectAltName=DNS:localhost -addext basicConstraints=critical,CA:FALSE";
+    program("openssl");
     let output = Command::new("/bin/sh").args(["-c", script]).current_dir(&dir).output();
-    assert!(output.expect("openssl is installed by `make setup`").status.success());
+    assert!(output.expect("run openssl").status.success());
     let path = |name: &str| dir.path().join(name).display().to_string();
     let tls = crate::harness::ports::Port::reserve();
     let args =

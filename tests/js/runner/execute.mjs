@@ -16,6 +16,8 @@ const TIMEOUT_MS = 30 * 60_000
  * @property {number} seconds
  * @property {string} output
  * @property {string} [log] The file that holds the output.
+ * @property {string[]} [packages] What must be installed to run all of its tests.
+ * @property {number} [testsNotRun] The number of tests that need those packages, if the others have run.
  */
 
 /** A first-in, first-out semaphore. */

@@ -9,6 +9,7 @@ import { mkdirSync, writeFileSync } from 'node:fs'
 
 import { affectedBy } from './changes.mjs'
 import { execute } from './execute.mjs'
+import { missingPrograms, packagesFor, withoutMissing } from './missing.mjs'
 import { allSuites, ROOT, SHARES, share } from './suites.mjs'
 import { summary, times } from './summary.mjs'
 
@@ -54,12 +55,20 @@ if (selection === 'share') {
 
 mkdirSync(logs, { recursive: true })
 const outcomes = []
-await execute(suites, logs, outcome => {
+const report = outcome => {
   outcomes.push(outcome)
   console.log(`${outcome.status.padEnd(7)} ${outcome.seconds.toFixed(0).padStart(4)} s  ${outcome.name}`)
-})
+}
+const [missing, runnable] = [missingPrograms(), []]
+for (const suite of suites) {
+  const packages = packagesFor(suite, missing)
+  if (packages.length > 0) report({ name: suite.name, status: 'NOT RUN', seconds: 0, output: '', packages })
+  else runnable.push(suite)
+}
+await execute(runnable, logs, outcome => report(withoutMissing(outcome, missing)))
 writeFileSync(`${logs}/times.txt`, times(outcomes).map(line => `${line}\n`).join(''))
 console.log(summary(outcomes, process.uptime()))
-// `make test-all` promises every check. A share may lack one that this host cannot run.
-const isAcceptable = ({ status }) => status === 'passed' || (status === 'NOT RUN' && selection === 'share')
+// `make test-all` promises every check. CI may lack root, but no program.
+const isAcceptable = ({ status, packages }) =>
+  status === 'passed' || (status === 'NOT RUN' && selection !== 'all' && !(packages && process.env.CI))
 process.exitCode = outcomes.every(isAcceptable) ? 0 : 1

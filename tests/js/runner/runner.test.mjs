@@ -7,6 +7,7 @@ import { test } from 'node:test'
 
 import { affectedBy, unusedPatterns } from './changes.mjs'
 import { execute } from './execute.mjs'
+import { packagesFor, withoutMissing } from './missing.mjs'
 import { allSuites, packages, ROOT, SHARES, share, withSlow } from './suites.mjs'
 import { summary, testsOf, times } from './summary.mjs'
 
@@ -96,6 +97,21 @@ test('a JavaScript file runs either its slow tests or the others', async t => {
   const outcomes = []
   await execute([{ ...suite, name: 'slow', only: ['a (b)'] }, { ...suite, name: 'fast', skip: ['a (b)'] }], logs, it => outcomes.push(it))
   assert.deepEqual(outcomes.flatMap(testsOf).map(({ name }) => name), ['slow a (b)', 'fast a (b) c', 'fast a b'])
+})
+
+test('a missing program excuses only the tests that need it, and the summary names its package', () => {
+  const missing = new Map(Object.entries({ initdb: 'postgresql', haproxy: 'haproxy' }))
+  const needs = file => packagesFor(suites.find(it => it.name === `js/${file}.test.mjs`), missing)
+  assert.deepEqual(['rules/results-database', 'agent', 'redis-writes'].map(needs), [['postgresql'], ['haproxy'], []])
+  const failing = (...panics) => {
+    const lines = [...panics.map((_, at) => `test t${at} ... FAILED <0.1s>`), ...panics.map((it, at) => `---- t${at} stdout ----\n${it}`)]
+    const output = [...lines, 'failures:', `test result: FAILED. 0 passed; ${panics.length} failed;`].join('\n')
+    return withoutMissing({ name: 'it', status: 'FAILED', output }, missing)
+  }
+  assert.equal(failing('missing program: initdb').status, 'NOT RUN')
+  const mixed = failing('a bug', 'missing program: initdb')
+  assert.equal(mixed.status, 'FAILED')
+  assert.match(summary([mixed], 1), /NOT RUN: 1 of the tests in it.*\nInstall .*: postgresql\nFAILED: it t0\n0 passed, 1 failed$/)
 })
 
 test('a failed suite stops no other, and the summary ends with the failures', async t => {

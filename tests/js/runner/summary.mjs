@@ -59,13 +59,17 @@ export function summary(outcomes, seconds) {
   const tests = outcomes.flatMap(testsOf)
   const failed = tests.filter(test => test.failed)
   const notices = outcomes.flatMap(({ name, output }) => (output.match(/^.*NOT RUN.*$/gm) ?? []).map(line => `${name}: ${line}`))
+  const notRun = ({ name, packages = ['root'], testsNotRun }) =>
+    `NOT RUN: ${testsNotRun ? `${testsNotRun} of the tests in ` : ''}${name}, for lack of ${packages.join(', ')}`
+  const toInstall = [...new Set(outcomes.flatMap(it => it.packages ?? []))].sort().join(' ')
   return [
-    ...problems.map(({ name, status, output, log }) => `\n=== ${name} ${status}${log ? `; see ${log}` : ''}\n${excerpt(output)}`),
+    ...problems.filter(({ status }) => status === 'FAILED').map(({ name, status, output, log }) => `\n=== ${name} ${status}${log ? `; see ${log}` : ''}\n${excerpt(output)}`),
     // A log that is cut to its end must still show the causes.
     ...(problems.length > 0 ? [] : ['\n=== slowest tests', ...times(outcomes).slice(0, SLOWEST)]),
     `\n=== ${outcomes.length - problems.length} of ${outcomes.length} suites passed in ${Math.round(seconds)} s`,
     ...notices,
-    ...problems.filter(({ status }) => status === 'NOT RUN').map(({ name }) => `NOT RUN: ${name}`),
+    ...problems.filter(({ status, packages }) => status === 'NOT RUN' || packages).map(notRun),
+    ...(toInstall ? [`Install these Debian packages, or their equivalents: ${toInstall}`] : []),
     ...failed.map(({ name }) => `FAILED: ${name}`),
     `${tests.length - failed.length} passed, ${failed.length} failed`,
   ].join('\n')
