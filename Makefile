@@ -107,9 +107,8 @@ check: check-source setup ## Also check lints, types and licences. Changes no fi
 	@bash tests/setup/lint.sh
 
 check-macos: ## Type-check the server for macOS on ARM. Needs micromamba.
-	rust=$$(rustc --version | cut -d ' ' -f 2); dir="$(TARGET_DIR)/macos-$$rust"; \
-		bash tests/setup/conda.sh "$$dir" zig lib/rustlib/aarch64-apple-darwin:rust-std-aarch64-apple-darwin=$$rust -- \
-		bash tests/setup/macos.sh "$$dir" $(FEATURES)
+	bash tests/setup/conda.sh "$(TARGET_DIR)/macos" zig cargo:rust=1.96 lib/rustlib/aarch64-apple-darwin:rust-std-aarch64-apple-darwin -- \
+		bash tests/setup/macos.sh "$(TARGET_DIR)/macos" $(FEATURES)
 
 fix: ## Format the code in place.
 	cargo fmt --all

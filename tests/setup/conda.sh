@@ -23,6 +23,7 @@ if ((${#missing[@]} > 0)); then
         exit 1
     fi
     printf 'setup: installing %s\n' "${packages[*]}"
-    micromamba create --yes --quiet --prefix "$dir" --override-channels --channel conda-forge "${packages[@]}"
+    micromamba create --yes --quiet --prefix "$dir" --override-channels --channel conda-forge "${packages[@]}" ||
+        { echo "micromamba could not install them." >&2; exit 1; }
 fi
 exec "$@"

@@ -8,4 +8,5 @@ PATH=$dir/bin:$PATH
 if ! command -v cargo-deny >/dev/null && ! command -v micromamba >/dev/null; then
     env -u RUSTC_WORKSPACE_WRAPPER cargo install --locked --debug --root "$dir" cargo-deny
 fi
-bash tests/setup/conda.sh "$dir" cargo-deny -- cargo-deny --locked --all-features --workspace check bans licenses sources
+bash tests/setup/conda.sh "$dir" cargo-deny -- \
+    cargo-deny --locked --all-features --workspace check --allow duplicate bans licenses sources

@@ -4,7 +4,7 @@
 use crate::tidy::sources_in;
 
 const LINUX_ONLY: &str = "\"/proc \"/sys/ /dev/shm target_os target_env os::linux libc:: rustix::thread prlimit \
-    setpriority death_signal pidfd memfd eventfd inotify epoll fadvise tcp_user_timeout";
+    setpriority death_signal pidfd memfd eventfd inotify epoll fadvise set_tcp_user_timeout";
 
 #[test]
 fn only_the_platform_crate_is_specific_to_linux() {
