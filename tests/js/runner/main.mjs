@@ -67,7 +67,7 @@ for (const suite of suites) {
 }
 await execute(runnable, logs, outcome => report(withoutMissing(outcome, missing)))
 writeFileSync(`${logs}/times.txt`, times(outcomes).map(line => `${line}\n`).join(''))
-console.log(summary(outcomes, process.uptime()))
+console.log(summary(outcomes, process.uptime(), [...missing.values()]))
 // `make test-all` promises every check. CI may lack root, but no program.
 const isAcceptable = ({ status, packages }) =>
   status === 'passed' || (status === 'NOT RUN' && selection !== 'all' && !(packages && process.env.CI))

@@ -111,7 +111,7 @@ test('a missing program excuses only the tests that need it, and the summary nam
   assert.equal(failing('missing program: initdb').status, 'NOT RUN')
   const mixed = failing('a bug', 'missing program: initdb')
   assert.equal(mixed.status, 'FAILED')
-  assert.match(summary([mixed], 1), /NOT RUN: 1 of the tests in it.*\nInstall .*: postgresql\nFAILED: it t0\n0 passed, 1 failed$/)
+  assert.match(summary([mixed], 1, ['postgresql']), /NOT RUN: 1 of the tests in it.*\nInstall .*: postgresql\nFAILED: it t0\n0 passed, 1 failed$/)
 })
 
 test('a failed suite stops no other, and the summary ends with the failures', async t => {

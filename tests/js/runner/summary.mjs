@@ -53,15 +53,16 @@ export function times(outcomes) {
  * Returns the text that ends a run: the causes of failures and their list, or else the slowest tests.
  * @param {Outcome[]} outcomes
  * @param {number} seconds
+ * @param {string[]} [missing] All missing packages. A test names only the first one that it lacks.
  */
-export function summary(outcomes, seconds) {
+export function summary(outcomes, seconds, missing = []) {
   const problems = outcomes.filter(({ status }) => status !== 'passed')
   const tests = outcomes.flatMap(testsOf)
   const failed = tests.filter(test => test.failed)
   const notices = outcomes.flatMap(({ name, output }) => (output.match(/^.*NOT RUN.*$/gm) ?? []).map(line => `${name}: ${line}`))
   const notRun = ({ name, packages = ['root'], testsNotRun }) =>
     `NOT RUN: ${testsNotRun ? `${testsNotRun} of the tests in ` : ''}${name}, for lack of ${packages.join(', ')}`
-  const toInstall = [...new Set(outcomes.flatMap(it => it.packages ?? []))].sort().join(' ')
+  const toInstall = outcomes.some(it => it.packages) && missing.join(' ')
   return [
     ...problems.filter(({ status }) => status === 'FAILED').map(({ name, status, output, log }) => `\n=== ${name} ${status}${log ? `; see ${log}` : ''}\n${excerpt(output)}`),
     // A log that is cut to its end must still show the causes.
