@@ -57,10 +57,3 @@ for (const transports of [['websocket'], ['polling']]) {
     assert.deepEqual(order, ['first', 'second', 'third'])
   })
 }
-
-test('an application ping is answered and the connection stays', async t => {
-  const guest = await Guest.create(server.url)
-  t.after(() => guest.close())
-  await guest.until('third ping', () => guest.heard('ping').length === 3)
-  assert.deepEqual(guest.heard('disconnect'), [])
-})

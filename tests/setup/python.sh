@@ -13,7 +13,7 @@ python3 -c 'import ensurepip, venv' 2>/dev/null || exit 0
 printf 'setup: python packages into tests/py/.venv\n'
 rm -rf .venv
 python3 -m venv .venv
-if ! .venv/bin/python -m pip install --quiet --disable-pip-version-check --no-deps -r requirements.txt; then
+if ! .venv/bin/python -m pip install --quiet --disable-pip-version-check --no-compile --no-deps -r requirements.txt; then
     printf 'The packages of tests/py could not be installed; the Python registry must be reachable once.\n' >&2
     exit 1
 fi

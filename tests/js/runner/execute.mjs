@@ -73,15 +73,16 @@ async function run({ name, command: [program, ...args], cwd = '.', env }, logs) 
 
 /**
  * Compiles the Rust test binaries, and returns the path of each by its main source file.
+ * @param {string} name
  * @param {Suite[]} suites
  * @param {string} logs
  * @returns {Promise<[Outcome, Map<string, string>]>}
  */
-async function compile(suites, logs) {
+async function compile(name, suites, logs) {
   const idle = spawnSync('chrt', ['--idle', '0', 'true']).status === 0 ? ['chrt', '--idle', '0'] : ['nice', '-n', '19']
   const cargo = ['cargo', 'test', '--locked', '--workspace', '--exclude=serverv2-raft-simulated', '--no-run']
   const flags = ['--message-format=json-render-diagnostics', ...new Set(suites.map(suite => suite.rust.flag))]
-  const outcome = await run({ name: 'compile', command: [...idle, ...cargo, ...flags] }, logs)
+  const outcome = await run({ name, command: [...idle, ...cargo, ...flags] }, logs)
   const lines = outcome.output.split('\n')
   const isMessage = line => line.startsWith('{"reason":')
   const messages = lines.filter(isMessage).map(line => JSON.parse(line))
@@ -147,9 +148,12 @@ export async function execute(suites, logs, onOutcome) {
     await Promise.all(running)
   }
   const withCargo = async () => {
-    const [rust, ready] = [suites.filter(suite => suite.rust), []]
-    if (rust.length > 0) {
-      const [outcome, binaries] = await compile(rust, logs)
+    const tests = []
+    // The tests with real processes take longest, so they do not wait until the others are compiled.
+    for (const name of ['compile-it', 'compile']) {
+      const [rust, ready] = [suites.filter(({ rust }) => rust && (rust.flag === '--test=it') === (name === 'compile-it')), []]
+      if (rust.length === 0) continue
+      const [outcome, binaries] = await compile(name, rust, logs)
       onOutcome(outcome)
       for (const suite of rust) {
         try {
@@ -158,10 +162,10 @@ export async function execute(suites, logs, onOutcome) {
           onOutcome({ name: suite.name, status: 'FAILED', seconds: 0, output: `error: ${error.message}` })
         }
       }
+      tests.push(inOrder(ready))
     }
-    const tests = inOrder(ready)
     for (const suite of suites.filter(suite => suite.compiles)) await start(suite)
-    await tests
+    await Promise.all(tests)
   }
   await Promise.all([inOrder(suites.filter(suite => !suite.rust && !suite.compiles)), withCargo()])
 }

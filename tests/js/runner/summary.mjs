@@ -45,7 +45,7 @@ function excerpt(output) {
  * @param {Outcome[]} outcomes
  */
 export function times(outcomes) {
-  const tests = outcomes.filter(({ name }) => name !== 'compile').flatMap(testsOf)
+  const tests = outcomes.filter(({ name }) => !name.startsWith('compile')).flatMap(testsOf)
   return tests.sort((a, b) => b.seconds - a.seconds).map(({ name, seconds }) => `${seconds.toFixed(1).padStart(7)} s  ${name}`)
 }
 

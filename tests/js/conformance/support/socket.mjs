@@ -34,7 +34,16 @@ export const pause = ms => new Promise(resolve => setTimeout(resolve, ms))
 
 /** All that are open: a test that fails must not keep the process. */
 const open = new Set()
-export const closeAll = () => open.forEach(connection => connection.close())
+/** Ends the waits for answers on closed connections, whose deadlines would keep the process too. */
+let end
+const ended = new Promise(resolve => {
+  end = resolve
+})
+
+export function closeAll() {
+  for (const connection of open) connection.close()
+  end()
+}
 
 export class Connection {
   /** What arrived, in order: `{name, arg, at}`; also `connect`, `disconnect` and `connect_error`. */
@@ -130,7 +139,10 @@ export class Connection {
   async ask(name, ...args) {
     const debt = this.#debt()
     if (debt > 0) await pause(debt)
-    const answered = new Promise(resolve => this.socket.emit(name, ...args, (...answer) => resolve(answer)))
+    const answered = new Promise((resolve, reject) => {
+      this.socket.emit(name, ...args, (...answer) => resolve(answer))
+      ended.then(() => reject(new Error(`the tests ended before the answer to ${name}`)))
+    })
     const answer = await within(`answer to ${name}`, answered)
     assert.equal(answer.length, 1, `${name} is acknowledged with one argument`)
     return answer[0]
