@@ -162,13 +162,15 @@ async fn data_dirs_and_backups_of_released_versions_open_intact() {
 async fn what_waited_in_a_released_version_continues() {
     for stored in fixtures("waiting.json") {
         let expected = read_json(&stored.join("waiting.json"));
-        for dir in directories(&stored).await {
+        for (dir, is_restored) in directories(&stored).await.into_iter().zip([false, true]) {
             let (receiver, secret) = (Receiver::start(StatusCode::OK).await, "a".repeat(32));
             let options = Server::with("WEBHOOK_URL", &receiver.url).env("WEBHOOK_SECRET", &secret);
             let mut server = node_with(options.env("EXTERNAL_LOGIN_SECRET", &secret), dir);
             server.restart().await;
             assert_players_and_lists(&server, &secret, &expected).await;
-            assert_webhooks(&receiver, &expected).await;
+            // From feature level 13 on, a restore tells the player on turn again.
+            let reminders = usize::from(is_restored && !stored.ends_with("beca73e-waiting"));
+            assert_webhooks(&receiver, &expected, reminders).await;
             let asset = Http::get(&server, text(&expected["asset"])).send().await;
             assert_eq!(
                 (asset.status.as_u16(), asset.header("content-type")),
@@ -214,7 +216,7 @@ async fn assert_players_and_lists(server: &Server, secret: &str, expected: &Valu
 }
 
 /// Each battle's events arrive in order: its start, a turn for each move, and its end.
-async fn assert_webhooks(receiver: &Receiver, expected: &Value) {
+async fn assert_webhooks(receiver: &Receiver, expected: &Value, reminders: usize) {
     let types = async |battle: &str| -> Vec<String> {
         let bodies = receiver.bodies().into_iter();
         let events = bodies.map(|body| serde_json::from_str::<Value>(&body).expect("valid JSON"));
@@ -222,7 +224,8 @@ async fn assert_webhooks(receiver: &Receiver, expected: &Value) {
         events.map(|event| text(&event["type"]).to_owned()).collect()
     };
     let started = [vec!["battle.started"], vec!["turn.started"; 4]].concat();
-    eventually("the running battle's webhooks", || types("running"), |it| *it == started).await;
+    let running = [started.clone(), vec!["turn.started"; reminders]].concat();
+    eventually("the running battle's webhooks", || types("running"), |it| *it == running).await;
     let ended = [started, vec!["battle.ended"]].concat();
     eventually("the ended battle's webhooks", || types("ended"), |it| *it == ended).await;
 }

@@ -87,7 +87,7 @@ async fn race_two_snapshots(
         let request = AppendEntriesRequest { vote, prev_log_id, entries, leader_commit: None };
         Box::pin(raft.append_entries(request))
     };
-    append(Vote::new_committed(1, 1), None, entries(9).collect()).await.unwrap();
+    append(Vote::new_committed(1, 1), None, entries(9).collect()).await.unwrap().unwrap();
 
     // Holding a read lock on the state blocks the installation.
     let ((reads, is_read), (go, may_go)) = (mpsc::channel(), mpsc::channel::<()>());
