@@ -14,6 +14,7 @@ ENV CARGO_PROFILE_RELEASE_LTO=thin
 COPY Cargo.toml Cargo.lock ./
 COPY .cargo .cargo/
 COPY raft/Cargo.toml raft/
+COPY raft/generator/Cargo.toml raft/generator/
 COPY raft/machine/Cargo.toml raft/machine/
 COPY raft/sim/Cargo.toml raft/sim/
 COPY raft/sim/raft/Cargo.toml raft/sim/raft/
@@ -31,7 +32,7 @@ COPY crates/platform/Cargo.toml crates/platform/
 COPY crates/node/Cargo.toml crates/node/
 COPY crates/stores/Cargo.toml crates/stores/
 COPY crates/testkit/Cargo.toml crates/testkit/
-RUN for crate in . crates/* raft raft/machine raft/sim storage rules rules/maths chaos; do mkdir -p $crate/src && touch $crate/src/lib.rs; done \
+RUN for crate in . crates/* raft raft/generator raft/machine raft/sim storage rules rules/maths chaos; do mkdir -p $crate/src && touch $crate/src/lib.rs; done \
  && echo 'fn main() {}' | tee src/main.rs src/build.rs > chaos/src/main.rs \
  && cargo build --locked --release --bin serverv2 \
  && rm -rf src crates raft storage rules chaos

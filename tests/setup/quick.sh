@@ -13,7 +13,7 @@ while read -r file; do
     crates/testkit/*) libs[battle]=1 ;;
     crates/*) file=${file#crates/} && libs[${file%%/*}]=1 ;;
     raft/machine/*) libs[machine]=1 targets[--test=scripts]=1 ;;
-    raft/sim/*) ;;
+    raft/generator/* | raft/sim/*) ;;
     raft/*) libs[raft]=1 ;;
     rules/*) libs[rules]=1 ;;
     storage/*) libs[storage]=1 ;;

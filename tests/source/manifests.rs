@@ -8,7 +8,7 @@ use std::process::Command;
 use crate::{read, root};
 
 /// The workspace's crates, with their source directories. The simulation also compiles `raft/src`.
-const CRATES: [(&str, &[&str]); 14] = [
+const CRATES: [(&str, &[&str]); 15] = [
     (".", &["src", "tests"]),
     ("crates/base", &["crates/base/src"]),
     ("crates/battle", &["crates/battle/src"]),
@@ -19,6 +19,7 @@ const CRATES: [(&str, &[&str]); 14] = [
     ("crates/testkit", &["crates/testkit/src"]),
     ("chaos", &["chaos/src"]),
     ("raft", &["raft/src", "raft/tests"]),
+    ("raft/generator", &["raft/generator/src"]),
     ("raft/machine", &["raft/machine/src", "raft/machine/tests"]),
     ("raft/sim", &["raft/sim/src", "raft/sim/tests"]),
     ("raft/sim/raft", &["raft/src"]),

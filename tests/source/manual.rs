@@ -35,7 +35,7 @@ fn assert_pages_say(expected: &[(&str, String)]) {
 fn counts_of_the_test_suites_match_the_code() {
     let runner = |prefix| number_after("tests/js/runner/suites.mjs", prefix);
     let shares = runner("SHARES = ");
-    let cases = runner("skip: [], env: { PROPTEST_CASES: '");
+    let cases = runner("], env: { PROPTEST_CASES: '");
     let threads = runner("TEST_THREADS || ");
     let invariants = read("chaos/src/check.rs");
     let (_, rows) = invariants.split_once("\nchecks! {\n").expect("the table of invariants");

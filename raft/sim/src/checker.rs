@@ -1,5 +1,5 @@
 //! Checks the invariants that must hold under any faults. The checker observes every entry that any node applies, every
-//! reply that a player receives, and every node's vote. The first violation ends the run.
+//! reply that a client receives, and every node's vote. The first violation ends the run.
 //!
 //! | Violation | Detected by |
 //! |---|---|
@@ -19,8 +19,9 @@ use std::hash::{DefaultHasher, Hasher as _};
 
 use serverv2_machine::limits::CLIENT_KEY_MS;
 use serverv2_machine::{
-    Applied, Command, CorrespondenceView, Digest, Effect, Entry, Input, JoinRuleSetQueue, LogTime,
-    NodeId, Outcome, Proposal, Rejection, Reply, RoomId, ScopedKey, SessionKey, encode_entry,
+    Applied, Command, CorrespondenceView, Digest, Effect, Entry, Input, Issued, JoinChecked,
+    JoinRuleSetQueue, LogTime, NodeId, Outcome, PlayerId, Proposal, Rejection, Reply, RoomId,
+    ScopedKey, SessionKey, encode_entry,
 };
 use serverv2_raft_simulated::simulation::ObservedEntry;
 use serverv2_raft_simulated::{CommandOutcome, SavedVote};
@@ -45,10 +46,13 @@ pub(crate) struct Checker {
     unloads: usize,
     /// The outcome of each battle that has ended; `None` if it was aborted.
     outcomes: BTreeMap<RoomId, Option<Outcome>>,
-    /// Index of the last entry that closed each session.
+    /// Index of the last entry that closed each session or refused its ticket.
     closed: BTreeMap<SessionKey, u64>,
     votes: BTreeMap<NodeId, SavedVote>,
     acked: Vec<(ScopedKey, CommandOutcome)>,
+    /// The names of the commands that were accepted.
+    pub(crate) accepted: BTreeSet<&'static str>,
+    erased: BTreeSet<PlayerId>,
     violation: Option<String>,
 }
 
@@ -68,7 +72,7 @@ struct LoggedReply {
     index: u64,
     at: LogTime,
     outcome: Result<Reply, Rejection>,
-    /// The joining session, if the command was `JoinQueue`.
+    /// The joining session, if the command joins a queue.
     join_of: Option<SessionKey>,
 }
 
@@ -148,6 +152,9 @@ impl Checker {
     }
 
     fn check_proposal(&mut self, index: u64, proposal: &Proposal, applied: &Applied) {
+        if applied.outcome.is_ok() {
+            self.accepted.insert(serverv2_generator::name_of(&proposal.command));
+        }
         for effect in &applied.effects {
             match effect {
                 Effect::InputAppended { room, input } => {
@@ -169,7 +176,10 @@ impl Checker {
                         }
                     }
                 }
-                Effect::SessionClosed { session, .. } => {
+                Effect::PlayerErased { player } => drop(self.erased.insert(*player)),
+                Effect::SessionClosed { session, .. }
+                | Effect::RematchDeclined { session }
+                | Effect::TicketRechecked { session, rejection: Some(_) } => {
                     self.closed.insert(session.clone(), index);
                 }
                 Effect::RoomOpened { room, setup, .. } if setup.clocks.is_correspondence() => {
@@ -189,7 +199,9 @@ impl Checker {
         }
         let Some(key) = &proposal.client_key else { return };
         let join_of = match &proposal.command {
-            Command::JoinQueue(join) | Command::JoinRuleSetQueue(JoinRuleSetQueue { join, .. }) => {
+            Command::JoinQueue(join)
+            | Command::JoinChecked(JoinChecked { join, .. })
+            | Command::JoinRuleSetQueue(JoinRuleSetQueue { join, .. }) => {
                 Some(join.session.clone())
             }
             _ => None,
@@ -199,7 +211,11 @@ impl Checker {
         // A join that was undone by a disconnect may be applied again, and so may a request whose key has expired.
         let undone = |first: &LoggedReply| {
             let closed = first.join_of.as_ref().and_then(|session| self.closed.get(session));
-            closed.is_some_and(|closed| *closed >= first.index)
+            // An erasure removes the cached replies that contain the account.
+            let is_erased = matches!(&first.outcome, Ok(Reply::Player(player) | Reply::Issued(Issued { player, .. }))
+                if self.erased.contains(&player.id));
+            is_erased
+                || closed.is_some_and(|closed| *closed >= first.index)
                 || proposal.at.ms_since(first.at) >= CLIENT_KEY_MS
         };
         let mut violation = None;
@@ -272,7 +288,7 @@ impl Checker {
         }
     }
 
-    /// Checks a reply that a player has received.
+    /// Checks a reply that a client has received.
     pub(crate) fn acknowledged(&mut self, key: &ScopedKey, response: &CommandOutcome) {
         self.acked.push((key.clone(), response.clone()));
         if let Err(message) = self.check(key, response) {

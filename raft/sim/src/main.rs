@@ -2,9 +2,9 @@
 //! seed.
 //!
 //! A run has three or five nodes. They run the production code (the sources of `serverv2-raft` down to its messages,
-//! and `serverv2-machine`) on simulated disks, networks and clocks (turmoil). Simulated players use the cluster while
+//! and `serverv2-machine`) on simulated disks, networks and clocks (turmoil). Simulated clients use the cluster while
 //! nodes are killed, lose power and unsynced data, are partitioned in one or both directions, and receive delayed
-//! messages. A checker observes every entry that any node applies and every reply that a player receives.
+//! messages. A checker observes every entry that any node applies and every reply that a client receives.
 //!
 //! Equal seeds give equal runs, down to the bytes sent between nodes. Each output line includes the digest of its run.
 //!
@@ -20,12 +20,11 @@
 
 mod chaos;
 mod checker;
-mod correspondents;
+mod clients;
 mod entropy;
 mod logs;
 mod net;
 mod node;
-mod players;
 mod seeds;
 mod shared;
 mod trace;
@@ -143,6 +142,7 @@ fn run(seed: u64, arguments: &Arguments) -> io::Result<bool> {
     let report = running.spawn(move || world::run(run))?.join();
     let report = report.map_err(|_| io::Error::other("the simulation itself panicked"))?;
     println!("seed {seed}: {:016x}, {} lines, {}", report.digest, report.lines, report.summary);
+    println!("{}{}", seeds::ACCEPTED, report.accepted.join(" "));
     match report.violation {
         None => Ok(true),
         Some(violation) => {

@@ -5,7 +5,7 @@ use std::rc::Rc;
 use std::sync::Arc;
 use std::time::Duration;
 
-use serverv2_machine::{CreatePlayer, KeyScope, NanoId, PlayerId, Rejection, ScopedKey, Tick};
+use serverv2_machine::{KeyScope, ScopedKey, Tick};
 use serverv2_raft_simulated::simulation::{self, Disk};
 use serverv2_raft_simulated::{Cluster, NodeConfig};
 use tokio::time::sleep;
@@ -77,19 +77,17 @@ async fn watch(cluster: Cluster, shared: Shared) {
 pub(crate) async fn converge(shared: &Shared, nodes: u64) {
     sleep(Duration::from_millis(HEALED_MS)).await;
     for node in 1..=nodes {
-        let player = PlayerId(NanoId::from_entropy(&[u8::try_from(node).unwrap_or(0); 32]));
-        let scope = KeyScope::Player(player);
+        let scope = KeyScope::Address(node.to_string().into());
         let key = ScopedKey { scope, key: "probe".parse().expect("the key is valid") };
         loop {
-            let (probe, client_key) = (CreatePlayer { player, name: "probe".into() }, key.clone());
+            let client_key = key.clone();
             let submitted = shared.run_on(node, move |cluster| async move {
-                cluster.submit(cluster.next_request(), probe.into(), Some(client_key)).await
+                cluster.submit(cluster.next_request(), Tick.into(), Some(client_key)).await
             });
             if let Some(Ok(response)) = submitted.await {
                 note!("n{node} accepts a command at {}", response.index);
                 shared.checker(|checker| checker.acknowledged(&key, &response));
-                // An attempt that timed out may have been applied, and a skip of log time expires its key.
-                if matches!(response.outcome, Ok(_) | Err(Rejection::PlayerExists)) {
+                if response.outcome.is_ok() {
                     break;
                 }
             }

@@ -9,6 +9,8 @@ use std::time::{Duration, Instant};
 
 use crate::{Arguments, FAILED, entropy};
 
+/// Start of the line in which a run names the commands that were accepted.
+pub(crate) const ACCEPTED: &str = "accepted: ";
 /// Interval for polling the running processes.
 const POLL_INTERVAL: Duration = Duration::from_millis(5);
 /// A seed that takes longer than this is considered hung.
@@ -29,6 +31,7 @@ pub(crate) fn run(arguments: &Arguments) -> io::Result<bool> {
         arguments.jobs.or_else(|| available_parallelism().ok().map(usize::from)).unwrap_or(1);
     let mut running: BTreeMap<u64, (Child, Instant)> = BTreeMap::new();
     let (mut ran, mut violated) = (0_u64, Vec::new());
+    let mut unaccepted: Vec<_> = serverv2_generator::names().collect();
     loop {
         let is_found = arguments.planted.is_some() && !violated.is_empty();
         let is_over = arguments.time.is_some_and(|time| started.elapsed() >= time);
@@ -51,7 +54,12 @@ pub(crate) fn run(arguments: &Arguments) -> io::Result<bool> {
         for seed in ended {
             let Some((child, since)) = running.remove(&seed) else { continue };
             let output = child.wait_with_output()?;
-            print!("{}", String::from_utf8_lossy(&output.stdout));
+            for line in String::from_utf8_lossy(&output.stdout).lines() {
+                match line.strip_prefix(ACCEPTED) {
+                    Some(names) => unaccepted.retain(|it| names.split(' ').all(|name| name != *it)),
+                    None => println!("{line}"),
+                }
+            }
             ran += 1;
             // This exit code means that the simulation did not run, not that it found a violation.
             if output.status.code() == Some(i32::from(FAILED)) {
@@ -69,6 +77,7 @@ pub(crate) fn run(arguments: &Arguments) -> io::Result<bool> {
         sleep(POLL_INTERVAL);
     }
     let seconds = started.elapsed().as_secs_f64();
+    println!("never accepted: {}", unaccepted.join(" "));
     println!("{ran} seeds from {from} in {seconds:.1} s, {} failed", violated.len());
     if !violated.is_empty() {
         println!("failed seeds: {violated:?}");

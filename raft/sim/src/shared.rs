@@ -76,7 +76,7 @@ impl Shared {
         done.await.ok()
     }
 
-    /// Signals the players to start no new activity.
+    /// Signals the clients to start no new activity.
     pub(crate) fn end(&self) {
         self.0.is_over.set(true);
     }

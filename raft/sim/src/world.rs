@@ -1,4 +1,4 @@
-//! One simulation run: nodes, players and faults, on one thread and determined by one seed.
+//! One simulation run: nodes, clients and faults, on one thread and determined by one seed.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::{Range, RangeInclusive};
@@ -8,23 +8,22 @@ use std::time::{Duration, SystemTime};
 
 use rand::rngs::StdRng;
 use rand::{Rng as _, SeedableRng as _};
-use serverv2_machine::{Digest, NodeId, PackRef, WallTime};
+use serverv2_generator::{Generator, Random, builtin_pack, engine};
+use serverv2_machine::{NodeId, WallTime};
 use serverv2_raft_simulated::simulation::{self, Crash, Disk};
 use serverv2_raft_simulated::{ClusterSecret, NodeConfig};
 use turmoil::Sim;
 
 use crate::Defect;
 use crate::chaos::{self, FaultEvent, HEALED_MS};
+use crate::clients::SimClient;
 use crate::logs;
 use crate::net::{self, Partitions};
 use crate::node::{SimNode, converge};
-use crate::players::SimPlayer;
 use crate::shared::Shared;
 use crate::trace::{self, Verbosity, note_major};
 
-const PLAYERS: RangeInclusive<u64> = 4..=8;
-/// One in this many runs has correspondence battles instead of live ones.
-const CORRESPONDENCE_INTERVAL: u64 = 4;
+const CLIENTS: RangeInclusive<u64> = 4..=8;
 /// Probability that a run has five nodes instead of three.
 const FIVE_NODES_PROBABILITY: f64 = 0.2;
 /// Time allowed for the nodes to converge after all faults are healed, in milliseconds.
@@ -65,6 +64,8 @@ pub(crate) struct RunReport {
     pub(crate) lines: u64,
     /// Summary of the run's statistics.
     pub(crate) summary: String,
+    /// The names of the commands that were accepted.
+    pub(crate) accepted: Vec<&'static str>,
     pub(crate) violation: Option<String>,
 }
 
@@ -128,10 +129,9 @@ pub(crate) fn run(run: RunConfig) -> RunReport {
     let observer = shared.clone();
     simulation::observe(move |seen| observer.checker(|checker| checker.applied(seen)));
     let mut world = World::new(run.seed, nodes, shared, &mut rng);
-    let players = rng.random_range(PLAYERS);
-    note_major!("seed {}: {nodes} nodes, {players} players", run.seed);
-    let is_correspondence = run.seed % CORRESPONDENCE_INTERVAL == 3 && run.planted.is_none();
-    world.spawn_players(run.seed, players, is_correspondence);
+    let clients = rng.random_range(CLIENTS);
+    note_major!("seed {}: {nodes} nodes, {clients} clients", run.seed);
+    world.spawn_clients(run.seed, clients);
     let plan = chaos::plan(&mut rng, nodes);
     world.run_schedule(&plan);
     world.report()
@@ -160,7 +160,9 @@ impl World<'_> {
             let peers = (1..=nodes).map(|peer| (NodeId(peer), net::address(peer))).collect();
             let config = NodeConfig {
                 peers,
-                packs: vec![PackRef { engine: "builtin/test".into(), digest: Digest([7; 32]) }],
+                // The node that activates the first pack raises the feature level. Without one, the clients do.
+                packs: Vec::from_iter(seed.is_multiple_of(2).then(builtin_pack)),
+                engines: vec![engine()],
                 cluster_secret: ClusterSecret("a secret of the simulation".into()),
                 snapshot_entries,
                 keep_entries,
@@ -194,17 +196,17 @@ impl World<'_> {
         }
     }
 
-    /// Starts the players and the task that waits for convergence.
-    fn spawn_players(&mut self, seed: u64, players: u64, is_correspondence: bool) {
+    /// Starts the clients and the task that waits for convergence.
+    fn spawn_clients(&mut self, seed: u64, clients: u64) {
         let (shared, nodes) = (self.shared.clone(), self.nodes);
-        self.sim.client("players", async move {
-            for number in 1..=players {
-                let player = SimPlayer::new(seed, number, nodes, shared.clone());
-                if is_correspondence {
-                    tokio::task::spawn_local(player.correspond());
-                } else {
-                    tokio::task::spawn_local(player.play());
-                }
+        self.sim.client("clients", async move {
+            let (generator, seeds) = (Rc::new(Generator::new(seed)), Random::new(seed));
+            for number in 1..=clients {
+                let (generator, shared, random) =
+                    (generator.clone(), shared.clone(), Random::new(seeds.number()));
+                tokio::task::spawn_local(
+                    SimClient { number, nodes, generator, random, shared }.run(),
+                );
             }
             converge(&shared, nodes).await;
             Ok(())
@@ -393,6 +395,7 @@ impl World<'_> {
             trace::now_ms(),
         );
         let violation = self.shared.checker(|checker| checker.violation().map(str::to_owned));
-        RunReport { digest, lines, summary, violation }
+        let accepted = self.shared.checker(|checker| checker.accepted.iter().copied().collect());
+        RunReport { digest, lines, summary, accepted, violation }
     }
 }

@@ -34,6 +34,21 @@ fn same_seed_gives_same_run_despite_crashes_and_partitions() {
 }
 
 #[test]
+fn standard_seeds_accept_every_command() {
+    // No node leaves a simulated cluster, and none is restored from a backup.
+    let exceptions = ["ForgetNode", "AdvanceRestore"];
+    let output = simulate(&["--seeds", "24"]);
+    let text = String::from_utf8_lossy(&output.stdout);
+    assert!(output.status.success(), "{text}");
+    let missing = text.lines().find_map(|line| line.strip_prefix("never accepted: "));
+    let missing = missing.expect("the summary lists the commands");
+    assert!(
+        missing.split_whitespace().all(|it| exceptions.contains(&it)),
+        "never accepted: {missing}"
+    );
+}
+
+#[test]
 fn invalid_seed_ranges_exit_with_code_2() {
     for seeds in ["5..5", "all", "3..x"] {
         assert_eq!(simulate(&["--seeds", seeds]).status.code(), Some(2), "{seeds}");

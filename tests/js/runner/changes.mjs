@@ -11,6 +11,7 @@ const AREAS = [
   [/^storage\/src\//, /^test-damage|\/it-slow (powercut|disks|dirs)::/],
   [/^raft\/src\//, /^rust\/sim\/seeds|^js\/(cluster|rolling)\.|\/it-slow (cluster|members)::/],
   [/^raft\/sim\//, /^sim /],
+  [/^raft\/generator\//, /^rust\/(sim\/seeds|machine\/properties)/],
   [/^raft\/machine\/src\/.*correspondence/, /^journey-correspondence|^js\/rules\/(correspondence|idle)\./],
   [/^crates\/battle\/src\/(host|replica|clocks)/, /\/it-slow (clocks|coordinators|replicas)::/],
   [/^(rules\/src|crates\/battle\/src\/scripted)/, /^conformance\/3-pets|^js\/rules\/(cluster|engines|nodejs|recovery|replays)\./],

@@ -1,73 +1,24 @@
-//! Random steps for verification codes, and a naive reference model that predicts their results. The model keeps every
-//! code ever created and scans them all.
+//! A naive reference model that predicts the results of verification codes. It keeps every code ever created and scans
+//! them all.
 
 use std::collections::BTreeMap;
 
 use proptest::prelude::*;
-use proptest::test_runner::TestCaseError;
-use serverv2_machine::limits::{
-    CODE_RESEND_MS, CODE_TRIES_MAX, CODE_TTL_MS, CODE_WINDOW_MS, EMAIL_LEN_MAX,
-};
+use serverv2_machine::limits::{CODE_RESEND_MS, CODE_TRIES_MAX, CODE_TTL_MS, CODE_WINDOW_MS};
 use serverv2_machine::{
-    BindEmail, CheckCode, CodeHash, CodeLimits, Command, CreateCode, Email, Issued, LogTime,
-    MemoryRecords, PlayerId, Purpose, Records, RecoverPlayer, Rejection, Reply, Swept,
-    TokenLifetimes, UnbindEmail,
+    AdvanceErasure, Applied, BindEmail, CodeHash, Command, CreateCode, Effect, Email, ErasureStep,
+    Issued, LogTime, MemoryRecords, PlayerId, Purpose, Records, RecoverPlayer, Rejection, Reply,
+    is_protected,
 };
 
-/// One step. Its numbers select from small fixed sets of values.
-#[derive(Clone, Copy, Debug)]
-pub(crate) struct CodeStep {
-    pub(crate) action: u8,
-    pub(crate) player: u8,
-    email: u8,
-    purpose: bool,
-    code: u8,
-    source: u8,
-}
-
-pub(crate) fn step() -> impl Strategy<Value = CodeStep> {
-    (0..12u8, 0..5u8, 0..4u8, any::<bool>(), 0..2u8, 0..2u8).prop_map(
-        |(action, player, email, purpose, code, source)| {
-            let purpose = purpose || action.is_multiple_of(4);
-            CodeStep { action, player, email, purpose, code, source }
-        },
-    )
-}
-
-/// Converts the step to a command for this player.
-pub(crate) fn command(step: CodeStep, player: PlayerId) -> Command {
-    let purpose = if step.purpose { Purpose::Bind } else { Purpose::Recover };
-    let email = email(step.email);
-    let hash = CodeHash([step.code; 32]);
-    let lifetimes = TokenLifetimes { access_ms: 5_000, refresh_ms: 9_000 };
-    match step.action {
-        0..4 => {
-            let source = format!("192.0.2.{}", step.source).as_str().into();
-            let limits = CodeLimits { per_address: 3, per_source: 4 };
-            let player = (step.action > 0).then_some(player);
-            CreateCode { email, purpose, player, source, hash, limits }.into()
-        }
-        4..7 => CheckCode { email, purpose, hash }.into(),
-        7..10 => {
-            let authenticated = step.source > 0;
-            BindEmail { player, authenticated, email, hash, lifetimes }.into()
-        }
-        10 => RecoverPlayer { email, hash, lifetimes }.into(),
-        _ => UnbindEmail { player }.into(),
-    }
-}
-
-/// Returns one of four email addresses. Two differ only in case, and one has the maximum length.
-fn email(number: u8) -> Email {
-    let long = format!("{}@x.co", "l".repeat(EMAIL_LEN_MAX - 5));
-    ["a@x.co", "A@x.co", "b@x.co", &long][usize::from(number)].parse().unwrap()
-}
+use crate::{CheckResult, count_records};
 
 struct ModelCode {
     at: LogTime,
     request: CreateCode,
     failed_attempts: u8,
     used: bool,
+    is_erased: bool,
 }
 
 /// Reference model: every code ever created, and each player's bound email address.
@@ -83,9 +34,14 @@ impl CodeModel {
         &mut self,
         now: LogTime,
         command: &Command,
-        outcome: &Result<Reply, Rejection>,
+        Applied { outcome, effects, .. }: &Applied,
         records: &MemoryRecords,
-    ) -> Result<(), TestCaseError> {
+    ) -> CheckResult {
+        for effect in effects {
+            if let Effect::PlayerErased { player } = effect {
+                self.bound.remove(player);
+            }
+        }
         let expected = match command {
             Command::CreateCode(c) => self.create(now, c, records),
             Command::CheckCode(c) => self.check(now, &c.email, c.purpose, &c.hash).map(|_| ()),
@@ -96,10 +52,13 @@ impl CodeModel {
                 None if records.player(c.player).is_none() => Err(Rejection::PlayerUnknown),
                 None => Err(Rejection::EmailUnbound),
             },
-            // Erasure takes several steps, and the last one releases the email address.
-            Command::ErasePlayer(c) => {
-                if let Ok(Reply::Swept(Swept { next: None, .. })) = outcome {
-                    self.bound.remove(&c.player);
+            // An erasure removes the codes and the rate limit of the player's email address.
+            Command::AdvanceErasure(AdvanceErasure { step: ErasureStep::Begin(player) })
+                if outcome.is_ok() =>
+            {
+                let email = self.bound.get(player).map_or("", Email::as_str);
+                for code in &mut self.created {
+                    code.is_erased |= code.request.email.as_str().eq_ignore_ascii_case(email);
                 }
                 return Ok(());
             }
@@ -116,10 +75,9 @@ impl CodeModel {
             prop_assert_eq!(player.email.as_deref(), email.map(Email::as_str));
             prop_assert_eq!(player.email_bound.is_some(), email.is_some());
         }
-        let stored = records.all().filter(|(key, _)| key[0] == b'e').count();
+        let stored = count_records(records, b'e');
         prop_assert_eq!(stored, self.bound.len(), "a released email address must leave no record");
-        for number in 0..4 {
-            let email = email(number);
+        for email in serverv2_generator::emails() {
             let owner = records.player_by_email(&email).map(|player| player.id);
             prop_assert_eq!(owner, self.owner(&email));
         }
@@ -151,10 +109,11 @@ impl CodeModel {
         if last.is_some_and(|created| now.ms_since(created.at) < CODE_RESEND_MS) {
             return Err(Rejection::CodeTooSoon);
         }
-        let is_same_mailbox =
-            |request: &CreateCode| request.email.as_str().eq_ignore_ascii_case(c.email.as_str());
+        let is_same_mailbox = |it: &ModelCode| {
+            !it.is_erased && it.request.email.as_str().eq_ignore_ascii_case(c.email.as_str())
+        };
         let per_address = self.in_window(now, is_same_mailbox);
-        let per_source = self.in_window(now, |request| request.source == c.source);
+        let per_source = self.in_window(now, |it| it.request.source == c.source);
         if per_address >= c.limits.per_address || per_source >= c.limits.per_source {
             return Err(Rejection::CodesLimited);
         }
@@ -163,14 +122,15 @@ impl CodeModel {
             request: c.clone(),
             failed_attempts: 0,
             used: false,
+            is_erased: false,
         });
         Ok(())
     }
 
     /// Returns the number of matching codes created in the current window.
-    fn in_window(&self, now: LogTime, matches: impl Fn(&CreateCode) -> bool) -> u32 {
+    fn in_window(&self, now: LogTime, matches: impl Fn(&ModelCode) -> bool) -> u32 {
         let mut window = (LogTime(0), 0);
-        for created in self.created.iter().filter(|created| matches(&created.request)) {
+        for created in self.created.iter().filter(|created| matches(created)) {
             if window.1 == 0 || created.at.ms_since(window.0) >= CODE_WINDOW_MS {
                 window = (created.at, 0);
             }
@@ -181,7 +141,9 @@ impl CodeModel {
 
     fn newest(&mut self, email: &Email, purpose: Purpose) -> Option<&mut ModelCode> {
         let same = |created: &&mut ModelCode| {
-            created.request.email == *email && created.request.purpose == purpose
+            !created.is_erased
+                && created.request.email == *email
+                && created.request.purpose == purpose
         };
         self.created.iter_mut().rev().find(same)
     }
@@ -214,7 +176,9 @@ impl CodeModel {
         if records.player(c.player).is_none() {
             return Err(Rejection::PlayerUnknown);
         }
-        if !c.authenticated && self.bound.contains_key(&c.player) {
+        if !c.authenticated
+            && (self.bound.contains_key(&c.player) || is_protected(records, c.player))
+        {
             return Err(Rejection::TokenRequired);
         }
         if self.owner(&c.email).is_some_and(|owner| owner != c.player) {

@@ -4,8 +4,7 @@ use proptest::collection::vec;
 use proptest::prelude::*;
 use serverv2_machine::{Entry, Machine, Snapshot, decode_entry, encode_entry};
 
-use crate::reference::Reference;
-use crate::steps::{matchmaking_steps, steps};
+use crate::log::Log;
 
 /// Maximum number of corrupt copies per snapshot. Building a snapshot takes far longer than decoding it.
 const COPIES_MAX: usize = 64;
@@ -76,19 +75,20 @@ proptest! {
 
     #[test]
     fn corrupt_bytes_are_rejected_or_harmless(
-        steps in prop_oneof![steps(), matchmaking_steps()],
+        (seed, steps) in crate::seeds(),
         copies in vec(damages(), 1..=COPIES_MAX),
     ) {
-        let reference = Reference::run(&steps)?;
-        for (entry, damages) in reference.log.iter().zip(copies.iter().cycle()) {
+        let mut log = Log::default();
+        log.generate(seed, &steps)?;
+        for (entry, damages) in log.entries.iter().zip(copies.iter().cycle()) {
             if let Ok(entry) = decode_entry(&damaged(encode_entry(entry).unwrap(), damages)) {
                 // A decoded entry must round-trip.
                 let again = encode_entry(&entry).unwrap();
                 prop_assert_eq!(decode_entry(&again), Ok(entry));
             }
         }
-        let without_records = Snapshot::without_records(&reference.machine).encode();
-        let with_records = Snapshot::take(&reference.machine, &reference.records).encode();
+        let without_records = Snapshot::without_records(&log.state.machine).encode();
+        let with_records = Snapshot::take(&log.state.machine, &log.state.records).encode();
         for (bytes, damages) in [&without_records, &without_records, &with_records].into_iter().cycle().zip(&copies) {
             let Ok(snapshot) = Snapshot::decode(&damaged(bytes.clone(), damages)) else { continue };
             let again = snapshot.encode();
@@ -96,8 +96,8 @@ proptest! {
             // The snapshot may be inconsistent, but applying entries to it must not panic.
             let (mut machine, _) = snapshot.restore();
             // Use intact records, because a node deliberately stops at an undecodable one.
-            let mut records = reference.records.clone();
-            for (index, entry) in (1_000..).zip(&as_new_requests(&reference.log, &machine)) {
+            let mut records = log.state.records.clone();
+            for (index, entry) in (1_000..).zip(&as_new_requests(&log.entries, &machine)) {
                 machine.apply_entry(&mut records, index, entry);
             }
             machine.digest(&records);

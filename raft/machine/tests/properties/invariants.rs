@@ -5,19 +5,20 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use proptest::prelude::*;
-use proptest::test_runner::TestCaseError;
 use serverv2_machine::limits::{
-    ADDRESS_LEN_MAX, ANIMATION_TEXT_MAX, CODE_WINDOWS_MAX, CODES_MAX, ENDED_ROOM_LINGER_MS,
-    GRACE_MAX_MS, INPUTS_MAX, NAME_CHARS_MAX, NODES_MAX, PACK_ENGINE_LEN_MAX, PACKS_PER_NODE_MAX,
-    PLAYERS_MAX, REVOCATIONS_MAX, ROOM_AGE_MAX_MS, ROOMS_MAX, SELECTION_BYTES_MAX, SESSIONS_MAX,
-    SESSIONS_PER_PLAYER_MAX, TEAM_BYTES_MAX, TICKETS_MAX, TOKEN_FAMILIES_MAX,
+    ABSENCE_MIN_MS, ADDRESS_LEN_MAX, ANIMATION_TEXT_MAX, CODE_WINDOWS_MAX, CODES_MAX,
+    ENDED_ROOM_LINGER_MS, GRACE_MAX_MS, INPUTS_MAX, NAME_CHARS_MAX, NODES_MAX, PACK_ENGINE_LEN_MAX,
+    PACKS_PER_NODE_MAX, PLAYERS_MAX, REVOCATIONS_MAX, ROOM_AGE_MAX_MS, ROOMS_MAX,
+    SELECTION_BYTES_MAX, SESSIONS_MAX, SESSIONS_PER_PLAYER_MAX, TEAM_BYTES_MAX, TICKETS_MAX,
+    TOKEN_FAMILIES_MAX,
 };
 use serverv2_machine::{
-    Applied, Effect, Input, Machine, MemoryRecords, PacksView, PlayerId, Records, SessionKey,
-    Snapshot, WaitReason,
+    Applied, BansView, CorrespondenceView, Effect, Input, Machine, MemoryRecords, PacksView,
+    Pairing, PlayerId, Records, SessionKey, Snapshot, TicketView, WaitReason, WallTime,
+    WebhooksView,
 };
 
-type CheckResult = Result<(), TestCaseError>;
+use crate::CheckResult;
 
 /// How a proposal was handled, as far as the invariants depend on it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -49,7 +50,8 @@ pub(crate) fn check_all(
     revocation_holds_until_expiry(machine, records)?;
     every_limit_holds(machine, records)?;
     tick_runs_all_due_actions(machine, handling)?;
-    snapshot_restores_equal_state(machine, records)
+    no_session_is_banned(machine, records)?;
+    correspondence_battle_is_in_one_place(machine, records)
 }
 
 fn session_is_in_at_most_one_live_room(machine: &Machine) -> CheckResult {
@@ -172,12 +174,22 @@ fn no_ticket_has_available_opponent(
         // The passage of time alone can make two tickets compatible. The next applied proposal then pairs them.
         let is_matched = wait.is_some_and(|wait| wait.reason == WaitReason::OpponentFound);
         prop_assert!(
-            handling == Handling::Skipped || !is_matched,
+            handling == Handling::Skipped || !is_matched || may_be_overlooked(machine, &ticket),
             "{} has an available opponent but was not matched",
             ticket.session
         );
     }
     Ok(())
+}
+
+/// Returns whether a ticket can have opponents and still wait for its next search, because only a new ticket searches at
+/// once. With more than two seats, its rating may lie between those of the others. And a search sees only a player's first
+/// ticket, which lacks a rating that was imported with a later one.
+fn may_be_overlooked(machine: &Machine, ticket: &TicketView<'_>) -> bool {
+    let Some((queue, rating)) = ticket.queue else { return false };
+    let mut own = machine.all_tickets_of(ticket.session.player).filter_map(|it| it.queue);
+    let has_two_ratings = own.any(|it| it.0 == queue && it.1 != rating);
+    queue.pairing != Pairing::FirstCome && (queue.seating.range.max() > 2 || has_two_ratings)
 }
 
 fn counts_and_indexes_are_consistent(machine: &Machine) -> CheckResult {
@@ -246,7 +258,7 @@ fn every_limit_holds(machine: &Machine, records: &MemoryRecords) -> CheckResult 
         *of_player.entry(key.player).or_default() += 1;
         prop_assert!(session.address.len() <= ADDRESS_LEN_MAX);
         prop_assert!(
-            records.player(key.player).is_some(),
+            machine.uses_external_database() || records.player(key.player).is_some(),
             "a session belongs to an unknown player"
         );
     }
@@ -259,7 +271,10 @@ fn every_limit_holds(machine: &Machine, records: &MemoryRecords) -> CheckResult 
         prop_assert!(room.inputs.len() <= INPUTS_MAX as usize);
         prop_assert!(room.inputs.iter().all(|input| fits(&input.input)));
         prop_assert!(room.setup.players.iter().all(|seat| seat.team.len() <= TEAM_BYTES_MAX));
-        let latest = now.plus_ms(GRACE_MAX_MS);
+        // A player whom the backend has seated has the time to get ready on top.
+        let extra_ms =
+            if room.seats.iter().any(|it| it.session.is_away()) { ABSENCE_MIN_MS } else { 0 };
+        let latest = now.plus_ms(GRACE_MAX_MS + extra_ms);
         prop_assert!(room.seats.iter().filter_map(|seat| seat.lost_until).all(|at| at <= latest));
         match room.end {
             _ if room.setup.clocks.is_correspondence() => {}
@@ -321,12 +336,55 @@ fn tick_runs_all_due_actions(machine: &Machine, handling: Handling) -> CheckResu
     Ok(())
 }
 
-fn snapshot_restores_equal_state(machine: &Machine, records: &MemoryRecords) -> CheckResult {
-    let bytes = Snapshot::take(machine, records).encode();
-    let (restored, snapshot_records) = Snapshot::decode(&bytes).unwrap().restore();
-    prop_assert_eq!(&restored, machine);
-    let mut read = MemoryRecords::default();
-    snapshot_records.into_iter().for_each(|(key, value)| read.set(key, Some(value)));
-    prop_assert_eq!(restored.digest(&read), machine.digest(records));
+pub(crate) fn snapshot_restores_equal_state(machine: &Machine) -> CheckResult {
+    let bytes = Snapshot::without_records(machine).encode();
+    prop_assert_eq!(&Snapshot::decode(&bytes).unwrap().restore().0, machine);
+    Ok(())
+}
+
+/// Checks that no connected session is permanently banned. Only permanent bans are active at every time.
+fn no_session_is_banned(machine: &Machine, records: &MemoryRecords) -> CheckResult {
+    let (view, end_of_time) = (BansView::new(records), WallTime(u64::MAX));
+    for (key, session) in machine.sessions() {
+        let address = session.address.parse().ok();
+        prop_assert_eq!(
+            view.find(key.player, address, end_of_time),
+            None,
+            "{} is connected although banned",
+            key
+        );
+    }
+    Ok(())
+}
+
+fn correspondence_battle_is_in_one_place(
+    machine: &Machine,
+    records: &MemoryRecords,
+) -> CheckResult {
+    let mut lists = BTreeMap::new();
+    let (view, mut running) = (CorrespondenceView::new(records), 0);
+    for (id, game) in view.after(None) {
+        let room = machine.room(id);
+        prop_assert!(room.is_some() != game.due.is_some(), "{id} is not in exactly one place");
+        prop_assert!(room.is_none_or(|room| room.is_live() == game.end.is_none()));
+        prop_assert!(game.due.is_none() || machine.next_deadline(records).is_some());
+        for &player in &game.players {
+            prop_assert!(
+                lists
+                    .entry(player)
+                    .or_insert_with(|| view.of_player(player))
+                    .iter()
+                    .any(|(it, _)| *it == id)
+            );
+            prop_assert!(
+                machine.uses_external_database() || records.player(player).is_some(),
+                "{id} has an erased player"
+            );
+        }
+        running += u64::from(game.end.is_none());
+    }
+    prop_assert_eq!(view.running(), running);
+    let webhooks = WebhooksView::new(records);
+    prop_assert_eq!(webhooks.pending(), webhooks.list(0, usize::MAX).len() as u64);
     Ok(())
 }

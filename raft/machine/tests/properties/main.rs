@@ -1,96 +1,143 @@
-//! Property tests over arbitrary Raft logs: equal logs give equal states, and the game's invariants hold.
+//! Property tests over generated Raft logs: the game's invariants hold, and equal logs give equal states.
 //!
-//! A reference state machine applies random proposals one at a time and is checked after each. Other state machines
-//! then apply the same log entry by entry, and are restored from a snapshot at random points. Their effects, replies
-//! and digests must be identical.
+//! One state machine applies the proposals one at a time and is checked after each. Others then apply the same log entry
+//! by entry, and are restored from a snapshot at random points. Their effects, replies and digests must be identical.
 
 #![expect(clippy::unwrap_used, reason = "tests may panic on failure")]
 
-mod bans;
+mod backend;
+mod checks;
 mod codes;
-mod correspondence;
 mod damage;
 mod erasures;
-mod hostile;
 mod invariants;
+mod log;
 mod model;
 mod no_records;
 mod packs;
+mod pinned;
 mod private_rooms;
 mod queues;
-mod reference;
 mod reports;
 mod steps;
 
+use std::collections::BTreeSet;
+use std::ops::Range;
+
 use proptest::collection::vec;
 use proptest::prelude::*;
+use serverv2_generator::{Random, name_of, names};
+use serverv2_machine::limits::SEATS_MAX;
 use serverv2_machine::{
-    Applied, Entry, Machine, MemoryRecords, Records, Snapshot, decode_entry, encode_entry,
+    Effect, Entry, FIRST_LEVEL, LATEST_LEVEL, Order, Records, Snapshot, decode_entry, encode_entry,
 };
 
-use reference::Reference;
-use steps::{correspondence_steps, matchmaking_steps, steps};
+use crate::checks::Checks;
+use crate::log::{Log, State};
 
-/// Applies the log, restoring from a snapshot before each entry that `points` selects.
-fn replay(log: &[Entry], points: &[usize]) -> (Vec<Applied>, Machine, MemoryRecords) {
-    let (mut machine, mut records) = (Machine::new(), MemoryRecords::default());
-    let mut replies = Vec::new();
-    for (index, entry) in (1..).zip(log) {
-        if points.iter().any(|point| point % log.len() + 1 == index as usize) {
-            let bytes = Snapshot::take(&machine, &records).encode();
-            let (restored, snapshot_records) = Snapshot::decode(&bytes).unwrap().restore();
-            machine = restored;
-            records = MemoryRecords::default();
-            for (key, value) in snapshot_records {
-                records.set(key, Some(value));
+type CheckResult = Result<(), TestCaseError>;
+
+/// The seeds that every run tries.
+const STANDARD_SEEDS: Range<u64> = 0..24;
+
+/// Returns the number of records whose keys start with this tag.
+fn count_records(records: &dyn Records, tag: u8) -> usize {
+    records.range(&[tag], &[tag + 1], Order::Ascending).filter(|it| it.0[0] == tag).count()
+}
+
+fn standard_steps(seed: u64) -> Vec<u64> {
+    let random = Random::new(seed);
+    (0..200).map(|_| random.number()).collect()
+}
+
+/// The seeds of a log and of its steps.
+fn seeds() -> impl Strategy<Value = (u64, Vec<u64>)> {
+    (any::<u64>().no_shrink(), vec(any::<u64>().no_shrink(), 1..400))
+}
+
+/// Generates a log and checks all its properties. An error has the log's transcript.
+fn check(seed: u64, steps: &[u64], checks: Checks) -> Result<Log, TestCaseError> {
+    let mut log = Log::checked(checks);
+    let result =
+        log.generate(seed, steps).and_then(|()| erasures::erasure_leaves_nothing(&mut log));
+    let Err(error) = result.and_then(|()| replay_is_equal(&log, &Random::new(seed))) else {
+        return Ok(log);
+    };
+    let lines = log.proposals().zip(&log.replies);
+    let lines: String =
+        lines.map(|(it, reply)| format!("{}ms {}: {reply}\n", it.at.0, it.command)).collect();
+    Err(TestCaseError::fail(format!("seed {seed}: {error}\n{lines}")))
+}
+
+fn replay_is_equal(log: &Log, random: &Random) -> CheckResult {
+    let (mut state, mut replies) = (State::default(), Vec::new());
+    let interval = random.of([10, 40, 1_000]);
+    for (index, entry) in (1..).zip(&log.entries) {
+        if random.one_in(interval) {
+            let bytes = Snapshot::take(&state.machine, &state.records).encode();
+            let (machine, records) = Snapshot::decode(&bytes).unwrap().restore();
+            state = State { machine, ..State::default() };
+            records.into_iter().for_each(|(key, value)| state.records.set(key, Some(value)));
+        }
+        replies.extend(state.apply(index, &decode_entry(&encode_entry(entry).unwrap()).unwrap()));
+    }
+    prop_assert_eq!(&replies, &log.replies);
+    prop_assert_eq!(&state.machine, &log.state.machine);
+    prop_assert_eq!(
+        state.machine.digest(&state.records),
+        log.state.machine.digest(&log.state.records)
+    );
+    Ok(())
+}
+
+/// Asserts that each command is accepted in some log, and that battles of all kinds start.
+fn assert_complete(logs: &[Vec<Entry>]) {
+    let mut missing: BTreeSet<_> =
+        names().chain(["sides", "options", "raise"]).map(String::from).collect();
+    missing.extend((1..=SEATS_MAX).map(|it| format!("{it} seats")));
+    missing.extend((FIRST_LEVEL..=LATEST_LEVEL).map(|it| format!("level {it}")));
+    for log in logs {
+        let mut state = State::default();
+        for (index, entry) in (1..).zip(log) {
+            let level = state.machine.level();
+            let (replies, machine) = (state.apply(index, entry), &state.machine);
+            let mut note = |name: &str, is_seen: bool| is_seen && missing.remove(name);
+            note(&format!("level {level}"), machine.session_count() > 0);
+            note("raise", level < machine.level() && machine.counts().rooms > 0);
+            for (proposal, applied) in entry.proposals.iter().zip(&replies) {
+                note(name_of(&proposal.command), applied.outcome.is_ok());
+            }
+            for effect in replies.iter().flat_map(|it| &it.effects) {
+                let Effect::RoomOpened { room, setup, .. } = effect else { continue };
+                note(&format!("{} seats", setup.players.count()), true);
+                note("options", setup.options.is_some());
+                note(
+                    "sides",
+                    machine
+                        .room(*room)
+                        .and_then(|it| it.mode)
+                        .is_some_and(|it| !it.sides.0.0.is_empty()),
+                );
             }
         }
-        let entry = decode_entry(&encode_entry(entry).unwrap()).unwrap();
-        replies.extend(machine.apply_entry(&mut records, index, &entry));
     }
-    (replies, machine, records)
+    assert!(missing.is_empty(), "never accepted or reached: {missing:?}");
+}
+
+#[test]
+fn standard_seeds_keep_the_invariants_and_accept_every_command() {
+    let log = |seed| {
+        check(seed, &standard_steps(seed), Checks::new(10))
+            .unwrap_or_else(|error| panic!("{error}"))
+    };
+    assert_complete(&STANDARD_SEEDS.map(|seed| log(seed).entries).collect::<Vec<_>>());
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { cases: 256, ..ProptestConfig::default() })]
+    #![proptest_config(ProptestConfig { cases: 768, ..ProptestConfig::default() })]
 
     #[test]
-    fn equal_logs_give_equal_states(
-        steps in steps(),
-        first in vec(any::<usize>(), 0..4),
-        second in vec(any::<usize>(), 0..12),
-    ) {
-        let reference = Reference::run(&steps)?;
-        let digest = reference.machine.digest(&reference.records);
-        for points in [&[][..], &first, &second] {
-            let (replies, machine, records) = replay(&reference.log, points);
-            prop_assert_eq!(&replies, &reference.replies);
-            prop_assert_eq!(machine.digest(&records), digest);
-            prop_assert_eq!(&machine, &reference.machine);
-        }
-    }
-
-    #[test]
-    fn erasure_finishes_from_any_state(
-        steps in prop_oneof![matchmaking_steps(), correspondence_steps()],
-        erasure_steps in erasures::steps(),
-        points in vec(any::<usize>(), 0..12),
-    ) {
-        let mut reference = Reference::run(&steps)?;
-        erasures::run(&mut reference, &erasure_steps)?;
-        let (replies, machine, records) = replay(&reference.log, &points);
-        prop_assert_eq!(&replies, &reference.replies);
-        prop_assert_eq!(machine.digest(&records), reference.machine.digest(&reference.records));
-    }
-
-    #[test]
-    fn invariants_hold_under_matchmaking_private_room_and_correspondence_load(
-        steps in prop_oneof![matchmaking_steps(), correspondence_steps()],
-        points in vec(any::<usize>(), 0..12),
-    ) {
-        let reference = Reference::run(&steps)?;
-        let (replies, machine, _) = replay(&reference.log, &points);
-        prop_assert_eq!(&replies, &reference.replies);
-        prop_assert_eq!(&machine, &reference.machine);
+    fn random_logs_keep_the_invariants((seed, steps) in seeds()) {
+        check(seed, &steps, Checks::new(1))?;
     }
 }

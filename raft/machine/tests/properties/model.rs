@@ -3,11 +3,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use proptest::prelude::*;
-use proptest::test_runner::TestCaseError;
 use serverv2_machine::{
     Applied, CorrespondenceView, Effect, FamilyId, Issued, Machine, PlayerId, Records, Reply,
     RoomId, Seat, SessionKey, TokenId, TokenPair,
 };
+
+use crate::CheckResult;
 
 /// Model built only from the effects.
 #[derive(Default)]
@@ -26,11 +27,7 @@ pub(crate) struct EffectModel {
 
 impl EffectModel {
     /// A battle that a backend has assigned needs no tickets.
-    pub(crate) fn observe(
-        &mut self,
-        effect: &Effect,
-        is_assigned: bool,
-    ) -> Result<(), TestCaseError> {
+    pub(crate) fn observe(&mut self, effect: &Effect, is_assigned: bool) -> CheckResult {
         match effect {
             Effect::SessionOpened { session, .. } => {
                 self.sessions.insert(session.clone());
@@ -117,7 +114,7 @@ impl EffectModel {
 
     /// Checks that a token id is never issued for two different players or pairs, and that both tokens of a pair share
     /// a family.
-    pub(crate) fn check_issued(&mut self, applied: &Applied) -> Result<(), TestCaseError> {
+    pub(crate) fn check_issued(&mut self, applied: &Applied) -> CheckResult {
         let Ok(Reply::Issued(Issued { player, pair })) = &applied.outcome else { return Ok(()) };
         prop_assert!(pair.access != pair.refresh);
         prop_assert_eq!(pair.access.family(), pair.refresh.family());
@@ -128,11 +125,7 @@ impl EffectModel {
         Ok(())
     }
 
-    pub(crate) fn compare(
-        &self,
-        machine: &Machine,
-        records: &dyn Records,
-    ) -> Result<(), TestCaseError> {
+    pub(crate) fn compare(&self, machine: &Machine, records: &dyn Records) -> CheckResult {
         let sessions: BTreeSet<_> = machine.sessions().map(|(key, _)| key).collect();
         prop_assert_eq!(&sessions, &self.sessions);
         let tickets: BTreeSet<_> =

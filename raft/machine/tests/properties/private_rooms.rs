@@ -1,170 +1,18 @@
-//! Random steps and invariants for private rooms: membership, hosts and battles.
+//! Invariants for private rooms: membership, hosts and battles.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use proptest::prelude::*;
-use proptest::test_runner::TestCaseError;
 use serverv2_machine::limits::{
-    PRIVATE_ROOM_LOCK_BYTES_MAX, PRIVATE_ROOM_SPECTATORS_MAX, PRIVATE_ROOMS_PER_PLAYER_MAX,
-    TEAM_BYTES_MAX,
+    PRIVATE_ROOM_SPECTATORS_MAX, PRIVATE_ROOMS_PER_PLAYER_MAX, SEATS_MAX, TEAM_BYTES_MAX,
 };
 use serverv2_machine::{
-    Added, Applied, ChangePrivateRoom, Clocks, CodeHash, Command, Effect, HashedPassword,
-    InPrivateRoom, JoinPrivateRoom, Machine, Member, OpenPersistentRoom, OpenPrivateRoom, PlayerId,
-    PrivateRoom, PrivateRoomChange, PrivateRoomChanged, PrivateRoomCode, PrivateRoomConfig,
-    PrivateRoomStage, Reply, RuleSetId, SEATING_LEVEL, SeatRange, SessionKey, StartPrivateRoom,
-    Terms,
+    Applied, CorrespondenceView, Effect, InPrivateRoom, Machine, PlayerId, PrivateRoom,
+    PrivateRoomChanged, PrivateRoomCode, PrivateRoomStage, Records, Reply,
 };
 
-use crate::steps::{Actor, actor};
-
-type CheckResult = Result<(), TestCaseError>;
-
-/// A step that affects private rooms. Its numbers select from small fixed sets of values.
-#[derive(Clone, Copy, Debug)]
-pub(crate) struct PrivateRoomStep {
-    pub(crate) actor: Actor,
-    pub(crate) target: u8,
-    action: u8,
-    private_room: usize,
-    /// Whether to replace the chosen session with one that is allowed to perform the action.
-    is_authorised: bool,
-    /// Whether to use an invalid value; which one depends on the action.
-    is_invalid: bool,
-}
-
-pub(crate) fn step() -> impl Strategy<Value = PrivateRoomStep> {
-    let (often, rarely) = (prop::bool::weighted(0.7), prop::bool::weighted(0.05));
-    (actor(), 0..4u8, 0..28u8, 0..3usize, often, rarely).prop_map(
-        |(actor, target, action, private_room, is_authorised, is_invalid)| PrivateRoomStep {
-            actor,
-            target,
-            action,
-            private_room,
-            is_authorised,
-            is_invalid,
-        },
-    )
-}
-
-/// Converts the step to a command from this session (or an authorised one), targeting this player.
-pub(crate) fn command(
-    step: PrivateRoomStep,
-    session: SessionKey,
-    target: PlayerId,
-    machine: &Machine,
-) -> Command {
-    let PrivateRoomStep { is_invalid, .. } = step;
-    let private_room =
-        machine.private_rooms().nth(step.private_room % machine.private_rooms().count().max(1));
-    let authorised = private_room.filter(|_| step.is_authorised);
-    let session_of = |member: &Member| member.session.clone();
-    let host = || {
-        authorised
-            .and_then(|private_room| private_room.member_of(private_room.host))
-            .map(session_of)
-    };
-    let non_host = || {
-        let private_room = authorised?;
-        private_room
-            .players
-            .iter()
-            .find(|it| it.session.player != private_room.host)
-            .map(session_of)
-    };
-    let newcomer = || {
-        let is_free = |key: &SessionKey| {
-            let is_member = private_room
-                .is_some_and(|private_room| private_room.member_of(key.player).is_some());
-            let is_busy = machine.ticket(key).is_some() || machine.live_seat_of(key).is_some();
-            !is_member && !is_busy && machine.private_room_of(key).is_none()
-        };
-        let mut keys = machine.sessions().map(|(key, _)| key).filter(|_| step.is_authorised);
-        keys.find(is_free)
-    };
-    let spectator =
-        || authorised.and_then(|private_room| private_room.spectators.first()).map(session_of);
-    let current_rule_set = private_room.map_or_else(
-        || "casual".parse().unwrap(),
-        |private_room| private_room.config.rule_set.clone(),
-    );
-    let (session, change) = match step.action {
-        0..4 => {
-            let open = OpenPrivateRoom { session, config: config(step.private_room, is_invalid) };
-            let invitation = OpenPersistentRoom { open: open.clone(), wait_ms: 200_000 };
-            return if step.action < 3 { open.into() } else { invitation.into() };
-        }
-        4..10 => {
-            let code = private_room.map_or_else(
-                || "NOBODY".parse().unwrap(),
-                |private_room| private_room.code.clone(),
-            );
-            let password = (!is_invalid).then_some(PASSWORD);
-            let (session, watches) = (newcomer().unwrap_or(session), step.action == 4);
-            return JoinPrivateRoom { session, code, password, packs: None, assets: None, watches }
-                .into();
-        }
-        10..15 => {
-            let clocks = Clocks::live(30, 900, 1);
-            let clocks = if step.action == 10 { crate::correspondence::CLOCKS } else { clocks };
-            let terms = private_room.map(|it| it.config.terms.clone()).unwrap_or_default();
-            let (session, team) = (host().unwrap_or(session), Some(team(is_invalid)));
-            return StartPrivateRoom { session, team, rule_set: current_rule_set, clocks, terms }
-                .into();
-        }
-        15..20 => {
-            let team = (step.action > 15).then(|| team(is_invalid));
-            let change = PrivateRoomChange::GetReady { team, rule_set: current_rule_set };
-            (non_host().unwrap_or(session), change)
-        }
-        20 => (session, PrivateRoomChange::Leave),
-        21 => (non_host().unwrap_or(session), PrivateRoomChange::Watch),
-        22 => (spectator().unwrap_or(session), PrivateRoomChange::Play { team: team(is_invalid) }),
-        23 => {
-            let config = config(usize::from(step.target), is_invalid);
-            (
-                host().unwrap_or(session),
-                PrivateRoomChange::Configure { config, again: step.is_authorised },
-            )
-        }
-        24 => (host().unwrap_or(session), PrivateRoomChange::TransferHost { to: target }),
-        25 => (host().unwrap_or(session), PrivateRoomChange::Kick { player: target }),
-        _ => (session, PrivateRoomChange::Return),
-    };
-    ChangePrivateRoom { session, change }.into()
-}
-
-const PASSWORD: CodeHash = CodeHash([4; 32]);
-
-/// Returns a team, oversized if `is_invalid` is set.
-fn team(is_invalid: bool) -> Arc<str> {
-    "x".repeat(if is_invalid { TEAM_BYTES_MAX + 1 } else { 2 }).into()
-}
-
-/// Returns the terms of a configuration. The first is for one to three players.
-fn terms(variant: usize) -> Added<Terms, SEATING_LEVEL> {
-    Added(Terms {
-        seats: SeatRange::new(1, 3).filter(|_| variant == 0).unwrap_or_default(),
-        options: None,
-    })
-}
-
-/// Returns one of three configurations. One has a password and one is peer-to-peer. If `is_invalid` is set, the pack
-/// lock is oversized.
-fn config(variant: usize, is_invalid: bool) -> PrivateRoomConfig {
-    let rule_set: RuleSetId = if variant == 1 { "ranked" } else { "casual" }.parse().unwrap();
-    PrivateRoomConfig {
-        rule_set,
-        is_private: false,
-        password: (variant == 1).then_some(HashedPassword { salt: [0; 16], hash: PASSWORD }),
-        is_among_peers: variant == 2,
-        transport: "auto".into(),
-        pack_lock: is_invalid.then(|| "x".repeat(PRIVATE_ROOM_LOCK_BYTES_MAX + 1).into()),
-        asset_lock: None,
-        terms: terms(variant),
-    }
-}
+use crate::CheckResult;
 
 /// Model built only from the effects and from the replies to commands that create private rooms.
 #[derive(Default)]
@@ -175,12 +23,22 @@ pub(crate) struct PrivateRoomModel {
 }
 
 impl PrivateRoomModel {
-    pub(crate) fn observe(&mut self, applied: &Applied, machine: &Machine) {
+    pub(crate) fn observe(&mut self, applied: &Applied, machine: &Machine) -> CheckResult {
         for effect in &applied.effects {
             match effect {
-                Effect::PrivateRoomChanged(changed) => self.record(changed),
+                Effect::PrivateRoomChanged(changed) => self.record(changed)?,
                 Effect::BattleEnded { private_room, .. } => {
-                    private_room.iter().for_each(|it| self.record(it));
+                    private_room.iter().try_for_each(|it| self.record(it))?;
+                }
+                // The end of an erasure anonymises the last results without telling the members.
+                Effect::PlayerErased { player } => {
+                    for (code, room) in &mut self.private_rooms {
+                        if room.last_result.iter().flat_map(|it| &it.players).any(|it| it == player)
+                            && let Some(actual) = machine.private_room(code)
+                        {
+                            Arc::make_mut(room).last_result.clone_from(&actual.last_result);
+                        }
+                    }
                 }
                 _ => {}
             }
@@ -194,26 +52,33 @@ impl PrivateRoomModel {
                     .map(|private_room| (code.clone(), Arc::clone(private_room))),
             );
         }
+        Ok(())
     }
 
-    fn record(&mut self, changed: &PrivateRoomChanged) {
+    fn record(&mut self, changed: &PrivateRoomChanged) -> CheckResult {
         let (code, private_room) =
             (changed.private_room.code.clone(), Arc::clone(&changed.private_room));
+        // A host may choose fewer seats than there are players, but then no other can join.
+        let before = self.private_rooms.get(&code).map_or(1, |it| it.players.len());
+        prop_assert!(
+            private_room.players.len() <= private_room.config.terms.seats.max().max(before)
+        );
         if changed.is_closed() {
             self.private_rooms.remove(&code);
         } else {
             self.private_rooms.insert(code, private_room);
         }
+        Ok(())
     }
 
-    pub(crate) fn compare(&self, machine: &Machine) -> CheckResult {
+    pub(crate) fn compare(&self, machine: &Machine, records: &dyn Records) -> CheckResult {
         model_matches_state(&self.private_rooms, machine)?;
         session_is_in_at_most_one_private_room(machine)?;
         host_is_a_member(machine)?;
         member_limits_hold(machine)?;
         member_connection_state_matches_session(machine)?;
         members_have_no_tickets(machine)?;
-        stage_matches_live_rooms(machine)
+        stage_matches_live_rooms(machine, records)
     }
 }
 
@@ -267,7 +132,7 @@ fn host_is_a_member(machine: &Machine) -> CheckResult {
 fn member_limits_hold(machine: &Machine) -> CheckResult {
     let mut of_player: BTreeMap<PlayerId, usize> = BTreeMap::new();
     for private_room in machine.private_rooms() {
-        prop_assert!(private_room.players.len() <= terms(0).seats.max());
+        prop_assert!(private_room.players.len() <= SEATS_MAX);
         prop_assert!(private_room.spectators.len() <= PRIVATE_ROOM_SPECTATORS_MAX);
         let teams = private_room.members().filter_map(|member| member.team.as_ref());
         prop_assert!(teams.fold(0, |most, team| most.max(team.len())) <= TEAM_BYTES_MAX);
@@ -293,9 +158,13 @@ fn members_have_no_tickets(machine: &Machine) -> CheckResult {
     Ok(())
 }
 
-fn stage_matches_live_rooms(machine: &Machine) -> CheckResult {
+fn stage_matches_live_rooms(machine: &Machine, records: &dyn Records) -> CheckResult {
     for private_room in machine.private_rooms() {
         let PrivateRoomStage::Fights(id) = private_room.stage else { continue };
+        let game = CorrespondenceView::new(records).get(id);
+        if game.is_some_and(|it| it.due.is_some() && it.end.is_none()) {
+            continue;
+        }
         let room = machine.room(id).filter(|room| room.is_live());
         let room_code = room.and_then(|room| room.mode?.private_room.as_ref());
         prop_assert_eq!(room_code, Some(&private_room.code));

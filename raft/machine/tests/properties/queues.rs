@@ -1,129 +1,17 @@
-//! Random steps and invariants for queues, ratings and blocks: blocked players are never paired, and each rated battle
+//! Invariants for queues, ratings and blocks: blocked players are never paired, and each rated battle
 //! counts once.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
 use proptest::prelude::*;
-use proptest::test_runner::TestCaseError;
 use serverv2_machine::limits::RATING_HISTORY_MAX;
 use serverv2_machine::{
-    Added, Applied, BattleMode, BlockPlayer, BlocksView, Clocks, Command, Effect, JoinChecked,
-    JoinQueue, JoinRuleSetQueue, Machine, MarkRatingsStored, MemoryRecords, Pairing, PlayerId,
-    QueueConfig, RATING_START, Rating, RatingSystem, RatingWindow, RatingsView, Readmission,
-    RecheckTicket, Records, RoomId, RuleSetChoice, RuleSetId, SeatRange, Seating, Seats,
-    SessionKey, SocketId,
+    Applied, BattleMode, BlocksView, Effect, Input, Machine, MemoryRecords, Outcome, PlayerId,
+    RATING_START, Rating, RatingsView, RoomId, RuleSetId, Score, Seats, SessionKey,
 };
 
-use crate::steps::{Actor, actor};
-
-/// A step that affects queues, ratings or blocks.
-#[derive(Clone, Copy, Debug)]
-pub(crate) struct QueueStep {
-    pub(crate) actor: Actor,
-    pub(crate) target: u8,
-    action: QueueAction,
-}
-
-#[derive(Clone, Copy, Debug)]
-enum QueueAction {
-    Join { queue: u8 },
-    JoinChecked { queue: u8, is_current: bool },
-    Recheck { queue: Option<u8> },
-    Block { blocked: bool },
-    MarkSynced { games: u32 },
-}
-
-pub(crate) fn step() -> impl Strategy<Value = QueueStep> {
-    let action = prop_oneof![
-        12 => (0..3u8).prop_map(|queue| QueueAction::Join { queue }),
-        4 => (0..3u8, any::<bool>()).prop_map(|(queue, is_current)| QueueAction::JoinChecked { queue, is_current }),
-        4 => proptest::option::of(0..3u8).prop_map(|queue| QueueAction::Recheck { queue }),
-        4 => any::<bool>().prop_map(|blocked| QueueAction::Block { blocked }),
-        1 => (0..3u32).prop_map(|games| QueueAction::MarkSynced { games }),
-    ];
-    (actor(), 0..4u8, action).prop_map(|(actor, target, action)| QueueStep {
-        actor,
-        target,
-        action,
-    })
-}
-
-/// Converts the step to a command from this session, targeting this player.
-pub(crate) fn command(
-    step: QueueStep,
-    session: SessionKey,
-    socket: &SocketId,
-    target: PlayerId,
-    machine: &Machine,
-) -> Command {
-    let clocks = Clocks::live(30, 900, 1);
-    let join = |queue_index| {
-        let (session, socket) = (session.clone(), socket.clone());
-        let join = JoinQueue { session, socket, team: "[]".into(), clocks };
-        JoinRuleSetQueue { join, queue: queue_config(queue_index), known: None }
-    };
-    // No step activates this pack.
-    let other_pack = crate::packs::scripted_pack(u8::MAX);
-    let active = machine.active_pack().unwrap_or(&other_pack).clone();
-    match step.action {
-        QueueAction::Join { queue } => join(queue).into(),
-        QueueAction::JoinChecked { queue, is_current } => {
-            let pack = if is_current { active } else { other_pack };
-            let JoinRuleSetQueue { join, queue, known } = join(queue);
-            let rematch_of = Added(None);
-            JoinChecked { join, queue, known, pack, choice: RuleSetChoice::Default, rematch_of }
-                .into()
-        }
-        QueueAction::Recheck { queue: queue_index } => {
-            let held = machine.held_tickets().next().map(|it| (it.session.clone(), it.position));
-            let (session, position) = held.unwrap_or((session, 1));
-            let readmission = |queue_index| Readmission {
-                team: "[]".into(),
-                clocks,
-                queue: queue_config(queue_index),
-                known: None,
-            };
-            RecheckTicket::new(
-                session,
-                position,
-                active,
-                queue_index.map(readmission).ok_or_else(String::new),
-            )
-            .into()
-        }
-        QueueAction::Block { blocked } => {
-            BlockPlayer { by: session.player, target, blocked }.into()
-        }
-        QueueAction::MarkSynced { games } => MarkRatingsStored {
-            stored: vec![(target, queue_config(1).rule_set, games)],
-            found: Vec::new(),
-        }
-        .into(),
-    }
-}
-
-/// Returns one of three queue configurations. The first is also the default for legacy clients, and the last has up to three seats.
-pub(crate) fn queue_config(queue_index: u8) -> QueueConfig {
-    // The window is narrow enough for one win to matter, and its timeout short enough for some pauses to exceed it.
-    let window = RatingWindow { initial: 20, per_second: 5, max: 60, timeout_s: 30 };
-    let pairing = Pairing::ByRating(window);
-    let (rule_set, rating, battles_at_once) = match queue_index {
-        0 => return QueueConfig::casual(),
-        1 => ("ranked", RatingSystem::Elo, 1),
-        _ => ("steady", RatingSystem::Glicko2, 0),
-    };
-    let rule_set = rule_set.parse().unwrap();
-    let range = SeatRange::new(2, 3).filter(|_| queue_index > 1);
-    let seating = range.map(|range| Seating { range, fill_after_s: 5, ..Seating::default() });
-    QueueConfig {
-        rule_set,
-        pairing,
-        rating: Some(rating),
-        battles_at_once,
-        seating: Added(seating.unwrap_or_default()),
-    }
-}
+use crate::{CheckResult, count_records};
 
 /// Model built from the effects, plus one lookup of each battle's mode.
 #[derive(Default)]
@@ -131,6 +19,8 @@ pub(crate) struct QueueModel {
     live: BTreeMap<RoomId, (Seats<PlayerId>, Option<BattleMode>)>,
     /// Correspondence battles, which do not count towards a limit on battles at once.
     games: BTreeSet<RoomId>,
+    /// Players who have left a battle that the others continue.
+    left: BTreeSet<(RoomId, PlayerId)>,
     /// Wins, losses and draws.
     scores: BTreeMap<(RuleSetId, PlayerId), [u32; 3]>,
     /// Blocks before the proposal.
@@ -147,7 +37,7 @@ impl QueueModel {
         applied: &Applied,
         machine: &Machine,
         records: &MemoryRecords,
-    ) -> Result<(), TestCaseError> {
+    ) -> CheckResult {
         for effect in &applied.effects {
             match effect {
                 Effect::RoomOpened { room, setup, .. } => {
@@ -179,7 +69,7 @@ impl QueueModel {
                 }
                 Effect::BattleEnded { room, outcome, .. } => {
                     let Some((players, Some(mode))) = self.live.remove(room) else { continue };
-                    let Some(outcome) = outcome.filter(|_| mode.rating.is_some()) else {
+                    let Some(outcome) = outcome.filter(|it| is_rated(it, &mode)) else {
                         continue;
                     };
                     for (seat, &player) in players.entries() {
@@ -187,6 +77,15 @@ impl QueueModel {
                         let key = (mode.rule_set.clone(), player);
                         self.scores.entry(key).or_default()[result_index] += 1;
                     }
+                }
+                // A result from before a restore was rated then.
+                Effect::InputAppended { room, input }
+                    if matches!(input.input, Input::FinalResult { .. }) =>
+                {
+                    self.live.get_mut(room).unwrap().1 = None;
+                }
+                Effect::SeatLeft { room, session, .. } => {
+                    self.left.insert((*room, session.player));
                 }
                 // The backend's battle removes a ticket, and has teams of its own.
                 Effect::TicketAdded { session }
@@ -205,7 +104,8 @@ impl QueueModel {
         self.held = machine.held_tickets().map(|ticket| ticket.session.clone()).collect();
         let list =
             |by: PlayerId| BlocksView::new(records).list(by).into_iter().map(move |it| (by, it));
-        self.blocks = records.players().flat_map(|player| list(player.id)).collect();
+        self.blocks =
+            machine.players_after(None).chain(machine.queued_after(None)).flat_map(list).collect();
         Ok(())
     }
 
@@ -214,7 +114,7 @@ impl QueueModel {
         &self,
         [a, b]: [PlayerId; 2],
         records: &MemoryRecords,
-    ) -> Result<(), TestCaseError> {
+    ) -> CheckResult {
         let was_blocked = self.blocks.contains(&(a, b)) || self.blocks.contains(&(b, a));
         prop_assert!(
             !was_blocked || !BlocksView::new(records).is_either_blocked(a, b),
@@ -227,10 +127,12 @@ impl QueueModel {
         &self,
         players: &[PlayerId],
         mode: &BattleMode,
-    ) -> Result<(), TestCaseError> {
-        if mode.rule_set == queue_config(1).rule_set {
+    ) -> CheckResult {
+        if mode.rule_set.as_str() == "ranked" {
             let live = self.live.iter().filter(|(room, _)| !self.games.contains(room));
-            let mut playing = live.flat_map(|(_, (players, _))| players);
+            let mut playing = live.flat_map(|(room, (players, _))| {
+                players.iter().filter(|it| !self.left.contains(&(*room, **it)))
+            });
             prop_assert!(
                 !playing.any(|player| players.contains(player)),
                 "a player is in two battles at once"
@@ -239,11 +141,11 @@ impl QueueModel {
         Ok(())
     }
 
-    pub(crate) fn compare(
-        &self,
-        machine: &Machine,
-        records: &MemoryRecords,
-    ) -> Result<(), TestCaseError> {
+    pub(crate) fn compare(&self, machine: &Machine, records: &MemoryRecords) -> CheckResult {
+        // Ratings from an external database count battles that the model has not seen.
+        if machine.uses_external_database() {
+            return Ok(());
+        }
         let view = RatingsView::new(records);
         for ticket in machine.all_tickets() {
             let Some((queue, rating)) = ticket.queue else { continue };
@@ -265,7 +167,7 @@ impl QueueModel {
             }
             leaderboard_lists_rated_players_in_order(view, set, rated)?;
         }
-        let stored_ratings = records.all().filter(|(key, _)| key[0] == b'g').count();
+        let stored_ratings = count_records(records, b'g');
         prop_assert_eq!(
             stored_ratings,
             self.scores.len(),
@@ -275,12 +177,20 @@ impl QueueModel {
     }
 }
 
+/// A battle is unrated if its players have won or lost together.
+fn is_rated(outcome: &Outcome, mode: &BattleMode) -> bool {
+    let all_have = |score| outcome.standings().all(|(_, it)| it.score == score && it.place == 1);
+    let is_contest =
+        outcome.standings().count() > 1 && !all_have(Score::Won) && !all_have(Score::Lost);
+    mode.rating.is_some() && outcome.is_decided() && is_contest
+}
+
 fn every_rated_battle_counts_once(
     view: RatingsView<'_>,
     (player, rating): &(PlayerId, Rating),
     set: &RuleSetId,
     score: [u32; 3],
-) -> Result<(), TestCaseError> {
+) -> CheckResult {
     prop_assert_eq!([rating.wins, rating.losses, rating.draws], score);
     let games = view.games(*player, set, usize::MAX);
     prop_assert_eq!(games.len(), rating.games().min(RATING_HISTORY_MAX) as usize);
@@ -295,7 +205,7 @@ fn leaderboard_lists_rated_players_in_order(
     view: RatingsView<'_>,
     set: &RuleSetId,
     mut rated: Vec<(PlayerId, Rating)>,
-) -> Result<(), TestCaseError> {
+) -> CheckResult {
     prop_assert_eq!(view.count(set), rated.len() as u64);
     for (_, rating) in &rated {
         let better = rated.iter().filter(|(_, other)| other.value > rating.value).count();

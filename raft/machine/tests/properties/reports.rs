@@ -1,58 +1,16 @@
-//! Random steps and invariants for battle reports: the counters match a recount, and statistics count each battle once.
+//! Invariants for battle reports: the counters match a recount, and statistics count each battle once.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use proptest::prelude::*;
-use proptest::test_runner::TestCaseError;
+use serverv2_generator::DAY_MS;
 use serverv2_machine::limits::{PENDING_BYTES_MAX, PENDING_REPORTS_MAX};
 use serverv2_machine::{
-    Applied, Blob, CloseStaleReports, Command, Effect, ExpireReports, MemoryRecords, MissingReason,
-    Outcome, PlayerId, Records, Rendered, ReportId, ReportMessages, ReportRow, ReportStatistics,
-    ReportsView, RoomId, Score, Seat, Seats, SetReports, StoreReport, WallTime,
+    Applied, Effect, Machine, MemoryRecords, Outcome, PlayerId, ReportId, ReportMessages,
+    ReportRow, ReportStatistics, ReportsView, RoomId, Score, Seat, Seats,
 };
 
-/// A step that affects reports.
-#[derive(Clone, Copy, Debug)]
-pub(crate) enum ReportStep {
-    Set { enabled: bool },
-    Store { room: usize, bytes: Option<usize> },
-    Expire { before: u64, older_than_ms: u64, at_most: u32 },
-    Sweep { older_than_ms: u64, from: u64 },
-}
-
-pub(crate) fn step() -> impl Strategy<Value = ReportStep> {
-    let age = || prop_oneof![0..20_000u64, any::<u64>()];
-    prop_oneof![
-        2 => prop::bool::weighted(0.9).prop_map(|enabled| ReportStep::Set { enabled }),
-        4 => (any::<usize>(), prop::option::of(prop_oneof![0..40usize, Just(20_000)]))
-            .prop_map(|(room, bytes)| ReportStep::Store { room, bytes }),
-        1 => (0..100_000u64, age(), 0..4u32).prop_map(|(before, older_than_ms, at_most)| {
-            ReportStep::Expire { before, older_than_ms, at_most }
-        }),
-        1 => (age(), prop_oneof![0..9u64, any::<u64>()])
-            .prop_map(|(older_than_ms, from)| ReportStep::Sweep { older_than_ms, from }),
-    ]
-}
-
-pub(crate) fn command(step: ReportStep, room: impl FnOnce(usize) -> RoomId) -> Command {
-    match step {
-        ReportStep::Set { enabled } => SetReports { enabled }.into(),
-        ReportStep::Store { room: choice, bytes } => {
-            let rendered = match bytes {
-                Some(0..20) => Rendered::Deferred,
-                Some(bytes) => Rendered::Messages(Blob(vec![7; bytes].into())),
-                None => Rendered::Nothing(MissingReason::ReplayFailed),
-            };
-            StoreReport { room: room(choice), rendered }.into()
-        }
-        ReportStep::Expire { before, older_than_ms, at_most } => {
-            ExpireReports { before: WallTime(before), older_than_ms, at_most }.into()
-        }
-        ReportStep::Sweep { older_than_ms, from } => {
-            CloseStaleReports { older_than_ms, from }.into()
-        }
-    }
-}
+use crate::{CheckResult, count_records};
 
 /// Model of all battles, built only from the effects.
 #[derive(Default)]
@@ -63,14 +21,14 @@ pub(crate) struct ReportModel {
 }
 
 impl ReportModel {
-    pub(crate) fn observe(&mut self, applied: &Applied) -> Result<(), TestCaseError> {
+    pub(crate) fn observe(&mut self, applied: &Applied) -> CheckResult {
         for effect in &applied.effects {
             match effect {
                 Effect::RoomOpened { room, setup, .. } => {
                     self.players.insert(*room, setup.player_ids());
                 }
                 Effect::BattleEnded { room, outcome, .. } => {
-                    self.results.insert(*room, *outcome);
+                    self.results.insert(*room, outcome.filter(Outcome::is_decided));
                 }
                 Effect::ReportClosed { room, .. } => {
                     let result = self.results.get(room).copied();
@@ -88,9 +46,14 @@ impl ReportModel {
         Ok(())
     }
 
-    pub(crate) fn compare(&self, records: &MemoryRecords) -> Result<(), TestCaseError> {
+    pub(crate) fn compare(&self, machine: &Machine, records: &MemoryRecords) -> CheckResult {
         let view = ReportsView::new(records);
-        for player in self.players.values().flatten() {
+        // The external database has the statistics and the lists.
+        if machine.uses_external_database() {
+            prop_assert_eq!(view.pending_count().0, view.pending(usize::MAX).len() as u64);
+            return Ok(());
+        }
+        for player in self.players.values().flatten().collect::<BTreeSet<_>>() {
             let stats = view.stats(*player).map(|it| [it.wins, it.losses, it.draws]);
             prop_assert_eq!(stats, self.stats.get(player).copied());
         }
@@ -106,7 +69,7 @@ pub(crate) fn score_index(outcome: Outcome, seat: Seat) -> usize {
         .unwrap()
 }
 
-fn recount(records: &MemoryRecords) -> Result<(), TestCaseError> {
+fn recount(records: &MemoryRecords) -> CheckResult {
     let view = ReportsView::new(records);
     let rows = view.newest(0, usize::MAX);
     prop_assert_eq!(view.count(), rows.len() as u64);
@@ -121,15 +84,15 @@ fn recount(records: &MemoryRecords) -> Result<(), TestCaseError> {
     let statistics = ReportStatistics {
         battles: ended.len() as u64,
         players: (side(0) + side(1)) as u64,
-        // All timestamps fall on the first day of 1970, a Thursday.
         since_day: ended.len() as u64,
         since_week: ended.len() as u64,
         seconds: ended.iter().filter_map(|row| row.end).map(|end| u64::from(end.seconds)).sum(),
     };
     prop_assert_eq!(view.statistics(0), statistics);
-    prop_assert_eq!(view.statistics(1).since_day, 0);
-    prop_assert_eq!(view.statistics(3).since_week, statistics.battles);
-    prop_assert_eq!(view.statistics(4).since_week, 0);
+    let since = |day| ended.iter().filter(|it| it.started.0 >= day * DAY_MS).count() as u64;
+    prop_assert_eq!(view.statistics(1).since_day, since(1));
+    // Day 0 is a Thursday.
+    prop_assert_eq!([3, 4].map(|day| view.statistics(day).since_week), [since(0), since(4)]);
     prop_assert_eq!(view.open_count(usize::MAX), rows.len() - ended.len());
     let pending = view.pending(usize::MAX);
     let (waiting, bytes) = view.pending_count();
@@ -167,7 +130,7 @@ fn recount(records: &MemoryRecords) -> Result<(), TestCaseError> {
     // Each report has one row, one id and one index entry per unerased player, and there are no orphaned chunks.
     let unerased =
         rows.iter().flat_map(|row| row.players.clone()).filter(|player| !player.is_erased());
-    let count = |tag: u8| records.all().filter(|(key, _)| key[0] == tag).count();
+    let count = |tag: u8| count_records(records, tag);
     prop_assert_eq!(
         [count(b'r'), count(b'i'), count(b'b')],
         [rows.len(), rows.len(), unerased.count()]
