@@ -19,3 +19,11 @@ fn every_planted_bug_patch_applies_to_the_current_sources() {
         "a server with planted bugs must never be built as target/debug/serverv2"
     );
 }
+
+#[test]
+fn planted_bugs_of_the_state_machine_apply_to_the_current_sources() {
+    let mut apply = Command::new("git");
+    apply.args(["apply", "--check", "raft/machine/tests/bugs/planted.diff"]).current_dir(root());
+    let applied = apply.output().expect("run git");
+    assert!(applied.status.success(), "{}", String::from_utf8_lossy(&applied.stderr));
+}
