@@ -3,9 +3,8 @@
 //! A new transfer means that the leader has lost its connection or that there is a new leader. It cancels the previous
 //! transfer, so that it need not wait for that one to time out.
 //!
-//! openraft must not be given a snapshot while it is installing another. It would immediately purge the entries that
-//! the second one covers, and then panic when it has to apply them between the two. The [`InstallPermit`] is therefore
-//! held until an installation finishes, even if the connection's task is cancelled.
+//! The store holds only one incoming generation of records, which an installation still needs. The [`InstallPermit`]
+//! is therefore held until the installation finishes, even if the connection's task is cancelled.
 
 use std::io;
 use std::sync::Arc;

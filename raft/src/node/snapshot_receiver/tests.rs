@@ -76,10 +76,7 @@ async fn start_call(raft: &Raft, call: impl Future + Unpin) {
 /// Runs a race and returns the follower's final applied index. The follower has ten uncommitted entries. While it
 /// installs a snapshot from a new leader whose connection has closed, it learns that further entries match, and
 /// receives a snapshot that covers them.
-async fn race_two_snapshots(
-    first: &SnapshotReceiver,
-    second: &SnapshotReceiver,
-) -> Result<Option<u64>, Fatal<TypeConfig>> {
+async fn race_two_snapshots(receiver: &SnapshotReceiver) -> Result<Option<u64>, Fatal<TypeConfig>> {
     let dirs = [(); 3].map(|()| tempfile::tempdir().unwrap());
     let (older, newer) = (snapshot(&dirs[0], 3).await, snapshot(&dirs[1], 12).await);
     let (raft, shared_state) = follower(&dirs[2]).await;
@@ -99,12 +96,12 @@ async fn race_two_snapshots(
     });
     is_read.recv().unwrap();
     let vote = Vote::new_committed(2, 2);
-    start_call(&raft, Box::pin(first.permit().await.install(raft.clone(), vote, older))).await;
+    start_call(&raft, Box::pin(receiver.permit().await.install(raft.clone(), vote, older))).await;
     for matched in [5, 8] {
         start_call(&raft, append(vote, Some(at(matched)), Vec::new())).await;
     }
     let mut installing =
-        Box::pin(async { second.permit().await.install(raft.clone(), vote, newer).await });
+        Box::pin(async { receiver.permit().await.install(raft.clone(), vote, newer).await });
     start_call(&raft, &mut installing).await;
     drop(go);
     installing.await?;
@@ -114,14 +111,5 @@ async fn race_two_snapshots(
 #[tokio::test]
 async fn entries_between_two_snapshots_are_applied_before_purge() {
     let receiver = SnapshotReceiver::default();
-    assert_eq!(race_two_snapshots(&receiver, &receiver).await, Ok(Some(12)));
-}
-
-/// If this test fails after an openraft upgrade, the bug has been fixed upstream.
-#[tokio::test]
-async fn openraft_panics_if_snapshot_installs_overlap() {
-    assert_eq!(
-        race_two_snapshots(&SnapshotReceiver::default(), &SnapshotReceiver::default()).await,
-        Err(Fatal::Panicked)
-    );
+    assert_eq!(race_two_snapshots(&receiver).await, Ok(Some(12)));
 }
