@@ -227,6 +227,9 @@ bugs: ## Check that chaos detects each planted bug. BUGS="--only a,b" or "--rota
 	$(BUILD) --bin serverv2-planted --manifest-path "$(TARGET_DIR)/planted/Cargo.toml" --target-dir "$(TARGET_DIR)"
 	"$(CHAOS_BIN)" bugs $(if $(SEED),--seed $(SEED)) $(BUGS) --out "$(TARGET_DIR)/chaos/bugs" --server "$(SERVER)-planted"
 
+machine-bugs: ## Check that the state machine's random logs detect each bug that is planted in it.
+	bash raft/machine/tests/bugs/run.sh
+
 sim: ## Run one simulated cluster per seed: SEEDS=A..B (default 1 to 100), SEED=N, or FOR=1h.
 	$(BUILD) --bin sim
 	"$(TARGET_DIR)/debug/sim" --seeds $(SEEDS) $(if $(SEED),--seed $(SEED)) \

@@ -77,6 +77,7 @@ function commands(seed, isShare) {
     make('slow', `journey CORRESPONDENCE=1 FOR=20s SEED=${seed}`, { name: 'journey-correspondence' }),
     make('slow', 'test-damage'),
     make('slow', `sim SEEDS=${seed}..${seed + 100} SEED=`, { compiles: true, weight: 3 }),
+    make('release', 'machine-bugs', { compiles: true }),
     make('release', 'mixed', { compiles: true }),
     make('release', 'valkey-test', { compiles: true, weight: 3 }),
     make('release', 'compose-test', { compiles: true, needsRoot: true, env: { COMPOSE_TEST: 'processes' } }),
