@@ -230,6 +230,9 @@ bugs: ## Check that chaos detects each planted bug. BUGS="--only a,b" or "--rota
 machine-bugs: ## Check that the state machine's random logs detect each bug that is planted in it.
 	bash raft/machine/tests/bugs/run.sh
 
+pin: ## At a release, store generated logs with the results that this version gives.
+	cargo test --locked --workspace --test properties -- --ignored pin_this_version
+
 sim: ## Run one simulated cluster per seed: SEEDS=A..B (default 1 to 100), SEED=N, or FOR=1h.
 	$(BUILD) --bin sim
 	"$(TARGET_DIR)/debug/sim" --seeds $(SEEDS) $(if $(SEED),--seed $(SEED)) \

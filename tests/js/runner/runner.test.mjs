@@ -13,7 +13,7 @@ import { summary, testsOf, times } from './summary.mjs'
 
 /** Targets of the Makefile that are no suites. */
 const OTHER_TARGETS = {
-  tools: ['help', 'server', 'setup', 'prepare', 'fix', 'package', 'screenshot'],
+  tools: ['help', 'server', 'setup', 'prepare', 'fix', 'package', 'pin', 'screenshot'],
   'selections of suites': ['test', 'test-all', 'test-share', 'test-rust', 'test-clients', 'quick', 'check-source', 'conformance', 'chaos'],
   // They judge speed, so they need a release build and an idle host.
   benchmarks: ['bench', 'scaling', 'load', 'abuse'],
@@ -62,7 +62,8 @@ test('every Rust test is run by a suite, and every benchmark by a target', () =>
   assert.deepEqual(targets.filter(target => target.doctest), [], 'the runner runs no doctests')
   assert.deepEqual(targets.filter(({ kind, name }) => kind[0] === 'bench' && !makefile.includes(`--bench ${name}`)), [])
   const ignored = files(/\.rs$/).flatMap(path => read(path).match(/^\s*#\[ignore.*/gm) ?? [])
-  assert.deepEqual(ignored.filter(line => !isSuite(line.match(/make ([a-z-]+)/)?.[1])), [], 'name its make target')
+  const isRun = target => isSuite(target) || OTHER_TARGETS.tools.includes(target)
+  assert.deepEqual(ignored.filter(line => !isRun(line.match(/make ([a-z-]+)/)?.[1])), [], 'name its make target')
 })
 
 test('the shares together contain each slow suite and test once', () => {

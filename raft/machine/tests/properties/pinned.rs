@@ -123,7 +123,7 @@ fn other_logs_of_0_5_0_give_the_same_results() {
 }
 
 #[test]
-#[ignore = "run once at a release; it names the files after this version, and replaces none"]
+#[ignore = "make pin, once at a release; it names the files after this version, and replaces none"]
 fn pin_this_version() {
     let generate = |seed| {
         let mut log = Log::default();
