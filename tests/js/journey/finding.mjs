@@ -1,6 +1,6 @@
 // The error that ends a journey.
 
-/** @typedef {'picture' | 'entitlement' | 'freedom' | 'ratings' | 'protocol'} Invariant */
+/** @typedef {'picture' | 'entitlement' | 'freedom' | 'ratings' | 'results' | 'protocol'} Invariant */
 
 export class Finding extends Error {
   /**

@@ -1,4 +1,4 @@
-// Turns a failed journey into a short script that anyone can replay.
+// Turns a failed journey into a short script that anyone can replay, and sums up a run.
 
 import { format } from './script.mjs'
 import { shrink } from './shrink.mjs'
@@ -6,6 +6,7 @@ import { shrink } from './shrink.mjs'
 /**
  * @typedef {object} Journeys one kind of journey, with its cluster
  * @property {string[]} actions
+ * @property {string[]} [expected] what must happen in a long run
  * @property {(seed: number) => import('./script.mjs').Step[]} generate
  * @property {(steps: import('./script.mjs').Step[], options?: object) => Promise<import('./travel.mjs').Outcome>} travel
  * @property {() => Promise<void>} stop
@@ -30,4 +31,14 @@ export async function report(journeys, outcome, budgetMs) {
   const { finding, taken } = confirmed ?? outcome
   const origin = confirmed ? `Shrunk from ${outcome.taken.length} steps.` : 'Not shrunk.'
   return `# ${finding.message}\n# ${origin}\n${format(taken)}\n`
+}
+
+/** Counts each kind of event, with one line per group. @param {string[]} happened @param {string[]} expected */
+export function summary(happened, expected) {
+  const groups = {}
+  for (const event of [...new Set([...expected, ...happened])].sort()) {
+    const [group, kind] = event.split(': ')
+    groups[group] = [...(groups[group] ?? []), `${kind} (${happened.filter(it => it === event).length})`]
+  }
+  return Object.entries(groups).map(([group, counts]) => `${group}: ${counts.join(', ')}`)
 }

@@ -25,7 +25,7 @@ export async function shrink(steps, fails, budgetMs) {
   }
   // Most of a journey is usually irrelevant: earlier scenes, other players, and slow steps.
   for (const count of [6, 12, 24]) if (await keepOnly((_, at) => at === 0 || at >= best.length - count)) break
-  await keepOnly(([action]) => !['kill', 'terminate', 'drain', 'restart', 'wait', 'finish'].includes(action))
+  await keepOnly(([action]) => !['kill', 'terminate', 'drain', 'crash', 'restart', 'wait', 'finish'].includes(action))
   for (const name of Object.keys(CAST)) await keepOnly(([, tab = '']) => ownerOf(tab) !== name)
   for (let size = Math.max(1, best.length >> 2); ; size = Math.max(1, size >> 1)) {
     const before = best.length

@@ -19,6 +19,7 @@ import { World } from './world.mjs'
  * @property {Step[]} taken the steps that did something, up to the finding
  * @property {boolean} isPastLastStep whether the journey got as far as its final check of invariant 3
  * @property {number} battles
+ * @property {string[]} [happened] each start, ban and so on, as `group: kind`
  */
 
 /** Starts the journeys of the existing game's two client generations. @returns {Promise<import('./report.mjs').Journeys>} */

@@ -1,0 +1,123 @@
+// The invariant of the table journeys: the clients, the backend, the webhooks, the reports and the ratings agree with the model.
+
+import { isBot } from '../../../../web/client/util.js'
+import { rest } from '../../rules/letters.mjs'
+import { isOnline } from './club.mjs'
+
+/** @import { Battle, Club, Person } from './club.mjs' */
+
+/** An ended correspondence battle is listed for 14 days, and the model may note a timeout one day late. */
+const LISTED_DAYS = 13
+
+/** Throws the first difference. It is a fault only if it lasts. @param {Club} club */
+export async function checkAgreement(club) {
+  if (club.leak) throw club.leak
+  const online = club.people.filter(isOnline)
+  for (const person of online) checkClient(club, person)
+
+  const { battles } = (await club.backend('/battles')).data
+  const turns = battles.map(({ roomId, players }) => [roomId, players.filter(it => it.isOnTurn).map(it => it.name)])
+  const names = ({ id, movers, awaited }) => [id, [...movers, ...awaited].map(it => it.name)]
+  club.expect('picture', 'running', "the backend's list", turns.sort(), club.running.map(names).sort())
+  const { tickets } = await club.site.operate('/v1/queue')
+  const queued = online.filter(({ id }) => tickets.some(it => it.playerId === id)).map(it => it.name)
+  club.expect('picture', 'tickets', 'the queue', queued, online.filter(it => it.client.status.queue).map(it => it.name))
+  const listed = JSON.stringify(await club.site.get('/live-battles?scripted=true')) ?? ''
+  for (const battle of club.running.filter(it => it.isListed === false || (it.isListed && it.isLive && it.moves > 0))) {
+    club.expect('entitlement', 'listed', battle, listed.includes(battle.id), battle.isListed)
+  }
+  for (const battle of club.battles.filter(it => it.end && !it.isConfirmed)) await checkReaders(club, battle)
+
+  for (const person of online) {
+    const battle = club.running.find(({ id }) => id === person.client.status.battle?.id)
+    if (!battle || !isStreaming(person, battle)) person.stream = battle && { battle, socket: person.client.network.socket, moves: battle.moves }
+  }
+}
+
+/** @param {Person} person @param {Battle} battle */
+const isStreaming = ({ stream, client }, battle) => stream?.battle === battle && stream.socket === client.network.socket
+
+/** @param {Club} club @param {Person} person */
+function checkClient(club, person) {
+  const { connection, queue, room, battle: shown, correspondence } = person.client.status
+  const expect = (kind, actual, expected) => club.expect('picture', kind, person.name, actual, expected)
+  const lobby = club.lobbyOf(person)
+  expect('connection', connection, 'online')
+  expect('search', Boolean(queue), Boolean(lobby && !lobby.code))
+  const members = room?.players.filter(it => !isBot(it.playerId)).map(it => it.playerName)
+  expect(room?.status === 'started' ? 'members-stale' : 'room', members?.sort(), lobby?.code && lobby.members.map(it => it.name).sort())
+  expect('room-status', room?.status, lobby?.code && (club.running.includes(lobby.previous) ? 'started' : 'waiting'))
+  const due = club.seatOf(person) ?? club.running.find(it => it === person.watches)
+  if (due) expect('seat', shown?.id, due.id)
+  const battle = club.battles.find(({ id }) => id === shown?.id)
+  expect('battle', shown?.id, battle?.id)
+  if (battle) checkBattle(club, person, battle)
+
+  for (const own of club.battles.filter(it => !it.isLive && it.players.includes(person))) {
+    if (own.end && (own.players.some(it => it.isErased) || club.today - own.end.on >= LISTED_DAYS)) continue
+    const row = correspondence.battles.find(it => it.roomId === own.id)
+    expect('correspondence', [row?.isYourTurn, Boolean(row?.result)], [own.movers.includes(person), Boolean(own.end)])
+    if (own.end) checkResult(own, 'list', { ...row.result, winner: row.result.winnerId })
+  }
+}
+
+/** @param {Club} club @param {Person} person @param {Battle} battle the one that the person's client shows */
+function checkBattle(club, person, battle) {
+  const { view, choices, messages, result, seat } = person.client.status
+  const expect = (kind, actual, expected) => club.expect('picture', kind, `${person.name} in ${battle}`, actual, expected)
+  const { end, moves, words, waves, stake, isLive } = battle
+  const [isPlayer, isUnbroken] = [battle.players.includes(person), isStreaming(person, battle)]
+  expect('prompt', choices.length > 0, battle.movers.includes(person))
+  if (isLive && battle.gone.includes(seat) && battle.players.length > 2) return expect('left', Boolean(result), true)
+  expect('end', Boolean(result), Boolean(end))
+  if (end) checkResult(battle, isUnbroken || isPlayer ? 'client' : 'missed-result', result)
+  if (battle.awaited.length > 0 || end?.reason === 'aborted') return
+  if (end && !isUnbroken) return expect(isPlayer ? 'final-view' : 'missed-final-view', view?.words, words)
+
+  const secret = isPlayer ? `secret of ${person.id}` : null
+  expect('view', [view?.words, view?.waves, view?.stake, view?.mode, view?.secret], [words, waves, stake, club.mode, secret])
+  expect('random', view.random, (battle.randoms[moves] ??= view.random))
+  const all = Array.from({ length: moves }, (_, at) => at + 1)
+  for (const type of isPlayer ? ['WROTE', 'WHISPER'] : ['WROTE']) {
+    const got = messages.filter(it => it.type === type).map(it => it.data.move)
+    expect('messages', got, all.filter(move => got.includes(move) || (isUnbroken && move > person.stream.moves)))
+    if (isPlayer && isLive) expect('missed-messages', got, all)
+  }
+}
+
+/** @param {Battle} battle @param {string} reader @param {{winner?: any, reason?: string, places?: {place: number}[]}} [result] */
+function checkResult(battle, reader, { winner, reason, places } = {}) {
+  const { club, end, players } = battle
+  const expect = (kind, actual, expected) => club.expect('results', kind, battle, actual, expected)
+  const best = players.filter((_, seat) => end.places[seat] === 1)
+  if (!best[0]?.isErased) expect(reader, winner?.id ?? winner ?? null, best.length === 1 ? best[0].id : null)
+  if (players.length > 2 || places?.length) expect(reader, places?.map(it => it.place) ?? [], end.places)
+  if (end.reason === 'expelled') expect('expelled-as-disconnect', reason === 'disconnect', false)
+  else if (reason === 'finished') expect('reason-forgotten', reason, end.reason)
+  // The npm client and the reports have their own words for two reasons.
+  else expect(reader, { given_up: 'aborted', timeout: 'total_time_timeout' }[reason] ?? reason, end.reason)
+}
+
+/** @param {Club} club @param {Battle} battle one that has ended */
+async function checkReaders(club, battle) {
+  const [started, ended] = ['battle.started', 'battle.ended'].map(type => club.hooks.all(type, battle.id))
+  club.expect('results', 'webhooks', battle, [started.length, ended.length], [1, 1])
+  checkResult(battle, 'webhook', ended[0])
+  const { data } = await club.backend(`/battles/${battle.id}`)
+  checkResult(battle, 'backend', data?.result ?? undefined)
+  const report = await rest({ url: club.site.url() }, `/battles/${data.reportId}`)
+  if (battle.end.places.length > 0) checkResult(battle, 'report', { winner: report.winner_id, reason: report.end_reason, places: report.players })
+  if (battle.isListed === false) {
+    const reports = await club.site.get('/battles?limit=5')
+    club.expect('entitlement', 'private-report-listed', battle, Boolean(reports?.some(({ id }) => id === data.reportId)), false)
+  }
+  for (const person of battle.players.filter(it => !isBot(it.id))) {
+    if (person.isErased) club.expect('entitlement', 'erased-id', battle, JSON.stringify([data, report]).includes(person.id), false)
+    const rated = club.battles.filter(it => it.isRated && it.end?.places.length && it.players.includes(person) && !person.isErased)
+    const wins = rated.filter(it => it.end.places[it.players.indexOf(person)] === 1)
+    const rows = (await club.site.get(`/elo/player/${person.id}`)) ?? []
+    const sums = ['wins', 'games_played'].map(key => rows.reduce((sum, row) => sum + row[key], 0))
+    club.expect('ratings', 'tally', `${person.name}'s wins and games`, sums, [wins.length, rated.length])
+  }
+  battle.isConfirmed = true
+}

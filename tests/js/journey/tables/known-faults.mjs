@@ -1,0 +1,16 @@
+// Faults of the server that the table journeys count instead of failing. Delete an entry with its fix: the check of
+// that name then demands the right behaviour.
+
+/** @type {Record<string, string>} */
+export const KNOWN_FAULTS = {
+  'missed-messages': 'A player who returns to a live battle does not get the messages that were sent meanwhile.',
+  'missed-final-view': 'A spectator who was away at the end does not get the final position.',
+  'missed-result': 'A spectator who was away at the end does not get the result that the others got.',
+  'expelled-as-disconnect': 'A loss by a ban or an erasure has the reason `disconnect`.',
+  'reason-forgotten': 'Some readers of a result get `finished` instead of the reason that the rules gave.',
+  'erasure-aborts': 'An erasure aborts a battle that the others could continue.',
+  'private-report-listed': 'The public list of reports has the battles of private rooms, and unlisted ones.',
+  'late-seat-keeps-lobby': "A player who takes the seat of a backend's battle by connecting stays in their private room or queue.",
+  'members-stale': 'During a battle, the npm client still lists a member who has left the private room.',
+  'partners-split': 'A rematch rotates the seats, so that partners become opponents.',
+}

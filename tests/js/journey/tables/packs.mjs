@@ -1,0 +1,44 @@
+// The packs of the table journeys: the same rules and rule sets in each replication mode.
+
+import { readFile } from 'node:fs/promises'
+import { join } from 'node:path'
+
+import { writeFiles } from '../../server.mjs'
+
+export const MODES = ['choices', 'state']
+export const SEATS = [2, 3, 4, 5, 6, 7, 8]
+export const TURN_DAYS = 3
+
+/** Without `seats`, a rule set takes any number. @type {Record<string, {isLive: boolean, seats?: number, sides?: number[][]}>} */
+export const RULE_SETS = {
+  live: { isLive: true },
+  ...Object.fromEntries(SEATS.slice(1).map(seats => [`live${seats}`, { isLive: true, seats }])),
+  pairs: { isLive: true, seats: 4, sides: [[0, 1], [2, 3]] },
+  bots: { isLive: true, seats: 3 },
+  days: { isLive: false },
+  days2: { isLive: false, seats: 2 },
+  days3: { isLive: false, seats: 3 },
+}
+
+/** No deadline of a live battle passes during a journey, and bots join only their own queue. @param {string} dir becomes `PACKS_DIR` */
+export async function writePacks(dir) {
+  const source = await readFile(new URL('rules.mjs', import.meta.url), 'utf8')
+  for (const mode of MODES) {
+    const files = {
+      'pack.json': JSON.stringify({ id: mode, rules: 'rules.js', seats: { min: 2, max: 8 } }),
+      'rules.js': `${source.replaceAll(/^export /gm, '')}export default { ...rules, replicate: '${mode}' }`,
+    }
+    for (const [id, { isLive, ...seating }] of Object.entries(RULE_SETS)) {
+      const keys = { id, ...seating, correspondence: !isLive, fill_after: id === 'bots' ? 1 : 600 }
+      // Bots would fill a queue of a fixed size without waiting for `fill_after`.
+      if (/^live\d/.test(id)) keys.seats = [2, keys.seats]
+      files[`rulesets/${id}.toml`] = [
+        ...Object.entries(keys).map(([key, value]) => `${key} = ${JSON.stringify(value)}`),
+        isLive ? 'clocks = { turn = "30m", ready = 3600 }' : `clocks = { turn = "${TURN_DAYS} days", timeout = "lose" }`,
+        `settings = { isLive = ${isLive}, mode = "${mode}" }`,
+        'options.stake = { type = "integer", minimum = 1, maximum = 9, default = 1 }',
+      ].join('\n')
+    }
+    writeFiles(files, join(dir, mode))
+  }
+}
