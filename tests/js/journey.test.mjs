@@ -7,10 +7,13 @@ import { generate } from './journey/generate.mjs'
 import { report } from './journey/report.mjs'
 import { format, parse } from './journey/script.mjs'
 import { shrink } from './journey/shrink.mjs'
+import { startTables } from './journey/tables/journeys.mjs'
 import { startClients } from './journey/travel.mjs'
 
 /** Between them they contain every kind of action, and none waits out the grace period after an outage. */
 const SEEDS = [4, 523, 1294]
+/** Between them they make all that is expected happen, and kill a node during a move. */
+const TABLE_SEEDS = [60, 71, 72, 97]
 const SHRINK_MS = 60_000
 const skip = !process.env.SERVERV2_BIN && Boolean(process.env.SERVERV2_URL) && 'needs SERVERV2_BIN, because it stops and starts nodes'
 
@@ -27,6 +30,17 @@ for (const seed of SEEDS) {
     assert.ok(outcome.battles > 0, 'the journey has a battle')
   })
 }
+
+test('tables start in every way, with two to eight seats in both replication modes', { skip }, async t => {
+  const [tables, happened] = [await startTables(), []]
+  t.after(tables.stop)
+  for (const seed of TABLE_SEEDS) {
+    const outcome = await tables.travel(tables.generate(seed))
+    if (outcome.finding) assert.fail(await report(tables, outcome, SHRINK_MS))
+    happened.push(...outcome.happened)
+  }
+  assert.deepEqual(tables.expected.filter(it => !happened.includes(it)), [])
+})
 
 test('a seed determines a script, which survives being printed', () => {
   assert.deepEqual(parse(`# a comment\n${format(generate(1))}`), generate(1))
