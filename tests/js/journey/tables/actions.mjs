@@ -5,6 +5,7 @@ import { existsSync, renameSync, writeFileSync } from 'node:fs'
 
 import { createGuest } from '../../../../web/client/client.js'
 import { eventually, until } from '../../wait.mjs'
+import { ABSENCE_MS } from '../timing.mjs'
 import { isOnline } from './club.mjs'
 import { RULE_SETS, TURN_DAYS } from './packs.mjs'
 
@@ -191,6 +192,7 @@ const CONNECTION = {
   back: anyone(async (club, person, node = '1') => {
     if (isOnline(person) || person.isBanned) return false
     await (person.client ? person.client.goOnline() : club.connect(person, Number(node)))
+    person.mayHaveExpired ||= performance.now() - person.awaySince > ABSENCE_MS / 2
     person.awaySince = undefined
     const battle = club.seatOf(person)
     if (!battle?.awaited.includes(person)) return
@@ -254,6 +256,7 @@ const OPERATOR = {
     // Battles without players leave memory first.
     await skip(club, 20_000)
     await skip(club, Number(days) * DAY_MS)
+    for (const person of club.people) person.mayHaveExpired ||= !isOnline(person)
     club.today += Number(days)
     for (const battle of club.running) if (club.today - battle.movedOn >= TURN_DAYS) battle.lose(battle.movers[0], 'total_time_timeout')
   },

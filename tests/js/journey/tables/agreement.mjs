@@ -29,7 +29,7 @@ export async function checkAgreement(club) {
   for (const battle of club.battles.filter(it => it.end && !it.isConfirmed)) await checkReaders(club, battle)
 
   for (const person of online) {
-    const battle = club.running.find(({ id }) => id === person.client.status.battle?.id)
+    const battle = club.running.find(({ id }) => id === person.client.battle?.id)
     if (!battle || !isStreaming(person, battle)) person.stream = battle && { battle, socket: person.client.network.socket, moves: battle.moves }
   }
 }
@@ -69,6 +69,7 @@ function checkBattle(club, person, battle) {
   const [isPlayer, isUnbroken] = [battle.players.includes(person), isStreaming(person, battle)]
   expect('prompt', choices.length > 0, battle.movers.includes(person))
   if (isLive && battle.gone.includes(seat) && battle.players.length > 2) return expect('left', Boolean(result), true)
+  if (!isPlayer && !end && person.mayHaveExpired && result?.reason === 'missed' && club.tolerates('false-end')) return
   expect('end', Boolean(result), Boolean(end))
   if (end) checkResult(battle, isUnbroken || isPlayer ? 'client' : 'missed-result', result)
   if (battle.awaited.length > 0 || end?.reason === 'aborted') return

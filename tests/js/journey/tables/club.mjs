@@ -17,6 +17,7 @@ import { prompted, rules } from './rules.mjs'
  * @property {string} [token]
  * @property {Client} [client]
  * @property {number} [awaySince] absent while the client has a network
+ * @property {boolean} [mayHaveExpired] whether an absence may have outlasted the session
  * @property {Battle} [watches]
  * @property {{battle: Battle, socket: unknown, moves: number}} [stream] since which move one socket has shown one battle
  * @property {boolean} [isBanned]
