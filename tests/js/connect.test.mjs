@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict'
 import { after, before, test } from 'node:test'
 
-import { Guest, open } from './player.mjs'
+import { open } from './player.mjs'
 import { createGuest, startServer } from './server.mjs'
 import { within } from './wait.mjs'
 

@@ -49,14 +49,13 @@ export default {
 export const byMail = clocks => `correspondence = true\n[clocks]\n${clocks}`
 
 /**
- * Writes the pack, and returns its directory. It always has the rule sets `days` and `live`. With `seats`, it has `table` for that many.
- * @param {{ ruleSets?: Record<string, string>, version?: number, dir?: string, seats?: number, engine?: string }} [options]
+ * Writes the pack, and returns its directory. It always has the rule sets `days` and `live`.
+ * @param {{ ruleSets?: Record<string, string>, version?: number, dir?: string, engine?: string }} [options]
  */
-export function lettersPack({ ruleSets = {}, version = 1, dir, seats, engine } = {}) {
+export function lettersPack({ ruleSets = {}, version = 1, dir, engine } = {}) {
   const all = Object.entries({ days: byMail('timeout = "lose"'), live: 'default = true\n[clocks]\nturn = "10m"', ...ruleSets })
-  const sized = seats ? [...all.map(([id, text]) => [id, `seats = 2\n${text}`]), ['table', `seats = ${seats}\n${byMail('timeout = "lose"')}`]] : all
-  const files = Object.fromEntries(sized.map(([id, text]) => [`rulesets/${id}.toml`, `id = "${id}"\n${text}\n`]))
-  const manifest = { id: 'letters', version: '1.0.0', rules: 'rules.js', engine, seats: seats && { min: 2, max: seats } }
+  const files = Object.fromEntries(all.map(([id, text]) => [`rulesets/${id}.toml`, `id = "${id}"\n${text}\n`]))
+  const manifest = { id: 'letters', version: '1.0.0', rules: 'rules.js', engine }
   return writeFiles({ ...files, 'pack.json': JSON.stringify(manifest), 'rules.js': rules(version) }, dir)
 }
 

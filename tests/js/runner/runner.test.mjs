@@ -48,7 +48,7 @@ test('every JavaScript and Python test file is run by a suite', () => {
   const commands = suites.flatMap(({ command }) => command ?? [])
   let text = commands.map(word => recipes.get(word) ?? word).join(' ')
   // Follow the scripts that those commands start.
-  for (const script of new Set(text.match(/tests\/[\w/]+\/run\.(sh|mjs)/g))) text += read(script)
+  for (const script of new Set(text.match(/[\w/]*tests\/[\w/]+\/run\.(sh|mjs)/g))) text += read(script)
   const isRun = path => text.includes(path) || text.includes(`'${path.split('/').at(-1)}'`)
   const found = files(/\.test\.[cm]?[jt]s$/)
   assert.ok(found.length > 30)

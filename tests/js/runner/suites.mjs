@@ -72,7 +72,7 @@ function commands(seed, isShare) {
     make('release', 'package-test', { needsRoot: true, env: { PACKAGE_BINARY: process.env.SERVERV2_BIN } }),
     conformance('slow', 3, 'pets'),
     conformance('slow', 1, 'builtin'),
-    make('release', `journey SEED=${seed}`),
+    make('release', `journey FOR=180s SEED=${seed}`),
     make('slow', `journey BROWSERS=1 FOR=30s SEED=${seed}`, { name: 'journey-browsers', weight: 4 }),
     make('slow', `journey CORRESPONDENCE=1 FOR=20s SEED=${seed}`, { name: 'journey-correspondence' }),
     make('slow', 'test-damage'),
