@@ -239,7 +239,7 @@ impl Cluster {
 
     /// Waits until this node is the leader, or has stopped.
     pub async fn wait_until_leader(&self) {
-        status::wait_until_leader(&self.0.raft).await;
+        let _ = self.0.leadership.clone().wait_for(|it| it.is_own).await;
     }
 
     /// Returns this process's metrics since it started.

@@ -51,6 +51,7 @@ use crate::consensus::sequencer::Sequencer;
 use crate::consensus::snapshots::{
     SnapshotScheduler, snapshot_before_shutdown, wanted_at_shutdown,
 };
+use crate::consensus::status::Leadership;
 use crate::consensus::timers::{ConsensusTimer, LeaderContacts};
 use crate::consensus::{self, Raft};
 use crate::disk::Disk;
@@ -83,6 +84,7 @@ const SHUTDOWN_DEADLINE: Duration = Duration::from_secs(10);
 /// A running node. Dropping it stops it without a graceful shutdown.
 pub(crate) struct RaftNode {
     pub(crate) raft: Raft,
+    pub(crate) leadership: Receiver<Leadership>,
     pub(crate) requests: Arc<RequestTracker>,
     pub(crate) shared_state: SharedState,
     pub(crate) clock: Arc<LogClock>,
@@ -307,6 +309,7 @@ async fn build(
         }
         tracing::warn!(why = %listen_error, "no peer listener; other nodes cannot join this node");
     }
+    let (leadership_sender, leadership) = channel(Leadership::default());
     let (stop_sender, stop) = channel(None);
     let stores = disk.stores();
     crate::disk::verifier::spawn(&stores, &read_failure);
@@ -316,9 +319,10 @@ async fn build(
         Arc::clone(&clock),
         read_failure,
         stores.clone(),
+        leadership_sender,
         stop_sender,
     ));
-    tokio::spawn(count_elections(raft.clone(), shared_state.clone(), Arc::clone(&counters)));
+    tokio::spawn(count_elections(leadership.clone(), shared_state.clone(), Arc::clone(&counters)));
     let schedule = SnapshotScheduler {
         raft: raft.clone(),
         shared_state: shared_state.clone(),
@@ -384,6 +388,7 @@ async fn build(
 
     let (queue, proposals) = mpsc::channel(config.waiting_proposals_max);
     let batcher = Batcher {
+        leadership: leadership.clone(),
         forwarder: Forwarder::new(id, peers.clone()),
         shared_state: shared_state.clone(),
         raft: raft.clone(),
@@ -396,6 +401,7 @@ async fn build(
     unless_stopped(&stop, find_leader(&raft, id, peers.as_ref(), member)).await?;
     let node = RaftNode {
         raft,
+        leadership,
         requests,
         shared_state,
         clock,

@@ -24,8 +24,9 @@ use tokio::sync::{mpsc, oneshot, watch};
 use tokio::time::Instant;
 
 use super::Raft;
-use super::forward::{Forwarder, leader, leader_changes};
+use super::forward::{Forwarder, leader};
 use super::sequencer::{Sequencer, WriteOutcome};
+use super::status::Leadership;
 use super::throttle::{self, BatchThrottle};
 use crate::state::SharedState;
 use crate::state::requests::{RequestGuard, RequestTracker};
@@ -131,6 +132,7 @@ impl PendingProposal {
 /// The task that turns proposals into entries.
 pub(crate) struct Batcher {
     pub(crate) raft: Raft,
+    pub(crate) leadership: watch::Receiver<Leadership>,
     pub(crate) requests: Arc<RequestTracker>,
     pub(crate) sequencer: Sequencer,
     pub(crate) stop: watch::Receiver<Option<StopReason>>,
@@ -187,7 +189,11 @@ impl Batcher {
             let previous_leader = leader(&self.raft);
             let entry = self.entry(&batch);
             let outcome = match self.forwarder.other_leader(&self.raft) {
-                Some(leader) => self.forwarder.forward(&self.raft, leader, entry).await,
+                Some(leader) => tokio::select! {
+                    outcome = self.forwarder.forward(leader, entry) => outcome,
+                    // The old leader's reply is no longer useful.
+                    () = self.leader_changes(Some(leader)) => WriteOutcome::Unknown,
+                },
                 None => self.sequencer.submit(entry).await,
             };
             match outcome {
@@ -205,10 +211,16 @@ impl Batcher {
         }
     }
 
+    /// Waits until the known leader differs from `from`, or consensus stops.
+    async fn leader_changes(&self, from: Option<u64>) {
+        // The channel may still name an earlier leader than `from`, so it only says when to look.
+        let _ = self.leadership.clone().wait_for(|_| leader(&self.raft) != from).await;
+    }
+
     /// Waits before the next attempt with exponential backoff, and returns early if the leader changes.
     async fn backoff(&self, pause: &mut Duration, previous_leader: Option<u64>) {
         // Retry on either a timeout or a leader change.
-        let _ = tokio::time::timeout(*pause, leader_changes(&self.raft, previous_leader)).await;
+        let _ = tokio::time::timeout(*pause, self.leader_changes(previous_leader)).await;
         *pause = (*pause * 2).min(RETRY_MAX);
     }
 

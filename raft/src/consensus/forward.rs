@@ -43,16 +43,11 @@ impl Forwarder {
     }
 
     /// Sends a batch to the leader.
-    pub(crate) async fn forward(&self, raft: &Raft, leader: u64, entry: Entry) -> WriteOutcome {
-        let sending = self.call(leader, PeerRequest::Forward(entry), FORWARD_TIMEOUT);
-        tokio::select! {
-            reply = sending => match reply {
-                Some(PeerResponse::Forward(Some(index))) => WriteOutcome::Committed(index),
-                Some(PeerResponse::Forward(None)) => WriteOutcome::Rejected,
-                Some(_) | None => WriteOutcome::Unknown,
-            },
-            // The old leader's reply is no longer useful.
-            () = leader_changes(raft, Some(leader)) => WriteOutcome::Unknown,
+    pub(crate) async fn forward(&self, leader: u64, entry: Entry) -> WriteOutcome {
+        match self.call(leader, PeerRequest::Forward(entry), FORWARD_TIMEOUT).await {
+            Some(PeerResponse::Forward(Some(index))) => WriteOutcome::Committed(index),
+            Some(PeerResponse::Forward(None)) => WriteOutcome::Rejected,
+            Some(_) | None => WriteOutcome::Unknown,
         }
     }
 
@@ -94,15 +89,4 @@ impl Forwarder {
 /// Returns the current leader, as far as this node knows.
 pub(crate) fn leader(raft: &Raft) -> Option<u64> {
     raft.server_metrics().borrow_watched().current_leader
-}
-
-/// Waits until the known leader differs from `from`.
-pub(crate) async fn leader_changes(raft: &Raft, from: Option<u64>) {
-    // Watch the server metrics, because the full metrics change with every entry.
-    let mut metrics = raft.server_metrics();
-    while metrics.borrow_watched().current_leader == from {
-        if metrics.changed().await.is_err() {
-            return;
-        }
-    }
 }

@@ -49,16 +49,13 @@ pub(crate) fn status(
     }
 }
 
-/// Waits until this node is the leader, or consensus has stopped.
-pub(crate) async fn wait_until_leader(raft: &Raft) {
-    // Unlike the full metrics, these do not change with every entry.
-    let mut metrics = raft.server_metrics();
-    loop {
-        let is_leader = metrics.borrow_watched().state == ServerState::Leader;
-        if is_leader || metrics.changed().await.is_err() {
-            return;
-        }
-    }
+/// Who leads, as far as this node knows. Tasks wait for changes of this, because all of openraft's metrics change with
+/// every message from the leader.
+#[derive(Clone, Copy, Default, PartialEq, Eq)]
+pub(crate) struct Leadership {
+    pub(crate) term: u64,
+    pub(crate) leader: Option<u64>,
+    pub(crate) is_own: bool,
 }
 
 /// Returns the cluster's members, without waiting. Only the leader has the replication details.

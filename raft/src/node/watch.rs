@@ -9,6 +9,7 @@ use serverv2_storage::StorageError;
 use tokio::sync::watch;
 
 use crate::consensus::Raft;
+use crate::consensus::status::Leadership;
 use crate::disk::stores::Stores;
 use crate::environment;
 use crate::state::SharedState;
@@ -18,20 +19,29 @@ use crate::state::records::ReadFailure;
 use crate::types::TypeConfig;
 use crate::types::error::StopReason;
 
-/// Monitors openraft's state: starts and stops the log clock, and publishes the stop reason when consensus ends.
+/// Monitors openraft's state: starts and stops the log clock, and publishes the leadership, and the stop reason when
+/// consensus ends.
 pub(super) async fn supervise(
     raft: Raft,
     clock: Arc<LogClock>,
     storage_failure: Arc<ReadFailure>,
     stores: Weak<Stores>,
+    leadership: watch::Sender<Leadership>,
     stop: watch::Sender<Option<StopReason>>,
 ) {
-    // The full metrics change with every entry, so they are read only at the end, for the stop reason.
+    // The full metrics change more often, so they are read only at the end, for the stop reason.
     let (mut metrics, all) = (raft.server_metrics(), raft.metrics());
     drop(raft);
     let reason = loop {
-        let leading = metrics.borrow_watched().state == ServerState::Leader;
-        clock.set_leading(leading, environment::now());
+        let now = {
+            let metrics = metrics.borrow_watched();
+            let is_own = metrics.state == ServerState::Leader;
+            Leadership { term: metrics.vote.leader_id.term, leader: metrics.current_leader, is_own }
+        };
+        if now != *leadership.borrow() {
+            clock.set_leading(now.is_own, environment::now());
+            leadership.send_replace(now);
+        }
         tokio::select! {
             changed = metrics.changed() => if changed.is_err() {
                 clock.set_leading(false, environment::now());
@@ -54,25 +64,21 @@ pub(super) async fn supervise(
 /// Counts the elections that this node observes, until consensus stops. Leaders in quick succession may be missed; the
 /// term still shows them.
 pub(super) async fn count_elections(
-    raft: Raft,
+    mut leadership: watch::Receiver<Leadership>,
     shared_state: SharedState,
     counters: Arc<Counters>,
 ) {
-    let mut metrics = raft.server_metrics();
-    drop(raft);
     let is_draining =
         |id: u64| shared_state.roster().nodes.iter().any(|node| node.id.0 == id && node.draining);
     let mut last: Option<(u64, u64)> = None;
     loop {
-        let seen = {
-            let metrics = metrics.borrow_watched();
-            metrics.current_leader.map(|leader| (metrics.vote.leader_id.term, leader))
-        };
+        let Leadership { term, leader, .. } = *leadership.borrow_and_update();
+        let seen = leader.map(|leader| (term, leader));
         if seen.is_some() && seen != last {
             counters.record_election(last.is_some_and(|(_, leader)| !is_draining(leader)));
             last = seen;
         }
-        if metrics.changed().await.is_err() {
+        if leadership.changed().await.is_err() {
             return;
         }
     }
