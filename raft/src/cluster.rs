@@ -25,7 +25,9 @@ use crate::scrub::ScrubError;
 use crate::state::feed::{EffectFeed, FeedGate};
 use crate::state::metrics::ConsensusMetrics;
 use crate::state::requests::RequestGuard;
+use crate::transport::message::RelayMessage;
 use crate::transport::notices::NoticeHandler;
+use crate::transport::relay::RelayHandler;
 use crate::types::error::{ProposeError, StartError, StopReason};
 use crate::types::members::{ChangeApplied, ChangeError, MembersView, MembershipChange};
 use crate::types::outcome::{CommandOutcome, Committed, Stamped};
@@ -74,6 +76,13 @@ impl Cluster {
     /// advancing.
     pub fn next_request(&self) -> RequestId {
         self.0.requests.next()
+    }
+
+    /// Returns an id that no request of any node has, for something that is not submitted.
+    pub fn unique_id(&self) -> RequestId {
+        let id = self.next_request();
+        self.release_request(id);
+        id
     }
 
     /// Keeps a request's reply cached (`Machine::cached_reply`) while the returned guard lives. A caller that gets the
@@ -187,6 +196,17 @@ impl Cluster {
     /// already registered.
     pub fn listen(&self, listener: NoticeHandler) -> bool {
         self.0.notices.set_handler(listener)
+    }
+
+    /// Registers the handler for what nodes send with [`Self::relay`]. Only the first call has an effect.
+    pub fn listen_to_relay(&self, handler: RelayHandler) {
+        self.0.relay.set_handler(handler);
+    }
+
+    /// Sends a message to a node, bypassing the Raft log. It can be lost, repeated or overtaken. A message to this node is
+    /// handled before the call returns.
+    pub fn relay(&self, to: NodeId, body: Arc<[u8]>) {
+        self.0.relay.route(RelayMessage { from: self.node().0, to: to.0, body });
     }
 
     /// Returns the other live nodes.

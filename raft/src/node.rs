@@ -17,6 +17,7 @@ mod formation;
 mod members;
 mod presence;
 mod proposals;
+mod runtime;
 pub(crate) mod server;
 mod snapshot_receiver;
 pub(crate) mod upgrade;
@@ -38,6 +39,7 @@ use tokio::sync::{Notify, mpsc, oneshot};
 
 use self::bootstrap::{find_leader, unless_stopped};
 pub use self::config::{ClusterSecret, NodeConfig};
+use self::runtime::BackgroundRuntime;
 use self::server::PeerServer;
 use self::snapshot_receiver::SnapshotReceiver;
 use self::waiting::WaitMonitor;
@@ -69,6 +71,7 @@ use crate::transport::handshake::NodeIdentity;
 use crate::transport::notices::Notices;
 use crate::transport::peers::Peers;
 use crate::transport::probe::probe_voters;
+use crate::transport::relay::Relay;
 use crate::transport::removal::RemovalFlag;
 use crate::transport::rtt::PeerRtts;
 use crate::transport::tls::TlsNet;
@@ -104,6 +107,7 @@ pub(crate) struct RaftNode {
     /// Whether this process activated the cluster's first pack.
     is_founder: AtomicBool,
     pub(crate) notices: Arc<Notices>,
+    pub(crate) relay: Arc<Relay>,
     started: AtomicBool,
     /// Whether the node has announced that it is leaving. It then does not rejoin when it is marked dead.
     pub(crate) leaving: AtomicBool,
@@ -189,15 +193,6 @@ impl Drop for RaftNode {
     }
 }
 
-/// A runtime that can be dropped anywhere. Dropping a tokio runtime inside another would block, and therefore panics.
-struct BackgroundRuntime(Option<Runtime>);
-
-impl BackgroundRuntime {
-    fn handle(&self) -> &Handle {
-        self.0.as_ref().expect("the runtime is only taken when it is moved into the node").handle()
-    }
-}
-
 /// The disk and network on which a node runs.
 struct NodeEnvironment {
     disk: Disk,
@@ -207,14 +202,6 @@ struct NodeEnvironment {
     listener: Option<Box<dyn Listener>>,
     /// Error from binding the listener, which a single-node cluster can tolerate.
     listen_error: Option<StartError>,
-}
-
-impl Drop for BackgroundRuntime {
-    fn drop(&mut self) {
-        if let Some(runtime) = self.0.take() {
-            runtime.shutdown_background();
-        }
-    }
 }
 
 async fn build_on_dir(
@@ -340,6 +327,8 @@ async fn build(
         receivers,
     });
     let notices = Arc::<Notices>::default();
+    let leaders = leadership.clone();
+    let relay = Relay::new(peers.clone(), move || leaders.borrow().leader);
     let election_timer = Arc::<LeaderContacts>::default();
     let timer = ConsensusTimer {
         raft: raft.clone(),
@@ -367,6 +356,7 @@ async fn build(
             failover,
             changer,
             notices,
+            relay: Arc::clone(&relay),
             election_timer,
             snapshot_receiver,
         };
@@ -420,6 +410,7 @@ async fn build(
         cluster_name: config.cluster_name,
         is_founder: AtomicBool::new(false),
         notices,
+        relay,
         started: AtomicBool::new(false),
         runtime: Mutex::new(runtime.0.take()),
         closed: Mutex::new(closed),

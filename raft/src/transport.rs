@@ -23,6 +23,7 @@ pub(crate) mod notices;
 pub(crate) mod peers;
 mod pipeline;
 pub(crate) mod probe;
+pub(crate) mod relay;
 pub(crate) mod removal;
 pub(crate) mod responses;
 pub(crate) mod rtt;

@@ -77,6 +77,25 @@ impl Draw<'_> {
         Some(AppendStep { session, room, after, input, result: self.blob() })
     }
 
+    pub(crate) fn commit_step(&self) -> Option<CommitStep> {
+        let AppendStep { session, room, after, input, result } = self.append_step()?;
+        let fingerprint =
+            Fingerprint { events: self.of([None, Some(1)]), ..Fingerprint::default() };
+        Some(CommitStep {
+            session,
+            room,
+            after,
+            input,
+            step: OwnedStep { origin: None, fingerprint, result },
+        })
+    }
+
+    pub(crate) fn resume_battle(&self) -> Option<ResumeBattle> {
+        let room = self.room()?;
+        self.when(room.is_suspended())?;
+        Some(ResumeBattle { room: room.id, after: self.last_number(&room) })
+    }
+
     /// Draws some parts of a fingerprint, which now and then differ from those of another replica.
     pub(crate) fn confirm_step(&self) -> Option<ConfirmStep> {
         let room = self.room()?;

@@ -132,7 +132,11 @@ table! { |d|
     }
     Battles {
         20 AppendInput = d.append_input()?;
-        24 AppendStep = d.append_step()?;
+        24 AppendStep = d.when(d.machine.level() < OWNER_LEVEL || d.one_in(6))?.append_step()?;
+        36 CommitStep = d.commit_step()?;
+        4 SuspendBattle { room: d.after()?.0, credit_ms: d.ms() as u32, has_failed: d.one_in(2) };
+        12 ResumeBattle = d.resume_battle()?;
+        1 ReassignBattles = d.pick(d.machine.nodes()).map(|it| ReassignBattles { node: it.id, incarnation: it.incarnation })?;
         14 ConfirmStep = d.confirm_step()?;
         2 AbandonBattle = d.socket().map(|(session, socket)| AbandonBattle { session, socket })?;
         2 TickBattle = d.after().map(|(room, after)| TickBattle { room, after })?;

@@ -44,6 +44,7 @@ impl Machine {
             let (room, input) = match &proposal.command {
                 Command::AppendInput(append) => (append.room, &append.input),
                 Command::AppendStep(append) => (append.room, &append.input),
+                Command::CommitStep(step) => (step.room, &step.input),
                 other => return matches!(other, Command::ConfirmStep(_)),
             };
             let inputs = self.rooms.get(room).map_or(0, |room| room.inputs.len());

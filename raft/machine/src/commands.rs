@@ -35,6 +35,7 @@ mod external_accounts;
 mod external_ids;
 mod guests;
 mod nodes;
+mod owners;
 mod packs;
 mod players;
 mod private_battles;
@@ -68,6 +69,7 @@ pub use external_accounts::*;
 pub use external_ids::*;
 pub use guests::*;
 pub use nodes::*;
+pub use owners::*;
 pub use packs::*;
 pub use players::*;
 pub use private_battles::*;
@@ -173,6 +175,10 @@ table::commands! {
         AdvanceRestore => Done,
         DeclineRematch => Done,
         SetEngines => Done,
+        CommitStep => Numbered,
+        SuspendBattle => Done,
+        ResumeBattle => Done,
+        ReassignBattles => Done,
     }
 }
 

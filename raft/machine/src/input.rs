@@ -7,11 +7,11 @@ use serde::{Deserialize, Serialize};
 
 use crate::clock::{LogTime, WallTime};
 use crate::codec::Added;
-use crate::ids::{NanoId, PlayerId, SessionId};
+use crate::ids::{NanoId, NodeId, PlayerId, SessionId};
 use crate::levels::{SEATING_LEVEL, STEPS_LEVEL};
 use crate::outcome::Outcome;
 use crate::seats::{Seat, Seats};
-use crate::steps::{Fingerprint, StepRecord};
+use crate::steps::{Fingerprint, OwnedStep, StepRecord};
 
 /// One input of a battle. Numbers are consecutive per battle and start at 1 (0 is the set-up).
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -46,8 +46,23 @@ impl NumberedInput {
     pub fn result(&self) -> Option<&[u8]> {
         match self.step.as_deref()? {
             StepRecord::Result(result) => Some(&result.0),
-            StepRecord::Fingerprint(_) => None,
+            StepRecord::Owned(step) => Some(&step.result.0),
+            StepRecord::Fingerprint(_) | StepRecord::NoStep => None,
         }
+    }
+
+    /// Returns this step, if the battle's owner has run it.
+    pub fn owned_step(&self) -> Option<&OwnedStep> {
+        match self.step.as_deref()? {
+            StepRecord::Owned(step) => Some(step),
+            _ => None,
+        }
+    }
+
+    /// Returns whether the input is marked as one of a battle with an owner. In a battle that had one from its start, only
+    /// steps are.
+    pub fn has_owner(&self) -> bool {
+        matches!(self.step.as_deref(), Some(StepRecord::Owned(_) | StepRecord::NoStep))
     }
 }
 
@@ -126,9 +141,31 @@ pub enum Input {
         /// The reason that players were told.
         reason: Arc<str>,
     },
+    /// Stops the clocks, because no node can take a step now. Requires feature level 14, like all later variants.
+    Suspend {
+        /// The time before this input that is not charged either, in milliseconds.
+        credit_ms: u32,
+        /// The owner that could not run the rules, if that is the cause.
+        failed_on: Option<NodeId>,
+    },
+    /// Lets the clocks run again, because the owner can take steps.
+    Resume,
 }
 
 impl Input {
+    /// Returns whether the input can change more of a battle with an owner than its clocks and who is ready.
+    pub fn can_advance_rules(&self) -> bool {
+        matches!(
+            self,
+            Self::Select(..)
+                | Self::Start
+                | Self::Tick
+                | Self::Leave(..)
+                | Self::Surrender(_)
+                | Self::FinalResult { .. }
+        )
+    }
+
     /// Returns whether the server appends this input by itself, and not because of what a player did.
     pub fn is_from_server(&self) -> bool {
         !matches!(
@@ -165,6 +202,11 @@ impl fmt::Display for Input {
             Self::AddTime { seat, ms } => write!(f, "add-time {seat} {ms}ms"),
             Self::Holiday { seat, ms } => write!(f, "holiday {seat} {ms}ms"),
             Self::FinalResult { outcome, .. } => write!(f, "final-result {outcome}"),
+            Self::Suspend { credit_ms, failed_on } => {
+                write!(f, "suspend credit={credit_ms}ms")?;
+                failed_on.iter().try_for_each(|node| write!(f, " failed-on={node}"))
+            }
+            Self::Resume => f.write_str("resume"),
         }
     }
 }

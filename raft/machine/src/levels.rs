@@ -58,6 +58,7 @@
 //! | 13 | 0.5.0 | a lost seat has the id of its last socket ([`LOST_SOCKET_LEVEL`]) |
 //! | 13 | 0.5.0 | [`StartBattle`](crate::StartBattle) and the other commands of a studio's backend ([`BACKEND_LEVEL`]) |
 //! | 13 | 0.5.0 | [`ChangeWebhooks`](crate::ChangeWebhooks): failed events are kept; events for little time and for news ([`BACKEND_LEVEL`]) |
+//! | 14 | 0.6.0 | [`CommitStep`](crate::CommitStep) and the other commands of the one node that runs a scripted battle ([`OWNER_LEVEL`]) |
 //!
 //! A new command declares its level next to its struct (the compiler enforces this), as does an existing command that
 //! gains a new value. Below that level the proposal is rejected, and the proposer must do without the feature. Guard a
@@ -68,7 +69,7 @@
 pub const FIRST_LEVEL: u32 = 1;
 
 /// Highest feature level that this build supports. A node announces it in [`NodeUp`](crate::NodeUp).
-pub const LATEST_LEVEL: u32 = 13;
+pub const LATEST_LEVEL: u32 = 14;
 
 /// From this level on, a session lasts as long as any of its sockets is open.
 pub(crate) const SOCKETS_LEVEL: u32 = 3;
@@ -176,3 +177,6 @@ pub const ENGINES_LEVEL: u32 = 13;
 
 /// From this level on, a battle can have another number of seats than two, sides, and options.
 pub const SEATING_LEVEL: u32 = 13;
+
+/// From this level on, the coordinator of a scripted battle is its owner, which alone runs its steps.
+pub const OWNER_LEVEL: u32 = 14;

@@ -29,6 +29,7 @@
 //! | bound | describes a seat whose session replaced a lost one |
 //! | step | an input of a scripted battle that calls its rules; it is stored with a fingerprint or with its result |
 //! | coordinator | the node that is first to propose a battle's ticks and its end |
+//! | owner | the coordinator of a scripted battle, which alone runs its steps |
 //! | family | all tokens derived from one login; they are revoked together |
 //! | process | one run of a node, identified by its incarnation |
 //! | window | the replies cached to deduplicate one process's requests |
@@ -139,9 +140,9 @@ pub use input::{
 };
 pub use levels::{
     ASSETS_LEVEL, BACKEND_LEVEL, COMPLETE_ERASURE_LEVEL, CORRESPONDENCE_LEVEL, ENGINES_LEVEL,
-    EXPIRY_LEVEL, FIRST_LEVEL, FORMS_LEVEL, LATE_SPECTATORS_LEVEL, LATEST_LEVEL, PACKS_LEVEL,
-    PRESENCE_LEVEL, PROTECTION_LEVEL, REMATCH_LEVEL, RESULTS_LEVEL, SCRIPTED_LEVEL, SEATING_LEVEL,
-    SHARED_ASSETS_LEVEL, SPREAD_LEVEL, STEPS_LEVEL, WEBHOOKS_LEVEL,
+    EXPIRY_LEVEL, FIRST_LEVEL, FORMS_LEVEL, LATE_SPECTATORS_LEVEL, LATEST_LEVEL, OWNER_LEVEL,
+    PACKS_LEVEL, PRESENCE_LEVEL, PROTECTION_LEVEL, REMATCH_LEVEL, RESULTS_LEVEL, SCRIPTED_LEVEL,
+    SEATING_LEVEL, SHARED_ASSETS_LEVEL, SPREAD_LEVEL, STEPS_LEVEL, WEBHOOKS_LEVEL,
 };
 pub use links::SharedLink;
 pub use networks::{InvalidNetwork, Network};
@@ -176,7 +177,7 @@ pub use state::rematches::Rematch;
 pub use state::restore::RestoreStage;
 pub use state::tokens::{Login, TokenLifetimes};
 pub use state::{Machine, Position};
-pub use steps::{Fingerprint, StepRecord};
+pub use steps::{Fingerprint, OwnedStep, StepRecord};
 pub use view::{
     ClusterCounts, EndView, NodeTable, NodeView, RoomView, SeatView, SessionView, TicketView,
     WaitReason, WaitStatus,

@@ -67,6 +67,14 @@ pub const STEP_RESULT_BYTES_MAX: usize = 248 * 1024;
 pub const STEP_RESULTS_BYTES_MAX: usize = 5 * 1024 * 1024;
 /// Maximum number of clock pauses and resumes per seat of a battle. Further pauses are rejected.
 pub const PAUSES_MAX: usize = 64;
+
+/// Most time before a suspension that is not charged to the players, in milliseconds. It covers the time that the cluster
+/// takes to notice a hung owner.
+pub const OUTAGE_CREDIT_MAX_MS: u32 = 10_000;
+
+/// Number of nodes that try one step of a battle. It then stays with the last one, because it may itself be what kills
+/// their rules processes.
+pub const OWNERS_PER_STEP_MAX: usize = 3;
 /// Maximum size of a checkpoint, which gets its own Raft log entry. A larger one is rejected.
 pub const CHECKPOINT_BYTES_MAX: usize = REPORT_BYTES_MAX;
 /// Maximum total size of all checkpoints. One that does not fit is dropped, and its room keeps the previous one.

@@ -153,6 +153,14 @@ impl Rejection {
         matches!(self, Self::StaleInput | Self::StepOutdated(..))
     }
 
+    /// Whether the cause is the proposing process, and not its command.
+    pub fn concerns_node(&self) -> bool {
+        matches!(
+            self,
+            Self::StaleIncarnation | Self::StaleRequest | Self::WindowFull | Self::NodeUnknown
+        )
+    }
+
     /// Returns the stable error code, as used by callers and in logs. Released codes never change, so some differ from
     /// the name of their variant.
     pub fn code(&self) -> &'static str {

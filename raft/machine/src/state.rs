@@ -33,6 +33,7 @@ pub(crate) mod kicks;
 pub(crate) mod last_opponents;
 mod links;
 pub(crate) mod nodes;
+pub(crate) mod owners;
 pub(crate) mod packs;
 pub(crate) mod private_rooms;
 pub(crate) mod queue;

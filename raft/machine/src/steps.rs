@@ -6,6 +6,7 @@ use std::fmt;
 use serde::{Deserialize, Serialize};
 
 use crate::codec::Blob;
+use crate::ids::RequestId;
 use crate::seats::PerSeat;
 
 /// What is stored with a step. Append-only.
@@ -15,6 +16,21 @@ pub enum StepRecord {
     Fingerprint(Fingerprint),
     /// One node has run the rules, and every replica applies this result. It is opaque to the state machine.
     Result(Blob),
+    /// The battle's owner has run the rules. Requires feature level 14, like all later variants.
+    Owned(OwnedStep),
+    /// The input is no step, and the battle has got an owner since it began.
+    NoStep,
+}
+
+/// A step as the battle's owner has run it.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct OwnedStep {
+    /// The id that the player's node has given the choice.
+    pub origin: Option<RequestId>,
+    /// What a replay has to reach. It is empty if the result has the rules' state.
+    pub fingerprint: Fingerprint,
+    /// The step's time and seed, and the state if the rules replicate it. It is opaque to the state machine.
+    pub result: Blob,
 }
 
 /// Hashes of what a step shows the players. A replica leaves out the parts that it has not computed.

@@ -169,12 +169,22 @@ impl Failover {
 async fn is_refused(net: &dyn Net, address: &str, max_wait: Duration) -> bool {
     for pause in PROBE_DELAYS_MS.map(Duration::from_millis) {
         sleep(pause).await;
-        let result = timeout(max_wait, net.connect(address)).await;
-        if matches!(result, Ok(Err(error)) if error.kind() == ErrorKind::ConnectionRefused) {
+        if refuses_once(net, address, max_wait).await {
             return true;
         }
     }
     false
+}
+
+async fn refuses_once(net: &dyn Net, address: &str, max_wait: Duration) -> bool {
+    let result = timeout(max_wait, net.connect(address)).await;
+    matches!(result, Ok(Err(error)) if error.kind() == ErrorKind::ConnectionRefused)
+}
+
+/// Returns whether nothing listens on a node's port now.
+pub(crate) async fn is_port_closed(peers: &Peers, node: u64) -> bool {
+    let Some(address) = peers.address(node) else { return false };
+    refuses_once(&*peers.own.net, &address, PROBE_TIMEOUT + peers.own.rtts.rtt(node)).await
 }
 
 #[cfg(test)]

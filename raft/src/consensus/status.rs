@@ -49,7 +49,7 @@ pub(crate) fn status(
     }
 }
 
-/// Who leads, as far as this node knows. Tasks wait for changes of this, because all of openraft's metrics change with
+/// The leader, as far as this node knows. Tasks wait for changes of this, because all of openraft's metrics change with
 /// every message from the leader.
 #[derive(Clone, Copy, Default, PartialEq, Eq)]
 pub(crate) struct Leadership {

@@ -8,10 +8,11 @@ use std::time::Duration;
 
 use openraft::Instant as _;
 use openraft::async_runtime::WatchReceiver as _;
-use serverv2_machine::{Incarnation, NodeGone, NodeId};
+use serverv2_machine::{Incarnation, NodeGone, NodeId, ReassignBattles};
 use tokio::time::{Instant, sleep};
 
 use super::{NodeConfig, RaftNode};
+use crate::consensus::failover::is_port_closed;
 use crate::types::error::ProposeError;
 
 /// Interval between the leader's liveness checks.
@@ -22,6 +23,7 @@ const PAUSE_THRESHOLD: Duration = Duration::from_secs(1);
 /// While this node is the leader, proposes `NodeGone` for unresponsive nodes.
 pub(crate) async fn monitor_liveness(node: Weak<RaftNode>, config: NodeConfig) {
     let timeout = Duration::from_millis(config.node_gone_after_ms);
+    let heartbeat = Duration::from_millis(config.heartbeat_ms);
     // For each process: its last acknowledgement, or when this leader started tracking it.
     let mut last_seen: BTreeMap<(u64, Incarnation), Instant> = BTreeMap::new();
     loop {
@@ -53,8 +55,25 @@ pub(crate) async fn monitor_liveness(node: Weak<RaftNode>, config: NodeConfig) {
                     Err(ProposeError::Stopped) => return,
                     Err(error) => tracing::debug!(%error, "could not mark the node dead yet"),
                 }
+            } else if id != node.id() && age.is_none_or(|age| age > 2 * heartbeat) {
+                reassign_if_exited(&node, id, incarnation).await;
             }
         }
+    }
+}
+
+/// Gives a silent node's battles to other owners if its process has exited. Their players would otherwise wait until it
+/// is marked dead.
+async fn reassign_if_exited(leader: &RaftNode, node: NodeId, incarnation: Incarnation) {
+    if let Some(peers) = &leader.peers
+        && is_port_closed(peers, node.0).await
+        && leader
+            .shared_state
+            .try_read()
+            .is_some_and(|it| it.machine.battles_owned_by(node).next().is_some())
+        && let Err(error) = leader.propose(ReassignBattles { node, incarnation }, None).await
+    {
+        tracing::debug!(%error, "could not reassign the battles of a node that has exited");
     }
 }
 

@@ -30,6 +30,7 @@ use crate::transport::handshake::{self, HandshakeError, NodeIdentity};
 use crate::transport::keep_alive::{self, with_keep_alive};
 use crate::transport::message::{PeerRequest, PeerResponse};
 use crate::transport::notices::Notices;
+use crate::transport::relay::Relay;
 use crate::transport::responses::Responses;
 use crate::transport::tls::{self, PeerEncryption};
 use crate::types::error::StopReason;
@@ -64,6 +65,7 @@ pub(crate) struct PeerServer {
     pub(crate) failover: Failover,
     pub(crate) changer: MembershipChanger,
     pub(crate) notices: Arc<Notices>,
+    pub(crate) relay: Arc<Relay>,
     pub(crate) election_timer: Arc<LeaderContacts>,
     pub(crate) snapshot_receiver: SnapshotReceiver,
 }
@@ -327,6 +329,10 @@ impl PeerServer {
                 PeerResponse::Change(self.changer.change(change, timeout).await)
             }
             PeerRequest::Notice(notice) => self.notices.clone().handle(peer, notice).await,
+            PeerRequest::Relay(message) => {
+                self.relay.route(message);
+                PeerResponse::Relayed
+            }
             PeerRequest::Snapshot { .. } | PeerRequest::Introduce(_) => {
                 PeerResponse::Failed("unexpected message".to_owned())
             }

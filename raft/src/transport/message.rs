@@ -3,6 +3,8 @@
 //! openraft's types change between its versions, so they are neither sent nor stored. A message is a small header in
 //! our own format, followed by any entries in the Raft log's storage format.
 
+use std::sync::Arc;
+
 use openraft::raft::{
     AppendEntriesRequest, SnapshotResponse, TransferLeaderRequest, VoteRequest, VoteResponse,
 };
@@ -17,6 +19,14 @@ use crate::types::codec::{self, LogRecord, StoredLogId, StoredVote};
 use crate::types::members::{ChangeResponse, MembersView, MembershipChange};
 use crate::types::versions::{self, SupportedVersions};
 use crate::types::{LogId, TypeConfig, Vote};
+
+/// A message from one node to another, which may pass through a third.
+#[derive(Clone, Debug)]
+pub(crate) struct RelayMessage {
+    pub(crate) from: u64,
+    pub(crate) to: u64,
+    pub(crate) body: Arc<[u8]>,
+}
 
 /// A request to a peer.
 #[cfg_attr(test, derive(Debug))]
@@ -53,6 +63,8 @@ pub(crate) enum PeerRequest {
     Introduce(SupportedVersions),
     /// A message that bypasses the Raft log (`notices.rs`).
     Notice(Vec<u8>),
+    /// A message for the peer, or one that it is to pass on (`relay.rs`).
+    Relay(RelayMessage),
 }
 
 /// A response from a peer.
@@ -76,6 +88,8 @@ pub(crate) enum PeerResponse {
     Refused(String),
     /// The peer's reply to a notice. `None` if it has no handler.
     NoticeReply(Option<Vec<u8>>),
+    /// The peer has received a relayed message.
+    Relayed,
     /// The peer could not handle the request: consensus has stopped there, or the request was invalid.
     Failed(String),
 }
@@ -114,6 +128,10 @@ enum RequestHeader {
     },
     Introduce(SupportedVersions),
     Notice(Vec<u8>),
+    Relay {
+        from: u64,
+        to: u64,
+    },
 }
 
 #[derive(Serialize, Deserialize)]
@@ -134,6 +152,7 @@ enum ResponseHeader {
     Introduced(SupportedVersions),
     Refused(String),
     Noticed(Option<Vec<u8>>),
+    Relayed,
 }
 
 impl PeerRequest {
@@ -150,6 +169,7 @@ impl PeerRequest {
             | Self::Transfer(_)
             | Self::Introduce(_) => 1,
             Self::Members | Self::Change { .. } | Self::Notice(_) => 2,
+            Self::Relay(_) => 4,
         }
     }
 
@@ -189,6 +209,10 @@ impl PeerRequest {
                 last: request.last_log_id().copied().map(StoredLogId::from),
             },
             Self::Notice(notice) => RequestHeader::Notice(notice.clone()),
+            Self::Relay(RelayMessage { from, to, body }) => {
+                rest = body.to_vec();
+                RequestHeader::Relay { from: *from, to: *to }
+            }
             Self::Snapshot { vote, meta, header } => RequestHeader::Snapshot {
                 vote: vote.into(),
                 meta: meta.clone(),
@@ -242,6 +266,9 @@ impl PeerRequest {
                 Self::Transfer(TransferLeaderRequest::new(vote.into(), to, last.map(LogId::from)))
             }
             RequestHeader::Notice(notice) => Self::Notice(notice),
+            RequestHeader::Relay { from, to } => {
+                Self::Relay(RelayMessage { from, to, body: std::mem::take(&mut rest).into() })
+            }
             RequestHeader::Snapshot { vote, meta, header } => {
                 Self::Snapshot { vote: vote.into(), meta, header }
             }
@@ -282,6 +309,7 @@ impl PeerResponse {
             Self::Introduced(versions) => ResponseHeader::Introduced(versions.clone()),
             Self::Refused(why) => ResponseHeader::Refused(why.clone()),
             Self::NoticeReply(answer) => ResponseHeader::Noticed(answer.clone()),
+            Self::Relayed => ResponseHeader::Relayed,
             Self::Failed(why) => ResponseHeader::Failed(why.clone()),
         })
     }
@@ -309,6 +337,7 @@ impl PeerResponse {
             ResponseHeader::Introduced(versions) => Self::Introduced(versions),
             ResponseHeader::Refused(why) => Self::Refused(why),
             ResponseHeader::Noticed(answer) => Self::NoticeReply(answer),
+            ResponseHeader::Relayed => Self::Relayed,
             ResponseHeader::Failed(why) => Self::Failed(why),
         })
     }

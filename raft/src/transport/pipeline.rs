@@ -28,6 +28,16 @@ impl PeerClient {
         requests: impl Stream<Item = PeerRequest> + Send + Unpin + 'a,
         timeout: Duration,
     ) -> Result<BoxStream<'a, Result<PeerResponse, CallError>>, CallError> {
+        self.pipeline_up_to(IN_FLIGHT_MAX, requests, timeout).await
+    }
+
+    /// Like [`Self::pipeline`], with another limit on the requests in flight.
+    pub(super) async fn pipeline_up_to<'a>(
+        &'a mut self,
+        in_flight_max: usize,
+        requests: impl Stream<Item = PeerRequest> + Send + Unpin + 'a,
+        timeout: Duration,
+    ) -> Result<BoxStream<'a, Result<PeerResponse, CallError>>, CallError> {
         let mut requests = requests.peekable();
         if Pin::new(&mut requests).peek().await.is_none() {
             return Ok(stream::empty().boxed());
@@ -35,7 +45,7 @@ impl PeerClient {
         let connection = self.take_connection(Instant::now() + CONNECT_TIMEOUT).await?;
         let (reader, mut writer) = split(connection);
         let client: &Self = self;
-        let (in_flight_tx, in_flight_rx) = mpsc::channel(IN_FLIGHT_MAX);
+        let (in_flight_tx, in_flight_rx) = mpsc::channel(in_flight_max);
         let finished_writer = Arc::new(Mutex::new(None));
         let writer_slot = finished_writer.clone();
         let sending = async move {

@@ -13,9 +13,10 @@ pub(crate) enum MessageKind {
     Forward,
     Response,
     Other,
+    Relay,
 }
 
-const LABELS: [&str; 5] = ["append", "heartbeat", "forward", "response", "other"];
+const LABELS: [&str; 6] = ["append", "heartbeat", "forward", "response", "other", "relay"];
 
 static COUNTS: [AtomicU64; LABELS.len()] = [const { AtomicU64::new(0) }; LABELS.len()];
 
@@ -25,6 +26,7 @@ impl From<&PeerRequest> for MessageKind {
             PeerRequest::Append(append) if append.entries.is_empty() => Self::Heartbeat,
             PeerRequest::Append(_) => Self::Append,
             PeerRequest::Forward(_) => Self::Forward,
+            PeerRequest::Relay(_) => Self::Relay,
             _ => Self::Other,
         }
     }

@@ -14,7 +14,7 @@ use serverv2_machine::Entry;
 /// Oldest peer protocol that this build supports.
 pub const PROTOCOL_MIN: u32 = 1;
 /// Newest peer protocol that this build supports. Increment it for each new message that is sent unsolicited.
-pub const PROTOCOL_MAX: u32 = 3;
+pub const PROTOCOL_MAX: u32 = 4;
 
 /// The protocols and feature level that a build supports.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

@@ -97,6 +97,10 @@ impl CommandHandler for AppendInput {
         if room.is_forfeited() {
             return Err(Rejection::BattleOver);
         }
+        // A choice that was under way during the upgrade has to go to the owner.
+        if matches!(self.input, Input::Select(..)) && machine.has_owner(&room.setup) {
+            return Err(Rejection::StaleInput);
+        }
         let gives_up = self.input == Input::Surrender(seat);
         let outlasts = gives_up && room.outlasts_leavers();
         if outlasts && room.has_left(seat) {

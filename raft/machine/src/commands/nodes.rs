@@ -296,6 +296,8 @@ fn close_sessions_on_node(
     grace_ms: u64,
 ) {
     let grace_ms = grace_ms.clamp(NODE_LOSS_GRACE_MIN_MS, GRACE_MAX_MS);
+    // Before any other input, which would charge the players for the outage.
+    machine.suspend_battles_of(ctx, node);
     machine.sessions.older.remove_node(node);
     let on_node: Vec<SessionKey> = machine.sessions.at_node(node).cloned().collect();
     // A session that also has a socket on another node stays connected.

@@ -1,4 +1,4 @@
-//! Commands that store the [steps](crate::steps) of scripted battles.
+//! Commands that store the [steps](crate::steps) of scripted battles without an owner, below feature level 14.
 
 use std::fmt;
 use std::sync::Arc;
@@ -14,6 +14,7 @@ use crate::input::{Input, NumberedInput};
 use crate::levels::STEPS_LEVEL;
 use crate::limits::{STEP_RESULT_BYTES_MAX, STEP_RESULTS_BYTES_MAX, for_seats};
 use crate::rejection::Rejection;
+use crate::state::rooms::Room;
 use crate::state::{ApplyContext, Machine};
 use crate::steps::{Fingerprint, StepRecord};
 
@@ -37,7 +38,8 @@ impl CommandHandler for ConfirmStep {
     fn apply(&self, machine: &mut Machine, _: &mut ApplyContext<'_>) -> Result<Done, Rejection> {
         let room = machine.rooms.edit(self.room).ok_or(Rejection::RoomUnknown)?;
         let input = self.number.checked_sub(1).and_then(|at| room.inputs.get_mut(at as usize));
-        let input = input.filter(|it| room.setup.pack.is_scripted() && it.result().is_none());
+        let input = input
+            .filter(|it| room.setup.pack.is_scripted() && it.result().is_none() && !it.has_owner());
         let input = input.ok_or(Rejection::InputInvalid)?;
         let merged = input.fingerprint().merged(self.fingerprint).ok_or(Rejection::StaleInput)?;
         *input.step = Some(Arc::new(StepRecord::Fingerprint(merged)));
@@ -87,33 +89,56 @@ impl CommandHandler for AppendStep {
             (None, Input::Start | Input::Tick) => (battle_after(machine, *id, *after)?, None),
             _ => return Err(Rejection::InputInvalid),
         };
-        if room.is_forfeited() {
-            return Err(Rejection::BattleOver);
-        }
-        let is_valid =
-            room.setup.pack.is_scripted() && (1..=STEP_RESULT_BYTES_MAX).contains(&result.0.len());
-        let since = room.inputs.get(*after as usize..).filter(|_| is_valid);
-        if since.ok_or(Rejection::InputInvalid)?.iter().any(|it| it.result().is_some()) {
+        if inputs_since(room, *after, result)?.iter().any(|it| it.result().is_some()) {
             let outdated = seat.map(|seat| Rejection::StepOutdated(*id, seat));
             return Err(outdated.unwrap_or(Rejection::StaleInput));
         }
-        let stored = room.inputs.iter().filter_map(NumberedInput::result).map(<[u8]>::len);
-        if stored.sum::<usize>() + result.0.len()
-            > for_seats(STEP_RESULTS_BYTES_MAX, room.seats.count())
-        {
-            return Err(Rejection::InputsFull);
+        if machine.has_owner(&room.setup) {
+            return Err(Rejection::StaleInput);
         }
-        let extension =
-            extension_after_restore(machine, room, ctx.now).filter(|_| *input == Input::Tick);
-        if let Some((room, seat)) = machine.rooms.edit(*id).zip(seat) {
-            room.seat_mut(seat).bound = false;
-        }
-        let number = match extension {
-            Some(extension) => machine.append(ctx, *id, extension)?,
-            None => machine.append_step(ctx, *id, input.clone(), Some(result.clone()))?,
-        };
-        Ok(Numbered { room: *id, number })
+        store_step(machine, ctx, (*id, input), result, StepRecord::Result(result.clone()))
     }
+}
+
+/// Checks that a battle can take a step with this result. Returns the inputs that the step has not seen.
+pub(super) fn inputs_since<'a>(
+    room: &'a Room,
+    after: u32,
+    result: &Blob,
+) -> Result<&'a [NumberedInput], Rejection> {
+    if room.is_forfeited() {
+        return Err(Rejection::BattleOver);
+    }
+    let is_valid =
+        room.setup.pack.is_scripted() && (1..=STEP_RESULT_BYTES_MAX).contains(&result.0.len());
+    room.inputs.get(after as usize..).filter(|_| is_valid).ok_or(Rejection::InputInvalid)
+}
+
+/// Appends a step with the record that holds its result, unless the battle's results would get too large.
+pub(super) fn store_step(
+    machine: &mut Machine,
+    ctx: &mut ApplyContext<'_>,
+    (id, input): (RoomId, &Input),
+    result: &Blob,
+    record: StepRecord,
+) -> Result<Numbered, Rejection> {
+    let room = live_battle(machine, id)?;
+    let stored = room.inputs.iter().filter_map(NumberedInput::result).map(<[u8]>::len);
+    if stored.sum::<usize>() + result.0.len()
+        > for_seats(STEP_RESULTS_BYTES_MAX, room.seats.count())
+    {
+        return Err(Rejection::InputsFull);
+    }
+    let extension =
+        extension_after_restore(machine, room, ctx.now).filter(|_| *input == Input::Tick);
+    if let (Some(room), Input::Select(seat, _)) = (machine.rooms.edit(id), input) {
+        room.seat_mut(*seat).bound = false;
+    }
+    let number = match extension {
+        Some(extension) => machine.append(ctx, id, extension)?,
+        None => machine.append_step(ctx, id, input.clone(), Some(record))?,
+    };
+    Ok(Numbered { room: id, number })
 }
 
 impl fmt::Display for AppendStep {

@@ -11,12 +11,12 @@ use super::seats::Presence;
 use super::{ApplyContext, Machine};
 use crate::assignments;
 use crate::clock::LogTime;
-use crate::codec::{Added, Blob};
+use crate::codec::Added;
 use crate::correspondence::CorrespondenceWriter;
 use crate::effect::Effect;
 use crate::ids::{PlayerId, RoomId, SessionKey};
 use crate::input::{Digest, Input, LeaveReason, NumberedInput};
-use crate::levels::{PRESENCE_LEVEL, REMATCH_LEVEL, RESULTS_LEVEL};
+use crate::levels::{OWNER_LEVEL, PRESENCE_LEVEL, REMATCH_LEVEL, RESULTS_LEVEL};
 use crate::limits::{
     ENDED_ROOM_LINGER_MS, INPUTS_MAX, LEFT_ROOM_LINGER_MS, PAUSES_MAX, ROOM_AGE_MAX_MS, for_seats,
 };
@@ -308,13 +308,13 @@ impl Machine {
         self.append_step(ctx, id, input, None)
     }
 
-    /// Like `append`, with the input's result.
+    /// Like `append`, with what is stored with the input.
     pub(crate) fn append_step(
         &mut self,
         ctx: &mut ApplyContext<'_>,
         id: RoomId,
         input: Input,
-        result: Option<Blob>,
+        record: Option<StepRecord>,
     ) -> Result<u32, Rejection> {
         let room = self.rooms.edit(id).ok_or(Rejection::RoomUnknown)?;
         if room.inputs.len() >= room.inputs_max() {
@@ -322,7 +322,11 @@ impl Machine {
             return Err(Rejection::InputsFull);
         }
         let number = room.last_number() + 1;
-        let step = Added(result.map(|result| Arc::new(StepRecord::Result(result))));
+        let is_upgraded = room.setup.pack.is_scripted()
+            && self.level >= OWNER_LEVEL
+            && *room.setup.level < OWNER_LEVEL;
+        let step =
+            Added(record.or_else(|| is_upgraded.then_some(StepRecord::NoStep)).map(Arc::new));
         let input = NumberedInput { number, at: ctx.now, wall: ctx.wall, input, step };
         room.inputs.push(input.clone());
         ctx.emit(Effect::InputAppended { room: id, input });

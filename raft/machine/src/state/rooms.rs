@@ -2,8 +2,7 @@
 //! ends.
 //!
 //! A session has at most one live room. Ended rooms stay readable for a while, so it may have several in total. Every
-//! live room has a *coordinator*: the node that is first to propose its ticks and its end. This is a preference and
-//! grants no exclusive authority. The role moves to another node when the coordinator's process stops.
+//! live room has a *coordinator* (`owners.rs`).
 
 use std::collections::BTreeMap;
 use std::ops::Bound;
@@ -21,7 +20,7 @@ use crate::codec::Added;
 use crate::effect::Effect;
 use crate::ids::{NanoId, NodeId, PlayerId, RoomId, SessionId, SessionKey};
 use crate::input::{BattleSetup, Clocks, Digest, NumberedInput, PackRef, SetupSeat};
-use crate::levels::{SPREAD_LEVEL, STEPS_LEVEL};
+use crate::levels::STEPS_LEVEL;
 use crate::limits::ROOM_AGE_MAX_MS;
 use crate::outcome::Outcome;
 use crate::queues::BattleMode;
@@ -41,7 +40,7 @@ pub(crate) struct Rooms {
     by_player: OrdMap<PlayerId, BTreeMap<SessionId, Vec<RoomId>>>,
     /// Live rooms by coordinator.
     #[serde(skip)]
-    coordinators: OrdMap<NodeId, OrdSet<RoomId>>,
+    pub(super) coordinators: OrdMap<NodeId, OrdSet<RoomId>>,
     /// Number of seats in live rooms.
     #[serde(skip)]
     pub(crate) live_seats: usize,
@@ -224,7 +223,7 @@ impl Rooms {
         Some(room)
     }
 
-    fn set_coordinator(&mut self, id: RoomId, to: NodeId) {
+    pub(super) fn set_coordinator(&mut self, id: RoomId, to: NodeId) {
         if let Some(room) = self.edit(id) {
             let from = std::mem::replace(&mut room.coordinator, to);
             self.unindex_coordinator(id, from);
@@ -317,7 +316,7 @@ impl Machine {
         });
         let keys = sides.map(|side| side.session);
         let is_matched = mode.as_ref().is_none_or(|mode| mode.private_room.is_none());
-        let coordinator = self.choose_coordinator(&keys, &setup.pack).unwrap_or(ctx.request.node);
+        let coordinator = self.choose_coordinator(&keys, &setup, &[]).unwrap_or(ctx.request.node);
         ctx.rooms_opened += 1;
         let room = Room {
             order: 0,
@@ -366,62 +365,6 @@ impl Machine {
             }
             ctx.emit(Effect::RoomRemoved { room: id });
         }
-    }
-
-    /// Reassigns the rooms of this node, and of any dead or draining node, if a better coordinator is available.
-    pub(crate) fn move_coordinators_from(&mut self, ctx: &mut ApplyContext<'_>, node: NodeId) {
-        let needs_move = |(coordinator, _): &(&NodeId, &OrdSet<RoomId>)| {
-            **coordinator == node || !self.nodes.is_active(**coordinator)
-        };
-        let rooms: Vec<RoomId> = self
-            .rooms
-            .coordinators
-            .iter()
-            .filter(needs_move)
-            .flat_map(|(_, ids)| ids)
-            .copied()
-            .collect();
-        for id in rooms {
-            let Some(room) = self.rooms.get(id) else { continue };
-            let keys = room.sessions();
-            let from = room.coordinator;
-            if let Some(coordinator) = self.choose_coordinator(&keys, &room.setup.pack)
-                && coordinator != from
-                && (self.nodes.is_active(coordinator) || !self.nodes.is_live(from))
-            {
-                self.rooms.set_coordinator(id, coordinator);
-                ctx.emit(Effect::CoordinatorMoved { room: id, coordinator });
-            }
-        }
-    }
-
-    /// Chooses the coordinator of a live room that has just been loaded.
-    pub(crate) fn assign_coordinator(&mut self, id: RoomId) -> Option<NodeId> {
-        let room = self.rooms.get(id).filter(|room| room.is_live())?;
-        let keys = room.sessions();
-        let chosen = self.choose_coordinator(&keys, &room.setup.pack).unwrap_or(room.coordinator);
-        self.rooms.set_coordinator(id, chosen);
-        Some(chosen)
-    }
-
-    /// Chooses a coordinator. Prefers a node that runs a replica anyway (that of A's socket, then B's), and otherwise
-    /// the node that coordinates the fewest rooms. Draining nodes are a last resort.
-    ///
-    /// The coordinator of a scripted battle also records it and saves its checkpoints, so B's node is preferred if it
-    /// coordinates fewer rooms than A's.
-    fn choose_coordinator(&self, keys: &Seats<SessionKey>, pack: &PackRef) -> Option<NodeId> {
-        let socket_nodes = keys.iter().filter_map(|key| self.sessions.get(key)).map(|it| it.node);
-        let load = |id: NodeId| self.rooms.coordinators.get(&id).map_or(0, OrdSet::len);
-        let mut socket_nodes: Vec<NodeId> = socket_nodes.collect();
-        if self.level >= SPREAD_LEVEL && pack.is_scripted() {
-            socket_nodes.sort_by_key(|id| load(*id));
-        }
-        let best = |is_eligible: &dyn Fn(NodeId) -> bool| {
-            let all = self.nodes.iter().map(|(id, _)| id).filter(|id| is_eligible(*id));
-            let preferred = socket_nodes.iter().copied().find(|id| is_eligible(*id));
-            preferred.or_else(|| all.min_by_key(|id| (load(*id), *id)))
-        };
-        best(&|id| self.nodes.is_active(id)).or_else(|| best(&|id| self.nodes.is_live(id)))
     }
 
     /// Derives a room id from the Raft log position and the seed, so it is the same on all nodes and never repeats.

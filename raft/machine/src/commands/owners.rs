@@ -1,0 +1,191 @@
+//! Commands of a scripted battle's owner (`state/owners.rs`). Those of any other node are rejected (`StaleInput`), so an
+//! owner needs no lease.
+
+use std::collections::BTreeSet;
+use std::fmt;
+
+use serde::{Deserialize, Serialize};
+
+use super::CommandHandler;
+use super::battles::{live_battle, seat_of_sender};
+use super::steps::{inputs_since, store_step};
+use crate::applied::{Done, Numbered};
+use crate::ids::{Incarnation, NodeId, RoomId, SessionKey};
+use crate::input::{Input, NumberedInput};
+use crate::levels::OWNER_LEVEL;
+use crate::limits::{OUTAGE_CREDIT_MAX_MS, OWNERS_PER_STEP_MAX};
+use crate::rejection::Rejection;
+use crate::state::rooms::Room;
+use crate::state::{ApplyContext, Machine};
+use crate::steps::{OwnedStep, StepRecord};
+
+/// Returns a live battle, if this node owns it.
+fn owned_battle(machine: &Machine, id: RoomId, node: NodeId) -> Result<&Room, Rejection> {
+    let room = live_battle(machine, id)?;
+    if !machine.has_owner(&room.setup) {
+        return Err(Rejection::InputInvalid);
+    }
+    if room.coordinator == node { Ok(room) } else { Err(Rejection::StaleInput) }
+}
+
+/// Appends a step that the owner has run. It is rejected (`StaleInput`) if the battle has moved on since `after`.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct CommitStep {
+    /// The sender of a choice.
+    pub session: Option<SessionKey>,
+    /// The battle's room.
+    pub room: RoomId,
+    /// Number of the last input that the owner had applied. It fixes the prompt that a choice answers.
+    pub after: u32,
+    /// `Select` with a session. Otherwise `Start`, or `Tick` for a timeout or the rules' `leave`.
+    pub input: Input,
+    /// What is stored with the input.
+    pub step: OwnedStep,
+}
+
+impl CommitStep {
+    /// Whether the step is still right after an input that it has not seen. Only a timeout depends on the clocks.
+    fn survives(&self, unseen: &NumberedInput) -> bool {
+        self.input != Input::Tick && !unseen.input.can_advance_rules()
+    }
+}
+
+impl CommandHandler for CommitStep {
+    const POSITION: u32 = 85;
+    const KIND: u8 = 98;
+    const LEVEL: u32 = OWNER_LEVEL;
+    const IS_LARGE: bool = true;
+
+    fn apply(
+        &self,
+        machine: &mut Machine,
+        ctx: &mut ApplyContext<'_>,
+    ) -> Result<Numbered, Rejection> {
+        let Self { session, room: id, after, input, step } = self;
+        let room = owned_battle(machine, *id, ctx.request.node)?;
+        match (session, input) {
+            (Some(session), Input::Select(..)) => _ = seat_of_sender(room, session, input)?,
+            (None, Input::Start | Input::Tick) => {}
+            _ => return Err(Rejection::InputInvalid),
+        }
+        if !inputs_since(room, *after, &step.result)?.iter().all(|it| self.survives(it)) {
+            return Err(Rejection::StaleInput);
+        }
+        store_step(machine, ctx, (*id, input), &step.result, StepRecord::Owned(step.clone()))
+    }
+}
+
+impl fmt::Display for CommitStep {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Self { session, room, after, input, step } = self;
+        f.write_str("commit-step ")?;
+        session.iter().try_for_each(|session| write!(f, "{session} "))?;
+        write!(f, "room={room} after={after} {input} bytes={}", step.result.0.len())
+    }
+}
+
+/// Stops a battle's clocks, because its owner has to rebuild it or cannot run its rules.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct SuspendBattle {
+    /// The battle's room.
+    pub room: RoomId,
+    /// The time for which the players have waited already, in milliseconds. At most [`OUTAGE_CREDIT_MAX_MS`] count.
+    pub credit_ms: u32,
+    /// Whether the owner cannot run the rules. The battle then moves to a node that has not failed at this step, up to
+    /// [`OWNERS_PER_STEP_MAX`].
+    pub has_failed: bool,
+}
+
+impl CommandHandler for SuspendBattle {
+    const POSITION: u32 = 86;
+    const KIND: u8 = 99;
+    const LEVEL: u32 = OWNER_LEVEL;
+
+    fn apply(&self, machine: &mut Machine, ctx: &mut ApplyContext<'_>) -> Result<Done, Rejection> {
+        let (node, credit_ms) = (ctx.request.node, self.credit_ms.min(OUTAGE_CREDIT_MAX_MS));
+        let room = owned_battle(machine, self.room, node)?;
+        if !self.has_failed {
+            machine.suspend(ctx, self.room, credit_ms);
+            return Ok(Done);
+        }
+        let mut failed: BTreeSet<NodeId> = room.failed_owners().collect();
+        if (failed.insert(node) || !room.is_suspended()) && !room.is_forfeited() {
+            machine.append(ctx, self.room, Input::Suspend { credit_ms, failed_on: Some(node) })?;
+        }
+        if failed.len() < OWNERS_PER_STEP_MAX {
+            machine.move_coordinator(ctx, self.room, &Vec::from_iter(failed));
+        }
+        Ok(Done)
+    }
+}
+
+impl fmt::Display for SuspendBattle {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Self { room, credit_ms, has_failed } = self;
+        write!(f, "suspend-battle {room} credit={credit_ms}ms failed={has_failed}")
+    }
+}
+
+/// Lets the clocks of a suspended battle run again. It is rejected (`StaleInput`) unless `after` is the last input.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ResumeBattle {
+    /// The battle's room.
+    pub room: RoomId,
+    /// Number of the last input that the owner had applied.
+    pub after: u32,
+}
+
+impl CommandHandler for ResumeBattle {
+    const POSITION: u32 = 87;
+    const KIND: u8 = 100;
+    const LEVEL: u32 = OWNER_LEVEL;
+
+    fn apply(&self, machine: &mut Machine, ctx: &mut ApplyContext<'_>) -> Result<Done, Rejection> {
+        let room = owned_battle(machine, self.room, ctx.request.node)?;
+        if room.is_forfeited() {
+            return Err(Rejection::BattleOver);
+        }
+        if room.last_number() != self.after || !room.is_suspended() {
+            return Err(Rejection::StaleInput);
+        }
+        machine.append(ctx, self.room, Input::Resume).map(|_| Done)
+    }
+}
+
+impl fmt::Display for ResumeBattle {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "resume-battle {} after={}", self.room, self.after)
+    }
+}
+
+/// Gives the battles of an owner whose process has exited to other nodes. The leader proposes it without waiting until
+/// the process is marked dead.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ReassignBattles {
+    /// The node.
+    pub node: NodeId,
+    /// The process. A newer incarnation is not affected.
+    pub incarnation: Incarnation,
+}
+
+impl CommandHandler for ReassignBattles {
+    const POSITION: u32 = 88;
+    const KIND: u8 = 101;
+    const LEVEL: u32 = OWNER_LEVEL;
+
+    fn apply(&self, machine: &mut Machine, ctx: &mut ApplyContext<'_>) -> Result<Done, Rejection> {
+        if machine.nodes.live_process(self.node, self.incarnation).is_some() {
+            machine.suspend_battles_of(ctx, self.node);
+            for id in machine.battles_owned_by(self.node).collect::<Vec<_>>() {
+                machine.move_coordinator(ctx, id, &[self.node]);
+            }
+        }
+        Ok(Done)
+    }
+}
+
+impl fmt::Display for ReassignBattles {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "reassign-battles {}.{}", self.node, self.incarnation.0)
+    }
+}
