@@ -1,8 +1,9 @@
 //! A handle to one battle in a runner. If the runner is lost, the handle replays the battle's commands in another one,
 //! and checks that they show the players the same.
 
+mod retries;
+
 use std::sync::Arc;
-use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use serde::de::DeserializeOwned;
@@ -12,17 +13,6 @@ use serde_json::value::RawValue;
 use crate::call::{RulesCommand, RulesError, RulesReply, Viewer};
 use crate::history::{Expected, History};
 use crate::pool::{Pool, WorkerSlot};
-use crate::runner::RunnerLoss;
-
-/// Multiplier for the time limit of replayed calls, which have already met the limit once.
-const REPLAY_TIME_FACTOR: u32 = 10;
-/// Number of runners that may crash or hang during one request before the battle is considered the cause. All but the
-/// first run no other battle.
-const ATTEMPTS_MAX: u32 = 3;
-/// Maximum number of runners that one request may lose for any reason, including errors in other battles.
-const LOSSES_MAX: u32 = 12;
-/// A battle that holds more than this fraction of a runner's memory is rebuilt in a runner of its own.
-const LARGE_DIVISOR: usize = 4;
 
 /// The context of a call, and the options for its reply.
 #[derive(Clone, Debug, Serialize)]
@@ -83,6 +73,10 @@ pub struct BattleHandle {
     pub(crate) query_warnings: Vec<String>,
     /// Bytes by which its calls have grown the current runner's heap: an estimate of the battle's size.
     heap: usize,
+    /// Whether the next call gets a fresh runner.
+    needs_fresh_runner: bool,
+    /// The text of the last reply.
+    last_reply: Vec<u8>,
 }
 
 impl BattleHandle {
@@ -100,6 +94,8 @@ impl BattleHandle {
             query_cpu: cpu,
             query_warnings: Vec::new(),
             heap: 0,
+            needs_fresh_runner: false,
+            last_reply: Vec::new(),
         }
     }
 
@@ -234,10 +230,41 @@ impl BattleHandle {
         // Appended as text, because parsing a large state would take most of the time of a replay.
         let request = self.request_for_replay(&Checkpoint::Restore, context)?;
         let members = request.strip_suffix('}').unwrap_or_default();
-        self.history = History::default();
-        self.history.compact(format!(r#"{members},"saved":{state}}}"#).into());
+        self.history.replace(format!(r#"{members},"saved":{state}}}"#).into());
         self.is_stale = true;
         Ok(())
+    }
+
+    /// Begins a step, whose calls [`Self::undo_step`] can take back.
+    pub fn begin_step(&mut self) {
+        self.history.begin_step();
+    }
+
+    /// Makes the step that has begun final.
+    pub fn keep_step(&mut self) {
+        self.history.keep_step();
+    }
+
+    /// Takes back the step that has begun, even if it has failed. The next call first replays the battle.
+    pub fn undo_step(&mut self) {
+        self.is_stale |= self.history.undo_step();
+    }
+
+    /// Makes the next call run alone in a fresh process.
+    pub fn isolate(&mut self) {
+        self.release_slot();
+        self.needs_fresh_runner = true;
+    }
+
+    /// Frees the battle's state, after which it cannot continue.
+    pub fn forget(&mut self) {
+        self.release_slot();
+        self.history = History::default();
+    }
+
+    /// Takes the text of the last reply, from which another node can parse the same [`RulesReply`].
+    pub fn take_reply(&mut self) -> Vec<u8> {
+        std::mem::take(&mut self.last_reply)
     }
 
     /// Takes a checkpoint, which this handle uses for recovery from now on. Returns `None` if the rules have no `save`
@@ -303,143 +330,6 @@ impl BattleHandle {
     ) -> Result<Box<str>, RulesError> {
         let quiet = RulesContext { views: &[], state: false, check: false, lazy: true, ..*context };
         self.request(command, &quiet).map(String::into_boxed_str)
-    }
-
-    fn call_with_retries<A: DeserializeOwned>(&mut self, request: &str) -> Result<A, RulesError> {
-        self.with_retries(|battle_handle, slot| {
-            battle_handle.call(slot, request, battle_handle.time_limit)
-        })
-    }
-
-    /// Like `call_with_retries`, but a slow call is interrupted, and repeated in a runner in which no other battle waits.
-    fn call_in_time_slice<A: DeserializeOwned>(&mut self, request: &str) -> Result<A, RulesError> {
-        let (mut evicted_from, mut cpu) = (None, Duration::ZERO);
-        let reply = self.with_retries(|handle, slot| {
-            let (limit, before) = (handle.time_limit.min(handle.pool.time_slice(slot)), handle.cpu);
-            let result = handle.call(slot, request, limit);
-            cpu = handle.cpu - before;
-            let is_evicted = match &result {
-                Ok(Err(RulesError::TimedOut(_)))
-                | Err(RunnerLoss::DuringCall(RulesError::TimedOut(_))) => {
-                    slot.was_interrupted.store(true, Ordering::Relaxed);
-                    limit < handle.time_limit
-                }
-                Ok(Err(_)) => slot.was_interrupted.load(Ordering::Relaxed),
-                _ => false,
-            };
-            if !is_evicted {
-                return result;
-            }
-            evicted_from.clone_from(&handle.slot);
-            Err(RunnerLoss::Evicted)
-        })?;
-        if let Some(slot) = evicted_from {
-            self.pool.undo_interruption(&slot, cpu);
-        }
-        Ok(reply)
-    }
-
-    /// Runs `work` in a runner that has this battle. If that runner fails meanwhile, the cause may be another battle or
-    /// a signal, so the work is retried in a fresh runner that has no other battle.
-    fn with_retries<T>(
-        &mut self,
-        mut work: impl FnMut(&mut Self, &WorkerSlot) -> Result<Result<T, RulesError>, RunnerLoss>,
-    ) -> Result<T, RulesError> {
-        if self.pool.is_past_deadline() {
-            return Err(RulesError::RunnerLost("was stopped".into()));
-        }
-        let mut tries = 0;
-        for _ in 0..LOSSES_MAX {
-            let is_retry = tries > 0;
-            let result = match self.slot(is_retry) {
-                Ok(Ok(slot)) => work(self, &slot),
-                Ok(Err(error)) => Ok(Err(error)),
-                Err(lost) => Err(lost),
-            };
-            let lost = match result {
-                Ok(result) => {
-                    if let Some(slot) = self.slot.as_ref().filter(|_| is_retry) {
-                        self.pool.finish_retry(slot, self.is_large());
-                    }
-                    return result;
-                }
-                Err(lost) => lost,
-            };
-            self.release_slot();
-            match lost {
-                RunnerLoss::BeforeCall => {}
-                RunnerLoss::Evicted => tries = tries.max(1),
-                RunnerLoss::DuringCall(error @ RulesError::TimedOut(_)) => return Err(error),
-                RunnerLoss::OutOfMemory(error) if is_retry => return Err(error),
-                RunnerLoss::OutOfMemory(error) | RunnerLoss::DuringCall(error) => {
-                    tries += 1;
-                    if tries == ATTEMPTS_MAX {
-                        return Err(error);
-                    }
-                }
-            }
-        }
-        Err(RulesError::RunnerLost("exited repeatedly".into()))
-    }
-
-    /// Returns the battle's worker slot. If it needs a new one, replays the battle there first.
-    fn slot(&mut self, is_retry: bool) -> Result<Result<Arc<WorkerSlot>, RulesError>, RunnerLoss> {
-        if let Some(slot) = self.slot.clone().filter(|slot| !slot.is_gone()) {
-            return if self.is_stale { self.replay_in(slot) } else { Ok(Ok(slot)) };
-        }
-        self.release_slot();
-        let is_exclusive = is_retry || self.is_large() && self.pool.has_room_for_exclusive();
-        let slot =
-            match if is_exclusive { self.pool.acquire_exclusive() } else { self.pool.acquire() } {
-                Ok(slot) => slot,
-                // The runner may have been killed while it was loading the rules.
-                Err(error @ RulesError::RunnerLost(_)) => {
-                    return Err(RunnerLoss::DuringCall(error));
-                }
-                Err(error) => return Ok(Err(error)),
-            };
-        (self.slot, self.heap) = (Some(slot.clone()), 0);
-        self.replay_in(slot)
-    }
-
-    fn replay_in(
-        &mut self,
-        slot: Arc<WorkerSlot>,
-    ) -> Result<Result<Arc<WorkerSlot>, RulesError>, RunnerLoss> {
-        let history = std::mem::take(&mut self.history);
-        let failure = history
-            .requests()
-            .map(|(request, expected)| {
-                let reply = self.call(&slot, request, self.time_limit * REPLAY_TIME_FACTOR)?;
-                Ok(reply.and_then(|reply| expected.check(&reply)))
-            })
-            .find(|result| !matches!(result, Ok(Ok(()))));
-        (self.history, self.is_stale) = (history, false);
-        let Some(failure) = failure else { return Ok(Ok(slot)) };
-        self.release_slot();
-        failure.map(|result| result.map(|()| slot))
-    }
-
-    fn call<A: DeserializeOwned>(
-        &mut self,
-        slot: &WorkerSlot,
-        request: &str,
-        time_limit: Duration,
-    ) -> Result<Result<A, RulesError>, RunnerLoss> {
-        let reply = slot.call(request, time_limit)?;
-        self.cpu += reply.cost.cpu;
-        self.heap = self.heap.saturating_add_signed(reply.cost.heap_growth);
-        Ok(reply.parse_reply())
-    }
-
-    fn is_large(&self) -> bool {
-        self.heap > self.pool.limits().memory / LARGE_DIVISOR
-    }
-
-    fn release_slot(&mut self) {
-        if let Some(slot) = self.slot.take() {
-            self.pool.release(&slot, self.battle);
-        }
     }
 }
 

@@ -322,6 +322,11 @@ impl RulesError {
     pub const EVENTS_DIVERGED: Self = Self::Diverged("the messages, choices or result of a step");
     /// A player's view differs.
     pub const VIEW_DIVERGED: Self = Self::Diverged("a player's view");
+
+    /// Creates an error that counts like an exception, and has no stack trace.
+    pub fn thrown(message: impl Into<String>) -> Self {
+        Self::Thrown { message: message.into(), stack: String::new(), log: Vec::new() }
+    }
 }
 
 /// Details of a call that exceeded its time limit.

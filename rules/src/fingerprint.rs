@@ -16,6 +16,11 @@ pub fn of_text(text: &str) -> u64 {
     xxh3_64(text.as_bytes())
 }
 
+/// Returns the hash of any bytes.
+pub fn of_bytes(bytes: &[u8]) -> u64 {
+    xxh3_64(bytes)
+}
+
 /// An array or object that has not been read to its end.
 struct Open {
     is_object: bool,

@@ -35,6 +35,16 @@ pub(crate) struct History {
     requests: Vec<Replayed>,
     /// The number of requests up to the last step. The others are views of the current state.
     changed_at: usize,
+    /// The way back from a step that has yet to be committed.
+    undo: Option<Undo>,
+}
+
+/// The history before a step.
+struct Undo {
+    len: usize,
+    changed_at: usize,
+    /// Its requests, if the step has replaced them.
+    replaced: Option<Vec<Replayed>>,
 }
 
 impl History {
@@ -59,6 +69,35 @@ impl History {
     pub(crate) fn compact(&mut self, load: Box<str>) {
         self.requests.splice(..self.changed_at, [(load, Expected::Anything)]);
         self.changed_at = 1;
+    }
+
+    /// Replaces everything with a request that loads another state.
+    pub(crate) fn replace(&mut self, load: Box<str>) {
+        let before = std::mem::replace(&mut self.requests, vec![(load, Expected::Anything)]);
+        if let Some(undo) = &mut self.undo {
+            undo.replaced.get_or_insert(before);
+        }
+        self.changed_at = 1;
+    }
+
+    pub(crate) fn begin_step(&mut self) {
+        self.undo =
+            Some(Undo { len: self.requests.len(), changed_at: self.changed_at, replaced: None });
+    }
+
+    pub(crate) fn keep_step(&mut self) {
+        self.undo = None;
+    }
+
+    /// Returns whether there was a step to undo.
+    pub(crate) fn undo_step(&mut self) -> bool {
+        let Some(Undo { len, changed_at, replaced }) = self.undo.take() else { return false };
+        if let Some(replaced) = replaced {
+            self.requests = replaced;
+        }
+        self.requests.truncate(len);
+        self.changed_at = changed_at;
+        true
     }
 
     /// Returns the requests in order.

@@ -59,7 +59,7 @@ impl LazyJson {
     }
 
     /// Returns the text as the rules wrote it, unless the value has been edited.
-    pub(crate) fn text(&self) -> Option<&str> {
+    pub fn text(&self) -> Option<&str> {
         self.0.text.as_ref().map(|(source, range)| &source.text[range.clone()])
     }
 

@@ -187,7 +187,7 @@ pub(crate) enum RunnerLoss {
 /// A reply that has not been parsed yet.
 pub(crate) struct RawReply {
     pub(crate) cost: CallCost,
-    payload: Vec<u8>,
+    pub(crate) payload: Vec<u8>,
     ms: u64,
 }
 
@@ -217,7 +217,7 @@ impl RawReply {
 }
 
 fn out_of_memory() -> RulesError {
-    RulesError::Thrown { message: OUT_OF_MEMORY.into(), stack: String::new(), log: Vec::new() }
+    RulesError::thrown(OUT_OF_MEMORY)
 }
 
 impl Runner {
@@ -411,6 +411,17 @@ impl Runner {
             }
             _ if self.excess() == Some(Excess::Time) => timed_out,
             Some(status) if status.code() == Some(HUNG_EXIT_CODE.into()) => timed_out,
+            // The interpreter raises these by itself, and would on any node.
+            Some(status)
+                if [Signal::SEGV, Signal::ILL]
+                    .iter()
+                    .any(|it| status.signal() == Some(it.as_raw())) =>
+            {
+                RulesError::thrown(format!("the rules' interpreter crashed: {status}"))
+            }
+            _ if error.kind() == io::ErrorKind::InvalidData => {
+                RulesError::thrown(format!("the rules sent an invalid reply: {error}"))
+            }
             Some(status) => RulesError::RunnerLost(format!("exited: {status}")),
             None => RulesError::RunnerLost("exited".into()),
         }
@@ -433,5 +444,5 @@ fn parse_reply<T: DeserializeOwned>(payload: &[u8], ms: u64) -> Result<T, RulesE
         return Err(RulesError::Thrown { message, stack, log });
     }
     serde_json::from_slice(payload)
-        .map_err(|error| RulesError::RunnerLost(format!("sent an invalid reply: {error}")))
+        .map_err(|error| RulesError::thrown(format!("the rules sent an invalid reply: {error}")))
 }

@@ -50,6 +50,9 @@ pub(crate) struct Clocks {
     pub(crate) rules: ClockRules,
     /// Time to which the fields below have been advanced.
     settled: LogTime,
+    /// Time until which the clocks were last paused.
+    #[serde(default)]
+    resumed: LogTime,
     seats: Seats<SeatClock>,
     animations: Vec<Animation>,
     /// Seats whose turn clocks are reset and started when the last animation ends.
@@ -109,6 +112,7 @@ impl Clocks {
             limits,
             rules: ClockRules::default(),
             settled: now,
+            resumed: now,
             seats: seats.map_seats(|_| seat),
             animations: Vec::new(),
             deferred: PerSeat::default(),
@@ -126,6 +130,7 @@ impl Clocks {
         self.settled = now;
         if let Some(resumed) = self.resumes_at() {
             let until = resumed.min(now).max(from);
+            self.resumed = until;
             self.paused_ms = self.paused_ms.saturating_add(until.ms_since(from));
             self.animations.retain(|animation| animation.ends > now);
             if !self.animations.is_empty() {
@@ -193,6 +198,18 @@ impl Clocks {
             true => TimerPhase::Timeout,
             false => TimerPhase::Paused,
         };
+    }
+
+    /// Gives a player back the time since their choice reached the cluster. Call `settle` first.
+    pub(crate) fn refund_since(&mut self, seat: Seat, received: LogTime) {
+        let clock = &mut self.seats[seat];
+        let since = received.max(self.resumed).max(clock.holiday_until);
+        let ms = i64::try_from(self.settled.ms_since(since)).unwrap_or(0).min(clock.spent_ms);
+        clock.spent_ms -= ms;
+        clock.turn_ms = clock.turn_ms.saturating_add(ms);
+        if !clock.is_first_move(self.rules) {
+            clock.total_ms = clock.total_ms.saturating_add(ms);
+        }
     }
 
     /// Counts a player's own choice: gives back its round trip, and adds the increment unless their time has run out.
@@ -359,7 +376,7 @@ impl Clocks {
     }
 
     /// Returns a copy of the clocks advanced to `now`.
-    fn at(&self, now: LogTime) -> Self {
+    pub(crate) fn at(&self, now: LogTime) -> Self {
         let mut later = self.clone();
         later.settle(now);
         later

@@ -22,6 +22,7 @@ use utoipa::ToSchema;
 pub use self::timers::{ClockSnapshot, PauseReason, TimerConfig, TimerPhase, TimerState};
 use super::forms::BattleForms;
 use super::message::Message;
+use super::owned::OwnedBattle;
 use super::rulesets::{RuleSet, RuleSets};
 use super::steps::BattleSteps;
 use super::team::admission::TeamFormat;
@@ -302,6 +303,16 @@ pub trait Battle: Visible + Send {
 
     /// Returns the battle's steps, if it has scripted rules.
     fn steps(&mut self) -> Option<&mut dyn BattleSteps> {
+        None
+    }
+
+    /// Returns the interface for an owner, if the battle has scripted rules.
+    fn owned(&self) -> Option<&dyn OwnedBattle> {
+        None
+    }
+
+    /// Like `owned`, for changes.
+    fn owned_mut(&mut self) -> Option<&mut dyn OwnedBattle> {
         None
     }
 

@@ -10,29 +10,35 @@
 //! joins. A node thus has at most one replica per room, and the cluster has at most
 //! [`ROOMS_MAX`](serverv2_machine::limits::ROOMS_MAX) rooms. There is no separate limit, because a node that refused to
 //! open a replica for a socket would stall the battle. A replica that fails or diverges is repaired (`host/repair.rs`).
-//! Replays run on a background thread (`host/background.rs`), and scripted steps are confirmed before players see them
-//! (`host/confirm.rs`).
+//! Replays run on a background thread (`host/background.rs`), and one node runs the rules of a scripted battle
+//! for all (`host/owned.rs`).
 
 mod background;
-mod confirm;
+
 mod due;
 mod failed;
 mod mailbox;
 mod offload;
+mod owned;
+mod released;
 mod repair;
 mod repeat_close;
 mod room;
 #[cfg(test)]
 mod tests;
 mod thread;
+mod work;
 mod worker;
 
+use std::pin::Pin;
 use std::sync::Arc;
 
 use serverv2_machine::{NodeId, NumberedInput, RoomId, Seat, SessionKey, SocketId};
 use serverv2_raft::Cluster;
+use tokio::time::Instant;
 
-use self::mailbox::{Mailbox, WORK_ITEMS_MAX};
+use self::mailbox::{Mailbox, Mailboxes, WORK_ITEMS_MAX};
+use self::owned::{Auditor, Exchange};
 use self::repair::ReplicaErrorCounts;
 use self::thread::{INLINE_STEPS_MAX, WorkerThread};
 use self::worker::Worker;
@@ -40,9 +46,10 @@ use super::engines::Engines;
 use super::recording::Recordings;
 use super::replica::{OnInput, Replica};
 
-pub use self::mailbox::{CommittedEnd, InputCause, OpenReplica, SeatSocket};
+pub use self::owned::{ForwardedChoice, SpectatorFeed, Verdict};
 pub use self::repeat_close::is_queued_or_in_battle;
 pub use self::room::PeerDigest;
+pub use self::work::{CommittedEnd, InputCause, OpenReplica, SeatSocket};
 pub use super::replica::BattleSubscriber;
 
 /// Runs a closure that emits several messages to sockets, and flushes them as one batch.
@@ -52,7 +59,11 @@ pub type EmitBatcher = Arc<dyn Fn(&mut dyn FnMut()) + Send + Sync>;
 pub struct BattleHost {
     cluster: Cluster,
     runtime: tokio::runtime::Handle,
+    engines: Engines,
     workers: Vec<Arc<WorkerThread>>,
+    mailboxes: Mailboxes,
+    exchange: Arc<Exchange>,
+    auditor: Auditor,
     /// How much work a sender may do itself.
     inline_steps: usize,
     errors: Arc<ReplicaErrorCounts>,
@@ -68,14 +79,22 @@ impl BattleHost {
     ) -> std::io::Result<Self> {
         let cores = std::thread::available_parallelism().map_or(1, usize::from);
         let errors = Arc::<ReplicaErrorCounts>::default();
-        let workers = (0..cores.saturating_sub(1).max(1))
-            .map(|number| {
-                let mailbox = Arc::new(Mailbox::new(WORK_ITEMS_MAX));
+        let mailboxes = Mailboxes(
+            (0..cores.saturating_sub(1).max(1))
+                .map(|_| Arc::new(Mailbox::new(WORK_ITEMS_MAX)))
+                .collect(),
+        );
+        let exchange = Exchange::start(cluster, mailboxes.clone());
+        let workers = mailboxes
+            .0
+            .iter()
+            .enumerate()
+            .map(|(number, mailbox)| {
                 let worker = Worker::new(
-                    cluster,
+                    &exchange,
                     engines,
                     recordings,
-                    mailbox,
+                    mailbox.clone(),
                     errors.clone(),
                     batcher.clone(),
                 );
@@ -85,7 +104,11 @@ impl BattleHost {
         Ok(Self {
             cluster: cluster.clone(),
             runtime: tokio::runtime::Handle::current(),
+            engines: engines.clone(),
             workers,
+            mailboxes,
+            exchange,
+            auditor: Auditor::new(cluster, engines, errors.clone()),
             inline_steps: if simulates_slow_workers() { 0 } else { INLINE_STEPS_MAX },
             errors,
         })
@@ -111,10 +134,52 @@ impl BattleHost {
 
     /// Delivers a committed input to the room's replica.
     pub fn input(&self, room: RoomId, input: NumberedInput, cause: InputCause) {
+        if let Some(choice) =
+            input.owned_step().and_then(|it| it.origin).filter(|it| it.node == self.cluster.node())
+        {
+            self.exchange.conclude(choice, Verdict::Committed(input.number));
+        }
         self.mailbox(room).write(room, |work| {
             work.causes.push((input.number, cause));
             work.input(input);
         });
+    }
+
+    /// Has the battle's owner run a choice, and calls `on_verdict` once. A commit is reported before its input is delivered.
+    /// The deadline is extended while the cluster has a leader.
+    pub fn choose(
+        &self,
+        room: RoomId,
+        choice: ForwardedChoice,
+        deadline: Instant,
+        on_verdict: Box<dyn FnOnce(Verdict) + Send>,
+    ) -> Pin<Box<dyn Future<Output = ()> + Send + '_>> {
+        Box::pin(self.exchange.forward(room, choice, deadline, on_verdict))
+    }
+
+    /// Gets the current views of a battle from its owner, if that is another node, and passes them to the local replica.
+    pub async fn fetch_views(&self, room: RoomId) {
+        if self.exchange.owner_of(room) != Some(self.cluster.node())
+            && let Some(description) = self.exchange.describe(room, false).await
+        {
+            self.with_replica(room, move |replica| {
+                replica.into_iter().for_each(|it| it.add_views(&description.views))
+            });
+        }
+    }
+
+    /// Returns the owner's replica of a running battle, without its rules.
+    pub async fn fetch_replica(&self, room: RoomId) -> Option<Replica> {
+        self.exchange
+            .describe(room, true)
+            .await?
+            .into_replica(&self.cluster, &self.engines, room)
+            .await
+    }
+
+    /// Replays a battle that has just ended, if it is among those that this node audits.
+    pub fn audit(&self, room: RoomId) {
+        self.auditor.battle_ended(room);
     }
 
     /// Calls `waiter` with the result of an input once the replica has consumed it. The callback is dropped if too many
@@ -165,6 +230,7 @@ impl BattleHost {
     /// Reports that the room has a new coordinator.
     pub fn coordinator_moved(&self, room: RoomId, coordinator: NodeId) {
         self.mailbox(room).write(room, |work| work.coordinator = Some(coordinator));
+        self.exchange.owner_changed.notify_waiters();
     }
 
     /// Detaches a socket from its seat.
@@ -204,16 +270,12 @@ impl BattleHost {
     }
 
     /// Returns the replica error counters since startup, by name.
-    pub fn errors(&self) -> [(&'static str, u64); 4] {
+    pub fn errors(&self) -> [(&'static str, u64); 5] {
         self.errors.read()
     }
 
     fn mailbox(&self, room: RoomId) -> &Mailbox {
-        let hash = room
-            .as_str()
-            .bytes()
-            .fold(0_usize, |sum, byte| sum.wrapping_mul(31).wrapping_add(byte.into()));
-        &self.workers[hash % self.workers.len()].mailbox
+        self.mailboxes.of(room)
     }
 }
 

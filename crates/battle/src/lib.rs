@@ -17,6 +17,7 @@ pub mod engines;
 pub mod forms;
 pub mod host;
 pub mod message;
+pub mod owned;
 pub mod pack;
 #[cfg(test)]
 mod patch;

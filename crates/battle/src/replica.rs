@@ -6,6 +6,7 @@
 //! between, so duplicates are harmless.
 
 mod checkpoint;
+mod choices;
 mod clients;
 mod fanout;
 mod frozen;
@@ -13,6 +14,7 @@ mod held;
 mod inputs;
 mod missed;
 mod offer;
+mod owned;
 mod steps;
 
 use std::collections::{BTreeMap, VecDeque};
@@ -25,6 +27,7 @@ use serverv2_machine::{
     WallTime,
 };
 
+pub use self::choices::{Choice, NEEDS_UPGRADE};
 use self::fanout::Fanout;
 pub use self::frozen::AfterReady;
 use self::inputs::Computed;
@@ -129,6 +132,8 @@ pub struct Replica {
     computed: Option<Computed>,
     last_step: LastStep,
     broken: bool,
+    /// Whether the node has met trouble in the middle of an input.
+    is_incomplete: bool,
     /// Whether the coordinator has recorded that the rules failed.
     has_recorded_failure: bool,
 }
@@ -166,6 +171,7 @@ impl Replica {
             computed: None,
             last_step: LastStep::default(),
             broken: false,
+            is_incomplete: false,
             has_recorded_failure: false,
         })
     }
@@ -310,7 +316,7 @@ impl Replica {
     /// Calls `waiter` with an input's result: immediately if the input has been consumed, and otherwise when it is.
     pub fn on_input(&mut self, number: u32, waiter: OnInput) {
         match number.checked_sub(1).and_then(|index| self.results.get(index as usize)) {
-            Some(result) if !self.has_diverged() => waiter(Some(result)),
+            Some(result) if !self.is_damaged() => waiter(Some(result)),
             _ => self.waiting.entry(number).or_default().push(waiter),
         }
     }
@@ -333,8 +339,11 @@ impl Replica {
 
     /// Looks up whether the rules of this aborted battle have failed. They may have met their time limit on this node.
     pub fn read_failure(&mut self, records: &dyn Records) {
-        self.has_recorded_failure =
-            ReportsView::new(records).failure(ReportId::for_room(self.room)).is_some();
+        self.has_recorded_failure = Self::is_recorded_as_failed(records, self.room);
+    }
+
+    pub(crate) fn is_recorded_as_failed(records: &dyn Records, room: RoomId) -> bool {
+        ReportsView::new(records).failure(ReportId::for_room(room)).is_some()
     }
 
     /// Returns the reason to give clients if the room closes without a result.

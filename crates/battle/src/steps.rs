@@ -4,7 +4,7 @@
 //! There are two remedies. By default, every replica runs each step and compares its fingerprint with the one in the Raft
 //! log. With `replicate: 'state'`, one replica runs it, and the Raft log holds its result.
 
-use serverv2_machine::{Blob, Input, Seat};
+use serverv2_machine::{Blob, Input, NumberedInput, Seat};
 use serverv2_rules::RulesError;
 
 use crate::engine::{CallContext, ChoiceResult, Sink};
@@ -49,7 +49,7 @@ pub trait BattleSteps {
     /// Takes a step with the result that a replica has computed.
     fn apply_result(
         &mut self,
-        step: (&Input, &[u8]),
+        step: &NumberedInput,
         call: CallContext,
         sink: &mut dyn Sink,
     ) -> ChoiceResult;

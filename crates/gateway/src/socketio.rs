@@ -183,7 +183,7 @@ impl Gateway {
         let precedence = Arc::<Precedence>::default();
         let (delivered_sender, delivered) = watch::channel(0);
         let counters = Arc::<SocketCounters>::default();
-        let replicas = SpectatorReplicas::new(cluster.clone(), engines.clone());
+        let replicas = SpectatorReplicas::new(cluster.clone(), host.clone());
         let spectators = Spectators::new(cluster.clone(), replicas, settings.public_battles);
         let dispatcher = Dispatcher {
             cluster: cluster.clone(),

@@ -20,9 +20,10 @@ use tokio::sync::oneshot;
 use tokio::time::{Instant, timeout};
 use tracing::{debug, error};
 
-use super::mailbox::{Replayed, RoomWork};
+use super::mailbox::Replayed;
 use super::repair::{ReplicaErrorCounts, build, count, inject_divergence};
 use super::room::{HostedRoom, abort};
+use super::work::RoomWork;
 use super::worker::Worker;
 use crate::engine::Viewer;
 use crate::replica::REPLAY_CPU_FACTOR;
@@ -44,6 +45,12 @@ pub(super) struct ReplayInProgress {
     pub(super) missed_reconcile: bool,
     /// Dropping this ends the pause.
     _pause: Option<oneshot::Sender<()>>,
+}
+
+impl ReplayInProgress {
+    pub(super) fn pausing(pause: oneshot::Sender<()>) -> Self {
+        Self { missed_reconcile: false, _pause: Some(pause) }
+    }
 }
 
 impl Worker {
@@ -107,14 +114,13 @@ impl Worker {
     ) {
         let (pause, finished) = oneshot::channel();
         self.runtime.spawn(pause_clocks(self.cluster.clone(), id, finished));
-        self.replaying
-            .insert(id, ReplayInProgress { missed_reconcile: false, _pause: Some(pause) });
+        self.replaying.insert(id, ReplayInProgress::pausing(pause));
         self.mailbox.hold(id);
         let mailbox = self.mailbox.clone();
         let job = Box::new(move || {
             let room = catch_unwind(AssertUnwindSafe(replay_fn));
             let room = room.unwrap_or_else(|_| Err("the engine panicked".to_owned()));
-            mailbox.return_replayed(Replayed { id, room, work: pending });
+            mailbox.return_replayed(Replayed { id, room: room.map(Some), work: pending });
         });
         // If the thread could not be started, run the replay inline.
         if let Err(SendError(job)) =
@@ -133,7 +139,8 @@ impl Worker {
             self.mailbox.request_reconcile();
         }
         match room {
-            Ok(room) => {
+            Ok(None) => {}
+            Ok(Some(room)) => {
                 self.rooms.insert(id, room);
                 if !self.is_interrupted(id) {
                     self.recheck_divergence(id);
@@ -211,7 +218,11 @@ fn replay(
 }
 
 /// Keeps a battle's clocks paused while a player on this node waits for its replay.
-async fn pause_clocks(cluster: Cluster, room: RoomId, mut finished: oneshot::Receiver<()>) {
+pub(super) async fn pause_clocks(
+    cluster: Cluster,
+    room: RoomId,
+    mut finished: oneshot::Receiver<()>,
+) {
     let mut renew_at = PerSeat::<Option<Instant>>::default();
     loop {
         for (seat, renew_at) in Seat::ALL.into_iter().zip(renew_at.iter_mut()) {

@@ -3,18 +3,16 @@
 use std::cell::LazyCell;
 use std::time::{Duration, Instant};
 
-use serverv2_base::system::random::wall_ms;
 use serverv2_machine::{
-    Command, CorrespondenceView, RoomId, SCRIPTED_LEVEL, StateDigest, WallTime,
+    Command, CorrespondenceView, OWNER_LEVEL, RoomId, SCRIPTED_LEVEL, StateDigest,
 };
 use serverv2_raft::Cluster;
 
 use super::failed;
-use super::mailbox::RoomWork;
 use super::repair::count;
 use super::room::{PROPOSAL_RETRY_INTERVAL, abort};
-use super::worker::{Worker, propose};
-use crate::replica::Replica;
+use super::work::RoomWork;
+use super::worker::Worker;
 
 /// Interval between periodic polls of a room. Log time may drift from the local clock, and the coordinator may change.
 const POLL_PERIOD: Duration = Duration::from_secs(1);
@@ -32,6 +30,11 @@ impl Worker {
         let mut computed = Vec::new();
         for id in rooms {
             let Some(room) = self.rooms.get_mut(&id) else { continue };
+            // An idle battle has had no work since the feature level was raised.
+            room.has_owner |= room.replica.setup().pack.is_scripted()
+                && !room.is_interrupted()
+                && *level >= OWNER_LEVEL;
+            room.assess(me);
             if room.is_interrupted() {
                 self.resume_in_background(id, RoomWork::default());
                 continue;
@@ -50,6 +53,7 @@ impl Worker {
             }
             if room.coordinator == me
                 && !is_single_node
+                && !room.has_owner
                 && !room.ended
                 && let Some((number, digest)) = room.replica.last_digest()
                 && number > room.digest_published
@@ -73,6 +77,9 @@ impl Worker {
                     let previous =
                         room.proposed.replace((room.replica.last_input(), Instant::now()));
                     match room.due(id, *level) {
+                        Some(Command::TickBattle(_)) if room.has_owner => {
+                            self.mailbox.write(id, |work| work.is_due = true);
+                        }
                         Some(Command::TickBattle(_)) if room.replica.battle().stores_results() => {
                             computed.push((id, room.replica.last_input()));
                         }
@@ -111,20 +118,6 @@ impl Worker {
             self.propose(command);
         }
         computed.into_iter().for_each(|(id, after)| self.propose_deadline(id, after));
-    }
-
-    /// Has a battle that stores results compute and propose what is due after this input. The rules may be slow, so they
-    /// run as a query.
-    fn propose_deadline(&self, id: RoomId, after: u32) {
-        let (cluster, runtime) = (self.cluster.clone(), self.runtime.clone());
-        let query = move |replica: Option<&mut Replica>| {
-            if let Some(replica) = replica.filter(|it| it.last_input() == after) {
-                let command = replica.command_for_deadline(cluster.log_time(), WallTime(wall_ms()));
-                runtime.spawn(propose(cluster, command));
-            }
-        };
-        // A rejected query is repeated like a proposal that has failed.
-        let _rejected = self.mailbox.write(id, |work| work.add_query(Box::new(query)));
     }
 
     /// Returns the time at which the next poll timer expires.

@@ -10,8 +10,9 @@ use std::time::Duration;
 use serverv2_machine::RoomId;
 
 use super::background::{ReplayInProgress, start_thread};
-use super::mailbox::{Replayed, RoomWork};
+use super::mailbox::Replayed;
 use super::room::HostedRoom;
+use super::work::RoomWork;
 use super::worker::Worker;
 
 /// Time for which a worker's other rooms wait for one work item.
@@ -35,7 +36,9 @@ impl Worker {
         let job = Box::new(move || {
             let (batcher, mut work) = (helper.batcher.clone(), work);
             batcher(&mut || work = helper.apply(id, std::mem::take(&mut work), reconcile));
-            let room = helper.rooms.remove(&id).ok_or_else(|| "the room is gone".to_owned());
+            // After the flush, so that the messages of one step do not wait for the next.
+            helper.take_step(id, std::mem::take(&mut work.is_due));
+            let room = Ok(helper.rooms.remove(&id));
             if let Err(SendError(late)) = done.send(Replayed { id, room, work }) {
                 helper.mailbox.return_replayed(late);
             }
@@ -47,7 +50,7 @@ impl Worker {
             Ok(()) => WAIT_MAX,
         };
         if let Ok(Replayed { room, work, .. }) = result.recv_timeout(wait) {
-            self.rooms.extend(room.map(|room| (id, room)));
+            self.rooms.extend(room.ok().flatten().map(|room| (id, room)));
             return Some(work);
         }
         drop(result);

@@ -1,4 +1,5 @@
-//! Confirms the steps of scripted battles through the Raft log, before any player sees them.
+//! Scripted battles without an owner, below feature level 14. Every replica runs each step, and confirms it through the
+//! Raft log before any player sees it.
 //!
 //! A replica that has computed a step holds its messages back. Unless the state machine has the step's fingerprint, the
 //! room leaves its worker as it does for a replay, and returns when its own proposal has been applied. The first
@@ -6,14 +7,23 @@
 
 use std::time::Duration;
 
-use serverv2_machine::{ConfirmStep, Fingerprint, Machine, RoomId, STEPS_LEVEL};
+use serverv2_base::system::random::wall_ms;
+use serverv2_machine::{
+    ConfirmStep, Fingerprint, Machine, NumberedInput, RoomId, STEPS_LEVEL, Seat, WallTime,
+};
 use serverv2_raft::{Cluster, ProposeError};
-use tracing::debug;
+use tracing::{debug, error};
 
 use super::background::ReplayInProgress;
-use super::mailbox::{Replayed, RoomWork};
-use super::worker::Worker;
+use super::mailbox::Replayed;
+use super::repair::count;
+use super::work::RoomWork;
+use super::worker::{Worker, propose};
+use crate::replica::{REPLAY_CPU_FACTOR, Replica};
 use crate::steps::ViewEffort;
+
+/// Multiplier for the compute limit of scripted rules on nodes other than the coordinator.
+const NON_COORDINATOR_CPU_FACTOR: u32 = 2;
 
 /// Delay before a confirmation that has failed is proposed again.
 const RETRY_INTERVAL: Duration = Duration::from_millis(100);
@@ -29,10 +39,79 @@ fn deciding(cluster: &Cluster, step: ConfirmStep) -> Option<Fingerprint> {
 }
 
 impl Worker {
+    /// Feeds the next input to a replica. `is_live` says that it has just been committed.
+    pub(super) fn consume_released(&mut self, id: RoomId, input: &NumberedInput, is_live: bool) {
+        let Some(room) = self.rooms.get_mut(&id) else { return };
+        let is_coordinator = room.coordinator == self.cluster.node();
+        if !is_coordinator
+            && !room.rebuilt
+            && room.replica.end().is_none()
+            && room.replica.error().is_some()
+        {
+            // The coordinator continued the battle, so the rules were merely too slow on this node.
+            return self.rebuild(id);
+        }
+        // Past inputs have passed the limit once. For new ones, other nodes allow more than the coordinator, but not so much
+        // that their other battles stall: its decision reaches them through the Raft log anyway.
+        room.replica.set_time_limit_factor(match (is_live, is_coordinator, room.rebuilt) {
+            (true, true, _) => 1,
+            (true, false, false) => NON_COORDINATOR_CPU_FACTOR,
+            _ => REPLAY_CPU_FACTOR,
+        });
+        // The caller has checked the input's number.
+        _ = room.replica.compute(input);
+        self.settle(id);
+    }
+
+    /// Confirms the view that a socket is about to get.
+    pub(super) fn settle_view(&mut self, id: RoomId, seat: Seat) {
+        if let Some(room) =
+            self.rooms.get_mut(&id).filter(|room| !room.has_owner && !room.is_interrupted())
+        {
+            room.replica.add_view(seat, ViewEffort::Always);
+            self.settle(id);
+        }
+    }
+
+    /// Has a battle that stores results compute and propose what is due after this input. The rules may be slow, so they
+    /// run as a query.
+    pub(super) fn propose_deadline(&self, id: RoomId, after: u32) {
+        let (cluster, runtime) = (self.cluster.clone(), self.runtime.clone());
+        let query = move |replica: Option<&mut Replica>| {
+            if let Some(replica) = replica.filter(|it| it.last_input() == after) {
+                let command = replica.command_for_deadline(cluster.log_time(), WallTime(wall_ms()));
+                runtime.spawn(propose(cluster, command));
+            }
+        };
+        // A rejected query is repeated like a proposal that has failed.
+        let _rejected = self.mailbox.write(id, |work| work.add_query(Box::new(query)));
+    }
+
+    /// Rebuilds a replica that has not reached what the players saw. If it was already rebuilt, it keeps its error, which
+    /// fails the battle.
+    fn repair_divergence(&mut self, id: RoomId) {
+        let room = self.rooms.get_mut(&id);
+        let Some(room) = room.filter(|it| it.replica.has_diverged() && !it.is_given_up) else {
+            return;
+        };
+        count(&self.errors.differed);
+        error!(room.id = %id, fault = room.replica.error(), "a replica differs from what the players saw");
+        if room.rebuilt {
+            room.is_given_up = true;
+            count(&self.errors.given_up);
+        } else {
+            self.rebuild(id);
+        }
+    }
+
     /// Publishes what the room's replica has computed, unless that has to be confirmed first. Starts a repair if the
     /// replica has diverged.
     pub(super) fn settle(&mut self, id: RoomId) {
-        let Some(room) = self.rooms.get_mut(&id).filter(|room| !room.needs_replay) else { return };
+        let Some(room) =
+            self.rooms.get_mut(&id).filter(|room| !room.needs_replay && !room.has_owner)
+        else {
+            return;
+        };
         // Only the coordinator can notice that players on two nodes would see different battles.
         if room.coordinator == self.cluster.node() && room.replica.unsettled().is_some() {
             for seat in room.replica.setup().players.seats().filter(|_| room.confirming.is_none()) {
@@ -67,7 +146,7 @@ impl Worker {
                 }
                 tokio::time::sleep(RETRY_INTERVAL).await;
             }
-            mailbox.return_replayed(Replayed { id, room: Ok(room), work });
+            mailbox.return_replayed(Replayed { id, room: Ok(Some(room)), work });
         });
     }
 }

@@ -7,8 +7,7 @@
 //! it still differs, that node publishes its own digest, and the coordinator rebuilds in turn. Two rebuilt replicas
 //! that differ cannot be reconciled, because no third node could decide which is right for the players on both.
 //!
-//! A scripted battle is also compared with the fingerprint of each step (`host/confirm.rs`), which says what is right. If
-//! neither its inputs nor its checkpoint lead there, the battle fails as if its rules had thrown.
+//! A battle with an owner has no digests to compare, because one node runs it (`host/owned.rs`).
 
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
@@ -21,14 +20,11 @@ use serverv2_machine::{
 use tracing::field::display;
 use tracing::{Span, debug, error, warn};
 
-use super::mailbox::InputCause;
 use super::room::PeerDigest;
+use super::work::InputCause;
 use super::worker::Worker;
 use crate::engines::Engines;
-use crate::replica::{REPLAY_CPU_FACTOR, Replica};
-
-/// Multiplier for the compute limit of scripted rules on nodes other than the coordinator.
-const NON_COORDINATOR_CPU_FACTOR: u32 = 2;
+use crate::replica::Replica;
 
 /// Counters of replica errors since startup. All of them should stay at zero.
 #[derive(Default)]
@@ -41,16 +37,19 @@ pub(super) struct ReplicaErrorCounts {
     pub(super) rebuilt: AtomicU64,
     /// Rebuilding did not help.
     pub(super) given_up: AtomicU64,
+    /// This node could not run scripted rules, and has retried or handed the battle over.
+    pub(super) stalled: AtomicU64,
 }
 
 impl ReplicaErrorCounts {
     /// Returns the name and value of each counter.
-    pub(super) fn read(&self) -> [(&'static str, u64); 4] {
+    pub(super) fn read(&self) -> [(&'static str, u64); 5] {
         [
             ("failed", &self.failed),
             ("differed", &self.differed),
             ("rebuilt", &self.rebuilt),
             ("given_up", &self.given_up),
+            ("stalled", &self.stalled),
         ]
         .map(|(name, count)| (name, count.load(Ordering::Relaxed)))
     }
@@ -91,27 +90,6 @@ impl Worker {
         inputs: &[NumberedInput],
         causes: &[(u32, InputCause)],
     ) {
-        let me = self.cluster.node();
-        let Some(room) = self.rooms.get_mut(&id).filter(|room| !room.is_interrupted()) else {
-            return;
-        };
-        // The coordinator uses the normal limit. Other nodes allow more, but not so much that their other battles
-        // stall: the decision reaches them through the Raft log anyway.
-        let cpu_factor = match (room.coordinator == me, room.rebuilt) {
-            (true, _) => 1,
-            (false, false) => NON_COORDINATOR_CPU_FACTOR,
-            (false, true) => REPLAY_CPU_FACTOR,
-        };
-        let is_new = |input: &NumberedInput| input.number > room.replica.last_input();
-        if room.coordinator != me
-            && !room.rebuilt
-            && room.replica.end().is_none()
-            && room.replica.error().is_some()
-            && inputs.iter().any(is_new)
-        {
-            // The coordinator continued the battle, so the rules were merely too slow on this node.
-            return self.rebuild(id);
-        }
         for input in inputs {
             let room = self.rooms.get_mut(&id);
             let Some(room) = room.filter(|it| !it.replica.is_broken() && !it.is_interrupted())
@@ -122,13 +100,11 @@ impl Worker {
                 continue;
             }
             let cause = causes.iter().find(|(number, _)| *number == input.number);
-            // Past inputs already passed the limit when they were first applied. A slower node must not end the battle
-            // after a failover.
-            room.replica.set_time_limit_factor(if cause.is_some() {
-                cpu_factor
-            } else {
-                REPLAY_CPU_FACTOR
-            });
+            if input.number > room.replica.last_input() + 1 {
+                debug!(room.id = %id, input = input.number, "inputs are missing; catching up from the state machine");
+                self.catch_up(id);
+                return;
+            }
             let span = cause.map_or_else(Span::none, |(_, cause)| cause.span());
             let _cause = span.record("room.id", display(id)).clone().entered();
             let trace = cause.filter(|_| !input.input.is_from_server()).and_then(|(_, cause)| {
@@ -136,21 +112,20 @@ impl Worker {
                 traces::start_span(TraceStage::Delivered, "told", cause.request)
             });
             inject_divergence(&mut room.replica);
-            let play = || {
-                let computed = self.rooms.get_mut(&id).map(|room| room.replica.compute(input));
-                self.settle(id);
-                computed.is_none_or(|computed| computed.is_ok())
+            let (has_owner, is_scripted) =
+                (room.has_owner, room.replica.setup().pack.is_scripted());
+            let play = || match (has_owner, is_scripted) {
+                (true, _) => self.consume_owned(id, input, cause.is_some()),
+                (false, true) => self.consume_released(id, input, cause.is_some()),
+                (false, false) => {
+                    _ = self.rooms.get_mut(&id).map(|room| room.replica.consume(input))
+                }
             };
             match catch_unwind(AssertUnwindSafe(play)) {
-                Ok(true) => {
+                Ok(()) => {
                     if let Some(trace) = trace {
                         trace.end(&[("room.id", &id)]);
                     }
-                }
-                Ok(false) => {
-                    debug!(room.id = %id, input = input.number, "inputs are missing; catching up from the state machine");
-                    self.catch_up(id);
-                    return;
                 }
                 Err(_panic) => {
                     error!(room.id = %id, input = input.number, "the engine panicked");
@@ -168,7 +143,7 @@ impl Worker {
 
     /// Replaces a replica with a fresh one that has yet to replay all inputs. If it was already rebuilt once, marks it
     /// as permanently broken.
-    fn rebuild(&mut self, id: RoomId) {
+    pub(super) fn rebuild(&mut self, id: RoomId) {
         let Some(room) = self.rooms.get_mut(&id) else { return };
         let already_rebuilt = std::mem::replace(&mut room.rebuilt, true);
         let setup = room.replica.setup().clone();
@@ -192,23 +167,6 @@ impl Worker {
                 count(&self.errors.given_up);
                 room.replica.mark_broken();
             }
-        }
-    }
-
-    /// Rebuilds a replica that has not reached what the players saw. If it was already rebuilt, it keeps its error, which
-    /// fails the battle.
-    pub(super) fn repair_divergence(&mut self, id: RoomId) {
-        let room = self.rooms.get_mut(&id);
-        let Some(room) = room.filter(|it| it.replica.has_diverged() && !it.is_given_up) else {
-            return;
-        };
-        count(&self.errors.differed);
-        error!(room.id = %id, fault = room.replica.error(), "a replica differs from what the players saw");
-        if room.rebuilt {
-            room.is_given_up = true;
-            count(&self.errors.given_up);
-        } else {
-            self.rebuild(id);
         }
     }
 

@@ -5,10 +5,12 @@ use std::time::{Duration, Instant};
 use serverv2_machine::limits::{CHECKPOINT_BYTES_MAX, END_REASON_BYTES_MAX};
 use serverv2_machine::{
     AbortBattle, Blob, Checkpoint, Command, ConfirmStep, Digest, EndBattle, EndBattleWithReason,
-    FailBattle, LogTime, NodeId, RoomId, SCRIPTED_LEVEL, SaveCheckpoint, SocketId, TickBattle,
+    FailBattle, LogTime, NodeId, ResumeBattle, RoomId, SCRIPTED_LEVEL, SaveCheckpoint, SocketId,
+    TickBattle,
 };
 use serverv2_raft::log_limited;
 
+use super::owned::OwnedRoom;
 use crate::recording::{Recorder, Recordings};
 use crate::replica::Replica;
 
@@ -35,6 +37,9 @@ pub struct PeerDigest {
 pub(super) struct HostedRoom {
     pub(super) replica: Replica,
     pub(super) coordinator: NodeId,
+    /// Whether the coordinator is the battle's owner.
+    pub(super) has_owner: bool,
+    pub(super) owned: OwnedRoom,
     /// Input number and time at which a command was first seen to be due.
     due_since: Option<(u32, Instant)>,
     /// Input number and time of the last proposal.
@@ -73,6 +78,8 @@ impl HostedRoom {
         Self {
             replica,
             coordinator,
+            has_owner: false,
+            owned: OwnedRoom::default(),
             due_since: None,
             proposed: None,
             ended: false,
@@ -92,9 +99,9 @@ impl HostedRoom {
         }
     }
 
-    /// Whether the room has to leave its worker before it can continue, for a replay or a confirmation.
+    /// Whether the room has to leave its worker before it can continue, for example for a replay.
     pub(super) fn is_interrupted(&self) -> bool {
-        self.needs_replay || self.confirming.is_some()
+        self.needs_replay || self.confirming.is_some() || self.has_setback()
     }
 
     /// Returns the time until a proposal is due, or `None` if none is expected. `rank` is 0 on the coordinator,
@@ -102,14 +109,19 @@ impl HostedRoom {
     pub(super) fn time_until_due(&mut self, now: LogTime, rank: u32) -> Option<Duration> {
         let after = self.replica.last_input();
         let has_failed = !self.replica.is_over() && self.replica.error().is_some();
+        let is_suspended = self.replica.is_suspended();
+        let takes_steps =
+            !(is_suspended || has_failed || self.replica.is_over() || self.replica.is_broken());
+        if self.has_owner && (rank > 0 || takes_steps && self.is_busy()) {
+            return None;
+        }
         // Only the coordinator decides that scripted rules have failed. On this node they may merely have been too
         // slow. A node whose replica has diverged does not wait for it, because its players could not go on.
         let rank = if self.replica.has_diverged() { 0 } else { rank };
         if self.ended || has_failed && rank > 0 {
             return None;
         }
-        let due =
-            self.replica.is_broken() || self.replica.is_over() || has_failed || self.has_new_turn();
+        let due = !takes_steps || self.has_new_turn();
         let wake_at = self.replica.ready_deadline().or_else(|| self.replica.progress().wake_at);
         let until_due = if due { 0 } else { wake_at?.ms_since(now) };
         if until_due > 0 {
@@ -160,6 +172,7 @@ impl HostedRoom {
             None if self.replica.is_over() => abort(room, after),
             None => match self.replica.error() {
                 Some(why) => FailBattle { room, after, why: why.into() }.into(),
+                None if self.replica.is_suspended() => ResumeBattle { room, after }.into(),
                 None if self.replica.ready_deadline().is_some() => abort(room, after),
                 None if self.has_new_turn() => {
                     self.replica.record_turn(self.turn_recorded, level).into()
@@ -174,6 +187,7 @@ impl HostedRoom {
         let last = self.replica.last_input();
         if self.ended
             || self.replica.is_broken()
+            || self.replica.prepared().is_some()
             || std::mem::replace(&mut self.checkpoint_checked_at, last) == last
         {
             return None;

@@ -14,7 +14,8 @@ use serverv2_testkit::SingleNode;
 use tokio::sync::oneshot::{self, error::TryRecvError};
 use tokio::time::timeout;
 
-use super::mailbox::{Mailbox, QUERIES_MAX, RoomWork};
+use super::mailbox::Mailbox;
+use super::work::{QUERIES_MAX, RoomWork};
 use super::{
     BattleHost, BattleSubscriber, CommittedEnd, EmitBatcher, InputCause, OpenReplica, SeatSocket,
 };

@@ -13,7 +13,8 @@ use serverv2_machine::RoomId;
 
 use super::EmitBatcher;
 use super::background::lower_priority;
-use super::mailbox::{Delivery, Mailbox, RoomWork};
+use super::mailbox::{Delivery, Mailbox};
+use super::work::RoomWork;
 use super::worker::Worker;
 
 /// Number of rooms whose messages are flushed together, if that many have work.

@@ -6,22 +6,27 @@ use std::sync::mpsc::Sender;
 use std::time::Instant;
 
 use serverv2_machine::{
-    BattleSetup, Command, Digest, Machine, NodeId, NumberedInput, Records, RoomId, Seat, WallTime,
+    BattleSetup, Command, Digest, Machine, NodeId, NumberedInput, RULES_FAILED, Records, RoomId,
+    Seat, WallTime,
 };
 use serverv2_raft::Cluster;
 use tracing::{debug, error, info, warn};
 
 use super::background::{Job, ReplayInProgress};
-use super::mailbox::{CommittedEnd, Mailbox, PendingSeatSocket, RoomWork, SeatSocket};
+use super::mailbox::Mailbox;
+use super::owned::{Exchange, RebuildQueue};
 use super::repair::{ReplicaErrorCounts, build, count};
 use super::room::{HostedRoom, abort};
+use super::work::{CommittedEnd, PendingSeatSocket, RoomWork, SeatSocket};
 use super::{EmitBatcher, repeat_close};
 use crate::engines::Engines;
 use crate::recording::{LIVE_BYTES_MAX, Recorder, Recordings};
-use crate::steps::ViewEffort;
+use crate::replica::Replica;
 
 pub(super) struct Worker {
     pub(super) cluster: Cluster,
+    pub(super) exchange: Arc<Exchange>,
+    pub(super) rebuilds: Arc<RebuildQueue>,
     pub(super) engines: Engines,
     pub(super) recordings: Arc<Recordings>,
     pub(super) runtime: tokio::runtime::Handle,
@@ -44,7 +49,7 @@ pub(super) struct Worker {
 impl Worker {
     /// Creates a worker without rooms. It spawns its proposals on the current tokio runtime.
     pub(super) fn new(
-        cluster: &Cluster,
+        exchange: &Arc<Exchange>,
         engines: &Engines,
         recordings: &Arc<Recordings>,
         mailbox: Arc<Mailbox>,
@@ -52,7 +57,9 @@ impl Worker {
         batcher: EmitBatcher,
     ) -> Self {
         Self {
-            cluster: cluster.clone(),
+            cluster: exchange.cluster.clone(),
+            exchange: exchange.clone(),
+            rebuilds: Arc::default(),
             engines: engines.clone(),
             recordings: recordings.clone(),
             runtime: tokio::runtime::Handle::current(),
@@ -72,9 +79,9 @@ impl Worker {
     /// Returns a worker that shares everything with this one but its rooms and threads.
     pub(super) fn without_rooms(&self) -> Self {
         let _runtime = self.runtime.enter();
-        let Self { cluster, engines, recordings, mailbox, errors, batcher, .. } = self;
+        let Self { exchange, engines, recordings, mailbox, errors, batcher, .. } = self;
         let worker = Self::new(
-            cluster,
+            exchange,
             engines,
             recordings,
             mailbox.clone(),
@@ -97,13 +104,23 @@ impl Worker {
             // A battle starts with its second input at the earliest. The built-in engine replays in microseconds.
             let is_slow = work.history().len() > 1 || !self.engines.is_loaded(&setup.pack);
             if setup.pack.is_scripted() && is_slow {
+                if self.exchange.owner_of(id).is_some() {
+                    return self.recover_in_background(id, work);
+                }
                 return self.open_in_background(id, (setup, coordinator), work);
             }
             self.open(id, &setup, coordinator, &work.inputs);
         }
-        if work.calls_rules() && self.rooms.get(&id).is_some_and(|it| it.replica.battle().is_cold())
+        if let Some(room) = self
+            .rooms
+            .get_mut(&id)
+            .filter(|it| work.calls_rules() && !it.is_light(&work, self.cluster.node()))
         {
-            return self.replay_in_background(id, work);
+            if room.has_owner {
+                room.check_process(self.cluster.node());
+            } else if room.replica.battle().is_cold() {
+                return self.replay_in_background(id, work);
+            }
         }
         self.deliver(id, work, reconcile);
     }
@@ -111,8 +128,9 @@ impl Worker {
     /// Processes a work item. With `reconcile`, the replica catches up before any callbacks run. If a repair
     /// or a confirmation interrupts the work, the rest waits for it.
     pub(super) fn deliver(&mut self, id: RoomId, work: RoomWork, reconcile: bool) {
-        let rest = if work.calls_rules()
+        let rest = if (work.calls_rules() || self.rooms.get(&id).is_some_and(HostedRoom::is_busy))
             && self.is_scripted(id, &work)
+            && !self.rooms.get(&id).is_some_and(|it| it.is_light(&work, self.cluster.node()))
             && let Some(room) = self.rooms.remove(&id)
         {
             self.apply_on_helper(id, room, work, reconcile)
@@ -139,6 +157,15 @@ impl Worker {
             None => waiters.into_iter().for_each(|(_, waiter)| waiter(None)),
         }
         self.settle(id);
+        if let Some(room) =
+            self.rooms.get_mut(&id).filter(|it| it.replica.setup().pack.is_scripted())
+        {
+            // After the feature level has been raised, a battle changes over between two steps.
+            room.has_owner =
+                room.has_owner || !room.is_interrupted() && self.exchange.owner_of(id).is_some();
+            room.take_requests(&mut work);
+            room.assess(self.cluster.node());
+        }
         self.attach(id, &mut work);
         if let Some(room) = self.rooms.get_mut(&id) {
             for (seat, left) in work.left.entries() {
@@ -164,11 +191,14 @@ impl Worker {
         if let Some(committed_end) = work.committed_end {
             self.end(id, committed_end);
         }
+        if let Some(room) = self.rooms.get_mut(&id) {
+            work.queries = room.admit_queries(work.queries);
+        }
         for query in work.queries {
             query(self.rooms.get_mut(&id).map(|room| &mut room.replica));
         }
         work.callbacks.into_iter().for_each(|callback| callback());
-        RoomWork { removed: work.removed, ..RoomWork::default() }
+        RoomWork { is_due: work.is_due, removed: work.removed, ..RoomWork::default() }
     }
 
     pub(super) fn is_interrupted(&self, id: RoomId) -> bool {
@@ -179,6 +209,9 @@ impl Worker {
     pub(super) fn resume_in_background(&mut self, id: RoomId, rest: RoomWork) {
         match self.rooms.get(&id).and_then(|room| room.confirming) {
             Some(step) => self.confirm_in_background(id, step, rest),
+            None if self.rooms.get(&id).is_some_and(HostedRoom::has_setback) => {
+                self.recover_in_background(id, rest)
+            }
             None => self.replay_in_background(id, rest),
         }
     }
@@ -231,10 +264,7 @@ impl Worker {
             }
             let before = inputs.partition_point(|input| input.number <= after);
             self.consume(id, &inputs[..before], causes);
-            if let Some(room) = self.rooms.get_mut(&id).filter(|room| !room.is_interrupted()) {
-                room.replica.add_view(seat, ViewEffort::Always);
-                self.settle(id);
-            }
+            self.settle_view(id, seat);
             if self.is_interrupted(id) {
                 joining_sockets[seat] = Some(PendingSeatSocket { after, reattach, seat_socket });
                 return;
@@ -260,9 +290,18 @@ impl Worker {
         let run_before = || before.into_iter().for_each(|callback| callback());
         let Some(room) = self.rooms.get_mut(&id) else {
             run_before();
-            audience.iter().for_each(|socket| socket.room_closed(id));
+            let has_failed = digest.is_none()
+                && !audience.is_empty()
+                && self
+                    .cluster
+                    .read(|_, records| Replica::is_recorded_as_failed(records, id))
+                    .value;
+            audience
+                .iter()
+                .for_each(|socket| socket.room_closed_for(id, has_failed.then_some(RULES_FAILED)));
             return;
         };
+        room.replica.discard();
         if std::mem::replace(&mut room.ended, true) {
             return run_before();
         }

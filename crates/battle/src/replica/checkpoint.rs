@@ -39,8 +39,13 @@ struct SavedReplica {
 impl Replica {
     /// Returns a checkpoint after the last input, if the battle supports checkpoints and one is due.
     pub fn checkpoint_if_due(&mut self) -> Option<Checkpoint> {
+        let battle = self.battle.save_if_due()?;
+        self.checkpoint_with(battle)
+    }
+
+    pub(super) fn checkpoint_with(&self, battle: Box<RawValue>) -> Option<Checkpoint> {
         let saved = SavedReplica {
-            battle: self.battle.save_if_due()?,
+            battle,
             fanout: self.fanout.save(),
             results: self.results.clone(),
             optional: self.optional,
@@ -75,7 +80,7 @@ impl Replica {
         }
     }
 
-    fn load(&mut self, bytes: &[u8]) -> Result<(), String> {
+    pub(crate) fn load(&mut self, bytes: &[u8]) -> Result<(), String> {
         let Some((&FORMAT, deflated)) = bytes.split_first() else {
             return Err("unknown checkpoint format".to_owned());
         };

@@ -210,6 +210,19 @@ impl Fanout {
         self.subscriptions = std::mem::take(&mut other.subscriptions);
     }
 
+    pub(super) fn take_observer_from(&mut self, other: &mut Self) {
+        self.observer = other.observer.take();
+    }
+
+    /// Detaches and returns the sockets that lack messages which this instance will never send.
+    pub(super) fn take_lagging(&mut self) -> Vec<(Seat, Arc<dyn BattleSubscriber>)> {
+        let all = Seat::ALL.into_iter().zip(self.subscriptions.iter_mut());
+        all.filter_map(|(seat, it)| {
+            Some((seat, it.take_if(|it| it.messages_sent < self.messages)?.subscriber))
+        })
+        .collect()
+    }
+
     /// Called after all messages of an input have been sent, with the resulting clocks.
     pub(super) fn finish_input(&mut self, input: &NumberedInput, clocks: &[ClockSnapshot]) {
         for (subscription, seat) in self.subscriptions.iter_mut().zip(Seat::ALL) {

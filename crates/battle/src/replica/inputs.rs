@@ -1,7 +1,7 @@
 //! How a replica consumes an input: the battle takes it, and then the sockets and the waiting acks get its outcome. A
 //! step of scripted rules is confirmed in between (`steps.rs`).
 
-use serverv2_machine::{Input, NumberedInput, PerSeat};
+use serverv2_machine::{Input, NumberedInput, PerSeat, Seat};
 use serverv2_rules::form::is_optional;
 
 use super::held::HeldMessages;
@@ -41,6 +41,7 @@ impl Replica {
         if input.number > next {
             return Err(InputGap);
         }
+        self.battle.owned_mut().into_iter().for_each(|owned| owned.begin_input(input));
         let mut answered = PerSeat::default();
         if input.input == Input::Tick {
             let timers = self.timers(input.at, input.wall);
@@ -57,6 +58,12 @@ impl Replica {
         if let Input::Select(seat, text) = &input.input {
             answered[*seat] =
                 result == InputResult::Choice(ChoiceResult::Accepted) && !is_optional(text);
+        }
+        if let Some(owned) =
+            self.battle.owned().filter(|it| input.input == Input::Tick && it.has_owner())
+        {
+            // Each timeout is a step of its own, and the other players may still answer until theirs.
+            answered = Seat::ALL.iter().map(|seat| owned.timed_out() == Some(*seat)).collect();
         }
         self.note_step(input);
         self.computed = Some(Computed { input: input.clone(), result, answered, messages });
@@ -79,14 +86,15 @@ impl Replica {
         false
     }
 
-    /// Sends the outcome of the computed input, if there is one. A replica that has diverged sends nothing, and leaves
+    /// Sends the outcome of the computed input, if there is one. A replica that is damaged sends nothing, and leaves
     /// the waiting acks to its successor.
     pub(super) fn publish(&mut self) {
         let Some(Computed { input, result, answered, messages }) = self.computed.take() else {
             return;
         };
-        let has_diverged = self.has_diverged();
-        if !has_diverged {
+        self.is_incomplete |= self.trouble().is_some();
+        let is_damaged = self.is_damaged();
+        if !is_damaged {
             self.fanout.missed.iter_mut().for_each(|missed| missed.begin_input(&input));
             if let Some(messages) = messages {
                 messages.release(&mut self.fanout, self.battle.as_ref());
@@ -103,11 +111,11 @@ impl Replica {
                 self.prompts[seat] = input.number;
             }
         }
-        if self.is_watched() && !has_diverged {
+        if self.is_watched() && !is_damaged {
             self.fanout.finish_input(&input, self.battle.clocks(input.at, input.wall).as_slice());
             self.publish_offers();
         }
-        if input.number.is_multiple_of(DIGEST_EVERY) && !has_diverged {
+        if input.number.is_multiple_of(DIGEST_EVERY) && !is_damaged {
             if self.digests.len() == DIGESTS_KEPT {
                 self.digests.pop_front();
             }
@@ -125,8 +133,8 @@ fn advance(
 ) -> InputResult {
     let NumberedInput { number, at, wall, input, .. } = numbered;
     let call = CallContext { now: *at, wall: *wall, input: *number };
-    if let Some((result, steps)) = numbered.result().zip(battle.steps()) {
-        return InputResult::Choice(steps.apply_result((input, result), call, sink));
+    if let Some(steps) = numbered.result().and(battle.steps()) {
+        return InputResult::Choice(steps.apply_result(numbered, call, sink));
     }
     match input {
         Input::Ready(_) => {
@@ -167,6 +175,8 @@ fn advance(
             InputResult::Done
         }
         Input::ExtendClocks { .. }
+        | Input::Suspend { .. }
+        | Input::Resume
         | Input::AddTime { .. }
         | Input::Holiday { .. }
         | Input::RoundTrip { .. } => {

@@ -88,6 +88,7 @@ impl Replica {
     /// Consumes the battle's inputs from its first, or skips those before a checkpoint. It compares each step's events, and
     /// each view that a player has seen: a card may have been shown only once.
     pub fn replay(&mut self, inputs: &[NumberedInput]) -> Result<(), InputGap> {
+        self.compare_checkpoint(inputs);
         for input in inputs {
             self.consume(input)?;
             self.compare_views(input);

@@ -27,7 +27,9 @@ mod ends;
 mod forms;
 mod leavers;
 mod offers;
+mod owned;
 mod places;
+mod prepare;
 mod results;
 mod steps;
 mod timeouts;
@@ -36,6 +38,7 @@ mod views;
 use self::ends::Ending;
 use self::forms::RateBudget;
 use self::leavers::Departures;
+use self::owned::Ownership;
 use self::results::Results;
 use self::steps::Verification;
 use self::views::ViewCache;
@@ -46,6 +49,7 @@ use crate::engine::{
     Progress, Selection, SetupError, Sink, reason_on_wire,
 };
 use crate::forms::BattleForms;
+use crate::owned::OwnedBattle;
 use crate::rulesets::RuleSet;
 use crate::steps::BattleSteps;
 
@@ -111,6 +115,9 @@ pub(super) struct ScriptedBattle {
     verification: Verification,
     /// Set if each step is computed once, and stored with its result.
     results: Option<Results>,
+    /// Log time at which all players were ready, if the start is a step of its own.
+    ready_at: Option<LogTime>,
+    ownership: Ownership,
 }
 
 impl ScriptedBattle {
@@ -160,12 +167,19 @@ impl ScriptedBattle {
             started_at: (setup.at, setup.wall),
             verification: Verification::default(),
             results: (is_current && pool.info().replicates_state).then(Results::default),
+            ready_at: None,
+            ownership: Ownership::new(setup),
         })
     }
 
     /// Returns whether the rules use the built-in engine's message format (`wire: 'battle'`).
     fn has_battle_wire(&self) -> bool {
         self.pool.info().wire == "battle"
+    }
+
+    /// Whether the start, each timeout and each call of `leave` is a step that is run before it is committed.
+    fn runs_before_commit(&self) -> bool {
+        self.results.is_some() || self.ownership.has_owner
     }
 
     /// Returns the seats that have to choose.
@@ -177,8 +191,8 @@ impl ScriptedBattle {
 
 impl Battle for ScriptedBattle {
     fn start(&mut self, call: CallContext, sink: &mut dyn Sink) -> Progress {
-        if let Some(results) = &mut self.results {
-            results.ready_at = Some(call.now);
+        if self.runs_before_commit() {
+            self.ready_at = Some(call.now);
         } else if self.status == Lifecycle::Unstarted {
             self.clocks.settle(call.now);
             self.status = Lifecycle::On;
@@ -241,7 +255,7 @@ impl Battle for ScriptedBattle {
             return self.progress();
         }
         for seat in self.players.seats() {
-            if self.results.is_none() && self.has_timed_out(seat, &self.clocks) {
+            if !self.runs_before_commit() && self.has_timed_out(seat, &self.clocks) {
                 let command = RulesCommand::Timeout { seat: seat.index() };
                 self.play(&command, call, Some((seat, true)), sink);
             }
@@ -255,18 +269,7 @@ impl Battle for ScriptedBattle {
         call: CallContext,
         _sink: &mut dyn Sink,
     ) -> (AnimationStart, Progress) {
-        self.clocks.settle(call.now);
-        let hash =
-            Sha256::new().chain_update(self.seed.bytes).chain_update(call.input.to_le_bytes());
-        let id = NanoId::from_entropy(&hash.finalize().into());
-        let AnimationRequest { by, expected_ms, .. } = *animation;
-        let started =
-            self.status == Lifecycle::On && self.clocks.start_animation(id, by, expected_ms);
-        let start = match started {
-            true => AnimationStart::Started { id: id.to_string() },
-            false => AnimationStart::Disabled,
-        };
-        (start, self.progress())
+        (self.begin_animation(animation, call), self.progress())
     }
 
     fn end_animation(&mut self, id: &str, call: CallContext, _sink: &mut dyn Sink) -> Progress {
@@ -383,6 +386,14 @@ impl Battle for ScriptedBattle {
         Some(self)
     }
 
+    fn owned(&self) -> Option<&dyn OwnedBattle> {
+        Some(self)
+    }
+
+    fn owned_mut(&mut self) -> Option<&mut dyn OwnedBattle> {
+        Some(self)
+    }
+
     fn has_diverged(&self) -> bool {
         self.verification.has_diverged
     }
@@ -392,17 +403,11 @@ impl Battle for ScriptedBattle {
     }
 
     fn pause(&mut self, seat: Seat, ms: u32, call: CallContext) {
-        self.clocks.settle(call.now);
-        // The id is derived from the secret seed, so that no client can end the pause with `endAnimation`.
-        let hash =
-            Sha256::new().chain_update(self.seed.bytes).chain_update(format!("pause {seat}"));
-        if self.status == Lifecycle::On {
-            self.clocks.pause(NanoId::from_entropy(&hash.finalize().into()), ms);
-        }
+        self.pause_clocks(&format!("pause {seat}"), ms, call.now);
     }
 
     fn adjust_clocks(&mut self, input: &Input, call: CallContext) {
-        self.clocks.adjust(input, call.now);
+        self.apply_clock_input(input, call.now);
     }
 
     fn deadline(&self, seat: Seat) -> Option<LogTime> {

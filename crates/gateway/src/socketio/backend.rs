@@ -103,7 +103,7 @@ impl Gateway {
         })
     }
 
-    /// Returns the status of a battle in memory, from this node's replica or else from a replay.
+    /// Returns the status of a battle in memory, from this node's replica, from the owner's, or else from a replay.
     pub async fn battle_status(&self, room: RoomId) -> Option<BattleStatus> {
         let find = async {
             let last = self.cluster.read(|it, _| Some(it.room(room)?.last_number())).value?;
@@ -112,7 +112,12 @@ impl Gateway {
                 .with_replica(room, move |it| _ = send.send(it.map(|it| BattleStatus::of(it))));
             match local.await.ok().flatten().filter(|status| status.after >= last) {
                 Some(status) => Some(status),
-                None => self.replayed_status(room).await,
+                None => {
+                    match self.host.fetch_replica(room).await.filter(|it| it.last_input() >= last) {
+                        Some(copy) => Some(BattleStatus::of(&copy)),
+                        None => self.replayed_status(room).await,
+                    }
+                }
             }
         };
         timeout(STATUS_TIMEOUT, find).await.ok().flatten()

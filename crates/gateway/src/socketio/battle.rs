@@ -3,7 +3,7 @@
 //! Queries are served by the replica on its worker, in order with the battle's messages. Inputs are first validated
 //! there, unless the replica has just offered them. They are then proposed, and acked with their actual result once
 //! this node's replica has applied them. An input that was legal when validated but is illegal when applied is
-//! therefore reported as an error.
+//! therefore reported as an error. A choice in a scripted battle goes to the battle's owner instead (`battle/choices.rs`).
 //!
 //! Newer clients leave their battle if `getState` fails, or if any event reports that there is no battle. So while a
 //! battle is live, handlers wait for its replica, and queries or choices that arrive too late get an ack that the
@@ -21,7 +21,7 @@ use serverv2_base::events::Event;
 use serverv2_battle::engine::{AnimationStart, ChoiceResult, Selection, TimerState, Viewer};
 use serverv2_battle::forms::too_long;
 use serverv2_battle::host::BattleHost;
-use serverv2_battle::replica::{AfterReady, InputResult, Replica};
+use serverv2_battle::replica::{AfterReady, Choice, InputResult, Replica};
 use serverv2_battle::selection;
 use serverv2_machine::limits::ANIMATION_TEXT_MAX;
 use serverv2_machine::{
@@ -127,22 +127,36 @@ impl Gateway {
             return self.propose_input(req, room, input).await;
         }
         for _ in 0..ATTEMPTS_MAX {
+            let choice = Choice { seat, selection: selection.clone(), prompt };
+            if self.has_owner(room) {
+                return self.forward_choice(req, room, choice).await;
+            }
             self.precedence.wait(room, seat).await;
             let level = self.cluster.read(|machine, _| machine.level()).value;
             let (session, cluster) = (req.socket.session.clone(), self.cluster.clone());
-            let choice = choices::Choice { seat, selection: selection.clone(), prompt };
+
             let command = self.query_replica(room, worker_deadline(), move |replica| {
                 let replica = replica?;
-                Some(choice.resolve(replica, level).and_then(|input| {
+                Some(replica.resolve(choice, level).and_then(|input| {
                     let now = (cluster.log_time(), wall_time());
-                    replica.command_for(session, input, now).map_err(forms::refused)
+                    replica
+                        .command_for(session, input, now)
+                        .map_err(|reason| InputResult::Refused(reason.into()))
                 }))
             });
             let command = match req.await_replica(command).await {
                 Err(WorkerBusy) => break,
                 Ok(None) => return self.reject(req, rejection_with(TOO_LATE)).await,
                 Ok(Some(Ok(command))) => command,
-                Ok(Some(Err(error))) => return self.reject(req, error).await,
+                // The feature level was raised meanwhile, and the replica may have lost its rules.
+                Ok(Some(Err(_))) if self.has_owner(room) => continue,
+                Ok(Some(Err(refusal))) => {
+                    return self
+                        .replay_if_retry(req)
+                        .await
+                        .into_iter()
+                        .for_each(|req| ack_input(req.responder, &refusal));
+                }
             };
             match self.commit_unless_stale(command, req, self.ack_with_result()).await {
                 Some(outdated) => req = outdated,
@@ -248,6 +262,16 @@ impl Gateway {
         let Some((room, seat)) = self.room_of(&socket) else {
             return ack_without_battle(responder);
         };
+        if is_get_state && self.has_owner(room) {
+            let has_view = move |it: Option<&mut Replica>| {
+                it.is_none_or(|it| it.has_view(Viewer::Player(seat)))
+            };
+            match self.query_replica(room, worker_deadline(), has_view).await {
+                Ok(true) => {}
+                Ok(false) => self.host.fetch_views(room).await,
+                Err(WorkerBusy) => return unavailable(responder),
+            }
+        }
         let own = socket.session.player;
         let cluster = self.cluster.clone();
         let query = move |replica: Option<&mut Replica>| {

@@ -13,6 +13,8 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 use serverv2_base::system::random;
+use serverv2_battle::host::{ForwardedChoice, Verdict};
+use serverv2_battle::replica::Choice;
 use serverv2_machine::limits::NODE_LOSS_GRACE_MIN_MS;
 use serverv2_machine::{
     AppendInput, ChangePrivateRoom, CloseSession, Command, CreatePlayer, FORMS_LEVEL, Input,
@@ -20,7 +22,7 @@ use serverv2_machine::{
     Seat, SessionKey, SocketId, is_protected,
 };
 use serverv2_raft::Cluster;
-use tokio::sync::watch;
+use tokio::sync::{oneshot, watch};
 use tokio::time::{Instant, sleep, timeout};
 use tracing::debug;
 
@@ -201,6 +203,9 @@ impl Bot {
             return Some(());
         }
         sleep(Duration::from_millis(rand::random_range(THINK_TIME_MS))).await;
+        if gateway.has_owner(room) {
+            return self.forward_choice(gateway, room, seat).await;
+        }
         let has_forms = gateway.cluster.read(|machine, _| machine.level() >= FORMS_LEVEL).value;
         let (session, cluster) = (self.session.clone(), gateway.cluster.clone());
         let command = gateway.query_replica(room, worker_deadline(), move |replica| {
@@ -212,6 +217,26 @@ impl Bot {
         // Without a valid choice, the bot lets its time run out.
         let Some(command) = command.await.ok()? else { return Some(()) };
         propose(&gateway.cluster, command.ok()?).await
+    }
+
+    async fn forward_choice(&self, gateway: &Gateway, room: RoomId, seat: Seat) -> Option<()> {
+        let choice = gateway.query_replica(room, worker_deadline(), move |replica| {
+            let replica = replica?;
+            Some(Choice {
+                seat,
+                selection: strategy::choose(replica, seat, true)?,
+                prompt: Some(replica.prompt(seat).into()),
+            })
+        });
+        let Some(choice) = choice.await.ok()? else { return Some(()) };
+        let choice =
+            ForwardedChoice::new(&gateway.cluster, room, &choice, (self.session.clone(), None));
+        let (sender, verdict) = oneshot::channel();
+        gateway
+            .host
+            .choose(room, choice, worker_deadline(), Box::new(|it| _ = sender.send(it)))
+            .await;
+        matches!(verdict.await, Ok(Verdict::Committed(_))).then_some(())
     }
 }
 

@@ -23,7 +23,8 @@ use serverv2_battle::host::{
 };
 use serverv2_machine::{
     AppliedEntry, Digest, Effect, Input, LeaveReason, NodeId, PerSeat, PlayerId,
-    PrivateRoomChanged, Rejection, Reply, RoomId, Seat, Seats, SessionKey, SocketId, TokenId,
+    PrivateRoomChanged, Rejection, Reply, RequestId, RoomId, Seat, Seats, SessionKey, SocketId,
+    TokenId,
 };
 use serverv2_raft::{Cluster, EffectFeed, FeedItem};
 use serverv2_stores::accounts::Accounts;
@@ -70,6 +71,12 @@ fn player_span_name(effect: &Effect) -> Option<&'static str> {
         }
         _ => None,
     }
+}
+
+/// Returns the id under which a player's node has logged and traced the choice that an owner has committed.
+fn forwarded_choice(effect: &Effect) -> Option<RequestId> {
+    let Effect::InputAppended { input, .. } = effect else { return None };
+    input.owned_step()?.origin
 }
 
 /// Consumes the effect feed and delivers acks and effects to local sockets.
@@ -147,12 +154,13 @@ impl Dispatcher {
             if let Some(on_committed) = self.acks.take(applied.request) {
                 on_committed(applied.outcome.clone().map_err(ProposalFailure::Rejected));
             }
-            let cause =
-                InputCause { request: applied.request, index: entry.index, term: entry.term };
+            let request =
+                applied.effects.iter().find_map(forwarded_choice).unwrap_or(applied.request);
+            let cause = InputCause { request, index: entry.index, term: entry.term };
             let _cause = cause.span().entered();
             let span_name = applied.effects.iter().filter(|_| is_new).find_map(player_span_name);
-            let step = span_name
-                .and_then(|name| traces::start_span(TraceStage::Applied, name, applied.request));
+            let step =
+                span_name.and_then(|name| traces::start_span(TraceStage::Applied, name, request));
             for effect in applied.effects.iter().filter(|_| is_new) {
                 debug!(target: TRANSCRIPT, { raft.index = entry.index }, "{effect}");
                 self.effect(effect, cause);
@@ -372,6 +380,9 @@ impl Dispatcher {
             private_room.map(|changed| self.deferred_notification(changed, MemberRole::Spectator)),
         );
         self.host.ended(room, CommittedEnd { digest, audience, before });
+        if digest.is_some() {
+            self.host.audit(room);
+        }
     }
 
     /// Builds a room's replica from the current state. That may include inputs whose effects are still to be delivered;

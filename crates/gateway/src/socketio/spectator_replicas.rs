@@ -7,7 +7,7 @@
 //!
 //! `spectators.rs` decides which battle a socket watches. This thread checks that before it sends anything.
 
-use std::collections::{HashMap, VecDeque};
+use std::collections::HashMap;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
 use std::sync::mpsc::{Receiver, RecvTimeoutError, Sender, channel};
@@ -21,12 +21,10 @@ use serverv2_base::events::Push;
 use serverv2_base::system::random::wall_ms;
 use serverv2_battle::delta::Delta;
 use serverv2_battle::engine::Viewer;
-use serverv2_battle::engines::Engines;
-use serverv2_battle::host::BattleSubscriber as _;
+use serverv2_battle::host::{BattleHost, BattleSubscriber as _, SpectatorFeed};
 
-use serverv2_battle::replica::Replica;
 use serverv2_battle::view::View;
-use serverv2_machine::{Checkpoint, LogTime, NumberedInput, RoomId, WallTime};
+use serverv2_machine::{LogTime, RoomId, WallTime};
 use serverv2_raft::Cluster;
 use tokio::sync::oneshot;
 use tracing::{debug, error};
@@ -77,13 +75,13 @@ type OnBattleEnd = Option<Box<dyn FnOnce() + Send>>;
 /// Handle to the thread that runs the spectator replicas. The thread is started on first use.
 pub(crate) struct SpectatorReplicas {
     cluster: Cluster,
-    engines: Engines,
+    host: Arc<BattleHost>,
     commands: Mutex<Option<Sender<SpectatorCommand>>>,
 }
 
 impl SpectatorReplicas {
-    pub(crate) fn new(cluster: Cluster, engines: Engines) -> Self {
-        Self { cluster, engines, commands: Mutex::new(None) }
+    pub(crate) fn new(cluster: Cluster, host: Arc<BattleHost>) -> Self {
+        Self { cluster, host, commands: Mutex::new(None) }
     }
 
     /// Adds a spectator. The receiver completes once they have been sent the current state.
@@ -121,7 +119,7 @@ impl SpectatorReplicas {
             let (sender, receiver) = channel();
             let worker = SpectatorWorker {
                 cluster: self.cluster.clone(),
-                engines: self.engines.clone(),
+                host: self.host.clone(),
                 replicas: HashMap::new(),
             };
             let thread = std::thread::Builder::new().name("spectators".to_owned());
@@ -140,7 +138,7 @@ impl SpectatorReplicas {
 /// The thread that drives all spectator replicas.
 struct SpectatorWorker {
     cluster: Cluster,
-    engines: Engines,
+    host: Arc<BattleHost>,
     replicas: HashMap<RoomId, SpectatorReplica>,
 }
 
@@ -171,7 +169,7 @@ impl SpectatorWorker {
             self.replicas.retain(|room, replica| {
                 let is_running = catch_panic(|| replica.advance(cluster, *room)) == Some(true);
                 if !is_running {
-                    cluster.read(|_, records| replica.replica.read_failure(records));
+                    cluster.read(|_, records| replica.feed.replica.read_failure(records));
                     replica.close(*room);
                 }
                 is_running
@@ -209,7 +207,7 @@ impl SpectatorWorker {
         socket: &LocalSocket,
     ) -> Option<&mut SpectatorReplica> {
         if !self.replicas.contains_key(&room) && self.replicas.len() < SPECTATOR_REPLICAS_MAX {
-            let open = || SpectatorReplica::open(&self.cluster, &self.engines, room, view);
+            let open = || SpectatorReplica::open(&self.host, room, view);
             self.replicas.insert(room, catch_panic(open)??);
         }
         let replica = self.replicas.get_mut(&room)?;
@@ -223,14 +221,10 @@ fn is_watching(socket: &LocalSocket, room: RoomId) -> bool {
 }
 
 struct SpectatorReplica {
-    replica: Replica,
+    feed: SpectatorFeed,
     view: SpectatorView,
     /// The messages produced by the current input, serialised once for all spectators.
     messages: Arc<Mutex<Vec<Box<RawValue>>>>,
-    /// Inputs whose delay has not elapsed yet.
-    delayed_inputs: VecDeque<NumberedInput>,
-    /// Number of the last input that was fetched.
-    last: u32,
     /// Whether the end is committed, so that no more inputs will arrive.
     over: bool,
     on_end: OnBattleEnd,
@@ -256,39 +250,17 @@ struct FullStateMessage<'a> {
 }
 
 impl SpectatorReplica {
-    /// Opens a replica. It starts from the battle's checkpoint if that is older than the spectator delay.
-    fn open(
-        cluster: &Cluster,
-        engines: &Engines,
-        room: RoomId,
-        mut view: SpectatorView,
-    ) -> Option<Self> {
-        let now = cluster.log_time();
-        let found = cluster.read(|machine, records| {
-            let state = machine.room(room)?;
-            let is_due = |checkpoint: &Checkpoint| {
-                let last = state.inputs.iter().find(|input| input.number == checkpoint.after);
-                last.is_some_and(|input| now.ms_since(input.at) >= view.delay_ms)
-            };
-            let rule_set = state.mode.map(|mode| mode.rule_set.clone());
-            Some((state.setup.clone(), rule_set, Checkpoint::load(records, room).filter(is_due)))
-        });
-        let (setup, rule_set, checkpoint) = found.value?;
-        if setup.pack.is_scripted() {
+    fn open(host: &BattleHost, room: RoomId, mut view: SpectatorView) -> Option<Self> {
+        let feed = host.spectate(room, view.delay_ms)?;
+        if feed.replica.setup().pack.is_scripted() {
             view.viewer = Viewer::Spectator;
         }
-        let engine = engines.get(&setup.pack)?;
-        let replica =
-            Replica::resume(room, &setup, rule_set.as_ref(), &*engine, checkpoint.as_ref()).ok()?;
-        let (messages, delayed_inputs, spectators, waiting, on_end) = Default::default();
+        let (messages, spectators, waiting, on_end) = Default::default();
         debug!(room.id = %room, delay_ms = view.delay_ms, "opened a spectator replica");
-        let last = replica.last_input();
         Some(Self {
-            replica,
+            feed,
             view,
             messages,
-            delayed_inputs,
-            last,
             over: false,
             on_end,
             spectators,
@@ -305,14 +277,14 @@ impl SpectatorReplica {
     }
 
     fn current_view(&self) -> View {
-        self.replica.battle().view(self.view.viewer)
+        self.feed.replica.battle().view(self.view.viewer)
     }
 
     /// Sends all clocks to a client of the extended protocol, as they were the spectators' delay before `now`.
     fn send_clocks(&self, socket: &LocalSocket, now: LogTime) {
         if socket.is_extended {
             let at = LogTime(now.0.saturating_sub(self.view.delay_ms));
-            socket.clocks(self.replica.battle().clocks(at, WallTime(wall_ms())).as_slice());
+            socket.clocks(self.feed.replica.battle().clocks(at, WallTime(wall_ms())).as_slice());
         }
     }
 
@@ -320,7 +292,7 @@ impl SpectatorReplica {
     fn admit_waiting(&mut self, room: RoomId, now: LogTime) {
         if self.spectators.is_empty() && !self.waiting.is_empty() {
             let buffer = self.messages.clone();
-            self.replica.observe_as(
+            self.feed.replica.observe_as(
                 self.view.viewer,
                 Box::new(move |message| buffer.lock().extend(to_raw_value(message).ok())),
             );
@@ -329,16 +301,16 @@ impl SpectatorReplica {
             let data = &self.current_view();
             let state_delta = Delta::between_views(None, data);
             let message = FullStateMessage { r#type: "BATTLE_START", data, state_delta };
-            let details = BattleDetails::new(room, self.replica.setup());
+            let details = BattleDetails::new(room, self.feed.replica.setup());
             socket.while_watching(room, || {
                 socket.push_extended(Push::BattleDetails, &details);
                 socket.push(Push::BattleEvent, &message);
                 self.send_clocks(&socket, now);
             });
             // The battle's last message was sent before this spectator arrived.
-            if let Some((outcome, _)) = self.replica.end() {
-                let players = self.replica.setup().player_ids();
-                let reason = self.replica.battle().scripted_end_reason();
+            if let Some((outcome, _)) = self.feed.replica.end() {
+                let players = self.feed.replica.setup().player_ids();
+                let reason = self.feed.replica.battle().scripted_end_reason();
                 socket.while_watching(room, || socket.send_result(&players, Some(outcome), reason));
             }
             self.spectators.push(socket);
@@ -353,35 +325,12 @@ impl SpectatorReplica {
 
     /// Applies the inputs that are due and sends the resulting messages.
     fn catch_up(&mut self, cluster: &Cluster, room: RoomId) {
-        let known = self.last as usize;
-        let new_inputs = cluster.read(|machine, _| {
-            let room = machine.room(room)?;
-            Some(room.inputs.iter().skip(known).cloned().collect::<Vec<_>>())
-        });
-        match new_inputs.value {
-            Some(inputs) => {
-                self.last = inputs.last().map_or(self.last, |input| input.number);
-                self.delayed_inputs.extend(inputs);
-            }
-            // The room is gone, so the battle is over even if no `Over` command has arrived.
-            None => self.over = true,
-        }
+        // If the room is gone, the battle is over even if no `Over` command has arrived.
+        self.over |= !self.feed.poll();
         let may_be_loading = self.state_requested.is_some_and(|at| at.elapsed() < PAGE_LOAD_MAX);
-        self.replica.observe_full_prompts(self.view.is_private && may_be_loading);
+        self.feed.replica.observe_full_prompts(self.view.is_private && may_be_loading);
         let (now, started) = (cluster.log_time(), Instant::now());
-        while let Some(input) = self.delayed_inputs.front()
-            && now.ms_since(input.at) >= self.view.delay_ms
-        {
-            self.is_behind = started.elapsed() > TIME_SLICE;
-            if self.is_behind {
-                return;
-            }
-            // Cannot fail: the inputs are contiguous and in order.
-            let _ = self.replica.consume(input);
-            if self.spectators.is_empty() {
-                self.replica.compare_views(input);
-            }
-            self.delayed_inputs.pop_front();
+        while self.feed.step(now) {
             let messages = std::mem::take(&mut *self.messages.lock());
             for socket in &self.spectators {
                 socket.while_watching(room, || {
@@ -389,30 +338,35 @@ impl SpectatorReplica {
                     self.send_clocks(socket, now);
                 });
             }
+            self.is_behind = started.elapsed() > TIME_SLICE;
+            if self.is_behind {
+                return;
+            }
         }
         self.is_behind = false;
-        if !self.replica.has_diverged() {
+        if !(self.waiting.is_empty() && self.state_requests.is_empty()) && self.feed.is_current(now)
+        {
             self.admit_waiting(room, now);
         }
     }
 
-    /// Advances the replica. Returns `false` once the battle is over or has no spectators, or the replica has diverged.
+    /// Advances the replica. Returns `false` once the battle is over or has no spectators, or this node cannot show it.
     fn advance(&mut self, cluster: &Cluster, room: RoomId) -> bool {
         self.retain(|socket| is_watching(socket, room));
         if self.spectators.is_empty() && self.waiting.is_empty() {
             return false;
         }
         self.catch_up(cluster, room);
-        (!self.over || !self.delayed_inputs.is_empty()) && !self.replica.has_diverged()
+        !(self.over && self.feed.is_drained() || self.feed.has_failed())
     }
 
     fn close(&mut self, room: RoomId) {
         let waiting = self.waiting.drain(..).map(|(socket, _)| socket);
         let sockets: Vec<_> = self.spectators.drain(..).chain(waiting).collect();
-        let reason = self.replica.abort_reason();
+        let reason = self.feed.replica.abort_reason();
         // The web page ignores `roomClosed` while it watches, so it needs an end even if the battle was aborted.
-        if self.view.is_private && self.over && self.replica.end().is_none() {
-            let players = self.replica.setup().player_ids();
+        if self.view.is_private && self.over && self.feed.replica.end().is_none() {
+            let players = self.feed.replica.setup().player_ids();
             for socket in &sockets {
                 socket.while_watching(room, || socket.send_result(&players, None, reason));
             }

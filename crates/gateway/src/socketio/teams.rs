@@ -6,6 +6,7 @@ use std::time::Duration;
 use serde_json::{Map, Value as Json};
 use serverv2_base::system::random;
 use serverv2_battle::engine::BattleEngine;
+use serverv2_battle::replica::NEEDS_UPGRADE;
 use serverv2_battle::team::admission::{
     self, AdmittedTeam, SubmittedTeam, TeamPurpose, TeamRejection,
 };
@@ -21,10 +22,6 @@ use super::Gateway;
 /// How long a player waits for a new cluster's rules to be stored, and the polling interval.
 const PACK_UPLOAD_TIMEOUT: Duration = Duration::from_secs(3);
 const PACK_UPLOAD_POLL_INTERVAL: Duration = Duration::from_millis(20);
-
-/// The explanation for a feature that a node of an older build would not know.
-pub(super) const NEEDS_UPGRADE: &str =
-    "The operator has to finish the upgrade with `serverv2 cluster upgrade`.";
 
 /// The pack that was active at one moment, with its engine. Commands include it, so that the state machine knows which
 /// pack a team was validated for.

@@ -30,7 +30,7 @@ pub(super) struct NodeSample {
     gateway: GatewaySample,
     replicas: usize,
     rules: serverv2_rules::Usage,
-    replica_errors: [(&'static str, u64); 4],
+    replica_errors: [(&'static str, u64); 5],
     reconnects: [(&'static str, u64); 2],
     last_backup: Option<u64>,
     reports: [(&'static str, u64); 5],

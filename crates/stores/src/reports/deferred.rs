@@ -9,7 +9,7 @@ use serverv2_machine::{Blob, MissingReason, Rendered, ReportId, ReportMessages, 
 use serverv2_raft::Cluster;
 use tokio::sync::{Mutex, oneshot};
 
-use super::rendering::{ReplaySource, render};
+use super::rendering::{RenderError, ReplaySource, render};
 use super::{ReportCounters, proposer};
 
 /// Reads the messages of reports in the cluster's records.
@@ -54,8 +54,10 @@ impl DeferredReports {
             let replay =
                 tokio::task::spawn_blocking(move || render(&engines, &battle, digest, None));
             let Ok(rendered) = replay.await else { return };
-            if rendered.is_err() && serverv2_battle::engines::lacks_engine(&pack) {
-                // A node that has the engine can still render it.
+            if matches!(rendered, Err(RenderError::NoProcess(_)))
+                || rendered.is_err() && serverv2_battle::engines::lacks_engine(&pack)
+            {
+                // Another node, or a later attempt, can still render it.
                 let _ = reader.send(Err(ReportMessages::Pending));
                 return;
             }

@@ -12,6 +12,7 @@ use flate2::read::DeflateDecoder;
 use flate2::write::DeflateEncoder;
 use serde_json::value::RawValue;
 use serverv2_battle::engines::Engines;
+use serverv2_battle::owned::NodeTrouble;
 use serverv2_battle::recording::{Recorder, Recording};
 use serverv2_battle::replica::Replica;
 use serverv2_machine::limits::REPORT_BYTES_MAX;
@@ -32,6 +33,8 @@ const CONCURRENT_REPLAYS_MAX: usize = 2;
 pub enum RenderError {
     #[error("this node has not loaded {0}")]
     NoEngine(String),
+    #[error("{0}")]
+    NoProcess(String),
     #[error("the battle cannot be set up: {0}")]
     Setup(String),
     #[error("an input is missing")]
@@ -108,6 +111,9 @@ fn replay_inputs(
     let recorder = Recorder::start(&mut replica, from, TEXT_BYTES_MAX);
     replica.replay(inputs).map_err(|_| RenderError::MissingInput)?;
     let recording = recorder.finish(&mut replica).ok_or(RenderError::TooLarge)?;
+    if let Some(NodeTrouble::NoProcess(why)) = replica.trouble() {
+        return Err(RenderError::NoProcess(why.clone()));
+    }
     Ok((replica.end().map(|(_, digest)| digest), recording))
 }
 

@@ -70,6 +70,12 @@ impl ScriptedBattle {
         self.last = (draw, now);
         self.call_log.append(record::StepTime { draw, at: now }, command);
         let viewers: Vec<RulesViewer> = sink.viewers().into_iter().map(rules_viewer).collect();
+        if self.ownership.has_owner {
+            return match self.reply_to_forfeit(command, &viewers, call) {
+                Ok(reply) => self.apply_reply(reply, command, actor, &viewers, sink),
+                Err(error) => self.stop_with(error),
+            };
+        }
         let per_message = self.pool.info().views == "message";
         match self.call_rules(command, if per_message { &viewers } else { &[] }) {
             Ok(reply) => {
@@ -108,13 +114,20 @@ impl ScriptedBattle {
         let (draw, now) = self.last;
         let mut battle_handle = self.battle_handle.lock();
         battle_handle.set_time_limit(self.limit(views.len()));
-        battle_handle.execute(command, &call_context(&input_seed(&self.seed, draw), now, views))
+        battle_handle
+            .execute(command, &call_context(&input_seed(&self.seed, draw), now, views))
+            .inspect_err(|error| self.note_trouble(error))
     }
 
     /// Stops the battle after an error on this occasion.
     pub(super) fn fail(&mut self, error: &RulesError, occasion: &str) {
         self.verification.has_diverged |= matches!(error, RulesError::Diverged(_));
-        self.error = Some(format!("{}\n{occasion}", describe_error(error, self.pool.bundle())));
+        self.note_trouble(error);
+        self.stop_with(format!("{}\n{occasion}", describe_error(error, self.pool.bundle())));
+    }
+
+    pub(super) fn stop_with(&mut self, error: String) {
+        self.error = Some(error);
         self.clocks.stop();
     }
 

@@ -1,4 +1,4 @@
-//! Checkpoints of scripted battles whose rules export `save` and `load`.
+//! Checkpoints of scripted battles whose rules export `save` and `load`, and copies of a battle without its rules' state.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -14,6 +14,7 @@ use super::super::describe_error;
 use super::calls::call_context;
 use super::ends::Timeouts;
 use super::leavers::Departures;
+use super::results::Results;
 use super::{Lifecycle, ScriptedBattle};
 use crate::clocks::Clocks;
 
@@ -26,7 +27,14 @@ const INTERVAL_PER_SAVE: u32 = 20;
 /// All state of a running battle that inputs change.
 #[derive(Serialize, Deserialize)]
 struct SavedBattle {
-    rules: Box<RawValue>,
+    /// `None` in a copy, which is never stored.
+    rules: Option<Box<RawValue>>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    results: Option<Results>,
+    #[serde(default)]
+    has_owner: bool,
+    #[serde(default)]
+    is_suspended: bool,
     clocks: Clocks,
     offers: PerSeat<Vec<Arc<str>>>,
     chosen: PerSeat<u32>,
@@ -54,7 +62,7 @@ impl ScriptedBattle {
         if self.results.is_some() {
             return None;
         }
-        let is_running = self.status == Lifecycle::On && self.error.is_none();
+        let is_running = self.is_savable() && self.can_call_rules();
         let battle_handle = self.battle_handle.get_mut();
         let before = battle_handle.cpu();
         // A correspondence battle is rebuilt for almost every move, which costs more than saving it.
@@ -78,8 +86,19 @@ impl ScriptedBattle {
             let error = describe_error(error, self.pool.bundle());
             log_limited!(warn, ""; fault = error, "the rules' save() failed");
         });
+        self.to_saved(Some(rules.ok()?))
+    }
+
+    /// Whether [`SavedBattle`] holds all of the battle's state.
+    pub(super) fn is_savable(&self) -> bool {
+        self.status == Lifecycle::On && self.error.is_none() && self.departures.due.is_empty()
+    }
+
+    pub(super) fn to_saved(&self, rules: Option<Box<RawValue>>) -> Option<Box<RawValue>> {
         let saved = SavedBattle {
-            rules: rules.ok()?,
+            results: self.results.clone(),
+            has_owner: self.ownership.has_owner,
+            is_suspended: self.ownership.is_suspended,
             clocks: self.clocks.clone(),
             offers: self.offers.clone(),
             chosen: self.chosen,
@@ -90,15 +109,42 @@ impl ScriptedBattle {
             private_count: Some(self.private_count),
             departures: self.departures.clone(),
             last: self.last,
-            call_log: self.call_log.clone(),
+            call_log: rules.as_ref().map(|_| self.call_log.clone()).unwrap_or_default(),
+            rules,
         };
         to_raw_value(&saved).ok()
+    }
+
+    fn load_rules(
+        &mut self,
+        rules: &RawValue,
+        last: (u32, u64),
+        offers: &PerSeat<Vec<Arc<str>>>,
+    ) -> Result<(), String> {
+        let limit = self.limit(0);
+        let battle_handle = self.battle_handle.get_mut();
+        battle_handle.set_time_limit(limit);
+        let loaded =
+            battle_handle.load(rules, &call_context(&input_seed(&self.seed, last.0), last.1, &[]));
+        let reply = loaded.map_err(|error| describe_error(&error, self.pool.bundle()))?;
+        let offered =
+            reply.choices.iter().map(|seat_choices| seat_choices.iter().map(|it| it.get()));
+        if !offered.zip(offers.iter()).all(|(now, before)| now.eq(before.iter().map(|it| &**it))) {
+            return Err(
+                "the rules offer different choices after load() than before save()".to_owned()
+            );
+        }
+        self.saved_at = battle_handle.cpu();
+        Ok(())
     }
 
     /// See [`Battle::load`](super::Battle::load).
     pub(super) fn restore(&mut self, saved: &RawValue) -> Result<(), String> {
         let SavedBattle {
             rules,
+            results,
+            has_owner,
+            is_suspended,
             mut clocks,
             offers,
             chosen,
@@ -111,20 +157,11 @@ impl ScriptedBattle {
             last,
             call_log,
         } = serde_json::from_str(saved.get()).map_err(|error| error.to_string())?;
-        let limit = self.limit(0);
-        let battle_handle = self.battle_handle.get_mut();
-        battle_handle.set_time_limit(limit);
-        let loaded =
-            battle_handle.load(&rules, &call_context(&input_seed(&self.seed, last.0), last.1, &[]));
-        let reply = loaded.map_err(|error| describe_error(&error, self.pool.bundle()))?;
-        let offered =
-            reply.choices.iter().map(|seat_choices| seat_choices.iter().map(|it| it.get()));
-        if !offered.zip(offers.iter()).all(|(now, before)| now.eq(before.iter().map(|it| &**it))) {
-            return Err(
-                "the rules offer different choices after load() than before save()".to_owned()
-            );
+        match rules {
+            Some(rules) => self.load_rules(&rules, last, &offers)?,
+            None => (self.ownership.lacks_rules, self.results) = (true, results),
         }
-        self.saved_at = battle_handle.cpu();
+        (self.ownership.has_owner, self.ownership.is_suspended) = (has_owner, is_suspended);
         self.status = Lifecycle::On;
         // A checkpoint has only the rules that older builds need.
         (clocks.rules, self.ending.timeouts) = (self.clocks.rules, timeouts);

@@ -1,9 +1,8 @@
 //! Checks the values that players enter in forms.
 //!
-//! A value is checked twice. The player's node checks it before proposing it, so a refused value reaches neither the
-//! Raft log nor any other node. Every replica checks it again when it is applied, because the opponent's choice may have
-//! been committed in between. Both checks see the time and the seed of the battle's last step. A step that is stored with
-//! its result is checked once, when it is computed (`results.rs`).
+//! The owner checks a value before it runs the step, so a refused value never reaches the Raft log. The check sees the
+//! time and the seed of the battle's last step, unless the rules replicate their state (`results.rs`). In a battle without
+//! an owner, every replica checks the value again, because the opponent's choice may have been committed in between.
 
 use std::time::{Duration, Instant};
 
@@ -20,6 +19,7 @@ use super::calls::call_context;
 use super::offers::{OPTIONAL_CHOICES_MAX, find};
 use crate::engine::Selection;
 use crate::forms::BattleForms;
+use crate::owned::NodeTrouble;
 
 /// A player's refused values may use one part in this many of a worker's time.
 const REFUSAL_SHARE: u32 = 20;
@@ -75,6 +75,9 @@ impl ScriptedBattle {
         limit: Duration,
         query: impl FnOnce(&mut BattleHandle, &RulesContext<'_>) -> Result<T, RulesError>,
     ) -> (Result<T, RulesError>, Duration) {
+        if !self.can_call_rules() {
+            return (Err(RulesError::thrown("another node runs the battle")), Duration::ZERO);
+        }
         let seed = input_seed(&self.seed, self.last.0);
         let mut battle_handle = self.battle_handle.lock();
         // A replay in a new process needs the usual limit.
@@ -107,6 +110,10 @@ impl ScriptedBattle {
         let refusal = match checked {
             Ok(None) => return Ok(()),
             Ok(Some(refusal)) => refusal,
+            Err(error) if self.ownership.has_owner && NodeTrouble::of(&error).is_some() => {
+                self.note_trouble(&error);
+                return Err(CANNOT_CHECK.to_owned());
+            }
             Err(error) => {
                 self.log_form_error(&error);
                 CANNOT_CHECK.to_owned()
@@ -132,6 +139,7 @@ impl ScriptedBattle {
     }
 
     pub(super) fn log_form_error(&self, error: &RulesError) {
+        self.note_trouble(error);
         let fault = describe_error(error, self.pool.bundle());
         log_limited!(warn, ""; battle.id = %self.battle_id, fault, "the rules' validate() or suggest() failed");
     }

@@ -23,7 +23,7 @@ pub(super) struct Departures {
     reason: String,
     /// Number of successive timeouts of those who have left.
     absent_steps: u32,
-    /// The calls of `leave` that have yet to be computed, in a battle that stores results.
+    /// The calls of `leave` that have yet to be computed.
     #[serde(skip)]
     pub(super) due: VecDeque<(Seat, &'static str)>,
 }
@@ -93,7 +93,7 @@ impl ScriptedBattle {
         if !self.pool.info().leave || !self.departures.leavers.contains(&seat) {
             return;
         }
-        if self.results.is_some() {
+        if self.runs_before_commit() {
             return self.departures.due.push_back((seat, reason));
         }
         self.play(&RulesCommand::Leave { seat: seat.index(), reason }, call, None, sink);

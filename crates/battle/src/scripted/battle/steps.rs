@@ -1,13 +1,14 @@
-//! The fingerprints of a scripted battle's steps.
+//! The steps of a battle without an owner, below feature level 14: their fingerprints, and their results.
 
 use std::time::Duration;
 
-use serverv2_machine::{Blob, Input, Seat};
-use serverv2_rules::RulesError;
+use serverv2_machine::{Blob, Input, NumberedInput, Seat};
 use serverv2_rules::fingerprint::{chain, of_text};
+use serverv2_rules::{RulesCommand, RulesError};
 
 use super::ScriptedBattle;
 use super::calls::NEXT_CALL;
+use super::results::NoResult;
 use super::views::empty_view;
 use crate::engine::{CallContext, ChoiceResult, Sink, Viewer, Visible as _};
 use crate::steps::{BattleSteps, ViewEffort};
@@ -36,13 +37,25 @@ impl Verification {
 }
 
 impl ScriptedBattle {
+    /// Computes a step that the rules cannot refuse.
+    fn result_or_failure(&mut self, command: &RulesCommand<'_>, call: CallContext) -> Blob {
+        let header = self.next_header(command, call);
+        match self.compute(command, &header, None) {
+            Ok((result, _)) => result,
+            Err(no_result) => self.failure(&no_result.into(), command, header, call),
+        }
+    }
+
     fn is_verified(&self) -> bool {
-        self.results.is_none() && !self.verification.is_forfeited && !self.verification.has_diverged
+        !self.runs_before_commit()
+            && !self.verification.is_forfeited
+            && !self.verification.has_diverged
     }
 }
 
 impl BattleSteps for ScriptedBattle {
     fn finish_input(&mut self, is_choice: bool) -> Option<u64> {
+        self.ownership.given = None;
         let is_refusal = is_choice && self.pending().next().is_some();
         let events = self.verification.events.take();
         events.or_else(|| is_refusal.then(|| of_text("refused"))).filter(|_| self.is_verified())
@@ -81,19 +94,31 @@ impl BattleSteps for ScriptedBattle {
         choice: &str,
         call: CallContext,
     ) -> Result<Blob, String> {
-        self.result_of_choice(seat, choice, call)
+        let (command, forms) = self.command_for_choice(seat, choice)?;
+        let Some(forms) = forms else { return Ok(self.result_or_failure(&command, call)) };
+        let (before, header) =
+            (self.battle_handle.get_mut().cpu(), self.next_header(&command, call));
+        match self.compute(&command, &header, Some(&forms)) {
+            Ok((result, _)) => Ok(result),
+            Err(NoResult::Failed(error @ RulesError::Thrown { .. })) => {
+                Ok(self.failure(&error, &command, header, call))
+            }
+            Err(no_result) => Err(self.refuse(seat, no_result, before)),
+        }
     }
 
     fn compute_due(&mut self, call: CallContext) -> Option<(Input, Blob)> {
-        self.result_of_due_step(call)
+        self.with_due_step(call.now, |battle, input, command| {
+            (input, battle.result_or_failure(command, call))
+        })
     }
 
     fn apply_result(
         &mut self,
-        (input, result): (&Input, &[u8]),
+        step: &NumberedInput,
         call: CallContext,
         sink: &mut dyn Sink,
     ) -> ChoiceResult {
-        self.take_step(input, result, call, sink)
+        self.take_step(step, call, sink)
     }
 }

@@ -1,11 +1,51 @@
-//! Says whose time has run out.
+//! Pauses the clocks, and says whose time has run out.
 
-use serverv2_machine::Seat;
+use serverv2_machine::{Input, LogTime, NanoId, Seat};
+use sha2::{Digest as _, Sha256};
 
-use super::ScriptedBattle;
+use super::{Lifecycle, ScriptedBattle};
 use crate::clocks::Clocks;
+use crate::engine::{AnimationRequest, AnimationStart, CallContext};
 
 impl ScriptedBattle {
+    pub(super) fn begin_animation(
+        &mut self,
+        animation: &AnimationRequest<'_>,
+        call: CallContext,
+    ) -> AnimationStart {
+        self.clocks.settle(call.now);
+        let hash =
+            Sha256::new().chain_update(self.seed.bytes).chain_update(call.input.to_le_bytes());
+        let id = NanoId::from_entropy(&hash.finalize().into());
+        let AnimationRequest { by, expected_ms, .. } = *animation;
+        let started =
+            self.status == Lifecycle::On && self.clocks.start_animation(id, by, expected_ms);
+        match started {
+            true => AnimationStart::Started { id: id.to_string() },
+            false => AnimationStart::Disabled,
+        }
+    }
+
+    /// Starts the pause with this name, or ends it if `ms` is 0.
+    pub(super) fn pause_clocks(&mut self, name: &str, ms: u32, now: LogTime) {
+        self.clocks.settle(now);
+        // The id is derived from the secret seed, so that no client can end the pause with `endAnimation`.
+        let hash = Sha256::new().chain_update(self.seed.bytes).chain_update(name);
+        if self.status == Lifecycle::On {
+            self.clocks.pause(NanoId::from_entropy(&hash.finalize().into()), ms);
+        }
+    }
+
+    pub(super) fn apply_clock_input(&mut self, input: &Input, now: LogTime) {
+        let (ms, credit_ms) = match *input {
+            Input::Suspend { credit_ms, .. } => (u32::MAX, credit_ms),
+            Input::Resume => (0, 0),
+            _ => return self.clocks.adjust(input, now),
+        };
+        self.ownership.is_suspended = ms > 0;
+        self.pause_clocks("suspension", ms, LogTime(now.0.saturating_sub(credit_ms.into())));
+    }
+
     /// Whether this player has to choose, and their turn is over by these clocks.
     pub(super) fn has_timed_out(&self, seat: Seat, clocks: &Clocks) -> bool {
         clocks.is_turn_over(seat) && self.pending().any(|pending| pending == seat)

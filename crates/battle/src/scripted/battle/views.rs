@@ -13,6 +13,7 @@ use super::super::describe_error;
 use super::calls::call_context;
 use super::{Lifecycle, ScriptedBattle};
 use crate::engine::{Viewer, Visible};
+use crate::owned::NodeTrouble;
 use crate::view::{ScriptedView, View};
 
 /// Number of the input that usually starts a battle: the second `ready`. The preview uses its seed.
@@ -36,7 +37,7 @@ pub(super) fn empty_view() -> LazyJson {
 #[derive(Default)]
 pub(super) struct ViewCache {
     /// Views of the current state.
-    current: Views,
+    pub(super) current: Views,
     /// Each viewer's latest view of an earlier state, to which the rules' `changes` are applied.
     earlier: Views,
     /// A throwaway copy of the battle, started only to compute views before the real start.
@@ -148,6 +149,7 @@ impl ScriptedBattle {
             .filter(|rules_viewer| !current.contains_key(rules_viewer.name()));
         let missing: Vec<RulesViewer> = missing.collect();
         if missing.len() > 1
+            && self.can_call_rules()
             && let Ok(reply) = self.call_rules(&RulesCommand::View, &missing)
         {
             self.views.get_mut().current.extend(reply.views);
@@ -204,12 +206,24 @@ impl Visible for ScriptedBattle {
         if self.error.is_some() || !(has_started || self.has_battle_wire()) {
             return self.wrap_view(viewer, empty_view());
         }
+        // Only a step without messages leaves a view out, and clients then keep the one before it.
+        let earlier = || {
+            let earlier = self.views.lock().earlier.get(rules_viewer.name()).cloned();
+            self.wrap_view(viewer, earlier.unwrap_or_else(empty_view))
+        };
+        if has_started && !self.can_call_rules() {
+            return earlier();
+        }
         let state = match has_started {
             true => self
                 .call_rules(&RulesCommand::View, &[rules_viewer])
                 .map(|mut it| it.views.remove(rules_viewer.name())),
             false => self.preview(rules_viewer),
         };
+        if self.ownership.has_owner && state.as_ref().is_err_and(|it| NodeTrouble::of(it).is_some())
+        {
+            return earlier();
+        }
         let state = state.unwrap_or_else(|error| {
             let error = describe_error(&error, self.pool.bundle());
             log_limited!(warn, rules_viewer.name(); fault = error, viewer = rules_viewer.name(), "the rules' view() failed");

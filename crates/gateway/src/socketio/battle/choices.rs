@@ -1,46 +1,64 @@
-//! Checks a player's choice against the replica of their battle.
+//! Passes a player's choice to the owner of their battle.
 
-use serverv2_base::events::Event;
-use serverv2_battle::engine::{ChoiceResult, Selection};
-use serverv2_battle::replica::Replica;
-use serverv2_machine::{Input, PRESENCE_LEVEL, Seat};
+use serverv2_battle::host::{ForwardedChoice, Verdict};
+use serverv2_battle::replica::Choice;
+use serverv2_machine::{Input, Numbered, Reply, RoomId};
+use serverv2_raft::{CommandOutcome, ProposeError};
+use tokio::time::timeout;
 
-use super::{TOO_LATE, choice_error_details, forms};
-use crate::sockets::wire::AckError;
+use super::queries::{WorkerBusy, worker_deadline};
+use super::{ack_input, unavailable};
+use crate::socketio::dispatcher::ProposalFailure;
+use crate::socketio::{ACK_TIMEOUT, EventRequest, Gateway};
 
-/// A choice as a client has sent it.
-pub(super) struct Choice {
-    pub(super) seat: Seat,
-    pub(super) selection: Selection,
-    /// The prompt that it answers, if the client has named it.
-    pub(super) prompt: Option<u64>,
-}
+impl Gateway {
+    pub(in crate::socketio) fn has_owner(&self, room: RoomId) -> bool {
+        self.cluster
+            .read(|machine, _| machine.room(room).is_some_and(|it| machine.has_owner(it.setup)))
+            .value
+    }
 
-impl Choice {
-    /// Returns the input to propose at this feature level.
-    pub(super) fn resolve(self, replica: &Replica, level: u32) -> Result<Input, AckError> {
-        let Self { seat, selection, prompt } = self;
-        let (battle, progress) = (replica.battle(), replica.progress());
-        let select = |selection: Selection| Input::Select(seat, selection.to_log().into());
-        let error = |details| AckError::new(Event::SubmitPlayerSelection.error_code(), details);
-        let can_surrender = level >= PRESENCE_LEVEL && progress.result.is_none();
-        if can_surrender && battle.is_surrender(seat, &selection) {
-            return Ok(Input::Surrender(seat));
+    /// Forwards a choice, and waits for its ack. A surrender is no step, so this node proposes it.
+    pub(super) async fn forward_choice(&self, mut req: EventRequest, room: RoomId, choice: Choice) {
+        let forwarded = ForwardedChoice::new(
+            &self.cluster,
+            room,
+            &choice,
+            (req.socket.session.clone(), req.key.clone()),
+        );
+        let Choice { seat, selection, .. } = choice;
+        if req.payload()["type"] == "surrender" {
+            let gives_up = self.query_replica(room, worker_deadline(), move |replica| {
+                replica.is_some_and(|it| it.is_surrender(seat, &selection))
+            });
+            match req.await_replica(gives_up).await {
+                Ok(true) => return self.propose_input(req, room, Input::Surrender(seat)).await,
+                Ok(false) => {}
+                Err(WorkerBusy) => return unavailable(req.responder),
+            }
         }
-        if let Some(checked) = forms::check_optional(battle, seat, &selection, level) {
-            return checked.map(select);
-        }
-        if prompt.is_some_and(|prompt| prompt < u64::from(replica.prompt(seat))) {
-            return Err(error(TOO_LATE));
-        }
-        if let Some(checked) = forms::check(battle, seat, &selection, level) {
-            return checked.map(|()| select(selection));
-        }
-        // Replacing an earlier choice is an optional input, which the replica may decline.
-        let resolved = match progress.pending.contains(&seat) || replica.admits_optional(seat) {
-            true => battle.resolve(seat, selection),
-            false => Err(ChoiceResult::NotLegal),
+        let EventRequest { responder, deadline, acked, .. } = req;
+        let (span, on_outcome, delivered) = (
+            responder.span().start_proposal(forwarded.id),
+            self.ack_with_result(),
+            self.delivered.clone(),
+        );
+        let on_verdict = move |verdict| {
+            let outcome = match verdict {
+                Verdict::Refused(result) => return ack_input(responder, &result),
+                Verdict::Committed(number) => Ok(Reply::Numbered(Numbered { room, number })),
+                Verdict::Rejected(rejection) => Err(rejection),
+                Verdict::Unknown => {
+                    span.end(&Err(ProposeError::Unknown));
+                    return unavailable(responder);
+                }
+            };
+            // The dispatcher reports a commit while it delivers the next entry.
+            let index = *delivered.borrow() + 1;
+            span.end(&Ok(CommandOutcome { index, outcome: outcome.clone() }));
+            on_outcome(responder, outcome.map_err(ProposalFailure::Rejected));
         };
-        resolved.map(select).map_err(|result| error(choice_error_details(result)))
+        self.host.choose(room, forwarded, deadline, Box::new(on_verdict)).await;
+        let _ = timeout(ACK_TIMEOUT, acked).await;
     }
 }

@@ -1,0 +1,112 @@
+//! Replays a sample of ended battles on another node than their owner. Rules that keep data outside their state, or whose
+//! checkpoints lose some, would otherwise be noticed only at a failover.
+
+use std::collections::HashMap;
+use std::sync::mpsc::Sender;
+use std::sync::{Arc, OnceLock};
+
+use parking_lot::Mutex;
+use serverv2_machine::limits::PACKS_PER_NODE_MAX;
+use serverv2_machine::{Machine, NodeId, PackRef, RoomId};
+use serverv2_raft::Cluster;
+use serverv2_rules::fingerprint::of_text;
+use tokio::sync::Semaphore;
+use tracing::error;
+
+use super::rebuild::{RebuildError, Source};
+use crate::engines::Engines;
+use crate::host::background::{Job, start_thread};
+use crate::host::repair::{ReplicaErrorCounts, count};
+
+/// Number of battles of each version that are all audited, counted from the start of this process.
+const FIRST_BATTLES: u32 = 20;
+
+/// One in this many later battles is audited.
+const SAMPLE_DIVISOR: u64 = 50;
+
+/// Maximum number of waiting audits. Further ones are skipped.
+const WAITING_MAX: usize = 8;
+
+pub(in crate::host) struct Auditor {
+    cluster: Cluster,
+    engines: Engines,
+    errors: Arc<ReplicaErrorCounts>,
+    ended: Mutex<HashMap<PackRef, u32>>,
+    waiting: Arc<Semaphore>,
+    thread: OnceLock<Sender<Job>>,
+}
+
+/// Returns a battle's pack and the node that would audit it, if a replay has anything to compare.
+fn auditor_of(machine: &Machine, id: RoomId, draw: u64) -> Option<(PackRef, NodeId)> {
+    let room = machine.room(id).filter(|it| machine.has_owner(it.setup))?;
+    room.inputs.iter().find_map(|it| it.owned_step()?.fingerprint.events)?;
+    let others: Vec<_> =
+        machine.nodes().filter(|it| it.live && it.id != room.coordinator).collect();
+    let other = draw.checked_rem(others.len() as u64).map(|at| others[at as usize].id);
+    Some((room.setup.pack.clone(), other.unwrap_or(room.coordinator)))
+}
+
+impl Auditor {
+    pub(in crate::host) fn new(
+        cluster: &Cluster,
+        engines: &Engines,
+        errors: Arc<ReplicaErrorCounts>,
+    ) -> Self {
+        let (ended, thread) = Default::default();
+        Self {
+            cluster: cluster.clone(),
+            engines: engines.clone(),
+            errors,
+            ended,
+            waiting: Arc::new(Semaphore::new(WAITING_MAX)),
+            thread,
+        }
+    }
+
+    /// Audits a battle that has just ended with a result, if it is in this node's sample.
+    pub(in crate::host) fn battle_ended(&self, id: RoomId) {
+        let draw = of_text(id.as_str());
+        let Some((pack, auditor)) =
+            self.cluster.read(|machine, _| auditor_of(machine, id, draw / SAMPLE_DIVISOR)).value
+        else {
+            return;
+        };
+        let is_sampled =
+            self.count_battle(pack) <= FIRST_BATTLES || draw.is_multiple_of(SAMPLE_DIVISOR);
+        if !is_sampled || auditor != self.cluster.node() {
+            return;
+        }
+        let Ok(permit) = self.waiting.clone().try_acquire_owned() else { return };
+        let (cluster, engines, errors) =
+            (self.cluster.clone(), self.engines.clone(), self.errors.clone());
+        let jobs = self.thread.get_or_init(|| start_thread("audits")).clone();
+        // The room is removed in a few seconds, and its checkpoint may be on disk.
+        tokio::task::spawn_blocking(move || {
+            let Some(source) = Source::read(&cluster, id, u32::MAX) else { return };
+            _ = jobs.send(Box::new(move || {
+                audit(&source, &engines, &errors);
+                drop(permit);
+            }));
+        });
+    }
+
+    fn count_battle(&self, pack: PackRef) -> u32 {
+        let mut ended = self.ended.lock();
+        if ended.len() >= PACKS_PER_NODE_MAX && !ended.contains_key(&pack) {
+            ended.clear();
+        }
+        let count = ended.entry(pack).or_default();
+        *count = count.saturating_add(1);
+        *count
+    }
+}
+
+fn audit(source: &Source, engines: &Engines, errors: &ReplicaErrorCounts) {
+    for checkpoint in [None].into_iter().chain(source.checkpoint.as_ref().map(Some)) {
+        if let Err(RebuildError::Diverged(replica)) = source.replay(engines, checkpoint) {
+            let from = if checkpoint.is_some() { "its checkpoint" } else { "its start" };
+            error!(room.id = %source.room, pack = %source.setup.pack, from, fault = replica.error(), "a replay of an ended battle differs from what its players saw");
+            return count(&errors.differed);
+        }
+    }
+}

@@ -1,0 +1,284 @@
+//! The messages that nodes relay about battles with an owner. Any of them can be lost or repeated.
+
+use std::collections::{BTreeMap, HashMap};
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use parking_lot::Mutex;
+use serde::de::DeserializeOwned;
+use serde::{Deserialize, Serialize};
+use serverv2_machine::{Checkpoint, NodeId, RequestId, RoomId};
+use serverv2_raft::{Cluster, RELAY_BYTES_MAX};
+use tokio::sync::{Notify, oneshot};
+use tokio::time::{sleep, timeout};
+use tracing::debug;
+
+use super::forward::{ForwardedChoice, PendingChoices, Verdict};
+use super::transcripts::Transcripts;
+use crate::engine::Viewer;
+use crate::host::mailbox::Mailboxes;
+use crate::owned::{CurrentViews, Transcript, TranscriptKey};
+use crate::replica::Replica;
+
+/// Time for which a node waits for a transcript or a copy. It then runs the rules itself.
+pub(super) const OWNER_TIMEOUT: Duration = Duration::from_secs(2);
+
+/// Time for which a request for the spectators' view holds.
+pub(super) const SPECTATOR_LEASE: Duration = Duration::from_secs(15);
+
+/// Time before the first request for a missing transcript, which is usually under way. It doubles after each request.
+const FETCH_DELAY: Duration = Duration::from_millis(20);
+
+/// Interval between checks of the replicated state while waiting for a change that may have no effect on this node.
+const POLL_INTERVAL: Duration = Duration::from_millis(500);
+
+/// A message about one room, in peer protocol 4. Append-only.
+#[derive(Serialize, Deserialize)]
+pub(super) enum Message {
+    /// To the owner.
+    Choice(ForwardedChoice),
+    /// To the player's node, unless it finds the choice in the Raft log.
+    Verdict(RequestId, Verdict),
+    /// The transcript follows.
+    Transcript(TranscriptKey),
+    /// Asks for a transcript again.
+    Fetch(TranscriptKey),
+    /// Asks for the transcripts of the next [`SPECTATOR_LEASE`], with the spectators' view.
+    Spectate,
+    /// Asks the owner for the battle as it is now.
+    Describe { id: RequestId, needs_copy: bool },
+    /// The answer, if the owner has a replica.
+    Description(RequestId, Option<Description>),
+}
+
+/// A battle as its owner has it.
+#[derive(Serialize, Deserialize)]
+pub(in crate::host) struct Description {
+    /// The replica without the rules' state, if it was requested and the battle is running.
+    pub(super) copy: Option<Checkpoint>,
+    pub(in crate::host) views: CurrentViews,
+}
+
+fn encode(value: &impl Serialize) -> Arc<[u8]> {
+    bincode::serde::encode_to_vec(value, bincode::config::standard()).unwrap_or_default().into()
+}
+
+fn decode<T: DeserializeOwned>(bytes: &[u8]) -> Option<T> {
+    let config = bincode::config::standard().with_limit::<{ 4 * RELAY_BYTES_MAX }>();
+    let decoded = bincode::serde::decode_from_slice(bytes, config);
+    decoded
+        .inspect_err(|error| debug!(%error, "cannot decode a relayed message"))
+        .ok()
+        .map(|(value, _)| value)
+}
+
+/// This node's end of the relay.
+pub(in crate::host) struct Exchange {
+    pub(in crate::host) cluster: Cluster,
+    mailboxes: Mailboxes,
+    pub(super) choices: PendingChoices,
+    pub(super) transcripts: Mutex<Transcripts>,
+    transcript_arrived: Notify,
+    pub(in crate::host) owner_changed: Notify,
+    /// The end of each lease. Every node has a limit on the battles that it shows to spectators.
+    spectators: Mutex<BTreeMap<(RoomId, NodeId), Instant>>,
+    descriptions: Mutex<HashMap<RequestId, oneshot::Sender<Option<Description>>>>,
+}
+
+impl Exchange {
+    pub(in crate::host) fn start(cluster: &Cluster, mailboxes: Mailboxes) -> Arc<Self> {
+        let (choices, transcripts, transcript_arrived, owner_changed, spectators, descriptions) =
+            Default::default();
+        let exchange = Arc::new(Self {
+            cluster: cluster.clone(),
+            mailboxes,
+            choices,
+            transcripts,
+            transcript_arrived,
+            owner_changed,
+            spectators,
+            descriptions,
+        });
+        let weak = Arc::downgrade(&exchange);
+        cluster.listen_to_relay(Box::new(move |from, bytes| {
+            weak.upgrade().iter().for_each(|exchange| exchange.receive(from, bytes));
+        }));
+        exchange
+    }
+
+    pub(super) fn send(&self, to: NodeId, room: RoomId, message: &Message) {
+        self.cluster.relay(to, encode(&(room, message)));
+    }
+
+    fn receive(self: &Arc<Self>, from: NodeId, bytes: &Arc<[u8]>) {
+        let Some((room, message)) = decode::<(RoomId, Message)>(bytes) else { return };
+        match message {
+            Message::Choice(choice) => {
+                _ = self.mailboxes.of(room).write(room, |work| work.add_choice(choice))
+            }
+            Message::Verdict(id, verdict) => self.choices.answer(id, verdict),
+            Message::Transcript(key) => {
+                self.transcripts.lock().insert((room, key), bytes.clone(), Instant::now());
+                self.transcript_arrived.notify_waiters();
+            }
+            Message::Fetch(key) => {
+                let found = self.transcripts.lock().get((room, key));
+                found.into_iter().for_each(|message| self.cluster.relay(from, message));
+            }
+            Message::Spectate => {
+                let (mut leases, now) = (self.spectators.lock(), Instant::now());
+                if leases.insert((room, from), now + SPECTATOR_LEASE).is_none() {
+                    leases.retain(|_, until| *until > now);
+                }
+            }
+            Message::Describe { id, needs_copy } => {
+                let exchange = self.clone();
+                let query = move |replica: Option<&mut Replica>| {
+                    let description = replica.and_then(|it| exchange.description(it, needs_copy));
+                    exchange.send(from, room, &Message::Description(id, description));
+                };
+                // A rejected query is dropped here, after the mailbox lock is released.
+                let _rejected =
+                    self.mailboxes.of(room).write(room, |work| work.add_query(Box::new(query)));
+            }
+            Message::Description(id, description) => {
+                if let Some(waiter) = self.descriptions.lock().remove(&id) {
+                    _ = waiter.send(description);
+                }
+            }
+        }
+    }
+
+    fn description(&self, replica: &Replica, needs_copy: bool) -> Option<Description> {
+        let spectator = self.spectator_nodes(replica.room()).first().map(|_| Viewer::Spectator);
+        let views = replica.battle().owned()?.current_views(spectator.as_slice());
+        let is_complete = replica.is_sound() && replica.has_rules() && replica.trouble().is_none();
+        is_complete
+            .then(|| Description { copy: needs_copy.then(|| replica.copy()).flatten(), views })
+    }
+
+    fn spectator_nodes(&self, room: RoomId) -> Vec<NodeId> {
+        let leases = self.spectators.lock();
+        let of_room = leases.range((room, NodeId(0))..=(room, NodeId(u64::MAX)));
+        of_room.filter(|(_, until)| **until > Instant::now()).map(|((_, node), _)| *node).collect()
+    }
+
+    /// Returns the viewers whose views the owner computes besides those of the seats.
+    pub(super) fn viewers(&self, replica: &Replica) -> Vec<Viewer> {
+        let mut viewers = replica.viewers();
+        viewers.extend(self.spectator_nodes(replica.room()).first().map(|_| Viewer::Spectator));
+        viewers
+    }
+
+    /// Sends a transcript to the nodes with a player or spectator, and keeps it for those that miss it. `player_nodes` get
+    /// it too, and are replaced by the current ones.
+    pub(super) fn publish(
+        &self,
+        room: RoomId,
+        (key, transcript): (TranscriptKey, &Transcript),
+        player_nodes: &mut Vec<NodeId>,
+    ) {
+        let mut nodes = self.spectator_nodes(room);
+        if self.cluster.has_peers() {
+            nodes.append(player_nodes);
+            self.cluster.read(|machine, _| {
+                let seats = machine.room(room).into_iter().flat_map(|it| it.seats);
+                player_nodes
+                    .extend(seats.filter_map(|seat| Some(machine.session(seat.session)?.node)));
+            });
+            nodes.extend(player_nodes.iter().chain([&self.cluster.node()]));
+        }
+        nodes.sort();
+        nodes.dedup();
+        if !nodes.is_empty() {
+            let message = encode(&(room, Message::Transcript(key), transcript));
+            nodes.into_iter().for_each(|node| self.cluster.relay(node, message.clone()));
+        }
+    }
+
+    pub(super) fn transcript(&self, room: RoomId, key: TranscriptKey) -> Option<Transcript> {
+        let message = self.transcripts.lock().get((room, key))?;
+        decode::<(RoomId, Message, Transcript)>(&message).map(|(_, _, transcript)| transcript)
+    }
+
+    /// Asks the owner for a transcript until it arrives. Returns `false` after [`OWNER_TIMEOUT`].
+    pub(super) async fn fetch(&self, owner: NodeId, room: RoomId, key: TranscriptKey) -> bool {
+        let arrival = async {
+            loop {
+                let arrived = self.transcript_arrived.notified();
+                if self.transcripts.lock().get((room, key)).is_some() {
+                    return;
+                }
+                arrived.await;
+            }
+        };
+        let requests = async {
+            for delay in std::iter::successors(Some(FETCH_DELAY), |it| Some(*it * 2)) {
+                sleep(delay).await;
+                self.send(owner, room, &Message::Fetch(key));
+            }
+        };
+        tokio::select! {
+            () = arrival => true,
+            _ = timeout(OWNER_TIMEOUT, requests) => false,
+        }
+    }
+
+    /// Asks the owner for the battle as it is now. Returns `None` if it has no replica, or after [`OWNER_TIMEOUT`].
+    pub(in crate::host) async fn describe(
+        &self,
+        room: RoomId,
+        needs_copy: bool,
+    ) -> Option<Description> {
+        let (owner, id, (waiter, answer)) =
+            (self.owner_of(room)?, self.cluster.unique_id(), oneshot::channel());
+        {
+            let mut waiters = self.descriptions.lock();
+            waiters.retain(|_, waiter| !waiter.is_closed());
+            waiters.insert(id, waiter);
+        }
+        self.send(owner, room, &Message::Describe { id, needs_copy });
+        let answer = async {
+            let description = answer.await.ok()??;
+            // A node shows nothing that it has not applied.
+            let after = description.copy.as_ref().map_or(0, |it| it.after);
+            while self.cluster.read(|machine, _| Some(machine.room(room)?.last_number())).value?
+                < after
+            {
+                sleep(FETCH_DELAY / 4).await;
+            }
+            Some(description)
+        };
+        timeout(OWNER_TIMEOUT, answer).await.ok()?
+    }
+
+    /// Returns the owner of a battle, which may have ended.
+    pub(in crate::host) fn owner_of(&self, room: RoomId) -> Option<NodeId> {
+        let read = self.cluster.read(|machine, _| {
+            machine.room(room).filter(|it| machine.has_owner(it.setup)).map(|it| it.coordinator)
+        });
+        read.value
+    }
+
+    /// Awaits `work`, unless the battle gets another owner or is removed first.
+    pub(super) async fn while_owned_by<T>(
+        &self,
+        (room, owner): (RoomId, NodeId),
+        work: impl Future<Output = T>,
+    ) -> Option<T> {
+        let moved = async {
+            loop {
+                let changed = self.owner_changed.notified();
+                if self.owner_of(room) != Some(owner) {
+                    return;
+                }
+                _ = timeout(POLL_INTERVAL, changed).await;
+            }
+        };
+        tokio::select! {
+            biased;
+            done = work => Some(done),
+            () = moved => None,
+        }
+    }
+}

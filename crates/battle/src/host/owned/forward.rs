@@ -1,0 +1,177 @@
+//! Forwards a player's choice to the battle's owner, and repeats it until it is committed or refused.
+
+use std::collections::HashMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use parking_lot::Mutex;
+use serde::{Deserialize, Serialize};
+use serverv2_machine::{
+    LogTime, Machine, Rejection, Reply, RequestId, RoomId, ScopedKey, Seat, SessionKey,
+};
+use serverv2_raft::{Cluster, QUORUM_SILENCE_MAX};
+use tokio::sync::oneshot;
+use tokio::time::{Instant, timeout_at};
+
+use super::exchange::{Exchange, Message};
+use crate::replica::{Choice, InputResult};
+
+/// Time after which a choice is sent again, and the interval from then on.
+const FIRST_RESEND: Duration = Duration::from_millis(300);
+const RESEND_INTERVAL: Duration = Duration::from_secs(1);
+
+/// Longest wait for a busy owner. Clients wait 10 s for an ack.
+pub(super) const BUSY_WAIT_MAX: Duration = Duration::from_secs(9);
+
+/// Longest wait for a battle that is suspended, and whose clocks therefore stand still.
+const SUSPENDED_WAIT_MAX: Duration = Duration::from_secs(120);
+
+/// A choice on its way to the owner.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct ForwardedChoice {
+    /// The step is stored with this id, so a repeated choice runs once.
+    pub id: RequestId,
+    pub(super) session: SessionKey,
+    pub(super) key: Option<ScopedKey>,
+    pub(super) seat: Seat,
+    pub(super) text: Arc<str>,
+    /// The prompt that the client has named, or else the one that was open when the choice arrived.
+    pub(super) prompt: u64,
+    /// Number of the battle's last input when the choice arrived.
+    pub(super) after: u32,
+    pub(super) received: LogTime,
+}
+
+/// What has become of a choice.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub enum Verdict {
+    /// It is the input with this number.
+    Committed(u32),
+    /// The owner has refused it.
+    Refused(InputResult),
+    /// The state machine has rejected it.
+    Rejected(Rejection),
+    /// It may still be committed.
+    Unknown,
+}
+
+impl ForwardedChoice {
+    /// Describes a choice that has just arrived. `key` is the client's request id.
+    pub fn new(
+        cluster: &Cluster,
+        room: RoomId,
+        choice: &Choice,
+        (session, key): (SessionKey, Option<ScopedKey>),
+    ) -> Self {
+        let after =
+            cluster.read(|machine, _| machine.room(room).map_or(0, |it| it.last_number())).value;
+        Self {
+            id: cluster.unique_id(),
+            session,
+            key,
+            seat: choice.seat,
+            text: choice.selection.to_log().into(),
+            prompt: choice.prompt.unwrap_or_else(|| after.into()),
+            after,
+            received: cluster.log_time(),
+        }
+    }
+
+    /// Returns the verdict that follows from the replicated state.
+    pub(super) fn known_verdict(&self, machine: &Machine, room: RoomId) -> Option<Verdict> {
+        match self.key.as_ref().and_then(|key| machine.cached_reply_for_key(key)) {
+            Some(Reply::Numbered(input)) if input.room == room => {
+                return Some(Verdict::Committed(input.number));
+            }
+            Some(_) => return Some(Verdict::Rejected(Rejection::KeyReused)),
+            None => {}
+        }
+        let Some(room) = machine.room(room) else {
+            return Some(Verdict::Rejected(Rejection::RoomUnknown));
+        };
+        let mut since = room.inputs.iter().skip(self.after as usize);
+        match since.find(|it| it.owned_step().is_some_and(|step| step.origin == Some(self.id))) {
+            Some(input) => Some(Verdict::Committed(input.number)),
+            None if room.seats.get(self.seat).is_none() => {
+                Some(Verdict::Rejected(Rejection::NotSeated))
+            }
+            None => (!room.is_live()).then_some(Verdict::Rejected(Rejection::BattleOver)),
+        }
+    }
+}
+
+/// Called once with a choice's verdict. It must not block.
+type OnVerdict = Box<dyn FnOnce(Verdict) + Send>;
+
+struct PendingChoice {
+    on_verdict: OnVerdict,
+    /// Wakes the task that waits, and hands it the callback if that has yet to be called.
+    waiter: oneshot::Sender<(OnVerdict, Verdict)>,
+}
+
+/// The choices that this node waits for: at most one for each socket and bot.
+#[derive(Default)]
+pub(super) struct PendingChoices(Mutex<HashMap<RequestId, PendingChoice>>);
+
+impl PendingChoices {
+    /// Passes the owner's verdict to the task that waits for it.
+    pub(super) fn answer(&self, id: RequestId, verdict: Verdict) {
+        let pending = self.0.lock().remove(&id);
+        pending.into_iter().for_each(|it| _ = it.waiter.send((it.on_verdict, verdict.clone())));
+    }
+}
+
+impl Exchange {
+    /// Calls a choice's callback on this thread, unless it has been called.
+    pub(in crate::host) fn conclude(&self, id: RequestId, verdict: Verdict) {
+        let pending = self.choices.0.lock().remove(&id);
+        if let Some(pending) = pending {
+            (pending.on_verdict)(verdict);
+        }
+    }
+
+    /// See [`BattleHost::choose`](crate::host::BattleHost::choose).
+    pub(in crate::host) async fn forward(
+        &self,
+        room: RoomId,
+        choice: ForwardedChoice,
+        deadline: Instant,
+        on_verdict: OnVerdict,
+    ) {
+        let ((waiter, mut answer), began) = (oneshot::channel(), Instant::now());
+        self.choices.0.lock().insert(choice.id, PendingChoice { on_verdict, waiter });
+        let (message, mut interval, mut busy_until) =
+            (Message::Choice(choice.clone()), FIRST_RESEND, began + BUSY_WAIT_MAX);
+        while let Some(owner) = self.owner_of(room) {
+            self.send(owner, room, &message);
+            let resend_at = Instant::now() + interval;
+            let until = if Instant::now() < deadline { resend_at.min(deadline) } else { resend_at };
+            interval =
+                match self.while_owned_by((room, owner), timeout_at(until, &mut answer)).await {
+                    Some(Ok(Ok((on_verdict, verdict)))) => return on_verdict(verdict),
+                    Some(Ok(Err(_))) => return,
+                    Some(Err(_)) => RESEND_INTERVAL,
+                    None => FIRST_RESEND,
+                };
+            let read = self.cluster.read(|machine, _| {
+                (
+                    choice.known_verdict(machine, room),
+                    machine.room(room).is_some_and(|it| it.is_suspended()),
+                )
+            });
+            let ((verdict, is_suspended), now) = (read.value, Instant::now());
+            if is_suspended {
+                busy_until = (now + BUSY_WAIT_MAX).min(began + SUSPENDED_WAIT_MAX);
+            }
+            let has_quorum = self.cluster.staleness().is_some_and(|it| it < QUORUM_SILENCE_MAX);
+            if verdict.is_some() || now >= if has_quorum { busy_until } else { deadline } {
+                break;
+            }
+        }
+        let known = self.cluster.read(|machine, _| choice.known_verdict(machine, room)).value;
+        self.conclude(choice.id, known.unwrap_or(Verdict::Unknown));
+        if let Ok((on_verdict, verdict)) = answer.await {
+            on_verdict(verdict);
+        }
+    }
+}

@@ -1,0 +1,230 @@
+//! The owner runs one step of a battle at a time, and proposes it.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use serverv2_base::system::random::wall_ms;
+use serverv2_machine::{
+    CommitStep, Input, Machine, OWNER_LEVEL, Reply, RoomId, TickBattle, WallTime,
+};
+use serverv2_raft::ProposeError;
+use tracing::debug;
+
+use super::exchange::{Exchange, Message};
+use super::forward::{BUSY_WAIT_MAX, ForwardedChoice, Verdict};
+use crate::engine::{CallContext, ChoiceResult, Selection};
+use crate::host::mailbox::Mailbox;
+use crate::host::room::HostedRoom;
+use crate::host::work::{QUERIES_MAX, RoomWork};
+use crate::host::worker::Worker;
+use crate::owned::{Intent, NoStep, PreparedStep, TranscriptKey};
+use crate::replica::{Choice, InputResult};
+
+/// Delay before a step whose outcome is unknown is proposed again.
+const RETRY_DELAY: Duration = Duration::from_millis(50);
+
+/// A prepared step that will never be committed.
+pub(in crate::host) struct Uncommitted {
+    key: TranscriptKey,
+    /// Its choice, if that has to run again on the battle's new state.
+    choice: Option<ForwardedChoice>,
+}
+
+impl HostedRoom {
+    /// Takes the choices of a work item, and undoes a step that has not been committed.
+    pub(in crate::host) fn take_requests(&mut self, work: &mut RoomWork) {
+        for Uncommitted { key, choice } in work.uncommitted.drain(..) {
+            if self.replica.prepared() == Some(key) {
+                self.replica.discard();
+            }
+            choice.into_iter().for_each(|choice| self.owned.choices.push_front(choice));
+        }
+        for choice in work.choices.drain(..) {
+            let queue = &mut self.owned.choices;
+            if queue.len() < QUERIES_MAX && queue.iter().all(|it| it.id != choice.id) {
+                queue.push_back(choice);
+            }
+        }
+    }
+}
+
+impl Worker {
+    /// On the owner, runs the next choice that waits, or else the step that `is_due`.
+    pub(in crate::host) fn take_step(&mut self, id: RoomId, is_due: bool) {
+        let has_work =
+            |room: &HostedRoom| room.has_owner && (is_due || !room.owned.choices.is_empty());
+        if !self.rooms.get(&id).is_some_and(has_work) {
+            return;
+        }
+        let Some(mut room) = self.rooms.remove(&id) else { return };
+        if room.coordinator != self.cluster.node() {
+            // The sender may have learnt first that this node is the new owner.
+            let now = self.cluster.log_time();
+            room.owned
+                .choices
+                .retain(|it| Duration::from_millis(now.ms_since(it.received)) < BUSY_WAIT_MAX);
+        } else if self.can_step(&mut room) {
+            // A poll saves no battle whose steps follow each other without a gap.
+            room.checkpoint(id).into_iter().for_each(|command| self.propose(command));
+            while self.can_step(&mut room)
+                && let Some(choice) =
+                    room.owned.choices.pop_front_if(|it| it.after <= room.replica.last_input())
+            {
+                self.run_choice(&mut room, choice);
+            }
+            if is_due && !room.is_busy() && self.can_step(&mut room) {
+                self.run_due(&mut room);
+            }
+        }
+        self.rooms.insert(id, room);
+    }
+
+    /// Whether a step would start from the battle's committed state.
+    fn can_step(&self, room: &mut HostedRoom) -> bool {
+        room.assess(self.cluster.node());
+        let (replica, is_over) =
+            (&room.replica, room.ended || room.replica.is_over() || room.replica.error().is_some());
+        !room.is_interrupted()
+            && !replica.is_broken()
+            && replica.prepared().is_none()
+            && (is_over || !replica.is_suspended())
+            && self.last_number(replica.room()).is_none_or(|last| last == replica.last_input())
+    }
+
+    fn run_choice(&self, room: &mut HostedRoom, choice: ForwardedChoice) {
+        let (id, ForwardedChoice { seat, received, .. }) = (room.replica.room(), &choice);
+        let answer =
+            |verdict| self.exchange.send(choice.id.node, id, &Message::Verdict(choice.id, verdict));
+        let refused = || {
+            room.owned.refused[*seat]
+                .clone()
+                .filter(|(id, _)| *id == choice.id)
+                .map(|(_, verdict)| verdict)
+        };
+        if let Some(verdict) =
+            self.cluster.read(|machine, _| choice.known_verdict(machine, id)).value.or_else(refused)
+        {
+            return answer(verdict);
+        }
+        let sent = Choice {
+            seat: *seat,
+            selection: Selection::Own(choice.text.clone()),
+            prompt: Some(choice.prompt),
+        };
+        let refusal = match room.replica.resolve(sent, OWNER_LEVEL) {
+            Ok(Input::Select(seat, text)) => {
+                match self.prepare(room, Intent::Choice(seat, text, *received)) {
+                    Ok(step) => return self.propose_step(room, step, Some(choice)),
+                    Err(NoStep::Refused(reason)) => InputResult::Refused(reason.into()),
+                    Err(NoStep::NotDue | NoStep::Trouble) => {
+                        InputResult::Choice(ChoiceResult::NotLegal)
+                    }
+                }
+            }
+            // The player's node proposes a surrender. There, this was a listed choice, which has expired since.
+            Ok(_) => InputResult::Choice(ChoiceResult::NotLegal),
+            Err(refusal) => refusal,
+        };
+        if room.replica.trouble().is_some() {
+            return room.owned.choices.push_front(choice);
+        }
+        room.owned.refused[*seat] = Some((choice.id, Verdict::Refused(refusal.clone())));
+        answer(Verdict::Refused(refusal));
+    }
+
+    fn run_due(&self, room: &mut HostedRoom) {
+        if room.ended
+            || room.replica.progress().wake_at.is_none_or(|at| at > self.cluster.log_time())
+        {
+            room.proposed = None;
+            return;
+        }
+        match self.prepare(room, Intent::Due) {
+            Ok(step) => self.propose_step(room, step, None),
+            Err(NoStep::NotDue) => self.propose(
+                TickBattle { room: room.replica.room(), after: room.replica.last_input() }.into(),
+            ),
+            Err(_) => room.assess(self.cluster.node()),
+        }
+    }
+
+    fn prepare(&self, room: &mut HostedRoom, intent: Intent) -> Result<PreparedStep, NoStep> {
+        let call = CallContext {
+            now: self.cluster.log_time(),
+            wall: WallTime(wall_ms()),
+            input: room.replica.last_input() + 1,
+        };
+        let viewers = self.exchange.viewers(&room.replica);
+        room.replica.owned_mut().ok_or(NoStep::NotDue)?.prepare(intent, call, &viewers)
+    }
+
+    fn propose_step(
+        &self,
+        room: &mut HostedRoom,
+        prepared: PreparedStep,
+        choice: Option<ForwardedChoice>,
+    ) {
+        let PreparedStep { input, mut step, transcript } = prepared;
+        let (id, key) = (room.replica.room(), TranscriptKey::of_step(&step));
+        self.exchange.publish(id, (key, &transcript), &mut room.owned.player_nodes);
+        step.origin = choice.as_ref().map(|it| it.id);
+        let session = choice.as_ref().map(|it| it.session.clone());
+        let command =
+            CommitStep { session, room: id, after: room.replica.last_input(), input, step };
+        self.runtime.spawn(commit(
+            self.exchange.clone(),
+            self.mailbox.clone(),
+            command,
+            Uncommitted { key, choice },
+        ));
+    }
+}
+
+/// Proposes a step until its outcome is known. The worker gets it as an input, or else gets `uncommitted`.
+async fn commit(
+    exchange: Arc<Exchange>,
+    mailbox: Arc<Mailbox>,
+    command: CommitStep,
+    mut uncommitted: Uncommitted,
+) {
+    let (cluster, room) = (&exchange.cluster, command.room);
+    let (request, key) =
+        (cluster.next_request(), uncommitted.choice.as_ref().and_then(|it| it.key.clone()));
+    let _hold = cluster.hold(request);
+    let outcome = loop {
+        match cluster.submit(request, command.clone().into(), key.clone()).await {
+            Ok(committed) => break committed.outcome,
+            Err(ProposeError::Rejected(rejection)) => break Err(rejection),
+            Err(ProposeError::Stopped) => return,
+            Err(error) => debug!(room.id = %room, %error, "failed to commit a step; will retry"),
+        }
+        tokio::time::sleep(RETRY_DELAY).await;
+    };
+    let is_stored = |machine: &Machine, number: u32| {
+        let input =
+            machine.room(room).and_then(|it| it.inputs.get(number.checked_sub(1)? as usize));
+        input.and_then(|it| it.owned_step()) == Some(&command.step)
+    };
+    match outcome {
+        Ok(Reply::Numbered(it))
+            if cluster.read(|machine, _| is_stored(machine, it.number)).value =>
+        {
+            return;
+        }
+        // The reply is that of an earlier attempt by the client, or a restore has replaced the timeout.
+        Ok(_) => {}
+        Err(rejection) if rejection.is_stale() => {}
+        // The player's node sends the choice again, to whichever node then owns the battle.
+        Err(rejection) if rejection.concerns_node() => uncommitted.choice = None,
+        Err(rejection) => {
+            if let Some(choice) = uncommitted.choice.take() {
+                exchange.send(
+                    choice.id.node,
+                    room,
+                    &Message::Verdict(choice.id, Verdict::Rejected(rejection)),
+                );
+            }
+        }
+    }
+    mailbox.write(room, |work| work.uncommitted.push(uncommitted));
+}

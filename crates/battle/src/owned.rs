@@ -1,0 +1,170 @@
+//! The interface to a battle with an *owner*: the one node that runs its scripted rules.
+//!
+//! The owner *prepares* a step: it calls the rules, and changes nothing else until the step is committed. The rules'
+//! replies are the step's [`Transcript`]. Replicas on other nodes read it instead of calling the rules, and keep only the
+//! clocks, the offered choices and the views.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use serde::{Deserialize, Serialize};
+use serde_json::value::RawValue;
+use serverv2_machine::{Blob, Input, LogTime, NumberedInput, OwnedStep, Seat};
+use serverv2_rules::RulesError;
+use serverv2_rules::fingerprint::{chain, of_bytes};
+
+use crate::engine::{CallContext, Viewer};
+
+/// What the rules have replied for one input.
+#[derive(Debug, Default, Serialize, Deserialize)]
+pub struct Transcript {
+    /// Each call's reply as JSON, or its error. A step whose result has the reply has none.
+    pub(crate) replies: Vec<Result<Blob, String>>,
+    /// The views after the input that the last reply lacks.
+    pub(crate) views: ViewTexts,
+    /// Whether the spectators' view was requested.
+    pub(crate) serves_spectators: bool,
+}
+
+/// Views as JSON, by the viewer's name.
+pub(crate) type ViewTexts = BTreeMap<String, String>;
+
+/// Identifies a transcript within its battle.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
+pub enum TranscriptKey {
+    /// A hash of a step. Its transcript is sent before the commit, and only a committed step's is ever looked up.
+    Step(u64),
+    /// The number of an input that ends the battle by a forfeit, for which the rules are called after the commit.
+    Forfeit(u32),
+}
+
+impl TranscriptKey {
+    pub(crate) fn of_step(step: &OwnedStep) -> Self {
+        let parts = step.fingerprint.views.iter().chain([&step.fingerprint.events]);
+        Self::Step(parts.flatten().copied().fold(of_bytes(&step.result.0), chain))
+    }
+}
+
+/// The views of one state of a battle.
+#[derive(Debug, Serialize, Deserialize)]
+pub struct CurrentViews {
+    /// The seed's number and the time of the call that has led to that state.
+    pub(crate) after: (u32, u64),
+    pub(crate) views: ViewTexts,
+}
+
+/// The step to prepare.
+pub enum Intent {
+    /// A player's valid choice, and the time at which their node received it.
+    Choice(Seat, Arc<str>, LogTime),
+    /// The start, the timeout or the call of `leave` that is due.
+    Due,
+}
+
+/// A step that can be proposed. A failure of the rules is such a step too, so that it is the same on every node.
+pub struct PreparedStep {
+    pub(crate) input: Input,
+    pub(crate) step: OwnedStep,
+    pub(crate) transcript: Transcript,
+}
+
+/// The reason why there is no step to propose.
+#[derive(Debug, PartialEq, Eq)]
+pub enum NoStep {
+    /// The choice is refused, with this text for the player.
+    Refused(String),
+    /// Nothing is due that calls the rules.
+    NotDue,
+    /// See [`OwnedBattle::trouble`].
+    Trouble,
+}
+
+/// The reason why this node cannot run a battle's rules now. Unlike a failure of the rules, it is never committed.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum NodeTrouble {
+    /// No rules process has completed the call.
+    #[error("{0}")]
+    NoProcess(String),
+    /// A replay has not led to what the players saw.
+    #[error("{0}")]
+    Diverged(String),
+}
+
+impl NodeTrouble {
+    /// Returns `None` if the error is a failure of the rules.
+    pub(crate) fn of(error: &RulesError) -> Option<Self> {
+        match error {
+            RulesError::RunnerLost(_) => Some(Self::NoProcess(error.to_string())),
+            RulesError::Diverged(_) => Some(Self::Diverged(error.to_string())),
+            RulesError::Thrown { .. } | RulesError::TimedOut(_) => None,
+        }
+    }
+}
+
+/// A battle that has an owner, or gets one when the feature level is raised.
+pub trait OwnedBattle {
+    /// Whether the battle had an owner at its last input.
+    fn has_owner(&self) -> bool;
+
+    /// Whether the clocks wait for the owner.
+    fn is_suspended(&self) -> bool;
+
+    /// Whether this replica can call the rules. One that has followed a transcript may have to be rebuilt for that.
+    fn has_rules(&self) -> bool;
+
+    /// Frees the rules' state, and clears the trouble.
+    fn drop_rules(&mut self);
+
+    /// Replays the battle in another rules process, if its own is gone.
+    fn restart_rules(&mut self);
+
+    /// Returns the first trouble that a call has met.
+    fn trouble(&self) -> Option<&NodeTrouble>;
+
+    /// Runs a step with the views of all seats and of these viewers. No other call is made until it is taken or discarded.
+    fn prepare(
+        &mut self,
+        intent: Intent,
+        call: CallContext,
+        viewers: &[Viewer],
+    ) -> Result<PreparedStep, NoStep>;
+
+    /// Returns the key of the prepared step.
+    fn prepared(&self) -> Option<TranscriptKey>;
+
+    /// Undoes the prepared step.
+    fn discard(&mut self);
+
+    /// Returns the key of the next input's transcript, if that input calls the rules and has not been prepared here.
+    fn transcript_for(&self, input: &NumberedInput) -> Option<TranscriptKey>;
+
+    /// Uses a transcript for the next input. Returns `false` if it cannot be parsed.
+    fn follow(&mut self, transcript: &Transcript) -> bool;
+
+    /// Makes the next input write a transcript, with the views of all seats and of these viewers.
+    fn begin_transcript(&mut self, viewers: &[Viewer]);
+
+    /// Takes the transcript of the last input.
+    fn take_transcript(&mut self) -> Option<Transcript>;
+
+    /// Called before each input.
+    fn begin_input(&mut self, input: &NumberedInput);
+
+    /// Returns the seat for which the last input was a timeout.
+    fn timed_out(&self) -> Option<Seat>;
+
+    /// Compares the current views with those of the last step.
+    fn compare_views(&mut self, last_step: &NumberedInput);
+
+    /// Whether this viewer's current view has been computed.
+    fn has_view(&self, viewer: Viewer) -> bool;
+
+    /// Returns the current views of all seats and of these viewers.
+    fn current_views(&self, viewers: &[Viewer]) -> CurrentViews;
+
+    /// Adds another replica's views, if they are of the current state.
+    fn add_views(&mut self, views: &CurrentViews);
+
+    /// Returns a running battle without its rules' state, for [`Battle::load`](crate::engine::Battle::load).
+    fn copy(&self) -> Option<Box<RawValue>>;
+}
