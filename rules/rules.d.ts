@@ -3,7 +3,7 @@
  *
  * Rules do not deal with sockets, clocks or crashes. They keep their state as plain JSON, list the available choices,
  * and update the state when a player chooses. `Math.random`, `Date` and `crypto` are safe to use: they return the same
- * values on every node.
+ * values when a battle is replayed.
  */
 
 /** A player's index in a battle of two. Seat 0 is the player who queued first. With `TableRules`, a seat is any `number`. */
@@ -182,7 +182,10 @@ export interface Rules<State, Choice, View = State, Messages = Record<string, un
    */
   changes?(state: State, viewer: Viewer<At>, message: Message<Messages>): Change[] | boolean | null | undefined;
 
-  /** Returns the state as plain JSON for a checkpoint, or nothing if it can't be saved now. Must not mutate it. Requires `load`. */
+  /**
+   * Returns the state as plain JSON for a checkpoint, or nothing if it can't be saved now. Must not mutate it. Requires
+   * `load`. A checkpoint with data that JSON loses, such as a `Map` or `Infinity`, is refused.
+   */
   save?(state: State): unknown;
 
   /** Restores the state from the result of `save`. Messages sent while it runs are dropped. */
@@ -219,8 +222,8 @@ export interface Rules<State, Choice, View = State, Messages = Record<string, un
   views?: 'choice' | 'message';
 
   /**
-   * `state`: one node runs each step, and the others get the state after it as JSON, so the rules need not be
-   * deterministic. By default every node runs every choice, and a battle fails if two runs differ.
+   * `state`: the state is stored as JSON after each step, so a failover replays nothing and the rules need not be
+   * deterministic. By default a failover replays the choices, and a battle fails if that comes out differently.
    */
   replicate?: 'choices' | 'state';
 }

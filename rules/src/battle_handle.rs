@@ -235,6 +235,12 @@ impl BattleHandle {
         Ok(())
     }
 
+    /// Notes that the runner already has the state given to [`Self::set_state`], because the last call has
+    /// [restored](crate::ComputedStep::restored) it.
+    pub fn mark_restored(&mut self) {
+        self.is_stale = false;
+    }
+
     /// Begins a step, whose calls [`Self::undo_step`] can take back.
     pub fn begin_step(&mut self) {
         self.history.begin_step();

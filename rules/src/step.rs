@@ -1,11 +1,11 @@
-//! Computes a step of rules that set `replicate: 'state'`. The battle stays as it was until its node gets the result back
-//! from the Raft log, and passes the new state to [`BattleHandle::set_state`].
+//! Computes a step of rules that set `replicate: 'state'`. The battle stays as it was until the new state is passed to
+//! [`BattleHandle::set_state`].
 
 use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
 
 use crate::battle_handle::{BattleHandle, RulesContext};
-use crate::call::{RulesCommand, RulesError};
+use crate::call::{RulesCommand, RulesError, RulesReply, Viewer};
 use crate::form::Forms;
 
 #[derive(Serialize)]
@@ -15,6 +15,7 @@ struct StepRequest<'a> {
     /// The forms that the choice has to match, unless it is listed.
     forms: Option<&'a RawValue>,
     tentative: bool,
+    viewers: &'a [Viewer],
 }
 
 /// The rules' reply to [`BattleHandle::compute`].
@@ -22,6 +23,8 @@ struct StepRequest<'a> {
 pub struct ComputedStep {
     /// The result. `None` if the value is refused.
     pub result: Option<StepResult>,
+    /// The views after the step, without any that has failed. If set, the runner has loaded the result's state.
+    pub restored: Option<RulesReply>,
     /// The reason for the refusal, for the player.
     pub refused: Option<String>,
     /// The console output of the rules.
@@ -41,14 +44,17 @@ pub struct StepResult {
 
 impl BattleHandle {
     /// Computes a step without taking it. With `forms`, the command's choice is a value that the rules may refuse. The
-    /// battle can continue after an error.
+    /// battle can continue after an error. With `viewers`, the same call loads the new state from its JSON, and computes
+    /// their views of it.
     pub fn compute(
         &mut self,
         command: &RulesCommand<'_>,
         forms: Option<&Forms>,
+        viewers: &[Viewer],
         context: &RulesContext<'_>,
     ) -> Result<ComputedStep, RulesError> {
-        let request = StepRequest { command, forms: forms.map(|it| &*it.list), tentative: true };
+        let request =
+            StepRequest { command, forms: forms.map(|it| &*it.list), tentative: true, viewers };
         self.send_tentatively(&request, command.may_load(), context)
     }
 }

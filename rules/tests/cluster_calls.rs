@@ -6,7 +6,7 @@
 mod support;
 
 use serde_json::{Value as Json, json};
-use serverv2_rules::{BattleHandle, RulesCommand, RulesContext, ViewChange, Viewer};
+use serverv2_rules::{BattleHandle, ComputedStep, RulesCommand, RulesContext, ViewChange, Viewer};
 
 use support::{Battle, counting, pool};
 
@@ -147,6 +147,57 @@ fn battle_continues_from_checkpoint() {
     assert!(loaded.messages.is_empty() && loaded.choices[0].len() == 1);
     assert_eq!(loaded.views["0"], json!({"n": 2, "code": 0xd83d}));
     assert!(copy.choose("go").unwrap().end.is_some());
+}
+
+#[test]
+fn checkpoint_is_refused_if_json_loses_some_of_its_data() {
+    let save = |value: &str| {
+        let start = format!("start: (players, tell) => ({{ n: 0, x: {value} }})");
+        started(&format!("{start}, save: (it) => it, load: (it) => it"))
+            .with_context(BattleHandle::save)
+    };
+    for (value, loss) in [
+        ("new Map([[1, 2]])", "a Map at .x,"),
+        ("[1, new (class { seen = new Set() })()]", "a Set at .x[1].seen"),
+        ("{ toJSON: () => [NaN] }", "NaN at .x[0]"),
+        ("-1 / 0", "-Infinity at .x"),
+        ("Array(1)", "undefined at .x[0]"),
+        ("() => 1", "a function at .x"),
+        ("new (class Hand { #cards = [] })()", "an instance of Hand at .x"),
+    ] {
+        let error = save(value).unwrap_err().to_string();
+        assert!(error.contains(&format!("the result of save() has {loss}")), "{error}");
+    }
+    let revivable = "[tell, new Date(), new Uint8Array(1), {}, [], { no: undefined },
+        new (class { n = 1; get = () => this.n })(), Object.assign(new Set(), { toJSON: () => [] })]";
+    assert!(save(revivable).unwrap().is_some());
+}
+
+fn compute(battle: &mut Battle, viewers: &[Viewer]) -> ComputedStep {
+    let command = RulesCommand::Timeout { seat: 0 };
+    battle.with_context(|handle, context| handle.compute(&command, None, viewers, context)).unwrap()
+}
+
+#[test]
+fn replicated_state_that_loses_data_gets_a_warning() {
+    let mut battle = started("replicate: 'state', choose(state) { state.bids = new Map(); }");
+    let step = compute(&mut battle, &[]);
+    assert!(step.result.is_some());
+    assert_eq!(step.warnings, ["the state has a Map at .bids, which JSON cannot represent"]);
+}
+
+#[test]
+fn step_gives_the_views_of_separate_calls_and_omits_one_that_fails() {
+    let mut battle = started(
+        "replicate: 'state', choose(state) { state.n = Math.random(); state.at = new Date(); },
+         save: (state) => state, load: async (saved) => ({ ...saved, drawn: Math.random() }),
+         view: (state, viewer) => (viewer === 1 ? null.x : [state, typeof state.at, Math.random()])",
+    );
+    let step = compute(&mut battle, &[Viewer::Seat(1), Viewer::Seat(0)]);
+    let state = step.result.unwrap().state;
+    battle.with_context(|handle, context| handle.set_state(state.get(), context)).unwrap();
+    battle.views = vec![Viewer::Seat(0)];
+    assert_eq!(step.restored.unwrap().views, battle.execute(&RulesCommand::View).unwrap().views);
 }
 
 #[test]

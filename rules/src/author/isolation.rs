@@ -1,5 +1,5 @@
 //! Checks that a battle's result does not depend on other battles. On a server, many battles share one interpreter, and
-//! each node runs a different set of them.
+//! a battle is rebuilt among different ones.
 
 use std::sync::Arc;
 

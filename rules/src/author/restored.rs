@@ -1,4 +1,4 @@
-//! Checks that a battle has the same result on a node that computes no views and restores it from checkpoints.
+//! Checks that a battle has the same result in a rebuild, which may skip views and start from checkpoints.
 
 use std::sync::Arc;
 

@@ -22,6 +22,8 @@ const NEVER_CHOSEN_LINES_MAX: usize = 12;
 
 /// Mean CPU time of a step from which Node.js is worth its memory.
 const HEAVY_STEP: Duration = Duration::from_millis(5);
+/// Mean CPU time of a battle from which it needs checkpoints, even if its steps are light.
+const HEAVY_BATTLE: Duration = Duration::from_secs(1);
 
 /// Statistics of the passing battles.
 #[derive(Default)]
@@ -163,14 +165,25 @@ pub(super) fn print_summary(
     if *uses_globals {
         let title = "A move depends on a variable outside the state, such as a counter for ids.";
         writeln!(out, "\n  {}", palette.warning(title))?;
-        writeln!(out, "    Each node has its own, so a battle can get the same id twice.")?;
+        writeln!(
+            out,
+            "    Each rules process has its own, so a battle can get the same id twice."
+        )?;
         for (place, text) in global_state_lines(pool.bundle()) {
             writeln!(out, "    {}", truncate(&format!("{place}: {text}"), WIDTH - 4))?;
         }
     }
-    if pool.bundle().nodejs.is_none()
-        && cpu.0 > HEAVY_STEP * u32::try_from(cpu.1 + 1).unwrap_or(u32::MAX)
-    {
+    let has_heavy_steps = cpu.0 > HEAVY_STEP * u32::try_from(cpu.1 + 1).unwrap_or(u32::MAX);
+    let battle_cpu = cpu.0 / u32::try_from(*battles).unwrap_or(u32::MAX).max(1);
+    let is_replayed = !pool.info().saves && !pool.info().replicates_state;
+    if is_replayed && (has_heavy_steps || battle_cpu > HEAVY_BATTLE) {
+        let title =
+            "The rules have no save(), so a failover replays each battle while its players wait.";
+        writeln!(out, "\n  {}", palette.warning(title))?;
+        writeln!(out, "    A battle took {} of CPU time in this test.", ms(battle_cpu))?;
+        writeln!(out, "    Define save() and load(), or set `replicate: 'state'`.")?;
+    }
+    if pool.bundle().nodejs.is_none() && has_heavy_steps {
         writeln!(
             out,
             "\n  These rules are heavy, and probably run several times faster in Node.js. To try that,"

@@ -8,6 +8,8 @@
   const { shown } = environment;
   const { Array, Map, Math, Number, Object, Set, String, Symbol, TypeError } = globalThis;
   const { stringify } = JSON;
+  const { isArray } = Array;
+  const { getPrototypeOf, values } = Object;
 
   /** Warnings of one call or of loading; further ones are dropped. */
   const WARNINGS_MAX = 10;
@@ -133,6 +135,37 @@
     return keepsData && strictness === 'sent' ? null : `an instance of ${value.constructor?.name || 'a class'}`;
   }
 
+  /** @param {string} what @param {string} loss @param {string} path */
+  const lossText = (what, loss, path) => `${what} ${path ? `has ${loss} at ${path}` : `is ${loss}`}, which JSON cannot represent`;
+
+  /**
+   * Finds the first value whose data is missing from the JSON. Unlike `lossDetector`, it accepts what `load` can revive:
+   * the result of `toJSON`, an instance with its public fields and its methods, and `tell`.
+   * @param {any} given It must have been serialised, which rules out cycles.
+   * @param {Function} tell
+   * @returns {{ loss: string, path: string } | null}
+   */
+  function findLostData(given, tell) {
+    const value = typeof given?.toJSON === 'function' ? given.toJSON('') : given;
+    const isList = isArray(value);
+    const members = isList ? value : typeof value === 'object' && value !== null ? values(value) : [];
+    const prototype = isList || members.length === 0 ? null : getPrototypeOf(value);
+    const isInstance = prototype !== null && prototype !== Object.prototype;
+    if (isInstance ? value instanceof Map || value instanceof Set : !isList && members.length === 0) {
+      const loss = value === tell ? null : lossOf(value, given === undefined, 'returned');
+      return loss === null ? null : { loss, path: '' };
+    }
+    for (let at = 0; at < members.length; at += 1) {
+      const member = members[at];
+      // Most members are settled without a call. Only a finite number minus itself is 0.
+      if (typeof member === 'number' ? member - member === 0 : typeof member === 'string' || typeof member === 'boolean' || member === null) continue;
+      if (member === undefined ? !isList : isInstance && typeof member === 'function') continue;
+      const found = findLostData(member, tell);
+      if (found !== null) return { loss: found.loss, path: `${isList ? `[${at}]` : `.${Object.keys(value)[at]}`}${found.path}` };
+    }
+    return null;
+  }
+
   /** A replacer for `JSON.stringify` that changes nothing and warns of losses. @param {string} what @param {Strictness} strictness */
   function lossDetector(what, strictness) {
     /** @type {Map<object, string>} */
@@ -146,7 +179,7 @@
       if (loss === null && !isObject(value)) return value;
       const parent = paths.get(this);
       const path = parent === undefined ? '' : `${parent}${isInArray ? `[${key}]` : `.${key}`}`;
-      if (loss !== null) warn(`${what} ${path ? `has ${loss} at ${path}` : `is ${loss}`}, which JSON cannot represent`);
+      if (loss !== null) warn(lossText(what, loss, path));
       if (isObject(value)) paths.set(value, path);
       return value;
     };
@@ -230,6 +263,12 @@
       // Reported only once the rules offer a form. Other rules may use such names for anything.
       const misspeltValidate = rules.validate ? undefined : namesOf(rules).find((name) => resembles(name, 'validate') && name !== 'validate');
       return { rules, viewName, hasChanges, misspeltValidate, about };
+    },
+
+    /** Throws if the JSON of a saved state lacks some of its data. @param {unknown} saved @param {string} what @param {Function} tell */
+    checkSaved(saved, what, tell) {
+      const found = findLostData(saved, tell);
+      if (found !== null) throw new TypeError(lossText(what, found.loss, found.path));
     },
 
     /** Checks the result of `start` or `load`. @param {unknown} state @param {string} name */

@@ -75,15 +75,29 @@
 
   /** The functions that have a random stream of their own, so that what they show reveals nothing that the battle draws. */
   const OBSERVERS = ['view', 'changes', 'validate', 'suggest', 'save'];
-  /** The key of the current call. Its length selects the generator. */
-  let key = [1, 2, 3, 4];
-  /** @param {number} nonce */
-  const stream = (nonce) => (key.length === 8 ? chacha(key, nonce) : xoshiro(key));
-  let draw = stream(0);
-  Math.random = () => ((draw() >>> 5) * 67_108_864 + (draw() >>> 6)) / 9_007_199_254_740_992;
+  /** The key of the current call, in hexadecimal. Its length selects the generator. */
+  let hexKey = '00000001000000020000000300000004';
+  /** @typedef {number | (() => number)} Stream Only its nonce until the first draw, because most calls draw nothing. */
+  /** @type {Stream} */
+  let stream = 0;
+
+  /** @returns {() => number} The generator of the current stream. */
+  function generator() {
+    if (typeof stream !== 'number') return stream;
+    const key = [];
+    for (let at = 0; at < hexKey.length; at += 8) key.push(Number.parseInt(hexKey.slice(at, at + 8), 16) | 0);
+    stream = key.length === 8 ? chacha(key, stream) : xoshiro(key);
+    return stream;
+  }
+
+  Math.random = () => {
+    const draw = generator();
+    return ((draw() >>> 5) * 67_108_864 + (draw() >>> 6)) / 9_007_199_254_740_992;
+  };
   const crypto = {
     getRandomValues(array) {
       const bytes = new Uint8Array(array.buffer, array.byteOffset, array.byteLength);
+      const draw = generator();
       for (let at = 0; at < bytes.length; at += 1) bytes[at] = draw() >>> 24;
       return array;
     },
@@ -150,23 +164,22 @@
     /** Sets the generator and the clock for a call, and empties the console. @param {string} seed @param {number} time */
     reset(seed, time) {
       now = time;
-      key = [];
-      for (let at = 0; at < seed.length; at += 8) key.push(Number.parseInt(seed.slice(at, at + 8), 16) | 0);
-      draw = stream(0);
+      hexKey = seed;
+      stream = 0;
       lines = [];
       counts.clear();
     },
 
-    /** Switches to a scratch random stream for a function of the rules. @param {string} name @returns {() => number} The stream to restore. */
+    /** Switches to a scratch random stream for a function of the rules. @param {string} name @returns {Stream} The stream to restore. */
     forkRandom(name) {
-      const saved = draw;
-      draw = stream(OBSERVERS.indexOf(name) + 2);
+      const saved = stream;
+      stream = OBSERVERS.indexOf(name) + 2;
       return saved;
     },
 
-    /** @param {() => number} saved */
+    /** @param {Stream} saved */
     restoreRandom(saved) {
-      draw = saved;
+      stream = saved;
     },
 
     /** @returns {string[]} The console output since the last reset. */

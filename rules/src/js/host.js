@@ -16,6 +16,10 @@
   const MESSAGES_MAX = 10_000;
   /** Characters of the reason for refusing a value; the rest is dropped. */
   const REFUSAL_CHARS_MAX = 300;
+  /** A cluster searches a replicated state for lost data in an interpreter's first steps, and then in every so many. */
+  const [SEARCHED_FIRST_STEPS, SEARCH_INTERVAL] = [16, 101];
+  /** Characters of a replicated state that is searched. A larger one would use too much of its step's time limit. */
+  const SEARCHED_CHARS_MAX = 256 * 1024;
   /** Used when a request names no rule set. */
   const DEFAULT_RULE_SET = '{"id":"casual_standard_ruleset","settings":{}}';
 
@@ -48,6 +52,7 @@
   const battles = new Map();
   /** The call under way. @type {Call | null} */
   let call = null;
+  let tentativeSteps = 0;
 
   /** @param {any} value */
   const isPromise = (value) => typeof value?.then === 'function';
@@ -85,7 +90,7 @@
     return resultOf(pending);
   }
 
-  /** Like `query`, for a function that not every node calls: it must not advance the random stream. @returns {Steps} */
+  /** Like `query`, for a function that a replay may skip: it must not advance the random stream. @returns {Steps} */
   function* observe(/** @type {string} */ name, /** @type {unknown[]} */ ...given) {
     const stream = environment.forkRandom(name);
     try {
@@ -101,7 +106,7 @@
   /** @param {unknown} view @param {Viewer} viewer */
   const viewJson = (view, viewer) => json(view, loaded.viewName ? `the result of view() for ${viewer}` : 'the state');
 
-  /** Nodes ask for different viewers, so in a cluster one viewer's failure must not fail the call. @param {unknown} error */
+  /** In a cluster, one viewer's failure must not fail the call: the server asks for that view again. @param {unknown} error */
   function viewerFailed(error) {
     if (!call.request.lazy || call.request.op === 'look') throw error;
     contract.warn(`view() or changes() failed: ${messageOf(error)}`);
@@ -266,7 +271,7 @@
     const result = yield* observe(name, state, ...given);
     if (snapshot(state) === before) return result;
     call.hasChangedState = true;
-    contract.warn(`${name}() changes the state, but not every node calls it: change the state in choose()`);
+    contract.warn(`${name}() changes the state, but a replay does not call it: change the state in choose()`);
     return result;
   }
 
@@ -412,7 +417,20 @@
     const what = loaded.about.saves ? 'the result of save()' : 'the state';
     const saved = loaded.about.saves ? yield* observe('save', stateOf(battle)) : stateOf(battle);
     if (saved === undefined || saved === null) throw new TypeError("save() returned nothing, but `replicate: 'state'` needs the state after every step");
-    return json(saved, what, 'returned');
+    const text = json(saved, what, 'returned');
+    if (call.request.tentative && text.length <= SEARCHED_CHARS_MAX) sampleLosses(saved, what);
+    return text;
+  }
+
+  /** Only warns, because sound rules may drop a cache at every step. @param {unknown} saved @param {string} what */
+  function sampleLosses(saved, what) {
+    tentativeSteps += 1;
+    if (tentativeSteps > SEARCHED_FIRST_STEPS && tentativeSteps % SEARCH_INTERVAL !== 0) return;
+    try {
+      contract.checkSaved(saved, what, tell);
+    } catch (error) {
+      contract.warn(String(error?.message));
+    }
   }
 
   /** Continues a battle from a replicated state. @param {number} battle @param {unknown} saved @returns {Steps} */
@@ -438,7 +456,27 @@
     yield* act(request);
     const { text } = yield* outcome(stateOf(request.battle));
     const reply = wellFormed(`{"messages":[${call.messages.map(messageJson).join()}],${text},"log":[]}`);
-    return `{"result":{"reply":${reply},"state":${yield* stateJson(request.battle)}},${wellFormed(outputJson())}}`;
+    const state = yield* stateJson(request.battle);
+    const output = wellFormed(outputJson());
+    const restored = request.viewers?.length > 0 ? yield* restoreAndLook(request, state) : null;
+    return `{"result":{"reply":${reply},"state":${state}},"restored":${restored},${output}}`;
+  }
+
+  /**
+   * Does after a tentative step what the requests `restore` and `look` would do, but omits a view that fails.
+   * @param {any} request
+   * @param {string} state
+   * @returns {Steps} The answer to `look`.
+   */
+  function* restoreAndLook({ battle, seats, seed, now, viewers }, state) {
+    call.request = { op: 'restore', battle, seats, views: viewers, lazy: true };
+    // Promise jobs that `save` and `load` leave behind finish first, as they do between two calls.
+    if (loaded.about.saves) yield;
+    environment.reset(seed, now);
+    yield* restore(battle, parse(state));
+    if (loaded.about.saves) yield;
+    environment.reset(seed, now);
+    return wellFormed(`{${yield* views(stateOf(battle))},${outputJson()}}`);
   }
 
   /**
@@ -473,7 +511,9 @@
   }
 
   /** The members that end every answer. */
-  const outputJson = () => `"log":${stringify(environment.lines())},"warnings":${stringify(contract.takeWarnings())}`;
+  const outputJson = () => `"log":${listJson(environment.lines())},"warnings":${listJson(contract.takeWarnings())}`;
+  /** @param {string[]} list */
+  const listJson = (list) => (list.length === 0 ? '[]' : stringify(list));
 
   /** Handles a request about a battle. @param {any} request @returns {Steps} The members of the answer. */
   function* play(request) {
@@ -503,8 +543,10 @@
   function* respond(request) {
     if (request.op === 'save') {
       const saved = loaded.about.saves ? yield* observe('save', stateOf(request.battle)) : null;
+      const text = contract.json(saved ?? null, 'the result of save()', null);
+      contract.checkSaved(saved ?? null, 'the result of save()', tell);
       // Not passed through `wellFormed`: `load` must get back exactly this.
-      return `{"saved":${contract.json(saved ?? null, 'the result of save()', null)}}`;
+      return `{"saved":${text}}`;
     }
     if (request.tentative) return yield* tentatively(request);
     let members = [];

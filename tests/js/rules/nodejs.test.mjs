@@ -205,7 +205,7 @@ test("rules test uses the pack's engine, and says what keeps it from doing so", 
   assert.match(await failure(testOnce(packOf('', 'node-18'))), /pack.json: asks for Node.js 18, but rules need Node.js 20.18/)
   const { stdout, stderr } = await testOnce(packOf('choose(state) { for (state.value = 0; state.value < 2e6; ) state.value += 1 }', 'nodejs'))
   assert.match(stderr, /run in QuickJS, because "engine" must be/)
-  assert.match(stdout, /These rules are heavy/)
+  assert.match(stdout, /The rules have no save\(\)[\s\S]*These rules are heavy/)
 })
 
 test('recorded battles are compared in both engines', async () => {

@@ -151,7 +151,7 @@ impl ScriptedBattle {
     }
 
     /// Runs a step, and undoes it unless it succeeds. A step that exceeds its time limit gets a second try in a fresh
-    /// process, where each view has a time limit of its own. A value that is merely refused for that does not.
+    /// process, where each view has a time limit of its own. A value that is merely refused for that stays in its process.
     fn run_step(
         &mut self,
         command: &RulesCommand<'_>,
@@ -162,12 +162,22 @@ impl ScriptedBattle {
         let attempt = |battle: &mut Self, is_retry: bool| {
             battle.battle_handle.get_mut().begin_step();
             let run = match battle.results {
-                Some(_) => battle.run_with_state(command, header, forms, viewers),
+                Some(_) => battle.run_with_state(command, header, forms, viewers, is_retry),
                 None => battle.run_with_fingerprint(command, header, viewers, is_retry),
             };
             run.inspect_err(|_| battle.battle_handle.get_mut().undo_step())
         };
         let mut run = attempt(self, false);
+        // A view can fail the call that it shares with the step, as by an unhandled rejection. Separate calls show which
+        // of them is at fault.
+        let is_unexplained = match &run {
+            Err(NoResult::Failed(RulesError::Thrown { .. })) => true,
+            Err(NoResult::Failed(RulesError::TimedOut(_))) => forms.is_some(),
+            _ => false,
+        };
+        if is_unexplained && self.results.is_some() {
+            run = attempt(self, true);
+        }
         if let Err(
             NoResult::Failed(RulesError::TimedOut(_)) | NoResult::NoView(RulesError::TimedOut(_)),
         ) = run
@@ -189,11 +199,22 @@ impl ScriptedBattle {
         header: &StepHeader,
         forms: Option<&Forms>,
         viewers: &[RulesViewer],
+        is_retry: bool,
     ) -> Result<Run, NoResult> {
-        let (encoded, result) = self.compute(command, header, forms)?;
+        let in_call = if is_retry { &[] } else { viewers };
+        let (encoded, result, restored) =
+            self.compute_with_views(command, header, forms, in_call)?;
         self.set_state(result.state.get(), header.moment).map_err(NoResult::Failed)?;
+        let mut views = Views::new();
+        if let Some(restored) = restored {
+            self.battle_handle.get_mut().mark_restored();
+            self.log_output(restored.warnings, restored.log);
+            views = restored.views;
+        }
+        let missing: Vec<_> =
+            viewers.iter().copied().filter(|it| !views.contains_key(it.name())).collect();
         let remaining = || serde_json::from_str(result.reply.get()).ok();
-        let views = self.views_after_step(header.moment, viewers, remaining)?;
+        views.extend(self.views_after_step(header.moment, &missing, remaining)?);
         Ok(Run { step: bare_step(encoded), reply: None, views })
     }
 

@@ -156,6 +156,18 @@ impl ScriptedBattle {
         header: &StepHeader,
         forms: Option<&Forms>,
     ) -> Result<(Blob, StepResult), NoResult> {
+        self.compute_with_views(command, header, forms, &[])
+            .map(|(encoded, result, _)| (encoded, result))
+    }
+
+    /// Like [`Self::compute`], and also returns [`ComputedStep::restored`] for these viewers.
+    pub(super) fn compute_with_views(
+        &mut self,
+        command: &RulesCommand<'_>,
+        header: &StepHeader,
+        forms: Option<&Forms>,
+        viewers: &[RulesViewer],
+    ) -> Result<(Blob, StepResult, Option<RulesReply>), NoResult> {
         // A rebuild cannot compute the views that belong to single messages from the state.
         let all =
             (self.pool.info().views == "message").then(|| RulesViewer::all(self.players.count()));
@@ -164,12 +176,14 @@ impl ScriptedBattle {
             (input_seed(&self.seed, draw), self.limit(views.len()) / self.cpu_factor);
         let battle_handle = self.battle_handle.get_mut();
         battle_handle.set_time_limit(limit);
-        let computed = battle_handle.compute(command, forms, &call_context(&seed, at, views));
-        let ComputedStep { result, refused, log, warnings } = computed.map_err(NoResult::Failed)?;
+        let computed =
+            battle_handle.compute(command, forms, viewers, &call_context(&seed, at, views));
+        let ComputedStep { result, restored, refused, log, warnings } =
+            computed.map_err(NoResult::Failed)?;
         self.log_output(warnings, log);
         let result = result.ok_or_else(|| NoResult::Refused(refused.unwrap_or_default()))?;
         let encoded = self.encode(header, result.reply.get(), result.state.get());
-        Ok((encoded.ok_or_else(|| NoResult::Refused(result_codec::too_large()))?, result))
+        Ok((encoded.ok_or_else(|| NoResult::Refused(result_codec::too_large()))?, result, restored))
     }
 
     /// Returns the result that makes every replica fail with this error.
