@@ -32,6 +32,8 @@ function reveal(state, tell) {
 
 /** @type {TableRules<State, Card, object>} */
 export default {
+  replicate: 'state',
+
   start(players, _tell, { settings, sides }) {
     const [deck, rounds] = [shuffledDeck(), Number(settings.rounds ?? 5)];
     const deal = () => deck.splice(0, rounds).sort((one, other) => one - other).map((card) => ({ card }));
@@ -84,6 +86,4 @@ export default {
   }),
 
   hidden: ({ players }, seat) => players.flatMap(({ hand, played }, other) => (other === seat ? [] : played ? [...hand, played] : hand)),
-  save: (state) => state,
-  load: (saved) => /** @type {State} */ (saved),
 };

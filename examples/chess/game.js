@@ -65,6 +65,9 @@ function reach(state, fen) {
 
 /** @type {Rules<State, Choice, View>} */
 export default {
+  // With this, opening a correspondence game does not replay its moves.
+  replicate: 'state',
+
   start: () =>
     reach({ fen: '', isCheck: false, moves: [], last: null, offer: null, legal: [], seen: [], hasOffered: [false, false], result: null }, DEFAULT_POSITION),
 
@@ -106,8 +109,4 @@ export default {
   end: (state) => state.result,
 
   view: ({ fen, isCheck, moves, last, offer }) => ({ fen, isCheck, moves, last, offer }),
-
-  // With these, opening a correspondence game does not replay its moves.
-  save: (state) => state,
-  load: (saved) => /** @type {State} */ (saved),
 };

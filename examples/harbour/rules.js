@@ -72,6 +72,8 @@ function settle({ ship, sides }, tell) {
   for (const side of sides) side.choice = null;
 }
 var rules = {
+  // The server stores the state after each step, so it must be plain JSON.
+  replicate: "state",
   start(players, tell) {
     const ships = SHIPS.map((name, at) => ({ name, cargo: CARGOES[at % 3], worth: 1 + Math.floor(at / 3) }));
     const sailors = shuffled(SAILORS.map((name, at) => ({ name, strength: 1 + at % 8 })));

@@ -511,6 +511,7 @@ export default {
   },
 
   // Checkpoints spare a node that takes over a battle from replaying all of it. This state is already plain JSON.
+  // `replicate: 'state'` would store the result of `changes` for every message and viewer in the Raft log.
   save: (state) => state,
   load: (saved) => /** @type {State} */ (saved),
 

@@ -204,7 +204,7 @@ export default {
     });
     /** @type {State['sent']} */
     const sent = [];
-    // The seed is drawn from `Math.random`, and so is the same at each node.
+    // The seed is drawn from `Math.random`, and so is the same in a replay.
     const battle = new Battle({ formatid: /** @type {any} */ (format), p1, p2, send: (...said) => sent.push(said) });
     const state = stateOf(battle, sent, [{}, {}]);
     tellAll(state, tell);

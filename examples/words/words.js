@@ -35,6 +35,8 @@ function nextRound(state) {
 
 /** @type {FormRules<State, number | string | { pass: true }, object>} */
 export default {
+  replicate: 'state',
+
   start: () => ({
     round: 0,
     racks: Array.from({ length: ROUNDS }, deal),
@@ -100,6 +102,4 @@ export default {
   }),
 
   invariant: ({ coins }) => coins.every((count) => count >= 0) || 'a player is in debt',
-  save: (state) => state,
-  load: (saved) => /** @type {State} */ (saved),
 };

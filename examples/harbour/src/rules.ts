@@ -80,6 +80,9 @@ function settle({ ship, sides }: State, tell: Tell<Messages>) {
 
 // `satisfies`, and no type behind the name: so clients can take the types of views and choices from it.
 export const rules = {
+  // The server stores the state after each step, so it must be plain JSON.
+  replicate: 'state',
+
   start(players, tell) {
     const ships = SHIPS.map((name, at) => ({ name, cargo: CARGOES[at % 3], worth: 1 + Math.floor(at / 3) }));
     const sailors = shuffled(SAILORS.map((name, at) => ({ name, strength: 1 + (at % 8) })));

@@ -17,13 +17,13 @@ const { default: rules } = await import(`data:text/javascript,${encodeURICompone
 /** @param {string} text Such as `e7e8q`. */
 const move = text => ({ from: text.slice(0, 2), to: text.slice(2, 4), ...(text[4] && { promotion: text[4] }) })
 
-/** Plays moves, with a checkpoint after each. @param {string} moves @param {string} [fen] With White to move. */
+/** Plays moves, each from the state's JSON. @param {string} moves @param {string} [fen] With White to move. */
 function played(moves, fen) {
   let state = { ...rules.start(), ...(fen && { fen }) }
   for (const text of moves.split(' ')) {
     assert.equal(rules.end(state), null)
     rules.choose(state, state.moves.length % 2, move(text))
-    state = rules.load(JSON.parse(JSON.stringify(rules.save(state))))
+    state = JSON.parse(JSON.stringify(state))
   }
   return state
 }

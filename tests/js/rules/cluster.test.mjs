@@ -20,8 +20,8 @@ process.env.TZ = 'UTC'
 const HARBOUR = fileURLToPath(new URL('../../../examples/harbour/', import.meta.url))
 
 const folder = temporary()
-/** The rules of the example. */
-const harbour = await readFile(join(HARBOUR, 'rules.js'), 'utf8')
+/** The rules of the example, changed so that a failover replays their choices. */
+const harbour = `${await readFile(join(HARBOUR, 'rules.js'), 'utf8')}\nrules.replicate = 'choices'`
 let cluster, balancer
 
 before(async () => {
