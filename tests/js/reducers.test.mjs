@@ -100,6 +100,18 @@ test('the status and the events of the client agree after any events', () => {
   assert.deepEqual(expected.filter(name => !seen.has(name)), [], 'the events reach every phase')
 })
 
+test('messages that a node skips for a connected player are recorded in order with the next view', () => {
+  const message = sequenceId => ({ type: 'MOVE', sequenceId, data: {} })
+  const heard = (name, argument) => ({ type: 'server', name, argument })
+  const after = (state, ...events) => events.reduce((it, event) => reduce(it, event, 0), state)
+  const resumed = sequence => [{ type: 'resumed', view: {}, sequence }, { type: 'synced' }, { type: 'caughtUp' }]
+  const playing = after(initialState(ME), heard('battleDetails', { roomId: 'a', players: [{ id: ME }] }), ...resumed(-1), heard('battleEvent', message(0)))
+  const skipped = after(playing, heard('missedMessages', { roomId: 'a', messages: [1, 2].map(message), next: 3, lost: 0 }))
+  assert.ok(skipped.sync)
+  const { battle, sync } = after(skipped, heard('battleEvent', message(3)), ...resumed(3), heard('battleEvent', message(3)))
+  assert.deepEqual([battle.messages, battle.lostMessages, sync], [[0, 1, 2, 3].map(message), 0, undefined])
+})
+
 test('the page shows a screen that fits its state after any events', () => {
   const screens = new Set()
   for (let seed = 1; seed <= SEEDS; seed += 1) {

@@ -115,6 +115,11 @@ export type OwnEvents<Rules, Messages> = {
      */
     state: (state: ViewOf<Rules>, message?: MessageOf<Rules, Messages>) => void;
     /**
+     * Each message of the battle, once and in order.
+     * One that the client has caught up on has only `type`, `sequenceId` and `data`.
+     */
+    battleMessage: (message: MessageOf<Rules, Messages>) => void;
+    /**
      * It is this player's turn: pass one of the choices, or a value
      * for one of the forms among them, to `choose`. Emitted again if the opponent's move changes the choices.
      */
@@ -239,6 +244,8 @@ export type Offer = {
  * @property {(state: ViewOf<Rules>, message?: MessageOf<Rules, Messages>) => void} state The battle state after each
  *   message. Also emitted without a message after a reconnect, and after a match if there is a state already. An emitted
  *   state is never mutated.
+ * @property {(message: MessageOf<Rules, Messages>) => void} battleMessage Each message of the battle, once and in order.
+ *   One that the client has caught up on has only `type`, `sequenceId` and `data`.
  * @property {(choices: OfferOf<Rules>[]) => void} choose It is this player's turn: pass one of the choices, or a value
  *   for one of the forms among them, to `choose`. Emitted again if the opponent's move changes the choices.
  * @property {(battle: Battle) => void} battle The client has entered a battle. Emitted before its first `state`.

@@ -1,6 +1,6 @@
 // biome-ignore-all lint: made by tsc of battles.js
 import type { End, Message } from './api.js';
-import type { ClockSnapshot } from './protocol.js';
+import type { ClockSnapshot, MissedMessages } from './protocol.js';
 import type { State } from './state.js';
 import type { Player } from './status.js';
 export type Snapshot = {
@@ -35,7 +35,7 @@ export declare const battleTransitions: {
     /** A sync has found the player's battle running. @param {State} state @param {Snapshot} snapshot @returns {State} */
     resumed(state: State, { view, sequence }: Snapshot): State;
     /** A sync has found the player's battle over. @param {State} state @param {Snapshot} snapshot */
-    lastView: (state: State, { view }: Snapshot) => State;
+    lastView(state: State, { view }: Snapshot): State;
     /** @param {State} state @param {{ result: End }} event @param {number} now */
     ended(state: State, { result }: {
         result: End;
@@ -59,11 +59,8 @@ export declare const battleEvents: {
         players: Player[];
         isCorrespondence?: boolean;
     }): State;
-    /** @param {State} state @param {{ roomId: string, messages: Message[] }} missed */
-    missedMessages(state: State, { roomId, messages }: {
-        roomId: string;
-        messages: Message[];
-    }): State;
+    /** They are recorded together with the view that follows. @param {State} state @param {MissedMessages} missed */
+    missedMessages(state: State, missed: MissedMessages): State;
     /** @param {State} state @param {{ roomId: string }} battle */
     battleReconnect: (state: State, { roomId }: {
         roomId: string;

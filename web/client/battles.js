@@ -1,11 +1,12 @@
 // The transitions of the battle that the client plays or watches: entering it, its messages and clocks, and its end.
 
 /** @import { Battle, End, Message } from './api.js' */
-/** @import { ClockSnapshot } from './protocol.js' */
+/** @import { ClockSnapshot, MissedMessages } from './protocol.js' */
 /** @import { BattleState, State } from './state.js' */
 /** @import { Player } from './status.js' */
 
 import { patched } from './delta.js'
+import { catchUp, NO_MESSAGES, record, rewind } from './messages.js'
 import { nextDecision, promptAfter } from './prompts.js'
 import { activeBattle, isFighting, isSameBattle, isSeated, isWatching, NO_SEARCH, resync, update } from './state.js'
 import { clockOf, clocksAt, NONE } from './status.js'
@@ -18,8 +19,7 @@ import { isObject } from './util.js'
  * @property {boolean} isStopped Whether the clocks have stopped. The views of most games do not say that it is over.
  */
 
-const MESSAGES_MAX = 200
-const NOTHING_SHOWN = { isViewCurrent: false, messages: NONE }
+const NOTHING_SHOWN = { isViewCurrent: false, ...NO_MESSAGES }
 const NO_DETAILS = { players: NONE, isCorrespondence: false, clocks: NONE }
 
 /** @returns {End} */
@@ -68,8 +68,7 @@ function enter(state, battle, phase) {
       current: known.id || !battle.id ? known : battle,
     })
   }
-  // Missed messages follow the details, and can arrive before the client has entered their battle.
-  const details = battle.id !== state.battle.detailsOf ? NO_DETAILS : !state.battle.current && { messages: state.battle.messages }
+  const details = battle.id !== state.battle.detailsOf && NO_DETAILS
   const entered = update(state, 'battle', { phase, current: battle, result: undefined, ...NOTHING_SHOWN, ...details })
   return update(entered, 'prompt', { optional: undefined })
 }
@@ -83,9 +82,10 @@ export function identify(state, id) {
 /** Replaces the view. Without a message, an absent view is no update. @param {State} state @param {any} view @param {Message} [message] */
 function show(state, view, message) {
   if (view === undefined && !message) return update(state, 'battle', { view })
-  const { messages } = state.battle
-  const added = message ? [...messages.slice(1 - MESSAGES_MAX), message] : messages
-  return update(state, 'battle', { view, isViewCurrent: true, update: { view, message }, messages: added })
+  // A spectator's new node can be a little behind the last one.
+  const isNew = message && message.sequenceId >= state.battle.nextMessage
+  const recorded = isNew ? record(state, [message], message.sequenceId + 1) : state
+  return update(recorded, 'battle', { view, isViewCurrent: true, update: { view, message: isNew ? message : undefined } })
 }
 
 /** Applies a message to the view. @param {State} state @param {Message} message */
@@ -155,12 +155,16 @@ export const battleTransitions = {
   resumed(state, { view, sequence }) {
     const id = activeBattle(state)?.id ?? state.room.current?.battleRoomId ?? state.battle.seatedIn
     const entered = enter(sequence === state.battle.sequence ? state : nextDecision(state), { id, role: 'player' }, 'playing')
-    const shown = show(update(entered, 'battle', { sequence }), sequence === -1 && isBlank(view) ? undefined : view)
+    const current = catchUp(rewind(entered, sequence), state.sync?.buffer, sequence)
+    const shown = show(update(current, 'battle', { sequence }), sequence === -1 && isBlank(view) ? undefined : view)
     return { ...shown, search: ['none', 'inherited'].includes(state.search.phase) ? NO_SEARCH : { phase: 'leaving' } }
   },
 
   /** A sync has found the player's battle over. @param {State} state @param {Snapshot} snapshot */
-  lastView: (state, { view }) => (view === undefined || isBlank(view) ? state : show(state, view)),
+  lastView(state, { view }) {
+    const current = catchUp(state, state.sync?.buffer)
+    return view === undefined || isBlank(view) ? current : show(current, view)
+  },
 
   /** @param {State} state @param {{ result: End }} event @param {number} now */
   ended(state, { result }, now) {
@@ -197,7 +201,7 @@ export const battleEvents = {
   battleDetails(state, { roomId, players, isCorrespondence }) {
     const { battle, seat, playerId } = state
     const forgotten = battle.phase === 'ended' && { phase: /** @type {const} */ ('none'), current: undefined, result: undefined }
-    const cleared = roomId !== battle.detailsOf && { ...NOTHING_SHOWN, clocks: NONE, ...forgotten }
+    const cleared = roomId !== battle.detailsOf && { ...NOTHING_SHOWN, missed: undefined, clocks: NONE, ...forgotten }
     const detailed = update(state, 'battle', { ...cleared, detailsOf: roomId, players, isCorrespondence: Boolean(isCorrespondence) })
     const next = roomId === seat.awaited ? update(detailed, 'seat', { awaited: undefined }) : detailed
     if (roomId === seat.opening) return update(next, 'seat', { opening: undefined })
@@ -205,13 +209,14 @@ export const battleEvents = {
     return isOwn ? returnTo(next, roomId) : update(next, 'battle', { announced: roomId })
   },
 
-  /** @param {State} state @param {{ roomId: string, messages: Message[] }} missed */
-  missedMessages(state, { roomId, messages }) {
-    const { detailsOf, messages: known } = state.battle
-    const unseen = messages.filter(({ sequenceId }) => !known.some(it => it.sequenceId === sequenceId))
-    if (roomId !== detailsOf || unseen.length === 0) return state
-    const all = [...known, ...unseen].sort((one, other) => one.sequenceId - other.sequenceId)
-    return update(state, 'battle', { messages: all.slice(-MESSAGES_MAX) })
+  /** They are recorded together with the view that follows. @param {State} state @param {MissedMessages} missed */
+  missedMessages(state, missed) {
+    const { detailsOf, missed: earlier } = state.battle
+    if (missed.roomId !== detailsOf) return state
+    const messages = earlier?.roomId === detailsOf ? [...earlier.messages, ...missed.messages] : missed.messages
+    const held = update(state, 'battle', { missed: { ...missed, messages } })
+    // A node that has fallen behind skips messages without closing the socket.
+    return isFighting(state) && !state.sync ? resync(held) : held
   },
 
   /** @param {State} state @param {{ roomId: string }} battle */
@@ -223,7 +228,7 @@ export const battleEvents = {
     // Only spectators get messages without a number. Over each socket, the first one has the whole view as its data.
     if (sequenceId === undefined && type === 'BATTLE_START') {
       const entered = enter(state, { id: battle.toWatch ?? battle.announced ?? room.current?.battleRoomId, role: 'spectator' }, 'watching')
-      return show(update(entered, 'battle', { isStreamed: true, announced: undefined }), isBlank(data) ? undefined : data)
+      return show(update(catchUp(entered), 'battle', { isStreamed: true, announced: undefined }), isBlank(data) ? undefined : data)
     }
     const next = sequenceId === undefined ? state : (isWatching(state) ? apply : play)(state, /** @type {Message} */ (message))
     const endedEarlier = type === 'BATTLE_END' && next.sync && !battle.current
@@ -237,7 +242,7 @@ export const battleEvents = {
     if (id && id !== roomId) return state
     if (phase === 'ending' && result) return end(result)
     if (reason === 'vacated') return isFighting(state) ? battleTransitions.vacated(state) : state
-    if (reason && !state.sync) return end({ winner: null, reason })
+    if (reason && (!state.sync || isWatching(state))) return end({ winner: null, reason })
     if (state.sync && !isWatching(state)) return resync(state, { roomClosed: closed })
     return phase === 'matched' ? state : end(resultInRoom(state) ?? aborted())
   },

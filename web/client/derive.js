@@ -26,6 +26,7 @@ export function statusOf({ playerId, connection, closed, search, room, battle, p
     players: current ? players : NONE,
     view: current && isViewCurrent ? battle.view : undefined,
     messages: current ? /** @type {any[]} */ (battle.messages) : NONE,
+    lostMessages: current ? battle.lostMessages : 0,
     choices: offer?.entries ?? NONE,
     optional: /** @type {any[]} */ (prompt.optional ?? NONE),
     prompt: offer?.prompt,
@@ -65,6 +66,7 @@ export function* eventsOf(before, after) {
   if (room.current !== before.room.current) yield room.current ? ['room', room.current] : ['room', undefined, room.why]
   const entered = activeBattle(after)
   if (entered && !isSameBattle(activeBattle(before), entered)) yield ['battle', entered]
+  if (battle.added !== before.battle.added) for (const message of battle.added ?? NONE) yield ['battleMessage', message]
   const { update } = battle
   if (update && update !== before.battle.update) yield update.message ? ['state', update.view, update.message] : ['state', update.view]
   if (battle.phase === 'ended' && activeBattle(before)) yield ['end', battle.result]

@@ -3,7 +3,7 @@
 /** @import { Message } from './api.js' */
 /** @import { Prompt, State } from './state.js' */
 
-import { isFighting, update } from './state.js'
+import { isFighting, resync, update } from './state.js'
 import { isForm } from './util.js'
 
 /** Messages that prompt a player to choose. Scripted rules use only the first. */
@@ -36,7 +36,8 @@ export function promptAfter(state, { type, data }) {
 export const promptTransitions = {
   /** The messages that were buffered during a sync have been applied. @param {State} state */
   caughtUp(state) {
-    const { sequence, isSurrendering } = state.battle
+    const { sequence, isSurrendering, missed } = state.battle
+    if (missed && isFighting(state)) return resync(state)
     return isFighting(state) && (sequence !== -1 || isSurrendering) ? update(state, 'prompt', { fetch: { isAfterSync: true } }) : state
   },
 

@@ -406,10 +406,14 @@ export type MissedMessage = {
   type: string
 }
 
-/** Messages that a player may not have received. */
+/** Messages that a player or spectator may not have received. */
 export type MissedMessages = {
+  /** With `resume`: the number of missed messages that the server no longer has. */
+  lost?: number
   /** In order. */
   messages: Array<MissedMessage>
+  /** With `resume`: the `sequenceId` of the next `battleEvent`. */
+  next?: number
   roomId: NanoIdText
 }
 
@@ -969,7 +973,7 @@ export interface ServerEvents {
     details: string
     status: "ERROR"
   }) => void
-  /** The messages of a correspondence battle since the player's last choice. */
+  /** The messages of a scripted battle that this client may have missed. */
   missedMessages: (argument: MissedMessages) => void
   /** The opponent has disconnected. */
   opponentDisconnected: (argument: OpponentDisconnected) => void

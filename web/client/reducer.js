@@ -82,7 +82,7 @@ const transitions = {
   connected(state) {
     const { current, detailsOf, isCorrespondence } = state.battle
     const awaited = isSeated(state) && isCorrespondence && current?.id === detailsOf ? detailsOf : undefined
-    const fresh = update(update(state, 'room', { isFetched: false }), 'battle', { isStreamed: false })
+    const fresh = update(update(state, 'room', { isFetched: false }), 'battle', { isStreamed: false, missed: undefined })
     return resync({ ...update(fresh, 'seat', { awaited }), socket: { phase: 'online' } })
   },
 

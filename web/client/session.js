@@ -10,6 +10,7 @@
 import { bufferedEnd, isRunning, missedResult } from './battles.js'
 import { Connection } from './connection.js'
 import { BattleError, hasCode } from './error.js'
+import { cursorOf } from './messages.js'
 import { awaitsOffer, wasOffered } from './prompts.js'
 import { admits, reduce, stepsOf } from './reducer.js'
 import { initialState, isFighting, isSeated, isWatching } from './state.js'
@@ -71,6 +72,7 @@ export class Session {
         lang: language,
         extended: true,
         seats: SEATS_MAX,
+        resume: cursorOf(this.state),
         takeOver: takeOver && !this.state.hasSession,
         ...(yields && this.state.hasSession && { replaces: String(sockets) }),
       }),
@@ -204,18 +206,30 @@ export class Session {
 
   /** @param {Ask} ask @returns {Promise<Snapshot>} */
   async #fetchSnapshot(ask) {
-    const buffered = this.state.sync?.buffer
+    const [buffered, { missed }] = [this.state.sync?.buffer, this.state.battle]
     const fetched = await ask('getState').catch(unlessNoBattle)
-    // A spectator has been sent the view before this ack, unless the battle is over.
-    if (isWatching(this.state) && !this.state.battle.isStreamed) this.dispatch({ type: 'ended', result: missedResult(this.state) })
+    // A spectator has been sent the view before this ack, unless the battle is over or they were away for too long.
+    if (isWatching(this.state) && !this.state.battle.isStreamed) await this.#watchAgain(ask)
     const view = this.state.battle.isStreamed ? undefined : fetched
     const isNumbered = view === undefined || isObject(view)
     // A list has no field for the sequence ID, so that is known only if no message has arrived meanwhile.
     if (!isNumbered && this.state.sync?.buffer !== buffered) return await this.#fetchSnapshot(ask)
-    const sequence = isNumbered ? (view?.sequenceId ?? -1) : (buffered?.[buffered.length - 1]?.sequenceId ?? NaN)
-    if (view === undefined || sequence === -1) return { view, sequence, isStopped: false }
-    const clock = await ask('getPlayerTimerState', {})
-    return { view, sequence, isStopped: !clock || clock.state === 'stopped' }
+    const next = Math.max((buffered?.[buffered.length - 1]?.sequenceId ?? -1) + 1, missed?.next ?? 0)
+    const sequence = isNumbered ? (view?.sequenceId ?? -1) : (next || NaN) - 1
+    const hasStarted = view !== undefined && sequence !== -1
+    const clock = hasStarted && (await ask('getPlayerTimerState', {}))
+    const latest = this.state.battle.missed
+    // Messages that the node has skipped meanwhile may be newer than the view.
+    if (view !== undefined && latest !== missed && !((latest?.next ?? 0) <= sequence + 1)) return await this.#fetchSnapshot(ask)
+    return { view, sequence, isStopped: hasStarted && (!clock || clock.state === 'stopped') }
+  }
+
+  /** Asks for the battle that the client was watching, or for its end. @param {Ask} ask */
+  async #watchAgain(ask) {
+    await ask('joinSpectateBattle', { battleRoomId: this.state.battle.current?.id }).catch(error => {
+      if (!hasCode(error, 'JOIN_FAILED')) throw error
+      if (isWatching(this.state) && !this.state.battle.isStreamed) this.dispatch({ type: 'ended', result: missedResult(this.state) })
+    })
   }
 
   /** Resumes the battle, reports its end, or rejoins the queue. @param {Snapshot} snapshot @param {Ask} ask @param {() => void} check */

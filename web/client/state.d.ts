@@ -1,6 +1,6 @@
 // biome-ignore-all lint: made by tsc of state.js
 import type { Battle, Clock, End, Message, Offer } from './api.js';
-import type { ClockSnapshot, PrivateRoom } from './protocol.js';
+import type { ClockSnapshot, MissedMessages, PrivateRoom } from './protocol.js';
 import type { Closed, Player, Status } from './status.js';
 export type State = {
     playerId: string;
@@ -114,6 +114,19 @@ export type BattleState = {
         message?: Message;
     };
     messages: Message[];
+    /**
+     * The last addition to `messages`.
+     */
+    added?: Message[];
+    /**
+     * The ID of the first message that is neither recorded nor lost.
+     */
+    nextMessage: number;
+    lostMessages: number;
+    /**
+     * Present until the view that reflects them has arrived.
+     */
+    missed?: MissedMessages;
     /**
      * The ID of the last message in `view`: -1 before the first, and NaN if it is unknown.
      */
@@ -237,6 +250,10 @@ export type CorrespondenceSeat = {
  * @property {boolean} isViewCurrent Whether `view` belongs to `current`.
  * @property {{ view: any, message?: Message }} [update] The last change of `view`.
  * @property {Message[]} messages
+ * @property {Message[]} [added] The last addition to `messages`.
+ * @property {number} nextMessage The ID of the first message that is neither recorded nor lost.
+ * @property {number} lostMessages
+ * @property {MissedMessages} [missed] Present until the view that reflects them has arrived.
  * @property {number} sequence The ID of the last message in `view`: -1 before the first, and NaN if it is unknown.
  * @property {string} [detailsOf] The battle to which the players and the clocks belong.
  * @property {Player[]} players

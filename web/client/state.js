@@ -1,7 +1,7 @@
 // The client's whole state, and the questions that are asked of it. It is never mutated: reducer.js computes the next one.
 
 /** @import { Battle, Clock, End, Message, Offer } from './api.js' */
-/** @import { ClockSnapshot, PrivateRoom } from './protocol.js' */
+/** @import { ClockSnapshot, MissedMessages, PrivateRoom } from './protocol.js' */
 /** @import { Closed, Player, Status } from './status.js' */
 
 import { NONE } from './status.js'
@@ -60,6 +60,10 @@ import { NONE } from './status.js'
  * @property {boolean} isViewCurrent Whether `view` belongs to `current`.
  * @property {{ view: any, message?: Message }} [update] The last change of `view`.
  * @property {Message[]} messages
+ * @property {Message[]} [added] The last addition to `messages`.
+ * @property {number} nextMessage The ID of the first message that is neither recorded nor lost.
+ * @property {number} lostMessages
+ * @property {MissedMessages} [missed] Present until the view that reflects them has arrived.
  * @property {number} sequence The ID of the last message in `view`: -1 before the first, and NaN if it is unknown.
  * @property {string} [detailsOf] The battle to which the players and the clocks belong.
  * @property {Player[]} players
@@ -107,6 +111,8 @@ export const initialState = playerId => ({
     isSurrendering: false,
     isViewCurrent: false,
     messages: NONE,
+    nextMessage: 0,
+    lostMessages: 0,
     sequence: -1,
     players: NONE,
     isCorrespondence: false,

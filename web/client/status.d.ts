@@ -54,9 +54,14 @@ export type Status<Rules = BuiltIn, Messages = Record<string, any>> = {
     players: Player[];
     view?: ViewOf<Rules>;
     /**
-     * The last 200 that this client has received.
+     * The last 200. In a scripted game, they include those that were sent
+     * while this client was away.
      */
     messages: MessageOf<Rules, Messages>[];
+    /**
+     * How many of the battle's messages this client has missed for good.
+     */
+    lostMessages: number;
     /**
      * Empty unless the player must choose.
      */
@@ -125,7 +130,9 @@ export type Status<Rules = BuiltIn, Messages = Record<string, any>> = {
  * @property {SeatOf<Rules>} [seat] Absent for a spectator.
  * @property {Player[]} players In the order of their seats.
  * @property {ViewOf<Rules>} [view]
- * @property {MessageOf<Rules, Messages>[]} messages The last 200 that this client has received.
+ * @property {MessageOf<Rules, Messages>[]} messages The last 200. In a scripted game, they include those that were sent
+ *   while this client was away.
+ * @property {number} lostMessages How many of the battle's messages this client has missed for good.
  * @property {OfferOf<Rules>[]} choices Empty unless the player must choose.
  * @property {OptionalOfferOf<Rules>[]} optional What the player may pass to `chooseOptional`, in or out of turn.
  * @property {number} [prompt] Identifies the question that `choices` answer. It stays if only the opponent has moved.

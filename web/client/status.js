@@ -29,7 +29,9 @@
  * @property {SeatOf<Rules>} [seat] Absent for a spectator.
  * @property {Player[]} players In the order of their seats.
  * @property {ViewOf<Rules>} [view]
- * @property {MessageOf<Rules, Messages>[]} messages The last 200 that this client has received.
+ * @property {MessageOf<Rules, Messages>[]} messages The last 200. In a scripted game, they include those that were sent
+ *   while this client was away.
+ * @property {number} lostMessages How many of the battle's messages this client has missed for good.
  * @property {OfferOf<Rules>[]} choices Empty unless the player must choose.
  * @property {OptionalOfferOf<Rules>[]} optional What the player may pass to `chooseOptional`, in or out of turn.
  * @property {number} [prompt] Identifies the question that `choices` answer. It stays if only the opponent has moved.
@@ -51,6 +53,7 @@ export const INITIAL_STATUS = {
   rematchOffers: NONE,
   players: NONE,
   messages: NONE,
+  lostMessages: 0,
   choices: NONE,
   optional: NONE,
   isSending: false,

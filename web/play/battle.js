@@ -46,7 +46,8 @@ export function update(next) {
   const before = status
   status = next
   const message = status.messages[status.messages.length - 1]
-  const isNew = before.messages !== status.messages && message !== undefined
+  // Messages that the client has caught up on have no `battleId`, and are not animated.
+  const isNew = before.messages !== status.messages && message !== undefined && 'battleId' in message
   if (status.view && (isNew || before.view !== status.view)) queue.push({ state: status.view, message: isNew ? message : undefined })
   if (status.choices.length > 0 && !status.isSending) chosen = undefined
   if (absenceOf(before) && !absenceOf(status) && !status.result) log(() => words().back(rival()?.name ?? ''))

@@ -226,6 +226,7 @@ export const IN_CHINESE = {
   terms: '私人对局选项',
   everyone: '其他玩家',
   gone: '已离开',
+  lostMessages: '部分较早的消息已无法显示。',
   hasLeft: player => `${spaced(player)}离开了对局。`,
   youLeft: '你已离开对局',
   youAreOut: '你已出局，可以继续观战或离开。',

@@ -224,6 +224,7 @@ export const ENGLISH = {
   terms: 'Options for a private game',
   everyone: 'the other players',
   gone: 'left',
+  lostMessages: 'Some earlier messages are no longer available.',
   hasLeft: (/** @type {string} */ player) => `${player} has left the game.`,
   youLeft: 'You have left the game',
   youAreOut: 'You are out of this game. You can watch or leave.',

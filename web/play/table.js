@@ -299,6 +299,7 @@ export function rewrite() {
   )
   show(
     at('log'),
+    status.lostMessages > 0 && h('p', { class: 'soft' }, say.lostMessages),
     messages.map(({ type, data }) =>
       type === 'PLAYER_LEFT' && players.length > 2
         ? h('p', null, say.hasLeft(players.find(({ id }) => id === /** @type {any} */ (data).player)?.name ?? ''))

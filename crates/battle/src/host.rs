@@ -46,7 +46,7 @@ use super::engines::Engines;
 use super::recording::Recordings;
 use super::replica::{OnInput, Replica};
 
-pub use self::owned::{ForwardedChoice, SpectatorFeed, Verdict};
+pub use self::owned::{EndedBattle, ForwardedChoice, SpectatorFeed, Verdict};
 pub use self::repeat_close::is_queued_or_in_battle;
 pub use self::room::PeerDigest;
 pub use self::work::{CommittedEnd, InputCause, OpenReplica, SeatSocket};

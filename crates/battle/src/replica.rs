@@ -33,7 +33,7 @@ pub use self::frozen::AfterReady;
 use self::inputs::Computed;
 pub use self::inputs::InputGap;
 use self::missed::Missed;
-pub use self::missed::{MISSED_MAX, MissedMessage};
+pub use self::missed::{MissedMessage, Resumed};
 pub use self::offer::Offer;
 use self::steps::LastStep;
 use super::engine::{
@@ -80,8 +80,13 @@ pub trait BattleSubscriber: Send + Sync {
     fn rejoined(&self, room: RoomId, state: &View, clocks: &[ClockSnapshot]);
     /// Replaces the player's offer after an input. Nothing is sent to the client.
     fn offered(&self, _offer: Option<Box<Offer>>) {}
-    /// Sends the messages of a correspondence battle that the player may have missed.
-    fn missed(&self, _room: RoomId, _messages: &[&MissedMessage]) {}
+    /// Returns the sequence id from which the client wants the messages of a battle that it enters, or `None` if it does
+    /// not resume battles.
+    fn take_cursor(&self, _room: RoomId) -> Option<u64> {
+        None
+    }
+    /// Sends the messages that the client may have missed.
+    fn missed(&self, _room: RoomId, _messages: &[MissedMessage], _resumed: Option<Resumed>) {}
     /// Starts measuring the client's round trip time, which this battle credits.
     fn measure_round_trips(&self, _room: RoomId, _seat: Seat) {}
 }
@@ -152,7 +157,10 @@ impl Replica {
         let ready_by = setup.at.plus_ms(rule_set.ready_ms());
         let progress = battle.progress();
         let mut fanout = Fanout::default();
-        fanout.missed = setup.clocks.is_correspondence().then(|| Missed::new(&setup.players));
+        fanout.missed = setup
+            .pack
+            .is_scripted()
+            .then(|| Missed::new(&setup.players, setup.clocks.is_correspondence()).into());
         Ok(Self {
             room,
             ready: setup.players.map_seats(|_| false),

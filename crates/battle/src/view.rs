@@ -29,6 +29,13 @@ pub enum View {
 }
 
 impl View {
+    /// Returns the sequence id of the first message that this view does not reflect.
+    pub(crate) fn next_sequence_id(&self) -> u64 {
+        let (Self::Pets(BattleView { sequence_id, .. })
+        | Self::Own(ScriptedView { sequence_id, .. })) = self;
+        sequence_id.map_or(0, |last| last + 1)
+    }
+
     /// Lowers the sequence id by one, so that a client that is sent this view still plays the last message.
     pub fn before_last_message(mut self) -> Self {
         let (Self::Pets(BattleView { sequence_id, .. })

@@ -15,6 +15,7 @@ mod commit;
 mod connect;
 mod correspondence;
 pub mod dispatcher;
+mod ended_battles;
 #[cfg(test)]
 mod fuzz;
 pub mod guesses;

@@ -13,5 +13,6 @@ mod seats;
 pub mod send_queue;
 pub mod sessions;
 pub(crate) mod socket;
+mod subscriber;
 pub(crate) mod traffic;
 pub(crate) mod wire;

@@ -151,7 +151,7 @@ test('a player who is away gets the news by webhook, and the messages on opening
   const { player, name } = await hooks.next('battle.news', roomId)
   assert.deepEqual([player.id, name], [bob.playerId, 'nine'])
   await bob.correspondence.open(roomId)
-  await until('the messages', () => String(bob.status.messages.map(({ type }) => type)) === 'WAVE,$news')
+  await until('the messages', () => String(bob.status.messages.map(({ type }) => type).filter(it => it !== 'TURN_ACTION')) === 'BATTLE_START,WAVE,$news')
 })
 
 test('the backend is told when little time is left', async () => {

@@ -12,10 +12,12 @@ use flate2::read::DeflateDecoder;
 use flate2::write::DeflateEncoder;
 use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
+use serverv2_machine::limits::CHECKPOINT_BYTES_MAX;
 use serverv2_machine::{BattleSetup, Checkpoint, Digest, PerSeat, RoomId, RuleSetId};
 use serverv2_raft::log_limited;
 
 use super::fanout::SavedFanout;
+use super::missed::SavedHistory;
 use super::{InputResult, REPLAY_CPU_FACTOR, Replica};
 use crate::engine::{BattleEngine, SetupError};
 
@@ -36,15 +38,28 @@ struct SavedReplica {
     prompts: PerSeat<u32>,
 }
 
+impl SavedReplica {
+    fn encode(&self) -> Option<Vec<u8>> {
+        let mut encoder = DeflateEncoder::new(vec![FORMAT], Compression::new(3));
+        encoder.write_all(&serde_json::to_vec(self).ok()?).ok()?;
+        encoder.finish().ok()
+    }
+}
+
 impl Replica {
     /// Returns a checkpoint after the last input, if the battle supports checkpoints and one is due.
     pub fn checkpoint_if_due(&mut self) -> Option<Checkpoint> {
         let battle = self.battle.save_if_due()?;
-        self.checkpoint_with(battle)
+        self.checkpoint_with(battle, CHECKPOINT_BYTES_MAX)
     }
 
-    pub(super) fn checkpoint_with(&self, battle: Box<RawValue>) -> Option<Checkpoint> {
-        let saved = SavedReplica {
+    /// Leaves out the viewers' last messages if it would exceed `bytes_max` with them.
+    pub(super) fn checkpoint_with(
+        &self,
+        battle: Box<RawValue>,
+        bytes_max: usize,
+    ) -> Option<Checkpoint> {
+        let mut saved = SavedReplica {
             battle,
             fanout: self.fanout.save(),
             results: self.results.clone(),
@@ -52,9 +67,12 @@ impl Replica {
             digests: self.digests.clone(),
             prompts: self.prompts,
         };
-        let mut encoder = DeflateEncoder::new(vec![FORMAT], Compression::new(3));
-        encoder.write_all(&serde_json::to_vec(&saved).ok()?).ok()?;
-        Some(Checkpoint { after: self.last_input(), bytes: encoder.finish().ok()? })
+        let mut bytes = saved.encode()?;
+        if bytes.len() > bytes_max {
+            saved.fanout.history = SavedHistory::default();
+            bytes = saved.encode()?;
+        }
+        Some(Checkpoint { after: self.last_input(), bytes })
     }
 
     /// Creates a replica for a replay: at the checkpoint if it can be loaded, and otherwise before the first input.

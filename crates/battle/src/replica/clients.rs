@@ -7,6 +7,7 @@ use serverv2_machine::{EndReason, LogTime, Score, Seat, Seats, SocketId, WallTim
 
 use super::{AfterReady, BattleSubscriber, Replica};
 use crate::engine::Viewer;
+use crate::message::WireMessage;
 use crate::view::View;
 
 impl Replica {
@@ -18,14 +19,25 @@ impl Replica {
         subscriber: Arc<dyn BattleSubscriber>,
         reconnected: Option<(LogTime, WallTime)>,
     ) {
-        if self.fanout.is_watched_by(seat, subscriber.id()) {
-            return;
+        if !self.fanout.is_watched_by(seat, subscriber.id()) {
+            let cursor = subscriber.take_cursor(self.room);
+            self.attach_at(seat, subscriber, reconnected, cursor);
         }
+    }
+
+    /// Like [`Self::attach`]. With a cursor, the socket first gets the messages from that sequence id on.
+    pub(super) fn attach_at(
+        &mut self,
+        seat: Seat,
+        subscriber: Arc<dyn BattleSubscriber>,
+        reconnected: Option<(LogTime, WallTime)>,
+        cursor: Option<u64>,
+    ) {
         if self.credits_lag {
             subscriber.measure_round_trips(self.room, seat);
         }
-        if reconnected.is_some() {
-            self.send_missed(seat, subscriber.as_ref());
+        if reconnected.is_some() || cursor.is_some() {
+            self.send_missed_from(Viewer::Player(seat), subscriber.as_ref(), cursor);
         }
         // A battle ends before its room does. A player who returns in between gets the end instead of the state.
         let reconnected = reconnected.filter(|_| !self.resend_end(seat, subscriber.as_ref()));
@@ -56,12 +68,40 @@ impl Replica {
         }
     }
 
-    /// Sends a player of a correspondence battle the messages since their last choice.
+    /// Sends a player who enters the battle the messages that they have missed.
     pub fn send_missed(&self, seat: Seat, client: &dyn BattleSubscriber) {
-        let messages = self.fanout.missed.as_ref().map(|it| it.messages(seat)).unwrap_or_default();
-        if !messages.is_empty() {
-            client.missed(self.room, &messages);
+        self.send_missed_from(Viewer::Player(seat), client, client.take_cursor(self.room));
+    }
+
+    /// Sends a viewer of a scripted battle their messages from a sequence id on, except the end. Without a cursor, the player
+    /// of a correspondence battle gets those since their last choice.
+    pub fn send_missed_from(
+        &self,
+        viewer: Viewer,
+        client: &dyn BattleSubscriber,
+        cursor: Option<u64>,
+    ) {
+        let Some(missed) = &self.fanout.missed else { return };
+        match (cursor, viewer) {
+            (Some(from), _) if self.fanout.has_messages() && !self.broken => {
+                let end = self.end_message(viewer).map(|it| it.sequence_id());
+                let next = end.unwrap_or_else(|| self.battle.view(viewer).next_sequence_id());
+                let (messages, resumed) = missed.between(viewer, from, next);
+                client.missed(self.room, &messages, Some(resumed));
+            }
+            (None, Viewer::Player(seat)) => {
+                let messages = missed.since_choice(seat);
+                if !messages.is_empty() {
+                    client.missed(self.room, &messages, None);
+                }
+            }
+            _ => {}
         }
+    }
+
+    /// Returns the battle's `BATTLE_END` without a delta, once it has been sent.
+    pub fn end_message(&self, viewer: Viewer) -> Option<WireMessage<'_>> {
+        self.fanout.battle_end.as_ref()?.for_viewer(viewer, None)
     }
 
     /// Sends `BATTLE_END` with the full final state, if the battle has ended. Returns whether it was sent.

@@ -16,7 +16,7 @@ use sha2::digest::common::hazmat::SerializableState as _;
 use sha2::{Digest as _, Sha256};
 
 use super::frozen::{AfterReady, Frozen};
-use super::missed::Missed;
+use super::missed::{Missed, SavedCorrespondence, SavedHistory};
 use super::{BattleSubscriber, OnMessage};
 use crate::delta::Delta;
 use crate::engine::{ActualEnd, ClockSnapshot, Sink, TimerPhase, Viewer, Visible};
@@ -63,9 +63,9 @@ pub(super) struct Fanout {
     /// The actual end reason, set when the server ends the battle.
     actual_end: Option<ActualEnd>,
     /// The `BATTLE_END` message, for clients that have missed it.
-    battle_end: Option<Message>,
-    /// Set in a correspondence battle.
-    pub(super) missed: Option<Missed>,
+    pub(super) battle_end: Option<Message>,
+    /// Set in a scripted battle.
+    pub(super) missed: Option<Box<Missed>>,
 }
 
 /// The part of the fan-out state that is stored in a checkpoint.
@@ -76,7 +76,9 @@ pub(super) struct SavedFanout {
     /// Sequence id, battle id, data and recipients of each skill end message.
     skill_ends: Vec<(u64, NanoId, Arc<str>, message::Recipients)>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    missed: Option<Missed>,
+    missed: Option<SavedCorrespondence>,
+    #[serde(default)]
+    pub(super) history: SavedHistory,
 }
 
 /// Returns the clocks that a seat's client shows.
@@ -132,11 +134,13 @@ impl Fanout {
             AnyEvent::Pets(_) => None,
         };
         let skill_ends = self.skill_ends.iter().filter_map(saved).collect();
+        let (history, missed) = self.missed.as_deref().map(Missed::save).unwrap_or_default();
         SavedFanout {
             events: self.events.serialize().to_vec(),
             messages: self.messages,
             skill_ends,
-            missed: self.missed.clone(),
+            missed,
+            history,
         }
     }
 
@@ -144,13 +148,19 @@ impl Fanout {
         let events = saved.events[..].try_into().ok().and_then(|it| Sha256::deserialize(it).ok());
         self.events = events.ok_or("cannot decode the digest state")?;
         self.messages = saved.messages;
-        self.missed = saved.missed.or_else(|| self.missed.take());
+        if let Some(missed) = &mut self.missed {
+            missed.load(saved.history, saved.missed);
+        }
         let end = |(sequence_id, battle_id, data, recipients)| {
             let event = AnyEvent::Scripted { kind: "SKILL_USE_END".into(), data };
             Message { sequence_id, battle_id, event, recipients, end_reason: None }
         };
         self.skill_ends = saved.skill_ends.into_iter().map(end).collect();
         Ok(())
+    }
+
+    pub(super) fn has_messages(&self) -> bool {
+        self.messages > 0
     }
 
     pub(super) fn is_watched(&self) -> bool {
@@ -214,11 +224,13 @@ impl Fanout {
         self.observer = other.observer.take();
     }
 
-    /// Detaches and returns the sockets that lack messages which this instance will never send.
-    pub(super) fn take_lagging(&mut self) -> Vec<(Seat, Arc<dyn BattleSubscriber>)> {
+    /// Detaches and returns the sockets that lack messages which this instance will never send, each with the sequence
+    /// id of the first of those.
+    pub(super) fn take_lagging(&mut self) -> Vec<(Seat, Arc<dyn BattleSubscriber>, u64)> {
         let all = Seat::ALL.into_iter().zip(self.subscriptions.iter_mut());
         all.filter_map(|(seat, it)| {
-            Some((seat, it.take_if(|it| it.messages_sent < self.messages)?.subscriber))
+            let it = it.take_if(|it| it.messages_sent < self.messages)?;
+            Some((seat, it.subscriber, it.last_view.as_ref().map_or(0, View::next_sequence_id)))
         })
         .collect()
     }

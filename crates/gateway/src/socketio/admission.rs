@@ -23,6 +23,7 @@ use tracing::warn;
 use super::Gateway;
 use crate::auth::access::{self, TokenRejection};
 use crate::sockets::counters::DisconnectReason;
+use crate::sockets::extended::Resume;
 use crate::sockets::sessions::LocalSessions;
 use crate::sockets::socket::{HeldToken, LocalSocket};
 use crate::sockets::traffic::Traffic;
@@ -75,6 +76,7 @@ struct Handshake {
     take_over: Option<String>,
     replaces: Option<String>,
     seats: Option<String>,
+    resume: Option<String>,
 }
 
 impl Handshake {
@@ -95,6 +97,11 @@ pub(super) fn is_extended(socket: &SocketRef) -> bool {
 /// Returns the largest number of seats that a client can show, or 0 if it knows only battles of two.
 pub(super) fn seats_shown(socket: &SocketRef) -> usize {
     Handshake::of(socket).seats.and_then(|it| it.parse().ok()).unwrap_or_default()
+}
+
+/// Returns where a client wants to resume, if it asks for the messages that it misses.
+pub(super) fn resume(socket: &SocketRef) -> Option<Resume> {
+    Resume::parse(&Handshake::of(socket).resume?)
 }
 
 /// The identity of an authenticated client.

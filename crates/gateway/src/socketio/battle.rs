@@ -59,7 +59,9 @@ impl Gateway {
             let room = machine.room(id)?;
             socket.check_seats(room.seats.count()).ok()?;
             let left = room.seats.count() <= 2 && room.seats.iter().any(|seat| seat.gone);
-            room.end.is_none_or(|end| end.result.is_some() && !left).then_some((id, seat))
+            // A client that resumes gets the final position in either case.
+            let is_readable = !left || socket.resume.is_some();
+            room.end.is_none_or(|end| end.result.is_some() && is_readable).then_some((id, seat))
         });
         found.value
     }

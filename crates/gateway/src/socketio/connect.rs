@@ -18,7 +18,7 @@ use tokio_util::sync::CancellationToken;
 use tracing::debug;
 
 use super::Gateway;
-use super::admission::{Identity, Origin, is_extended, seats_shown};
+use super::admission::{Identity, Origin, is_extended, resume, seats_shown};
 use super::inbox::{InboundEvent, Inbox, InboxSender};
 use super::receive::subscribe;
 use crate::auth::bans;
@@ -184,6 +184,7 @@ impl Gateway {
                 language: Language::from_query(socket.req_parts().uri.query()),
                 is_extended,
                 seats_shown: seats_shown(socket),
+                resume: is_extended.then(|| resume(socket)).flatten(),
             },
             inbox,
             closed: inlet.closed.clone(),

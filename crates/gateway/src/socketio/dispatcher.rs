@@ -195,6 +195,7 @@ impl Dispatcher {
             Effect::SessionClosed { session, socket, .. } => {
                 self.detach_from_seat(session, socket);
                 self.sessions.closed(session, socket);
+                self.spectators.session_closed(session);
             }
             Effect::RoomOpened { room, setup, coordinator } => {
                 let audience = self.take_seats(*room, setup);
@@ -259,6 +260,7 @@ impl Dispatcher {
             Effect::PlayerErased { player } => {
                 self.accounts.invalidate(*player);
                 self.reports.erased(*player);
+                self.spectators.ended.lock().erase(*player);
             }
             Effect::TicketAdded { session } | Effect::TicketRemoved { session } => {
                 if session.is_away() {
@@ -375,6 +377,7 @@ impl Dispatcher {
         let audience = sessions.iter().filter_map(local_audience).collect();
         let before =
             private_room.map(|changed| self.deferred_notification(changed, MemberRole::Player));
+        self.spectators.keep_ended(room);
         self.spectators.replicas.over(
             room,
             private_room.map(|changed| self.deferred_notification(changed, MemberRole::Spectator)),

@@ -21,8 +21,7 @@ use serverv2_base::events::Push;
 use serverv2_base::system::random::wall_ms;
 use serverv2_battle::delta::Delta;
 use serverv2_battle::engine::Viewer;
-use serverv2_battle::host::{BattleHost, BattleSubscriber as _, SpectatorFeed};
-
+use serverv2_battle::host::{BattleHost, BattleSubscriber as _, EndedBattle, SpectatorFeed};
 use serverv2_battle::view::View;
 use serverv2_machine::{LogTime, RoomId, WallTime};
 use serverv2_raft::Cluster;
@@ -62,6 +61,8 @@ enum SpectatorCommand {
         view: SpectatorView,
         socket: Arc<LocalSocket>,
         admitted: oneshot::Sender<()>,
+        /// Set if the end is committed.
+        ended: Option<Arc<EndedBattle>>,
     },
     /// Requests the state of a battle that is being watched.
     State(RoomId, Responder),
@@ -90,9 +91,10 @@ impl SpectatorReplicas {
         room: RoomId,
         view: SpectatorView,
         socket: Arc<LocalSocket>,
+        ended: Option<Arc<EndedBattle>>,
     ) -> oneshot::Receiver<()> {
         let (admitted, receiver) = oneshot::channel();
-        self.command(SpectatorCommand::Watch { room, view, socket, admitted });
+        self.command(SpectatorCommand::Watch { room, view, socket, admitted, ended });
         receiver
     }
 
@@ -179,8 +181,8 @@ impl SpectatorWorker {
 
     fn handle(&mut self, command: SpectatorCommand) {
         match command {
-            SpectatorCommand::Watch { room, view, socket, admitted } => {
-                match self.replica_with_space(room, view, &socket) {
+            SpectatorCommand::Watch { room, view, socket, admitted, ended } => {
+                match self.replica_with_space(room, view, &socket, ended.as_deref()) {
                     Some(replica) => replica.waiting.push((socket, admitted)),
                     None => socket.finish_watching(room, || ()),
                 }
@@ -205,9 +207,10 @@ impl SpectatorWorker {
         room: RoomId,
         view: SpectatorView,
         socket: &LocalSocket,
+        ended: Option<&EndedBattle>,
     ) -> Option<&mut SpectatorReplica> {
         if !self.replicas.contains_key(&room) && self.replicas.len() < SPECTATOR_REPLICAS_MAX {
-            let open = || SpectatorReplica::open(&self.host, room, view);
+            let open = || SpectatorReplica::open(&self.host, room, view, ended);
             self.replicas.insert(room, catch_panic(open)??);
         }
         let replica = self.replicas.get_mut(&room)?;
@@ -250,8 +253,13 @@ struct FullStateMessage<'a> {
 }
 
 impl SpectatorReplica {
-    fn open(host: &BattleHost, room: RoomId, mut view: SpectatorView) -> Option<Self> {
-        let feed = host.spectate(room, view.delay_ms)?;
+    fn open(
+        host: &BattleHost,
+        room: RoomId,
+        mut view: SpectatorView,
+        ended: Option<&EndedBattle>,
+    ) -> Option<Self> {
+        let feed = host.spectate(room, view.delay_ms, ended)?;
         if feed.replica.setup().pack.is_scripted() {
             view.viewer = Viewer::Spectator;
         }
@@ -261,7 +269,7 @@ impl SpectatorReplica {
             feed,
             view,
             messages,
-            over: false,
+            over: ended.is_some(),
             on_end,
             spectators,
             waiting,
@@ -304,11 +312,20 @@ impl SpectatorReplica {
             let details = BattleDetails::new(room, self.feed.replica.setup());
             socket.while_watching(room, || {
                 socket.push_extended(Push::BattleDetails, &details);
+                self.feed.replica.send_missed_from(
+                    self.view.viewer,
+                    &*socket,
+                    socket.take_cursor(room),
+                );
                 socket.push(Push::BattleEvent, &message);
                 self.send_clocks(&socket, now);
             });
             // The battle's last message was sent before this spectator arrived.
-            if let Some((outcome, _)) = self.feed.replica.end() {
+            if socket.resume.is_some()
+                && let Some(end) = self.feed.replica.end_message(self.view.viewer)
+            {
+                socket.while_watching(room, || socket.battle_event(&end));
+            } else if let Some((outcome, _)) = self.feed.replica.end() {
                 let players = self.feed.replica.setup().player_ids();
                 let reason = self.feed.replica.battle().scripted_end_reason();
                 socket.while_watching(room, || socket.send_result(&players, Some(outcome), reason));
@@ -357,7 +374,7 @@ impl SpectatorReplica {
             return false;
         }
         self.catch_up(cluster, room);
-        !(self.over && self.feed.is_drained() || self.feed.has_failed())
+        !(self.over && self.feed.is_drained() && self.waiting.is_empty() || self.feed.has_failed())
     }
 
     fn close(&mut self, room: RoomId) {

@@ -10,6 +10,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use serde::Deserialize as _;
 use serverv2_base::system::random::wall_ms;
 use serverv2_battle::engine::Viewer;
@@ -21,6 +22,7 @@ use serverv2_machine::{
 use serverv2_raft::Cluster;
 use tokio::sync::oneshot;
 
+use super::ended_battles::{EndedBattles, KeptBattle};
 use super::spectator_replicas::{SpectatorReplicas, SpectatorView};
 use super::{EventRequest, Gateway};
 use crate::sockets::socket::{LocalSocket, Spectating};
@@ -48,6 +50,8 @@ pub(crate) struct Spectators {
     cluster: Cluster,
     /// The view of matchmaking battles, if they are open to spectators.
     public: Option<SpectatorView>,
+    /// The state machine is never read under this lock.
+    pub(super) ended: Mutex<EndedBattles>,
 }
 
 impl Spectators {
@@ -62,7 +66,7 @@ impl Spectators {
             delay_ms: u64::try_from(delay.as_millis()).unwrap_or(u64::MAX),
             is_private: false,
         });
-        Arc::new(Self { replicas, cluster, public })
+        Arc::new(Self { replicas, cluster, public, ended: Mutex::default() })
     }
 
     /// Brings a socket's subscription in line with the replicated state. Returns the battle that it watches.
@@ -86,7 +90,7 @@ impl Spectators {
                 && let Some(view) = self.allowed_view(machine, room, session)
             {
                 *spectating = Spectating::Watching(room);
-                drop(self.replicas.watch(room, view, socket.clone()));
+                drop(self.replicas.watch(room, view, socket.clone(), None));
             }
             *spectating
         });
@@ -101,9 +105,69 @@ impl Spectators {
         let started = self.cluster.read(|machine, _| {
             let view = self.allowed_view(machine, room, &socket.session)?;
             *socket.spectating.lock() = Spectating::Watching(room);
-            Some(self.replicas.watch(room, view, socket.clone()))
+            Some(self.replicas.watch(room, view, socket.clone(), None))
         });
         started.value
+    }
+
+    /// Like [`Self::start`], for a battle that has ended while the socket's client was away.
+    fn resume_ended(
+        &self,
+        socket: &Arc<LocalSocket>,
+        room: RoomId,
+    ) -> Option<oneshot::Receiver<()>> {
+        let session = &socket.session;
+        let started = self.cluster.read(|machine, _| {
+            let kept = match machine.room(room) {
+                Some(room) => (!room.is_live()).then(|| KeptBattle::new(&room)),
+                None => self.ended.lock().get(room),
+            };
+            let kept = kept.filter(|it| {
+                !it.has_player(session.player) && machine.live_seat_of(session).is_none()
+            })?;
+            socket.check_seats(kept.battle.setup().players.count()).ok()?;
+            let view = match &kept.private_room {
+                Some(code) => {
+                    let private_room = machine.private_room(code)?;
+                    let result = private_room.last_result.as_ref().filter(|it| it.room == room)?;
+                    let mut members = private_room.members();
+                    members
+                        .any(|it| it.session == *session && it.joined <= result.at)
+                        .then_some(PRIVATE_VIEW)?
+                }
+                None => self.public?,
+            };
+            *socket.spectating.lock() = Spectating::Watching(room);
+            Some(self.replicas.watch(room, view, socket.clone(), Some(kept.battle)))
+        });
+        started.value
+    }
+
+    /// Whether this node knows the battle, and the session's player has no seat in it.
+    pub(super) fn is_onlooker(&self, session: &SessionKey, room: RoomId) -> bool {
+        let plays = self.cluster.read(|machine, _| match machine.room(room) {
+            Some(room) => Some(room.setup.players.iter().any(|it| it.player == session.player)),
+            None => self.ended.lock().get(room).map(|it| it.has_player(session.player)),
+        });
+        plays.value == Some(false)
+    }
+
+    /// Notes that a session has closed on any node, and may miss the end of the battle that it watches.
+    pub(super) fn session_closed(&self, session: &SessionKey) {
+        let watched = self.cluster.read(|machine, _| {
+            battle_to_watch(machine, session).or_else(|| machine.last_spectated_by(session))
+        });
+        watched.value.into_iter().for_each(|room| self.ended.lock().mark_awaited(room));
+    }
+
+    /// Keeps a battle that has just ended for the spectators who are away.
+    pub(super) fn keep_ended(&self, id: RoomId) {
+        let is_awaited = self.ended.lock().is_awaited(id);
+        let kept = self.cluster.read(|machine, _| {
+            let room = machine.room(id).filter(|it| is_awaited || it.setup.pack.is_scripted())?;
+            (self.public.is_some() || room.is_private()).then(|| KeptBattle::new(&room))
+        });
+        kept.value.into_iter().for_each(|kept| self.ended.lock().insert(id, kept));
     }
 
     /// Tells a socket that has just connected about the end of the battle that its session was watching.
@@ -196,7 +260,15 @@ impl Gateway {
             let view = self.spectators.allowed_view(machine, room?, &req.socket.session)?;
             Some((room?, view, machine.room(room?)?.seats.count()))
         });
-        let Some((room, view, seats)) = allowed.value else { return req.responder.error(REFUSED) };
+        let Some((room, view, seats)) = allowed.value else {
+            if let Some(room) = room.filter(|_| room == req.socket.battle_to_resume())
+                && let Some(admitted) = self.spectators.resume_ended(&req.socket, room)
+                && admitted.await.is_ok()
+            {
+                return req.responder.success(Status::new("SPECTATING"));
+            }
+            return req.responder.error(REFUSED);
+        };
         if let Err(text) = req.socket.check_seats(seats) {
             return req.responder.error(text);
         }

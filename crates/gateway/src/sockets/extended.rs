@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use parking_lot::Mutex;
 use serde::Serialize;
 use serverv2_base::text::time::iso_timestamp;
 use serverv2_battle::replica::MissedMessage;
@@ -142,7 +143,7 @@ impl<'a> BattleDetails<'a> {
     }
 }
 
-/// Messages that a player may not have received.
+/// Messages that a player or spectator may not have received.
 #[derive(Debug, Serialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 pub(crate) struct MissedMessages<'a> {
@@ -150,5 +151,26 @@ pub(crate) struct MissedMessages<'a> {
     pub(crate) room_id: RoomId,
     /// In order.
     #[schema(value_type = Vec<MissedMessage>)]
-    pub(crate) messages: &'a [&'a MissedMessage],
+    pub(crate) messages: &'a [MissedMessage],
+    /// With `resume`: the `sequenceId` of the next `battleEvent`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub(crate) next: Option<u64>,
+    /// With `resume`: the number of missed messages that the server no longer has.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub(crate) lost: Option<u64>,
+}
+
+/// The handshake's `resume`: a battle, and the sequence id of its first message that the client lacks. The replica that
+/// first sends that battle takes them.
+pub(crate) struct Resume(pub(super) Mutex<Option<(RoomId, u64)>>);
+
+impl Resume {
+    /// Parses `true` or `<roomId>:<next>`.
+    pub(crate) fn parse(text: &str) -> Option<Self> {
+        let cursor =
+            text.split_once(':').and_then(|(room, next)| room.parse().ok().zip(next.parse().ok()));
+        (cursor.is_some() || text == "true").then(|| Self(Mutex::new(cursor)))
+    }
 }

@@ -12,12 +12,9 @@ use serde::Serialize;
 use serverv2_base::events::{Event, Push};
 use serverv2_base::language::Language;
 use serverv2_base::traces::EventSpan;
-use serverv2_battle::engine::{ClockSnapshot, Selection};
-use serverv2_battle::host::BattleSubscriber;
-use serverv2_battle::message::WireMessage;
-use serverv2_battle::replica::MissedMessage;
+use serverv2_battle::engine::Selection;
+use serverv2_battle::host::BattleSubscriber as _;
 use serverv2_battle::replica::Offer;
-use serverv2_battle::view::View;
 use serverv2_machine::{RecordRoundTrip, RoomId, Seat, SessionKey, SocketId, TokenId};
 use socketioxide::extract::{AckSender, SocketRef};
 use tokio::sync::oneshot;
@@ -26,13 +23,10 @@ use tracing::debug;
 
 use super::counters::DisconnectReason;
 use super::disconnector::Disconnector;
-use super::extended::MissedMessages;
+use super::extended::Resume;
 use super::send_queue::{PendingAck, SendQueue};
 use super::traffic::Traffic;
-use super::wire::{
-    AckError, BattleReconnect, Envelope, ReconnectTest, RoomClosed, Status, TimerSnapshot,
-    unavailable_error,
-};
+use super::wire::{AckError, Envelope, Status, unavailable_error};
 
 /// The token with which a player authenticated.
 #[derive(Clone, Copy, Debug)]
@@ -59,6 +53,8 @@ pub(crate) struct AdmittedClient {
     pub(crate) is_extended: bool,
     /// The largest number of seats that the client can show, or 0 if it knows only battles of two.
     pub(crate) seats_shown: usize,
+    /// Set if the client asked for the messages that it misses.
+    pub(crate) resume: Option<Resume>,
 }
 
 /// The battle that a socket watches.
@@ -88,6 +84,8 @@ pub(crate) struct LocalSocket {
     pub(crate) is_extended: bool,
     /// The largest number of seats that the client can show, or 0 if it knows only battles of two.
     pub(crate) seats_shown: usize,
+    /// Set if the client asked for the messages that it misses.
+    pub(crate) resume: Option<Resume>,
     /// Locked while a spectator's messages are sent, so that none follows a change.
     pub(crate) spectating: Mutex<Spectating>,
     /// Whether the client has asked to join the queue over this socket.
@@ -105,7 +103,7 @@ pub(crate) struct LocalSocket {
     /// The seat whose battle credits the round trip time, with the time that was last recorded.
     pub(crate) credited: Mutex<Option<RecordRoundTrip>>,
     /// The choices that the battle's replica last offered.
-    offer: Mutex<Option<Box<Offer>>>,
+    pub(super) offer: Mutex<Option<Box<Offer>>>,
     send_queue: Arc<SendQueue>,
 }
 
@@ -128,6 +126,7 @@ impl LocalSocket {
             language,
             is_extended,
             seats_shown,
+            resume,
         } = client;
         let send_queue =
             SendQueue::new(id.clone(), session.player, io, traffic, disconnector, closed);
@@ -140,6 +139,7 @@ impl LocalSocket {
             language,
             is_extended,
             seats_shown,
+            resume,
             spectating: Mutex::new(Spectating::No),
             credited: Mutex::new(None),
             has_queued: AtomicBool::new(false),
@@ -188,6 +188,11 @@ impl LocalSocket {
     /// from an earlier connection, and a page that was reloaded since does not know about it.
     pub(crate) fn has_queued(&self) -> bool {
         self.has_queued.load(Ordering::Acquire)
+    }
+
+    /// Returns the battle that the client was in before it connected, until it has entered that battle again.
+    pub(crate) fn battle_to_resume(&self) -> Option<RoomId> {
+        self.resume.as_ref()?.0.lock().map(|(room, _)| room)
     }
 
     /// See [`Offer::contains`].
@@ -270,59 +275,6 @@ impl LocalSocket {
     /// Disconnects the client so that it does not reconnect automatically.
     pub(crate) fn dismiss(&self, reason: DisconnectReason) {
         self.send_queue.dismiss(reason);
-    }
-}
-
-impl BattleSubscriber for LocalSocket {
-    fn id(&self) -> &SocketId {
-        &self.id
-    }
-
-    fn is_extended(&self) -> bool {
-        self.is_extended
-    }
-
-    fn battle_event(&self, message: &WireMessage<'_>) {
-        self.push(Push::BattleEvent, message);
-    }
-
-    fn room_closed(&self, room: RoomId) {
-        self.room_closed_for(room, None);
-    }
-
-    fn room_closed_for(&self, room: RoomId, reason: Option<&'static str>) {
-        self.push(Push::RoomClosed, &RoomClosed { room_id: room, reason });
-    }
-
-    fn offered(&self, offer: Option<Box<Offer>>) {
-        *self.offer.lock() = offer;
-    }
-
-    fn missed(&self, room_id: RoomId, messages: &[&MissedMessage]) {
-        self.push_extended(Push::MissedMessages, &MissedMessages { room_id, messages });
-    }
-
-    fn measure_round_trips(&self, room: RoomId, seat: Seat) {
-        *self.credited.lock() = Some(RecordRoundTrip { room, seat, ms: 0 });
-        self.traffic().request_probe();
-        self.ping();
-    }
-
-    fn clocks(&self, snapshots: &[ClockSnapshot]) {
-        self.push(Push::TimerSnapshot, &TimerSnapshot { snapshots });
-    }
-
-    fn state(&self, room: RoomId, state: &View) {
-        self.push(Push::BattleReconnect, &BattleReconnect::new(room, state));
-    }
-
-    fn rejoined(&self, room: RoomId, state: &View, clocks: &[ClockSnapshot]) {
-        self.clocks(clocks);
-        self.state(room, state);
-        self.push(
-            Push::ReconnectTest,
-            &ReconnectTest::at(serverv2_base::system::random::wall_ms()),
-        );
     }
 }
 

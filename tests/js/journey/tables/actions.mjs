@@ -5,7 +5,6 @@ import { existsSync, renameSync, writeFileSync } from 'node:fs'
 
 import { createGuest } from '../../../../web/client/client.js'
 import { eventually, until } from '../../wait.mjs'
-import { ABSENCE_MS } from '../timing.mjs'
 import { isOnline } from './club.mjs'
 import { RULE_SETS, TURN_DAYS } from './packs.mjs'
 
@@ -192,7 +191,6 @@ const CONNECTION = {
   back: anyone(async (club, person, node = '1') => {
     if (isOnline(person) || person.isBanned) return false
     await (person.client ? person.client.goOnline() : club.connect(person, Number(node)))
-    person.mayHaveExpired ||= performance.now() - person.awaySince > ABSENCE_MS / 2
     person.awaySince = undefined
     const battle = club.seatOf(person)
     if (!battle?.awaited.includes(person)) return
@@ -256,14 +254,13 @@ const OPERATOR = {
     // Battles without players leave memory first.
     await skip(club, 20_000)
     await skip(club, Number(days) * DAY_MS)
-    for (const person of club.people) person.mayHaveExpired ||= !isOnline(person)
     club.today += Number(days)
     for (const battle of club.running) if (club.today - battle.movedOn >= TURN_DAYS) battle.lose(battle.movers[0], 'total_time_timeout')
   },
   /** The node stays down until `restart` or the next crash. */
   crash: async (club, node, how) => {
     await club.site.stopNode(Number(node), how)
-    for (const battle of club.battles) battle.isConfirmed = false
+    for (const battle of club.battles) Object.assign(battle, { isConfirmed: false, mayBeForgotten: Boolean(battle.end) })
     return true
   },
   restart: async ({ site }) => site.down !== undefined && site.restartNode(),

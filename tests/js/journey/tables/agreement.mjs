@@ -8,6 +8,8 @@ import { isOnline } from './club.mjs'
 
 /** An ended correspondence battle is listed for 14 days, and the model may note a timeout one day late. */
 const LISTED_DAYS = 13
+/** A client's status has only the last messages. */
+const MESSAGES_SHOWN = 200
 
 /** Throws the first difference. It is a fault only if it lasts. @param {Club} club */
 export async function checkAgreement(club) {
@@ -27,15 +29,7 @@ export async function checkAgreement(club) {
     club.expect('entitlement', 'listed', battle, listed.includes(battle.id), battle.isListed)
   }
   for (const battle of club.battles.filter(it => it.end && !it.isConfirmed)) await checkReaders(club, battle)
-
-  for (const person of online) {
-    const battle = club.running.find(({ id }) => id === person.client.battle?.id)
-    if (!battle || !isStreaming(person, battle)) person.stream = battle && { battle, socket: person.client.network.socket, moves: battle.moves }
-  }
 }
-
-/** @param {Person} person @param {Battle} battle */
-const isStreaming = ({ stream, client }, battle) => stream?.battle === battle && stream.socket === client.network.socket
 
 /** @param {Club} club @param {Person} person */
 function checkClient(club, person) {
@@ -63,26 +57,27 @@ function checkClient(club, person) {
 
 /** @param {Club} club @param {Person} person @param {Battle} battle the one that the person's client shows */
 function checkBattle(club, person, battle) {
-  const { view, choices, messages, result, seat } = person.client.status
+  const { view, choices, messages, lostMessages, result, seat } = person.client.status
   const expect = (kind, actual, expected) => club.expect('picture', kind, `${person.name} in ${battle}`, actual, expected)
   const { end, moves, words, waves, stake, isLive } = battle
-  const [isPlayer, isUnbroken] = [battle.players.includes(person), isStreaming(person, battle)]
+  const isPlayer = battle.players.includes(person)
   expect('prompt', choices.length > 0, battle.movers.includes(person))
   if (isLive && battle.gone.includes(seat) && battle.players.length > 2) return expect('left', Boolean(result), true)
-  if (!isPlayer && !end && person.mayHaveExpired && result?.reason === 'missed' && club.tolerates('false-end')) return
   expect('end', Boolean(result), Boolean(end))
-  if (end) checkResult(battle, isUnbroken || isPlayer ? 'client' : 'missed-result', result)
+  // Nodes keep an ended battle for its spectators only in memory, and not after an erasure.
+  if (!isPlayer && result?.reason === 'missed' && (battle.mayBeForgotten || battle.players.some(it => it.isErased))) return
+  if (end) checkResult(battle, 'client', result)
   if (battle.awaited.length > 0 || end?.reason === 'aborted') return
-  if (end && !isUnbroken) return expect(isPlayer ? 'final-view' : 'missed-final-view', view?.words, words)
 
   const secret = isPlayer ? `secret of ${person.id}` : null
   expect('view', [view?.words, view?.waves, view?.stake, view?.mode, view?.secret], [words, waves, stake, club.mode, secret])
   expect('random', view.random, (battle.randoms[moves] ??= view.random))
+  const first = messages.length < MESSAGES_SHOWN ? 0 : messages[0].sequenceId
+  expect('sequence', [lostMessages, messages.map(it => it.sequenceId - first)], [0, [...messages.keys()]])
   const all = Array.from({ length: moves }, (_, at) => at + 1)
   for (const type of isPlayer ? ['WROTE', 'WHISPER'] : ['WROTE']) {
     const got = messages.filter(it => it.type === type).map(it => it.data.move)
-    expect('messages', got, all.filter(move => got.includes(move) || (isUnbroken && move > person.stream.moves)))
-    if (isPlayer && isLive) expect('missed-messages', got, all)
+    expect('messages', got, first > 0 ? all.slice(-got.length) : all)
   }
 }
 

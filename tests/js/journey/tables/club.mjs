@@ -17,9 +17,7 @@ import { prompted, rules } from './rules.mjs'
  * @property {string} [token]
  * @property {Client} [client]
  * @property {number} [awaySince] absent while the client has a network
- * @property {boolean} [mayHaveExpired] whether an absence may have outlasted the session
  * @property {Battle} [watches]
- * @property {{battle: Battle, socket: unknown, moves: number}} [stream] since which move one socket has shown one battle
  * @property {boolean} [isBanned]
  * @property {boolean} [isErased]
  */
@@ -52,6 +50,8 @@ export class Battle {
   isConfirmed = false
   /** Whether a ban or an erasure has declined the rematch. */
   isDeclined = false
+  /** Whether a node has been down since the end. */
+  mayBeForgotten = false
 
   /** @param {Club} club @param {string} id @param {Person[]} players @param {Lobby} lobby */
   constructor(club, id, players, { origin, ruleSetId, stake = 1, isRated, isListed }) {
@@ -104,6 +104,7 @@ export class Battle {
   finish(reason, places = []) {
     const ranks = places.map((place, seat) => (this.gone.includes(seat) ? 100 - this.gone.indexOf(seat) : place))
     this.end = { reason, places: ranks.map(rank => 1 + ranks.filter(it => it < rank).length), on: this.club.today }
+    this.mayBeForgotten = this.club.site.down !== undefined
   }
 
   toString() {

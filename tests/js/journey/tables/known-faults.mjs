@@ -3,10 +3,6 @@
 
 /** @type {Record<string, string>} */
 export const KNOWN_FAULTS = {
-  'missed-messages': 'A player who returns to a live battle does not get the messages that were sent meanwhile.',
-  'missed-final-view': 'A spectator who was away at the end does not get the final position.',
-  'missed-result': 'A spectator who was away at the end does not get the result that the others got.',
-  'false-end': 'The npm client tells a spectator who returns after the absence timeout that a running battle has ended.',
   'expelled-as-disconnect': 'A loss by a ban or an erasure has the reason `disconnect`.',
   'reason-forgotten': 'Some readers of a result get `finished` instead of the reason that the rules gave.',
   'erasure-aborts': 'An erasure aborts a battle that the others could continue.',

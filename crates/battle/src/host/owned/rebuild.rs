@@ -23,7 +23,7 @@ use crate::replica::Replica;
 pub(super) struct Source {
     pub(super) room: RoomId,
     pub(super) setup: Arc<BattleSetup>,
-    rule_set: Option<RuleSetId>,
+    pub(super) rule_set: Option<RuleSetId>,
     pub(super) inputs: Vec<NumberedInput>,
     pub(super) checkpoint: Option<Checkpoint>,
 }

@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use serverv2_base::system::random::wall_ms;
-use serverv2_machine::{LogTime, NodeId, NumberedInput, RoomId, WallTime};
+use serverv2_machine::{BattleSetup, LogTime, NodeId, NumberedInput, RoomId, RoomView, WallTime};
 use tokio::sync::oneshot::{self, error::TryRecvError};
 
 use super::exchange::{Description, Exchange, Message, OWNER_TIMEOUT, SPECTATOR_LEASE};
@@ -37,14 +37,51 @@ pub struct SpectatorFeed {
     retry_at: Instant,
 }
 
+/// All that a feed needs to show a battle after its room has been removed.
+pub struct EndedBattle(Source);
+
+impl EndedBattle {
+    /// Copies a room whose end is committed.
+    pub fn new(room: &RoomView<'_>) -> Self {
+        Self(Source {
+            room: room.id,
+            setup: room.setup.clone(),
+            rule_set: room.mode.map(|mode| mode.rule_set.clone()),
+            inputs: room.inputs.to_vec(),
+            checkpoint: None,
+        })
+    }
+
+    /// Returns the battle's setup.
+    pub fn setup(&self) -> &BattleSetup {
+        &self.0.setup
+    }
+
+    /// Returns its approximate size in memory.
+    pub fn bytes(&self) -> usize {
+        let Source { setup, inputs, .. } = &self.0;
+        let encoded = bincode::serde::encode_into_std_write(
+            (setup, inputs),
+            &mut std::io::sink(),
+            bincode::config::standard(),
+        );
+        encoded.unwrap_or_default() + size_of_val(inputs.as_slice())
+    }
+}
+
 impl BattleHost {
     /// Opens a feed that shows a battle with this delay. It may have to load the rules.
-    pub fn spectate(&self, room: RoomId, delay_ms: u64) -> Option<SpectatorFeed> {
-        let (mut source, now) =
-            (Source::read(&self.cluster, room, u32::MAX)?, self.cluster.log_time());
+    pub fn spectate(
+        &self,
+        room: RoomId,
+        delay_ms: u64,
+        ended: Option<&EndedBattle>,
+    ) -> Option<SpectatorFeed> {
+        let source = Source::read(&self.cluster, room, u32::MAX).or_else(|| Some(ended?.0.clone()));
+        let (mut source, now) = (source?, self.cluster.log_time());
         let due = source.inputs.partition_point(|it| now.ms_since(it.at) >= delay_ms);
         source.checkpoint.take_if(|it| it.after as usize > due);
-        let asks_owner = delay_ms == 0 && self.exchange.owner_of(room).is_some();
+        let asks_owner = delay_ms == 0 && ended.is_none() && self.exchange.owner_of(room).is_some();
         let mut feed = SpectatorFeed {
             replica: source
                 .open(&self.engines, source.checkpoint.as_ref().filter(|_| !asks_owner))

@@ -180,8 +180,9 @@ pub(super) fn for_push(push: Push) -> EventText {
              this event is sent twice, the first one has the details.",
         ),
         Push::MissedMessages => (
-            "The messages of a correspondence battle since the player's last choice.",
-            "Only in the extended protocol, whenever the player opens the battle or reconnects. Skip those whose \
+            "The messages of a scripted battle that this client may have missed.",
+            "Only in the extended protocol, before the battle's state. Without `resume` in the handshake, only the \
+             player of a correspondence battle gets it, with the messages since their last choice. Skip those whose \
              `sequenceId` you have seen.",
         ),
         Push::RematchOffers => (

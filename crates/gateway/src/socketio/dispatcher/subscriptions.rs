@@ -63,12 +63,20 @@ impl Dispatcher {
         if local.is_extended && attachment == Attachment::Returned {
             self.notify_session(local);
         }
+        let resumed = local.battle_to_resume().filter(|_| attachment == Attachment::Returned);
+        let was_watching =
+            || resumed.is_some_and(|room| self.spectators.is_onlooker(&local.session, room));
         self.update_spectator(&local.session);
         self.notify_ticket_expired(local);
         self.notify_offers(local);
         match info {
+            // The client would take the end of its own last battle for that of the one that it watches.
+            Some(info) if info.ended.is_some() && was_watching() => {}
             Some(info) => self.attach_to_seat(local, &info, attachment),
-            None if attachment == Attachment::Returned => self.spectators.send_missed_end(local),
+            // A spectator who resumes asks for the end, with its messages and position.
+            None if attachment == Attachment::Returned && resumed.is_none() => {
+                self.spectators.send_missed_end(local)
+            }
             None => {}
         }
     }

@@ -1,0 +1,26 @@
+// biome-ignore-all lint: made by tsc of messages.js
+import type { Message } from './api.js';
+import type { State } from './state.js';
+export declare const NO_MESSAGES: {
+    messages: any[];
+    nextMessage: number;
+    lostMessages: number;
+};
+/** Returns the handshake's `resume`. @param {State} state */
+export declare function cursorOf(state: State): string;
+/**
+ * Appends new messages, and counts the gaps among them as lost.
+ * @param {State} state
+ * @param {Message[]} added In order.
+ * @param {number} nextMessage The ID of the message that follows.
+ */
+export declare function record(state: State, added: Message[], nextMessage: number): State;
+/** Forgets the messages after this ID, which a restore from a backup has undone. @param {State} state @param {number} last */
+export declare function rewind(state: State, last: number): State;
+/**
+ * Records the messages that a whole view already reflects: the missed ones, and those that arrived while it was fetched.
+ * @param {State} state
+ * @param {Message[]} buffered
+ * @param {number} last The ID of the last message in the view; NaN if it has all.
+ */
+export declare function catchUp(state: State, buffered?: Message[], last?: number): State;
