@@ -13,7 +13,7 @@ use clap::Args;
 
 use self::results::BugResult;
 use crate::check::{self, Verdict};
-use crate::cluster::NetworkMode;
+use crate::cluster::{Game, NetworkMode};
 use crate::error::HarnessError;
 use crate::evidence::{Evidence, seconds};
 use crate::faults::Kind;
@@ -36,6 +36,8 @@ const BUGS_PER_ROTATION: usize = 3;
 struct PlantedBug {
     /// The name by which the server enables it.
     name: &'static str,
+    /// The scripted games to play instead of the built-in one.
+    games: &'static [Game],
     faults: &'static [Kind],
     /// Duration of each fault, in milliseconds.
     fault_duration_ms: u64,
@@ -58,10 +60,11 @@ impl PlantedBug {
 }
 
 macro_rules! planted {
-    ($($name:literal [$($fault:ident),*] $duration_ms:literal ms, $seconds:literal s: $($invariant:literal)*;)*) => {
+    ($($name:literal $($game:ident)* [$($fault:ident),*] $duration_ms:literal ms, $seconds:literal s: $($invariant:literal)*;)*) => {
         /// All planted bugs.
         const ALL: &[PlantedBug] = &[$(PlantedBug {
             name: $name,
+            games: &[$(Game::$game),*],
             faults: &[$(Kind::$fault),*],
             fault_duration_ms: $duration_ms,
             seconds: $seconds,
@@ -70,7 +73,7 @@ macro_rules! planted {
     };
 }
 
-// Columns: name, faults, duration of each fault, duration of a run, and the invariants that the bug violates.
+// Columns: name, games, faults, duration of each fault, duration of a run, and the invariants that the bug violates.
 planted! {
     "ack-before-commit" [Isolate] 4_000 ms, 14 s: "I8" "I4";
     "io-flushed-before-fsync" [PowerSlow] 2_000 ms, 14 s: "I4" "I7" "I15" "I12" "W";
@@ -87,6 +90,11 @@ planted! {
     "hash-map-order-in-apply" [SlowLink] 2_000 ms, 12 s: "I15";
     "match-success-only-by-pub-sub" [RedisKill, RedisCut] 5_000 ms, 28 s: "I5";
     "rating-with-the-next-end" [KillAny] 1_500 ms, 12 s: "I17";
+    "private-message-to-all" Rounds [SlowNode] 2_000 ms, 12 s: "I19";
+    "owner-ignores-prompt" RoundsState [SlowNode] 2_000 ms, 12 s: "I21";
+    "clocks-run-without-owner" Rounds [DyingRunners, OldOwner] 5_000 ms, 24 s: "I22";
+    "resume-skips-a-message" Rounds [KillAny] 1_500 ms, 16 s: "I23";
+    "lost-runner-fails-battle" Rounds [DyingRunners] 4_000 ms, 16 s: "I24";
 }
 
 #[derive(Args, Clone)]
@@ -200,7 +208,7 @@ fn run_config(args: &BugsArgs, bug: &'static PlantedBug, seed: u64) -> RunConfig
             token_clients: TOKEN_CLIENTS,
             ..WorkloadMix::LEGACY
         },
-        games: Vec::new(),
+        games: bug.games.to_vec(),
         evidence: args.out.join(bug.name).join(format!("seed-{seed}")),
         lying_disks: false,
         scenario: None,

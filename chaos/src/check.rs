@@ -26,6 +26,10 @@ mod i17_ratings;
 mod i18_private_rooms;
 mod i19_hidden;
 mod i20_webhooks;
+mod i21_prompts;
+mod i22_clocks;
+mod i23_complete_messages;
+mod i24_sound_battles;
 mod linear;
 mod paired;
 mod reported;
@@ -37,6 +41,7 @@ mod witness;
 use serde::Serialize;
 
 pub(crate) use self::verdict::{Judgement, Verdict, judge};
+use crate::cluster::Game;
 use crate::evidence::model::ModelRule;
 use crate::evidence::{Evidence, seconds};
 use crate::record::{Call, FaultOutcome, Nanos};
@@ -112,8 +117,16 @@ fn single_node(evidence: &Evidence) -> bool {
     evidence.header.nodes == 1
 }
 
-fn with_built_in_rules(evidence: &Evidence) -> bool {
-    evidence.header.games.is_empty()
+fn with_games(evidence: &Evidence) -> bool {
+    !evidence.header.games.is_empty()
+}
+
+fn with_rounds(evidence: &Evidence) -> bool {
+    evidence.header.games.iter().any(|name| Game::ROUNDS.iter().any(|game| game.name() == name))
+}
+
+fn with_known_secrets(evidence: &Evidence) -> bool {
+    !with_games(evidence) || with_rounds(evidence)
 }
 
 fn with_private_rooms(evidence: &Evidence) -> bool {
@@ -178,10 +191,18 @@ checks! {
         ["kill-leader", "kill-all", "power-cut-all", "rolling-restart", "bit-flip"];
     "I18" i18_private_rooms with_private_rooms "a private room has one host, and its acknowledged operations are in the Raft log"
         ["kill-leader", "leader-in-minority", "pause-leader-ten", "kill-all"];
-    "I19" i19_hidden with_built_in_rules "no client receives battle information that is hidden from it"
+    "I19" i19_hidden with_known_secrets "no client receives battle information that is hidden from it"
         ["kill-any", "rolling-restart", "isolate"];
     "I20" i20_webhooks with_webhooks "each battle's webhooks arrive, in order and with stable ids; they and the players have the result in the Raft log"
         ["kill-leader", "kill-all", "power-cut-all", "leader-in-minority"];
+    "I21" i21_prompts with_rounds "a choice counts only for its prompt"
+        ["slow-node", "broken-relay", "old-owner"];
+    "I22" i22_clocks with_rounds "a player who answers at once never loses on time"
+        ["dying-runners", "slow-node", "broken-relay", "old-owner", "kill-any"];
+    "I23" i23_complete_messages with_rounds "every viewer who resumes gets every message, in order"
+        ["kill-any", "kill-all", "rolling-restart", "broken-relay", "old-owner"];
+    "I24" i24_sound_battles with_games "a sound battle never fails"
+        ["dying-runners", "kill-runners", "old-owner"];
     "W" witness always "acknowledged operations appear in the Raft log in an order consistent with real time"
         ["kill-leader", "leader-in-minority", "pause-leader-ten"];
 }
@@ -245,6 +266,7 @@ pub(crate) mod tests {
     use std::path::Path;
 
     use super::*;
+    use crate::evidence::applied_log::tests::line;
     use crate::faults::Kind;
     use crate::record::HistoryLine;
 
@@ -259,6 +281,22 @@ pub(crate) mod tests {
         let mut evidence = Evidence::from_lines(lines.collect::<Vec<HistoryLine>>());
         evidence.analyse_logs();
         examine(&evidence).violations.into_iter().map(|violation| violation.what).collect()
+    }
+
+    /// Returns the evidence of a battle in room `r`, which Ann wins against Bob for this reason, 3 s after its inputs.
+    pub(crate) fn battle(lines: &[serde_json::Value], inputs: &[&str], reason: &str) -> Evidence {
+        let lines = lines
+            .iter()
+            .map(|line| serde_json::from_value(line.clone()).expect("a valid history line"));
+        let mut evidence = Evidence::from_lines(lines.collect());
+        let mut log = vec![line(1, 1, "room-opened r A=ann B=bob coordinator=n1")];
+        log.extend(
+            (1..).zip(inputs).map(|(number, it)| line(1, 2, &format!("input r #{number} {it}"))),
+        );
+        log.push(line(1, 3_000_000_000, &format!("battle-ended r A wins: {reason}")));
+        evidence.logs = vec![log];
+        evidence.analyse_logs();
+        evidence
     }
 
     #[test]

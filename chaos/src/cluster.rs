@@ -47,7 +47,7 @@ const STATUS_TIMEOUT: Duration = Duration::from_secs(1);
 const SECRET: &str = "a secret of this run that nobody else needs to know";
 /// Log filter that makes each node log the effects of every entry, with the log index and the request id.
 const LOG_LEVEL: &str =
-    "info,transcript=debug,serverv2::gateway=debug,serverv2::battle::host::mailbox=debug";
+    "info,transcript=debug,serverv2::gateway=debug,serverv2::battle::host::work=debug";
 /// Environment variable that enables a planted bug in the server.
 const PLANTED_BUG_VAR: &str = "PLANTED";
 /// Minimum and maximum election timeout in milliseconds. These are the server's defaults.
@@ -79,6 +79,12 @@ pub(crate) struct ClusterSpec {
     pub(crate) planted: Option<&'static str>,
     /// Games with scripted rules to play instead of the built-in one.
     pub(crate) games: Vec<Game>,
+}
+
+impl ClusterSpec {
+    pub(crate) fn has_rounds(&self) -> bool {
+        self.games.iter().any(|game| Game::ROUNDS.contains(game))
+    }
 }
 
 /// The nodes, links and Redis of one run.

@@ -9,6 +9,7 @@ mod disk;
 mod injection;
 mod membership;
 mod network;
+mod owner;
 pub(crate) mod plan;
 mod process;
 mod redis;
@@ -59,6 +60,8 @@ enum Requirement {
     /// Packet-level links. Proxies cannot drop packets.
     Packets,
     Containers,
+    /// Scripted games. A run without them has the fault only on request.
+    Games,
 }
 
 impl Requirement {
@@ -68,7 +71,7 @@ impl Requirement {
             Self::Redis => redis,
             // Both need the same C compiler.
             Self::Disks | Self::Clocks => disks && mode != NetworkMode::Compose,
-            Self::Processes => mode != NetworkMode::Compose,
+            Self::Processes | Self::Games => mode != NetworkMode::Compose,
             Self::Delays => mode.can_delay(),
             Self::Packets => mode == NetworkMode::Netns,
             Self::Containers => mode == NetworkMode::Compose,
@@ -223,14 +226,26 @@ faults! {
         "Redis is out of memory and rejects all writes";
     SlowRead "slow-read" Nodes [Disks Peers] [Unresponsive SlowReads] disk::slow_reads()
         "each read from the leader's disk takes 450 ms longer";
-    KillRunners "kill-runners" Nodes [Processes] [] process::kill_runners()
+    KillRunners "kill-runners" Nodes [Games] [] process::kill_runners()
         "kill -9 of the processes that run scripted rules, on all nodes";
+    DyingRunners "dying-runners" Nodes [Games] [] owner::dying_runners()
+        "the rules processes of a battle's owner are killed as soon as they start";
+    SlowNode "slow-node" Nodes [Games] [] owner::slow()
+        "a battle's owner runs for only 30 ms in every 120 ms";
+    BrokenRelay "broken-relay" Network [Peers Games] [] network::break_relay()
+        "the followers can reach only the leader";
+    OldOwner "old-owner" Nodes [Peers Games] [Unresponsive] owner::pause_until_replaced()
+        "a battle's owner is paused until its battles have moved";
 }
 
 impl Kind {
     /// Returns the faults of a run that names none.
     pub(crate) fn usual(has_games: bool) -> Vec<Self> {
-        Self::ALL.iter().copied().filter(|it| has_games || *it != Self::KillRunners).collect()
+        Self::ALL
+            .iter()
+            .copied()
+            .filter(|it| has_games || !it.needs().contains(&Requirement::Games))
+            .collect()
     }
 
     pub(crate) fn from_name(name: &str) -> Option<Self> {
@@ -276,7 +291,15 @@ mod tests {
         let supported: Vec<_> = Kind::ALL.iter().filter(is_supported).collect();
         assert_eq!(
             supported,
-            [&Kind::KillAny, &Kind::KillAll, &Kind::Rolling, &Kind::PauseAny, &Kind::KillRunners]
+            [
+                &Kind::KillAny,
+                &Kind::KillAll,
+                &Kind::Rolling,
+                &Kind::PauseAny,
+                &Kind::KillRunners,
+                &Kind::DyingRunners,
+                &Kind::SlowNode
+            ]
         );
     }
 

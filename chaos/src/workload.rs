@@ -152,7 +152,7 @@ pub(crate) fn start(
     npm_client: Option<&NpmClient>,
 ) -> JoinSet<()> {
     let mut actors = JoinSet::new();
-    // The actors that use rule sets, private rooms and spectating only know those of the built-in game.
+    // The actors that use rule sets and private rooms only know those of the built-in game.
     let is_built_in_game = context.cluster.spec.games.is_empty();
     for number in 0..mix.players {
         let npm_client = npm_client.filter(|_| number < mix.official_clients).cloned();
@@ -179,6 +179,11 @@ pub(crate) fn start(
     if is_built_in_game {
         start_newer_clients(context, mix, behaviour, &mut actors);
     }
+    if is_built_in_game || context.cluster.spec.has_rounds() {
+        for number in 0..mix.spectators {
+            actors.spawn(watcher::run(TestClient::new(context, 800 + number)));
+        }
+    }
     actors
 }
 
@@ -196,8 +201,5 @@ fn start_newer_clients(
     }
     for number in 0..mix.private_rooms {
         actors.spawn(private_room::run(context.clone(), behaviour, 700 + 10 * number));
-    }
-    for number in 0..mix.spectators {
-        actors.spawn(watcher::run(TestClient::new(context, 800 + number)));
     }
 }

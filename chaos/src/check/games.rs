@@ -1,7 +1,10 @@
-//! Determines which game each battle used, as far as it is known, in runs that rotate between games.
+//! Determines which game each battle used, as far as it is known, in runs that rotate between games, and reads
+//! the choices of scripted battles.
+
+use serde_json::Value;
 
 use crate::cluster::Game;
-use crate::evidence::model::RoomHistory;
+use crate::evidence::model::{RoomHistory, seat_index};
 use crate::evidence::{Evidence, Op};
 use crate::record::{Call, FaultOutcome, Nanos};
 
@@ -23,6 +26,15 @@ pub(super) fn untested_games(evidence: &Evidence) -> Vec<&str> {
     };
     let games = evidence.header.games.iter().map(String::as_str);
     games.filter(|game| !fault_starts.is_empty() && !was_hit(game)).collect()
+}
+
+/// Returns the log index, the seat and the value of each choice in a room, up to the first input that no node has logged.
+pub(super) fn choices(room: &RoomHistory) -> impl Iterator<Item = (u64, usize, Value)> {
+    let known = (1..).map_while(|number| room.inputs.get(&number));
+    known.filter_map(|(index, _, text)| {
+        let (seat, value) = text.strip_prefix("select ")?.split_once(' ')?;
+        Some((*index, seat_index(seat), serde_json::from_str(value).ok()?))
+    })
 }
 
 /// Returns the largest number of seats that a battle of this run can have.

@@ -3,13 +3,17 @@
 //! Each choice is traced by its request: the receiving node logs which proposal it became, and all nodes log which
 //! entry contains that proposal. A retry has no proposal of its own if the node knew the first attempt, in which case
 //! the first proposal is used. A surrender by a player who waits for an opponent's `ready` is logged as an abort.
+//!
+//! A choice in a scripted battle is proposed by the battle's owner, so it is traced by its value instead.
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::Findings;
+use serde_json::Value;
+
 use super::witness::LogPositions;
-use crate::evidence::Evidence;
+use super::{Findings, games};
 use crate::evidence::model::Choice;
+use crate::evidence::{Evidence, Op};
 use crate::record::Call;
 
 pub(super) fn examine(evidence: &Evidence) -> Findings {
@@ -23,9 +27,13 @@ pub(super) fn examine(evidence: &Evidence) -> Findings {
             choices.entry((player, request)).or_default().push(op);
         }
     }
+    check_by_value(evidence, choices.values(), &mut findings);
     for attempts in choices.values() {
         let Some(ok) = attempts.iter().find(|op| op.is_ok()) else { continue };
         let Call::Submit { room, choice, .. } = &ok.call else { continue };
+        if serde_json::from_str::<Value>(choice).is_ok() {
+            continue;
+        }
         findings.count_item();
         let proposals: BTreeSet<&str> =
             attempts.iter().filter_map(|op| positions.request(op)).collect();
@@ -55,10 +63,44 @@ pub(super) fn examine(evidence: &Evidence) -> Findings {
     findings
 }
 
+/// Checks that a player's value is in their room at least as often as it was acknowledged, and at most as often as it was
+/// requested. In Rounds, no two requests have the same value.
+fn check_by_value<'a>(
+    evidence: &Evidence,
+    requests: impl Iterator<Item = &'a Vec<&'a Op>>,
+    findings: &mut Findings,
+) {
+    let mut counts: BTreeMap<_, (&Op, usize, usize)> = BTreeMap::new();
+    for attempts in requests {
+        let Call::Submit { room, player, choice, .. } = &attempts[0].call else { continue };
+        let (_, acked, sent) = counts.entry((room, player, choice)).or_insert((attempts[0], 0, 0));
+        *acked += usize::from(attempts.iter().any(|op| op.is_ok()));
+        *sent += 1;
+    }
+    for ((room, player, choice), (op, acked, sent)) in counts {
+        let Ok(value) = serde_json::from_str::<Value>(choice) else { continue };
+        let Some(room) = evidence.replay.rooms.get(room) else { continue };
+        let Some(seat) = room.players.iter().position(|it| it == player) else { continue };
+        let logged = games::choices(room).filter(|(_, by, it)| *by == seat && *it == value).count();
+        let is_complete = room.ended.is_some_and(|ended| {
+            !evidence.applied_log.gaps.iter().any(|gap| (room.opened..=ended).contains(gap))
+        });
+        findings.items += acked;
+        if logged > sent || (is_complete && logged < acked) {
+            let what = format!(
+                "{}: {choice} has {sent} requests, {acked} acks and {logged} inputs",
+                op.describe()
+            );
+            findings.add_violation(op.invoked, what);
+        }
+    }
+}
+
 #[cfg(test)]
 pub(super) mod tests {
     use serde_json::{Value, json};
 
+    use super::super::tests::battle;
     use super::*;
     use crate::evidence::applied_log::tests::line;
     use crate::record::HistoryLine;
@@ -121,6 +163,19 @@ pub(super) mod tests {
             "another room"
         );
         assert_eq!(violations(examine, [&deadlines, &[]]).len(), 1, "the choice is missing");
+    }
+
+    #[test]
+    fn scripted_choice_is_traced_by_its_value() {
+        let lines = [
+            json!({"ev": "invoke", "t": 1, "op": 1, "actor": 1, "node": 0, "f": "submit", "player": "ann", "session": "s",
+                   "room": "r", "choice": "7", "request": "c"}),
+            json!({"ev": "return", "t": 2, "op": 1, "class": "ok"}),
+        ];
+        let count = |inputs: &[&str]| examine(&battle(&lines, inputs, "Rules")).violations.len();
+        assert_eq!(count(&["select A 7", "select B 7"]), 0);
+        assert_eq!(count(&["select B 7"]), 1);
+        assert_eq!(count(&["select A 7", "select A 7"]), 1);
     }
 
     #[test]

@@ -1,6 +1,8 @@
 //! I19: no client receives battle information that is hidden from it. Players and spectators of a public battle see a
 //! pet once it has appeared and a skill once it has been used, and never the details that only the owner may see.
 //! Spectators of a private room see everything, but that must not leak to the players.
+//!
+//! In the scripted game Rounds, a secret names the only player who may receive it.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -26,6 +28,13 @@ pub(super) fn examine(evidence: &Evidence) -> Findings {
                 for item in items {
                     let since = revealed_at.entry((room, item)).or_insert(*sequence);
                     *since = (*since).min(*sequence);
+                }
+            }
+            ServerEvent::Secrets { source, owners } => {
+                findings.count_item();
+                for owner in owners.iter().filter(|it| **it != event.player) {
+                    let what = format!("{} got the secret of {owner} in {source}", event.key());
+                    findings.add_violation(event.at, what);
                 }
             }
             _ => {}
@@ -102,6 +111,13 @@ mod tests {
         evidence.logs = vec![log.iter().map(|text| line(1, 1, text)).collect()];
         evidence.analyse_logs();
         examine(&evidence).violations.len()
+    }
+
+    #[test]
+    fn secret_is_shown_only_to_its_owner() {
+        let secret = json!({"what": "secrets", "source": "getState", "owners": ["ann"]});
+        assert_eq!(count_violations(&PUBLIC, &[line_of("ann", &secret)]), 0);
+        assert_eq!(count_violations(&PUBLIC, &[line_of("bob", &secret)]), 1);
     }
 
     #[test]

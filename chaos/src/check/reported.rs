@@ -1,32 +1,30 @@
 //! Part of I11, for games with scripted rules. These send some messages to only one player, so each client has its own
 //! sequence numbers. A client's messages are therefore compared with the battle's report, which lists all messages in
-//! one order: each player must receive all of them except those private to an opponent. Also checks that no battle is
-//! aborted without a reason.
+//! one order: each player must receive all of them except those private to an opponent.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::Findings;
-use super::games::has_team_from_previous_game;
 use crate::evidence::Evidence;
-use crate::evidence::model::RoomHistory;
 use crate::record::{Nanos, ServerEvent};
 
-/// Message types that the example games may send to only one player. The others go to all.
-const PRIVATE_MESSAGE_TYPES: [&str; 3] = ["sighted", "exact", "lines"];
-
-/// Minimum age of a battle that is aborted by a deadline: the grace period, less a tolerance for reading log lines.
-const DEADLINE_MIN: Nanos = 55_000_000_000;
+/// Message types that the games may send to only one player. The others go to all.
+const PRIVATE_MESSAGE_TYPES: [&str; 4] = ["sighted", "exact", "lines", "private"];
 
 /// The messages that a player received in a battle, by that player's sequence number: the time and the message's
 /// digest.
 type ReceivedMessages<'a> = BTreeMap<i64, (Nanos, &'a str)>;
 
 pub(super) fn check_against_reports(evidence: &Evidence, findings: &mut Findings) {
-    check_not_aborted(evidence, findings);
     let Some(read) = evidence.phase("reports") else { return };
     let mut players: BTreeMap<(&str, &str), ReceivedMessages<'_>> = BTreeMap::new();
     let mut ended = BTreeSet::new();
     for event in &evidence.events {
+        if let ServerEvent::Delivered { room, messages, lost: Some(_), .. } = &event.event {
+            let missed =
+                messages.iter().map(|(sequence, digest)| (*sequence, (event.at, digest.as_str())));
+            players.entry((room, &event.player)).or_default().extend(missed);
+        }
         let ServerEvent::Battle { room, sequence, kind, digest, .. } = &event.event else {
             continue;
         };
@@ -52,35 +50,6 @@ pub(super) fn check_against_reports(evidence: &Evidence, findings: &mut Findings
     }
 }
 
-/// Reports battles that were aborted instead of ending in a win or a draw.
-fn check_not_aborted(evidence: &Evidence, findings: &mut Findings) {
-    for (index, effects) in &evidence.applied_log.merged {
-        for room in effects.iter().filter_map(|effect| effect.text.strip_prefix("battle-aborted "))
-        {
-            let known = evidence.replay.rooms.get(room);
-            let is_excused = |known: &RoomHistory| {
-                has_team_from_previous_game(evidence, known) || was_abandoned(evidence, known)
-            };
-            if known.is_some_and(|known| !is_excused(known)) {
-                let at = evidence.applied_log.first_logged_at.get(index).copied();
-                findings.add_violation(at, format!("the battle in {room} was aborted"));
-            }
-        }
-    }
-}
-
-/// Whether the players explain an abort: one gave up waiting for another, they were not ready in time, or all stayed
-/// disconnected.
-fn was_abandoned(evidence: &Evidence, room: &RoomHistory) -> bool {
-    let logged_at = |index: u64| evidence.applied_log.first_logged_at.get(&index).copied();
-    let lifetime = logged_at(room.opened).zip(room.ended.and_then(logged_at));
-    let is_old = lifetime.is_some_and(|(from, to)| to.saturating_sub(from) >= DEADLINE_MIN);
-    match room.ready_players() {
-        0 => is_old,
-        _ => room.is_partly_ready() || (is_old && room.may_all_be_absent()),
-    }
-}
-
 /// Returns the first mismatch between a player's messages and the report. Messages missed while disconnected are
 /// unknown, so this tracks every possible count of messages sent to the player so far.
 fn difference(
@@ -91,7 +60,7 @@ fn difference(
     let mut counts = BTreeSet::from([0]);
     for (number, (kind, digest)) in report.iter().enumerate() {
         let matches_message =
-            |count: &&i64| received.get(count).is_none_or(|(_, seen)| seen == digest);
+            |count: &&i64| received.get(count).is_none_or(|(_, seen)| digest.starts_with(seen));
         let mut next: BTreeSet<i64> =
             counts.iter().filter(matches_message).map(|count| count + 1).collect();
         if PRIVATE_MESSAGE_TYPES.contains(&kind.as_str()) {
@@ -116,9 +85,6 @@ mod tests {
 
     use super::super::i11_same_messages::examine;
     use super::super::tests::violations_of;
-    use super::*;
-    use crate::evidence::applied_log::tests::line;
-    use crate::record::log::LogLine;
 
     const REPORT: [(&str, &str); 5] = [
         ("BATTLE_START", "start"),
@@ -179,51 +145,5 @@ mod tests {
         );
         let more = [(0, "start"), (1, "one"), (2, "two"), (3, "end"), (4, "end")];
         assert_eq!(violations(&[("bob", &more)]).len(), 1);
-    }
-
-    #[test]
-    fn detects_an_aborted_battle_unless_a_team_was_for_another_game() {
-        let violations = |activated: u64| {
-            let op = |id: u64, f: &str, at: u64| {
-                let invoke = json!({"ev": "invoke", "t": at, "op": id, "actor": id, "node": 0, "f": f, "player": "ann",
-                                    "session": "1", "request": "r", "pack": "showdown"});
-                [invoke, json!({"ev": "return", "t": at + 1, "op": id, "class": "ok"})]
-            };
-            let lines = [op(1, "activate", activated), op(2, "join", 20)].concat();
-            let lines = lines
-                .into_iter()
-                .map(|line| serde_json::from_value(line).expect("a valid history line"));
-            let mut evidence = Evidence::from_lines(lines.collect());
-            let effects = ["room-opened r A=ann B=bob coordinator=n1", "battle-aborted r"];
-            evidence.logs = vec![(30..).zip(effects).map(|(at, text)| line(1, at, text)).collect()];
-            evidence.analyse_logs();
-            let mut findings = Findings::default();
-            check_against_reports(&evidence, &mut findings);
-            findings.violations.len()
-        };
-        assert_eq!(violations(10), 1);
-        assert_eq!(violations(25), 0);
-    }
-
-    #[test]
-    fn unready_or_disconnected_players_excuse_an_abort() {
-        let violations = |effects: &[&str], aborted_at: Nanos| {
-            let opened = ["room-opened r A=ann B=bob coordinator=n1"];
-            let before = opened.iter().chain(effects).map(|text| line(1, 1, text));
-            let after = [line(1, 2, "battle-aborted r"), line(1, 3, "room-removed r")];
-            let log = before.chain(after.map(|it| LogLine { at: aborted_at, ..it })).collect();
-            let mut evidence = Evidence { logs: vec![log], ..Evidence::default() };
-            evidence.analyse_logs();
-            let mut findings = Findings::default();
-            check_not_aborted(&evidence, &mut findings);
-            findings.violations.len()
-        };
-        let (soon, late) = (2, 2 * DEADLINE_MIN);
-        let effects =
-            ["input r #1 ready A", "input r #2 ready B", "seat-lost r A", "seat-lost r B"];
-        assert_eq!([violations(&[], soon), violations(&[], late)], [1, 0], "neither is ready");
-        assert_eq!(violations(&effects[..1], soon), 0, "Ann gave up waiting");
-        assert_eq!(violations(&effects[..3], late), 1, "Bob is connected");
-        assert_eq!([violations(&effects, soon), violations(&effects, late)], [1, 0]);
     }
 }

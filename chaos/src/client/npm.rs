@@ -121,8 +121,8 @@ impl NpmClient {
             "auth": options.token.as_ref().map(|token| json!({ "token": token })),
             "localAddress": client_address(options.from, options.address),
         });
-        if let Some(seats) = options.seats {
-            opening["query"]["seats"] = seats.into();
+        for (name, value) in &options.query {
+            opening["query"][*name] = value.as_str().into();
         }
         sender.send(&format!("open {opening}"));
         let received = stream::unfold(received, |mut received| async move {

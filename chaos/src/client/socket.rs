@@ -37,8 +37,8 @@ pub(crate) struct ConnectOptions {
     pub(crate) player: String,
     pub(crate) session: String,
     pub(crate) token: Option<String>,
-    /// The number of players that the client says it can show. A released client does not say.
-    pub(crate) seats: Option<usize>,
+    /// Further parameters of the handshake, which need no escaping.
+    pub(crate) query: Vec<(&'static str, String)>,
     /// The official client, if it is to be used instead of the built-in one.
     pub(crate) npm_client: Option<NpmClient>,
 }
@@ -83,6 +83,7 @@ pub(crate) struct SocketClient {
     events: mpsc::Receiver<SocketEvent>,
     pending_acks: PendingAcks,
     next_ack: AtomicU64,
+    prompt: Mutex<Option<u64>>,
     tasks: [JoinHandle<()>; 2],
 }
 
@@ -134,12 +135,25 @@ impl SocketClient {
         });
         let reader = tokio::spawn(read(source, out.clone(), event_tx, pending_acks.clone()));
         let next_ack = AtomicU64::new(0);
-        Self { id, out, events, pending_acks, next_ack, tasks: [writer, reader] }
+        Self {
+            id,
+            out,
+            events,
+            pending_acks,
+            next_ack,
+            prompt: Mutex::default(),
+            tasks: [writer, reader],
+        }
     }
 
     /// Returns the socket id assigned by the server.
     pub(crate) fn id(&self) -> &str {
         &self.id
+    }
+
+    /// Returns the prompt that the last ack has named.
+    pub(crate) fn prompt(&self) -> Option<u64> {
+        *self.prompt.lock()
     }
 
     /// Emits an event and waits for its ack.
@@ -166,7 +180,10 @@ impl SocketClient {
             pending_acks.remove(&id);
         }
         match result {
-            Ok(Ok(envelope)) => read_envelope(&envelope),
+            Ok(Ok(envelope)) => {
+                *self.prompt.lock() = envelope["prompt"].as_u64();
+                read_envelope(&envelope)
+            }
             Ok(Err(reason)) => AckResult::NoAck(reason.to_owned()),
             Err(_) => AckResult::NoAck("no answer in time".to_owned()),
         }
@@ -231,7 +248,7 @@ async fn open_built_in(options: &ConnectOptions) -> Result<(FrameSink, FrameStre
         options.address,
         options.player,
         options.session,
-        options.seats.map(|seats| format!("&seats={seats}")).unwrap_or_default()
+        options.query.iter().flat_map(|(name, value)| ["&", name, "=", value]).collect::<String>()
     );
     let opened = tokio_tungstenite::client_async(url, stream).await;
     let (stream, _) = opened.map_err(|error| error.to_string())?;

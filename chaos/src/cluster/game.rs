@@ -1,8 +1,9 @@
-//! Games with scripted rules: the project's examples, which nodes load as packs.
+//! Games with scripted rules: the project's examples and `rounds.js`, which nodes load as packs.
 
 use std::fs;
 use std::path::Path;
 use std::process::Command;
+use std::time::Duration;
 
 use clap::ValueEnum;
 
@@ -16,7 +17,7 @@ const EXAMPLES: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../examples");
 const BUNDLE: &str =
     "import { bundle } from './rules/bundles.mjs'; await bundle(...process.argv.slice(1))";
 
-/// An example game.
+/// A scripted game.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub(crate) enum Game {
     /// Cards for two to five. The number of players in the queue decides the number of seats.
@@ -25,6 +26,10 @@ pub(crate) enum Game {
     Harbour,
     /// Harbour, with its rules in the `node` on the `PATH`.
     HarbourNode,
+    /// Two players with secrets and short turns, whose choices name their round.
+    Rounds,
+    /// Rounds, replicating its state.
+    RoundsState,
     /// The Pokémon Showdown simulator from npm.
     Showdown,
 }
@@ -32,6 +37,9 @@ pub(crate) enum Game {
 impl Game {
     /// Number of seats at which a battle of Bullseye starts at once.
     pub(crate) const BULLSEYE_SEATS_MAX: usize = 5;
+    /// Time after which a player of Rounds who has not chosen loses.
+    pub(crate) const ROUNDS_TURN: Duration = Duration::from_secs(3);
+    pub(crate) const ROUNDS: [Self; 2] = [Self::Rounds, Self::RoundsState];
 
     /// Returns the game's directory name, which is also its pack id.
     pub(crate) fn name(self) -> &'static str {
@@ -39,6 +47,8 @@ impl Game {
             Self::Bullseye => "bullseye",
             Self::Harbour => "harbour",
             Self::HarbourNode => "harbour-node",
+            Self::Rounds => "rounds",
+            Self::RoundsState => "rounds-state",
             Self::Showdown => "showdown",
         }
     }
@@ -46,7 +56,7 @@ impl Game {
     /// Whether the game's rules are present or can be built.
     pub(crate) fn is_installed(self) -> bool {
         match self {
-            Self::Bullseye | Self::Harbour => true,
+            Self::Bullseye | Self::Harbour | Self::Rounds | Self::RoundsState => true,
             Self::HarbourNode => nodejs().is_ok(),
             Self::Showdown => are_installed(&["esbuild", "@pkmn/sim", "@pkmn/randoms"]),
         }
@@ -69,6 +79,9 @@ impl Game {
         }
         let operation = format!("build the {} pack", self.name());
         fs::create_dir_all(dir).context(&operation)?;
+        if Self::ROUNDS.contains(&self) {
+            return self.write_rounds(dir).context(&operation);
+        }
         let mut files = vec!["pack.json", "look.js"];
         if self == Self::Bullseye {
             files.push("bullseye.js");
@@ -84,6 +97,19 @@ impl Game {
             fs::copy(from, dir.join(file)).context(&operation)?;
         }
         Ok(())
+    }
+
+    fn write_rounds(self, dir: &Path) -> std::io::Result<()> {
+        let mode = if self == Self::Rounds { "'choices'" } else { "'state'" };
+        fs::write(dir.join("rules.js"), include_str!("rounds.js").replace("'choices'", mode))?;
+        let manifest = serde_json::json!({"id": self.name(), "rules": "rules.js"});
+        fs::write(dir.join("pack.json"), manifest.to_string())?;
+        let rule_set = format!(
+            "id = '{CASUAL}'\ndefault = true\nrating = 'elo'\n[clocks]\nturn = {}\ntimeout = 'lose'\n",
+            Self::ROUNDS_TURN.as_secs()
+        );
+        fs::create_dir(dir.join("rulesets"))?;
+        fs::write(dir.join("rulesets/casual.toml"), rule_set)
     }
 }
 

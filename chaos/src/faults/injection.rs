@@ -113,6 +113,16 @@ impl Injection<'_> {
     }
 }
 
+/// Polls a condition. Returns false on timeout.
+pub(super) async fn wait_until(timeout: Duration, mut is_met: impl FnMut() -> bool) -> bool {
+    let wait = async {
+        while !is_met() {
+            tokio::time::sleep(POLL_INTERVAL).await;
+        }
+    };
+    tokio::time::timeout(timeout, wait).await.is_ok()
+}
+
 /// Injects a planned fault, undoes it, and records and returns the outcome.
 pub(crate) async fn inject(cluster: &Cluster, number: u32, step: &PlannedFault) -> FaultOutcome {
     let rng = ChaCha8Rng::seed_from_u64(step.salt);

@@ -2,6 +2,7 @@
 
 use std::time::{Duration, Instant};
 
+use super::injection::wait_until;
 use super::{FaultOutcome, Injection};
 use crate::cluster::links::{Endpoint, Link, LinkCondition, both_directions};
 use crate::error::HarnessError;
@@ -24,6 +25,8 @@ pub(super) const THROTTLED: LinkCondition =
     LinkCondition { bytes_per_second: Some(8_000), ..HEALTHY };
 pub(super) const LOSSY: LinkCondition = LinkCondition { loss_percent: 20, ..HEALTHY };
 const FLAP_INTERVAL: Duration = Duration::from_millis(200);
+/// Longest wait for a message between followers, which only some battles need.
+const RELAY_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Selects the links that a fault affects.
 #[derive(Clone, Copy, Debug)]
@@ -36,7 +39,7 @@ pub(super) enum LinkSelector {
     OfFollower,
     /// Links between a random node and both its peers and Redis.
     OfAnyAndRedis,
-    /// Links between the leader and one follower. Followers do not communicate with each other.
+    /// Links between the leader and one follower.
     BetweenTwo,
 }
 
@@ -76,6 +79,28 @@ pub(super) async fn degrade(
     injection.hold().await;
     injection.cluster.links.heal(links.iter().copied());
     let was_affected = injection.cluster.links.affected_traffic(&links) > before;
+    Ok(FaultOutcome::installed_if(was_affected, "there was no traffic on these links"))
+}
+
+/// Blocks the links between the followers. The fault's duration counts from the first blocked message.
+pub(super) async fn break_relay(
+    injection: &mut Injection<'_>,
+) -> Result<FaultOutcome, HarnessError> {
+    let Some(leader) = injection.leader().await else {
+        return Ok(FaultOutcome::skipped("there is no leader"));
+    };
+    let followers: Vec<usize> =
+        injection.cluster.all().into_iter().filter(|it| *it != leader).collect();
+    let links = followers.iter().flat_map(|it| outbound_links(injection, *it));
+    let links: Vec<Link> = links.filter(|it| it.to != Endpoint::Node(leader)).collect();
+    injection.record_start(&followers);
+    let network = &injection.cluster.links;
+    let before = network.affected_traffic(&links);
+    network.set(links.iter().copied(), BLOCKED);
+    let was_affected =
+        wait_until(RELAY_TIMEOUT, || network.affected_traffic(&links) > before).await;
+    injection.hold().await;
+    network.heal(links.iter().copied());
     Ok(FaultOutcome::installed_if(was_affected, "there was no traffic on these links"))
 }
 

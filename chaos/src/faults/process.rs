@@ -56,13 +56,16 @@ pub(super) async fn kill_runners(
     let (all, mut killed) = (injection.cluster.all(), 0);
     injection.record_start(&all);
     for index in all {
-        let children =
-            injection.cluster.node(index).await.pid().map(children_of).unwrap_or_default();
-        killed +=
-            children.into_iter().filter(|child| kill_process(*child, Signal::KILL).is_ok()).count();
+        killed += kill_runners_of(injection, index).await;
     }
     injection.hold().await;
     Ok(FaultOutcome::installed_if(killed > 0, "no rules were running"))
+}
+
+/// Kills a node's rules processes, and returns their number.
+pub(super) async fn kill_runners_of(injection: &Injection<'_>, index: usize) -> usize {
+    let children = injection.cluster.node(index).await.pid().map(children_of).unwrap_or_default();
+    children.into_iter().filter(|child| kill_process(*child, Signal::KILL).is_ok()).count()
 }
 
 /// Returns a node's child processes, which all run rules.

@@ -1,5 +1,6 @@
 //! The types of line in the history.
 
+use std::collections::BTreeSet;
 use std::fmt;
 
 use serde::{Deserialize, Serialize};
@@ -54,6 +55,20 @@ pub(crate) enum ServerEvent {
         /// Items that are revealed to all viewers from this message on.
         open: Vec<String>,
     },
+    /// The players whose secrets of Rounds were in an event or ack.
+    Secrets {
+        source: String,
+        owners: BTreeSet<String>,
+    },
+    /// Messages to a viewer who resumes by sequence number.
+    Delivered {
+        room: String,
+        /// The sequence number and the `content_digest` of each.
+        messages: Vec<(i64, String)>,
+        /// Set for `missedMessages`: the number of earlier ones that the server no longer has.
+        lost: Option<i64>,
+        is_end: bool,
+    },
     /// An update of the viewer's private room.
     #[serde(rename = "private-room")]
     PrivateRoom(PrivateRoomState),
@@ -74,6 +89,11 @@ pub(crate) enum ServerEvent {
         #[serde(rename = "why")]
         reason: String,
     },
+}
+
+impl ServerEvent {
+    /// The reason for a disconnect that the player has chosen.
+    pub(crate) const CLOSED_BY_CLIENT: &str = "closed by the client";
 }
 
 /// A lifecycle event of a node's process.

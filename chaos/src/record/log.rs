@@ -2,7 +2,7 @@
 //! stream name.
 
 use std::fs::File;
-use std::io::{BufRead as _, BufReader, Read, Write as _};
+use std::io::{BufRead as _, BufReader, Read, Seek as _, SeekFrom, Write as _};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::thread::JoinHandle;
@@ -108,6 +108,18 @@ pub(crate) struct LogLine {
     pub(crate) at: u64,
     pub(crate) start_number: u32,
     pub(crate) text: String,
+}
+
+/// Opens a log that is being written, at most this many bytes before its end.
+pub(crate) fn tail(
+    evidence: &Path,
+    node: usize,
+    bytes: u64,
+) -> Result<BufReader<File>, HarnessError> {
+    let mut file = File::open(path(evidence, node)).context("open a node's log")?;
+    let length = file.metadata().context("open a node's log")?.len();
+    file.seek(SeekFrom::Start(length.saturating_sub(bytes))).context("open a node's log")?;
+    Ok(BufReader::new(file))
 }
 
 /// Reads a saved log.

@@ -12,8 +12,8 @@ use std::time::{Duration, Instant};
 use rand::Rng as _;
 use serde_json::{Value, json};
 
-pub(super) use self::battle::battle_event;
 pub(crate) use self::battle::message_digest;
+pub(super) use self::battle::{battle_event, content_digest};
 use super::session::PlayerSession;
 use super::test_client::{Guest, OpResult, TestClient};
 use super::view::{BattleViewTracker, Revealed};

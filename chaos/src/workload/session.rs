@@ -1,11 +1,13 @@
 //! One session of a player: its current node and socket, reconnection, and recording of received events. The actor that
 //! owns the session decides what to do with it.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use rand::distr::{Alphanumeric, SampleString as _};
 use serde_json::Value;
 
+use super::battle_client::content_digest;
 use super::private_room::parse_private_room;
 use super::test_client::{Guest, OpResult, TestClient};
 use crate::client::{ConnectOptions, SocketClient, SocketEvent};
@@ -23,6 +25,8 @@ pub(crate) struct PlayerSession {
     pub(super) socket: Option<SocketClient>,
     /// The latest known state of the session's private room.
     pub(super) private_room: Option<PrivateRoomState>,
+    /// In the extended protocol, the current battle's room and the sequence number of its next message.
+    cursor: Option<(String, i64)>,
 }
 
 impl PlayerSession {
@@ -30,7 +34,7 @@ impl PlayerSession {
     pub(super) fn new(mut client: TestClient, guest: Guest) -> Self {
         let session = Alphanumeric.sample_string(&mut client.rng, SESSION_CHARS);
         let node = client.random_node();
-        Self { client, guest, session, node, socket: None, private_room: None }
+        Self { client, guest, session, node, socket: None, private_room: None, cursor: None }
     }
 
     /// Disconnects and returns the client.
@@ -57,14 +61,22 @@ impl PlayerSession {
 
     /// Makes one attempt to connect to the current node.
     pub(super) async fn connect(&mut self) -> bool {
-        let games = &self.client.context.cluster.spec.games;
+        let mut query = Vec::new();
+        if self.client.context.cluster.spec.games.contains(&Game::Bullseye) {
+            query.push(("seats", Game::BULLSEYE_SEATS_MAX.to_string()));
+        }
+        if self.client.is_extended() {
+            query.push(("extended", "true".to_owned()));
+            let cursor = self.cursor.as_ref().map(|(room, next)| format!("{room}:{next}"));
+            query.push(("resume", cursor.unwrap_or_else(|| "true".to_owned())));
+        }
         let options = ConnectOptions {
             address: self.client.context.cluster.address(self.node),
             from: self.client.from,
             player: self.guest.player.clone(),
             session: self.session.clone(),
             token: Some(self.guest.access_token.clone()),
-            seats: games.contains(&Game::Bullseye).then_some(Game::BULLSEYE_SEATS_MAX),
+            query,
             npm_client: self.client.npm_client.clone(),
         };
         let (player, session) = self.ids();
@@ -83,7 +95,7 @@ impl PlayerSession {
     pub(super) fn switch_node(&mut self) {
         self.record_event(ServerEvent::Disconnected {
             by_server: false,
-            reason: "closed by the client".to_owned(),
+            reason: ServerEvent::CLOSED_BY_CLIENT.to_owned(),
         });
         self.socket = None;
         self.node = self.client.other_node(self.node);
@@ -102,6 +114,10 @@ impl PlayerSession {
         read: impl Fn(&Value) -> Value,
     ) -> OpResult {
         let Some(socket) = &self.socket else { return OpResult::unknown("no connection") };
+        let read = |data: &Value| {
+            self.record_secrets(event.0, data);
+            read(data)
+        };
         self.client.emit(socket, self.node, call, event, read).await
     }
 
@@ -136,9 +152,50 @@ impl PlayerSession {
             Some(SocketEvent::Push(name, argument)) if name == "privateRoomEvent" => {
                 self.handle_private_room_event(argument);
             }
-            _ => {}
+            Some(SocketEvent::Push(name, argument)) => {
+                self.record_secrets(name, argument);
+                self.advance_cursor(name, argument);
+            }
+            None => {}
         }
         event
+    }
+
+    /// Records the numbered messages in an event, and moves the cursor past them.
+    fn advance_cursor(&mut self, name: &str, argument: &Value) {
+        if let ("battleDetails" | "matchSuccess", Some(room)) =
+            (name, argument.get("data").unwrap_or(argument)["roomId"].as_str())
+            && self.client.is_extended()
+            && self.cursor.as_ref().is_none_or(|(known, _)| known != room)
+        {
+            self.cursor = Some((room.to_owned(), 0));
+        }
+        let Some((room, next)) = &mut self.cursor else { return };
+        let messages = match (name, argument["messages"].as_array()) {
+            ("missedMessages", Some(missed)) => missed.as_slice(),
+            ("battleEvent", _) if argument["sequenceId"].is_i64() => std::slice::from_ref(argument),
+            _ => return,
+        };
+        let numbered =
+            messages.iter().filter_map(|it| Some((it["sequenceId"].as_i64()?, content_digest(it))));
+        let messages: Vec<_> = numbered.collect();
+        *next = messages.last().map_or(0, |(last, _)| last + 1).max(*next);
+        let (room, lost, is_end) =
+            (room.clone(), argument["lost"].as_i64(), argument["type"] == "BATTLE_END");
+        self.record_event(ServerEvent::Delivered { room, messages, lost, is_end });
+    }
+
+    /// Records whose secrets of Rounds occur anywhere in an event or ack.
+    fn record_secrets(&self, name: &str, payload: &Value) {
+        if !self.client.context.cluster.spec.has_rounds() {
+            return;
+        }
+        let text = payload.to_string();
+        let owners = text.split("secret:").skip(1).filter_map(|it| it.split(':').next());
+        let owners: BTreeSet<String> = owners.map(str::to_owned).collect();
+        if !owners.is_empty() {
+            self.record_event(ServerEvent::Secrets { source: name.to_owned(), owners });
+        }
     }
 
     fn handle_private_room_event(&mut self, argument: &Value) {

@@ -19,6 +19,8 @@ use crate::record::{ActorId, Call, HistoryLine, OpId, OutcomeClass};
 pub(crate) const HTTP_TIMEOUT: Duration = Duration::from_secs(7);
 /// Timeout for a Socket.IO ack. The server always responds within 5 s.
 pub(crate) const ACK_TIMEOUT: Duration = Duration::from_secs(7);
+/// The same in scripted games, where a node waits up to 10 s for a battle's owner.
+const SCRIPTED_ACK_TIMEOUT: Duration = Duration::from_secs(12);
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(4);
 /// Range of the delay before a retry.
 const RETRY_DELAY_MS: std::ops::Range<u64> = 40..200;
@@ -87,6 +89,11 @@ impl TestClient {
         Self { context: context.clone(), actor, rng, from, npm_client: None, team, rule_set: None }
     }
 
+    /// Whether the actor uses the extended protocol. In runs with Rounds, three in four do.
+    pub(crate) fn is_extended(&self) -> bool {
+        self.context.cluster.spec.has_rounds() && self.actor % 4 != 1
+    }
+
     /// Returns a random node.
     pub(crate) fn random_node(&mut self) -> usize {
         self.rng.random_range(0..self.context.cluster.size())
@@ -151,10 +158,18 @@ impl TestClient {
         (event, payload): (&str, Option<&Value>),
         read: impl Fn(&Value) -> Value,
     ) -> OpResult {
-        let options = call.request().map(|request| json!({ "requestId": request }));
+        let mut options = call.request().map(|request| json!({ "requestId": request }));
+        // A choice in Rounds contains its prompt, so a retry names the same one.
+        if let Some((options, prompt)) =
+            options.as_mut().zip(payload.and_then(|it| it.get("prompt")))
+        {
+            options["prompt"] = prompt.clone();
+        }
+        let is_scripted = !self.context.cluster.spec.games.is_empty();
+        let timeout = if is_scripted { SCRIPTED_ACK_TIMEOUT } else { ACK_TIMEOUT };
         let args: Vec<&Value> = payload.into_iter().chain(options.as_ref()).collect();
         let op = self.invoke(node, call);
-        let result = match socket.emit_with_ack(event, &args, ACK_TIMEOUT).await {
+        let result = match socket.emit_with_ack(event, &args, timeout).await {
             AckResult::Success(data) => OpResult::ok(read(&data)),
             AckResult::NoAck(reason) => OpResult::unknown(format!("lost: {reason}")),
             AckResult::Error { code, details } if is_unknown_outcome(&code, &details) => {

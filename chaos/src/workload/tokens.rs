@@ -67,7 +67,7 @@ async fn connect_with_token(client: &TestClient, node: usize, guest: &Guest) {
         player: guest.player.clone(),
         session: format!("token-{}", client.actor),
         token: Some(guest.access_token.clone()),
-        seats: None,
+        query: Vec::new(),
         npm_client: None,
     };
     let call = Call::ConnectWithToken { family: guest.player.clone() };

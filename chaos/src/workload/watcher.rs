@@ -140,7 +140,9 @@ impl PlayerSession {
             }
             view.apply_message(message)
         };
-        if let Some(Revealed { sequence, seen, open }) = revealed {
+        if let Some(Revealed { sequence, seen, open }) = revealed
+            && self.client.context.cluster.spec.games.is_empty()
+        {
             let room = room.clone();
             self.record_event(ServerEvent::Seen { room, sequence, plays: false, seen, open });
         }
@@ -149,5 +151,5 @@ impl PlayerSession {
 
 /// Whether this is a spectator's first message: the current state, in the form of a battle start.
 fn is_full_state(message: &Value) -> bool {
-    message["data"]["players"].is_array()
+    message["type"] == "BATTLE_START" && message["sequenceId"].is_null()
 }

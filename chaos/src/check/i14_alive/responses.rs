@@ -23,6 +23,7 @@ pub(super) fn check_responses(evidence: &Evidence, findings: &mut Findings) {
             was_made_unresponsive(evidence, op)
                 || connected_during_partition(evidence, op)
                 || was_down(evidence, op)
+                || waited_for_owner(evidence, op)
         };
         if is_late && !is_excused() {
             findings.add_violation(
@@ -65,6 +66,22 @@ fn connected_during_partition(evidence: &Evidence, op: &Op) -> bool {
         |fault: &Fault| fault.has_effect(FaultEffect::Partition) && fault.targets(op.node);
     let overlaps_op = |fault: &Fault| fault.begins <= op.returned && fault.ends >= op.invoked;
     opens && evidence.faults.iter().any(|fault| partitions_node(fault) && overlaps_op(fault))
+}
+
+/// Whether a choice overlapped a suspension of its battle that has ended since. A node keeps such a choice for longer than
+/// clients wait.
+fn waited_for_owner(evidence: &Evidence, op: &Op) -> bool {
+    let Call::Submit { room, .. } = &op.call else { return false };
+    let Some(room) = evidence.replay.rooms.get(room) else { return false };
+    let mut suspended_at = None;
+    room.inputs.values().any(|(index, _, text)| {
+        let Some(at) = evidence.applied_log.first_logged_at.get(index) else { return false };
+        if text.starts_with("suspend ") {
+            suspended_at.get_or_insert(*at);
+        }
+        text == "resume"
+            && suspended_at.take().is_some_and(|from| from < op.returned && *at > op.invoked)
+    })
 }
 
 fn was_made_unresponsive(evidence: &Evidence, op: &Op) -> bool {

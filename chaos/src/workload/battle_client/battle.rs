@@ -1,13 +1,14 @@
 //! A player's part in a battle: sending `ready`, choosing when prompted, retrying choices through another node, and
 //! detecting the end.
 
-use std::hash::{DefaultHasher, Hash as _, Hasher as _};
+use std::hash::{DefaultHasher, Hash, Hasher as _};
 
 use rand::Rng as _;
 use rand::seq::IndexedRandom as _;
 use serde_json::{Value, json};
 
 use super::BattleClient;
+use crate::client::SocketClient;
 use crate::record::{Call, OutcomeClass, ServerEvent};
 use crate::workload::test_client::OpResult;
 
@@ -69,7 +70,9 @@ impl BattleClient {
         if is_over(&result) {
             self.ended = true;
         }
-        let offered = offered.into_inner();
+        let prompt = self.session.socket.as_ref().and_then(SocketClient::prompt);
+        let offered: Vec<Value> =
+            offered.into_inner().into_iter().map(|it| fill_in(it, prompt)).collect();
         let Some(choice) = self.pick(&offered) else { return };
         let request = self.session.client.new_request_id();
         let result = self.submit(&choice, request.clone()).await;
@@ -103,7 +106,10 @@ impl BattleClient {
             let surrenders = self.is_stopping()
                 || (!offered.is_empty()
                     && self.session.client.with_probability(self.behaviour.surrenders / 4.0));
-            let choice = offered.choose(&mut self.session.client.rng).cloned();
+            let mut choice = offered.choose(&mut self.session.client.rng).cloned();
+            if let Some(tag) = choice.as_mut().and_then(|it| it.get_mut("tag")) {
+                *tag = self.session.client.new_request_id().into();
+            }
             return if surrenders { Some(json!({ "type": SURRENDER })) } else { choice };
         }
         let (last, rest) = offered.split_last()?;
@@ -116,7 +122,9 @@ impl BattleClient {
     async fn submit(&mut self, choice: &Value, request: String) -> OpResult {
         let (player, session) = self.session.ids();
         let room = self.room.clone().unwrap_or_default();
-        let shown = choice["type"].as_str().map_or_else(|| choice.to_string(), str::to_owned);
+        let kind =
+            choice["type"].as_str().filter(|it| *it == SURRENDER || !self.has_scripted_rules());
+        let shown = kind.map_or_else(|| choice.to_string(), str::to_owned);
         let call = Call::Submit { player, session, room, choice: shown, request: request.clone() };
         let event = ("submitPlayerSelection", Some(choice));
         let result = self.session.emit(call, event, Value::clone).await;
@@ -124,6 +132,15 @@ impl BattleClient {
             self.pending_choice = Some((choice.clone(), request));
         }
         result
+    }
+}
+
+/// Returns a value for the form of Rounds, whose tag has yet to be made unique. A listed choice stays as it is.
+fn fill_in(offered: Value, prompt: Option<u64>) -> Value {
+    match (offered.pointer("/$form/properties/round/default"), prompt) {
+        (Some(round), Some(prompt)) => json!({ "round": round, "prompt": prompt, "tag": "" }),
+        (Some(round), None) => json!({ "round": round, "tag": "" }),
+        (None, _) => offered,
     }
 }
 
@@ -141,9 +158,17 @@ pub(in crate::workload) fn battle_event(
 
 /// Returns a digest of the parts of a message that must be identical for all viewers.
 pub(crate) fn message_digest(message: &Value) -> String {
+    content_digest(message) + &hash(&message["battleId"].as_str())
+}
+
+/// Returns the beginning of [`message_digest`], which covers the parts that a missed message has too.
+pub(in crate::workload) fn content_digest(message: &Value) -> String {
+    hash(&(message["type"].as_str(), message["data"].to_string()))
+}
+
+fn hash(value: &impl Hash) -> String {
     let mut hasher = DefaultHasher::new();
-    let kind = message["type"].as_str().unwrap_or_default();
-    (kind, message["battleId"].as_str(), message["data"].to_string()).hash(&mut hasher);
+    value.hash(&mut hasher);
     format!("{:016x}", hasher.finish())
 }
 
