@@ -23,7 +23,7 @@ use serverv2_storage::Record as _;
 use crate::disk::snapshot_format::SnapshotHeader;
 use crate::transport::append::AppendResponse;
 use crate::transport::handshake;
-use crate::transport::message::{PeerRequest, PeerResponse};
+use crate::transport::message::{PeerRequest, PeerResponse, RelayMessage};
 use crate::types::codec::{self, LogRecord};
 use crate::types::members::{ChangeResponse, MembershipChange};
 use crate::types::versions::SupportedVersions;
@@ -110,6 +110,7 @@ fn requests() -> Vec<(&'static str, PeerRequest)> {
             PeerRequest::Change { change: MembershipChange::Promote(4), timeout_ms: 70_000 },
         ),
         ("request-notice", PeerRequest::Notice(vec![1, 2])),
+        ("request-relay", PeerRequest::Relay(RelayMessage { from: 2, to: 3, body: [1, 2].into() })),
     ]
 }
 
@@ -137,6 +138,7 @@ fn responses() -> Vec<(&'static str, PeerResponse)> {
         ("response-refused", PeerResponse::Refused("why".to_owned())),
         ("response-change", PeerResponse::Change(ChangeResponse::NotLeader)),
         ("response-noticed", PeerResponse::NoticeReply(Some(vec![1, 2]))),
+        ("response-relayed", PeerResponse::Relayed),
     ]
 }
 

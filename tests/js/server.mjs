@@ -6,7 +6,7 @@ import { mkdirSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { setTimeout as pause } from 'node:timers/promises'
 
-import { freePorts, Program, remove, run, temporary } from './programs.mjs'
+import { children, freePorts, Program, remove, run, temporary } from './programs.mjs'
 import { eventually } from './wait.mjs'
 
 /** @typedef {Record<string, string>} Env */
@@ -74,6 +74,17 @@ export class Node extends Program {
   /** Ends it as a power cut would. */
   kill() {
     return this.stop('SIGKILL')
+  }
+
+  /** Kills its rules processes, as a host does that is short of memory. */
+  killRules() {
+    for (const { pid } of children(this.pid)) {
+      try {
+        process.kill(pid, 'SIGKILL')
+      } catch {
+        // It has exited by itself.
+      }
+    }
   }
 
   /** Runs an operator's command through this node, and returns its output. @param {...(string | number)} args */

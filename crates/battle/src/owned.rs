@@ -121,6 +121,9 @@ pub trait OwnedBattle {
     /// Returns the first trouble that a call has met.
     fn trouble(&self) -> Option<&NodeTrouble>;
 
+    /// Whether an input has made the start or a call of `leave` due. Choices and queries wait for it.
+    fn owes_step(&self) -> bool;
+
     /// Runs a step with the views of all seats and of these viewers. No other call is made until it is taken or discarded.
     fn prepare(
         &mut self,

@@ -158,3 +158,15 @@ impl Draw<'_> {
         Some(RecordTurn { room: room.id, turn, news: Added(news) })
     }
 }
+
+/// Returns the owner of a battle, if only it may send this command.
+pub fn usual_sender(command: &Command, machine: &Machine) -> Option<NodeId> {
+    match command {
+        Command::CommitStep(CommitStep { room, .. })
+        | Command::SuspendBattle(SuspendBattle { room, .. })
+        | Command::ResumeBattle(ResumeBattle { room, .. }) => {
+            Some(machine.room(*room)?.coordinator)
+        }
+        _ => None,
+    }
+}

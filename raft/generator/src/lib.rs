@@ -22,6 +22,7 @@ use serverv2_machine::{
 };
 
 pub use crate::accounts::{emails, mentions};
+pub use crate::battles::usual_sender;
 pub use crate::cluster::{builtin_pack, engine};
 pub use crate::random::Random;
 use crate::table::{Area, ROWS};

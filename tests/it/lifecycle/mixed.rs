@@ -38,7 +38,7 @@ async fn upgrade_one_by_one(old: impl Fn(Options) -> Options, lacks_level: bool)
     if lacks_level {
         let text = failure_output(&run_cli(&cluster.nodes[2], &["cluster", "upgrade"]).await);
         assert!(text.contains("supports feature level"), "{text}");
-        assert!(text.contains(", not 13: upgrade it first"), "{text}");
+        assert!(text.contains(", not 14: upgrade it first"), "{text}");
     }
 
     for at in 0..2 {
@@ -81,7 +81,7 @@ fn feature_levels(binary: &Path) -> Option<String> {
 /// Raises the feature level, then checks that an old node is rejected and the others keep working without it.
 async fn raise_level_and_reject_old_node(cluster: &mut TestCluster) {
     let text = success_output(&run_cli(&cluster.nodes[0], &["cluster", "upgrade"]).await);
-    assert!(text.contains("raised the feature level") && text.contains(" to 13:"), "{text}");
+    assert!(text.contains("raised the feature level") && text.contains(" to 14:"), "{text}");
     // A node that supports less than its own data directory needs would stop without contacting the others.
     let former =
         text.split(' ').find_map(|word| word.parse::<u32>().ok()).expect("the former level");

@@ -104,19 +104,20 @@ test('a player who does not return loses by disconnect', async () => {
   assert.equal((await report(cluster.nodes[1], ann.room)).end_reason, 'disconnect')
 })
 
-test('a rebuild pauses its own clocks and holds up no other battle', async () => {
-  const [home, other] = cluster.nodes
-  const [ann, bob] = await battle(home, { work: 1_000_000 }, TURNS)
-  const [bystander] = await battle(other, { work: 0 }, 0)
+test('a rebuild pauses its own clocks and holds up no other battle', async t => {
+  const { node, stop } = await startServer({ ...PATIENT, ...UNLIMITED, PACKS_DIR: soloPack() })
+  t.after(stop)
+  const [ann, bob] = await battle(node, { work: 1_000_000 }, TURNS)
   const pauses = []
   bob.socket.on('timerSnapshot', ({ snapshots }) => pauses.push(snapshots[0].hasActiveAnimations))
-  const moved = await move(ann, other)
-  const answer = moved.ask('getState')
-  await until('the pause', () => pauses.includes(true))
+  node.killRules()
+  const [bystander] = await battle(node, { work: 0 }, 0)
+  let state
+  ann.ask('getState').then(({ data }) => (state = data))
   await bystander.choose('go')
-  assert.deepEqual(moved.heard('battleReconnect'), [], 'the bystander is answered during the rebuild')
-  assert.equal((await answer).data.turn, TURNS)
-  await until('the end of the pause', () => pauses.at(-1) === false)
+  assert.equal(state, undefined, 'the bystander is answered during the rebuild')
+  assert.equal((await until('the state', () => state)).turn, TURNS)
+  await until('the pause and its end', () => pauses.includes(true) && pauses.at(-1) === false)
 })
 
 test('players and spectators start from the checkpoint, also after the home is killed', async () => {

@@ -74,9 +74,10 @@ describe('rules that are not deterministic', { concurrency: true }, () => {
     await ann.open(room)
     await ann.choose('one')
     await ann.choose('slow')
+    const { words } = await ann.ok('getState')
     await ann.ok('closeBattle')
     await unloaded(node, room)
-    assert.deepEqual((await (await restart(node, bob)).open(room)).words, ['one5', 'slow6'])
+    assert.deepEqual((await (await restart(node, bob)).open(room)).words, words)
   })
 
   test('fail when an idle battle is opened', async t => {
@@ -90,8 +91,21 @@ describe('rules that are not deterministic', { concurrency: true }, () => {
     assert.doesNotMatch(JSON.stringify(bob.events), /one\d/)
   })
 
-  test('never show two nodes different battles', async t => {
+  test('show two nodes one battle, and are reported by a replay when it has ended', async t => {
     const { nodes } = await serve(t, '', startCluster)
+    const players = await writers(nodes[0], nodes[1])
+    await meet(players)
+    await players[0].choose('one')
+    await players[1].sees(...(await players[0].ok('getState')).words)
+    // This battle never ends, so no other node's counter includes its ids.
+    const next = await writers(nodes[0], nodes[0])
+    await meet(next)
+    await next[0].choose('win')
+    await until('the alert', async () => /replica_faults_total\S*"differed"\S* [1-9]/.test(String(await Promise.all(nodes.map(it => it.metrics())))))
+  })
+
+  test('fail without an owner, before two nodes show different battles', async t => {
+    const { nodes } = await serve(t, '', env => startCluster({ ...env, SERVERV2_PRETEND_LEVEL: '13' }))
     const players = await writers(nodes[0], nodes[1])
     await meet(players)
     await players[0].ask('submitPlayerSelection', 'one')

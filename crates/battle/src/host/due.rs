@@ -134,7 +134,11 @@ impl Worker {
                 self.poll_schedule.insert((at, id));
                 break;
             }
-            if self.rooms.get(&id).is_some_and(|room| room.poll_at == at) {
+            if let Some(room) = self.rooms.get(&id).filter(|room| room.poll_at == at) {
+                // The input that they waited for may have come from a reconciliation, which has no work item.
+                if room.has_backlog() {
+                    self.mailbox.write(id, |_| ());
+                }
                 rooms.push(id);
             }
         }

@@ -15,21 +15,23 @@ mod transcripts;
 
 use std::collections::VecDeque;
 
-use serverv2_machine::{NodeId, NumberedInput, PerSeat, RequestId, RoomId};
+use serverv2_base::system::random::wall_ms;
+use serverv2_machine::{LogTime, NodeId, NumberedInput, PerSeat, RequestId, RoomId, WallTime};
 
 pub(super) use self::audit::Auditor;
 pub(super) use self::exchange::Exchange;
 pub use self::forward::{ForwardedChoice, Verdict};
 pub(super) use self::rebuild::RebuildQueue;
+use self::rebuild::Source;
 use self::recovery::Setback;
-pub use self::spectators::SpectatorFeed;
+pub use self::spectators::{EndedBattle, SpectatorFeed};
 pub(super) use self::steps::Uncommitted;
 use super::room::HostedRoom;
 use super::work::{QUERIES_MAX, ReplicaQuery, RoomWork};
 use super::worker::Worker;
 use crate::engine::Viewer;
 use crate::owned::TranscriptKey;
-use crate::replica::REPLAY_CPU_FACTOR;
+use crate::replica::{REPLAY_CPU_FACTOR, Replica};
 
 /// What a worker keeps for a battle with an owner, which may be another node.
 #[derive(Default)]
@@ -48,6 +50,8 @@ pub(super) struct OwnedRoom {
     failures: u32,
     /// Number of the last input for which the replica calls the rules without waiting for a transcript.
     runs_until: u32,
+    /// The last transcript that the replica has waited for and received.
+    fetched: Option<TranscriptKey>,
     /// Whether no rebuild on this owner reaches what the players saw. The replica's error then fails the battle.
     is_given_up: bool,
 }
@@ -59,7 +63,21 @@ impl HostedRoom {
 
     /// Whether a choice is waiting or a step is being committed. No timeout overtakes them.
     pub(super) fn is_busy(&self) -> bool {
-        self.replica.prepared().is_some() || !self.owned.choices.is_empty()
+        self.replica.prepared().is_some()
+            || !self.owned.choices.is_empty() && !self.replica.owes_step()
+    }
+
+    /// Whether requests are waiting, although no step is being committed.
+    pub(super) fn has_backlog(&self) -> bool {
+        self.replica.prepared().is_none()
+            && !(self.owned.choices.is_empty() && self.owned.queries.is_empty())
+    }
+
+    fn replace_replica(&mut self, mut replica: Replica, now: LogTime) {
+        if !replica.succeed(&mut self.replica, (now, WallTime(wall_ms()))) {
+            self.recorder = None;
+        }
+        self.replica = replica;
     }
 
     /// Notes a setback if the rules have met trouble, or if this node has become the owner and lacks them.
@@ -124,7 +142,7 @@ impl HostedRoom {
 
     /// Returns the queries that may run now. While a step is being committed, the rules are ahead of what may be shown.
     pub(super) fn admit_queries(&mut self, mut queries: Vec<ReplicaQuery>) -> Vec<ReplicaQuery> {
-        if self.replica.prepared().is_some() {
+        if self.replica.prepared().is_some() || self.replica.owes_step() && !self.ended {
             self.owned.queries.append(&mut queries);
             self.owned.queries.truncate(QUERIES_MAX);
         } else {
@@ -142,9 +160,15 @@ impl Worker {
         let Some(room) = self.rooms.get_mut(&id) else { return };
         let key = room.replica.transcript_for(input).filter(|_| !room.owned.is_given_up);
         let runs_rules = room.coordinator == me && room.replica.has_rules();
-        let mut cpu_factor = REPLAY_CPU_FACTOR;
+        let (mut cpu_factor, mut before) = (REPLAY_CPU_FACTOR, None);
         match key {
             Some(TranscriptKey::Forfeit(_)) if runs_rules => {
+                // The rules are called in the middle of this input, so trouble would leave the replica half changed.
+                room.replica.discard();
+                before = self.exchange.description(&room.replica, true);
+                if room.replica.trouble().is_some() {
+                    return room.assess(me);
+                }
                 let viewers = self.exchange.viewers(&room.replica);
                 room.replica.owned_mut().into_iter().for_each(|it| it.begin_transcript(&viewers));
                 cpu_factor = if is_live { 1 } else { cpu_factor };
@@ -173,5 +197,9 @@ impl Worker {
             }
         }
         room.assess(me);
+        let restore = |before| Source::read(&self.cluster, id, 0)?.copy(&self.engines, &before);
+        if let Some(replica) = before.filter(|_| !room.replica.is_sound()).and_then(restore) {
+            room.replace_replica(replica, self.cluster.log_time());
+        }
     }
 }

@@ -163,7 +163,7 @@ impl Worker {
             // After the feature level has been raised, a battle changes over between two steps.
             room.has_owner =
                 room.has_owner || !room.is_interrupted() && self.exchange.owner_of(id).is_some();
-            room.take_requests(&mut work);
+            room.take_requests(&mut work, &self.cluster);
             room.assess(self.cluster.node());
         }
         self.attach(id, &mut work);

@@ -39,6 +39,10 @@ impl Replica {
         self.battle.owned().is_some_and(OwnedBattle::is_suspended)
     }
 
+    pub(crate) fn owes_step(&self) -> bool {
+        self.battle.owned().is_some_and(OwnedBattle::owes_step)
+    }
+
     /// Returns the key of the step that this node has run, and that is not committed yet.
     pub(crate) fn prepared(&self) -> Option<TranscriptKey> {
         self.battle.owned()?.prepared()
@@ -69,7 +73,7 @@ impl Replica {
 
     /// Returns this replica without its rules' state, in the format of a checkpoint.
     pub(crate) fn copy(&self) -> Option<Checkpoint> {
-        self.checkpoint_with(self.battle.owned()?.copy()?)
+        self.checkpoint_with(self.battle.owned()?.copy()?, usize::MAX)
     }
 
     /// Compares a replica that has just loaded a checkpoint with what the players saw there.
@@ -86,8 +90,9 @@ impl Replica {
     pub(crate) fn succeed(&mut self, other: &mut Self, now: (LogTime, WallTime)) -> bool {
         self.fanout.take_over_from(&mut other.fanout);
         let lagging = if self.is_damaged() { Vec::new() } else { self.fanout.take_lagging() };
-        for (seat, subscriber) in lagging {
-            self.attach(seat, subscriber, Some(now));
+        for (seat, subscriber, next) in lagging {
+            let cursor = subscriber.take_cursor(self.room).map(|_| next);
+            self.attach_at(seat, subscriber, Some(now), cursor);
         }
         for (number, waiters) in std::mem::take(&mut other.waiting) {
             waiters.into_iter().for_each(|waiter| self.on_input(number, waiter));

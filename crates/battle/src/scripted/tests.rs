@@ -18,6 +18,7 @@ use crate::replica::{BattleSubscriber, InputResult, Replica};
 use crate::rulesets::RuleSets;
 use crate::view::View;
 
+mod owned;
 mod parity;
 mod steps;
 
@@ -210,7 +211,7 @@ fn watched_files_are_found_for_any_manifest_encoding() {
 #[test]
 fn complete_battle_reaches_clients_like_a_builtin_one() {
     let play = || {
-        let mut game = TestBattle::started(HARBOUR);
+        let mut game = TestBattle::started(&format!("{HARBOUR}\nrules.replicate = 'choices';"));
         game.check_copies();
         while game.replica.end().is_none() {
             let pending = game.replica.progress().pending.clone();

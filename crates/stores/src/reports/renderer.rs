@@ -28,7 +28,7 @@ use tracing::debug;
 use super::ReportCounters;
 use super::postgres::{PostgresReports, ReportWrite};
 use super::proposer::{NodeStopped, ReportProposer};
-use super::rendering::{ReplaySource, render, unpack};
+use super::rendering::{RenderError, ReplaySource, render, unpack};
 use crate::accounts::StoreError;
 
 /// The `nice` value of the renderer thread.
@@ -39,6 +39,9 @@ const SCAN_INTERVAL: Duration = Duration::from_secs(1);
 const PING_INTERVAL: Duration = Duration::from_secs(2);
 /// Maximum number of pending reports per scan.
 const SCAN_MAX: usize = 128;
+/// Time for which a report stays pending while its replay finds no rules process, in milliseconds of log time.
+const NO_PROCESS_RETRY_MS: u64 = 600_000;
+
 /// Time that the coordinator has to render a battle, in milliseconds of log time.
 const COORDINATOR_TIMEOUT_MS: u64 = 30_000;
 
@@ -213,8 +216,14 @@ impl Renderer {
             let battle = ReplaySource { room, setup: Arc::new(setup), rule_set, inputs };
             render(&self.engines, &battle, pending.digest, recorded)
                 .inspect(|bytes| debug!(room.id = %room, bytes = bytes.len(), "rendered a battle"))
-                .map_err(|error| error.log(room))
         });
+        if let Some(Err(RenderError::NoProcess(_))) = rendered
+            && self.cluster.log_time().ms_since(pending.since) < NO_PROCESS_RETRY_MS
+        {
+            // A later scan tries again, on this node or another.
+            return Ok(());
+        }
+        let rendered = rendered.map(|it| it.map_err(|error| error.log(room)));
         if let Some(database) = self.database.clone() {
             return self.write(&database, (&row, &details), rendered);
         }

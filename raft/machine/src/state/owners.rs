@@ -1,7 +1,7 @@
 //! Assigns each live room to a node, its *coordinator*, which is first to propose the battle's ticks and its end.
 //!
 //! The coordinator of a scripted battle is its *owner*: no other node may append a step. While a battle moves to another
-//! owner, it is *suspended*, and its clocks stand still.
+//! owner, it is *suspended*, and its clocks are stopped.
 
 use imbl::OrdSet;
 

@@ -28,6 +28,7 @@ mod checks;
 mod entries;
 mod hex;
 mod matchmaking;
+mod owners;
 mod people;
 mod presence;
 mod scripted;
@@ -66,7 +67,7 @@ fn released_commands_decode_to_equal_values() {
 }
 
 /// Each later feature level has its own file, so that older files never change.
-fn files() -> [(&'static str, Vec<(&'static str, Entry)>); 12] {
+fn files() -> [(&'static str, Vec<(&'static str, Entry)>); 13] {
     [
         ("entries-1.txt", entries()),
         ("entries-1-level-4.txt", entries_of_level_4()),
@@ -78,6 +79,7 @@ fn files() -> [(&'static str, Vec<(&'static str, Entry)>); 12] {
         ("entries-1-level-10.txt", entries_of_level_10()),
         ("entries-1-level-11.txt", people::entries_of_level_11()),
         ("entries-1-level-12-steps.txt", steps::entries()),
+        ("entries-1-level-14.txt", owners::entries()),
         ("entries-1-level-12-assets.txt", assets::entries_with_assets()),
         ("entries-1-level-13.txt", backend::entries()),
     ]
@@ -93,7 +95,7 @@ fn every_command_has_golden_entry() {
         .map(|kind| format!("{kind:?}"))
         .collect();
     // Update this number when adding a command. It appears nowhere else.
-    assert_eq!(kinds.len(), 85);
+    assert_eq!(kinds.len(), 89);
 }
 
 #[test]
@@ -119,7 +121,7 @@ fn released_snapshots_decode_to_equal_state() {
 }
 
 /// Returns a state for each snapshot version, and states with records added by later feature levels.
-fn snapshots() -> [(&'static str, (Machine, MemoryRecords)); 13] {
+fn snapshots() -> [(&'static str, (Machine, MemoryRecords)); 14] {
     [
         ("snapshot-1.txt", populated_state()),
         ("snapshot-2.txt", state_with_two_sockets()),
@@ -134,6 +136,7 @@ fn snapshots() -> [(&'static str, (Machine, MemoryRecords)); 13] {
         ("snapshot-level-12-steps.txt", steps::state()),
         ("snapshot-1-level-12-assets.txt", assets::state_with_assets()),
         ("snapshot-level-13.txt", backend::state()),
+        ("snapshot-level-14.txt", owners::state()),
     ]
 }
 

@@ -107,6 +107,9 @@ impl Log {
 
     fn random_proposal(&mut self, random: &Random, live: NodeId, command: Command) -> Proposal {
         let is_from_any = matches!(command, Command::NodeUp(_)) || random.one_in(40);
+        let live = serverv2_generator::usual_sender(&command, &self.state.machine)
+            .filter(|_| !random.one_in(8))
+            .unwrap_or(live);
         let node = if is_from_any { NodeId(random.of([1, 2, 3, 4])) } else { live };
         let mut proposal = self.proposal(node, command);
         let RequestId { incarnation, sequence, .. } = &mut proposal.request;
@@ -122,6 +125,7 @@ impl Log {
             Command::JoinQueue(it) => Some(&it.session),
             Command::JoinChecked(it) => Some(&it.join.session),
             Command::AppendStep(it) => it.session.as_ref(),
+            Command::CommitStep(it) => it.session.as_ref(),
             _ => None,
         };
         proposal.client_key = sender.filter(|_| random.one_in(3)).map(|it| ScopedKey {

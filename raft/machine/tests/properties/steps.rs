@@ -7,8 +7,8 @@ use std::sync::Arc;
 
 use proptest::prelude::*;
 use serverv2_machine::{
-    AppendStep, Applied, Command, ConfirmStep, Effect, Input, Machine, NumberedInput, Rejection,
-    Reply, RoomId, StepRecord,
+    AppendStep, Applied, Command, CommitStep, ConfirmStep, Effect, Input, Machine, NumberedInput,
+    Rejection, Reply, RoomId, StepRecord,
 };
 
 use crate::CheckResult;
@@ -31,6 +31,13 @@ impl StepModel {
         }
         match (command, &applied.outcome) {
             (Command::AppendStep(step), Ok(Reply::Numbered(it))) => self.append(step, it.number)?,
+            (Command::CommitStep(step), Ok(Reply::Numbered(it))) => {
+                prop_assert_eq!(
+                    machine.room(step.room).map(|it| it.coordinator),
+                    Some(applied.request.node)
+                );
+                self.commit(step, it.number)?;
+            }
             (Command::ConfirmStep(step), outcome @ (Ok(_) | Err(Rejection::StaleInput))) => {
                 self.confirm(step, outcome.is_ok())?;
             }
@@ -57,6 +64,28 @@ impl StepModel {
             step.input == Input::Tick && matches!(own.input, Input::ExtendClocks { .. });
         prop_assert!(
             is_extended || own.input == step.input && own.result() == Some(&step.result.0)
+        );
+        Ok(())
+    }
+
+    fn commit(&self, step: &CommitStep, number: u32) -> CheckResult {
+        let (own, unseen) =
+            self.0[&step.room][step.after as usize..number as usize].split_last().unwrap();
+        let is_harmless = |it: &NumberedInput| {
+            step.input != Input::Tick
+                && it.result().is_none()
+                && !matches!(
+                    it.input,
+                    Input::Select(..) | Input::Tick | Input::Leave(..) | Input::Surrender(_)
+                )
+        };
+        prop_assert!(
+            unseen.iter().all(is_harmless),
+            "a step counts although the battle has moved on"
+        );
+        prop_assert!(
+            matches!(own.input, Input::ExtendClocks { .. })
+                || own.input == step.input && own.owned_step() == Some(&step.step)
         );
         Ok(())
     }

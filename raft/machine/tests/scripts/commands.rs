@@ -10,9 +10,9 @@ use serverv2_machine::{
     CloseSession, Command, CreateGuestWithTokens, CreatePlayer, Digest, DrainNode, EndBattle,
     EndBattleWithReason, EndReason, EndSessions, ErasePlayer, FIRST_LEVEL, FailBattle, ForgetNode,
     Incarnation, Input, JoinQueue, LeaveQueue, LeaveReason, LiftBan, NanoId, NodeGone, NodeUp,
-    OpenSession, Outcome, PauseClocks, ProtectGuest, PutBan, RaiseLevel, RefreshTokens,
-    RenamePlayer, RevokeToken, SaveCheckpoint, Score, Seat, Seats, SetEngines, SocketId, Spectate,
-    Standing, StateDigest, Tick, TickBattle, TokenLifetimes, WallTime,
+    OpenSession, Outcome, PauseClocks, ProtectGuest, PutBan, RaiseLevel, ReassignBattles,
+    RefreshTokens, RenamePlayer, RevokeToken, SaveCheckpoint, Score, Seat, Seats, SetEngines,
+    SocketId, Spectate, Standing, StateDigest, Tick, TickBattle, TokenLifetimes, WallTime,
 };
 
 use crate::packs::{pack, store_pack};
@@ -25,7 +25,7 @@ impl World {
         args: &mut ArgumentConsumer<'_>,
     ) -> Result<Command, ScriptError> {
         Ok(match name {
-            "up" | "gone" | "drain" => self.node_command(name, args)?,
+            "up" | "gone" | "drain" | "reassign" => self.node_command(name, args)?,
             "activate" => ActivatePack { pack: pack(positional(args)?) }.into(),
             "engines" => {
                 SetEngines { engines: args.next_pos().map(pack).into_iter().collect() }.into()
@@ -102,7 +102,9 @@ impl World {
             | "give-up"
             | "link"
             | "log-in" => self.correspondence_command(name, args)?,
-            "confirm" | "step" => self.step_command(name, args)?,
+            "confirm" | "step" | "commit" | "suspend" | "resume" => {
+                self.step_command(name, args)?
+            }
             "store-pack" => store_pack(args)?,
             "queue" | "decline" | "block" | "unblock" | "keep-ratings" | "found-rating"
             | "open-private-room" | "join-private-room" | "start-private-room" | "private-room"
@@ -131,6 +133,7 @@ impl World {
             let incarnation = args.take_key("process").map_or(Ok(incarnation), number)?;
             let incarnation = Incarnation(incarnation);
             return Ok(match name {
+                "reassign" => ReassignBattles { node: gone, incarnation }.into(),
                 "drain" => DrainNode { node: gone, incarnation }.into(),
                 _ => NodeGone { node: gone, incarnation, grace_ms }.into(),
             });

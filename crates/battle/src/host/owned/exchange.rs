@@ -149,7 +149,7 @@ impl Exchange {
         }
     }
 
-    fn description(&self, replica: &Replica, needs_copy: bool) -> Option<Description> {
+    pub(super) fn description(&self, replica: &Replica, needs_copy: bool) -> Option<Description> {
         let spectator = self.spectator_nodes(replica.room()).first().map(|_| Viewer::Spectator);
         let views = replica.battle().owned()?.current_views(spectator.as_slice());
         let is_complete = replica.is_sound() && replica.has_rules() && replica.trouble().is_none();

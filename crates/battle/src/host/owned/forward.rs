@@ -23,7 +23,7 @@ const RESEND_INTERVAL: Duration = Duration::from_secs(1);
 /// Longest wait for a busy owner. Clients wait 10 s for an ack.
 pub(super) const BUSY_WAIT_MAX: Duration = Duration::from_secs(9);
 
-/// Longest wait for a battle that is suspended, and whose clocks therefore stand still.
+/// Longest wait for a battle that is suspended, and whose clocks are therefore stopped.
 const SUSPENDED_WAIT_MAX: Duration = Duration::from_secs(120);
 
 /// A choice on its way to the owner.

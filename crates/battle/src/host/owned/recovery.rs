@@ -2,12 +2,12 @@
 //!
 //! An owner rebuilds the battle. If it cannot run the rules, it hands the battle to another node, or retries if there is
 //! none. Any other node asks the owner for what it lacks, and runs the rules itself only if that does not arrive. The
-//! clocks stand still meanwhile.
+//! clocks are stopped meanwhile.
 
 use std::sync::Arc;
 use std::time::Duration;
 
-use serverv2_machine::{FailBattle, LogTime, NodeId, RoomId, SuspendBattle, WallTime};
+use serverv2_machine::{FailBattle, Input, LogTime, NodeId, RoomId, SuspendBattle};
 use serverv2_raft::log_limited;
 use tokio::sync::oneshot;
 use tokio::time::{Instant, sleep, timeout};
@@ -58,6 +58,7 @@ struct Standing {
     is_live: bool,
     is_suspended: bool,
     last: u32,
+    is_forfeited: bool,
     /// The time since which owners keep failing at the next step of a live battle.
     stalled_since: Option<LogTime>,
 }
@@ -217,13 +218,22 @@ impl Recovery {
     fn standing(&self) -> Option<Standing> {
         let read = self.exchange.cluster.read(|machine, _| {
             let room = machine.room(self.id)?;
-            let first_failure =
-                room.owner_failures().last().filter(|_| !room.setup.clocks.is_correspondence());
+            // No input can follow a forfeit, so its failures are not recorded.
+            let forfeit = room
+                .inputs
+                .last()
+                .filter(|it| matches!(it.input, Input::Leave(..) | Input::Surrender(_)));
+            let first_failure = room
+                .owner_failures()
+                .last()
+                .or(forfeit)
+                .filter(|_| !room.setup.clocks.is_correspondence());
             Some(Standing {
                 owner: room.coordinator,
                 is_live: room.is_live(),
                 is_suspended: room.is_suspended(),
                 last: room.last_number(),
+                is_forfeited: forfeit.is_some(),
                 stalled_since: first_failure.map(|it| it.at),
             })
         });
@@ -256,18 +266,24 @@ impl Recovery {
             };
             propose(cluster.clone(), command).await;
         }
-        self.exchange.while_owned_by((room, standing.owner), sleep(delay)).await;
+        match standing.is_forfeited {
+            // The battle may come straight back.
+            true => sleep(delay).await,
+            false => _ = self.exchange.while_owned_by((room, standing.owner), sleep(delay)).await,
+        }
     }
 
     /// Returns whether the owner has sent what the replica needs.
     async fn ask_owner(&mut self, standing: Standing, missing: Option<TranscriptKey>) -> bool {
+        // A transcript that is missed twice in a row cannot be used.
         if let Some(key) = missing
             && self.exchange.fetch(standing.owner, self.id, key).await
+            && self.room.as_mut().is_some_and(|it| it.owned.fetched.replace(key) != Some(key))
         {
             return true;
         }
         // With a copy, attached sockets would get the state instead of the messages, so a replay is tried first.
-        if self.room.is_some() && self.failures == 0 || !standing.is_live {
+        if self.room.is_some() && self.failures == 0 || !standing.is_live || standing.last == 0 {
             return false;
         }
         let description = loop {
@@ -338,17 +354,11 @@ impl Recovery {
         Ok(is_given_up)
     }
 
-    fn install(&mut self, mut replica: Replica, standing: Standing) {
-        let Some(room) = &mut self.room else {
-            self.room = Some(HostedRoom::new(replica, standing.owner));
-            return self.room.iter_mut().for_each(|room| room.has_owner = true);
-        };
-        let now =
-            (self.exchange.cluster.log_time(), WallTime(serverv2_base::system::random::wall_ms()));
-        if !replica.succeed(&mut room.replica, now) {
-            room.recorder = None;
+    fn install(&mut self, replica: Replica, standing: Standing) {
+        match &mut self.room {
+            Some(room) => room.replace_replica(replica, self.exchange.cluster.log_time()),
+            None => self.room.insert(HostedRoom::new(replica, standing.owner)).has_owner = true,
         }
-        room.replica = replica;
     }
 }
 

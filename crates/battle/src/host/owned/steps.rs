@@ -7,7 +7,7 @@ use serverv2_base::system::random::wall_ms;
 use serverv2_machine::{
     CommitStep, Input, Machine, OWNER_LEVEL, Reply, RoomId, TickBattle, WallTime,
 };
-use serverv2_raft::ProposeError;
+use serverv2_raft::{Cluster, ProposeError};
 use tracing::debug;
 
 use super::exchange::{Exchange, Message};
@@ -32,7 +32,14 @@ pub(in crate::host) struct Uncommitted {
 
 impl HostedRoom {
     /// Takes the choices of a work item, and undoes a step that has not been committed.
-    pub(in crate::host) fn take_requests(&mut self, work: &mut RoomWork) {
+    pub(in crate::host) fn take_requests(&mut self, work: &mut RoomWork, cluster: &Cluster) {
+        if self.coordinator != cluster.node() {
+            // The sender of a recent one may have learnt first that this node is the new owner.
+            let age = |it: &ForwardedChoice| {
+                Duration::from_millis(cluster.log_time().ms_since(it.received))
+            };
+            self.owned.choices.retain(|it| age(it) < BUSY_WAIT_MAX);
+        }
         for Uncommitted { key, choice } in work.uncommitted.drain(..) {
             if self.replica.prepared() == Some(key) {
                 self.replica.discard();
@@ -57,16 +64,12 @@ impl Worker {
             return;
         }
         let Some(mut room) = self.rooms.remove(&id) else { return };
-        if room.coordinator != self.cluster.node() {
-            // The sender may have learnt first that this node is the new owner.
-            let now = self.cluster.log_time();
-            room.owned
-                .choices
-                .retain(|it| Duration::from_millis(now.ms_since(it.received)) < BUSY_WAIT_MAX);
-        } else if self.can_step(&mut room) {
+        if room.coordinator == self.cluster.node() && self.can_step(&mut room) {
             // A poll saves no battle whose steps follow each other without a gap.
             room.checkpoint(id).into_iter().for_each(|command| self.propose(command));
-            while self.can_step(&mut room)
+            while !room.owned.choices.is_empty()
+                && (room.ended || !room.replica.owes_step())
+                && self.can_step(&mut room)
                 && let Some(choice) =
                     room.owned.choices.pop_front_if(|it| it.after <= room.replica.last_input())
             {

@@ -251,6 +251,12 @@ impl OwnedBattle for ScriptedBattle {
         Ok(prepared)
     }
 
+    fn owes_step(&self) -> bool {
+        let is_running = self.status == Lifecycle::On && self.error.is_none();
+        self.ownership.has_owner
+            && (self.start_due_at().is_some() || is_running && !self.departures.due.is_empty())
+    }
+
     fn prepared(&self) -> Option<TranscriptKey> {
         self.ownership.prepared.as_ref().map(|(key, _)| *key)
     }

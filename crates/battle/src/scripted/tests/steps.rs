@@ -26,7 +26,7 @@ fn engine(members: &str) -> ScriptedEngine {
 }
 
 impl TestBattle {
-    fn numbered(&mut self, input: Input, step: Option<StepRecord>) -> NumberedInput {
+    pub(super) fn numbered(&mut self, input: Input, step: Option<StepRecord>) -> NumberedInput {
         self.now += 1_000;
         let number = self.replica.last_input() + 1;
         let input = NumberedInput::new(number, LogTime(self.now), WallTime(0), input);

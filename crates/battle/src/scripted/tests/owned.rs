@@ -1,0 +1,177 @@
+//! Tests of a battle on its owner and on a node that follows it, in both replication modes.
+
+use serverv2_machine::{OWNER_LEVEL, StepRecord};
+
+use super::*;
+use crate::engine::CallContext;
+use crate::owned::{Intent, NoStep, PreparedStep};
+
+/// The players take turns to say a word. `blind` breaks the opponent's view, and `trap` does so one move later. `calls`
+/// counts the steps that an interpreter has run, and `count` shows it.
+const WORDS: &str = "let calls = 0;
+module.exports = {
+  replicate: 'MODE',
+  start: () => ({ words: [] }),
+  choices: ({ words }, seat) => (seat === words.length % 2 ? ['pass', { $form: { type: 'string' } }] : []),
+  choose({ words }, seat, word, tell) {
+    calls += 1;
+    words.push(word === 'count' ? calls : word);
+    tell(1 - seat, 'ROLL', Math.random());
+  },
+  leave: ({ words }) => void words.push(calls),
+  end: () => null,
+  view({ words }, seat) {
+    if (seat === 1 && (words.at(-1) === 'blind' || words.at(-2) === 'trap')) throw new Error('no view');
+    return { words, seat };
+  },
+};";
+
+struct Pair {
+    source: String,
+    owner: TestBattle,
+    follower: TestBattle,
+    inputs: Vec<NumberedInput>,
+}
+
+fn on_new_node(source: &str) -> TestBattle {
+    TestBattle::on(&ScriptedEngine::new(bundle(source)).unwrap(), OWNER_LEVEL)
+}
+
+impl Pair {
+    fn in_both_modes() -> [Self; 2] {
+        ["choices", "state"].map(|mode| {
+            let source = WORDS.replace("MODE", mode);
+            let mut pair = Self {
+                owner: on_new_node(&source),
+                follower: on_new_node(&source),
+                source,
+                inputs: Vec::new(),
+            };
+            pair.append(Input::Ready(Seat::A), None);
+            pair.append(Input::Ready(Seat::B), None);
+            pair.play(Intent::Due);
+            pair
+        })
+    }
+
+    fn word(&self, word: &str) -> Intent {
+        Intent::Choice(
+            self.owner.replica.progress().pending[0],
+            json!(word).to_string().into(),
+            LogTime(self.owner.now),
+        )
+    }
+
+    fn prepare(&mut self, intent: Intent) -> Result<PreparedStep, NoStep> {
+        let call = CallContext {
+            now: LogTime(self.owner.now),
+            wall: WallTime(0),
+            input: self.owner.replica.last_input() + 1,
+        };
+        self.owner.replica.owned_mut().unwrap().prepare(intent, call, &[])
+    }
+
+    fn commit(&mut self, PreparedStep { input, step, transcript }: PreparedStep) {
+        assert!(self.follower.replica.owned_mut().unwrap().follow(&transcript));
+        self.append(input, Some(StepRecord::Owned(step)));
+    }
+
+    fn play(&mut self, intent: Intent) {
+        let step = self.prepare(intent).unwrap();
+        self.commit(step);
+    }
+
+    fn append(&mut self, input: Input, step: Option<StepRecord>) {
+        let input = self.owner.numbered(input, step);
+        if self.owner.replica.transcript_for(&input).is_some() {
+            self.owner.replica.owned_mut().unwrap().begin_transcript(&[]);
+        }
+        self.owner.replica.consume(&input).unwrap();
+        if let Some(transcript) = self.owner.replica.owned_mut().unwrap().take_transcript() {
+            assert!(self.follower.replica.owned_mut().unwrap().follow(&transcript));
+        }
+        self.follower.replica.consume(&input).unwrap();
+        assert_eq!(received(&self.follower), received(&self.owner));
+        self.inputs.push(input);
+    }
+
+    fn words(&self) -> Value {
+        self.follower.clients[1].copy.lock()["words"].clone()
+    }
+
+    fn seconds_left(&self, seat: Seat) -> Value {
+        json!(
+            self.follower.replica.timers(LogTime(self.owner.now), WallTime(0))[seat]
+                .remaining_total_time
+        )
+    }
+}
+
+fn received(game: &TestBattle) -> [Vec<Value>; 2] {
+    game.clients.each_ref().map(|it| it.received.lock().clone())
+}
+
+#[test]
+fn step_runs_once_and_a_replay_shows_the_same() {
+    for mut pair in Pair::in_both_modes() {
+        pair.play(pair.word("count"));
+        pair.owner.now += 30_000;
+        pair.play(Intent::Due);
+        pair.play(pair.word("count"));
+        let mut rebuilt = on_new_node(&pair.source);
+        rebuilt.replica.replay(&pair.inputs).unwrap();
+        assert_eq!(received(&rebuilt), received(&pair.owner));
+        pair.append(Input::Surrender(Seat::A), None);
+        assert_eq!(pair.words(), json!([1, "pass", 3, 3]));
+        assert_eq!(pair.follower.replica.end().unwrap(), pair.owner.replica.end().unwrap());
+    }
+}
+
+#[test]
+fn step_is_invisible_until_it_is_committed_and_can_be_discarded() {
+    for mut pair in Pair::in_both_modes() {
+        let before = received(&pair.owner);
+        pair.prepare(pair.word("secret")).unwrap();
+        for viewer in [Viewer::Player(Seat::B), Viewer::Spectator] {
+            assert!(
+                !json!(pair.owner.replica.battle().view(viewer)).to_string().contains("secret")
+            );
+        }
+        assert_eq!(received(&pair.owner), before);
+        pair.owner.replica.discard();
+        let step = pair.prepare(pair.word("kept")).unwrap();
+        pair.append(Input::RoundTrip { seat: Seat::B, ms: 9 }, None);
+        pair.commit(step);
+        assert_eq!(pair.words(), json!(["kept"]));
+    }
+}
+
+#[test]
+fn value_that_breaks_a_view_is_refused_and_a_state_that_does_fails_the_battle() {
+    for mut pair in Pair::in_both_modes() {
+        assert!(matches!(pair.prepare(pair.word("blind")), Err(NoStep::Refused(_))));
+        pair.play(pair.word("trap"));
+        assert_eq!(pair.words(), json!(["trap"]));
+        pair.play(pair.word("innocent"));
+        assert!(pair.follower.replica.error().unwrap().contains("no view"));
+        assert_eq!(pair.follower.replica.progress().wake_at, None);
+    }
+}
+
+#[test]
+fn neither_a_suspension_nor_the_wait_for_a_commit_is_charged() {
+    for mut pair in Pair::in_both_modes() {
+        pair.owner.now += 9_000;
+        pair.append(Input::Suspend { credit_ms: 3_000, failed_on: None }, None);
+        let early = pair.word("early");
+        pair.owner.now += 500_000;
+        pair.append(Input::Resume, None);
+        pair.play(early);
+        assert_eq!(pair.seconds_left(Seat::A), 93.0);
+        pair.owner.now += 2_000;
+        let delayed = pair.word("delayed");
+        pair.owner.now += 200_000;
+        pair.play(delayed);
+        assert_eq!(pair.seconds_left(Seat::B), 98.0);
+    }
+}

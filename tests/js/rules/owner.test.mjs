@@ -1,0 +1,150 @@
+// A scripted battle on three nodes, while its owner dies, falls sick or is upgraded.
+
+import assert from 'node:assert/strict'
+import { readFileSync } from 'node:fs'
+import { afterEach, test } from 'node:test'
+
+import { closeAll } from '../player.mjs'
+import { clusterNodes, startCluster, startServer, writeFiles } from '../server.mjs'
+import { eventually, until } from '../wait.mjs'
+import { invite, lettersPack, meet, STEADY, Writer, writers } from './letters.mjs'
+
+/** @import { Node } from '../server.mjs' */
+
+afterEach(closeAll)
+
+/** The rules take a moment to load, so that a process can be killed before its first call. @param {string} mode */
+function settings(mode) {
+  const dir = lettersPack()
+  const rules = readFileSync(`${dir}/rules.js`, 'utf8').replace('export default {', `for (let at = 0; at < 3e6; at += 1);\nexport default { replicate: '${mode}',`)
+  // No node is marked dead, so a battle moves only because its owner has exited or has given it up.
+  return { ...STEADY, NODE_GONE_AFTER_MS: '600000', PACKS_DIR: writeFiles({ 'rules.js': rules }, dir) }
+}
+
+/** @param {Node[]} nodes @param {Node} asked @param {string} room */
+async function ownerOf(nodes, asked, room) {
+  const row = (await asked.cli('room', 'list')).split('\n').find(line => line.startsWith(room))
+  return nodes[Number(row.split(/\s{2,}/)[4]) - 1]
+}
+
+/** @param {Node} node @param {string} name A pattern. */
+const metric = async (node, name) => Number(new RegExp(`^serverv2_${name}\\S* (\\d+)`, 'm').exec(await node.freshMetrics())[1])
+/** @param {Node} node */
+const calls = node => metric(node, 'rules_calls_total')
+
+/** Kills a node's rules processes until the test ends or the result is called. @param {import('node:test').TestContext} t @param {Node} node */
+function keepKillingRules(t, node) {
+  const timer = setInterval(() => node.killRules(), 15)
+  node.killRules()
+  t.after(() => clearInterval(timer))
+  return () => clearInterval(timer)
+}
+
+/** Writes the next word, and waits until all viewers see it. @param {Writer[]} viewers The players come first. @param {string[]} words */
+async function write(viewers, words) {
+  const [mover, word] = [viewers[words.length % 2], `w${words.length}`]
+  await eventually('an ack', () => mover.ok('submitPlayerSelection', word, { requestId: word }))
+  words.push(word)
+  await Promise.all(viewers.map(it => it.sees(...words)))
+}
+
+/** @param {Node} node @param {string} battleRoomId */
+async function spectator(node, battleRoomId) {
+  const it = await Writer.at(node)
+  await it.ok('joinSpectateBattle', { battleRoomId })
+  return it
+}
+
+/** Connects a player's session to another node. @param {Writer} player @param {Node} node */
+const moved = (player, node) => eventually('a login', () => Writer.create(node.url, { query: player.query, auth: { token: player.token }, reconnection: false }))
+
+for (const mode of ['choices', 'state']) {
+  test(`only the owner runs ${mode}, and others take over when it is sick or dead`, async t => {
+    const { nodes, stop } = await startCluster(settings(mode))
+    t.after(stop)
+    const [viewers, words] = [await writers(nodes[0], nodes[1]), []]
+    const room = await meet(viewers)
+    assert.equal(await ownerOf(nodes, nodes[0], room), nodes[0])
+    const before = await Promise.all(nodes.slice(1).map(calls))
+    await write(viewers, words)
+    viewers.push(await spectator(nodes[2], room))
+    await write(viewers, words)
+    await write(viewers, words)
+    assert.deepEqual(await Promise.all(nodes.slice(1).map(calls)), before)
+
+    keepKillingRules(t, nodes[0])
+    await until('another owner', async () => {
+      await write(viewers, words)
+      return (await ownerOf(nodes, nodes[0], room)) === nodes[1]
+    })
+    await write(viewers, words)
+
+    await nodes[1].kill()
+    viewers[1] = await moved(viewers[1], nodes[0])
+    await write(viewers, words)
+    await write(viewers, words)
+    await viewers[0].choose({ type: 'surrender' })
+    for (const it of viewers) assert.equal((await it.hears('BATTLE_END')).winner, viewers[1].id)
+    for (const it of [viewers[0], viewers[2]]) {
+      const numbers = it.heard('battleEvent').flatMap(({ sequenceId }) => sequenceId ?? [])
+      assert.deepEqual([numbers, it.heard('battleReconnect')], [numbers.map((_, at) => numbers[0] + at), []])
+    }
+  })
+
+  test(`a single node that cannot run ${mode} retries, and charges no time`, async t => {
+    const { node, stop } = await startServer(settings(mode))
+    t.after(stop)
+    const [players, words] = [await writers(node, node), []]
+    await meet(players)
+    const heal = keepKillingRules(t, node)
+    const writing = (async () => {
+      while ((await metric(node, 'battle_replica_faults_total\\S*"stalled"')) < 2) await write(players, words)
+    })()
+    await until('two failures', async () => (await metric(node, 'battle_replica_faults_total\\S*"stalled"')) >= 2)
+    heal()
+    await writing
+    assert.ok(players[0].heard('timerSnapshot').some(({ snapshots }) => snapshots[0].hasActiveAnimations))
+    await write(players, words)
+  })
+
+  // `make mixed` names a real older build.
+  test(`battles that replicate ${mode} continue through a rolling upgrade and the raise of the level`, async t => {
+    const previous = process.env.SERVERV2_PREVIOUS
+    const nodes = await clusterNodes({ ...settings(mode), ...(!previous && { SERVERV2_PRETEND_LEVEL: '13' }) })
+    t.after(() => Promise.all(nodes.map(it => it.kill())))
+    const [current] = nodes[0].command
+    for (const node of nodes) node.command[0] = previous ?? current
+    await Promise.all(nodes.map(it => it.start()))
+    const [viewers, words] = [await writers(nodes[0], nodes[1]), []]
+    const { account } = viewers[1]
+    const slow = await invite(viewers[0], viewers[1])
+    await viewers[0].write(slow, 'old')
+    const room = await meet(viewers)
+    for (const [at, node] of nodes.entries()) {
+      await write(viewers, words)
+      await node.terminate()
+      node.command[0] = current
+      node.env.SERVERV2_PRETEND_LEVEL = ''
+      await node.start()
+      if (at < 2) viewers[at] = await moved(viewers[at], node)
+    }
+    viewers.push(await spectator(nodes[2], room))
+    let isRaised = false
+    const raising = eventually('the upgrade', () => nodes[0].cli('cluster', 'upgrade')).then(() => (isRaised = true))
+    while (!isRaised) await write(viewers, words)
+    await raising
+    for (const _ of nodes) await write(viewers, words)
+    const before = await Promise.all(nodes.map(calls))
+    for (const _ of nodes) await write(viewers, words)
+    assert.equal((await Promise.all(nodes.map(calls))).filter((it, at) => it > before[at]).length, 1)
+
+    await Promise.all(nodes.map(it => it.kill()))
+    await Promise.all(nodes.map(it => it.start()))
+    const back = await Promise.all([0, 1].map(at => moved(viewers[at], nodes[at + 1])))
+    await write(back, words)
+    const friend = await Writer.at(nodes[0], account)
+    await friend.open(slow)
+    await friend.choose('new')
+    await friend.sees('old', 'new')
+  })
+}
