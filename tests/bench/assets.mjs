@@ -6,14 +6,14 @@
 
 import { randomBytes } from 'node:crypto'
 import { readdirSync, readFileSync } from 'node:fs'
-import { connect, createServer } from 'node:net'
 import { setTimeout as sleep } from 'node:timers/promises'
 
 import { closeAll } from '../js/player.mjs'
-import { freePorts, temporary } from '../js/programs.mjs'
+import { temporary } from '../js/programs.mjs'
 import { deploy, MIB, privateMib, stalledDownloads, withAssets } from '../js/rules/assets.mjs'
 import { invite, lettersPack, STEADY, unloaded, Writer, writers } from '../js/rules/letters.mjs'
 import { clusterNodes, memberSettings, Node } from '../js/server.mjs'
+import { delayPeers } from './delay.mjs'
 
 const [VERSIONS, OLD_VERSIONS, ROUND_TRIP_MS] = [20, 5, 200]
 const DOWNLOADS = [60, 240]
@@ -115,24 +115,10 @@ async function openOld(env, files) {
   return times.toSorted((a, b) => a - b)[OLD_VERSIONS >> 1].toFixed(0)
 }
 
-/** Forwards connections from one port to another, with half a round trip of delay each way. @param {number} from @param {number} to */
-function delay(from, to) {
-  const later = action => setTimeout(action, ROUND_TRIP_MS / 2)
-  const accept = caller => {
-    const called = connect({ host: '127.0.0.1', port: to, noDelay: true })
-    for (const [source, sink] of [[caller, called], [called, caller]]) {
-      source.on('data', bytes => later(() => sink.write(bytes))).on('close', () => later(() => sink.destroy())).on('error', () => {})
-    }
-  }
-  return createServer({ noDelay: true }, accept).listen(from, '127.0.0.1')
-}
-
 /** @param {string} label @param {Record<string, string>} env */
 async function distant(label, env) {
   const nodes = await clusterNodes({ ...STEADY, PACKS_DIR: lettersPack(), ...env })
-  const ports = await freePorts(nodes.length)
-  const proxies = nodes.map((node, at) => delay(Number(node.env.PEER_BIND.split(':')[1]), ports[at]))
-  for (const [at, node] of nodes.entries()) node.env.PEER_BIND = `127.0.0.1:${ports[at]}`
+  const proxies = await delayPeers(nodes, ROUND_TRIP_MS)
   await Promise.all(nodes.map(node => node.start()))
   const leader = await nodes[0].leader()
   const times = []

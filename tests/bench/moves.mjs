@@ -29,6 +29,8 @@ export const PAIRS = 24
 /** A battle of two is given up after this many moves, and a larger one after as many for each player. */
 const MOVES_MAX = 40
 const BATTLES_PER_READ_REPORT = 10
+/** The pause after all players of a battle have been asked, and none could move. */
+const RETRY_MS = 100
 const MS_PER_TICK = 10
 const [WORKER_THREADS, LOG_THREADS] = [/^(battles|replays|reports)/, /^(raft|log-writer|applier)/]
 
@@ -200,13 +202,16 @@ export class Load {
       const closed = next(pair.at(-1), 'roomClosed').then(() => (isOver = true))
       await this.#start(pair, at)
       this.#begun.add(at)
-      for (let seat = 0; moves > 0 && !isOver && !this.#isStopped; seat = (seat + 1) % pair.length) {
-        await sleep(Math.max(0, due - performance.now()))
+      for (let seat = 0, attempts = 0; moves > 0 && !isOver && !this.#isStopped; seat = (seat + 1) % pair.length) {
+        const isStalled = attempts > 0 && attempts % pair.length === 0
+        await sleep(Math.max(isStalled ? RETRY_MS : 0, due - performance.now()))
+        attempts += 1
         const { data = [] } = await ask(pair[seat], 'getAvailableSelection')
         const asksStrategy = this.#strategy && data.length > 0
         const choice = asksStrategy ? this.#strategy((await ask(pair[seat], 'getState')).data, seat, draw) : pick(data, draw)
         if (asksStrategy && choice === undefined) break
         if (choice === undefined || (await ask(pair[seat], 'submitPlayerSelection', choice)).status !== 'SUCCESS') continue
+        attempts = 0
         ;[due, moves, draw, this.#moves] = [due + this.#intervalMs, moves - 1, (75 * draw + 74) % 65_537, this.#moves + 1]
       }
       for (const player of pair.slice(0, -1)) if (!isOver) await ask(player, 'submitPlayerSelection', { type: 'surrender', player: player.id })

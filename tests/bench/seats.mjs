@@ -2,34 +2,15 @@
 //
 //   SERVERV2_BIN=… node tests/bench/seats.mjs
 
-import { clusterNodes, writeFiles } from '../js/server.mjs'
+import { clusterNodes } from '../js/server.mjs'
 import { game, Load } from './moves.mjs'
+import { pilePack } from './scaling/pile.mjs'
 
 const [RATE, WARM_UP_MS, MEASURE_MS] = [120, 3_000, 10_000]
 /** The order cancels a steady change in the host's speed. */
 const SIZES = [2, 8, 8, 2]
 
-/** Players take turns to lay a card. Each sees their own hand and the pile. */
-const RULES = `const draw = () => Math.floor(Math.random() * 52)
-export default {
-  start: players => ({ hands: players.map(() => [draw(), draw(), draw(), draw(), draw()]), pile: [], moves: 0 }),
-  choices: ({ hands, moves }, seat) => (seat === moves % hands.length ? hands[seat].map((card, at) => ({ card, at })) : []),
-  choose(state, seat, { card, at }, tell) {
-    state.hands[seat][at] = draw()
-    state.pile = [card, ...state.pile.slice(0, 4)]
-    state.moves += 1
-    tell('all', 'laid', { seat, card })
-  },
-  end: () => null,
-  view: ({ hands, pile, moves }, viewer) => ({ hand: hands[viewer] ?? [], pile, moves }),
-}`
-
-const dir = writeFiles({
-  'pack.json': JSON.stringify({ id: 'pile', rules: 'rules.js', seats: { min: 2, max: 8 } }),
-  'rules.js': RULES,
-  ...Object.fromEntries(SIZES.map(seats => [`rulesets/of_${seats}.toml`, `id = "of_${seats}"\nseats = ${seats}\n`])),
-})
-const nodes = await clusterNodes((await game(dir)).env)
+const nodes = await clusterNodes((await game(pilePack('choices'))).env)
 const costs = { 2: { all: 0, server: 0 }, 8: { all: 0, server: 0 } }
 try {
   await Promise.all(nodes.map(node => node.start()))

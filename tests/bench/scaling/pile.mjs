@@ -1,0 +1,64 @@
+// A card game without an end, whose steps can be made as costly as a large engine's. Players take turns to lay a card,
+// and each sees their own hand and the pile.
+
+import { PATIENT, writeFiles } from '../../js/server.mjs'
+import { Battle } from './battles.mjs'
+import { metric, withClusters } from './clusters.mjs'
+import { range, sum } from './figures.mjs'
+
+/** @typedef {'choices' | 'save' | 'state'} Mode What is replicated. `save` is `choices` with checkpoints. */
+
+/** A step costs as much as this many views. */
+const VIEWS_PER_STEP = 20
+const [TRIAL_LOOPS, TRIAL_MOVES] = [600_000, 10]
+const RUN_LINE = 'a step ran'
+
+/** The setting with which `runs` works. */
+export const LOG_RUNS = { LOG_LEVEL: 'info,serverv2_battle::scripted=debug' }
+
+/** Returns how often the nodes have run a step that has loops. @param {import('./clusters.mjs').Node[]} nodes */
+export const runs = nodes => sum(nodes.map(node => node.lines(RUN_LINE).length))
+
+/** Writes the pack, with the rule sets `of_2` to `of_8`, and returns its directory. @param {Mode} mode @param {number} [loops] Per step. */
+export const pilePack = (mode, loops = 0) => writeFiles({
+  'pack.json': JSON.stringify({ id: 'pile', version: '1', rules: 'rules.js', seats: { min: 2, max: 8 } }),
+  ...Object.fromEntries(range(9).slice(2).map(seats => [`rulesets/of_${seats}.toml`, `id = "of_${seats}"\nseats = ${seats}\n`])),
+  'rules.js': `const draw = () => Math.floor(Math.random() * 52)
+function work(loops) {
+  let hash = 1
+  for (let left = loops; left > 0; left--) hash = (hash * 31 + left) & 65535
+  return hash
+}
+export default {
+  ${mode === 'save' ? 'save: state => state, load: saved => saved' : `replicate: '${mode}'`},
+  start: players => ({ hands: players.map(() => [draw(), draw(), draw(), draw(), draw()]), pile: [], moves: 0 }),
+  choices: ({ hands, moves }, seat) => (seat === moves % hands.length ? hands[seat].map((card, at) => ({ card, at })) : []),
+  choose(state, seat, { card, at }, tell) {
+    ${loops > 0 ? `work(${loops}); console.log('${RUN_LINE}')` : ''}
+    state.hands[seat][at] = draw()
+    state.pile = [card, ...state.pile.slice(0, 4)]
+    state.moves += 1
+    tell('all', 'laid', { seat, card })
+  },
+  end: () => null,
+  view({ hands, pile, moves }, viewer) {
+    work(${Math.round(loops / VIEWS_PER_STEP)})
+    return { hand: hands[viewer] ?? [], pile, moves }
+  },
+}`,
+})
+
+/** @type {number | undefined} */
+let loopsPerMs
+
+/** Returns the loops that take this much CPU time on this host. Rules cannot time themselves. @param {number} ms */
+export async function loopsFor(ms) {
+  loopsPerMs ??= await withClusters([{ size: 1, env: { ...PATIENT, PACKS_DIR: pilePack('choices', TRIAL_LOOPS) } }], async ([[node]]) => {
+    const [battle] = await Battle.startAll([[node, node]])
+    const usedMs = async () => 1_000 * (await metric([node], 'rules_cpu_seconds_total'))
+    const before = await usedMs()
+    for (const _ of range(TRIAL_MOVES)) await battle.move()
+    return (TRIAL_MOVES * TRIAL_LOOPS * (1 + battle.players.length / VIEWS_PER_STEP)) / ((await usedMs()) - before)
+  })
+  return Math.round(ms * loopsPerMs)
+}
