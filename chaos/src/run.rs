@@ -299,6 +299,10 @@ async fn inject_faults(
     plan: &FaultPlan,
     context: &WorkloadContext,
 ) -> Result<(), HarnessError> {
+    if !config.games.is_empty() {
+        // On a busy host, the short warm-up would end before the first battle.
+        context.wait_for_matches(1).await;
+    }
     let started_at = tokio::time::Instant::now();
     let mut sequences = JoinSet::new();
     for sequence in plan.sequences() {

@@ -18,7 +18,7 @@ mod view;
 mod watcher;
 
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
 use rand::SeedableRng as _;
@@ -33,6 +33,9 @@ use crate::record::{ActorId, CASUAL, COMPETITIVE, History};
 pub(crate) use self::battle_client::{BattleClient, ClientBehaviour, message_digest};
 pub(crate) use self::operator::Operator;
 pub(crate) use self::test_client::TestClient;
+
+const MATCH_TIMEOUT: Duration = Duration::from_secs(10);
+const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
 /// Number of actors of each kind.
 #[derive(Clone, Copy, Debug)]
@@ -115,6 +118,14 @@ impl WorkloadContext {
     /// Returns the number of match notifications so far.
     fn match_count(&self) -> usize {
         self.matches.lock().count
+    }
+
+    /// Waits for this many further match notifications, or until [`MATCH_TIMEOUT`].
+    pub(crate) async fn wait_for_matches(&self, count: usize) {
+        let (started_at, before) = (Instant::now(), self.match_count());
+        while self.match_count() < before + count && started_at.elapsed() < MATCH_TIMEOUT {
+            tokio::time::sleep(POLL_INTERVAL).await;
+        }
     }
 
     /// Records that a player was matched into this room.

@@ -12,10 +12,8 @@ use crate::record::Call;
 const ACTOR: u32 = 600;
 /// Timeout for activating a pack, which must first be stored on several nodes.
 const ACTIVATION_TIMEOUT: Duration = Duration::from_secs(30);
-/// Number of matched players after which the new game counts as being played, and the timeout for reaching it.
+/// Number of matched players after which the new game counts as being played.
 const MATCHES_REQUIRED: usize = 4;
-const MATCH_TIMEOUT: Duration = Duration::from_secs(10);
-const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
 /// Rotates between the games.
 pub(crate) struct Operator {
@@ -39,12 +37,7 @@ impl Operator {
         while !self.activate(pack).await && started_at.elapsed() < ACTIVATION_TIMEOUT {
             self.client.back_off().await;
         }
-        let (started_at, before) = (Instant::now(), self.client.context.match_count());
-        while self.client.context.match_count() < before + MATCHES_REQUIRED
-            && started_at.elapsed() < MATCH_TIMEOUT
-        {
-            tokio::time::sleep(POLL_INTERVAL).await;
-        }
+        self.client.context.wait_for_matches(MATCHES_REQUIRED).await;
     }
 
     /// Sends the command to a random node, which may be down. Returns true on success.
