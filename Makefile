@@ -37,7 +37,7 @@ SEEDS ?= 100
 # Idle sockets, battles and seconds.
 LOAD ?= 10000 500 60
 
-# Servers and loads for `make bench` (all if empty); `once` runs one round instead of three. Games and numbers of nodes
+# Servers and loads for `make bench` (all if empty); `once` runs one round instead of three. Parts and options
 # for `make scaling`. Both measure SERVERV2_BIN if it is set.
 BENCH ?=
 SCALING ?=
@@ -128,13 +128,13 @@ bench: ## Compare the server and the rules interpreter with Node, or with the bu
 	@bash tests/setup/debian.sh
 	@bash tests/setup/node.sh
 	$(if $(AGAINST),,cargo bench --locked --bench compare -- $(BENCH))
-	$(WITH_RELEASE) node tests/bench/$(if $(AGAINST),followers.mjs "$(AGAINST)" $(BENCH),scaling.mjs showdown 3)
+	$(WITH_RELEASE) node tests/bench/$(if $(AGAINST),followers.mjs "$(AGAINST)" $(BENCH),scaling.mjs pack --engines=quickjs)
 	$(if $(AGAINST),,$(WITH_RELEASE) node tests/bench/seats.mjs)
 	$(if $(AGAINST),,$(WITH_RELEASE) node tests/bench/engines.mjs runner chess showdown)
 	$(if $(AGAINST),,$(WITH_RELEASE) node tests/bench/boardgame-io.mjs)
 	$(if $(AGAINST),,cargo bench --locked -p serverv2-rules --bench rounds)
 
-scaling: ## Measure the CPU time of one more move on 3, 6 and 12 nodes. SCALING="showdown 3 12" selects games and sizes.
+scaling: ## Measure the capacity of 1, 3 and 9 nodes, the cost of a move, and failover. SCALING="light pack" selects parts.
 	@bash tests/setup/node.sh
 	$(WITH_RELEASE) node tests/bench/scaling.mjs $(SCALING)
 
@@ -149,9 +149,11 @@ soak: ## Kill nodes with tiny Raft logs repeatedly for a minute; fails if a comm
 outage: ## Kill, flush, fill and freeze Redis during battles; fails if a request is lost or rejected.
 	cargo test --locked --workspace --bench outage -- $(OUTAGE)
 
-mixed: ## Play a battle during a rolling upgrade from the previous release, or from the commit PREVIOUS.
+mixed: server ## Play battles during a rolling upgrade from the previous release, or from the commit PREVIOUS.
+	@bash tests/setup/node.sh
 	previous=$$(bash tests/setup/previous.sh "$(PREVIOUS)" "$(TARGET_DIR)"); SERVERV2_PREVIOUS="$$previous" \
-		NODEJS_20="$(NODEJS_20)" cargo test --locked --workspace --test it -- --ignored real_older_build released::
+		NODEJS_20="$(NODEJS_20)" cargo test --locked --workspace --test it -- --ignored real_older_build released::; \
+		SERVERV2_PREVIOUS="$$previous" $(WITH_SERVER) node --test --test-name-pattern='rolling upgrade' tests/js/rules/owner.test.mjs
 
 compose-test: server ## Kill and partition the containers of docker-compose.yml during battles. Needs root on Debian.
 	@bash tests/setup/debian.sh
@@ -214,6 +216,11 @@ chaos-nodejs: server ## Kill nodes and their runners during battles whose rules 
 	$(BUILD_CHAOS)
 	$(CHAOS) --games harbour-node --seed 1 --for 40s --faults kill-runners,kill-leader,kill-all \
 		--out "$(TARGET_DIR)/chaos/nodejs" $(UNLESS_UNKNOWN)
+
+chaos-owner: server ## Inject faults into the owners of scripted battles for FOR=90s, in both replication modes.
+	$(BUILD_CHAOS)
+	$(CHAOS) --games rounds,rounds-state $(if $(SEED),--seed $(SEED)) --for $(FOR) \
+		--faults dying-runners,slow-node,broken-relay,old-owner,kill-any --out "$(TARGET_DIR)/chaos/owner" $(UNLESS_UNKNOWN)
 
 netns-test: server ## Test the packet faults and the cleanup of chaos's netns mode. Needs root on Linux.
 	$(BUILD_CHAOS)

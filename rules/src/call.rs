@@ -144,7 +144,7 @@ pub struct RulesReply {
 
 impl RulesReply {
     /// Returns the [fingerprint](crate::fingerprint) of the messages, the choices and the result. It leaves out the
-    /// views, because each node requests other ones.
+    /// views, which have fingerprints of their own.
     pub fn fingerprint(&self) -> u64 {
         let seat = |seat: Option<usize>| seat.map_or(u64::MAX, |seat| seat as u64);
         let messages = self.messages.iter().flat_map(|message| {
@@ -277,7 +277,7 @@ pub struct BundleInfo {
     pub views: String,
     /// Whether the rules export `save` and `load`.
     pub saves: bool,
-    /// Whether the rules set `replicate: 'state'`: one node computes each step, and the others load the state after it.
+    /// Whether the rules set `replicate: 'state'`: each step is stored with the state after it.
     pub replicates_state: bool,
     /// Whether the rules export `optional`, to offer choices that a player need not make.
     pub optional: bool,

@@ -31,7 +31,7 @@ pub struct LocalBattle {
 enum Mode {
     /// All views, the state and the author's checks.
     Observed,
-    /// Nothing, as on a node with no viewers.
+    /// Nothing, as in a replay.
     Unobserved,
     /// Only warnings, and each is an error: the workbench stops at mistakes that a cluster would tolerate.
     Workbench,
@@ -87,7 +87,7 @@ impl LocalBattle {
         Self::open(pool, record, Mode::Workbench)
     }
 
-    /// Starts the battle of a record that has no steps, without views or checks, as on a node with no viewers.
+    /// Starts the battle of a record that has no steps, without views or checks, as in a replay.
     pub(crate) fn unobserved(pool: Arc<Pool>, opening: &Record) -> Result<Self, RulesError> {
         Self::open(pool, opening.clone(), Mode::Unobserved)
     }

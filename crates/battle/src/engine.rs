@@ -25,7 +25,7 @@ use super::message::Message;
 use super::owned::OwnedBattle;
 use super::rulesets::{RuleSet, RuleSets};
 use super::steps::BattleSteps;
-use super::team::admission::TeamFormat;
+use super::team::admission::{TeamFormat, TeamRejection};
 use super::view::View;
 
 /// Time and input number of a call into a battle.
@@ -168,7 +168,7 @@ pub trait BattleEngine: Send + Sync {
     fn team_format(&self) -> TeamFormat<'_>;
 
     /// Validates a team with the scripted rules. Blocks until they reply.
-    fn check_scripted_team(&self, _team: &Json, _rule_set: &RuleSet) -> Result<(), String> {
+    fn check_scripted_team(&self, _team: &Json, _rule_set: &RuleSet) -> Result<(), TeamRejection> {
         Ok(())
     }
 

@@ -230,7 +230,7 @@ impl BattleHost {
     /// Reports that the room has a new coordinator.
     pub fn coordinator_moved(&self, room: RoomId, coordinator: NodeId) {
         self.mailbox(room).write(room, |work| work.coordinator = Some(coordinator));
-        self.exchange.owner_changed.notify_waiters();
+        self.exchange.note_owner(coordinator, room);
     }
 
     /// Detaches a socket from its seat.

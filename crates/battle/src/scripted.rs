@@ -22,7 +22,7 @@ use serverv2_rules::{
 use self::battle::ScriptedBattle;
 use super::engine::{Battle, BattleEngine, SetupError};
 use super::rulesets::{self, RuleSet, RuleSets};
-use super::team::admission::{SampleFormat, TeamFormat};
+use super::team::admission::{SampleFormat, TeamFormat, TeamRejection};
 
 /// Command-line argument that runs this program as a rules interpreter.
 pub const RUNNER: &str = "rules-runner";
@@ -163,14 +163,22 @@ impl BattleEngine for ScriptedEngine {
         TeamFormat::Scripted { has_battle_wire, samples: self.samples }
     }
 
-    fn check_scripted_team(&self, team: &Json, rule_set: &RuleSet) -> Result<(), String> {
-        let team = to_raw_value(team).map_err(|error| error.to_string())?;
-        let rule_set = to_raw_value(&rule_set.for_rules()).map_err(|error| error.to_string())?;
+    fn check_scripted_team(&self, team: &Json, rule_set: &RuleSet) -> Result<(), TeamRejection> {
+        if self.is_teamless() {
+            return Ok(());
+        }
+        let (team, rule_set) = (
+            to_raw_value(team).unwrap_or_default(),
+            to_raw_value(&rule_set.for_rules()).unwrap_or_default(),
+        );
         match execute_alone(&self.pool, &RulesCommand::Team { team: &team, rule_set: &rule_set }) {
-            Ok(reply) => reply.refused.map_or(Ok(()), Err),
+            Ok(reply) => reply.refused.map_or(Ok(()), |text| Err(TeamRejection::Rules(text))),
             Err(error) => {
                 tracing::warn!(fault = describe_error(&error, self.bundle()), "checkTeam failed");
-                Err("The rules can't read this team".to_owned())
+                Err(match error {
+                    RulesError::RunnerLost(_) => TeamRejection::Unchecked,
+                    _ => TeamRejection::Rules("The rules can't read this team".to_owned()),
+                })
             }
         }
     }

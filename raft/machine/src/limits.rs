@@ -72,7 +72,7 @@ pub const PAUSES_MAX: usize = 64;
 /// takes to notice a hung owner.
 pub const OUTAGE_CREDIT_MAX_MS: u32 = 10_000;
 
-/// Number of nodes that try one step of a battle. It then stays with the last one, because it may itself be what kills
+/// Number of nodes that try one step of a battle. It then stays among those, because it may itself be what kills
 /// their rules processes.
 pub const OWNERS_PER_STEP_MAX: usize = 3;
 /// Maximum size of a checkpoint, which gets its own Raft log entry. A larger one is rejected.

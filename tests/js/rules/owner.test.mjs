@@ -56,7 +56,7 @@ async function spectator(node, battleRoomId) {
 }
 
 /** Connects a player's session to another node. @param {Writer} player @param {Node} node */
-const moved = (player, node) => eventually('a login', () => Writer.create(node.url, { query: player.query, auth: { token: player.token }, reconnection: false }))
+const moved = (player, node) => eventually('a login', () => Writer.create(node.url, { query: player.query, auth: player.socket.auth, reconnection: false }))
 
 for (const mode of ['choices', 'state']) {
   test(`only the owner runs ${mode}, and others take over when it is sick or dead`, async t => {

@@ -92,6 +92,7 @@ function commands(seed, isShare) {
     make('release', 'outage', { compiles: true, weight: CAPACITY, env: { OUTAGE: '20 30 10' } }),
     make('release', `chaos-conclusive SEED=${seed}`, { name: 'chaos', compiles: true, weight: CAPACITY }),
     make('release', 'chaos-nodejs', { compiles: true, weight: CAPACITY }),
+    make('release', `chaos-owner SEED=${seed}`, { compiles: true, weight: CAPACITY }),
   ]
 }
 

@@ -27,7 +27,7 @@ impl Worker {
         let level = LazyCell::new(|| cluster.read(|machine, _| machine.level()).value);
         let is_single_node = !self.cluster.has_peers();
         let (mut due, mut broken, mut rank) = (Vec::new(), Vec::new(), None);
-        let mut computed = Vec::new();
+        let (mut computed, mut deadlines) = (Vec::new(), Vec::new());
         for id in rooms {
             let Some(room) = self.rooms.get_mut(&id) else { continue };
             // An idle battle has had no work since the feature level was raised.
@@ -49,7 +49,7 @@ impl Worker {
                 && room.replica.setup().pack.is_scripted()
                 && *level >= SCRIPTED_LEVEL
             {
-                due.extend(room.checkpoint(id));
+                due.extend(room.checkpoint(id).and_then(|it| room.defer_checkpoint(it)));
             }
             if room.coordinator == me
                 && !is_single_node
@@ -77,9 +77,7 @@ impl Worker {
                     let previous =
                         room.proposed.replace((room.replica.last_input(), Instant::now()));
                     match room.due(id, *level) {
-                        Some(Command::TickBattle(_)) if room.has_owner => {
-                            self.mailbox.write(id, |work| work.is_due = true);
-                        }
+                        Some(Command::TickBattle(_)) if room.has_owner => deadlines.push(id),
                         Some(Command::TickBattle(_)) if room.replica.battle().stores_results() => {
                             computed.push((id, room.replica.last_input()));
                         }
@@ -117,6 +115,7 @@ impl Worker {
         for command in due {
             self.propose(command);
         }
+        deadlines.into_iter().for_each(|id| self.handle_deadline(id));
         computed.into_iter().for_each(|(id, after)| self.propose_deadline(id, after));
     }
 

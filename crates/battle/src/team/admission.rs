@@ -135,6 +135,9 @@ pub enum TeamRejection {
     /// The message returned by `checkTeam`.
     #[error("{0}")]
     Rules(String),
+    /// This node could not run `checkTeam`.
+    #[error("The server cannot check the team now. Try again.")]
+    Unchecked,
     /// The rule set was chosen under another pack and does not exist in this one.
     #[error("The rule set {0} no longer exists")]
     RuleSetGone(RuleSetId),
@@ -191,7 +194,7 @@ pub fn admit(
             };
             let text = storable(&team)?;
             if purpose == TeamPurpose::Battle {
-                engine.check_scripted_team(&team, &rule_set).map_err(TeamRejection::Rules)?;
+                engine.check_scripted_team(&team, &rule_set)?;
             }
             text
         }

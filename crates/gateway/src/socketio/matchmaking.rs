@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use serde_json::Value as Json;
 use serverv2_base::events::Event;
-use serverv2_battle::team::admission::{AdmittedTeam, SubmittedTeam, TeamPurpose};
+use serverv2_battle::team::admission::{AdmittedTeam, SubmittedTeam, TeamPurpose, TeamRejection};
 use serverv2_machine::{
     AbandonBattle, Abandoned, Added, Command, Input, JoinChecked, JoinQueue, JoinRuleSetQueue,
     LeaveQueue, Machine, PackRef, PrivateRoomRejection, Rejection, Rematch, RoomId, RuleSetChoice,
@@ -58,6 +58,9 @@ impl Gateway {
         let candidate = SubmittedTeam::queued(socket.session.player, req.payload.take(), raw_team);
         let admitted = match active.admit(candidate, &choice, TeamPurpose::Battle).await {
             Ok(admitted) => admitted,
+            Err(TeamRejection::Unchecked) => {
+                return ack_failure(req.responder, &ProposalFailure::Unavailable);
+            }
             Err(error) => return req.responder.error(error.to_string()),
         };
         if admitted.rule_set.clocks().is_correspondence() {

@@ -1,7 +1,6 @@
 //! Commands of a scripted battle's owner (`state/owners.rs`). Those of any other node are rejected (`StaleInput`), so an
 //! owner needs no lease.
 
-use std::collections::BTreeSet;
 use std::fmt;
 
 use serde::{Deserialize, Serialize};
@@ -13,7 +12,7 @@ use crate::applied::{Done, Numbered};
 use crate::ids::{Incarnation, NodeId, RoomId, SessionKey};
 use crate::input::{Input, NumberedInput};
 use crate::levels::OWNER_LEVEL;
-use crate::limits::{OUTAGE_CREDIT_MAX_MS, OWNERS_PER_STEP_MAX};
+use crate::limits::OUTAGE_CREDIT_MAX_MS;
 use crate::rejection::Rejection;
 use crate::state::rooms::Room;
 use crate::state::{ApplyContext, Machine};
@@ -84,15 +83,14 @@ impl fmt::Display for CommitStep {
     }
 }
 
-/// Stops a battle's clocks, because its owner has to rebuild it or cannot run its rules.
+/// Stops a battle's clocks, because its owner has to rebuild it, cannot run its rules, or cannot reach a player's node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SuspendBattle {
     /// The battle's room.
     pub room: RoomId,
     /// The time for which the players have waited already, in milliseconds. At most [`OUTAGE_CREDIT_MAX_MS`] count.
     pub credit_ms: u32,
-    /// Whether the owner cannot run the rules. The battle then moves to a node that has not failed at this step, up to
-    /// [`OWNERS_PER_STEP_MAX`].
+    /// Whether the owner cannot run the rules. The battle then moves to another node, if there is one.
     pub has_failed: bool,
 }
 
@@ -103,17 +101,10 @@ impl CommandHandler for SuspendBattle {
 
     fn apply(&self, machine: &mut Machine, ctx: &mut ApplyContext<'_>) -> Result<Done, Rejection> {
         let (node, credit_ms) = (ctx.request.node, self.credit_ms.min(OUTAGE_CREDIT_MAX_MS));
-        let room = owned_battle(machine, self.room, node)?;
-        if !self.has_failed {
-            machine.suspend(ctx, self.room, credit_ms);
-            return Ok(Done);
-        }
-        let mut failed: BTreeSet<NodeId> = room.failed_owners().collect();
-        if (failed.insert(node) || !room.is_suspended()) && !room.is_forfeited() {
-            machine.append(ctx, self.room, Input::Suspend { credit_ms, failed_on: Some(node) })?;
-        }
-        if failed.len() < OWNERS_PER_STEP_MAX {
-            machine.move_coordinator(ctx, self.room, &Vec::from_iter(failed));
+        owned_battle(machine, self.room, node)?;
+        match self.has_failed {
+            true => machine.hand_over(ctx, self.room, credit_ms),
+            false => machine.suspend(ctx, self.room, credit_ms),
         }
         Ok(Done)
     }
@@ -175,9 +166,8 @@ impl CommandHandler for ReassignBattles {
 
     fn apply(&self, machine: &mut Machine, ctx: &mut ApplyContext<'_>) -> Result<Done, Rejection> {
         if machine.nodes.live_process(self.node, self.incarnation).is_some() {
-            machine.suspend_battles_of(ctx, self.node);
             for id in machine.battles_owned_by(self.node).collect::<Vec<_>>() {
-                machine.move_coordinator(ctx, id, &[self.node]);
+                machine.hand_over(ctx, id, OUTAGE_CREDIT_MAX_MS);
             }
         }
         Ok(Done)

@@ -3,6 +3,8 @@
 //! The coordinator of a scripted battle is its *owner*: no other node may append a step. While a battle moves to another
 //! owner, it is *suspended*, and its clocks are stopped.
 
+use std::collections::BTreeSet;
+
 use imbl::OrdSet;
 
 use super::rooms::Room;
@@ -11,7 +13,7 @@ use crate::effect::Effect;
 use crate::ids::{NodeId, RoomId, SessionKey};
 use crate::input::{BattleSetup, Input, NumberedInput};
 use crate::levels::{OWNER_LEVEL, SPREAD_LEVEL};
-use crate::limits::OUTAGE_CREDIT_MAX_MS;
+use crate::limits::{OUTAGE_CREDIT_MAX_MS, OWNERS_PER_STEP_MAX};
 use crate::seats::Seats;
 use crate::view::RoomView;
 
@@ -35,11 +37,6 @@ fn failures(inputs: &[NumberedInput]) -> impl Iterator<Item = (&NumberedInput, N
 impl Room {
     pub(crate) fn is_suspended(&self) -> bool {
         is_suspended(&self.inputs)
-    }
-
-    /// Returns the owners that could not run the rules since the last step.
-    pub(crate) fn failed_owners(&self) -> impl Iterator<Item = NodeId> {
-        failures(&self.inputs).map(|(_, node)| node)
     }
 }
 
@@ -67,11 +64,34 @@ impl Machine {
         ids.filter(|id| self.rooms.get(*id).is_some_and(|room| self.has_owner(&room.setup)))
     }
 
-    /// Suspends the battles of an owner that has stopped at an unknown time.
+    /// Suspends the battles whose owner, or one of whose players, is on a node that has stopped at an unknown time.
     pub(crate) fn suspend_battles_of(&mut self, ctx: &mut ApplyContext<'_>, node: NodeId) {
-        for id in self.battles_owned_by(node).collect::<Vec<_>>() {
+        let played =
+            self.sessions.at_node(node).filter_map(|key| Some(self.rooms.live_seat(key)?.0));
+        for id in self.battles_owned_by(node).chain(played).collect::<BTreeSet<_>>() {
             self.suspend(ctx, id, OUTAGE_CREDIT_MAX_MS);
         }
+    }
+
+    /// Suspends a battle whose owner cannot run it, and gives it to a node that has not failed at this step. If there is none,
+    /// or [`OWNERS_PER_STEP_MAX`] have failed, those take turns.
+    pub(crate) fn hand_over(&mut self, ctx: &mut ApplyContext<'_>, id: RoomId, credit_ms: u32) {
+        let Some(room) = self.rooms.get(id) else { return };
+        let (from, is_forfeited) = (room.coordinator, room.is_forfeited());
+        let mut failed: BTreeSet<NodeId> = failures(&room.inputs).map(|(_, node)| node).collect();
+        if (failed.insert(from) || !room.is_suspended()) && !is_forfeited {
+            let _ = self.append(ctx, id, Input::Suspend { credit_ms, failed_on: Some(from) });
+        }
+        let active =
+            || self.nodes.iter().map(|(node, _)| node).filter(|it| self.nodes.is_active(*it));
+        // No input can follow a forfeit, so its failures are not recorded.
+        let tried: Vec<_> = active().filter(|it| is_forfeited || failed.contains(it)).collect();
+        let mut excluded = Vec::from_iter(failed);
+        if tried.len() >= OWNERS_PER_STEP_MAX.min(active().count()) {
+            let next = tried.iter().find(|it| **it > from).or(tried.first());
+            excluded = active().filter(|it| Some(it) != next).collect();
+        }
+        self.move_coordinator(ctx, id, &excluded);
     }
 
     /// Suspends a battle for a rebuild, if it has an owner and clocks for which that matters.
@@ -98,12 +118,7 @@ impl Machine {
     }
 
     /// Gives a live room to the best node besides these, unless that is its coordinator or no better.
-    pub(crate) fn move_coordinator(
-        &mut self,
-        ctx: &mut ApplyContext<'_>,
-        id: RoomId,
-        excluded: &[NodeId],
-    ) {
+    fn move_coordinator(&mut self, ctx: &mut ApplyContext<'_>, id: RoomId, excluded: &[NodeId]) {
         let Some(room) = self.rooms.get(id).filter(|room| room.is_live()) else { return };
         let from = room.coordinator;
         if let Some(coordinator) = self.choose_coordinator(&room.sessions(), &room.setup, excluded)

@@ -319,6 +319,8 @@ fn fits(input: &Input) -> bool {
         | Input::AddTime { .. }
         | Input::Holiday { .. }
         | Input::FinalResult { .. }
+        | Input::Suspend { .. }
+        | Input::Resume
         | Input::Pause { .. } => true,
     }
 }

@@ -85,7 +85,8 @@ impl StepModel {
         );
         prop_assert!(
             matches!(own.input, Input::ExtendClocks { .. })
-                || own.input == step.input && own.owned_step() == Some(&step.step)
+                || own.input == step.input && own.owned_step() == Some(&step.step),
+            "the step is stored as it was sent"
         );
         Ok(())
     }

@@ -104,8 +104,14 @@ impl Auditor {
 fn audit(source: &Source, engines: &Engines, errors: &ReplicaErrorCounts) {
     for checkpoint in [None].into_iter().chain(source.checkpoint.as_ref().map(Some)) {
         if let Err(RebuildError::Diverged(replica)) = source.replay(engines, checkpoint) {
-            let from = if checkpoint.is_some() { "its checkpoint" } else { "its start" };
-            error!(room.id = %source.room, pack = %source.setup.pack, from, fault = replica.error(), "a replay of an ended battle differs from what its players saw");
+            let cause = match (checkpoint, &source.checkpoint) {
+                (Some(_), _) => "save() and load() lose data",
+                (None, Some(_)) => {
+                    "data outside the state, or data that save() and load() lost in a rebuild"
+                }
+                (None, None) => "data outside the state",
+            };
+            error!(room.id = %source.room, pack = %source.setup.pack, cause, fault = replica.error(), "a replay of an ended battle differs from what its players saw");
             return count(&errors.differed);
         }
     }

@@ -49,6 +49,8 @@ pub(super) enum Message {
     Describe { id: RequestId, needs_copy: bool },
     /// The answer, if the owner has a replica.
     Description(RequestId, Option<Description>),
+    /// Asks any node for an empty `Description`, which follows the choices that it has forwarded.
+    Ping(RequestId),
 }
 
 /// A battle as its owner has it.
@@ -79,7 +81,7 @@ pub(in crate::host) struct Exchange {
     pub(super) choices: PendingChoices,
     pub(super) transcripts: Mutex<Transcripts>,
     transcript_arrived: Notify,
-    pub(in crate::host) owner_changed: Notify,
+    owner_changed: Notify,
     /// The end of each lease. Every node has a limit on the battles that it shows to spectators.
     spectators: Mutex<BTreeMap<(RoomId, NodeId), Instant>>,
     descriptions: Mutex<HashMap<RequestId, oneshot::Sender<Option<Description>>>>,
@@ -141,6 +143,7 @@ impl Exchange {
                 let _rejected =
                     self.mailboxes.of(room).write(room, |work| work.add_query(Box::new(query)));
             }
+            Message::Ping(id) => self.send(from, room, &Message::Description(id, None)),
             Message::Description(id, description) => {
                 if let Some(waiter) = self.descriptions.lock().remove(&id) {
                     _ = waiter.send(description);
@@ -230,14 +233,8 @@ impl Exchange {
         room: RoomId,
         needs_copy: bool,
     ) -> Option<Description> {
-        let (owner, id, (waiter, answer)) =
-            (self.owner_of(room)?, self.cluster.unique_id(), oneshot::channel());
-        {
-            let mut waiters = self.descriptions.lock();
-            waiters.retain(|_, waiter| !waiter.is_closed());
-            waiters.insert(id, waiter);
-        }
-        self.send(owner, room, &Message::Describe { id, needs_copy });
+        let answer =
+            self.ask(self.owner_of(room)?, room, |id| Message::Describe { id, needs_copy });
         let answer = async {
             let description = answer.await.ok()??;
             // A node shows nothing that it has not applied.
@@ -250,6 +247,49 @@ impl Exchange {
             Some(description)
         };
         timeout(OWNER_TIMEOUT, answer).await.ok()?
+    }
+
+    /// Returns whether all these nodes answer within [`OWNER_TIMEOUT`].
+    pub(super) async fn reaches(&self, nodes: &[NodeId], room: RoomId) -> bool {
+        let answers: Vec<_> =
+            nodes.iter().map(|node| self.ask(*node, room, Message::Ping)).collect();
+        timeout(OWNER_TIMEOUT, async {
+            for answer in answers {
+                _ = answer.await;
+            }
+        })
+        .await
+        .is_ok()
+    }
+
+    fn ask(
+        &self,
+        node: NodeId,
+        room: RoomId,
+        question: impl FnOnce(RequestId) -> Message,
+    ) -> oneshot::Receiver<Option<Description>> {
+        let (id, (waiter, answer)) = (self.cluster.unique_id(), oneshot::channel());
+        {
+            let mut waiters = self.descriptions.lock();
+            waiters.retain(|_, waiter| !waiter.is_closed());
+            waiters.insert(id, waiter);
+        }
+        self.send(node, room, &question(id));
+        answer
+    }
+
+    /// Asks the owner for the spectators' transcripts. This node holds the same lease, to pass it on to the next owner.
+    pub(super) fn spectate(&self, owner: NodeId, room: RoomId) {
+        self.send(owner, room, &Message::Spectate);
+        self.send(self.cluster.node(), room, &Message::Spectate);
+    }
+
+    /// Tells those who wait for a battle's owner that it has a new one.
+    pub(in crate::host) fn note_owner(&self, owner: NodeId, room: RoomId) {
+        if self.spectator_nodes(room).contains(&self.cluster.node()) {
+            self.send(owner, room, &Message::Spectate);
+        }
+        self.owner_changed.notify_waiters();
     }
 
     /// Returns the owner of a battle, which may have ended.

@@ -28,7 +28,7 @@ use crate::replica::Replica;
 /// Time that a recovery may take before the clocks are stopped for it.
 const PAUSE_AFTER: Duration = Duration::from_millis(150);
 
-/// Delay after a node's first failure at a step. It doubles with each further one, up to the maximum.
+/// The delay between a node's tries at one step. It doubles with each failure, up to the maximum.
 const BACKOFF: Duration = Duration::from_millis(100);
 const BACKOFF_MAX: Duration = Duration::from_secs(10);
 
@@ -58,7 +58,7 @@ struct Standing {
     is_live: bool,
     is_suspended: bool,
     last: u32,
-    is_forfeited: bool,
+
     /// The time since which owners keep failing at the next step of a live battle.
     stalled_since: Option<LogTime>,
 }
@@ -233,27 +233,31 @@ impl Recovery {
                 is_live: room.is_live(),
                 is_suspended: room.is_suspended(),
                 last: room.last_number(),
-                is_forfeited: forfeit.is_some(),
+
                 stalled_since: first_failure.map(|it| it.at),
             })
         });
         read.value
     }
 
-    /// Hands the battle to another node if this one owns it, and waits before the next try.
+    /// Waits before the next try, and then hands the battle to another node if this one owns it.
     async fn back_off(&mut self, standing: Standing, why: &str) {
         let (cluster, room) = (&self.exchange.cluster, self.id);
         log_limited!(warn, ""; room.id = %room, why, "this node cannot run a battle's rules now");
         count(&self.errors.stalled);
         let delay = BACKOFF.saturating_mul(2_u32.saturating_pow(self.failures)).min(BACKOFF_MAX);
         self.failures += 1;
-        if standing.owner == cluster.node() && standing.is_live {
+        // The first failure is not waited out. After that, the battle may come straight back.
+        let has_moved = self.failures > 1
+            && self.exchange.while_owned_by((room, standing.owner), sleep(delay)).await.is_none();
+        if standing.owner == cluster.node() && standing.is_live && !has_moved {
             let stalled_ms = standing.stalled_since.map_or(0, |at| cluster.log_time().ms_since(at));
             let command = if stalled_ms >= STALL_MAX_MS && delay == BACKOFF_MAX {
                 count(&self.errors.given_up);
                 let why =
                     format!("no node could run the next step for {} s: {why}", stalled_ms / 1000);
-                FailBattle { room, after: standing.last, why: why.into() }.into()
+                FailBattle { room, after: self.standing().map_or(0, |it| it.last), why: why.into() }
+                    .into()
             } else {
                 let waited = self
                     .room
@@ -265,11 +269,6 @@ impl Recovery {
                 SuspendBattle { room, credit_ms: millis(credit), has_failed: true }.into()
             };
             propose(cluster.clone(), command).await;
-        }
-        match standing.is_forfeited {
-            // The battle may come straight back.
-            true => sleep(delay).await,
-            false => _ = self.exchange.while_owned_by((room, standing.owner), sleep(delay)).await,
         }
     }
 

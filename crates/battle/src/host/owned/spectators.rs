@@ -125,7 +125,7 @@ impl SpectatorFeed {
         let Some(owner) = self.exchange.owner_of(self.source.room) else { return };
         if self.lease.is_none_or(|(asked, at)| asked != owner || at.elapsed() > SPECTATOR_LEASE / 3)
         {
-            self.exchange.send(owner, self.source.room, &Message::Spectate);
+            self.exchange.spectate(owner, self.source.room);
             self.lease = Some((owner, Instant::now()));
         }
     }

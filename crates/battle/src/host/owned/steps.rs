@@ -4,8 +4,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use serverv2_base::system::random::wall_ms;
+use serverv2_machine::limits::OUTAGE_CREDIT_MAX_MS;
 use serverv2_machine::{
-    CommitStep, Input, Machine, OWNER_LEVEL, Reply, RoomId, TickBattle, WallTime,
+    Command, CommitStep, Input, Machine, OWNER_LEVEL, Reply, RoomId, Seat, SuspendBattle,
+    TickBattle, WallTime,
 };
 use serverv2_raft::{Cluster, ProposeError};
 use tracing::debug;
@@ -16,7 +18,7 @@ use crate::engine::{CallContext, ChoiceResult, Selection};
 use crate::host::mailbox::Mailbox;
 use crate::host::room::HostedRoom;
 use crate::host::work::{QUERIES_MAX, RoomWork};
-use crate::host::worker::Worker;
+use crate::host::worker::{Worker, propose};
 use crate::owned::{Intent, NoStep, PreparedStep, TranscriptKey};
 use crate::replica::{Choice, InputResult};
 
@@ -31,6 +33,15 @@ pub(in crate::host) struct Uncommitted {
 }
 
 impl HostedRoom {
+    /// Keeps a live battle's checkpoint for the next step, with which it can share an entry. Returns any other.
+    pub(in crate::host) fn defer_checkpoint(&mut self, checkpoint: Command) -> Option<Command> {
+        if !self.has_owner || self.replica.setup().clocks.is_correspondence() {
+            return Some(checkpoint);
+        }
+        self.owned.checkpoint = Some(checkpoint);
+        None
+    }
+
     /// Takes the choices of a work item, and undoes a step that has not been committed.
     pub(in crate::host) fn take_requests(&mut self, work: &mut RoomWork, cluster: &Cluster) {
         if self.coordinator != cluster.node() {
@@ -66,7 +77,7 @@ impl Worker {
         let Some(mut room) = self.rooms.remove(&id) else { return };
         if room.coordinator == self.cluster.node() && self.can_step(&mut room) {
             // A poll saves no battle whose steps follow each other without a gap.
-            room.checkpoint(id).into_iter().for_each(|command| self.propose(command));
+            room.owned.checkpoint = room.checkpoint(id).or(room.owned.checkpoint.take());
             while !room.owned.choices.is_empty()
                 && (room.ended || !room.replica.owes_step())
                 && self.can_step(&mut room)
@@ -80,6 +91,43 @@ impl Worker {
             }
         }
         self.rooms.insert(id, room);
+    }
+
+    /// Has the owner run the step that is due. If a player's time has run out, their node has to answer first, so that no
+    /// choice of theirs is under way. If it does not, they could not play, and get the time back.
+    pub(in crate::host) fn handle_deadline(&self, id: RoomId) {
+        let Some(HostedRoom { replica, .. }) = self.rooms.get(&id) else { return };
+        let is_late = |seat: &&Seat| {
+            replica.battle().deadline(**seat).is_some_and(|at| at <= self.cluster.log_time())
+        };
+        let late: Vec<Seat> = replica.progress().pending.iter().filter(is_late).copied().collect();
+        let nodes = self.cluster.read(|machine, _| {
+            let node_of =
+                |seat: &Seat| Some(machine.session(machine.room(id)?.seat(*seat).session)?.node);
+            late.iter().filter_map(node_of).collect::<Vec<_>>()
+        });
+        let (exchange, mailbox, after) =
+            (self.exchange.clone(), self.mailbox.clone(), replica.last_input());
+        self.runtime.spawn(async move {
+            let last =
+                || exchange.cluster.read(|machine, _| Some(machine.room(id)?.last_number())).value;
+            match exchange.reaches(&nodes.value, id).await {
+                _ if last() != Some(after) => {}
+                true => _ = mailbox.write(id, |work| work.is_due = true),
+                false => {
+                    propose(
+                        exchange.cluster.clone(),
+                        SuspendBattle {
+                            room: id,
+                            credit_ms: OUTAGE_CREDIT_MAX_MS,
+                            has_failed: false,
+                        }
+                        .into(),
+                    )
+                    .await
+                }
+            }
+        });
     }
 
     /// Whether a step would start from the battle's committed state.
@@ -174,12 +222,16 @@ impl Worker {
         let session = choice.as_ref().map(|it| it.session.clone());
         let command =
             CommitStep { session, room: id, after: room.replica.last_input(), input, step };
-        self.runtime.spawn(commit(
+        let committing = commit(
             self.exchange.clone(),
             self.mailbox.clone(),
             command,
             Uncommitted { key, choice },
-        ));
+        );
+        match room.owned.checkpoint.take().map(|it| propose(self.cluster.clone(), it)) {
+            Some(saving) => self.runtime.spawn(async { _ = tokio::join!(saving, committing) }),
+            None => self.runtime.spawn(committing),
+        };
     }
 }
 
