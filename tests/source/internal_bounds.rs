@@ -10,6 +10,8 @@ pub(super) const BOUNDS: &[(&str, &str)] = &[
     ("ADDRESS_LEN_MAX", "formatted by the server"),
     ("NAME_CHARS_MAX", "clients have a lower limit"),
     ("RECORD_BYTES_MAX", "all parts of a record have lower limits"),
+    ("OUTAGE_CREDIT_MAX_MS", "a game duration"),
+    ("OWNERS_PER_STEP_MAX", "counts failures of nodes"),
     ("ROOM_AGE_MAX_MS", "a game duration"),
     ("ENDED_ROOM_LINGER_MS", "a game duration"),
     ("LEFT_ROOM_LINGER_MS", "a game duration"),

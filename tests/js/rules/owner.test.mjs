@@ -84,7 +84,7 @@ for (const mode of ['choices', 'state']) {
     await write(viewers, words)
     await write(viewers, words)
     await viewers[0].choose({ type: 'surrender' })
-    for (const it of viewers) assert.equal((await it.hears('BATTLE_END')).winner, viewers[1].id)
+    for (const it of viewers) assert.equal((await it.hears('BATTLE_END')).data.winner, viewers[1].id)
     for (const it of [viewers[0], viewers[2]]) {
       const numbers = it.heard('battleEvent').flatMap(({ sequenceId }) => sequenceId ?? [])
       assert.deepEqual([numbers, it.heard('battleReconnect')], [numbers.map((_, at) => numbers[0] + at), []])
