@@ -74,7 +74,7 @@ async fn begin(injection: &mut Injection<'_>) -> Result<usize, HarnessError> {
         let message = line.split_once(r#""message":""#).and_then(|(_, it)| it.split('"').next());
         match message.unwrap_or_default().split([' ', '=']).collect::<Vec<_>>()[..] {
             ["room-opened" | "coordinator-moved", room, .., owner] => {
-                _ = owners.insert(room.to_owned(), owner.to_owned())
+                _ = owners.insert(room.to_owned(), owner.to_owned());
             }
             ["battle-ended" | "battle-aborted", room, ..] => _ = owners.remove(room),
             _ => {}

@@ -163,7 +163,7 @@ impl BattleHost {
             && let Some(description) = self.exchange.describe(room, false).await
         {
             self.with_replica(room, move |replica| {
-                replica.into_iter().for_each(|it| it.add_views(&description.views))
+                replica.into_iter().for_each(|it| it.add_views(&description.views));
             });
         }
     }

@@ -118,7 +118,7 @@ impl Worker {
                 (true, _) => self.consume_owned(id, input, cause.is_some()),
                 (false, true) => self.consume_released(id, input, cause.is_some()),
                 (false, false) => {
-                    _ = self.rooms.get_mut(&id).map(|room| room.replica.consume(input))
+                    _ = self.rooms.get_mut(&id).map(|room| room.replica.consume(input));
                 }
             };
             match catch_unwind(AssertUnwindSafe(play)) {

@@ -210,7 +210,7 @@ impl Worker {
         match self.rooms.get(&id).and_then(|room| room.confirming) {
             Some(step) => self.confirm_in_background(id, step, rest),
             None if self.rooms.get(&id).is_some_and(HostedRoom::has_setback) => {
-                self.recover_in_background(id, rest)
+                self.recover_in_background(id, rest);
             }
             None => self.replay_in_background(id, rest),
         }

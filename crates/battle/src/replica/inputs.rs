@@ -133,7 +133,7 @@ fn advance(
 ) -> InputResult {
     let NumberedInput { number, at, wall, input, .. } = numbered;
     let call = CallContext { now: *at, wall: *wall, input: *number };
-    if let Some(steps) = numbered.result().and(battle.steps()) {
+    if let Some(steps) = battle.steps().filter(|_| numbered.result().is_some()) {
         return InputResult::Choice(steps.apply_result(numbered, call, sink));
     }
     match input {

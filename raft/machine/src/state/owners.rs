@@ -88,7 +88,7 @@ impl Machine {
         let tried: Vec<_> = active().filter(|it| is_forfeited || failed.contains(it)).collect();
         let mut excluded = Vec::from_iter(failed);
         if tried.len() >= OWNERS_PER_STEP_MAX.min(active().count()) {
-            let next = tried.iter().find(|it| **it > from).or(tried.first());
+            let next = tried.iter().find(|it| **it > from).or_else(|| tried.first());
             excluded = active().filter(|it| Some(it) != next).collect();
         }
         self.move_coordinator(ctx, id, &excluded);

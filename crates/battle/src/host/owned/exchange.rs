@@ -116,7 +116,7 @@ impl Exchange {
         let Some((room, message)) = decode::<(RoomId, Message)>(bytes) else { return };
         match message {
             Message::Choice(choice) => {
-                _ = self.mailboxes.of(room).write(room, |work| work.add_choice(choice))
+                _ = self.mailboxes.of(room).write(room, |work| work.add_choice(choice));
             }
             Message::Verdict(id, verdict) => self.choices.answer(id, verdict),
             Message::Transcript(key) => {

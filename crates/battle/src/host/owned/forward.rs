@@ -117,7 +117,9 @@ impl PendingChoices {
     /// Passes the owner's verdict to the task that waits for it.
     pub(super) fn answer(&self, id: RequestId, verdict: Verdict) {
         let pending = self.0.lock().remove(&id);
-        pending.into_iter().for_each(|it| _ = it.waiter.send((it.on_verdict, verdict.clone())));
+        if let Some(pending) = pending {
+            _ = pending.waiter.send((pending.on_verdict, verdict));
+        }
     }
 }
 

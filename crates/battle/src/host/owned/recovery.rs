@@ -207,7 +207,7 @@ impl Recovery {
                 (Err(RebuildError::Invalid(why)), _) => return Err(why),
                 (Err(RebuildError::NoProcess(why)), _) => failure = Some(why),
                 (Err(RebuildError::Diverged(replica)), _) => {
-                    failure = Some(replica.error().unwrap_or_default().to_owned())
+                    failure = Some(replica.error().unwrap_or_default().to_owned());
                 }
             }
         }
@@ -292,7 +292,7 @@ impl Recovery {
                 None if standing.is_suspended
                     && self.standing().is_some_and(|it| it.is_live && it.is_suspended) =>
                 {
-                    sleep(BACKOFF).await
+                    sleep(BACKOFF).await;
                 }
                 None => return false,
             }
@@ -338,7 +338,7 @@ impl Recovery {
             let source = Source::read(&cluster, id, until)
                 .ok_or_else(|| RebuildError::NoProcess("the room is gone".to_owned()))?;
             source.rebuild(&engines, trusts_checkpoint, |it| {
-                report_difference(&errors, id, it.error().unwrap_or_default())
+                report_difference(&errors, id, it.error().unwrap_or_default());
             })
         };
         let is_owner = standing.owner == self.exchange.cluster.node();

@@ -206,7 +206,7 @@ impl SpectatorFeed {
                     < OWNER_TIMEOUT =>
             {
                 self.lease.iter().for_each(|(owner, _)| {
-                    self.exchange.send(*owner, self.source.room, &Message::Fetch(key))
+                    self.exchange.send(*owner, self.source.room, &Message::Fetch(key));
                 });
                 return false;
             }

@@ -77,7 +77,7 @@ impl Worker {
         let Some(mut room) = self.rooms.remove(&id) else { return };
         if room.coordinator == self.cluster.node() && self.can_step(&mut room) {
             // A poll saves no battle whose steps follow each other without a gap.
-            room.owned.checkpoint = room.checkpoint(id).or(room.owned.checkpoint.take());
+            room.owned.checkpoint = room.checkpoint(id).or_else(|| room.owned.checkpoint.take());
             while !room.owned.choices.is_empty()
                 && (room.ended || !room.replica.owes_step())
                 && self.can_step(&mut room)
@@ -124,7 +124,7 @@ impl Worker {
                         }
                         .into(),
                     )
-                    .await
+                    .await;
                 }
             }
         });

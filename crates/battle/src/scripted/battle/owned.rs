@@ -104,8 +104,10 @@ impl ScriptedBattle {
         let given = self.ownership.given.as_mut()?;
         let mut reply = given.replies.pop_front()?;
         if given.replies.is_empty() {
-            let views =
-                reply.as_mut().map_or(&mut self.views.get_mut().current, |it| &mut it.views);
+            let views = match &mut reply {
+                Ok(reply) => &mut reply.views,
+                Err(_) => &mut self.views.get_mut().current,
+            };
             views.append(&mut given.views);
         }
         if !given.is_own {

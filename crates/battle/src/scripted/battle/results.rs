@@ -191,13 +191,13 @@ impl ScriptedBattle {
         &self,
         error: &RulesError,
         command: &RulesCommand<'_>,
-        header: StepHeader,
+        mut header: StepHeader,
         call: CallContext,
     ) -> Blob {
         let mut error = describe_error(error, self.pool.bundle());
         error.truncate(error.floor_char_boundary(FAILURE_BYTES_MAX));
-        let error = Some(format!("{error}\n{}", occasion(command, call.input)));
-        self.bare_result(&StepHeader { error, ..header })
+        header.error = Some(format!("{error}\n{}", occasion(command, call.input)));
+        self.bare_result(&header)
     }
 
     /// Returns a result that has only its header.

@@ -75,7 +75,7 @@ impl Dispatcher {
             Some(info) => self.attach_to_seat(local, &info, attachment),
             // A spectator who resumes asks for the end, with its messages and position.
             None if attachment == Attachment::Returned && resumed.is_none() => {
-                self.spectators.send_missed_end(local)
+                self.spectators.send_missed_end(local);
             }
             None => {}
         }
