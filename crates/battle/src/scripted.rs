@@ -11,6 +11,8 @@ mod call_log;
 pub mod pack;
 
 use std::sync::{Arc, OnceLock};
+use std::thread;
+use std::time::{Duration, Instant};
 
 use serde_json::Value as Json;
 use serde_json::value::to_raw_value;
@@ -26,6 +28,10 @@ use super::team::admission::{SampleFormat, TeamFormat, TeamRejection};
 
 /// Command-line argument that runs this program as a rules interpreter.
 pub const RUNNER: &str = "rules-runner";
+
+/// Time for which a call outside a battle is repeated, and the interval.
+const RETRY_TIMEOUT: Duration = Duration::from_secs(3);
+const RETRY_INTERVAL: Duration = Duration::from_millis(500);
 
 static LAUNCH: OnceLock<Launch> = OnceLock::new();
 
@@ -122,12 +128,20 @@ fn refusal_of_options(
     Ok(refusal.map(|text| text.replacen("The choice ", "The options ", 1)))
 }
 
-/// Runs a command that belongs to no battle.
+/// Runs a command that belongs to no battle. It is repeated if its process is lost, which is no fault of the caller's.
 fn execute_alone(pool: &Arc<Pool>, command: &RulesCommand<'_>) -> Result<RulesReply, RulesError> {
     let (seed, now) = ("0".repeat(32), 0);
     let context =
         RulesContext { seed: &seed, now, views: &[], state: false, check: false, lazy: true };
-    pool.battle_handle().execute(command, &context)
+    let until = Instant::now() + RETRY_TIMEOUT;
+    loop {
+        match pool.battle_handle().execute(command, &context) {
+            Err(RulesError::RunnerLost(_)) if Instant::now() < until => {
+                thread::sleep(RETRY_INTERVAL)
+            }
+            outcome => return outcome,
+        }
+    }
 }
 
 /// Returns the pack reference to which battles with these rules are pinned.

@@ -90,6 +90,10 @@ impl Gateway {
                 Some(active) => self.readmit(active, ticket).await,
                 None => Err(unavailable_error(Event::JoinMatchmaking).details),
             };
+            // The tickets stay on hold until this node can run the rules again.
+            if result.as_ref().is_err_and(|why| *why == TeamRejection::Unchecked.to_string()) {
+                break;
+            }
             commands.push(RecheckTicket::new(session, position, pack.clone(), result));
         }
         let mut proposals = JoinSet::new();
@@ -216,7 +220,9 @@ impl Gateway {
                 .map(drop)
                 .map_err(TeamRejection::RuleSetGone),
         };
-        let Err(refused) = checked else { return };
+        let Some(refused) = checked.err().filter(|it| *it != TeamRejection::Unchecked) else {
+            return;
+        };
         // The player may have submitted another team during validation.
         let now = read_room();
         if now.as_ref().and_then(|now| now.member(session)).map(ready_team)
