@@ -7,13 +7,14 @@ use serverv2_machine::Seat;
 use serverv2_rules::form::{is_form, is_optional};
 use serverv2_rules::{JsonParts, LazyJson};
 
+use super::results::SEAT_RESULTS_BYTES_MAX;
 use super::{Lifecycle, SURRENDER, ScriptedBattle};
 use crate::engine::{ChoiceResult, Selection, Viewer, Visible};
 use crate::selection;
 use crate::view::View;
 
-/// Maximum number of choices per player and battle. After that, the player's choices are rejected and their time runs
-/// out. This stops a player from exhausting the battle's inputs to avoid a defeat.
+/// Maximum number of choices per player and battle. This stops a player from exhausting the battle's inputs to avoid a
+/// defeat.
 const CHOICES_MAX: u32 = 2_000;
 
 /// Maximum number of optional choices per player and battle, for the same reason.
@@ -41,6 +42,24 @@ impl ScriptedBattle {
             false => self.chosen[seat] < CHOICES_MAX,
         };
         has_choices_left && !self.is_out_of_results(seat) && !self.clocks.has_left(seat)
+    }
+
+    /// Returns the error that ends a battle which has outgrown a limit, so that a prompted player cannot move. A player who
+    /// has used over twice as much as any other may be avoiding a defeat, so their time runs out instead.
+    pub(super) fn outgrown_limit(&self) -> Option<String> {
+        let choices = self.players.map_seats(|seat| self.chosen[seat] as usize);
+        let bytes = self.players.map_seats(|seat| self.result_bytes(seat));
+        let limits = [
+            (choices, CHOICES_MAX as usize, "choices"),
+            (bytes, SEAT_RESULTS_BYTES_MAX, "bytes of changes to the state"),
+        ];
+        limits.into_iter().find_map(|(used, max, unit)| {
+            let seat = self.pending().find(|it| used[*it] >= max && !self.clocks.has_left(*it))?;
+            let most_of_others = self.players.others(seat).map(|it| used[it]).max();
+            most_of_others
+                .is_none_or(|it| 2 * it >= max)
+                .then(|| format!("player {} has reached the limit of {max} {unit}", seat.index()))
+        })
     }
 
     /// Counts a choice towards its limit. Returns the `actor` for [`Self::play`].

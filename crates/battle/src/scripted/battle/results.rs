@@ -21,9 +21,9 @@ use super::views::rules_viewer;
 use super::{Lifecycle, ScriptedBattle};
 use crate::engine::{Battle as _, CallContext, ChoiceResult, Sink};
 
-/// Total size of the results of one player's steps from which their choices are rejected, and they lose when their time
-/// runs out. This stops a player from exhausting the battle's limit to avoid a defeat.
-const SEAT_RESULTS_BYTES_MAX: usize = 2 * 1024 * 1024;
+/// Total size of the results of one player's steps from which their choices are rejected. This stops a player from
+/// exhausting the battle's limit to avoid a defeat.
+pub(super) const SEAT_RESULTS_BYTES_MAX: usize = 2 * 1024 * 1024;
 const _: () = assert!(result_codec::RESULT_BYTES_MAX == STEP_RESULT_BYTES_MAX);
 const _: () =
     assert!(2 * SEAT_RESULTS_BYTES_MAX + 3 * STEP_RESULT_BYTES_MAX <= STEP_RESULTS_BYTES_MAX);
@@ -83,7 +83,11 @@ fn parse(document: &str) -> Option<(StepHeader, &str, &str)> {
 impl ScriptedBattle {
     /// Whether this player's steps have used up their share of the battle's results.
     pub(super) fn is_out_of_results(&self, seat: Seat) -> bool {
-        self.results.as_ref().is_some_and(|it| it.bytes[seat] >= SEAT_RESULTS_BYTES_MAX)
+        self.result_bytes(seat) >= SEAT_RESULTS_BYTES_MAX
+    }
+
+    pub(super) fn result_bytes(&self, seat: Seat) -> usize {
+        self.results.as_ref().map_or(0, |it| it.bytes[seat])
     }
 
     /// Returns the time since which the battle waits for the result of its start.
@@ -286,6 +290,9 @@ impl ScriptedBattle {
         }
         if is_leave {
             self.end_if_failed(sink);
+        }
+        if is_owned && let Some(error) = self.outgrown_limit() {
+            self.stop_with(error);
         }
         if let Some(results) = &mut self.results {
             results.document = document;

@@ -39,19 +39,20 @@ fn on_new_node(source: &str) -> TestBattle {
 
 impl Pair {
     fn in_both_modes() -> [Self; 2] {
-        ["choices", "state"].map(|mode| {
-            let source = WORDS.replace("MODE", mode);
-            let mut pair = Self {
-                owner: on_new_node(&source),
-                follower: on_new_node(&source),
-                source,
-                inputs: Vec::new(),
-            };
-            pair.append(Input::Ready(Seat::A), None);
-            pair.append(Input::Ready(Seat::B), None);
-            pair.play(Intent::Due);
-            pair
-        })
+        ["choices", "state"].map(|mode| Self::new(WORDS.replace("MODE", mode)))
+    }
+
+    fn new(source: String) -> Self {
+        let mut pair = Self {
+            owner: on_new_node(&source),
+            follower: on_new_node(&source),
+            source,
+            inputs: Vec::new(),
+        };
+        pair.append(Input::Ready(Seat::A), None);
+        pair.append(Input::Ready(Seat::B), None);
+        pair.play(Intent::Due);
+        pair
     }
 
     fn word(&self, word: &str) -> Intent {
@@ -174,4 +175,20 @@ fn neither_a_suspension_nor_the_wait_for_a_commit_is_charged() {
         pair.play(delayed);
         assert_eq!(pair.seconds_left(Seat::B), 98.0);
     }
+}
+
+#[test]
+fn battle_that_outgrows_a_limit_fails_without_running_a_clock() {
+    let noise = "(state.noise = Array.from({ length: 12000 }, Math.random))";
+    let source = WORDS.replace("MODE", "state").replace(
+        "choose({ words }, seat, word, tell) {",
+        &format!("choose(state, seat, word, tell) {{ const {{ words }} = state; {noise};"),
+    );
+    let mut pair = Pair::new(source);
+    let error = (0..100).find_map(|_| {
+        pair.play(pair.word("pass"));
+        pair.follower.replica.error().map(str::to_owned)
+    });
+    assert!(error.unwrap().contains("has reached the limit of 2097152 bytes"));
+    assert_eq!(pair.owner.replica.progress().wake_at, None);
 }
