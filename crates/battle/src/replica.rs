@@ -15,6 +15,7 @@ mod inputs;
 mod missed;
 mod offer;
 mod owned;
+mod released;
 mod steps;
 
 use std::collections::{BTreeMap, VecDeque};

@@ -1,14 +1,11 @@
 //! A replica's part in the [steps](crate::steps) of scripted rules: it compares their fingerprints with those in the Raft
-//! log, or computes their results.
+//! log.
 
-use serverv2_machine::{
-    AppendInput, AppendStep, Command, Fingerprint, Input, LogTime, NumberedInput, Seat, SessionKey,
-    TickBattle, WallTime,
-};
+use serverv2_machine::{Fingerprint, Input, NumberedInput, Seat};
 use serverv2_rules::RulesError;
 
 use super::{InputGap, Replica};
-use crate::engine::CallContext;
+
 use crate::steps::ViewEffort;
 
 /// The last step that a replica has taken.
@@ -106,38 +103,6 @@ impl Replica {
                 self.add_view(seat, ViewEffort::Always);
             }
             self.compare(Fingerprint { events: None, views });
-        }
-    }
-
-    /// Returns the command that appends a player's input. If the battle stores results, this runs a choice, and the error
-    /// is the rules' refusal.
-    pub fn command_for(
-        &mut self,
-        session: SessionKey,
-        input: Input,
-        (now, wall): (LogTime, WallTime),
-    ) -> Result<Command, String> {
-        let (room, after) = (self.room, self.last_input());
-        let stores_results = self.battle.stores_results();
-        match (&input, self.battle.steps().filter(|_| stores_results)) {
-            (Input::Select(seat, choice), Some(steps)) => {
-                let call = CallContext { now, wall, input: after + 1 };
-                let result = steps.compute_choice(*seat, choice, call)?;
-                Ok(AppendStep { session: Some(session), room, after, input, result }.into())
-            }
-            _ => Ok(AppendInput { session, room, input }.into()),
-        }
-    }
-
-    /// Returns the command for the deadline of a battle that stores results. This may run its start or a timeout.
-    pub(crate) fn command_for_deadline(&mut self, now: LogTime, wall: WallTime) -> Command {
-        let (room, after) = (self.room, self.last_input());
-        let call = CallContext { now, wall, input: after + 1 };
-        match self.battle.steps().and_then(|steps| steps.compute_due(call)) {
-            Some((input, result)) => {
-                AppendStep { session: None, room, after, input, result }.into()
-            }
-            None => TickBattle { room, after }.into(),
         }
     }
 }

@@ -38,7 +38,7 @@ pub(crate) use self::acks::{Acks, ProposalFailure};
 use self::correspondence::{LEFT, VACATED};
 use self::private_rooms::{DeliveredRooms, MemberRole};
 use self::subscriptions::Attachment;
-use super::precedence::Precedence;
+use super::released::Precedence;
 use super::spectators::Spectators;
 use crate::auth::bans;
 use crate::sockets::counters::{DisconnectReason, SocketCounters};

@@ -1,3 +1,5 @@
+//! Scripted battles without an owner, below feature level 14.
+//!
 //! Lets a choice go first once the opponent's step has outdated its result. Otherwise a player's cheap steps could keep
 //! the other's dearer ones from ever being committed. Every node sees that rejection in the Raft log.
 
