@@ -148,3 +148,19 @@ for (const mode of ['choices', 'state']) {
     await friend.sees('old', 'new')
   })
 }
+
+test('no turn times out while the node of its player hangs', async t => {
+  const PACKS_DIR = lettersPack({ ruleSets: { quick: '[clocks]\nturn = 6\ntimeout = "lose"' } })
+  const { nodes, stop } = await startCluster({ ...STEADY, NODE_GONE_AFTER_MS: '600000', PACKS_DIR })
+  t.after(stop)
+  const leader = await nodes[0].leader()
+  const hung = nodes[leader % 3]
+  const [players, words] = [await writers(nodes[leader - 1], hung), []]
+  await meet(players, 'quick')
+  await write(players, words)
+  const from = players[0].events.length
+  process.kill(hung.pid, 'SIGSTOP')
+  const isPaused = () => players[0].heard('timerSnapshot', from).some(({ snapshots }) => snapshots[0].hasActiveAnimations)
+  await players[0].until('a pause', isPaused).finally(() => process.kill(hung.pid, 'SIGCONT'))
+  await write(players, words)
+})
