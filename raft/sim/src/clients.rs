@@ -4,7 +4,7 @@
 use std::rc::Rc;
 use std::time::Duration;
 
-use serverv2_generator::{DAY_MS, Generator, Random};
+use serverv2_generator::{DAY_MS, Generator, Random, usual_sender};
 use serverv2_machine::limits::CORRESPONDENCE_LINGER_MS;
 use serverv2_machine::{Command, KeyScope, LogTime, ScopedKey, TokenId};
 use serverv2_raft_simulated::{Cluster, CommandOutcome, ProposeError, simulation};
@@ -39,7 +39,7 @@ impl SimClient {
         for request in (0_u64..).take_while(|_| !self.shared.is_over()) {
             self.think(20).await;
             let node = self.any_node();
-            let Some((command, at)) = self.draw(node).await else { continue };
+            let Some((node, command, at)) = self.draw(node).await else { continue };
             // A scope keeps only its newest keys, and a request may arrive late.
             let scope = KeyScope::Address(format!("10.0.{}.{}", self.number, request / 32).into());
             let key = format!("c{}-{request}", self.number).parse().expect("the key is valid");
@@ -60,22 +60,21 @@ impl SimClient {
         }
     }
 
-    /// Draws a command for the state of a node, which may be behind. Also returns the log time of that state.
-    async fn draw(&self, node: u64) -> Option<(Command, LogTime)> {
+    /// Draws a command for the state of a node, which may be behind. Also returns its sender, and the log time of that state.
+    async fn draw(&self, node: u64) -> Option<(u64, Command, LogTime)> {
         let (generator, random) = (self.generator.clone(), Random::new(self.random.number()));
         let draw = async move |cluster: Cluster| {
             let read = cluster.read(|machine, records| {
                 // Faults end most battles early, so their inputs get a larger share.
                 let play =
                     generator.draw_play(&random, machine, records).filter(|_| random.one_in(2));
-                (
-                    play.unwrap_or_else(|| generator.draw(&random, machine, records)),
-                    machine.last_at(),
-                )
+                let command = play.unwrap_or_else(|| generator.draw(&random, machine, records));
+                let sender = usual_sender(&command, machine).filter(|_| !random.one_in(8));
+                (sender.map_or(node, |it| it.0), command, machine.last_at())
             });
             read.value
         };
-        self.shared.run_on(node, draw).await.filter(|(command, _)| is_for_clients(command))
+        self.shared.run_on(node, draw).await.filter(|(_, command, _)| is_for_clients(command))
     }
 
     /// Retries a command through random nodes until it gets a reply. Returns whether it was accepted.
