@@ -14,10 +14,10 @@
 //! for all (`host/owned.rs`).
 
 mod background;
-
 mod due;
 mod failed;
 mod mailbox;
+mod meter;
 mod offload;
 mod owned;
 mod released;
@@ -46,6 +46,7 @@ use super::engines::Engines;
 use super::recording::Recordings;
 use super::replica::{OnInput, Replica};
 
+pub use self::meter::Activity;
 pub use self::owned::{EndedBattle, ForwardedChoice, SpectatorFeed, Verdict};
 pub use self::repeat_close::is_queued_or_in_battle;
 pub use self::room::PeerDigest;
@@ -267,6 +268,11 @@ impl BattleHost {
     /// Returns the number of replicas on this node, including those of battles that have just ended.
     pub fn replicas(&self) -> usize {
         self.workers.iter().map(|worker| worker.replicas()).sum()
+    }
+
+    /// Returns what each worker has done since the last call.
+    pub fn take_activity(&self) -> Vec<Activity> {
+        self.workers.iter().map(|worker| worker.mailbox.meter.take()).collect()
     }
 
     /// Returns the replica error counters since startup, by name.

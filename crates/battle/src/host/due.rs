@@ -41,6 +41,7 @@ impl Worker {
             }
             if room.is_idle(me) {
                 self.rooms.remove(&id);
+                self.exchange.prompts.remove(id);
                 continue;
             }
             room.replica.resend_state(now);

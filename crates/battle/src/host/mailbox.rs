@@ -24,6 +24,7 @@ use serverv2_machine::RoomId;
 use serverv2_machine::limits::ROOMS_MAX;
 use tracing::error;
 
+use super::meter::Meter;
 use super::room::HostedRoom;
 use super::work::RoomWork;
 
@@ -92,6 +93,7 @@ impl MailboxState {
 /// The worker runs at a low priority, so it must hold the lock only briefly. Otherwise senders would block until it is
 /// scheduled again (priority inversion). It therefore parks and is unparked without holding the lock.
 pub(super) struct Mailbox {
+    pub(super) meter: Meter,
     capacity: usize,
     state: Mutex<MailboxState>,
     /// The worker's thread, once known, and whether it is parked.
@@ -105,7 +107,14 @@ impl Mailbox {
     /// Creates an empty mailbox.
     pub(super) fn new(capacity: usize) -> Self {
         let (worker, is_parked, is_wake_due) = Default::default();
-        Self { capacity, state: Mutex::default(), worker, is_parked, is_wake_due }
+        Self {
+            meter: Meter::default(),
+            capacity,
+            state: Mutex::default(),
+            worker,
+            is_parked,
+            is_wake_due,
+        }
     }
 
     /// Applies `add` to a room's work item and returns its result. Returns `None` if the mailbox is full.

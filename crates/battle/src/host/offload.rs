@@ -21,6 +21,11 @@ const WAIT_MAX: Duration = Duration::from_millis(100);
 const HELPERS_MAX: usize = 16;
 
 impl Worker {
+    /// Whether a step would leave helpers for the other work.
+    pub(super) fn may_start_step(&self) -> bool {
+        Arc::strong_count(&self.helper_count) <= HELPERS_MAX / 2
+    }
+
     /// Like [`Self::apply`], for a room that has been taken out of this worker. Returns `None` if the work is slow.
     pub(super) fn apply_on_helper(
         &mut self,
@@ -35,9 +40,11 @@ impl Worker {
         let (done, result) = sync_channel(0);
         let job = Box::new(move || {
             let (batcher, mut work) = (helper.batcher.clone(), work);
+            let takes_step = std::mem::take(&mut work.takes_step);
             batcher(&mut || work = helper.apply(id, std::mem::take(&mut work), reconcile));
-            // After the flush, so that the messages of one step do not wait for the next.
-            helper.take_step(id, std::mem::take(&mut work.is_due));
+            if takes_step {
+                helper.take_step(id);
+            }
             let room = Ok(helper.rooms.remove(&id));
             if let Err(SendError(late)) = done.send(Replayed { id, room, work }) {
                 helper.mailbox.return_replayed(late);

@@ -7,8 +7,10 @@
 mod audit;
 mod exchange;
 mod forward;
+mod prompts;
 mod rebuild;
 mod recovery;
+mod schedule;
 mod spectators;
 mod steps;
 mod transcripts;
@@ -26,6 +28,7 @@ pub use self::forward::{ForwardedChoice, Verdict};
 pub(super) use self::rebuild::RebuildQueue;
 use self::rebuild::Source;
 use self::recovery::Setback;
+pub(super) use self::schedule::StepQueue;
 pub use self::spectators::{EndedBattle, SpectatorFeed};
 pub(super) use self::steps::Uncommitted;
 use super::room::HostedRoom;
@@ -40,6 +43,8 @@ use crate::replica::{REPLAY_CPU_FACTOR, Replica};
 pub(super) struct OwnedRoom {
     /// The choices that wait for their turn, oldest first.
     choices: VecDeque<ForwardedChoice>,
+    /// Number of the input after which the battle's deadline has passed.
+    due_after: Option<u32>,
     /// Each seat's last refused choice, which its node may send again.
     refused: PerSeat<Option<(RequestId, Verdict)>>,
     /// The queries that wait until the prepared step is committed or discarded.
@@ -69,6 +74,11 @@ impl HostedRoom {
     pub(super) fn is_busy(&self) -> bool {
         self.replica.prepared().is_some()
             || !self.owned.choices.is_empty() && !self.replica.owes_step()
+    }
+
+    fn has_step(&self) -> bool {
+        self.replica.prepared().is_none()
+            && (self.owned.due_after.is_some() || !self.owned.choices.is_empty())
     }
 
     /// Whether requests are waiting, although no step is being committed.
@@ -131,9 +141,7 @@ impl HostedRoom {
                 true => {
                     work.queries.is_empty()
                         && self.owned.queries.is_empty()
-                        && work.choices.is_empty()
-                        && self.owned.choices.is_empty()
-                        && !work.is_due
+                        && !work.takes_step
                         && work.uncommitted.is_empty()
                         && work.inputs.iter().all(is_prepared)
                 }
@@ -199,6 +207,8 @@ impl Worker {
             if input.owned_step().is_some() {
                 room.owned.failures = 0;
             }
+            let sent_at = if is_live { self.cluster.log_time() } else { input.at };
+            self.exchange.prompts.note(&room.replica, input, sent_at);
         }
         room.assess(me);
         let restore = |before| Source::read(&self.cluster, id, 0)?.copy(&self.engines, &before);

@@ -87,15 +87,21 @@ impl WorkerThread {
         let mut wake_at = Instant::now();
         loop {
             self.mailbox.wait(wake_at.saturating_duration_since(Instant::now()));
+            self.mailbox.meter.start();
             let mut state = self.state.lock();
             let (worker, sleeps_until) = &mut *state;
             #[cfg(feature = "failpoints")]
             fail::fail_point!("battles");
             let Some(delivery) = self.mailbox.take() else { return };
             let mut rooms = deliver(worker, delivery, batcher);
+            rooms.extend(worker.take_next_step());
             rooms.extend(worker.take_due_rooms());
             batcher(&mut || self.poll(worker, std::mem::take(&mut rooms)));
             wake_at = worker.next_poll().unwrap_or_else(|| Instant::now() + IDLE_SLEEP);
+            match worker.next_step_at() {
+                Some(at) => wake_at = wake_at.min(at),
+                None => self.mailbox.meter.stop(),
+            }
             *sleeps_until = wake_at;
         }
     }

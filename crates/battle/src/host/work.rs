@@ -119,8 +119,10 @@ pub(super) struct RoomWork {
     pub(super) uncommitted: Vec<Uncommitted>,
     /// Choices for the owner. At most [`QUERIES_MAX`]; their nodes send further ones again.
     pub(super) choices: Vec<ForwardedChoice>,
-    /// Whether the battle's next deadline has passed, on its owner.
-    pub(super) is_due: bool,
+    /// Number of the input after which the battle's deadline has passed, on its owner.
+    pub(super) due_after: Option<u32>,
+    /// Whether it is the room's turn to take a step.
+    pub(super) takes_step: bool,
     /// Whether the room has been removed from the state machine.
     pub(super) removed: bool,
 }
@@ -168,9 +170,8 @@ impl RoomWork {
         !self.inputs.is_empty()
             || !self.queries.is_empty()
             || self.first_input_to_send().is_some()
-            || !self.choices.is_empty()
             || !self.uncommitted.is_empty()
-            || self.is_due
+            || self.takes_step
     }
 
     /// Returns the past inputs: those that no joining socket needs and that did not just arrive from the Raft log.

@@ -14,7 +14,7 @@ use tracing::{debug, error, info, warn};
 
 use super::background::{Job, ReplayInProgress};
 use super::mailbox::Mailbox;
-use super::owned::{Exchange, RebuildQueue};
+use super::owned::{Exchange, RebuildQueue, StepQueue};
 use super::repair::{ReplicaErrorCounts, build, count};
 use super::room::{HostedRoom, abort};
 use super::work::{CommittedEnd, PendingSeatSocket, RoomWork, SeatSocket};
@@ -33,6 +33,7 @@ pub(super) struct Worker {
     pub(super) mailbox: Arc<Mailbox>,
     pub(super) errors: Arc<ReplicaErrorCounts>,
     pub(super) rooms: HashMap<RoomId, HostedRoom>,
+    pub(super) steps: StepQueue,
     /// Rooms that are being replayed, and the job queue of the replay thread.
     pub(super) replaying: HashMap<RoomId, ReplayInProgress>,
     pub(super) replays: Option<Sender<Job>>,
@@ -66,6 +67,7 @@ impl Worker {
             mailbox,
             errors,
             rooms: HashMap::new(),
+            steps: StepQueue::default(),
             replaying: HashMap::new(),
             replays: None,
             helper: None,
@@ -128,6 +130,7 @@ impl Worker {
     /// Processes a work item. With `reconcile`, the replica catches up before any callbacks run. If a repair
     /// or a confirmation interrupts the work, the rest waits for it.
     pub(super) fn deliver(&mut self, id: RoomId, work: RoomWork, reconcile: bool) {
+        let takes_step = work.takes_step;
         let rest = if (work.calls_rules() || self.rooms.get(&id).is_some_and(HostedRoom::is_busy))
             && self.is_scripted(id, &work)
             && !self.rooms.get(&id).is_some_and(|it| it.is_light(&work, self.cluster.node()))
@@ -140,6 +143,7 @@ impl Worker {
         match rest {
             Some(rest) if self.is_interrupted(id) => self.resume_in_background(id, rest),
             Some(rest) if rest.removed => self.remove(id),
+            Some(_) if !takes_step => self.queue_step(id),
             _ => {}
         }
     }
@@ -198,7 +202,7 @@ impl Worker {
             query(self.rooms.get_mut(&id).map(|room| &mut room.replica));
         }
         work.callbacks.into_iter().for_each(|callback| callback());
-        RoomWork { is_due: work.is_due, removed: work.removed, ..RoomWork::default() }
+        RoomWork { removed: work.removed, ..RoomWork::default() }
     }
 
     pub(super) fn is_interrupted(&self, id: RoomId) -> bool {
@@ -332,6 +336,7 @@ impl Worker {
     }
 
     fn remove(&mut self, id: RoomId) {
+        self.exchange.prompts.remove(id);
         if let Some(mut room) = self.rooms.remove(&id) {
             room.replica.close();
         }

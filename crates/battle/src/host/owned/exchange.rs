@@ -14,6 +14,7 @@ use tokio::time::{sleep, timeout};
 use tracing::debug;
 
 use super::forward::{ForwardedChoice, PendingChoices, Verdict};
+use super::prompts::PromptDelays;
 use super::transcripts::Transcripts;
 use crate::engine::Viewer;
 use crate::host::mailbox::Mailboxes;
@@ -49,8 +50,9 @@ pub(super) enum Message {
     Describe { id: RequestId, needs_copy: bool },
     /// The answer, if the owner has a replica.
     Description(RequestId, Option<Description>),
-    /// Asks any node for an empty `Description`, which follows the choices that it has forwarded.
-    Ping(RequestId),
+    /// Asks any node for an empty `Description`, which follows the choices that it has forwarded. It waits for as
+    /// long as the prompts up to this input were delayed there.
+    Ping { id: RequestId, after: u32 },
 }
 
 /// A battle as its owner has it.
@@ -77,6 +79,8 @@ fn decode<T: DeserializeOwned>(bytes: &[u8]) -> Option<T> {
 /// This node's end of the relay.
 pub(in crate::host) struct Exchange {
     pub(in crate::host) cluster: Cluster,
+    runtime: tokio::runtime::Handle,
+    pub(in crate::host) prompts: PromptDelays,
     mailboxes: Mailboxes,
     pub(super) choices: PendingChoices,
     pub(super) transcripts: Mutex<Transcripts>,
@@ -93,6 +97,8 @@ impl Exchange {
             Default::default();
         let exchange = Arc::new(Self {
             cluster: cluster.clone(),
+            runtime: tokio::runtime::Handle::current(),
+            prompts: PromptDelays::default(),
             mailboxes,
             choices,
             transcripts,
@@ -143,7 +149,18 @@ impl Exchange {
                 let _rejected =
                     self.mailboxes.of(room).write(room, |work| work.add_query(Box::new(query)));
             }
-            Message::Ping(id) => self.send(from, room, &Message::Description(id, None)),
+            Message::Ping { id, after } => {
+                let exchange = self.clone();
+                let answer = async move {
+                    let delay = || exchange.prompts.longest(room, after);
+                    while delay().is_none() {
+                        sleep(FETCH_DELAY).await;
+                    }
+                    sleep(delay().unwrap_or_default()).await;
+                    exchange.send(from, room, &Message::Description(id, None));
+                };
+                self.runtime.spawn(async { _ = timeout(OWNER_TIMEOUT, answer).await });
+            }
             Message::Description(id, description) => {
                 if let Some(waiter) = self.descriptions.lock().remove(&id) {
                     _ = waiter.send(description);
@@ -250,9 +267,11 @@ impl Exchange {
     }
 
     /// Returns whether all these nodes answer within [`OWNER_TIMEOUT`].
-    pub(super) async fn reaches(&self, nodes: &[NodeId], room: RoomId) -> bool {
-        let answers: Vec<_> =
-            nodes.iter().map(|node| self.ask(*node, room, Message::Ping)).collect();
+    pub(super) async fn reaches(&self, nodes: &[NodeId], room: RoomId, after: u32) -> bool {
+        let answers: Vec<_> = nodes
+            .iter()
+            .map(|node| self.ask(*node, room, |id| Message::Ping { id, after }))
+            .collect();
         timeout(OWNER_TIMEOUT, async {
             for answer in answers {
                 _ = answer.await;

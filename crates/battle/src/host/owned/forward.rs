@@ -40,6 +40,9 @@ pub struct ForwardedChoice {
     /// Number of the battle's last input when the choice arrived.
     pub(super) after: u32,
     pub(super) received: LogTime,
+    /// The time at which it reached this node.
+    #[serde(skip, default = "Instant::now")]
+    pub(super) arrived: Instant,
 }
 
 /// What has become of a choice.
@@ -74,6 +77,7 @@ impl ForwardedChoice {
             prompt: choice.prompt.unwrap_or_else(|| after.into()),
             after,
             received: cluster.log_time(),
+            arrived: Instant::now(),
         }
     }
 
@@ -136,10 +140,11 @@ impl Exchange {
     pub(in crate::host) async fn forward(
         &self,
         room: RoomId,
-        choice: ForwardedChoice,
+        mut choice: ForwardedChoice,
         deadline: Instant,
         on_verdict: OnVerdict,
     ) {
+        choice.received.0 = choice.received.0.saturating_sub(self.prompts.of(room, choice.seat));
         let ((waiter, mut answer), began) = (oneshot::channel(), Instant::now());
         self.choices.0.lock().insert(choice.id, PendingChoice { on_verdict, waiter });
         let (message, mut interval, mut busy_until) =

@@ -81,6 +81,8 @@ impl Worker {
     /// Opens a room or handles its setback in the background, and then continues its work.
     pub(in crate::host) fn recover_in_background(&mut self, id: RoomId, work: RoomWork) {
         let mut room = self.rooms.remove(&id);
+        // The replica may skip inputs, and the clocks are stopped if this takes long.
+        self.exchange.prompts.remove(id);
         let setback =
             room.as_mut().and_then(|it| it.owned.setback.take()).unwrap_or(Setback::NoRules);
         let history = || work.history().last().map_or(0, |it| it.number);

@@ -51,6 +51,7 @@ impl HostedRoom {
             };
             self.owned.choices.retain(|it| age(it) < BUSY_WAIT_MAX);
         }
+        self.owned.due_after = work.due_after.take().or(self.owned.due_after);
         for Uncommitted { key, choice } in work.uncommitted.drain(..) {
             if self.replica.prepared() == Some(key) {
                 self.replica.discard();
@@ -67,15 +68,11 @@ impl HostedRoom {
 }
 
 impl Worker {
-    /// On the owner, runs the next choice that waits, or else the step that `is_due`.
-    pub(in crate::host) fn take_step(&mut self, id: RoomId, is_due: bool) {
-        let has_work =
-            |room: &HostedRoom| room.has_owner && (is_due || !room.owned.choices.is_empty());
-        if !self.rooms.get(&id).is_some_and(has_work) {
-            return;
-        }
+    /// On the owner, runs the next choice that waits, or else the step that is due.
+    pub(in crate::host) fn take_step(&mut self, id: RoomId) {
         let Some(mut room) = self.rooms.remove(&id) else { return };
-        if room.coordinator == self.cluster.node() && self.can_step(&mut room) {
+        let is_due = room.owned.due_after.take() == Some(room.replica.last_input());
+        if room.has_owner && room.coordinator == self.cluster.node() && self.can_step(&mut room) {
             // A poll saves no battle whose steps follow each other without a gap.
             room.owned.checkpoint = room.checkpoint(id).or_else(|| room.owned.checkpoint.take());
             while !room.owned.choices.is_empty()
@@ -111,9 +108,9 @@ impl Worker {
         self.runtime.spawn(async move {
             let last =
                 || exchange.cluster.read(|machine, _| Some(machine.room(id)?.last_number())).value;
-            match exchange.reaches(&nodes.value, id).await {
+            match exchange.reaches(&nodes.value, id, after).await {
                 _ if last() != Some(after) => {}
-                true => _ = mailbox.write(id, |work| work.is_due = true),
+                true => _ = mailbox.write(id, |work| work.due_after = Some(after)),
                 false => {
                     propose(
                         exchange.cluster.clone(),
@@ -164,7 +161,9 @@ impl Worker {
         };
         let refusal = match room.replica.resolve(sent, OWNER_LEVEL) {
             Ok(Input::Select(seat, text)) => {
-                match self.prepare(room, Intent::Choice(seat, text, *received)) {
+                let prepared = self.prepare(room, Intent::Choice(seat, text, *received));
+                self.mailbox.meter.count_choice(choice.arrived.elapsed());
+                match prepared {
                     Ok(step) => return self.propose_step(room, step, Some(choice)),
                     Err(NoStep::Refused(reason)) => InputResult::Refused(reason.into()),
                     Err(NoStep::NotDue | NoStep::Trouble) => {
