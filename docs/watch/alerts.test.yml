@@ -196,6 +196,16 @@ tests:
         eval_time: 5m
         exp_samples: [{ labels: '{instance_id="game2"}', value: 1 }]
 
+  - name: a node stays at its capacity
+    interval: 15s
+    input_series:
+      - { series: 'serverv2_load_ratio{job="serverv2", instance_id="game1"}', values: "0.5x24 1x16" }
+      - { series: 'serverv2_load_ratio{job="serverv2", instance_id="game2"}', values: "0.9x40" }
+    promql_expr_test:
+      - expr: sum by (instance_id) (ALERTS{alertname="NodeIsOverloaded", alertstate="firing"})
+        eval_time: 9m
+        exp_samples: [{ labels: '{instance_id="game2"}', value: 1 }]
+
   - name: a battle replica is rebuilt
     interval: 15s
     input_series:

@@ -153,6 +153,15 @@ groups:
           description: "Players cannot connect. Check that the cluster has a leader, that the database is reachable, and that the node is below its connection limit."
           look: docs/troubleshooting.md#playersarenotletin
 
+      - alert: NodeIsOverloaded
+        expr: avg_over_time(serverv2_load_ratio{job="serverv2"}[2m]) > 0.8
+        for: 5m
+        labels: { severity: ticket, job: serverv2 }
+        annotations:
+          summary: "{{ $labels.instance_id }} is at its capacity"
+          description: "Running battles continue, but new ones wait if all nodes are this busy. Add a node, or give this one more CPU."
+          look: docs/troubleshooting.md#nodeisoverloaded
+
       - alert: PlayersAreNotPaired
         # Waiting for an opponent, or for one with a similar rating, is not a fault.
         expr: |

@@ -2,7 +2,7 @@
 // option. Linux only.
 //
 //   make scaling SCALING="…"
-//   SERVERV2_BIN=… node tests/bench/scaling.mjs [capacity] [counts] [light] [failover] [pack] [--OPTION=VALUE]…
+//   SERVERV2_BIN=… node tests/bench/scaling.mjs [capacity] [counts] [light] [failover] [pack] [pressure] [--OPTION=VALUE]…
 
 import { constants } from 'node:os'
 
@@ -12,8 +12,9 @@ import { failover } from './scaling/failover.mjs'
 import { light } from './scaling/light.mjs'
 import { commandLine } from './scaling/options.mjs'
 import { pack } from './scaling/pack.mjs'
+import { pressure } from './scaling/pressure.mjs'
 
-const PARTS = { capacity, counts, light, failover, pack }
+const PARTS = { capacity, counts, light, failover, pack, pressure }
 
 // By default a signal skips the exit handlers, which end the nodes and remove their cgroups.
 for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP']) process.on(signal, () => process.exit(128 + constants.signals[signal]))

@@ -48,7 +48,8 @@ export class Node extends Program {
    * @param {import('node:child_process').SpawnOptions} [options]
    */
   constructor(args, env, options) {
-    super([binary(), ...args], { env: { ...(RUNS_IN_NODE && { NODEJS_PATHS: process.execPath }), ...env }, ...options })
+    // The load of other tests would hold battles back, or move them.
+    super([binary(), ...args], { env: { LOAD_CONTROL: 'false', ...(RUNS_IN_NODE && { NODEJS_PATHS: process.execPath }), ...env }, ...options })
     this.dir = args.includes('--data-dir') ? args[args.indexOf('--data-dir') + 1] : undefined
   }
 

@@ -134,12 +134,12 @@ function nodes(overview) {
         steps: ['Add a node, or raise `CONNECTIONS_MAX`.'],
       })
     }
-    if ((node.load ?? 0) >= 90) {
+    if ((node.load ?? 0) >= 80) {
       found.push({
         tone: 'warn',
-        what: `${name} is at ${number(node.load ?? 0)} % CPU`,
-        means: 'Its players get slow responses.',
-        steps: ['Check for other processes on its host, or add a node.'],
+        what: `${name} is at ${number(node.load ?? 0)} % of its capacity`,
+        means: 'Running battles continue. New ones go to other nodes, and wait if all are this busy.',
+        steps: ['If all nodes are this busy, add a node.', 'Otherwise check its CPU limit, and other processes on its host.'],
       })
     }
     return found

@@ -27,7 +27,7 @@ const PLOTS = [
   ['Response time', sample => sample.answerMs, span, 50],
   ['Disk sync time', sample => sample.syncMs, span, 50],
   ['Connections to this node', sample => sample.sockets, number, 10],
-  ['CPU load of this node', sample => sample.load, value => `${number(value)} %`, 100],
+  ['Load of this node', sample => sample.load, value => `${number(value)} %`, 100],
 ]
 
 /** The time that is pointed at, in all plots. @type {number | null} */

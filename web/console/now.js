@@ -129,9 +129,9 @@ function nodeColumns(overview) {
         ]),
     },
     {
-      name: 'CPU',
+      name: 'Load',
       kind: 'number',
-      cell: node => known(node.load, load => [`${number(load)} %`, meter(load / 100, load >= 90 ? 'warn' : '')]),
+      cell: node => known(node.load, load => [`${number(load)} %`, meter(load / 100, load >= 80 ? 'warn' : '')]),
     },
     {
       name: 'Connections',

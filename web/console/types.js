@@ -15,7 +15,7 @@
  * @property {'healthy' | 'unhealthy' | 'stopping' | null} health
  * @property {number | null} connections
  * @property {number | null} connectionsMax
- * @property {number | null} load percent of all its cores
+ * @property {number | null} load percent of its capacity
  * @property {number} homeRooms
  * @property {string | null} console address of its console
  *

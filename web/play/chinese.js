@@ -99,6 +99,7 @@ export const IN_CHINESE = {
   remove: '移除',
   counts: (players, waiting) => `${players} 人在线，${waiting} 人等待对手`,
   looking: '正在寻找对手…',
+  serversBusy: '服务器繁忙，已为你保留排队位置…',
   friend: '没有人？邀请朋友，或者让机器人陪你玩。',
   second: '在新标签页中打开第二位玩家',
   otherTab: '你正在另一个标签页或另一台设备上游戏。',

@@ -96,6 +96,7 @@ export const ENGLISH = {
   remove: 'Remove',
   counts: (/** @type {number} */ players, /** @type {number} */ waiting) => `${players} online, ${waiting} waiting for an opponent`,
   looking: 'Looking for an opponent…',
+  serversBusy: 'The servers are busy. You keep your place in the queue…',
   friend: 'No opponent yet? Invite a friend, or play against a bot.',
   second: 'Open a second player in a new tab',
   otherTab: 'You are playing in another tab, or on another device.',

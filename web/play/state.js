@@ -14,7 +14,7 @@
  * @property {Link & { of: string }} [link] What the server has last said about an address.
  * @property {boolean} [isListOpen] Whether "Your games" is shown over a battle.
  * @property {Notice} [notice]
- * @property {{ onlinePlayers: number, matchmakingQueue: number }} [counts]
+ * @property {{ onlinePlayers: number, matchmakingQueue: number, isBusy?: boolean }} [counts]
  * @property {{ result?: object, announcement?: object }} dismissed What the player has closed.
  * @property {{ code: string }} [awaitedRoom] The room that the player enters once its battle is over.
  * @property {boolean} isBusy Whether one of the player's requests is under way.

@@ -65,7 +65,7 @@ export function draw(state) {
   drawn = screen
   const isReplaced = phase === 'otherTab' || status.closed?.reason === 'replaced'
   at('pause-text').dataset.say = isReplaced ? 'otherTab' : phase === 'ready' ? 'connecting' : phase
-  at('searching').dataset.say = status.queue?.rematchOf ? 'offeredRematch' : 'looking'
+  at('searching').dataset.say = status.queue?.rematchOf ? 'offeredRematch' : counts?.isBusy ? 'serversBusy' : 'looking'
   translate()
   const announced = status.announcement === dismissed.announcement ? '' : status.announcement?.text
   const announcement = state.notice?.key === 'notifyDenied' ? say.notifyDenied : announced

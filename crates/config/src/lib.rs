@@ -129,6 +129,8 @@ pub struct Settings {
     pub instance_host: String,
     /// Socket address for HAProxy agent checks, if enabled.
     pub agent_bind: Option<SocketAddr>,
+    /// Whether this node limits and moves battles by its load.
+    pub load_control: bool,
     /// Key for signing access tokens.
     pub jwt_secret: Option<Secret>,
     /// Token and rate limit settings.
@@ -276,6 +278,7 @@ impl Settings {
             instance_id: String::new(),
             instance_host: String::new(),
             agent_bind: None,
+            load_control: false,
             jwt_secret: None,
             auth: AuthSettings::default(),
             raft_heartbeat: Duration::ZERO,

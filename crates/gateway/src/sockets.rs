@@ -16,3 +16,5 @@ pub(crate) mod socket;
 mod subscriber;
 pub(crate) mod traffic;
 pub(crate) mod wire;
+
+pub use wire::BUSY_RETRY_SECONDS;

@@ -1,6 +1,6 @@
-//! Load balancing: picks the node for a new client, by connection count and CPU load.
+//! Load balancing: picks the node for a new client, by connection count and load.
 //!
-//! Each node tracks its *condition*, which is its health, connection count and CPU load ([`LocalCondition`]), and
+//! Each node tracks its *condition*, which is its health, connection count and load ([`LocalCondition`]), and
 //! reports it to the service registry in Redis (for other services), to HAProxy ([`agent`]), and to the other nodes,
 //! which poll it once a second over the peer connections used for notices. [`Balance`] holds the results of that
 //! polling. Clients can therefore be assigned without Redis, and the registry is never read for this purpose.
@@ -11,6 +11,8 @@
 
 pub mod agent;
 mod choice;
+mod load;
+mod pressure;
 pub mod registry;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -19,6 +21,7 @@ use std::sync::{Arc, Weak};
 use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
+use serverv2_battle::host::BattleHost;
 use serverv2_gateway::announce::condition_request;
 use serverv2_gateway::health::condition::NodeReport;
 use serverv2_gateway::health::{Instance, LocalCondition};
@@ -27,6 +30,7 @@ use serverv2_raft::Cluster;
 use tokio::time::{MissedTickBehavior, interval};
 
 use self::choice::{Candidate, best};
+use self::pressure::Pressure;
 
 /// Interval between polls of the other nodes.
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
@@ -63,7 +67,12 @@ struct RecentAssignments {
 
 impl Balance {
     /// Starts polling. The task exits when the last handle is dropped.
-    pub(crate) fn start(cluster: &Cluster, local: Arc<LocalCondition>) -> Arc<Self> {
+    pub(crate) fn start(
+        cluster: &Cluster,
+        local: Arc<LocalCondition>,
+        host: &Arc<BattleHost>,
+        controls_load: bool,
+    ) -> Arc<Self> {
         let empty_round =
             PollRound { at: Instant::now(), others: BTreeMap::new(), assignments: BTreeMap::new() };
         let this = Arc::new(Self {
@@ -73,6 +82,9 @@ impl Balance {
             assigned: Default::default(),
         });
         tokio::spawn(poll_loop(Arc::downgrade(&this)));
+        tokio::spawn(
+            Pressure::new(cluster, controls_load).run(Arc::downgrade(&this), Arc::downgrade(host)),
+        );
         this
     }
 
@@ -119,6 +131,11 @@ impl Balance {
         all
     }
 
+    /// Returns this node's load, from 0 to 1.
+    pub(crate) fn load(&self) -> f64 {
+        self.local.now().load / 100.0
+    }
+
     /// Returns the counts of failed and successful assignments, by metric label.
     pub fn assigned(&self) -> [(&'static str, u64); 2] {
         let read = |chosen: bool| self.assigned[usize::from(chosen)].load(Ordering::Relaxed);
@@ -126,7 +143,6 @@ impl Balance {
     }
 
     async fn poll_peers(&self) {
-        self.local.sample();
         let others = self.cluster.other_live_nodes();
         let replies = self.cluster.send_notice(others, condition_request(), POLL_TIMEOUT).await;
         let reports =

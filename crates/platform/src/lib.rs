@@ -4,12 +4,15 @@
 //! measurement that only Linux provides is `None` elsewhere. To test the fallbacks, a debug build uses them on Linux too
 //! if `SERVERV2_PORTABLE` is set.
 
+mod cores;
 pub mod net;
 pub mod process;
 
 use std::path::PathBuf;
 use std::sync::LazyLock;
 use std::{env, fs, io};
+
+pub use cores::cores;
 
 const PORTABLE_VARIABLE: &str = "SERVERV2_PORTABLE";
 

@@ -137,6 +137,8 @@ table! { |d|
         4 SuspendBattle { room: d.after()?.0, credit_ms: d.ms() as u32, has_failed: d.one_in(2) };
         12 ResumeBattle = d.resume_battle()?;
         1 ReassignBattles = d.pick(d.machine.nodes()).map(|it| ReassignBattles { node: it.id, incarnation: it.incarnation })?;
+        2 LimitBattles { limit: d.one_in(3).then(|| u32::from(d.one_in(2))) };
+        2 MoveBattles { to: d.pick(d.machine.nodes())?.id, count: 2 };
         14 ConfirmStep = d.confirm_step()?;
         2 AbandonBattle = d.socket().map(|(session, socket)| AbandonBattle { session, socket })?;
         2 TickBattle = d.after().map(|(room, after)| TickBattle { room, after })?;

@@ -24,6 +24,7 @@ mod assets;
 mod backend;
 mod bans;
 mod battles;
+mod capacity;
 mod checks;
 mod clocks;
 mod codes;
@@ -58,6 +59,7 @@ pub use assets::*;
 pub use backend::*;
 pub use bans::*;
 pub use battles::*;
+pub use capacity::*;
 pub use checks::*;
 pub use clocks::*;
 pub use codes::*;
@@ -179,6 +181,8 @@ table::commands! {
         SuspendBattle => Done,
         ResumeBattle => Done,
         ReassignBattles => Done,
+        LimitBattles => Done,
+        MoveBattles => Done,
     }
 }
 

@@ -139,6 +139,9 @@ pub enum Rejection {
     /// The battle is not the player's or ended too long ago, or another of its players has left or is blocked.
     #[error("no rematch of this battle is possible")]
     RematchUnavailable,
+    /// The nodes are overloaded or short of disk space, so no battle starts for now.
+    #[error("the cluster cannot start another battle now")]
+    ClusterBusy,
 }
 
 impl From<PrivateRoomRejection> for Rejection {
@@ -206,6 +209,7 @@ impl Rejection {
             Self::BansFull => "BANS_FULL",
             Self::CorrespondenceFull => "GAMES_FULL",
             Self::RematchUnavailable => "REMATCH_UNAVAILABLE",
+            Self::ClusterBusy => "CLUSTER_BUSY",
         }
     }
 }

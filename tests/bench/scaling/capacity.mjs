@@ -21,7 +21,7 @@ const SATURATED = 0.9
  * Moves in each battle in turn. No battle runs ahead of the others, so an unequal spread of the work lowers the rate.
  * @param {import('./clusters.mjs').Node[]} nodes @param {Battle[]} battles @param {number} seconds
  */
-async function saturate(nodes, battles, seconds) {
+export async function saturate(nodes, battles, seconds) {
   /** @type {Promise<unknown>[]} */
   const lastMoves = battles.map(() => Promise.resolve())
   let [begun, moves, isStopped] = [0, 0, false]

@@ -17,6 +17,7 @@ import { parseArgs } from 'node:util'
  * @property {string[]} [packs] Examples, pack directories or `builtin`.
  * @property {('quickjs' | 'nodejs')[]} [engines]
  * @property {number} [rate] Moves per second.
+ * @property {number[]} [times] Loads, as multiples of the capacity.
  * @property {string} [against] Another build of the server.
  */
 
@@ -49,6 +50,7 @@ const PARSERS = {
   packs: listOf(String),
   engines: listOf(oneOf('quickjs', 'nodejs')),
   rate: positive,
+  times: listOf(positive),
   against: String,
 }
 

@@ -6,6 +6,7 @@ import { once } from 'node:events'
 import { mkdir, readdir, rename } from 'node:fs/promises'
 import { createServer } from 'node:http'
 import { connect } from 'node:net'
+import { availableParallelism } from 'node:os'
 import { join } from 'node:path'
 
 import { open } from '../player.mjs'
@@ -208,6 +209,21 @@ export const FAULTS = [
       const { nodes: [node], prometheus } = await cluster.form({ env })
       await prometheus.fires('PlayersAreNotPaired')
       await node.cli('cluster', 'activate-pack', 'starter')
+    },
+  },
+  {
+    name: 'rules-use-all-cpu',
+    fires: ['NodeIsOverloaded'],
+    async run(cluster) {
+      const { prometheus } = await cluster.form({ env: pack('for (let at = 0; at < 2e6; at += 1);') })
+      const players = []
+      while (players.length < 6 * availableParallelism()) {
+        players.push(...(await cluster.pair()))
+        await cluster.battle(players.slice(-2), () => ({ team: {} }))
+      }
+      const stops = players.map(player => cluster.repeat(() => player.ask('submitPlayerSelection', 'go'), 100))
+      await prometheus.fires('NodeIsOverloaded')
+      for (const stop of stops) stop()
     },
   },
   {

@@ -5,7 +5,6 @@ use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
-use serverv2_base::system::cpu::{self, CpuSampler};
 use serverv2_raft::{Cluster, QUORUM_SILENCE_MAX};
 
 use super::LocalReadiness;
@@ -62,7 +61,7 @@ pub struct NodeCondition {
     pub connections: usize,
     /// Maximum number of sockets.
     pub connections_max: usize,
-    /// CPU usage, in percent of all cores.
+    /// The share of the node's capacity that is in use, in percent.
     pub load: f64,
 }
 
@@ -119,8 +118,7 @@ pub struct LocalCondition {
     readiness: Arc<LocalReadiness>,
     sessions: Arc<LocalSessions>,
     connections_max: usize,
-    // Locked, because each sample is computed from the previous one.
-    load: Mutex<(CpuSampler, f64)>,
+    load: Mutex<f64>,
     /// The last time at which the node was found healthy.
     healthy_at: Mutex<Option<Instant>>,
 }
@@ -150,13 +148,13 @@ impl LocalCondition {
         &self.instance
     }
 
-    /// Returns the current condition. The load is that between the last two samples.
+    /// Returns the current condition.
     pub fn now(&self) -> NodeCondition {
         NodeCondition {
             health: self.health(),
             connections: self.sessions.count(),
             connections_max: self.connections_max,
-            load: self.load.lock().1,
+            load: *self.load.lock(),
         }
     }
 
@@ -208,16 +206,11 @@ impl LocalCondition {
         NodeReport { instance: self.instance.clone(), condition: self.now() }
     }
 
-    /// Samples the CPU load since the last call, and updates the health.
-    pub fn sample(&self) {
+    /// Sets the load in percent, and updates the health.
+    pub fn update(&self, load: f64) {
         self.health();
-        let mut load = self.load.lock();
-        load.1 = load.0.percent(cpu::used(), self.readiness.uptime()) / cores();
+        *self.load.lock() = load;
     }
-}
-
-fn cores() -> f64 {
-    std::thread::available_parallelism().map_or(1, std::num::NonZero::get) as f64
 }
 
 #[cfg(test)]

@@ -303,7 +303,7 @@ fn success(data: Option<&Value>) -> Value {
 }
 
 fn error(codes: &[&str]) -> Value {
-    json!({
+    let mut schema = json!({
         "type": "object",
         "required": ["status", "code", "details"],
         "properties": {
@@ -311,7 +311,12 @@ fn error(codes: &[&str]) -> Value {
             "code": {"enum": codes, "description": "The error code."},
             "details": {"type": "string", "description": "The cause of the error."},
         },
-    })
+    });
+    if codes.contains(&"CLUSTER_BUSY") {
+        schema["properties"]["retryAfter"] =
+            json!({"type": "integer", "description": "Seconds to wait before retrying."});
+    }
+    schema
 }
 
 fn status(status: Status) -> Value {

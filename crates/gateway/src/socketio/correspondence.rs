@@ -218,6 +218,7 @@ fn refusal(event: Event, error: &ProposeError) -> AckError {
         Rejection::TokenRequired => ("AUTHENTICATION_REQUIRED", NEEDS_TOKEN),
         Rejection::RoomUnknown => ("ROOM_NOT_FOUND", "You have no such battle."),
         Rejection::RematchUnavailable => return rematches::unavailable(),
+        Rejection::ClusterBusy => return AckError::busy(),
         Rejection::CorrespondenceFull => {
             let details = format!(
                 "You can have {CORRESPONDENCE_PER_PLAYER_MAX} battles and requests at once."

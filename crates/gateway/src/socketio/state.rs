@@ -6,11 +6,12 @@ use crate::sockets::wire::ServerState;
 
 /// Returns the counts as of this node's applied index.
 pub(super) fn server_state(cluster: &Cluster) -> ServerState {
-    let counts = cluster.read(|machine, _| machine.counts()).value;
+    let (counts, is_busy) = cluster.read(|machine, _| (machine.counts(), machine.is_busy())).value;
     ServerState {
         online_players: counts.online_players as u64,
         matchmaking_queue: counts.active_tickets as u64,
         rooms: counts.rooms as u64,
         players_in_rooms: counts.players_in_rooms as u64,
+        is_busy,
     }
 }

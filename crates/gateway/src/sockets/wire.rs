@@ -57,6 +57,9 @@ pub(crate) enum Envelope<T> {
     },
 }
 
+/// The time after which to ask again for a battle that could not start.
+pub const BUSY_RETRY_SECONDS: u32 = 5;
+
 /// An error ack: a stable code, and details that clients search for known keywords.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub(crate) struct AckError {
@@ -64,12 +67,23 @@ pub(crate) struct AckError {
     pub(crate) code: &'static str,
     /// Free text.
     pub(crate) details: String,
+    /// Seconds after which the same request may succeed.
+    #[serde(rename = "retryAfter", skip_serializing_if = "Option::is_none")]
+    retry_after: Option<u32>,
 }
 
 impl AckError {
     /// Creates an error.
     pub(crate) fn new(code: &'static str, details: impl Into<String>) -> Self {
-        Self { code, details: details.into() }
+        Self { code, details: details.into(), retry_after: None }
+    }
+
+    /// The error for a battle that cannot start yet.
+    pub(crate) fn busy() -> Self {
+        Self {
+            retry_after: Some(BUSY_RETRY_SECONDS),
+            ..Self::new("CLUSTER_BUSY", "服务器繁忙，请稍后再试")
+        }
     }
 }
 
@@ -245,6 +259,9 @@ pub(crate) struct ServerState {
     pub(crate) rooms: u64,
     /// Number of seats in running rooms.
     pub(crate) players_in_rooms: u64,
+    /// Present while new battles wait because the servers are busy.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) is_busy: bool,
 }
 
 /// The `auth` object that a client may send when it connects (docs/protocol §3.2).

@@ -163,6 +163,8 @@ pub(super) const BACKUP: MetricName = (
 );
 pub(super) const REPLICAS: MetricName =
     ("serverv2_battle_replicas", "Battle replicas on this node");
+pub(super) const LOAD: MetricName =
+    ("serverv2_load_ratio", "Share of this node's capacity in use, including its rules processes");
 pub(super) const RULES_CALLS: MetricName = ("serverv2_rules_calls", "Calls to scripted rules");
 pub(super) const RULES_CPU: MetricName =
     ("serverv2_rules_cpu_seconds", "CPU time used by calls to scripted rules");

@@ -29,6 +29,7 @@ pub(super) struct NodeSample {
     stats: Stats,
     gateway: GatewaySample,
     replicas: usize,
+    load: f64,
     rules: serverv2_rules::Usage,
     replica_errors: [(&'static str, u64); 5],
     reconnects: [(&'static str, u64); 2],
@@ -113,6 +114,7 @@ impl NodeSample {
                 http_refused: sources.rate_limited,
             },
             replicas: gateway.host.replicas(),
+            load: sources.balance.load(),
             rules: serverv2_rules::usage(),
             replica_errors: gateway.host.errors(),
             reconnects: gateway.counters.reconnects(),
@@ -141,6 +143,7 @@ impl NodeSample {
         page.gauge(names::COORDINATOR_ROOMS, self.stats.coordinated_rooms)?;
         page.gauge(legacy::ROOMS, self.stats.coordinated_rooms)?;
         page.gauge(names::REPLICAS, self.replicas)?;
+        page.gauge(names::LOAD, self.load)?;
         page.counter(names::RULES_CALLS, self.rules.calls)?;
         page.counter(names::RULES_CPU, self.rules.cpu.as_secs_f64())?;
         page.gauge(names::RULES_PROCESSES, self.rules.processes)?;

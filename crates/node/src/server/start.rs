@@ -174,7 +174,7 @@ async fn assemble(
         &gateway.sessions,
         connections.max(),
     );
-    let balance = Balance::start(&cluster, condition.clone());
+    let balance = Balance::start(&cluster, condition.clone(), &gateway.host, settings.load_control);
     let member =
         InstanceMetadata { node: settings.node_id, cluster: settings.cluster_name.clone() };
     let registration =

@@ -17,7 +17,7 @@ use crate::input::{Clocks, PackRef};
 use crate::levels::BACKEND_LEVEL;
 use crate::limits::{
     ABSENCE_MIN_MS, ASSIGNMENTS_MAX, GRACE_MAX_MS, NAME_CHARS_MAX, OPTIONS_BYTES_MAX,
-    REFERENCE_BYTES_MAX, ROOMS_MAX, TEAM_BYTES_MAX, truncated,
+    REFERENCE_BYTES_MAX, TEAM_BYTES_MAX, truncated,
 };
 use crate::private_rooms::PrivateRoomRejection;
 use crate::queues::QueueConfig;
@@ -116,9 +116,7 @@ impl StartBattle {
         if machine.playable_pack(ctx.records) != Some(&self.pack) {
             return Err(PrivateRoomRejection::RulesChanged.into());
         }
-        if machine.rooms.len() >= ROOMS_MAX {
-            return Err(PrivateRoomRejection::TooManyRooms.into());
-        }
+        machine.check_capacity()?;
         if AssignmentsView::new(ctx.records).count() >= ASSIGNMENTS_MAX {
             return Err(Rejection::CorrespondenceFull);
         }

@@ -164,12 +164,10 @@ impl PostTicket {
         let has_room =
             || (machine.queue.len() < AWAY_TICKETS_MAX).then_some(()).ok_or(Rejection::QueueFull);
         let WantedOpponent::Inviter(inviter) = &self.opponent else {
-            let starts_alone = self.terms.seats.max() == 1 && machine.rooms.len() >= ROOMS_MAX;
-            return if starts_alone {
-                Err(PrivateRoomRejection::TooManyRooms.into())
-            } else {
-                has_room()
-            };
+            if self.terms.seats.max() == 1 {
+                machine.check_capacity()?;
+            }
+            return has_room();
         };
         let invitation = machine.ticket(inviter).filter(TicketView::is_invitation);
         let invitation = invitation.ok_or(PrivateRoomRejection::Unknown)?;
@@ -182,8 +180,8 @@ impl PostTicket {
             || invitation.queue.is_none_or(|(it, _)| it.rule_set != queue.rule_set)
         {
             Err(PrivateRoomRejection::RulesChanged.into())
-        } else if machine.rooms.len() >= ROOMS_MAX {
-            Err(PrivateRoomRejection::TooManyRooms.into())
+        } else if let Err(rejection) = machine.check_capacity() {
+            Err(rejection)
         } else if guests.len() + 2 < terms.seats.max() {
             has_room()
         } else {

@@ -18,6 +18,7 @@ use serde::{Deserialize, Serialize};
 use super::CommandHandler;
 use super::sessions::close_session;
 use crate::applied::Done;
+use crate::codec::Added;
 use crate::effect::Effect;
 use crate::ids::{Incarnation, NodeId, RequestId, SessionId, SessionKey};
 use crate::input::PackRef;
@@ -72,7 +73,15 @@ impl CommandHandler for NodeUp {
             machine.set_active_pack(first_pack);
         }
         let status = ProcessStatus::Live;
-        let node = Node { incarnation, status, packs: self.packs.clone(), level: self.level };
+        // Without a limit, the process would get every battle that the others are holding back.
+        let battle_limit = Added(machine.nodes.live().filter_map(|(_, it)| *it.battle_limit).min());
+        let node = Node {
+            incarnation,
+            status,
+            packs: self.packs.clone(),
+            level: self.level,
+            battle_limit,
+        };
         machine.nodes.put(id, node);
         machine.windows.open(id, incarnation);
         close_sessions_on_node(machine, ctx, id, self.grace_ms);

@@ -12,7 +12,7 @@ use crate::codec::Added;
 use crate::ids::{PlayerId, PrivateRoomCode, RoomId, RuleSetId, SessionKey};
 use crate::input::Clocks;
 use crate::levels::{CORRESPONDENCE_LEVEL, QUEUES_LEVEL, SEATING_LEVEL};
-use crate::limits::{ROOMS_MAX, TEAM_BYTES_MAX};
+use crate::limits::TEAM_BYTES_MAX;
 use crate::persistent_rooms;
 use crate::private_rooms::{Member, PrivateRoomNotice, PrivateRoomRejection, PrivateRoomStage};
 use crate::queues::BattleMode;
@@ -125,9 +125,7 @@ impl StartPrivateRoom {
         mut sides: Seats<RoomSide>,
     ) -> Result<RoomId, Rejection> {
         let pack = machine.playable_pack(ctx.records).cloned().ok_or(Rejection::NoPack)?;
-        if machine.rooms.len() >= ROOMS_MAX {
-            return Err(PrivateRoomRejection::TooManyRooms.into());
-        }
+        machine.check_capacity()?;
         if sides.iter().any(|side| machine.rooms.live_seat(&side.session).is_some()) {
             return Err(PrivateRoomRejection::InBattle.into());
         }

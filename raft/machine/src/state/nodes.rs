@@ -8,8 +8,10 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
+use crate::codec::Added;
 use crate::ids::{Incarnation, NodeId, RequestId};
 use crate::input::PackRef;
+use crate::levels::OWNER_LEVEL;
 use crate::limits::NODES_MAX;
 use crate::rejection::Rejection;
 
@@ -27,6 +29,7 @@ pub(crate) struct Node {
     pub(crate) status: ProcessStatus,
     pub(crate) packs: Vec<PackRef>,
     pub(crate) level: u32,
+    pub(crate) battle_limit: Added<Option<u32>, OWNER_LEVEL>,
 }
 
 /// Status of a process. Stored as one byte in this order, which keeps the first two variants compatible with a stored
@@ -84,6 +87,10 @@ impl Nodes {
     /// Removes a node. Returns whether it was known.
     pub(crate) fn remove(&mut self, id: NodeId) -> bool {
         self.by_id.remove(&id).is_some()
+    }
+
+    pub(crate) fn get(&self, id: NodeId) -> Option<&Node> {
+        self.by_id.get(&id)
     }
 
     pub(crate) fn iter(&self) -> impl Iterator<Item = (NodeId, &Node)> {

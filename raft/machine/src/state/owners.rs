@@ -5,8 +5,6 @@
 
 use std::collections::BTreeSet;
 
-use imbl::OrdSet;
-
 use super::rooms::Room;
 use super::{ApplyContext, Machine};
 use crate::effect::Effect;
@@ -125,10 +123,19 @@ impl Machine {
             && coordinator != from
             && (self.nodes.is_active(coordinator) || !self.nodes.is_live(from))
         {
-            self.rooms.set_coordinator(id, coordinator);
-            ctx.emit(Effect::CoordinatorMoved { room: id, coordinator });
-            self.suspend(ctx, id, 0);
+            self.set_owner(ctx, id, coordinator);
         }
+    }
+
+    pub(crate) fn set_owner(
+        &mut self,
+        ctx: &mut ApplyContext<'_>,
+        id: RoomId,
+        coordinator: NodeId,
+    ) {
+        self.rooms.set_coordinator(id, coordinator);
+        ctx.emit(Effect::CoordinatorMoved { room: id, coordinator });
+        self.suspend(ctx, id, 0);
     }
 
     /// Chooses the coordinator of a live room that has just been loaded.
@@ -151,7 +158,7 @@ impl Machine {
         excluded: &[NodeId],
     ) -> Option<NodeId> {
         let socket_nodes = keys.iter().filter_map(|key| self.sessions.get(key)).map(|it| it.node);
-        let load = |id: NodeId| self.rooms.coordinators.get(&id).map_or(0, OrdSet::len);
+        let load = |id: NodeId| self.battles_at(id);
         let mut socket_nodes: Vec<NodeId> = socket_nodes.collect();
         if self.level >= SPREAD_LEVEL && setup.pack.is_scripted() {
             socket_nodes.sort_by_key(|id| load(*id));
@@ -168,6 +175,8 @@ impl Machine {
                     .unwrap_or(idlest),
             )
         };
-        best(&|id| self.nodes.is_active(id)).or_else(|| best(&|id| self.nodes.is_live(id)))
+        best(&|id| self.nodes.is_active(id) && !(self.has_owner(setup) && self.is_at_limit(id)))
+            .or_else(|| best(&|id| self.nodes.is_active(id)))
+            .or_else(|| best(&|id| self.nodes.is_live(id)))
     }
 }

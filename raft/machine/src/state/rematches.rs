@@ -18,7 +18,7 @@ use crate::effect::Effect;
 use crate::ids::{PlayerId, RoomId, RuleSetId, SessionKey};
 use crate::input::{BattleSetup, PackRef};
 use crate::levels::REMATCH_LEVEL;
-use crate::limits::{ASSIGNMENTS_MAX, ROOMS_MAX};
+use crate::limits::ASSIGNMENTS_MAX;
 use crate::queues::BattleMode;
 use crate::records::Records;
 use crate::seats::{Seat, Seats};
@@ -183,8 +183,8 @@ impl Machine {
 
     /// Starts the rematches that all their players have asked for, and reports the offers that have changed.
     pub(super) fn open_rematches(&mut self, ctx: &mut ApplyContext<'_>) {
-        while self.rooms.len() < ROOMS_MAX
-            && !self.queue.offers.complete.is_empty()
+        while !self.queue.offers.complete.is_empty()
+            && self.check_capacity().is_ok()
             && let Some(pack) = self.playable_pack(ctx.records).cloned()
             && let Some(of) = self.queue.offers.complete.remove_min()
         {

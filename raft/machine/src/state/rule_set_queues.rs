@@ -17,7 +17,7 @@ use crate::effect::Effect;
 use crate::ids::{PlayerId, RuleSetId, SessionKey};
 use crate::input::PackRef;
 use crate::levels::{QUEUES_LEVEL, UNRATED_BOTS_LEVEL};
-use crate::limits::{REMATCH_MS, ROOMS_MAX, SEATS_MAX};
+use crate::limits::{REMATCH_MS, SEATS_MAX};
 use crate::queues::{Candidate, CandidatePool, Eligibility, QueueConfig, SearchResult};
 use crate::ratings::{RATING_START, RatingsView};
 use crate::records::Records;
@@ -225,10 +225,10 @@ impl Machine {
         }
     }
 
-    /// Runs the searches that are due and creates rooms, until none is due or the room limit is reached.
+    /// Runs the searches that are due and creates rooms, until none is due or the cluster is full.
     pub(super) fn pair_by_rule_set(&mut self, ctx: &mut ApplyContext<'_>) {
-        while self.rooms.len() < ROOMS_MAX
-            && self.queue.by_rule_set.is_due(ctx.now)
+        while self.queue.by_rule_set.is_due(ctx.now)
+            && self.check_capacity().is_ok()
             && let Some(pack) = self.playable_pack(ctx.records).cloned()
             && let Some(position) = self.queue.by_rule_set.take_due()
         {

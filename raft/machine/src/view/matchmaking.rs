@@ -5,7 +5,6 @@ use std::sync::Arc;
 use super::TicketView;
 use crate::clock::LogTime;
 use crate::ids::{PlayerId, PrivateRoomCode, RoomId, SessionKey};
-use crate::limits::ROOMS_MAX;
 use crate::private_rooms::PrivateRoom;
 use crate::queues::{Candidate, Eligibility, Pairing, QueueConfig};
 use crate::records::Records;
@@ -38,7 +37,7 @@ pub enum WaitReason {
     InBattle(RoomId),
     /// No pack is available, or the ticket has yet to be validated against it.
     NoPack,
-    /// The cluster's room limit is reached.
+    /// The cluster's room limit or the nodes' battle limits are reached.
     TooManyBattles,
     /// The ticket offers a rematch, which has yet to be accepted.
     OffersRematch,
@@ -131,7 +130,7 @@ impl Machine {
             || self.queue.checks.is_held(ticket.position)
         {
             WaitReason::NoPack
-        } else if self.rooms.len() >= ROOMS_MAX {
+        } else if self.check_capacity().is_err() {
             WaitReason::TooManyBattles
         } else if ticket.rematch.is_some() {
             WaitReason::OffersRematch

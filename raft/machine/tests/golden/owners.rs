@@ -1,14 +1,14 @@
 //! Fixtures for battles with an owner, from feature level 14 on.
 
 use serverv2_machine::{
-    AppendInput, Blob, Command, CommitStep, Entry, Fingerprint, Input, Machine, MemoryRecords,
-    NodeUp, OwnedStep, RaiseLevel, ReassignBattles, RequestId, ResumeBattle, RoomId, Seat,
-    SuspendBattle, Tick,
+    AppendInput, Blob, Command, CommitStep, Entry, Fingerprint, Input, LimitBattles, Machine,
+    MemoryRecords, MoveBattles, NodeUp, OwnedStep, RaiseLevel, ReassignBattles, RequestId,
+    ResumeBattle, RoomId, Seat, SuspendBattle, Tick,
 };
 
 use crate::{proposal, scripted_state_with, session};
 
-fn commands(room: RoomId) -> [(&'static str, Command); 6] {
+fn commands(room: RoomId) -> [(&'static str, Command); 8] {
     let (ann, origin) = (session("ann", "1"), proposal(7, None, Command::from(Tick)).request);
     let RequestId { node, incarnation, .. } = origin;
     let fingerprint = Fingerprint { events: Some(u64::MAX), views: [None, Some(3)].into() };
@@ -24,6 +24,8 @@ fn commands(room: RoomId) -> [(&'static str, Command); 6] {
         ("suspend-battle", SuspendBattle { room, credit_ms: 300, has_failed: true }.into()),
         ("resume-battle", ResumeBattle { room, after: 3 }.into()),
         ("reassign-battles", ReassignBattles { node, incarnation }.into()),
+        ("limit-battles", LimitBattles { limit: Some(40) }.into()),
+        ("move-battles", MoveBattles { to: node, count: 3 }.into()),
     ]
 }
 

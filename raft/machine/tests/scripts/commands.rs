@@ -9,10 +9,11 @@ use serverv2_machine::{
     AbandonBattle, AbortBattle, ActivatePack, AppendInput, BanTarget, Blob, ClaimGuest, Clocks,
     CloseSession, Command, CreateGuestWithTokens, CreatePlayer, Digest, DrainNode, EndBattle,
     EndBattleWithReason, EndReason, EndSessions, ErasePlayer, FIRST_LEVEL, FailBattle, ForgetNode,
-    Incarnation, Input, JoinQueue, LeaveQueue, LeaveReason, LiftBan, NanoId, NodeGone, NodeUp,
-    OpenSession, Outcome, PauseClocks, ProtectGuest, PutBan, RaiseLevel, ReassignBattles,
-    RefreshTokens, RenamePlayer, RevokeToken, SaveCheckpoint, Score, Seat, Seats, SetEngines,
-    SocketId, Spectate, Standing, StateDigest, Tick, TickBattle, TokenLifetimes, WallTime,
+    Incarnation, Input, JoinQueue, LeaveQueue, LeaveReason, LiftBan, LimitBattles, MoveBattles,
+    NanoId, NodeGone, NodeUp, OpenSession, Outcome, PauseClocks, ProtectGuest, PutBan, RaiseLevel,
+    ReassignBattles, RefreshTokens, RenamePlayer, RevokeToken, SaveCheckpoint, Score, Seat, Seats,
+    SetEngines, SocketId, Spectate, Standing, StateDigest, Tick, TickBattle, TokenLifetimes,
+    WallTime,
 };
 
 use crate::packs::{pack, store_pack};
@@ -26,6 +27,13 @@ impl World {
     ) -> Result<Command, ScriptError> {
         Ok(match name {
             "up" | "gone" | "drain" | "reassign" => self.node_command(name, args)?,
+            "limit" => {
+                LimitBattles { limit: args.take_key("battles").map(number).transpose()? }.into()
+            }
+            "move" => {
+                MoveBattles { to: node_id(positional(args)?)?, count: number(positional(args)?)? }
+                    .into()
+            }
             "activate" => ActivatePack { pack: pack(positional(args)?) }.into(),
             "engines" => {
                 SetEngines { engines: args.next_pos().map(pack).into_iter().collect() }.into()

@@ -34,6 +34,8 @@ impl Process {
         // Skip the drain delays, unless a test sets them.
         let no_drain = [("DRAIN_NOTICE", "0"), ("DRAIN_PERIOD", "0")];
         command.current_dir(dir).env_clear().envs(no_drain);
+        // The load of other tests would hold battles back, or move them.
+        command.env("LOAD_CONTROL", "false");
         command.envs(options.env.iter().cloned()).envs(disk);
         command.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::piped()).process_group(0);
         let mut child = command.spawn().expect("start the server binary");

@@ -42,6 +42,7 @@ pub(super) fn event_doc(event: Event) -> EventDoc {
                 "OWN_INVITATION",
                 "REMATCH_UNAVAILABLE",
                 "INVALID_STATE",
+                "CLUSTER_BUSY",
             ],
         ),
         Event::CancelCorrespondence => (

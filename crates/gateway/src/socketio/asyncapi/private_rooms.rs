@@ -73,7 +73,13 @@ pub(super) fn event_doc(event: Event) -> EventDoc {
                         ("battleHost", schema_ref::<SessionInfo<'static>>()),
                     ],
                 )),
-                &["NOT_IN_ROOM", "INVALID_STATE", "INVALID_TEAM", "TEAM_VALIDATION_FAILED"],
+                &[
+                    "NOT_IN_ROOM",
+                    "INVALID_STATE",
+                    "INVALID_TEAM",
+                    "TEAM_VALIDATION_FAILED",
+                    "CLUSTER_BUSY",
+                ],
             ),
             Event::SendPrivateRoomPeerSignal => (
                 Some(object(

@@ -75,6 +75,7 @@ fn other(event: Event, rejection: &Rejection) -> AckError {
     match rejection {
         Rejection::NotConnected => AckError::new("AUTHENTICATION_REQUIRED", "需要认证"),
         Rejection::NoPack => no_engine(),
+        Rejection::ClusterBusy => AckError::busy(),
         Rejection::TokenRequired => {
             AckError::new("INVALID_STATE", crate::socketio::correspondence::NEEDS_TOKEN)
         }

@@ -5,6 +5,7 @@ use axum::http::StatusCode;
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use serde_json::Value as Json;
+use serverv2_gateway::sockets::BUSY_RETRY_SECONDS;
 use serverv2_machine::limits::{ADJUSTMENTS_MAX, SEATS_MAX};
 use serverv2_machine::{PlayerId, PrivateRoomRejection, Rejection, RoomId, linked_player};
 use serverv2_raft::ProposeError;
@@ -163,6 +164,12 @@ pub(super) fn refusal(error: ProposeError) -> ApiError {
         Rejection::PrivateRoom(PrivateRoomRejection::InBattle) => {
             conflict("PLAYER_BUSY", "players: one of them is in a live battle")
         }
+        Rejection::ClusterBusy => ApiError::new(
+            StatusCode::SERVICE_UNAVAILABLE,
+            "The cluster is overloaded or short of disk space. Try again later",
+            rejection.code(),
+        )
+        .with_retry_after(BUSY_RETRY_SECONDS),
         // The rules have just changed, or too many rooms are in memory, or this one has just left it.
         Rejection::PrivateRoom(_) | Rejection::RoomUnknown => ApiError::unavailable(),
         _ => ApiError::from_proposal(error, FAILED),

@@ -78,7 +78,7 @@ enum Reason {
     Fighting,
     /// The cluster has no active rules.
     NoRules,
-    /// The cluster has reached its battle limit.
+    /// The cluster is overloaded, short of disk space or at its battle limit.
     TooManyBattles,
     /// The player has offered a rematch, which has yet to be accepted.
     OffersRematch,
@@ -218,7 +218,9 @@ fn english(why: Option<WaitReason>, now: LogTime) -> String {
         }
         WaitReason::InBattle(_) => "still in a battle; matching resumes when it ends".into(),
         WaitReason::NoPack => "no pack is active, so there are no rules to play with".into(),
-        WaitReason::TooManyBattles => "the cluster has reached its battle limit".into(),
+        WaitReason::TooManyBattles => {
+            "the cluster is overloaded, short of disk space or at its battle limit".into()
+        }
         WaitReason::OffersRematch => "the offer of a rematch has not been accepted yet".into(),
         WaitReason::Alone => "no other player is waiting".into(),
         WaitReason::NoEligibleOpponent => {

@@ -1,0 +1,168 @@
+//! Measures this node's load once a second, and responds to it: commits the battle limit, and gives battles and the
+//! leadership to a node with less load.
+
+use std::sync::{Arc, Weak};
+use std::time::Duration;
+
+use serverv2_base::system::cpu;
+use serverv2_battle::host::{Activity, BattleHost};
+use serverv2_gateway::health::Health;
+use serverv2_machine::{Command, LimitBattles, MoveBattles, OWNER_LEVEL, PackRef};
+use serverv2_raft::{Cluster, log_limited};
+use tokio::time::{Instant, sleep_until};
+use tracing::debug;
+
+use super::Balance;
+use super::load::{Load, Sample};
+
+const SAMPLE_INTERVAL: Duration = Duration::from_secs(1);
+/// The difference between two nodes' loads from which battles move, and the samples in a row that must show it.
+const IMBALANCE: f64 = 0.3;
+const IMBALANCE_SAMPLES: u32 = 5;
+/// The load at which a node is saturated.
+const SATURATED: f64 = 0.9;
+/// The latency from which a saturated node hands over to any node that is not, in seconds.
+const SLOW_LATENCY: f64 = 1.0;
+/// Maximum number of battles that move per sample. Each has to be rebuilt.
+const MOVES_MAX: f64 = 8.0;
+/// Minimum interval between two transfers of the leadership, and the timeout of one.
+const TRANSFER_INTERVAL: Duration = Duration::from_secs(60);
+const TRANSFER_TIMEOUT: Duration = Duration::from_secs(3);
+
+pub(super) struct Pressure {
+    cluster: Cluster,
+    /// The value of `LOAD_CONTROL`.
+    is_enabled: bool,
+    load: Load,
+    /// The time of the last sample, and the CPU time of this process and of the rules until then.
+    sampled: (Instant, Duration, Duration),
+    imbalanced_samples: u32,
+    next_transfer: Instant,
+}
+
+fn cpu_times() -> (Instant, Duration, Duration) {
+    (Instant::now(), cpu::used(), serverv2_rules::usage().cpu)
+}
+
+impl Pressure {
+    pub(super) fn new(cluster: &Cluster, is_enabled: bool) -> Self {
+        Self {
+            cluster: cluster.clone(),
+            is_enabled,
+            load: Load::default(),
+            sampled: cpu_times(),
+            imbalanced_samples: 0,
+            next_transfer: Instant::now(),
+        }
+    }
+
+    /// Runs until the node stops.
+    pub(super) async fn run(mut self, balance: Weak<Balance>, host: Weak<BattleHost>) {
+        loop {
+            sleep_until(self.sampled.0 + SAMPLE_INTERVAL).await;
+            let Some((balance, host)) = balance.upgrade().zip(host.upgrade()) else { return };
+            self.sample(&host.take_activity());
+            balance.local.update(100.0 * self.load.ratio);
+            if self.cluster.read(|machine, _| machine.level() >= OWNER_LEVEL).value {
+                self.limit_battles();
+                if self.is_enabled {
+                    self.hand_over(&balance);
+                }
+            }
+        }
+    }
+
+    fn sample(&mut self, workers: &[Activity]) {
+        let (before, now) = (std::mem::replace(&mut self.sampled, cpu_times()), self.sampled);
+        let [elapsed, own_cpu, rules_cpu] =
+            [now.0 - before.0, now.1.saturating_sub(before.1), now.2.saturating_sub(before.2)]
+                .map(|it| it.as_secs_f64());
+        let total = |of: fn(&Activity) -> f64| workers.iter().map(of).sum::<f64>();
+        let (cores, count, choices) =
+            (serverv2_platform::cores(), workers.len() as f64, total(|it| it.choices.into()));
+        let (battles, is_scripted) = self
+            .cluster
+            .read(|machine, _| {
+                (
+                    machine.battles_at(self.cluster.node()),
+                    machine.active_pack().is_some_and(PackRef::is_scripted),
+                )
+            })
+            .value;
+        // This task wakes as late as those of the sockets.
+        let lateness = elapsed - SAMPLE_INTERVAL.as_secs_f64();
+        self.load.add(Sample {
+            load: ((own_cpu + rules_cpu) / cores).max(total(|it| it.busy.as_secs_f64()) / count)
+                / elapsed,
+            latency: lateness.max(total(|it| it.latency.as_secs_f64()) / choices.max(1.0)),
+            battles: battles as f64,
+            choices,
+            rules_cpu,
+            cores: cores.min(count),
+            is_scripted,
+        });
+    }
+
+    fn limit_battles(&self) {
+        let read = self
+            .cluster
+            .read(|machine, _| (machine.battle_limit(self.cluster.node()), machine.is_busy()));
+        let (committed, is_busy) = read.value;
+        if is_busy {
+            log_limited!(warn, ""; load = self.load.ratio, "the cluster is busy, so new battles wait");
+        }
+        let limit = self.load.next_limit(committed).filter(|_| self.is_enabled);
+        if limit != committed {
+            self.propose(LimitBattles { limit }.into());
+        }
+    }
+
+    fn hand_over(&mut self, balance: &Arc<Balance>) {
+        let (me, own) = (self.cluster.node(), self.load.ratio);
+        let healthy = balance
+            .conditions()
+            .into_iter()
+            .filter(|(id, it)| *id != me && it.condition.health == Health::Healthy);
+        let others: Vec<_> = healthy.map(|(id, it)| (id, it.condition.load / 100.0)).collect();
+        let is_slow = own >= SATURATED && self.load.latency >= SLOW_LATENCY;
+        let idlest = others.iter().min_by(|a, b| a.1.total_cmp(&b.1));
+        let target =
+            idlest.filter(|(_, load)| own - load >= IMBALANCE || is_slow && *load < SATURATED);
+        self.imbalanced_samples = target.map_or(0, |_| self.imbalanced_samples.saturating_add(1));
+        let Some(&(to, load)) =
+            target.filter(|_| is_slow || self.imbalanced_samples >= IMBALANCE_SAMPLES)
+        else {
+            return;
+        };
+        let owned =
+            self.cluster.read(|machine, _| machine.battles_owned_by(me).count()).value as f64;
+        // The measured loads lag, so each sample moves only a part of the excess.
+        let excess = (owned * (own - load).max(IMBALANCE) / own / 2.0).floor();
+        let count = (excess / 4.0).ceil().min(MOVES_MAX) as u8;
+        if count > 0 {
+            log_limited!(info, ""; %to, count, load = own, "moving battles to a node with less load");
+            self.propose(MoveBattles { to, count }.into());
+        }
+        // A leader has more load than the others anyway, and so would the next one.
+        let is_alone = |below| own >= SATURATED && others.iter().all(|(_, load)| *load < below);
+        if is_alone(if is_slow { SATURATED } else { IMBALANCE })
+            && self.load.latency >= SLOW_LATENCY / 4.0
+            && Instant::now() >= self.next_transfer
+            && self.cluster.status().is_leader
+        {
+            self.next_transfer = Instant::now() + TRANSFER_INTERVAL;
+            let cluster = self.cluster.clone();
+            tokio::spawn(async move { cluster.transfer_leadership(TRANSFER_TIMEOUT).await });
+        }
+    }
+
+    /// Proposes a command without waiting. After a failure, the next sample decides again.
+    fn propose(&self, command: Command) {
+        let cluster = self.cluster.clone();
+        tokio::spawn(async move {
+            if let Err(error) = cluster.submit(cluster.next_request(), command, None).await {
+                debug!(%error, "failed to commit a response to the load");
+            }
+        });
+    }
+}
