@@ -4,13 +4,13 @@
 import { PATIENT, writeFiles } from '../../js/server.mjs'
 import { Battle } from './battles.mjs'
 import { metric, withClusters } from './clusters.mjs'
-import { range, sum } from './figures.mjs'
+import { percentile, range, sum } from './figures.mjs'
 
 /** @typedef {'choices' | 'save' | 'state'} Mode What is replicated. `save` is `choices` with checkpoints. */
 
 /** A step costs as much as this many views. */
 const VIEWS_PER_STEP = 20
-const [TRIAL_LOOPS, TRIAL_MOVES] = [600_000, 10]
+const [TRIALS, TRIAL_LOOPS, TRIAL_MOVES] = [7, 600_000, 10]
 const RUN_LINE = 'a step ran'
 
 /** The setting with which `runs` works. */
@@ -56,9 +56,13 @@ export async function loopsFor(ms) {
   loopsPerMs ??= await withClusters([{ size: 1, env: { ...PATIENT, PACKS_DIR: pilePack('choices', TRIAL_LOOPS) } }], async ([[node]]) => {
     const [battle] = await Battle.startAll([[node, node]])
     const usedMs = async () => 1_000 * (await metric([node], 'rules_cpu_seconds_total'))
-    const before = await usedMs()
-    for (const _ of range(TRIAL_MOVES)) await battle.move()
-    return (TRIAL_MOVES * TRIAL_LOOPS * (1 + battle.players.length / VIEWS_PER_STEP)) / ((await usedMs()) - before)
+    const trials = []
+    while (trials.length < TRIALS) {
+      const before = await usedMs()
+      for (const _ of range(TRIAL_MOVES)) await battle.move()
+      trials.push((await usedMs()) - before)
+    }
+    return (TRIAL_MOVES * TRIAL_LOOPS * (1 + battle.players.length / VIEWS_PER_STEP)) / percentile(trials, 50)
   })
   return Math.round(ms * loopsPerMs)
 }

@@ -20,6 +20,12 @@ const [PROBE_SECONDS, ARRIVAL_MS, SETTLE_MS] = [6, 10_000, 10_000]
 /** A match that takes longer has been held back. */
 const PROMPT_MATCH_MS = 1_000
 
+/** Answers a prompt that the player may have missed. @param {Viewer} player */
+async function moveAtOnce(player) {
+  const [choice] = await player.ok('getAvailableSelection')
+  if (choice) await player.ask('submitPlayerSelection', choice)
+}
+
 /** Players who queue, think and move by themselves. */
 class Crowd {
   /** The milliseconds from each click until the opponent had their choices. @type {number[]} */
@@ -42,16 +48,17 @@ class Crowd {
       const player = await Viewer.on(this.nodes[place % 3], this.nodes.filter((_, other) => other !== place % 3))
       player.socket.on('matchSuccess', () => player.ask('ready').catch(() => {}))
       player.socket.on('battleEvent', message => this.#answer(player, message).catch(() => {}))
+      player.socket.on('battleReconnect', () => moveAtOnce(player).catch(() => {}))
       await player.ok('joinMatchmaking', { team: null, ruleSetId: 'blitz' })
       return player
     }))
   }
 
-  /** Queues two players, and returns the milliseconds until their match. */
+  /** Queues two players, and returns one of them with the milliseconds until their match. */
   async match() {
     const [[player], queued] = [await this.enter(), performance.now()]
     await player.hears('matchSuccess')
-    return performance.now() - queued
+    return { player, ms: performance.now() - queued }
   }
 
   /** Calls `arrive` so many times, spread evenly. @template T @param {number} count @param {() => Promise<T>} arrive */
@@ -104,9 +111,10 @@ export async function pressure(options) {
       row(modes[at], load, ...fixed(2, rate / capacity), ...fixed(0, wait, crowd.lost.size, held), ...fixed(1, recovery / 1_000), term - before)
       crowd.lost.clear()
     }
-    const matches = await Crowd.arrive(USUAL_LOAD * full, () => crowd.match())
-    await sleep(THINK_MS)
-    await report('60 %', await crowd.measure(seconds / 2), matches.filter(ms => ms > PROMPT_MATCH_MS).length)
+    const regulars = await Crowd.arrive(USUAL_LOAD * full, () => crowd.match())
+    await sleep(SETTLE_MS)
+    const replacing = Crowd.arrive(ARRIVAL_MS / 1_000, () => crowd.match().finally(() => leave(regulars.shift().player)))
+    await report('60 %', await crowd.measure(ARRIVAL_MS / 1_000), (await replacing).filter(it => it.ms > PROMPT_MATCH_MS).length)
     for (const factor of times) {
       const newcomers = (await Crowd.arrive((factor - USUAL_LOAD) * full, () => crowd.enter())).flat()
       await sleep(SETTLE_MS)

@@ -15,7 +15,7 @@ afterEach(closeAll)
 /** Starts a cluster of one node, and keeps all its workers busy until `stopPlaying` is called. @param {import('node:test').TestContext} t */
 async function busyNode(t) {
   const dir = lettersPack()
-  const rules = readFileSync(`${dir}/rules.js`, 'utf8').replace('if (choice.wave)', 'for (let at = 0; at < 2e6; at += 1);\n$&')
+  const rules = readFileSync(`${dir}/rules.js`, 'utf8').replace('if (choice.wave)', 'for (let at = 0; at < 4e6; at += 1);\n$&')
   const [node] = await clusterNodes({ ...STEADY, ...UNLIMITED, LOAD_CONTROL: 'true', RATE_LIMIT_AUTH: '0', PACKS_DIR: writeFiles({ 'rules.js': rules }, dir) })
   const [nodes, pairs] = [[node], []]
   ;[node.env.PEERS] = node.env.PEERS.split(',')
@@ -30,6 +30,7 @@ async function busyNode(t) {
     for (let turn = 0; !isResting; turn += 1) await pair[turn % 2].choose('pass')
   }))
   const [ann, bob] = await writers(node, node)
+  await until('a high load', async () => /^serverv2_load_ratio\S* (0\.9[5-9]|1)/m.test(await node.freshMetrics()))
   await eventually('a busy cluster', async () => (await ann.ok('getServerState')).isBusy)
   for (const it of [ann, bob]) await it.ok('joinMatchmaking', { team: null, ruleSetId: 'live' })
   const stopPlaying = () => {
@@ -45,10 +46,9 @@ test('new battles wait while running ones use the capacity, and their players ar
   const [host, friend] = await writers(node, node)
   const { roomCode } = await host.ok('createPrivateRoom', { config: { ruleSetId: 'live' } })
   await friend.ok('joinPrivateRoom', { roomCode })
-  await friend.ok('togglePrivateRoomReady', {})
+  await friend.ok('togglePrivateRoomReady', { ready: true })
   const { code, retryAfter } = await host.ask('startPrivateRoomBattle', {})
   assert.deepEqual([code, retryAfter, ann.heard('matchSuccess')], ['CLUSTER_BUSY', 5, []])
-  assert.match(await node.metrics(), /^serverv2_load_ratio\S* (0\.[7-9]|1)/m)
   await stopPlaying()
   await ann.hears('matchSuccess')
   await eventually('the private battle', () => host.ok('startPrivateRoomBattle', {}))

@@ -159,8 +159,9 @@ test('no turn times out while the node of its player hangs', async t => {
   await meet(players, 'quick')
   await write(players, words)
   const from = players[0].events.length
-  process.kill(hung.pid, 'SIGSTOP')
+  hung.signal('SIGSTOP')
   const isPaused = () => players[0].heard('timerSnapshot', from).some(({ snapshots }) => snapshots[0].hasActiveAnimations)
-  await players[0].until('a pause', isPaused).finally(() => process.kill(hung.pid, 'SIGCONT'))
+  await players[0].until('a pause', isPaused)
+  players[1] = await moved(players[1], nodes[leader - 1])
   await write(players, words)
 })
