@@ -2,19 +2,20 @@
 // option. Linux only.
 //
 //   make scaling SCALING="…"
-//   SERVERV2_BIN=… node tests/bench/scaling.mjs [capacity] [counts] [light] [failover] [pack] [pressure] [--OPTION=VALUE]…
+//   SERVERV2_BIN=… node tests/bench/scaling.mjs [capacity] [counts] [light] [failover] [pack] [pressure] [flood] [--OPTION=VALUE]…
 
 import { constants } from 'node:os'
 
 import { capacity } from './scaling/capacity.mjs'
 import { counts } from './scaling/counts.mjs'
 import { failover } from './scaling/failover.mjs'
+import { flood } from './scaling/flood.mjs'
 import { light } from './scaling/light.mjs'
 import { commandLine } from './scaling/options.mjs'
 import { pack } from './scaling/pack.mjs'
 import { pressure } from './scaling/pressure.mjs'
 
-const PARTS = { capacity, counts, light, failover, pack, pressure }
+const PARTS = { capacity, counts, light, failover, pack, pressure, flood }
 
 // By default a signal skips the exit handlers, which end the nodes and remove their cgroups.
 for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP']) process.on(signal, () => process.exit(128 + constants.signals[signal]))

@@ -47,5 +47,5 @@ export async function withClusters(plans, work) {
 /** Returns the sum of a metric that has one series per node. @param {Node[]} nodes @param {string} name Without `serverv2_`. */
 export async function metric(nodes, name) {
   const pages = await Promise.all(nodes.map(node => node.freshMetrics()))
-  return sum(pages.map(page => Number(new RegExp(`^serverv2_${name}\\b\\S* (\\S+)`, 'm').exec(page)[1])))
+  return sum(pages.map(page => Number(new RegExp(`^(?:serverv2_)?${name}\\b\\S* (\\S+)`, 'm').exec(page)[1])))
 }

@@ -22,8 +22,8 @@ const IMBALANCE_SAMPLES: u32 = 5;
 /// The load at which a node is saturated.
 const SATURATED: f64 = 0.9;
 /// The latency from which a saturated node hands over to any node that is not, in seconds.
-const SLOW_LATENCY: f64 = 1.0;
-/// Maximum number of battles that move per sample. Each has to be rebuilt.
+const SLOW_LATENCY: f64 = 0.8;
+/// Maximum number of battles that wait for their rebuild on the new owner.
 const MOVES_MAX: f64 = 8.0;
 /// Minimum interval between two transfers of the leadership, and the timeout of one.
 const TRANSFER_INTERVAL: Duration = Duration::from_secs(60);
@@ -36,12 +36,19 @@ pub(super) struct Pressure {
     load: Load,
     /// The time of the last sample, and the CPU time of this process and of the rules until then.
     sampled: (Instant, Duration, Duration),
+    /// The number of proposals until then, and their total latency in microseconds.
+    proposed: (u64, u64),
     imbalanced_samples: u32,
     next_transfer: Instant,
 }
 
 fn cpu_times() -> (Instant, Duration, Duration) {
     (Instant::now(), cpu::used(), serverv2_rules::usage().cpu)
+}
+
+fn proposals(cluster: &Cluster) -> (u64, u64) {
+    let latency = cluster.metrics().proposal_latency;
+    (latency.above + latency.buckets.iter().map(|(_, count)| count).sum::<u64>(), latency.sum)
 }
 
 impl Pressure {
@@ -52,6 +59,7 @@ impl Pressure {
             load: Load::default(),
             sampled: cpu_times(),
             imbalanced_samples: 0,
+            proposed: proposals(cluster),
             next_transfer: Instant::now(),
         }
     }
@@ -89,12 +97,18 @@ impl Pressure {
                 )
             })
             .value;
+        let (from, to) =
+            (std::mem::replace(&mut self.proposed, proposals(&self.cluster)), self.proposed);
+        let commit =
+            to.1.saturating_sub(from.1) as f64 / 1e6 / to.0.saturating_sub(from.0).max(1) as f64;
         // This task wakes as late as those of the sockets.
         let lateness = elapsed - SAMPLE_INTERVAL.as_secs_f64();
         self.load.add(Sample {
             load: ((own_cpu + rules_cpu) / cores).max(total(|it| it.busy.as_secs_f64()) / count)
                 / elapsed,
-            latency: lateness.max(total(|it| it.latency.as_secs_f64()) / choices.max(1.0)),
+            latency: lateness
+                .max(commit)
+                .max(total(|it| it.latency.as_secs_f64()) / choices.max(1.0)),
             battles: battles as f64,
             choices,
             rules_cpu,
@@ -134,11 +148,18 @@ impl Pressure {
         else {
             return;
         };
-        let owned =
-            self.cluster.read(|machine, _| machine.battles_owned_by(me).count()).value as f64;
+        let (owned, rebuilding) = self
+            .cluster
+            .read(|machine, _| {
+                let suspended = machine
+                    .battles_owned_by(to)
+                    .filter(|id| machine.room(*id).is_some_and(|it| it.is_suspended()));
+                (machine.battles_owned_by(me).count() as f64, suspended.count() as f64)
+            })
+            .value;
         // The measured loads lag, so each sample moves only a part of the excess.
         let excess = (owned * (own - load).max(IMBALANCE) / own / 2.0).floor();
-        let count = (excess / 4.0).ceil().min(MOVES_MAX) as u8;
+        let count = ((excess / 4.0).ceil().min(MOVES_MAX) - rebuilding) as u8;
         if count > 0 {
             log_limited!(info, ""; %to, count, load = own, "moving battles to a node with less load");
             self.propose(MoveBattles { to, count }.into());
