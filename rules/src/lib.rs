@@ -10,6 +10,7 @@
 
 pub mod author;
 mod battle_handle;
+pub mod budget;
 mod bundle;
 pub mod call;
 mod change;

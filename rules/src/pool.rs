@@ -10,6 +10,7 @@ use serde_json::{Value as Json, json};
 use serverv2_platform::process::Memory;
 
 use crate::battle_handle::BattleHandle;
+use crate::budget::{self, Permit, Shortage};
 use crate::bundle::Bundle;
 use crate::call::{BundleInfo, RulesError};
 use crate::interpreter::Limits;
@@ -23,12 +24,30 @@ const BATTLES_MAX: usize = 32;
 const NODEJS_BATTLES_MAX: usize = 128;
 /// Time for which a runner in Node is kept without a battle, because a new one starts slow.
 const NODEJS_IDLE_MAX: Duration = Duration::from_secs(300);
+/// Maximum number of runners that are kept like that, besides the newest.
+const WARM_MAX: usize = 2;
 /// A spare runner is started when the pool has room for fewer battles than this.
 const SPARE_BELOW: usize = 8;
 /// Maximum number of runners reserved for one large battle each. Further large battles share runners.
 const EXCLUSIVE_MAX: usize = 4;
 /// CPU time for which a call may keep the other battles of its runner waiting, until the rules are known to need more.
 const TIME_SLICE: Duration = Duration::from_millis(200);
+
+/// The reason why a battle gets no runner.
+pub(crate) enum NoRunner {
+    AtBound(Shortage),
+    Failed(RulesError),
+}
+
+fn start_runner(
+    permit: Permit,
+    launch: &Launch,
+    bundle: &Bundle,
+    limits: Limits,
+) -> Result<(Runner, BundleInfo), RulesError> {
+    Runner::start(launch, bundle, limits)
+        .inspect(|(runner, _)| *runner.process().permit.lock() = Some(permit))
+}
 
 /// A runner and its battle count.
 pub(crate) struct WorkerSlot {
@@ -60,12 +79,16 @@ struct WorkerSlots {
 impl WorkerSlots {
     /// Removes the slots without a battle, except those that can take another and are kept warm or the newest.
     fn remove_idle(&mut self) {
-        let newest = self.active.iter().rfind(|slot| !slot.is_closed()).cloned();
-        self.active.retain(|slot| {
-            slot.has_battles()
-                || (!slot.is_closed() && Instant::now() < *slot.kept_until.lock())
-                || newest.as_ref().is_some_and(|newest| Arc::ptr_eq(newest, slot))
-        });
+        let reusable = self
+            .active
+            .iter()
+            .filter(|slot| !slot.is_closed() && !slot.was_interrupted.load(Ordering::Relaxed));
+        let is_warm =
+            |it: &&Arc<WorkerSlot>| !it.has_battles() && Instant::now() < *it.kept_until.lock();
+        let newest = reusable.clone().next_back();
+        let kept: Vec<_> = reusable.filter(is_warm).take(WARM_MAX).chain(newest).cloned().collect();
+        self.active
+            .retain(|slot| slot.has_battles() || kept.iter().any(|it| Arc::ptr_eq(it, slot)));
     }
 }
 
@@ -110,7 +133,7 @@ impl Pool {
             bundle.seats.iter().for_each(|seats| rule_set["seats"] = json!(seats));
             rule_sets.push(rule_set);
         }
-        let start = || Runner::start(&launch, &bundle, limits);
+        let start = || start_runner(Permit::for_loading(), &launch, &bundle, limits);
         let (runner, info) = match start() {
             // Retry once: the runner may have been killed or stopped externally.
             Err(RulesError::RunnerLost(_)) => start()?,
@@ -119,7 +142,7 @@ impl Pool {
         let slots =
             Mutex::new(WorkerSlots { active: vec![WorkerSlot::new(runner, &bundle)], spare: None });
         let (version, starting, battles) = Default::default();
-        Ok(Arc::new(Self {
+        let pool = Arc::new(Self {
             launch,
             bundle,
             version,
@@ -131,7 +154,9 @@ impl Pool {
             battles,
             time_slice: Mutex::new(TIME_SLICE),
             deadline: OnceLock::new(),
-        }))
+        });
+        budget::register(&pool);
+        Ok(pool)
     }
 
     /// Returns a new pool for the same rules, with an interpreter that has run no battles.
@@ -175,9 +200,13 @@ impl Pool {
 
     /// Returns the ids of the running processes, excluding the spare.
     pub fn process_ids(&self) -> Vec<u32> {
+        self.processes().iter().filter_map(|it| it.id()).collect()
+    }
+
+    pub(crate) fn processes(&self) -> Vec<Arc<Process>> {
         let slots = self.slots.lock();
         let running = slots.active.iter().filter(|slot| !slot.is_gone());
-        running.filter_map(|slot| slot.process.id()).collect()
+        running.map(|slot| slot.process.clone()).collect()
     }
 
     /// Returns the highest peak memory of the pool's processes, in bytes, or `None` if it is not available.
@@ -195,8 +224,15 @@ impl Pool {
         self.slots.lock().remove_idle();
     }
 
+    /// Ends every runner without a battle, and returns whether there was one.
+    pub(crate) fn end_all_idle_runners(&self) -> bool {
+        let mut slots = self.slots.lock();
+        let ended = slots.active.extract_if(.., |it| !it.has_battles() || it.is_gone()).count();
+        slots.spare.take_if(|it| it.is_finished()).is_some() || ended > 0
+    }
+
     /// Reserves room for one battle in a shared runner.
-    pub(crate) fn acquire(&self) -> Result<Arc<WorkerSlot>, RulesError> {
+    pub(crate) fn acquire(&self) -> Result<Arc<WorkerSlot>, NoRunner> {
         if let Some(slot) = self.acquire_running() {
             return Ok(slot);
         }
@@ -205,7 +241,7 @@ impl Pool {
     }
 
     /// Reserves a fresh runner for a single battle.
-    pub(crate) fn acquire_exclusive(&self) -> Result<Arc<WorkerSlot>, RulesError> {
+    pub(crate) fn acquire_exclusive(&self) -> Result<Arc<WorkerSlot>, NoRunner> {
         self.acquire_fresh(true)
     }
 
@@ -218,20 +254,28 @@ impl Pool {
         let slot = with_room.min_by_key(|slot| slot.free_capacity())?.clone();
         slot.battles.fetch_add(1, Ordering::Relaxed);
         let free_capacity: usize = slots.active.iter().map(|slot| slot.free_capacity()).sum();
-        if free_capacity < SPARE_BELOW && slots.spare.is_none() {
+        if free_capacity < SPARE_BELOW
+            && slots.spare.is_none()
+            && let Ok(permit) = Permit::if_free(false)
+        {
             let (launch, bundle, limits) = (self.launch.clone(), self.bundle.clone(), self.limits);
-            let start = move || Runner::start(&launch, &bundle, limits).map(|(runner, _)| runner);
+            let start =
+                move || start_runner(permit, &launch, &bundle, limits).map(|(runner, _)| runner);
             // If the thread cannot be spawned, the runner is started on demand.
             slots.spare = thread::Builder::new().name("rules-next".into()).spawn(start).ok();
         }
         Some(slot)
     }
 
-    fn acquire_fresh(&self, is_exclusive: bool) -> Result<Arc<WorkerSlot>, RulesError> {
+    fn acquire_fresh(&self, is_exclusive: bool) -> Result<Arc<WorkerSlot>, NoRunner> {
         let spare = self.slots.lock().spare.take();
         let runner = match spare.and_then(|spare| spare.join().ok()?.ok()) {
             Some(runner) => runner,
-            None => Runner::start(&self.launch, &self.bundle, self.limits)?.0,
+            None => {
+                let permit = Permit::acquire(is_exclusive).map_err(NoRunner::AtBound)?;
+                let started = start_runner(permit, &self.launch, &self.bundle, self.limits);
+                started.map_err(NoRunner::Failed)?.0
+            }
         };
         let slot = WorkerSlot::new(runner, &self.bundle);
         slot.is_exclusive.store(is_exclusive, Ordering::Relaxed);

@@ -11,6 +11,7 @@ use rustix::event::{PollFd, PollFlags, Timespec, poll};
 use rustix::io::retry_on_intr;
 use serverv2_platform::process::ticks_if_idle;
 
+use crate::budget::Permit;
 use crate::usage;
 use crate::watch::Watch;
 
@@ -28,13 +29,20 @@ pub(crate) struct Process {
     id: Option<u32>,
     child: Mutex<Option<Child>>,
     is_lost: AtomicBool,
+    /// Returned when the process ends, because idle battles may refer to it for much longer.
+    pub(crate) permit: Mutex<Option<Permit>>,
 }
 
 impl Process {
     pub(crate) fn new(child: Option<Child>) -> Self {
         let id = child.as_ref().map(Child::id);
         id.into_iter().for_each(usage::add_process);
-        Self { id, child: Mutex::new(child), is_lost: AtomicBool::new(false) }
+        Self {
+            id,
+            child: Mutex::new(child),
+            is_lost: AtomicBool::new(false),
+            permit: Mutex::default(),
+        }
     }
 
     pub(crate) fn id(&self) -> Option<u32> {
@@ -74,6 +82,7 @@ impl Process {
     }
 
     fn kill(&self) -> Option<Child> {
+        *self.permit.lock() = None;
         let mut child = self.child.lock().take()?;
         usage::remove_process(child.id());
         // It may have exited already.

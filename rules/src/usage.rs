@@ -49,6 +49,10 @@ pub(crate) fn count_restart() {
     RESTARTS.fetch_add(1, Ordering::Relaxed);
 }
 
+pub(crate) fn process_ids() -> BTreeSet<u32> {
+    PROCESSES.lock().clone()
+}
+
 pub(crate) fn add_process(id: u32) {
     PROCESSES.lock().insert(id);
 }

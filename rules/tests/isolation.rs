@@ -224,6 +224,9 @@ fn endless_call_uses_up_its_time_in_a_process_of_its_own() {
     assert!(matches!(pool.process_ids()[..], [shared, _] if shared == process));
     assert!(!other.battle_handle.is_cold());
     assert_eq!(count(&mut other, "go"), 2);
+    drop(looping);
+    pool.end_idle_runners();
+    assert_eq!(pool.process_ids(), [process], "that process ends with its battle");
 }
 
 #[test]

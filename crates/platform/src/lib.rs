@@ -4,6 +4,7 @@
 //! measurement that only Linux provides is `None` elsewhere. To test the fallbacks, a debug build uses them on Linux too
 //! if `SERVERV2_PORTABLE` is set.
 
+pub mod memory;
 pub mod net;
 pub mod process;
 

@@ -8,7 +8,7 @@ use serde::de::DeserializeOwned;
 
 use super::BattleHandle;
 use crate::call::RulesError;
-use crate::pool::WorkerSlot;
+use crate::pool::{NoRunner, WorkerSlot};
 use crate::runner::RunnerLoss;
 
 /// Multiplier for the time limit of replayed calls, which have already met the limit once.
@@ -115,12 +115,13 @@ impl BattleHandle {
         let slot =
             match if is_exclusive { self.pool.acquire_exclusive() } else { self.pool.acquire() } {
                 Ok(slot) => slot,
+                Err(NoRunner::AtBound(shortage)) => return Ok(Err(shortage.into())),
                 // The runner may have been killed while it was loading the rules.
-                Err(error @ RulesError::RunnerLost(_)) => {
+                Err(NoRunner::Failed(error @ RulesError::RunnerLost(_))) => {
                     return Err(RunnerLoss::DuringCall(error));
                 }
                 // These rules have loaded before, so no battle is to blame.
-                Err(error) => {
+                Err(NoRunner::Failed(error)) => {
                     return Ok(Err(RulesError::RunnerLost(format!("failed to start: {error}"))));
                 }
             };

@@ -148,3 +148,23 @@ for (const mode of ['choices', 'state']) {
     await friend.sees('old', 'new')
   })
 }
+
+test("a battle that outgrows its owner's memory for rules continues on another node", async t => {
+  const env = settings('choices')
+  const rules = readFileSync(`${env.PACKS_DIR}/rules.js`, 'utf8')
+  writeFiles({ 'rules.js': rules.replace("if (choice === 'fail')", "if (choice === 'w1') globalThis.cache = new Uint8Array(128 << 20).fill(1)\n$&") }, env.PACKS_DIR)
+  const nodes = await clusterNodes(env)
+  nodes[0].env.RULES_MEMORY_MIB_MAX = '100'
+  t.after(() => Promise.all(nodes.map(node => node.kill())))
+  await Promise.all(nodes.map(node => node.start()))
+  const [players, words] = [await writers(nodes[0], nodes[0]), []]
+  const room = await meet(players)
+  await write(players, words)
+  await write(players, words)
+  await nodes[0].logged(/reached a bound.*RULES_MEMORY_MIB_MAX/)
+  await until('another owner', async () => {
+    await write(players, words)
+    return (await ownerOf(nodes, nodes[1], room)) !== nodes[0]
+  })
+  await write(players, words)
+})

@@ -1,0 +1,158 @@
+//! The bounds on the number and the memory of the runners of all pools. There are none until [`enforce`] is called.
+//!
+//! At a bound, idle runners end first. If that is not enough, a battle that needs a new runner gets
+//! [`RulesError::RunnerLost`], which is this node's trouble and no failure of the rules.
+
+use std::sync::{Arc, Weak};
+use std::time::{Duration, Instant};
+
+use parking_lot::Mutex;
+use serverv2_platform::process::Memory;
+
+use crate::call::RulesError;
+use crate::pool::Pool;
+
+/// This fraction of each bound is reserved for calls that are repeated alone, and for the growth of running battles.
+const RESERVE_DIVISOR: u64 = 8;
+/// Time for which a shortage is reported. After a runner was ended for its memory, none starts for as long, so that its
+/// battles move to other nodes.
+const SHORTAGE_PERIOD: Duration = Duration::from_secs(2);
+
+/// Never held while a pool is called.
+static BUDGET: Mutex<Budget> = Mutex::new(Budget {
+    bounds: Resources { processes: u64::MAX, bytes: u64::MAX },
+    used: Resources { processes: 0, bytes: 0 },
+    pools: Vec::new(),
+    killed_at: None,
+    shortage: None,
+});
+
+/// An amount of what runners use.
+#[derive(Clone, Copy, Debug)]
+pub struct Resources {
+    /// Runners, including those that are starting.
+    pub processes: u64,
+    /// Their resident memory, without the executables, which they share.
+    pub bytes: u64,
+}
+
+/// The bound that has been reached.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum Shortage {
+    /// The number of runners.
+    #[error("RULES_PROCESSES_MAX")]
+    Processes,
+    /// Their memory.
+    #[error("RULES_MEMORY_MIB_MAX")]
+    Memory,
+}
+
+impl From<Shortage> for RulesError {
+    fn from(shortage: Shortage) -> Self {
+        Self::RunnerLost(format!("cannot start, because this node has reached {shortage}"))
+    }
+}
+
+struct Budget {
+    bounds: Resources,
+    used: Resources,
+    pools: Vec<Weak<Pool>>,
+    killed_at: Option<Instant>,
+    shortage: Option<(Shortage, Instant)>,
+}
+
+/// Counts as one runner until it is dropped.
+pub(crate) struct Permit(());
+
+impl Drop for Permit {
+    fn drop(&mut self) {
+        BUDGET.lock().used.processes -= 1;
+    }
+}
+
+impl Permit {
+    /// Returns a permit for the runner that loads a bundle. It is never refused, because rules that do not load count as
+    /// broken.
+    pub(crate) fn for_loading() -> Self {
+        BUDGET.lock().used.processes += 1;
+        Self(())
+    }
+
+    /// Returns a permit if there is room now.
+    pub(crate) fn if_free(may_use_reserve: bool) -> Result<Self, Shortage> {
+        let usable =
+            |bound: u64| bound - if may_use_reserve { 0 } else { bound.div_ceil(RESERVE_DIVISOR) };
+        let mut budget = BUDGET.lock();
+        if budget.used.bytes >= usable(budget.bounds.bytes)
+            || budget.killed_at.is_some_and(|at| at.elapsed() < SHORTAGE_PERIOD)
+        {
+            return Err(Shortage::Memory);
+        }
+        if budget.used.processes >= usable(budget.bounds.processes) {
+            return Err(Shortage::Processes);
+        }
+        budget.used.processes += 1;
+        Ok(Self(()))
+    }
+
+    /// Like [`Self::if_free`], but ends the idle runners if necessary.
+    pub(crate) fn acquire(may_use_reserve: bool) -> Result<Self, Shortage> {
+        let permit = Self::if_free(may_use_reserve).or_else(|_| {
+            if end_idle_runners() {
+                measure();
+            }
+            Self::if_free(may_use_reserve)
+        });
+        permit.inspect_err(|it| BUDGET.lock().shortage = Some((*it, Instant::now())))
+    }
+}
+
+pub(crate) fn register(pool: &Arc<Pool>) {
+    let pools = &mut BUDGET.lock().pools;
+    pools.retain(|it| it.strong_count() > 0);
+    pools.push(Arc::downgrade(pool));
+}
+
+fn pools() -> Vec<Arc<Pool>> {
+    BUDGET.lock().pools.iter().filter_map(Weak::upgrade).collect()
+}
+
+/// Returns whether there were any.
+fn end_idle_runners() -> bool {
+    pools().iter().filter(|pool| pool.end_all_idle_runners()).count() > 0
+}
+
+fn bytes_of(process: u32) -> Option<u64> {
+    Memory::of(process).map(|it| it.anonymous.unwrap_or(it.resident))
+}
+
+fn measure() -> Resources {
+    let bytes = crate::usage::process_ids().into_iter().filter_map(bytes_of).sum();
+    let used = &mut BUDGET.lock().used;
+    used.bytes = bytes;
+    *used
+}
+
+/// Sets the bounds and measures the runners. If they have too much memory, ends the idle ones and then the largest. Call
+/// this periodically. Blocks briefly.
+pub fn enforce(bounds: Resources) {
+    BUDGET.lock().bounds = bounds;
+    let mut used = measure();
+    if (used.bytes > bounds.bytes || used.processes > bounds.processes) && end_idle_runners() {
+        used = measure();
+    }
+    while used.bytes > bounds.bytes {
+        let all = pools().into_iter().flat_map(|pool| pool.processes());
+        let Some(largest) = all.max_by_key(|it| it.id().and_then(bytes_of)) else { return };
+        let (mut budget, now) = (BUDGET.lock(), Instant::now());
+        (budget.killed_at, budget.shortage) = (Some(now), Some((Shortage::Memory, now)));
+        drop(budget);
+        largest.discard();
+        used = measure();
+    }
+}
+
+/// Returns the bound because of which a battle has just lost its runner, or got none.
+pub fn shortage() -> Option<Shortage> {
+    BUDGET.lock().shortage.filter(|(_, at)| at.elapsed() < SHORTAGE_PERIOD).map(|(it, _)| it)
+}
