@@ -4,12 +4,13 @@
 use hyper::StatusCode;
 use serde_json::json;
 
+use crate::control::{failure_output, run_cli};
 use crate::harness::names::{SHARED_NAME, UnresponsiveHost, with_resolver};
 use crate::harness::postgres::Database;
 use crate::harness::process::Options;
 use crate::harness::redis::Redis;
 use crate::harness::relay::SmtpRelay;
-use crate::harness::{Http, eventually, guest};
+use crate::harness::{Http, Server, eventually, guest};
 
 #[tokio::test]
 async fn database_client_skips_dead_address() {
@@ -19,6 +20,18 @@ async fn database_client_skips_dead_address() {
     let server = with_resolver(Options::default()).env("DATABASE_URL", &url).start().await;
     let id = guest(&server).await;
     assert_eq!(database.sql("select id from players"), id);
+}
+
+#[tokio::test]
+async fn http_client_skips_dead_address() {
+    let receiver = Server::start().await;
+    let port = receiver.address().port();
+    let _unresponsive = UnresponsiveHost::at_port(port);
+    let options = Server::with("WEBHOOK_URL", &format!("http://{SHARED_NAME}:{port}/hooks"));
+    let options = options.env("WEBHOOK_SECRET", &format!("whsec_{}", "a".repeat(32)));
+    let server = with_resolver(options).start().await;
+    let output = failure_output(&run_cli(&server, &["webhook", "test"]).await);
+    assert!(output.contains("the response was 404"), "{output}");
 }
 
 #[tokio::test]

@@ -1,5 +1,7 @@
 //! HTTP requests to services that the operator has configured, over connections that are kept for a short time.
 
+mod connect;
+
 use std::error::Error;
 use std::path::Path;
 use std::sync::Arc;
@@ -7,26 +9,26 @@ use std::task::{Context, Poll};
 use std::time::Duration;
 
 use bytes::Bytes;
-use futures::future::{self, BoxFuture};
+use futures::future::BoxFuture;
 use http_body_util::{BodyExt as _, Full, Limited};
 use hyper::body::Incoming;
 use hyper::{Request, Response, Uri};
-use hyper_rustls::{HttpsConnector, MaybeHttpsStream};
 use hyper_util::client::legacy::Client;
-use hyper_util::client::legacy::connect::HttpConnector;
-use hyper_util::rt::{TokioExecutor, TokioIo, TokioTimer};
+use hyper_util::rt::{TokioExecutor, TokioTimer};
 use serverv2_base::certificates::client::{self, Authorities};
 use serverv2_base::certificates::verifier::VerifyMode;
 use serverv2_base::certificates::{CertificateFile, identity};
 use serverv2_config::TraceSettings;
-use tokio::net::TcpStream;
+use tokio::time::Instant;
 use tokio_rustls::rustls::ClientConfig;
-use tower::{Service, ServiceExt as _};
+use tower::Service;
 
 /// Maximum size of a response body, in bytes. A larger one is ignored.
 const RESPONSE_BYTES_MAX: usize = 64 * 1024;
 /// Time for which an unused connection is kept. Gunicorn closes its end after 2 s, and Node after 5 s.
 const IDLE_TIMEOUT: Duration = Duration::from_secs(1);
+/// Minimum time for opening a connection.
+const CONNECT_TIMEOUT_MIN: Duration = Duration::from_secs(1);
 
 pub(crate) type SendError = Box<dyn Error + Send + Sync>;
 
@@ -41,11 +43,18 @@ pub(crate) fn host_and_port(url: &Uri) -> &str {
 pub(crate) struct HttpClient(Client<Connector, Full<Bytes>>);
 
 impl HttpClient {
-    /// Creates a client that uses the certificates of these settings.
-    pub(crate) fn new(options: TraceSettings) -> Self {
+    /// Creates a client that uses the certificates of these settings. It stops connecting shortly before the caller's
+    /// `timeout`, so that the error can name the cause.
+    pub(crate) fn new(options: TraceSettings, timeout: Duration) -> Self {
         let mut builder = Client::builder(TokioExecutor::new());
         builder.pool_timer(TokioTimer::new()).pool_idle_timeout(IDLE_TIMEOUT);
-        Self(builder.build(Connector(Arc::new(options))))
+        // Like curl, accept a response with malformed headers.
+        builder
+            .http1_allow_spaces_after_header_name_in_responses(true)
+            .http1_allow_obsolete_multiline_headers_in_responses(true)
+            .http1_ignore_invalid_headers_in_responses(true);
+        let timeout = (timeout - timeout / 15).max(CONNECT_TIMEOUT_MIN);
+        Self(builder.build(Connector { options: Arc::new(options), timeout }))
     }
 
     pub(crate) async fn send(
@@ -78,10 +87,13 @@ pub(crate) async fn read_body(response: Response<Incoming>) -> Response<Bytes> {
 
 /// Reads the configured certificates for each connection, so that renewed ones need no restart.
 #[derive(Clone, Debug)]
-struct Connector(Arc<TraceSettings>);
+struct Connector {
+    options: Arc<TraceSettings>,
+    timeout: Duration,
+}
 
 impl Service<Uri> for Connector {
-    type Response = MaybeHttpsStream<TokioIo<TcpStream>>;
+    type Response = connect::Stream;
     type Error = SendError;
     type Future = BoxFuture<'static, Result<Self::Response, SendError>>;
 
@@ -90,14 +102,12 @@ impl Service<Uri> for Connector {
     }
 
     fn call(&mut self, url: Uri) -> Self::Future {
-        let mut tcp = HttpConnector::new();
-        tcp.enforce_http(false);
-        tcp.set_nodelay(true);
-        match tls_config(&url, &self.0) {
-            Ok(Some(config)) => Box::pin(HttpsConnector::from((tcp, config)).oneshot(url)),
-            Ok(None) => Box::pin(async { Ok(MaybeHttpsStream::Http(tcp.oneshot(url).await?)) }),
-            Err(error) => Box::pin(future::err(error.into())),
-        }
+        let deadline = Instant::now() + self.timeout;
+        let tls = tls_config(&url, &self.options);
+        Box::pin(async move {
+            let opened = connect::open(&url, tls?, deadline).await;
+            opened.map_err(|error| (error + &connect::proxy_note(&url).unwrap_or_default()).into())
+        })
     }
 }
 

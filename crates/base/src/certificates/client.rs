@@ -23,13 +23,24 @@ pub enum Authorities {
 }
 
 impl Authorities {
+    /// Returns the certificates that the system trusts, if they are included.
+    fn system(self) -> &'static [CertificateDer<'static>] {
+        static SYSTEM: OnceLock<Vec<CertificateDer<'static>>> = OnceLock::new();
+        match self {
+            Self::None | Self::Bundled => &[],
+            Self::System | Self::All => {
+                SYSTEM.get_or_init(|| rustls_native_certs::load_native_certs().certs)
+            }
+        }
+    }
+
     fn roots(self) -> RootCertStore {
         static SYSTEM: OnceLock<RootCertStore> = OnceLock::new();
         let mut roots = RootCertStore::empty();
-        if matches!(self, Self::System | Self::All) {
+        if !self.system().is_empty() {
             roots.clone_from(SYSTEM.get_or_init(|| {
                 let mut system = RootCertStore::empty();
-                system.add_parsable_certificates(rustls_native_certs::load_native_certs().certs);
+                system.add_parsable_certificates(self.system().iter().cloned());
                 system
             }));
         }
@@ -43,12 +54,14 @@ impl Authorities {
 /// Builds a configuration. Each of the `trusted` certificates is a CA's or the server's own.
 pub fn config(
     authorities: Authorities,
-    trusted: Vec<CertificateDer<'static>>,
+    mut trusted: Vec<CertificateDer<'static>>,
     mode: VerifyMode,
     identity: Option<CertifiedKey>,
 ) -> Result<ClientConfig, Error> {
     let (provider, mut roots) = (crypto_provider(), authorities.roots());
     roots.add_parsable_certificates(trusted.iter().cloned());
+    // As with OpenSSL, the system may trust a server's own certificate.
+    trusted.extend(authorities.system().iter().map(|it| CertificateDer::from(&it[..])));
     let verifier = ServiceCertVerifier::new(provider.clone(), roots, trusted, mode);
     let builder = ClientConfig::builder_with_provider(provider)
         .with_safe_default_protocol_versions()?

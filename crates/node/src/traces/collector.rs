@@ -42,7 +42,7 @@ pub(super) struct Collector {
 impl Collector {
     pub(super) fn new(url: Uri, options: TraceSettings, runtime: Handle) -> Self {
         let batch_started = Mutex::new(Instant::now());
-        let client = outbound::HttpClient::new(options.clone());
+        let client = outbound::HttpClient::new(options.clone(), options.timeout());
         Self { url, options, client, runtime, batch_started, last_error: Mutex::new(None) }
     }
 

@@ -144,7 +144,11 @@ impl Receiver {
     pub(crate) fn new(settings: &WebhookSettings) -> Option<Self> {
         let keys = settings.keys().filter_map(|key| Hmac::new_from_slice(&key).ok()).collect();
         let url = settings.url.as_ref()?.reveal().parse().ok()?;
-        Some(Self { url, keys, client: HttpClient::new(TraceSettings::default()) })
+        Some(Self {
+            url,
+            keys,
+            client: HttpClient::new(TraceSettings::default(), RESPONSE_TIMEOUT),
+        })
     }
 
     /// Returns what the cluster stores in place of the URL.
@@ -155,9 +159,10 @@ impl Receiver {
     /// Sends one request.
     pub(crate) async fn send(&self, event: Event) -> Result<(), Failure> {
         let sent = self.post(&event.id, event.body).await;
-        // Certificate errors quote the host.
+        // Connection and certificate errors quote the host.
+        let host = self.url.host().map(|it| it.trim_matches(['[', ']']));
         let (status, retry_after) =
-            sent.map_err(|error| Failure::new(hide(&error.to_string(), self.url.host())))?;
+            sent.map_err(|error| Failure::new(hide(&error.to_string(), host)))?;
         if status.is_success() {
             return Ok(());
         }
