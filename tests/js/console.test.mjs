@@ -186,6 +186,15 @@ test('a viewer sees the cluster and can do nothing', async () => {
   assert.match(faults.pop(), /403/)
 })
 
+test('logging out revokes the token', async () => {
+  const page = await open(cluster.nodes[0], '--read-only')
+  await page.getByText('read-only').waitFor()
+  const headers = { authorization: `Bearer ${await page.evaluate(() => Object.values(sessionStorage)[0])}` }
+  await Promise.all([page.waitForResponse(/logout$/), page.getByRole('button', { name: 'Log out' }).click()])
+  await page.getByLabel('URL or console token').waitFor()
+  assert.equal((await fetch(`${cluster.nodes[0].url}/console/api/v1/me`, { headers })).status, 401)
+})
+
 test('the console shows the leader, then that it was killed, and who leads now', async () => {
   const leader = await cluster.nodes[0].leader()
   const killed = cluster.nodes[leader - 1]

@@ -129,7 +129,7 @@ function bar(path) {
           },
           `${app.me.cluster}, ${app.me.role === 'viewer' ? 'read-only' : app.me.name}`,
         ),
-      button('Log out', () => (forgetToken(), look()), 'quiet'),
+      button('Log out', logOut, 'quiet'),
     ),
   ]
 }
@@ -171,6 +171,17 @@ function lost() {
 function hand({ currentTarget }) {
   if (location.protocol === 'https:' && currentTarget.protocol !== 'https:') return
   currentTarget.hash = `token=${token()}`
+}
+
+/** Revokes the token, and forgets it even if that fails. */
+async function logOut() {
+  asking?.abort()
+  const revoking = ask('logout', { body: {} })
+  login()
+  await revoking.catch(error => {
+    if (token() || error.status === 401) return
+    login(`The token may still be valid (${error.message}). Revoke it with "serverv2 console --revoke-name NAME".`)
+  })
 }
 
 /** @param {string} [why] */

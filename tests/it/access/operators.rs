@@ -77,7 +77,7 @@ async fn operator_route_access_matches_the_docs() {
         fs::set_permissions(path, Permissions::from_mode(0o777)).expect("the test owns the path");
     }
     let mut found = routes();
-    found.sort_by_key(|(route, _)| route == "/v1/drain");
+    found.sort_by_key(|(route, _)| (route == "/v1/drain", route == "/v1/logout"));
 
     let names = callers.iter().map(|caller| caller.name);
     let mut table = AccessTable::new("Action", names.chain(["other user", "node's user"]));

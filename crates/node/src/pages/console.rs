@@ -12,17 +12,16 @@ use axum::http::StatusCode;
 use axum::http::header::AUTHORIZATION;
 use axum::middleware::{Next, from_fn, from_fn_with_state};
 use axum::response::{IntoResponse, Redirect, Response};
-use axum::routing::{any, get};
+use axum::routing::{any, get, post};
 use axum::{Extension, Json, Router};
 use serde::Serialize;
-use serverv2_base::system::random;
 use serverv2_base::text::time::iso_timestamp;
 use serverv2_gateway::net::LocalConnections;
 use serverv2_machine::WallTime;
-use serverv2_stores::credentials::Role;
+use serverv2_stores::credentials::{ConsoleToken, Role};
 
 use super::files;
-use crate::operator::{self, Operator, OperatorError, OperatorState};
+use crate::operator::{self, ActionResult, Operator, OperatorError, OperatorState, console_tokens};
 use crate::rest;
 
 /// Maximum number of concurrent connections when the console has its own port.
@@ -37,8 +36,8 @@ const STALL_TIMEOUT: Duration = Duration::from_secs(30);
 struct ConsoleUser {
     role: Role,
     name: Arc<str>,
-    /// Expiry of the console token, in seconds since the Unix epoch.
-    expires_at_s: Option<u64>,
+    /// `None` for an admin's access token.
+    token: Option<ConsoleToken>,
 }
 
 /// Returns the routes of the page and its API.
@@ -46,6 +45,7 @@ pub fn router(context: &OperatorState) -> Router {
     let api = operator::query_routes(context.clone())
         .merge(operator::action_routes(context.clone()).layer(from_fn(require_operator)))
         .route("/v1/me", get(me).with_state(context.clone()))
+        .route("/v1/logout", post(log_out).with_state(context.clone()))
         // A fallback would not work here: the route for the page's files would take precedence.
         .route(
             "/{*unknown}",
@@ -89,24 +89,19 @@ async fn authenticate(
             "a console token is required: run `serverv2 console` on a node's host to get one";
         return rejection(StatusCode::UNAUTHORIZED, "TOKEN_MISSING", text).into_response();
     };
-    let user = match context.app.tokens.console_token(text, random::wall_ms()) {
-        Ok(claims) => Some(ConsoleUser {
+    let user = match console_tokens::verify(&context.app, text) {
+        Some(claims) => Some(ConsoleUser {
             role: claims.role,
-            name: claims.name.into(),
-            expires_at_s: Some(claims.exp),
+            name: claims.name.as_str().into(),
+            token: Some(claims),
         }),
-        Err(_) => {
+        None => {
             let admin = rest::admin_label(&context.app, request.headers()).await;
-            admin.map(|name| ConsoleUser {
-                role: Role::Operator,
-                name: name.into(),
-                expires_at_s: None,
-            })
+            admin.map(|name| ConsoleUser { role: Role::Operator, name: name.into(), token: None })
         }
     };
     let Some(user) = user else {
-        let text =
-            "the console token is invalid or has expired: run `serverv2 console` to get a new one";
+        let text = "the console token is invalid or has expired, or was revoked: run `serverv2 console` to get a new one";
         return rejection(StatusCode::UNAUTHORIZED, "TOKEN_INVALID", text).into_response();
     };
     let extensions = request.extensions_mut();
@@ -125,6 +120,19 @@ async fn require_operator(
     }
     let text = "this console token is read-only: run `serverv2 console` to get an operator token";
     rejection(StatusCode::FORBIDDEN, "OPERATOR_REQUIRED", text).into_response()
+}
+
+/// Revokes the caller's console token. An admin's access token stays valid, because it is also their login to the game.
+async fn log_out(
+    State(context): State<OperatorState>,
+    Extension(user): Extension<ConsoleUser>,
+) -> Result<Json<ActionResult>, OperatorError> {
+    let message = "logged out of the console".to_owned();
+    if let Some(token) = &user.token {
+        console_tokens::revoke(&context.app, token).await?;
+        Operator(user.name).record(&context.app, &message);
+    }
+    Ok(Json(ActionResult { message }))
 }
 
 /// Response of `/v1/me`: the current user and the node that serves them.
@@ -146,7 +154,7 @@ async fn me(
     let me = Me {
         role: user.role,
         name: &user.name,
-        until: user.expires_at_s.map(|until| iso_timestamp(WallTime(until.saturating_mul(1_000)))),
+        until: user.token.map(|it| iso_timestamp(WallTime(it.exp.saturating_mul(1_000)))),
         node: settings.node_id,
         version: env!("CARGO_PKG_VERSION"),
         cluster: &settings.cluster_name,

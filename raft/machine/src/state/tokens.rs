@@ -92,6 +92,11 @@ impl Machine {
         self.revocation(records, token.family()).is_some()
     }
 
+    /// Returns the time at which a token's revocation is removed.
+    pub fn revoked_until(&self, records: &dyn Records, token: TokenId) -> Option<LogTime> {
+        self.revocation(records, token.family()).map(|it| it.end)
+    }
+
     /// Returns up to `limit` revocations, starting after this token's: for each revoked family, the token that was
     /// presented and the time at which its last token expires.
     pub fn revocations_after(

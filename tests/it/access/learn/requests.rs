@@ -99,7 +99,8 @@ pub(super) async fn change(scene: &Scene, findings: &mut Findings) {
     // Keep Ann's account for as long as possible: operators ban it, and some routes unbind or erase it.
     calls.sort_by_key(|(route, _, caller)| {
         let erases = route.ends_with("/data") || route.ends_with("/erase");
-        (erases, route.ends_with("/unbind"), OPERATORS.contains(&caller.name))
+        let revokes = route.ends_with("/v1/logout");
+        (revokes, erases, route.ends_with("/unbind"), OPERATORS.contains(&caller.name))
     });
     let ann = scene.battle.a.id.as_str();
     for (number, (route, method, caller)) in calls.into_iter().enumerate() {

@@ -2,6 +2,8 @@
 
 use jsonwebtoken::decode;
 use serde::{Deserialize, Serialize};
+use serverv2_base::system::random::nano_id;
+use serverv2_machine::LogTime;
 
 use super::{InvalidToken, TOKEN_LEN_MAX, TokenKeys};
 
@@ -29,12 +31,19 @@ pub struct ConsoleToken {
     pub name: String,
     /// Expiry time, in seconds since the Unix epoch.
     pub exp: u64,
+    /// Distinguishes tokens with otherwise equal claims. Empty in those of 0.5.0.
+    #[serde(default)]
+    pub jti: String,
+    /// Identifies the last revocations of all tokens and of this user's before this one was issued.
+    #[serde(default)]
+    pub after: [Option<LogTime>; 2],
 }
 
 impl ConsoleToken {
     /// Creates claims that expire at `until_s`, in seconds since the Unix epoch.
     pub fn new(role: Role, name: String, until_s: u64) -> Self {
-        Self { kind: CONSOLE.to_owned(), role, name, exp: until_s }
+        let jti = nano_id().to_string();
+        Self { kind: CONSOLE.to_owned(), role, name, exp: until_s, jti, after: [None; 2] }
     }
 }
 

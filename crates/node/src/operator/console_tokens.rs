@@ -1,0 +1,118 @@
+//! Issues, verifies and revokes console tokens.
+//!
+//! Tokens are not stored. Their revocations are in the same replicated table as those of players' tokens, under hashed
+//! ids. Two *groups* of each token have such an id too: all tokens, and those of its user. Revoking a group moves the end
+//! of its entry. A token carries the ends that its groups had when it was issued, and is revoked once one of them differs.
+
+use axum::extract::State;
+use axum::extract::rejection::JsonRejection;
+use axum::routing::post;
+use axum::{Extension, Json, Router};
+use serde::{Deserialize, Serialize};
+use serverv2_base::system::random::wall_ms;
+use serverv2_machine::{LogTime, NanoId, OWNER_LEVEL, RevokeToken, TokenId};
+use serverv2_stores::credentials::{ConsoleToken, Role};
+use sha2::{Digest as _, Sha256};
+
+use super::{ActionResult, JsonResult, Operator, OperatorError, OperatorState};
+use crate::rest::App;
+
+/// Maximum lifetime of a token, in hours. The revocation of a group is kept for as long.
+pub const HOURS_MAX: u64 = 8_760;
+
+/// The console tokens to revoke.
+#[derive(Clone, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub enum RevokedTokens {
+    /// One token, or the URL that contains it.
+    One(String),
+    /// All that have been issued to the user with this name.
+    OfUser(String),
+    /// All that have been issued.
+    All,
+}
+
+fn hashed_id(subject: &str) -> TokenId {
+    TokenId(NanoId::from_entropy(&Sha256::digest(format!("console {subject}")).into()))
+}
+
+fn token_id(ConsoleToken { jti, exp, name, .. }: &ConsoleToken) -> TokenId {
+    hashed_id(&format!("token {jti} {exp} {name}"))
+}
+
+fn group_id(user: Option<&str>) -> TokenId {
+    user.map_or_else(|| hashed_id("all"), |it| hashed_id(&format!("user {}", it.to_lowercase())))
+}
+
+fn revoked_until(app: &App, id: TokenId) -> Option<LogTime> {
+    app.cluster.read(|machine, records| machine.revoked_until(records, id)).value
+}
+
+fn group_ends(app: &App, user: &str) -> [Option<LogTime>; 2] {
+    [None, Some(user)].map(|group| revoked_until(app, group_id(group)))
+}
+
+/// Returns a new token, and its expiry in seconds since the Unix epoch.
+pub(crate) fn issue(app: &App, role: Role, name: String, hours: u64) -> (String, u64) {
+    let mut token = ConsoleToken::new(role, name, wall_ms() / 1_000 + hours.min(HOURS_MAX) * 3_600);
+    token.after = group_ends(app, &token.name);
+    (app.tokens.sign_console_token(&token), token.exp)
+}
+
+/// Returns the claims of a valid token. Reads only this node's state, so that the console works without a majority.
+pub(crate) fn verify(app: &App, text: &str) -> Option<ConsoleToken> {
+    let token = app.tokens.console_token(text, wall_ms()).ok()?;
+    let mut ends = group_ends(app, &token.name).into_iter().zip(token.after);
+    let is_revoked = ends.any(|(now, at_issue)| now.is_some() && now != at_issue)
+        || revoked_until(app, token_id(&token)).is_some();
+    (!is_revoked).then_some(token)
+}
+
+/// Revokes one token.
+pub(crate) async fn revoke(app: &App, token: &ConsoleToken) -> Result<(), OperatorError> {
+    propose(app, token_id(token), token.exp.saturating_mul(1_000).saturating_sub(wall_ms())).await
+}
+
+async fn propose(app: &App, token: TokenId, remaining_ms: u64) -> Result<(), OperatorError> {
+    let proposed = app.cluster.propose(RevokeToken { token, remaining_ms }, None).await;
+    proposed.map(drop).map_err(|error| OperatorError::proposal(&error))
+}
+
+/// Returns the route for the control socket.
+pub(crate) fn routes(state: OperatorState) -> Router {
+    Router::new().route("/v1/console/revoke", post(revoke_tokens)).with_state(state)
+}
+
+async fn revoke_tokens(
+    State(OperatorState { app }): State<OperatorState>,
+    Extension(by): Extension<Operator>,
+    request: Result<Json<RevokedTokens>, JsonRejection>,
+) -> JsonResult<ActionResult> {
+    let Json(request) =
+        request.map_err(|error| OperatorError::new("VALIDATION_ERROR", error.body_text()))?;
+    let revoke_group = |id| propose(&app, id, HOURS_MAX * 3_600_000);
+    let mut message = match request {
+        RevokedTokens::One(text) => {
+            let text = text.rsplit("token=").next().unwrap_or_default().trim();
+            let token = app.tokens.console_token(text, 0).map_err(|_| {
+                let text = "this is not a console token of this cluster: pass its whole URL, or use --revoke-name";
+                OperatorError::new("TOKEN_INVALID", text)
+            })?;
+            revoke(&app, &token).await?;
+            format!("revoked a console token of {:?}", token.name)
+        }
+        RevokedTokens::OfUser(name) => {
+            revoke_group(group_id(Some(&name))).await?;
+            format!("revoked any console tokens with the name {name:?}")
+        }
+        RevokedTokens::All => {
+            revoke_group(group_id(None)).await?;
+            "revoked all console tokens".to_owned()
+        }
+    };
+    by.record(&app, &message);
+    if app.cluster.levels().active < OWNER_LEVEL {
+        message += ". Nodes older than 0.6.0 ignore this until they are upgraded";
+    }
+    Ok(Json(ActionResult { message }))
+}
