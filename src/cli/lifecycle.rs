@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use clap::{Arg, ArgAction, ArgMatches, Command};
 use hyper::Method;
+use serverv2_base::system::output::print_error;
 use serverv2_node::control::client::ControlError;
 use serverv2_node::control::{ActivatePackRequest, ActivePack, LevelsState, UploadProgress};
 use serverv2_raft::DataDirStatus;
@@ -109,6 +110,9 @@ async fn activate_pack(target: &Target, flags: &ArgMatches) -> Result<(), Contro
         flags,
         &format!("new battles use {}; running battles keep their pack", active.pack),
     );
+    if let Some(warning) = active.warning {
+        print_error(&format!("warning: {warning}"));
+    }
     Ok(())
 }
 

@@ -128,7 +128,7 @@ async fn players_in_the_database_outlive_their_cluster() {
 
 #[tokio::test]
 async fn cluster_cannot_change_its_player_store() {
-    let (one, other) = (Database::fresh().await, Database::fresh().await);
+    let (one, other) = (Database::fresh().await, Database::empty().await);
     let mut server = one.configure(Options::default()).start().await;
     let id = guest(&server).await;
 

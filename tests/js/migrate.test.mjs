@@ -15,7 +15,7 @@ import { eventually } from './wait.mjs'
 const PAGE = 'migrate.md'
 
 test('the migration guide leads to a battle on three nodes behind HAProxy', async t => {
-  const [dir, [port, peerPort, agent], database, relay] = await Promise.all([temporary(), freePorts(3), startPostgres(), startRelay()])
+  const [dir, [port, peerPort, agent], database, relay] = await Promise.all([temporary(), freePorts(3), startPostgres({ isEmpty: true }), startRelay()])
   const programs = [database.server, relay.server]
   t.after(closeAll)
   t.after(() => Promise.all(programs.map(program => program.stop())))

@@ -1,11 +1,12 @@
 // Private instances of the services that a node can use. `env` has a node's settings for one.
 
 import { execFileSync } from 'node:child_process'
-import { chmod, chown, readdir, writeFile } from 'node:fs/promises'
+import { chmod, chown, readdir, readFile, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 
 import { freePorts, launch, onPath, run, temporary } from './programs.mjs'
+import { devNode } from './server.mjs'
 import { eventually } from './wait.mjs'
 
 /**
@@ -21,7 +22,11 @@ export async function startRedis(configuration = 'save ""', ...flags) {
   return { server, port, call, env: { REDIS_URL: `redis://127.0.0.1:${port}` } }
 }
 
-export async function startPostgres() {
+/**
+ * Starts a database that has had its first start. Nodes use the role of docs/database.md, and `sql` runs as the owner.
+ * @param {{ isEmpty?: boolean }} [options] An empty one has no tables, and nodes connect as its owner.
+ */
+export async function startPostgres({ isEmpty = false } = {}) {
   const [port, data] = [String((await freePorts(1))[0]), temporary()]
   const [version] = await readdir('/usr/lib/postgresql').catch(() => [])
   const program = name => (version && !onPath('initdb') ? `/usr/lib/postgresql/${version}/bin/${name}` : name)
@@ -34,7 +39,12 @@ export async function startPostgres() {
   const command = [program('postgres'), '-D', data, '-p', port, '-k', '', '-h', '127.0.0.1', '-F']
   const server = launch(command, { ...options, endSignal: 'SIGQUIT' })
   await eventually('PostgreSQL', () => run(program('pg_isready'), ['-h', '127.0.0.1', '-p', port]))
-  return { server, env: { DATABASE_URL: `postgres://owner@127.0.0.1:${port}/postgres` } }
+  const envOf = user => ({ DATABASE_URL: `postgres://${user}@127.0.0.1:${port}/postgres` })
+  const sql = async text => (await run(program('psql'), [envOf('owner').DATABASE_URL, '-XAtc', text])).stdout.trim()
+  if (isEmpty) return { server, sql, env: envOf('owner') }
+  await (await devNode(envOf('owner')).start()).kill()
+  await sql(/```sql\n(create role[^`]+)/.exec(await readFile(new URL('../../docs/database.md', import.meta.url), 'utf8'))[1])
+  return { server, sql, env: envOf('game') }
 }
 
 /** Starts the mail relay of `tests/py`. `mails` returns what it has received. */

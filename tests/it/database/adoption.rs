@@ -22,7 +22,7 @@ fn rows(database: &Database) -> String {
 
 #[tokio::test]
 async fn existing_schema_is_adopted_with_all_its_rows() {
-    let database = Database::fresh().await;
+    let database = Database::empty().await;
     database.sql(EXISTING);
     let before = rows(&database);
     assert!(before.contains(ANN) && before.contains("ann@game.example"), "{before}");
@@ -61,7 +61,7 @@ async fn existing_schema_is_adopted_with_all_its_rows() {
 
 #[tokio::test]
 async fn missing_columns_are_added() {
-    let database = Database::fresh().await;
+    let database = Database::empty().await;
     database.sql("create table players (id text primary key, name text not null)");
     database.sql(&format!("insert into players values ('{ANN}', 'Ann')"));
     let server = database.configure(Options::default()).start().await;
@@ -76,7 +76,7 @@ async fn missing_columns_are_added() {
 
 #[tokio::test]
 async fn duplicate_email_addresses_fail_startup_without_changes() {
-    let database = Database::fresh().await;
+    let database = Database::empty().await;
     database.sql("create table players (id text primary key, name text not null, email text)");
     database.sql("insert into players values ('a', 'Ann', 'x@x.co'), ('b', 'Bob', 'x@x.co')");
     let (code, text) = failed_start(database.configure(Options::default())).await;
@@ -88,7 +88,7 @@ async fn duplicate_email_addresses_fail_startup_without_changes() {
 
 #[tokio::test]
 async fn concurrent_migration_works_and_newer_schema_is_rejected() {
-    let database = Database::fresh().await;
+    let database = Database::empty().await;
     let mut cluster = TestCluster::start_with(|_, options| database.configure(options)).await;
     let steps = "select version, success from serverv2.migrations order by version";
     assert_eq!(database.sql(steps), "1|t\n2|t\n3|t");

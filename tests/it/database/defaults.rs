@@ -18,7 +18,7 @@ async fn conflicting_requests_succeed_under_any_default_isolation() {
     // The requests take turns, and all must finish within the timeout of a query.
     let _permit = cpu_permit().await;
     for isolation in ["repeatable read", "serializable"] {
-        let database = Database::fresh().await;
+        let database = Database::empty().await;
         let name = database.sql("select current_database()");
         database.sql(&format!(
             "alter database {name} set default_transaction_isolation = '{isolation}'"
@@ -47,7 +47,7 @@ async fn conflicting_requests_succeed_under_any_default_isolation() {
 
 #[tokio::test]
 async fn non_utf8_database_logs_advice() {
-    let database = Database::fresh().await;
+    let database = Database::empty().await;
     let name = database.sql("select current_database()");
     let latin = format!("{name}_latin");
     database.sql(&format!("create database {latin} encoding 'LATIN1' template template0"));

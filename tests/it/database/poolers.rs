@@ -2,7 +2,6 @@
 
 use hyper::StatusCode;
 
-use super::privileges::limited_user_url;
 use super::{BIND, check, code, post, with_code};
 use crate::harness::cluster::TestCluster;
 use crate::harness::fault_proxy::FaultProxy;
@@ -31,7 +30,7 @@ fn pooler_full_error() -> Vec<u8> {
 #[tokio::test]
 async fn cluster_works_through_pgbouncer_in_both_modes() {
     for settings in ["", "pool_mode = transaction\ndefault_pool_size = 3"] {
-        let database = Database::fresh().await;
+        let database = Database::empty().await;
         let pooler = PgBouncer::in_front_of(&database, settings).await;
         let pooled = pooler.database(&database);
         // Three nodes create the tables concurrently, and together have more connections than the pooler.
@@ -58,11 +57,9 @@ async fn cluster_works_through_pgbouncer_in_both_modes() {
 #[tokio::test]
 async fn node_works_under_a_low_connection_limit() {
     let database = Database::fresh().await;
-    drop(database.configure(Options::default()).start().await);
-    let url = limited_user_url(&database);
     let name = database.sql("select current_database()");
     database.sql(&format!("alter database {name} connection limit 2"));
-    let server = Server::with("DATABASE_URL", &url).start().await;
+    let server = database.configure(Options::default()).start().await;
     for response in create_concurrently(&server).await {
         assert_eq!(response.status, StatusCode::OK, "{response:?}");
     }

@@ -31,7 +31,7 @@ async fn wait_for_row(database: &Database, player: &str, expected: &str) {
 
 #[tokio::test]
 async fn existing_ratings_are_adopted_and_ranked_with_new_ones() {
-    let database = Database::fresh().await;
+    let database = Database::empty().await;
     database.sql(include_str!("existing.sql"));
     database.sql(TABLE);
     database.sql(&format!(

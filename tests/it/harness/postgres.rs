@@ -4,23 +4,37 @@
 //! (a small guard process waits for its pipe to close). The shared server runs for as long as the tests do, and gives
 //! each test its own database.
 //!
+//! Nodes connect as the role of `docs/database.md`, except in tests of the first start.
+//!
 //! PostgreSQL refuses to run as root. In that case it runs as the user `postgres`, which the package creates.
 
 use std::os::unix::fs::chown;
 use std::os::unix::process::CommandExt;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
-use std::sync::OnceLock;
 use std::sync::atomic::{AtomicUsize, Ordering};
+
+use tokio::sync::OnceCell;
 
 use super::ports::Port;
 use super::process::{Options, signal};
 use super::programs::program;
 use super::{DEADLINE, eventually};
 
-/// The database owner's password. Tests check that it does not appear in logs or responses.
+/// The password of both roles. Tests check that it does not appear in logs or responses.
 pub(crate) const PASSWORD: &str = "nobody-may-read-this";
 const OWNER: &str = "owner";
+/// The role that the documentation creates.
+const GAME: &str = "game";
+/// The template of the databases that have had their first start.
+const PREPARED: &str = "prepared";
+
+fn documented_role_sql() -> String {
+    let mut blocks = include_str!("../../../docs/database.md").split("```");
+    let sql =
+        blocks.find_map(|it| it.strip_prefix("sql\n").filter(|it| it.starts_with("create role")));
+    sql.expect("the page creates a role").replace('…', PASSWORD)
+}
 
 /// A PostgreSQL server.
 pub(crate) struct Postgres {
@@ -58,9 +72,9 @@ impl Postgres {
         Self { dir, port: Port::reserve(), server: None, guard, databases }
     }
 
-    /// Creates the data of an empty server, without starting it.
-    fn initialise() -> Self {
-        let this = Self::prepare();
+    /// Creates the data of a stopped server that has [`PREPARED`].
+    async fn initialise() -> Self {
+        let mut this = Self::prepare();
         let password = this.dir.join("password");
         std::fs::write(&password, PASSWORD).expect("write the password");
         chown_to_postgres(&password);
@@ -74,14 +88,19 @@ impl Postgres {
             .output()
             .expect("run initdb");
         assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
+        this.start_again().await;
+        let prepared = this.create(PREPARED.to_owned(), "template1", OWNER);
+        drop(prepared.configure(Options::default()).start().await);
+        prepared.sql(&documented_role_sql());
+        this.stop();
         this
     }
 
     /// Starts a dedicated server with these `postgresql.conf` settings.
     pub(crate) async fn start_with(settings: &[&str]) -> Self {
         // Copying a data directory is much cheaper than running `initdb`.
-        static TEMPLATE: OnceLock<Postgres> = OnceLock::new();
-        let mut this = TEMPLATE.get_or_init(Self::initialise).stopped_copy();
+        static TEMPLATE: OnceCell<Postgres> = OnceCell::const_new();
+        let mut this = TEMPLATE.get_or_init(|| Box::pin(Self::initialise())).await.stopped_copy();
         for setting in settings {
             let path = this.data().join("postgresql.conf");
             let text = std::fs::read_to_string(&path).expect("initdb created postgresql.conf");
@@ -169,12 +188,27 @@ impl Postgres {
         copy
     }
 
-    /// Creates a fresh database.
+    /// Creates a database with empty tables, for the documented role.
     pub(crate) fn database(&self) -> Database {
-        let number = self.databases.fetch_add(1, Ordering::Relaxed);
-        let name = format!("game{number}");
-        self.psql("postgres", &format!("create database {name}")).expect("create the database");
-        let url = format!("postgres://{OWNER}:{PASSWORD}@127.0.0.1:{}/{name}", self.port.number);
+        let database = self.create(self.next_name(), PREPARED, GAME);
+        database.sql("update serverv2.identity set id = default");
+        database
+    }
+
+    fn next_name(&self) -> String {
+        format!("game{}", self.databases.fetch_add(1, Ordering::Relaxed))
+    }
+
+    /// Returns the server that all tests share.
+    async fn shared() -> &'static Self {
+        static SHARED: OnceCell<Postgres> = OnceCell::const_new();
+        SHARED.get_or_init(Self::start).await
+    }
+
+    fn create(&self, name: String, template: &str, user: &str) -> Database {
+        let sql = format!("create database {name} template {template}");
+        self.psql("postgres", &sql).expect("create the database");
+        let url = format!("postgres://{user}:{PASSWORD}@127.0.0.1:{}/{name}", self.port.number);
         Database { url, name, port: self.port.number }
     }
 
@@ -213,14 +247,13 @@ pub(crate) struct Database {
 impl Database {
     /// Creates a database on the server that all tests share.
     pub(crate) async fn fresh() -> Self {
-        static SHARED: OnceLock<Postgres> = OnceLock::new();
-        static STARTING: tokio::sync::Mutex<()> = tokio::sync::Mutex::const_new(());
-        let _guard = STARTING.lock().await;
-        if SHARED.get().is_none() {
-            let started = Postgres::start().await;
-            assert!(SHARED.set(started).is_ok(), "the shared server is started only once");
-        }
-        SHARED.get().expect("the shared server was started").database()
+        Postgres::shared().await.database()
+    }
+
+    /// Like [`Self::fresh`], for a first start: it has no tables, and nodes connect as its owner.
+    pub(crate) async fn empty() -> Self {
+        let server = Postgres::shared().await;
+        server.create(server.next_name(), "template1", OWNER)
     }
 
     /// Configures a server to store its accounts in this database.

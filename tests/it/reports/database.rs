@@ -190,7 +190,7 @@ async fn rejected_report_blocks_no_others_and_is_retried() {
 
 #[tokio::test]
 async fn rows_of_an_adopted_database_are_served_unchanged() {
-    let database = Database::fresh().await;
+    let database = Database::empty().await;
     database.sql(include_str!("../database/existing.sql"));
     database.sql(&format!(
         "insert into battle_records (id, player_a_id, player_a_name, player_b_id, player_b_name, started_at, \
@@ -237,7 +237,7 @@ async fn rows_of_an_adopted_database_are_served_unchanged() {
 
 #[tokio::test]
 async fn stale_open_rows_are_abandoned_but_running_battles_are_not() {
-    let database = Database::fresh().await;
+    let database = Database::empty().await;
     database.sql(include_str!("../database/existing.sql"));
     database.sql("update battle_records set started_at = now() - interval '1 hour'");
     let options = Server::with("BATTLE_ABANDONED_AFTER", "2s");

@@ -7,7 +7,6 @@ import { ruleSet } from '../../../web/client/rest.js'
 import { backend, battle, start, startReceiver } from '../backend.mjs'
 import { Client, closeClients } from '../npm-client.mjs'
 import { closeAll, Guest } from '../player.mjs'
-import { run } from '../programs.mjs'
 import { serverv2, startCluster, startServer, UNLIMITED, writeFiles } from '../server.mjs'
 import { startPostgres, startRedis } from '../services.mjs'
 import { until } from '../wait.mjs'
@@ -307,6 +306,25 @@ test('bots fill a queue up to its smallest battle', async t => {
   await sees(ann, it => it.players.length === 3 && it.view)
 })
 
+test('without the table of seats, two can play, and the printed SQL lets the other reports be stored', async t => {
+  const database = await startPostgres()
+  await database.sql('drop table serverv2.battle_seats')
+  const { node, stop } = await startServer({ ...hooks.env, ...database.env, PACKS_DIR: pack() })
+  t.after(() => stop().then(() => database.server.stop()))
+  await node.logged(/lacks tables or privileges.*create table/)
+  const stored = count => until('the report', async () => (await database.sql('select count(ended_at) from battle_records')) === count)
+  for (const [count, id] of [[4, 'four'], [2, 'two']]) {
+    const players = await connect(count, [node])
+    await seat(players, id, node)
+    await move(players[0], 'end')
+  }
+  await stored('1')
+  const activate = async () => (await serverv2('cluster', 'activate-pack', 'circle', '--data-dir', node.dir)).stderr
+  await database.sql((await activate()).split('owner of its tables:')[1])
+  assert.doesNotMatch(await activate(), /warning/)
+  await stored('2')
+})
+
 test('PostgreSQL and Redis have every seat, until its player is erased', async t => {
   const [database, redis] = [await startPostgres(), await startRedis()]
   const { node, stop } = await startServer({ ...hooks.env, ...database.env, ...redis.env, PACKS_DIR: pack() })
@@ -316,7 +334,7 @@ test('PostgreSQL and Redis have every seat, until its player is erased', async t
   const roomId = await seat(players, 'four', node)
   await move(players[0], 'end')
   const expected = '1 won, 2 lost, 3 lost, 4 lost'
-  const query = async sql => (await run('psql', [database.env.DATABASE_URL, '-Atc', sql]).catch(() => ({ stdout: '' }))).stdout.trim()
+  const query = database.sql
   await until('the places', async () => (await query(`select string_agg(place || ' ' || result, ', ' order by seat) from serverv2.battle_seats`)) === expected)
   const [listed] = (await rest(node, `/players/${last}/battles`)).data
   assert.deepEqual([standings(listed.players), listed.is_winner, listed.opponent_id], [expected, false, players[0].playerId])

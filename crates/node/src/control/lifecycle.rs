@@ -1,6 +1,7 @@
 //! Control socket routes for backups, upgrades and pack activation.
 
 use std::sync::{Arc, Weak};
+use std::time::Duration;
 
 use axum::body::Body;
 use axum::extract::State;
@@ -19,6 +20,9 @@ use super::space;
 use crate::operator::{Operator, OperatorError};
 use crate::packs::{self, UploadProgress};
 use crate::rest::App;
+
+/// Time for which an activation waits for the database.
+const DATABASE_CHECK_TIMEOUT: Duration = Duration::from_secs(4);
 
 /// Streams a backup file. The client detects a truncated body when it verifies the file.
 pub(super) async fn backup(
@@ -102,6 +106,9 @@ pub struct ActivatePackRequest {
 pub struct ActivePack {
     /// The pack's reference, formatted for display.
     pub pack: String,
+    /// What the operator has to do about the database.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub warning: Option<String>,
 }
 
 /// The progress of the upload that a running activation on this node has advanced last.
@@ -137,9 +144,21 @@ pub(super) async fn activate(
             found.map_err(|text| OperatorError::new("PACK_UNKNOWN", text))?.clone()
         }
     };
+    let warning = database_warning(&app).await;
     app.cluster.activate_pack(pack.clone()).await.map_err(|error| upgrade_rejection(&error))?;
     by.record(&app, &format!("{pack} was activated"));
-    Ok(Json(ActivePack { pack: pack.to_string() }))
+    Ok(Json(ActivePack { pack: pack.to_string(), warning }))
+}
+
+/// Checks the database. What it lacks does not prevent an activation, because reports wait in the cluster.
+async fn database_warning(app: &App) -> Option<String> {
+    let check = app.reports.database.as_ref()?.check_tables();
+    let Ok(Some(missing)) = tokio::time::timeout(DATABASE_CHECK_TIMEOUT, check).await else {
+        return Some("the database is not responding, so its tables were not checked".to_owned());
+    };
+    let advice = "the database lacks tables or privileges, so some reports or accounts cannot be stored. Run this as \
+                  the owner of its tables:";
+    (!missing.is_empty()).then(|| format!("{advice}\n{}", missing.join("\n")))
 }
 
 /// Rejects rules with forms, seats, options or another engine while the cluster may contain nodes that would play them differently.

@@ -44,6 +44,7 @@ pub(crate) mod links;
 mod migrations;
 mod players;
 pub(crate) mod pool;
+pub(crate) mod requirements;
 mod tls;
 pub mod value;
 
@@ -170,10 +171,16 @@ impl PostgresAccounts {
         loop {
             match prepare(database.pool.connector(), expected).await {
                 Ok(id) => {
+                    requirements::complete(&database.pool).await;
                     let _ = database.id.set(id);
                     break;
                 }
-                Err(error) if !error.is_transient() => return Err(error),
+                Err(error) if !error.is_transient() => {
+                    if matches!(error, DatabaseError::Tables { .. }) {
+                        requirements::check(&database.pool).await;
+                    }
+                    return Err(error);
+                }
                 Err(error) => {
                     if let Some(expected) = expected {
                         warn!(%error, "the database is unreachable; starting without it");
@@ -235,6 +242,7 @@ async fn wait_for_database(database: Weak<Database>, expected: [u8; 16]) {
         let Some(database) = database.upgrade() else { return };
         match prepare(database.pool.connector(), Some(expected)).await {
             Ok(id) => {
+                requirements::complete(&database.pool).await;
                 let _ = database.id.set(id);
                 info!("the database is reachable");
                 return;

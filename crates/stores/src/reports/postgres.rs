@@ -27,9 +27,9 @@ use tokio::time::{Instant, sleep, timeout};
 use super::{
     FoundPlayer, Page, PlayerReport, RENDER_POLL, RENDER_TIMEOUT, Report, ReportBody, Reports,
 };
-use crate::accounts::postgres::erase;
 use crate::accounts::postgres::error::QueryError;
 use crate::accounts::postgres::pool::CONNECTION_TIMEOUT;
+use crate::accounts::postgres::{erase, requirements};
 use crate::accounts::{Database, StoreError, StoreFuture};
 
 mod ratings;
@@ -59,6 +59,15 @@ impl PostgresReports {
     /// Returns whether the last query got no response.
     pub fn is_unreachable(&self) -> bool {
         self.database.is_unreachable()
+    }
+
+    /// Creates what this user may, and returns the SQL for the tables and privileges that are still missing, or `None` if
+    /// the database is unreachable.
+    pub async fn check_tables(&self) -> Option<Vec<String>> {
+        if self.is_unreachable() {
+            return None;
+        }
+        Box::pin(requirements::complete(&self.database.pool)).await
     }
 
     /// Returns a page of the hashes of the players who were erased from this database. Start after the empty string.
@@ -91,7 +100,11 @@ impl PostgresReports {
     ) -> Result<ReportWrite, StoreError> {
         // This timeout is longer than a request's, because no client is waiting.
         let close = |_| Box::pin(write::close(&self.database.pool, row, body, error));
-        self.database.query_with_timeout(CLOSE_TIMEOUT, close).await
+        let written = self.database.query_with_timeout(CLOSE_TIMEOUT, close).await;
+        if matches!(written, Err(StoreError::Failed)) {
+            self.check_tables().await;
+        }
+        written
     }
 
     /// Closes rows that have been open for too long and deletes old ones, and returns both counts. Skips reports that

@@ -24,7 +24,7 @@ const WITHOUT_TEXTS: &str = "battle_messages = '[]', final_state = '{}', \
     || case when metadata->>'endReason' not in ('total_time_timeout', 'rules_failed', 'aborted', 'expired') \
     then '{\"endReason\": \"finished\"}'::jsonb else '{}'::jsonb end";
 
-/// Returns whether a battle has created `serverv2.battle_seats` (`reports/postgres/seats.rs`).
+/// Returns whether `serverv2.battle_seats` exists (`requirements.rs`).
 pub(crate) async fn has_battle_seats(tx: &mut PgTransaction) -> Result<bool, QueryError> {
     let sql = "select from pg_class c join pg_namespace n on n.oid = c.relnamespace \
         where n.nspname = 'serverv2' and c.relname = 'battle_seats'";

@@ -1,8 +1,7 @@
 //! `serverv2.battle_seats`: all seats of the battles that `battle_records` cannot describe. That table may belong to the
 //! studio, and stays as it is.
 //!
-//! The first such battle creates the table. It is no migration, because released nodes refuse a database with a newer
-//! one, and a game of two players needs neither the table nor the privilege to create it.
+//! The table may be missing (`accounts/postgres/requirements.rs`). Reports that need it then wait in the cluster.
 
 use serverv2_machine::{Score, Standing};
 
@@ -11,24 +10,10 @@ use crate::accounts::postgres::error::QueryError;
 use crate::accounts::postgres::pool::PgTransaction;
 use crate::reports::{Report, ReportSeat, ReportSide};
 
-const CREATE: [&str; 3] = [
-    "select pg_advisory_xact_lock(hashtext('serverv2.battle_seats')) is null",
-    "create table if not exists serverv2.battle_seats ( \
-         battle_id text not null references battle_records (id) on delete cascade, \
-         seat integer not null, player_id text not null, player_name text not null, \
-         place integer, result text, primary key (battle_id, seat))",
-    "create index if not exists battle_seats_by_player on serverv2.battle_seats (player_id)",
-];
-
 /// Writes the seats of a report whose row exists, if it has any. Those that have a result stay as they are.
 pub(super) async fn write(tx: &mut PgTransaction, report: &Report) -> Result<(), QueryError> {
     if report.seats.is_empty() {
         return Ok(());
-    }
-    if !has_battle_seats(tx).await? {
-        for sql in CREATE {
-            tx.run(sql, &[]).await?;
-        }
     }
     let sql = "insert into serverv2.battle_seats as s (battle_id, seat, player_id, player_name, place, result) \
         select $1, at - 1, id, name, nullif(place, 0), nullif(result, '') \
