@@ -18,6 +18,7 @@ use tokio::time::Instant;
 use crate::backup::{Backup, BackupError};
 use crate::consensus::reads::wait_until_applied;
 use crate::consensus::{failover, status};
+use crate::disk::space::DiskSpace;
 use crate::environment;
 use crate::node::upgrade::{FeatureLevels, UpgradeError};
 use crate::node::{NodeConfig, RaftNode};
@@ -344,6 +345,27 @@ impl Cluster {
     /// Makes this the pack for new battles.
     pub fn activate_pack(&self, pack: PackRef) -> BoxFuture<'_, Result<(), UpgradeError>> {
         Box::pin(self.0.activate_pack(pack))
+    }
+
+    /// Returns the space on this node's disk, if its file system reports it.
+    pub fn disk_space(&self) -> Option<DiskSpace> {
+        *self.0.space.own.lock()
+    }
+
+    /// Sets the space that the other live nodes have reported.
+    pub fn set_peer_disks(&self, disks: Vec<DiskSpace>) {
+        *self.0.space.peers.lock() = disks;
+    }
+
+    /// Returns whether any live node has raised the space alarm. New battles, accounts and uploads must then be refused.
+    /// Does no I/O, and does not read the state.
+    pub fn is_space_low(&self) -> bool {
+        !self.has_space_for(0)
+    }
+
+    /// Returns whether every live node can store this many more bytes without raising the space alarm.
+    pub fn has_space_for(&self, bytes: u64) -> bool {
+        self.0.space.spare_bytes() >= Some(bytes)
     }
 
     /// Starts a backup of everything that this node has applied.

@@ -9,6 +9,7 @@ pub(crate) mod batcher;
 pub(crate) mod failover;
 pub(crate) mod forward;
 pub(crate) mod network;
+mod purges;
 pub(crate) mod reads;
 pub(crate) mod repair;
 pub(crate) mod sequencer;

@@ -7,6 +7,7 @@ pub(crate) mod log;
 #[cfg(feature = "simulation")]
 pub(crate) mod simulated;
 pub(crate) mod snapshot_format;
+pub(crate) mod space;
 pub(crate) mod state_machine;
 pub(crate) mod stores;
 pub(crate) mod transfer;

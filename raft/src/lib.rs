@@ -71,6 +71,7 @@ mod types;
 pub use backup::{Backup, BackupError, BackupMetadata};
 pub use cluster::Cluster;
 pub use consensus::reads::{QUORUM_SILENCE_MAX, STALENESS_MAX};
+pub use disk::space::{DiskSpace, SpaceConfig};
 pub use environment::{Duplex, Stream};
 pub use log_limit::OngoingCondition;
 pub use node::upgrade::{FeatureLevels, UpgradeError};

@@ -57,6 +57,7 @@ use crate::consensus::status::Leadership;
 use crate::consensus::timers::{ConsensusTimer, LeaderContacts};
 use crate::consensus::{self, Raft};
 use crate::disk::Disk;
+use crate::disk::space::SpaceMonitor;
 use crate::disk::stores::Stores;
 use crate::environment::{Listener, Net, Tcp};
 use crate::membership::{self, MembershipChanger};
@@ -103,6 +104,7 @@ pub(crate) struct RaftNode {
     pub(crate) freshness: Arc<ReadFreshness>,
     /// The data directory's stores. The reference is weak, so that holders of this node do not delay its shutdown.
     pub(crate) stores: Weak<Stores>,
+    pub(crate) space: Arc<SpaceMonitor>,
     pub(crate) cluster_name: String,
     /// Whether this process activated the cluster's first pack.
     is_founder: AtomicBool,
@@ -241,6 +243,7 @@ async fn build(
     mut runtime: BackgroundRuntime,
 ) -> Result<(RaftNode, FeedGate), StartError> {
     let NodeEnvironment { disk, closed, net, listener, listen_error } = environment;
+    let space = SpaceMonitor::start(disk.stores(), config.space).await;
     let id = config.node.0;
     // Each boot reserves a range of incarnations, for when the running process is marked dead and rejoins.
     let incarnation = Incarnation(disk.boots() << INCARNATION_BITS);
@@ -317,6 +320,7 @@ async fn build(
         entries: config.snapshot_entries,
         keep: config.keep_entries,
         receivers: Arc::clone(&receivers),
+        space: Arc::clone(&space),
         requested: snapshot_wanted,
     };
     tokio::spawn(schedule.run(stop.clone()));
@@ -407,6 +411,7 @@ async fn build(
         counters,
         freshness,
         stores,
+        space,
         cluster_name: config.cluster_name,
         is_founder: AtomicBool::new(false),
         notices,

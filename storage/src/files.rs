@@ -6,6 +6,12 @@ use std::path::Path;
 
 use crate::error::StorageError;
 
+/// Returns the free and the total bytes of the disk that holds a path. Some file systems do not report them.
+pub fn free_and_total_bytes(path: &Path) -> Option<(u64, u64)> {
+    let disk = rustix::fs::statvfs(path).ok().filter(|disk| disk.f_blocks > 0)?;
+    Some((disk.f_bavail.saturating_mul(disk.f_frsize), disk.f_blocks.saturating_mul(disk.f_frsize)))
+}
+
 /// Replaces a small file atomically: writes and syncs a temporary file, renames it, and syncs the directory.
 pub(crate) fn replace(path: &Path, bytes: &[u8]) -> Result<(), StorageError> {
     replace_via(&path.with_extension("tmp"), path, bytes)

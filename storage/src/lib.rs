@@ -59,6 +59,7 @@ mod wal;
 
 pub use durable::WriteCallback;
 pub use error::StorageError;
+pub use files::free_and_total_bytes;
 pub use header::FORMAT as DATA_DIR_FORMAT;
 pub use header::{DataDir, DataDirId};
 pub use histogram::{DurationHistogram, HistogramCounts, SizeHistogram};

@@ -183,6 +183,11 @@ impl<R: Record> LogStore<R> {
         self.state.lock().range.clone()
     }
 
+    /// Returns the last entry to purge so that the log's full files take about `bytes`, or `None` if they take no more.
+    pub fn last_beyond(&self, bytes: u64) -> Option<u64> {
+        self.reader.last_beyond(bytes)
+    }
+
     /// Appends consecutive entries. They are readable when this returns, and `done` is called once they are durable.
     pub fn append(&self, records: Vec<R>, done: WriteCallback) -> Result<(), StorageError> {
         let _order = self.write_order.lock();

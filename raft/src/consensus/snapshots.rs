@@ -1,4 +1,5 @@
-//! Schedules snapshots: after a number of entries, when enough records have changed, and before a shutdown.
+//! Schedules snapshots: after a number of entries, when enough records have changed, when the Raft log exceeds its size
+//! limit, and before a shutdown.
 //!
 //! Building a snapshot purges the Raft log before it. A leader therefore postpones it while another node receives a
 //! snapshot and the entries after it. If those entries were purged, that node would need another snapshot, and a node
@@ -18,6 +19,8 @@ use tokio::sync::{Notify, watch};
 use tokio::time::{sleep, timeout};
 
 use super::Raft;
+use super::purges::PurgeDelay;
+use crate::disk::space::{LogExcess, SpaceMonitor};
 use crate::environment;
 use crate::state::SharedState;
 use crate::state::log_clock::LogClock;
@@ -34,6 +37,9 @@ const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(2);
 const SENDING_MAX: Duration = Duration::from_secs(600);
 /// Maximum additional time for that node to catch up with the Raft log.
 const CATCHING_UP_MAX: Duration = Duration::from_secs(60);
+/// Time for which entries beyond the size limit are kept for a follower: normally, and while the disk is filling up.
+const FOLLOWER_WAIT: Duration = Duration::from_secs(60);
+const URGENT_FOLLOWER_WAIT: Duration = Duration::from_secs(5);
 /// Once the Raft log has grown by this multiple of the snapshot interval, memory is at risk and snapshots are no longer
 /// postponed.
 const POSTPONE_FACTOR_MAX: u64 = 100;
@@ -55,6 +61,8 @@ fn has_turn(voters: &[u64], own: u64, now: LogTime) -> bool {
 #[derive(Default)]
 pub(crate) struct SnapshotReceivers {
     until: Mutex<BTreeMap<u64, Instant>>,
+    /// Like `until`, but a node stays in it when it lacks only a few entries, which may be large.
+    recent: Mutex<BTreeMap<u64, Instant>>,
     /// Why the last transfer to a node failed, until one succeeds.
     failures: Mutex<BTreeMap<u64, String>>,
 }
@@ -62,12 +70,18 @@ pub(crate) struct SnapshotReceivers {
 impl SnapshotReceivers {
     /// Records that a transfer to this node has started.
     pub(crate) fn on_started(&self, node: u64) {
-        self.until.lock().insert(node, environment::now() + SENDING_MAX);
+        self.wait_for(node, SENDING_MAX);
+    }
+
+    fn wait_for(&self, node: u64, time: Duration) {
+        for receivers in [&self.until, &self.recent] {
+            receivers.lock().insert(node, environment::now() + time);
+        }
     }
 
     /// Records that the node has received the snapshot.
     pub(crate) fn on_received(&self, node: u64) {
-        self.until.lock().insert(node, environment::now() + CATCHING_UP_MAX);
+        self.wait_for(node, CATCHING_UP_MAX);
         self.failures.lock().remove(&node);
     }
 
@@ -84,6 +98,7 @@ impl SnapshotReceivers {
     /// Records that the transfer failed.
     pub(crate) fn on_failed(&self, node: u64) {
         self.until.lock().remove(&node);
+        self.recent.lock().remove(&node);
     }
 
     /// Returns whether any receiver still needs entries that a purge would remove. `progress` is each node's
@@ -135,6 +150,7 @@ pub(crate) struct SnapshotScheduler {
     /// Number of entries kept behind a snapshot.
     pub(crate) keep: u64,
     pub(crate) receivers: Arc<SnapshotReceivers>,
+    pub(crate) space: Arc<SpaceMonitor>,
     /// Notified when the records use too much memory.
     pub(crate) requested: Arc<Notify>,
 }
@@ -147,7 +163,14 @@ impl SnapshotScheduler {
         let mut requested_at = None;
         let mut triggered_at = environment::now();
         let mut is_worthwhile = false;
+        let mut delay = PurgeDelay::default();
         loop {
+            let excess = *self.space.excess.lock();
+            if let Some(index) = excess.and_then(|excess| self.purge_due(excess, &mut delay))
+                && self.raft.trigger().purge_log(index).await.is_err()
+            {
+                return;
+            }
             let since_last = environment::now().saturating_duration_since(triggered_at);
             if let Some(state) = self.shared_state.try_read() {
                 is_worthwhile = state.records.is_snapshot_worthwhile(since_last);
@@ -164,7 +187,10 @@ impl SnapshotScheduler {
                     grown < self.entries.saturating_mul(POSTPONE_FACTOR_MAX)
                         && self.receivers.need_log(progress, last, max_lag, environment::now())
                 };
-                let is_due = grown >= self.entries || (is_worthwhile && grown > 0);
+                let frees_log = excess.is_some_and(|it| {
+                    it.may_snapshot && newest < Some(it.last) && it.last <= applied
+                });
+                let is_due = grown >= self.entries || ((is_worthwhile || frees_log) && grown > 0);
                 let voters: Vec<u64> = metrics.membership_config.voter_ids().collect();
                 let may_start = grown >= self.entries.saturating_mul(2)
                     || has_turn(&voters, metrics.id, self.clock.read(environment::now()));
@@ -197,6 +223,24 @@ impl SnapshotScheduler {
                 return;
             }
         }
+    }
+
+    /// Returns the last of the excess entries that can be purged now.
+    fn purge_due(&self, excess: LogExcess, delay: &mut PurgeDelay) -> Option<u64> {
+        let now = environment::now();
+        let wait = if excess.is_urgent {
+            URGENT_FOLLOWER_WAIT
+        } else if self.receivers.recent.lock().values().any(|until| now < *until) {
+            SENDING_MAX + CATCHING_UP_MAX
+        } else {
+            FOLLOWER_WAIT
+        };
+        let receiver = self.raft.metrics();
+        let metrics = receiver.borrow_watched();
+        let matched = metrics.replication.iter().flat_map(BTreeMap::values);
+        let replicated = matched.map(|at| at.map_or(0, |at| at.index)).min().unwrap_or(u64::MAX);
+        let due = delay.due(excess.last.min(metrics.snapshot?.index), replicated, wait, now);
+        (due > metrics.purged.map_or(0, |at| at.index)).then_some(due)
     }
 }
 

@@ -12,6 +12,7 @@ use serverv2_machine::limits::PACKS_PER_NODE_MAX;
 use serverv2_machine::{NodeId, NodeUp, PackRef};
 
 use super::waiting::WaitStatus;
+use crate::disk::space::SpaceConfig;
 use crate::transport::tls::PeerEncryption;
 use crate::types::error::StartError;
 use crate::types::versions::max_supported_level;
@@ -44,6 +45,8 @@ pub struct NodeConfig {
     pub snapshot_entries: u64,
     /// Number of entries kept in the Raft log after a snapshot covers them, for lagging followers.
     pub keep_entries: u64,
+    /// Limits on the use of the disk.
+    pub space: SpaceConfig,
     /// Packs that this node has loaded. The first is activated in a cluster that has none.
     pub packs: Vec<PackRef>,
     /// This node's engines in Node.js, from [`PackRef::for_nodejs`].
@@ -106,6 +109,7 @@ impl NodeConfig {
             election_max_ms: 400,
             snapshot_entries: 50_000,
             keep_entries: 100_000,
+            space: SpaceConfig::default(),
             packs: Vec::new(),
             engines: Vec::new(),
             grace_ms: 60_000,

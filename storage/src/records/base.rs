@@ -94,6 +94,11 @@ impl RecordBase {
         self.view().position
     }
 
+    /// Returns the size of the records, without removed keys and replaced values.
+    pub fn live_bytes(&self) -> u64 {
+        self.view().version.live_bytes
+    }
+
     /// Returns a record's value.
     pub fn get(&self, key: &[u8]) -> Result<Option<Vec<u8>>, StorageError> {
         let found = self.read(|| self.view().get(&keys::record_prefix(key)))?;
@@ -139,8 +144,7 @@ impl RecordBase {
 
     fn is_crowded(&self) -> bool {
         merge::is_crowded(&self.view().version, || {
-            let disk = rustix::fs::statvfs(&self.0.tree.path);
-            disk.map_or(u64::MAX, |disk| disk.f_bavail.saturating_mul(disk.f_frsize))
+            crate::files::free_and_total_bytes(&self.0.tree.path).map_or(u64::MAX, |(free, _)| free)
         })
     }
 

@@ -58,6 +58,14 @@ impl WalReader {
         self.locations.lock().range()
     }
 
+    /// Returns the last entry before the current segment and as many full ones as fit in `bytes`.
+    pub(crate) fn last_beyond(&self, bytes: u64) -> Option<u64> {
+        let kept = u32::try_from(bytes / super::SEGMENT_BYTES + 1).ok()?;
+        let segment = self.synced.lock().0.checked_sub(kept)?;
+        let locations = self.locations.lock();
+        (locations.range().start..locations.end_of(segment)).next_back()
+    }
+
     /// Returns an entry's bytes. This may fail for an entry that is being replaced or purged, so the caller must check
     /// whether it still exists.
     pub(crate) fn entry(&self, index: u64) -> Result<Vec<u8>, StorageError> {
