@@ -287,6 +287,38 @@ tests:
         eval_time: 45m
         exp_samples: [{ labels: "{}", value: 1 }]
 
+  - name: a small and a large disk fill up
+    interval: 1m
+    input_series:
+      - { series: 'serverv2_disk_free_bytes{job="serverv2", instance_id="game1"}', values: "100x10 30x10" }
+      - { series: 'serverv2_disk_size_bytes{job="serverv2", instance_id="game1"}', values: "400x21" }
+      - { series: 'serverv2_disk_reserve_bytes{job="serverv2", instance_id="game1"}', values: "64x21" }
+      - { series: 'serverv2_disk_low{job="serverv2", instance_id="game1"}', values: "0x10 1x10" }
+      - { series: 'serverv2_disk_free_bytes{job="serverv2", instance_id="game2"}', values: "6000x10 4000x10" }
+      - { series: 'serverv2_disk_size_bytes{job="serverv2", instance_id="game2"}', values: "100000x21" }
+      - { series: 'serverv2_disk_reserve_bytes{job="serverv2", instance_id="game2"}', values: "512x21" }
+      - { series: 'serverv2_disk_low{job="serverv2", instance_id="game2"}', values: "0x21" }
+    promql_expr_test:
+      - expr: sum by (instance_id) (ALERTS{alertname="DiskIsFillingUp", alertstate="firing"})
+        eval_time: 9m
+        exp_samples: [{ labels: '{instance_id="game1"}', value: 1 }]
+      - expr: sum by (instance_id) (ALERTS{alertname="DiskIsFillingUp", alertstate="firing"})
+        eval_time: 20m
+        exp_samples: [{ labels: '{instance_id="game1"}', value: 1 }, { labels: '{instance_id="game2"}', value: 1 }]
+      - expr: sum by (instance_id) (ALERTS{alertname="DiskIsAlmostFull", alertstate="firing"})
+        eval_time: 20m
+        exp_samples: [{ labels: '{instance_id="game1"}', value: 1 }]
+
+  - name: one node differs during a rolling restart, and one for good
+    interval: 1m
+    input_series:
+      - { series: 'serverv2_settings_differing{job="serverv2", instance_id="game1"}', values: "0x10 1x10" }
+      - { series: 'serverv2_settings_differing{job="serverv2", instance_id="game2"}', values: "2x21" }
+    promql_expr_test:
+      - expr: sum by (instance_id) (ALERTS{alertname="SettingsDiffer", alertstate="firing"})
+        eval_time: 20m
+        exp_samples: [{ labels: '{instance_id="game2"}', value: 1 }]
+
   - name: the cluster runs out of players
     interval: 1m
     input_series:

@@ -99,6 +99,16 @@ groups:
           description: "Its players see stale state, and it cannot replace a failed node. Check its disk, CPU and network."
           look: docs/troubleshooting.md#nodeisbehind
 
+      - alert: SettingsDiffer
+        # The delay leaves time for a rolling restart that changes a setting.
+        expr: serverv2_settings_differing{job="serverv2"} > 0
+        for: 15m
+        labels: { severity: ticket, job: serverv2 }
+        annotations:
+          summary: "{{ $labels.instance_id }} is set up differently from the other nodes"
+          description: "The result of a request can depend on the node. The console and serverv2 cluster status name the settings. Correct them, and restart the node."
+          look: docs/troubleshooting.md#settingsdiffer
+
   - name: log
     rules:
       # The windows of this alert and the next are shorter than `for`, so that one failover cannot fire them.
@@ -137,6 +147,26 @@ groups:
           summary: "Disk syncs on {{ $labels.instance_id }} {{ if eq $value 0.0 }}do not return{{ else }}take {{ $value | humanizeDuration }} (p99){{ end }}"
           description: "If a majority of the voters have slow disks, every turn is delayed. Check what else is using the disk, or move the data directory to a faster one."
           look: docs/troubleshooting.md#diskisslow
+
+      - alert: DiskIsFillingUp
+        expr: |
+          serverv2_disk_free_bytes{job="serverv2"} < 2 * serverv2_disk_reserve_bytes{job="serverv2"}
+            or serverv2_disk_free_bytes{job="serverv2"} < 0.05 * serverv2_disk_size_bytes{job="serverv2"}
+        for: 5m
+        labels: { severity: ticket, job: serverv2 }
+        annotations:
+          summary: "{{ $labels.instance_id }} has {{ $value | humanize1024 }}B of disk space left"
+          description: "Once only the reserve is left, the cluster refuses new battles. Enlarge the disk, or remove other files from it."
+          look: docs/troubleshooting.md#diskisfillingup
+
+      - alert: DiskIsAlmostFull
+        expr: serverv2_disk_low{job="serverv2"} == 1
+        for: 30s
+        labels: { severity: page, job: serverv2 }
+        annotations:
+          summary: "{{ $labels.instance_id }} is short of disk space"
+          description: "The cluster refuses new battles, accounts and uploads, and the node exits if its disk fills up. Enlarge the disk, or remove other files from it. No restart is needed."
+          look: docs/troubleshooting.md#diskisalmostfull
 
   - name: players
     rules:

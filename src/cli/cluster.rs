@@ -205,7 +205,7 @@ async fn status(target: &Target, flags: &ArgMatches) -> Result<(), ControlError>
 }
 
 /// Formats the cluster state for display.
-fn describe(ClusterState { view, waits_for }: &ClusterState) -> String {
+fn describe(ClusterState { view, waits_for, warnings }: &ClusterState) -> String {
     // List problems first.
     let mut text = String::new();
     for reason in waits_for {
@@ -216,6 +216,10 @@ fn describe(ClusterState { view, waits_for }: &ClusterState) -> String {
     } else {
         table(view)
     };
+    for it in warnings {
+        text += &format!("\n\nNode {} is {}. {}", it.node, it.state, it.details);
+        text.extend(it.steps.iter().map(|step| format!("\n  {step}")));
+    }
     text
 }
 

@@ -62,7 +62,6 @@ const node = await devNode({
   RATE_LIMIT_AUTH: '0',
   EMAIL_CODES_PER_IP: '0',
   PLAYER_EVENTS_PER_SECOND: '0',
-  RAFT_KEEP_ENTRIES: '100',
   DEFER_BATTLE_REPORTS: 'false',
   BATTLE_REPORT_RETENTION: lifetime,
   GUEST_EXPIRES_IN: lifetime,
@@ -123,7 +122,7 @@ async function measure(label) {
   await node.cli('backup', '--to', backup)
   const [state, log, records, all] = [statSync(backup).size / MIB, ...['wal', 'records', ''].map(part => mib(join(node.dir, part)))]
   rmSync(backup)
-  const [bound, written] = [3 * (state + log) + 64, Number(/^wchar: (\d+)/m.exec(readFileSync(`/proc/${node.pid}/io`, 'utf8'))[1]) / MIB]
+  const [bound, written] = [3 * state + 64, Number(/^wchar: (\d+)/m.exec(readFileSync(`/proc/${node.pid}/io`, 'utf8'))[1]) / MIB]
   console.log(`| ${label} | ${[state, log, records, all, Math.max(peak, all), bound, written].map(it => it.toFixed(0)).join(' | ')} |`)
   assert.ok(all <= bound, 'the data directory exceeds its bound')
   peak = 0

@@ -17,7 +17,7 @@ import { DEADLINE_MS, until } from './wait.mjs'
 const NODES = 3
 const FOLLOWERS = NODES - 1
 /** @type {Counts} Upper bounds on what timers cause. A slow host does less per second, never more. */
-const IDLE_PER_SECOND = { entries: 3, syncs: 15, messages: 200, append: 6, heartbeat: 80, forward: 3 }
+const IDLE_PER_SECOND = { entries: 3, syncs: 15, messages: 212, append: 6, heartbeat: 80, forward: 3 }
 const LONE_TURNS = 15
 const BURST_PAIRS = 18
 

@@ -47,8 +47,11 @@ export function condition(node, overview) {
   if (leader === null) return { tone: 'warn', word: 'waiting' }
   if (node.state === 'draining' || node.health === 'stopping') return { tone: 'note', word: 'draining' }
   if (node.state === 'new') return { tone: 'note', word: 'joining' }
+  const warning = overview.warnings.find(it => it.node === node.node)
+  if (warning?.isUrgent) return { tone: 'bad', word: warning.state }
   if (node.health === 'unhealthy') return { tone: 'bad', word: 'unhealthy' }
   if ((node.behind ?? 0) > BEHIND) return { tone: 'warn', word: 'behind' }
+  if (warning) return { tone: 'warn', word: warning.state }
   return { tone: 'good', word: node.node === leader ? 'leader' : 'follower' }
 }
 

@@ -107,6 +107,9 @@ function nodes(overview) {
     const { word } = condition(node, overview)
     /** @type {Finding[]} */
     const found = []
+    for (const { state, isUrgent, details, steps } of overview.warnings.filter(it => it.node === node.node)) {
+      found.push({ tone: isUrgent ? 'bad' : 'warn', what: `${name} is ${state}`, means: details, steps })
+    }
     if (word === 'unhealthy') {
       found.push({
         tone: 'bad',

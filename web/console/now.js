@@ -15,6 +15,8 @@ import { topology } from './topology.js'
 /** @typedef {import('./types.js').ClusterNode} ClusterNode */
 
 const LATEST = 5
+const MIB = 2 ** 20
+const GIB = 2 ** 30
 
 /** What is wrong now. @param {Overview} overview */
 export const troubles = overview =>
@@ -52,7 +54,7 @@ function verdict(overview) {
     bad.map(({ tone, what, means, steps, reasons }) =>
       h(
         'article',
-        { class: `finding card ${tone}`, key: what.replace(/\d+/g, '') },
+        { class: `finding card ${tone}`, key: what.replace(/(?<!^Node \d*)\d/g, '') },
         h('div', null, h('h1', null, what), h('p', null, prose(means))),
         steps.length > 0 &&
           h(
@@ -141,6 +143,12 @@ function nodeColumns(overview) {
           number(open),
           node.connectionsMax && meter(open / node.connectionsMax, open >= 0.9 * node.connectionsMax ? 'warn' : ''),
         ]),
+    },
+    {
+      name: 'Free disk',
+      kind: 'number',
+      cell: ({ disk }) =>
+        known(disk?.freeBytes ?? null, free => (free < 10 * GIB ? `${number(free / MIB)} MiB` : `${number(free / GIB)} GiB`)),
     },
     { name: 'Battles', kind: 'number', cell: node => number(node.homeRooms) },
   ]

@@ -16,6 +16,7 @@
  * @property {number | null} connections
  * @property {number | null} connectionsMax
  * @property {number | null} load percent of all its cores
+ * @property {{freeBytes: number, totalBytes: number, reserveBytes: number, isLow: boolean} | null} disk
  * @property {number} homeRooms
  * @property {string | null} console address of its console
  *
@@ -31,6 +32,7 @@
  * @property {boolean} isJoint
  * @property {string[]} waitsFor
  * @property {ClusterNode[]} nodes
+ * @property {{node: number, state: string, isUrgent: boolean, details: string, steps: string[]}[]} warnings the urgent ones first
  * @property {{connected: number, disconnected: number}} players
  * @property {{waiting: number, active: number, ended: number}} rooms
  * @property {{size: number, averageWaitMs: number}} queue

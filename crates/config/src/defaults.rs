@@ -31,6 +31,7 @@ pub(super) fn adjust(settings: &mut Settings, given: &dyn Fn(&str) -> bool) {
     settings.auth.has_explicit_rate_auth = given("RATE_LIMIT_AUTH");
     settings.auth.has_explicit_rate_email = given("RATE_LIMIT_EMAIL");
     settings.auth.has_explicit_codes_per_ip = given("EMAIL_CODES_PER_IP");
+    settings.has_explicit_keep_entries = given("RAFT_KEEP_ENTRIES");
     settings.has_explicit_time_limits = given("TURN_TIME_LIMIT") || given("TOTAL_TIME_LIMIT");
     if !given("TOTAL_TIME_LIMIT") {
         settings.total_time_limit = settings.total_time_limit.max(settings.turn_time_limit);

@@ -20,6 +20,7 @@ use std::time::Duration;
 pub mod addresses;
 mod announce;
 mod auth;
+mod constraints;
 mod database;
 mod defaults;
 pub mod file;
@@ -65,6 +66,7 @@ pub use webhooks::WebhookSettings;
 
 pub use serverv2_base::text::secret::Secret;
 
+use constraints::check_constraints;
 use load::ValueOrigin;
 use serverv2_base::events::Event;
 use setting::InvalidValue;
@@ -144,6 +146,10 @@ pub struct Settings {
     pub raft_snapshot_entries: u64,
     /// Number of Raft log entries retained before the latest snapshot.
     pub raft_keep_entries: u64,
+    /// Whether `raft_keep_entries` was set explicitly. If so, the Raft log has no size limit.
+    pub has_explicit_keep_entries: bool,
+    /// Free disk space below which this node raises the space alarm, if set.
+    pub disk_reserve_bytes: Option<u64>,
     /// Minimum interval at which this node removes erased data from its files.
     pub erasure_scrub_interval: Duration,
     /// Maximum number of this node's proposals waiting to be committed. Further proposals are rejected as busy.
@@ -155,6 +161,10 @@ pub struct Settings {
     pub arcadia_packs_dir: Option<PathBuf>,
     /// The executables of Node.js in which packs can run their rules.
     pub nodejs_paths: Vec<PathBuf>,
+    /// Maximum number of rules processes.
+    pub rules_processes_max: u64,
+    /// Maximum memory of all rules processes, in MiB.
+    pub rules_memory_mib_max: Option<u64>,
     /// Time limit for the choices of one turn.
     pub turn_time_limit: Duration,
     /// Time limit for all choices of one player in a battle.
@@ -218,6 +228,11 @@ pub struct Settings {
 }
 
 impl Settings {
+    /// Returns the name and the normalised value of each setting that must be the same on all nodes.
+    pub fn shared(&self) -> impl Iterator<Item = (&'static str, Secret)> {
+        SETTINGS.iter().filter_map(|it| Some((it.name, Secret::new(it.shared?(self)))))
+    }
+
     /// Rejects settings that only make sense for a single node, when `nodes` nodes on this host will share them.
     pub fn check_for_dev_cluster(&self, nodes: u16) -> Result<(), InvalidSettings> {
         let mut problems = Vec::new();
@@ -283,11 +298,15 @@ impl Settings {
             raft_election_max: Duration::ZERO,
             raft_snapshot_entries: 0,
             raft_keep_entries: 0,
+            has_explicit_keep_entries: false,
+            disk_reserve_bytes: None,
             erasure_scrub_interval: Duration::ZERO,
             proposals_waiting_max: 0,
             packs_dir: None,
             arcadia_packs_dir: None,
             nodejs_paths: Vec::new(),
+            rules_processes_max: 0,
+            rules_memory_mib_max: None,
             turn_time_limit: Duration::ZERO,
             total_time_limit: Duration::ZERO,
             has_explicit_time_limits: false,
@@ -315,79 +334,6 @@ impl Settings {
             log_level: String::new(),
             warnings: Vec::new(),
         }
-    }
-}
-
-/// Checks constraints that involve several settings.
-fn check_constraints(settings: &Settings, problems: &mut Vec<SettingError>) {
-    if settings.webhooks.url.is_some() && settings.webhooks.secret.is_none() {
-        let text = "WEBHOOK_SECRET is not set: WEBHOOK_URL needs it; create one with `echo whsec_$(openssl rand -base64 32)`";
-        problems.push(SettingError::text(text.into()));
-    }
-    let loopback = settings.bind_host.is_loopback();
-    let host = settings.bind_host;
-    match settings.mode {
-        Mode::Dev if !loopback => problems.push(SettingError::text(format!(
-            "BIND_HOST is \"{host}\": `dev` listens only on loopback addresses (127.0.0.1, ::1), because it \
-             requires no secrets; use `run` to listen on other addresses"
-        ))),
-        Mode::Run if settings.cluster_enabled => {
-            if settings.jwt_secret.is_none() {
-                problems.push(SettingError::text(
-                    "JWT_SECRET is not set: in cluster mode all nodes must sign tokens with the same \
-                     secret; set it, or set CLUSTER_ENABLED to \"false\" for a single node"
-                        .into(),
-                ));
-            }
-            if !loopback && settings.cluster_secret.is_none() {
-                problems.push(SettingError::text(format!(
-                    "CLUSTER_SECRET is not set and BIND_HOST is \"{host}\": on a non-loopback address, nodes must \
-                     authenticate each other; set it, or bind to 127.0.0.1, or set CLUSTER_ENABLED to \"false\" \
-                     for a single node"
-                )));
-            }
-        }
-        Mode::Dev | Mode::Run => {}
-    }
-    if let (Mode::Dev, Some(agent)) = (settings.mode, settings.agent_bind)
-        && !agent.ip().is_loopback()
-    {
-        problems.push(SettingError::text(format!(
-            "AGENT_BIND is \"{agent}\": `dev` listens only on loopback addresses (127.0.0.1, ::1)"
-        )));
-    }
-    if let (Mode::Dev, Some(console)) = (settings.mode, settings.pages.console_bind)
-        && !console.ip().is_loopback()
-    {
-        problems.push(SettingError::text(format!(
-            "CONSOLE_BIND is \"{console}\": `dev` listens only on loopback addresses (127.0.0.1, ::1)"
-        )));
-    }
-    peers::check(settings, problems);
-    proxies::check(settings, problems);
-    mail::check(&settings.mail, problems);
-    let (min, max) = (settings.raft_election_min, settings.raft_election_max);
-    if min >= max {
-        problems.push(SettingError::text(format!(
-            "RAFT_ELECTION_MIN_MS is \"{}\": expected less than RAFT_ELECTION_MAX_MS (\"{}\")",
-            min.as_millis(),
-            max.as_millis()
-        )));
-    }
-    if settings.raft_heartbeat * 2 > min {
-        problems.push(SettingError::text(format!(
-            "RAFT_HEARTBEAT_MS is \"{}\": expected at most half of RAFT_ELECTION_MIN_MS (\"{}\"), so that one \
-             lost heartbeat does not start an election",
-            settings.raft_heartbeat.as_millis(),
-            min.as_millis()
-        )));
-    }
-    if settings.turn_time_limit > settings.total_time_limit {
-        problems.push(SettingError::text(format!(
-            "TURN_TIME_LIMIT is \"{}\": expected at most TOTAL_TIME_LIMIT (\"{}\")",
-            settings.turn_time_limit.as_secs(),
-            settings.total_time_limit.as_secs()
-        )));
     }
 }
 

@@ -1,6 +1,8 @@
 //! The definition of a setting: its names, default, allowed values and parser.
 
-use super::{Mode, Settings, normalise};
+use std::collections::BTreeSet;
+
+use super::{Mode, Secret, Settings, normalise};
 
 /// The definition of one setting, used by `--help`, error messages and the parser.
 #[derive(Clone, Copy)]
@@ -20,6 +22,8 @@ pub struct Setting {
     /// Whether the value must always be redacted.
     pub secret: bool,
     pub(super) kind: SettingKind,
+    /// For a setting that must be the same on all nodes, returns the text that they compare.
+    pub(super) shared: Option<fn(&Settings) -> String>,
 }
 
 /// The default value of a setting.
@@ -93,6 +97,12 @@ impl InvalidValue {
 }
 
 impl Setting {
+    /// Marks a setting that must be the same on all nodes. `value` reads the parsed value, so that `24h` equals `1d`.
+    /// Different versions compare its result, so its format must not change.
+    pub(super) const fn shared(self, value: fn(&Settings) -> String) -> Self {
+        Self { shared: Some(value), ..self }
+    }
+
     /// Describes the allowed values.
     pub fn allowed(&self) -> String {
         match self.kind {
@@ -119,7 +129,8 @@ impl Setting {
             preset => preset.for_mode(mode).unwrap_or("none"),
         };
         let (help, name) = (self.help, self.name);
-        format!("{help}\n[env: {name}] [default: {default}] [allowed: {}]", self.allowed())
+        let shared = if self.shared.is_some() { " Must be the same on all nodes." } else { "" };
+        format!("{help}{shared}\n[env: {name}] [default: {default}] [allowed: {}]", self.allowed())
     }
 
     /// Returns the first sentence of the description, for `-h`.
@@ -177,7 +188,17 @@ pub(super) const fn row(
     kind: SettingKind,
     help: &'static str,
 ) -> Setting {
-    Setting { name, flag, short: None, section, help, default, secret: false, kind }
+    Setting { name, flag, short: None, section, help, default, secret: false, kind, shared: None }
+}
+
+/// Returns the text by which a list is compared, whatever its order.
+pub(super) fn sorted(items: &[String]) -> String {
+    Vec::from_iter(items.iter().map(String::as_str).collect::<BTreeSet<_>>()).join(",")
+}
+
+/// Returns the text by which a secret is compared.
+pub(super) fn revealed(secret: Option<&Secret>) -> String {
+    secret.map_or("", Secret::reveal).to_owned()
 }
 
 /// An integer within a range.

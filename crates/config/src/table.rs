@@ -1,7 +1,8 @@
 //! The table of all settings. To add a setting, add a field to [`Settings`](crate::Settings) and a row here or in
 //! `table/`. Unless it is a number, also add its boundary values to `tests/ranges.rs`.
 //!
-//! In the closures, `s` is the settings being built, and `v` or `n` is the value to store.
+//! In the closures, `s` is the settings being built, and `v` or `n` is the value to store. `.shared` marks a setting
+//! that the nodes compare.
 
 use std::path::PathBuf;
 use std::time::Duration;
@@ -11,7 +12,9 @@ use super::auth::{emails, guest_expiry_ms, networks};
 use super::normalise::split_list;
 use super::proxies::header_name;
 use super::setting::SettingDefault::{Always, ByMode, Unset};
-use super::setting::{Setting, SettingKind, concat_tables, list, number, row, secret, text};
+use super::setting::{
+    Setting, SettingKind, concat_tables, list, number, revealed, row, secret, sorted, text,
+};
 use super::value::{event_limits, is_filter, is_label, origins, peers};
 use super::{Lifetime, LogFormat, PeerTlsMode, ProxyProtocol, Secret};
 
@@ -58,7 +61,8 @@ const CORE: &[Setting] = &[
     row("CORS_ORIGIN", "cors-origin", HTTP, Always("http://localhost:3000,http://localhost:5173"),
         list("origins like https://game.example (no path, no wildcard)",
             |s, v| origins(v).map(|v| s.cors_origins = v)),
-        "Origins from which web pages may call the server (CORS)."),
+        "Origins from which web pages may call the server (CORS).")
+        .shared(|s| sorted(&s.cors_origins)),
     row("TLS_CERTS", "tls-certs", HTTP, Unset("none"),
         text("a directory path", |s, v| {
             (!v.is_empty()).then(|| s.tls_certs = Some(PathBuf::from(v)))
@@ -189,16 +193,18 @@ const CORE: &[Setting] = &[
          draining. Any client that connects receives the status; no input is read."),
     row("ANNOUNCE_EVENTS", "announce-events", CLUSTER, Always("announcement"),
         list(EVENTS, |s, v| events(v).map(|v| s.announce.events = v)),
-        "Events that admins may announce to the sockets of all nodes."),
+        "Events that admins may announce to the sockets of all nodes.")
+        .shared(|s| sorted(&s.announce.events)),
     Setting {
         secret: true,
         ..row("JWT_SECRET", "jwt-secret", CLUSTER, Unset("none"),
             secret("a non-empty string", |s, v| {
                 (!v.is_empty()).then(|| s.jwt_secret = Some(Secret::new(v)))
             }),
-            "Key for signing tokens; must be the same on all nodes. Required by `run` in cluster mode. If not \
+            "Key for signing tokens. Required by `run` in cluster mode. If not \
              set, a standalone node generates one and stores it in DATA_DIR. Prefer the environment or the \
              configuration file to the flag.")
+            .shared(|s| revealed(s.jwt_secret.as_ref()))
     },
 
     Setting {
@@ -208,13 +214,16 @@ const CORE: &[Setting] = &[
                 (!v.is_empty()).then(|| s.auth.previous_secret = Some(Secret::new(v)))
             }),
             "Previous key, for rotating JWT_SECRET. Its tokens are still accepted but no longer issued.")
+            .shared(|s| revealed(s.auth.previous_secret.as_ref()))
     },
     row("JWT_EXPIRES_IN", "jwt-expires-in", AUTH, Always("180d"),
         text(LIFETIME, |s, v| Lifetime::parse(v).map(|v| s.auth.access_lifetime = v)),
-        "Lifetime of an access token."),
+        "Lifetime of an access token.")
+        .shared(|s| s.auth.access_lifetime.ms.to_string()),
     row("REFRESH_TOKEN_EXPIRES_IN", "refresh-token-expires-in", AUTH, Always("365d"),
         text(LIFETIME, |s, v| Lifetime::parse(v).map(|v| s.auth.refresh_lifetime = v)),
-        "Lifetime of a refresh token."),
+        "Lifetime of a refresh token.")
+        .shared(|s| s.auth.refresh_lifetime.ms.to_string()),
     row("GUEST_AUTH", "guest-auth", AUTH, Always("open"),
         text("open, token or off", |s, v| {
             (s.auth.guests_need_tokens, s.auth.refuses_guests) = match &*v.to_ascii_lowercase() {
@@ -227,18 +236,21 @@ const CORE: &[Setting] = &[
         }),
         "Guest authentication. With `open`, a guest's id is enough to act as that guest, as on the Node server. \
          With `token`, guests are issued tokens and must use them. Note that opponents can see a guest's id. \
-         With `off`, guests can neither be created nor connect, until they are linked to the studio's own login."),
+         With `off`, guests can neither be created nor connect, until they are linked to the studio's own login.")
+        .shared(|s| format!("{} {}", s.auth.guests_need_tokens, s.auth.refuses_guests)),
     row("GUEST_EXPIRES_IN", "guest-expires-in", AUTH, Unset("never"),
         text("a number with the unit s, h, d, w or y, from 1s to 100y", |s, v| {
             guest_expiry_ms(v).map(|ms| s.auth.guest_expiry_ms = Some(ms))
         }),
         "Time without a visit after which a guest is deleted for good, such as 90d. \
-         Use the same value on all nodes; the leader's value decides."),
+         The leader's value decides.")
+        .shared(|s| s.auth.guest_expiry_ms.unwrap_or(0).to_string()),
     row("ADMIN_EMAILS", "admin-emails", AUTH, Unset("none"),
         list("email addresses", |s, v| {
             emails(v).map(|v| s.auth.admin_emails = v)
         }),
-        "Players who have linked one of these email addresses are admins."),
+        "Players who have linked one of these email addresses are admins.")
+        .shared(|s| sorted(&s.auth.admin_emails)),
     row("RATE_LIMIT_AUTH", "rate-limit-auth", AUTH, ByMode { dev: "0", run: "3000" },
         number(PER_MINUTE, 0, 1_000_000, |s, n| s.auth.rate_auth = n as u32),
         "Rate limit per client IP address for /api/v1/auth. If not set, `run` also limits new guests and each \
@@ -285,7 +297,13 @@ const CORE: &[Setting] = &[
          entries again."),
     row("RAFT_KEEP_ENTRIES", "raft-keep-entries", RAFT, Always("100000"),
         number("", 100, 100_000_000, |s, n| s.raft_keep_entries = n),
-        "Number of Raft log entries retained before the latest snapshot, for lagging nodes."),
+        "Number of Raft log entries retained before the latest snapshot, for lagging nodes. If not set, the Raft log \
+         is also limited in size."),
+    row("DISK_RESERVE_BYTES", "disk-reserve-bytes", RAFT,
+        Unset("a tenth of the disk, from 64 MiB to 512 MiB, but at most a quarter"),
+        number(BYTES, 0, 1_000_000_000_000_000, |s, n| s.disk_reserve_bytes = Some(n)),
+        "Free disk space that is kept for running battles. While this node has less, the cluster refuses new battles, \
+         accounts and uploads. 0 means no reserve."),
     row("ERASURE_SCRUB_INTERVAL", "erasure-scrub-interval", RAFT, Always("1h"),
         text(LIFETIME, |s, v| Lifetime::parse(v).map(|v| s.erasure_scrub_interval = Duration::from_millis(v.ms))),
         "Longest time for which a node postpones removing an erased player from its files. It does so at most once \
@@ -310,41 +328,56 @@ const CORE: &[Setting] = &[
             v.get(4).map_or(Ok(()), |fifth| Err(super::setting::InvalidValue::part(fifth)))
         }),
         "Executables of Node.js, for packs that choose it as their engine. A pack uses the first of its major version."),
+    row("RULES_PROCESSES_MAX", "rules-processes-max", GAME, Always("1024"),
+        number("", 2, 100_000, |s, n| s.rules_processes_max = n),
+        "Maximum number of this node's rules processes. Battles that find no room move to another node, or wait."),
+    row("RULES_MEMORY_MIB_MAX", "rules-memory-mib-max", GAME, Unset("three quarters of the host's or container's memory"),
+        number(" (MiB)", 16, 16_777_216, |s, n| s.rules_memory_mib_max = Some(n)),
+        "Maximum memory of this node's rules processes together. Above it, the largest is ended, and its battles move or wait."),
     row("TURN_TIME_LIMIT", "turn-time-limit", GAME, Always("30"),
         number(SECONDS, 1, 3_600, |s, n| s.turn_time_limit = Duration::from_secs(n)),
-        "Time limit for the choices of one turn. When it expires, the first legal choice is made."),
+        "Time limit for the choices of one turn. When it expires, the first legal choice is made.")
+        .shared(|s| format!("{} {}", s.turn_time_limit.as_millis(), s.has_explicit_time_limits)),
     row("TOTAL_TIME_LIMIT", "total-time-limit", GAME, Always("1500"),
         number(SECONDS, 1, 14_400, |s, n| s.total_time_limit = Duration::from_secs(n)),
-        "Time limit for all choices of one player in a battle. When it expires, the player loses."),
+        "Time limit for all choices of one player in a battle. When it expires, the player loses.")
+        .shared(|s| s.total_time_limit.as_millis().to_string()),
     row("DISCONNECT_GRACE_PERIOD_TTL", "disconnect-grace-period-ttl", GAME, Always("60"),
         number(SECONDS, 0, 3_600, |s, n| s.disconnect_grace = Duration::from_secs(n)),
-        "Grace period for reconnecting to a battle. With 0, a disconnected player loses immediately. Queue tickets, private room membership and spectating are kept for the same time, but at least 60 s."),
+        "Grace period for reconnecting to a battle. With 0, a disconnected player loses immediately. Queue tickets, private room membership and spectating are kept for the same time, but at least 60 s.")
+        .shared(|s| s.disconnect_grace.as_millis().to_string()),
     row("INVITATION_TTL", "invitation-ttl", GAME, Always("86400"),
         number(SECONDS, 60, 2_592_000, |s, n| s.invitation_lifetime = Duration::from_secs(n)),
-        "How long a private room of the npm client or the play page waits for a host who is away."),
+        "How long a private room of the npm client or the play page waits for a host who is away.")
+        .shared(|s| s.invitation_lifetime.as_millis().to_string()),
     row("PUBLIC_BATTLES", "public-battles", GAME, Always("true"),
         SettingKind::Switch { store: |s, v| s.public_battles = v },
-        "Whether anyone may spectate matchmade battles. Spectators see of each player only what the opponent may see."),
+        "Whether anyone may spectate matchmade battles. Spectators see of each player only what the opponent may see.")
+        .shared(|s| s.public_battles.to_string()),
     row("SPECTATOR_DELAY", "spectator-delay", GAME, Always("0"),
         number(SECONDS, 0, 600, |s, n| s.spectator_delay = Duration::from_secs(n)),
-        "How far spectators of a public battle lag behind the players."),
+        "How far spectators of a public battle lag behind the players.")
+        .shared(|s| s.spectator_delay.as_millis().to_string()),
 
     row("ENABLE_BATTLE_REPORTS", "enable-battle-reports", REPORTS, Always("true"),
         SettingKind::Switch { store: |s, v| s.reports.enabled = v },
         "Whether battle reports and player statistics are recorded, and /api/v1/battles, /players and /statistics \
-         are served. Use the same value on all nodes; the leader's value decides."),
+         are served. The leader's value decides.")
+        .shared(|s| s.reports.enabled.to_string()),
     row("DEFER_BATTLE_REPORTS", "defer-battle-reports", REPORTS, Always("true"),
         SettingKind::Switch { store: |s, v| s.reports.defer = v },
         "Whether the messages of a scripted battle's report are produced by a replay when it is first read. If false, \
          or with DATABASE_URL, they are recorded during the battle, which costs less if most reports are read."),
     row("BATTLE_REPORT_RETENTION", "battle-report-retention", REPORTS, Always("7d"),
         text(LIFETIME, |s, v| Lifetime::parse(v).map(|v| s.reports.retention_period = Duration::from_millis(v.ms))),
-        "How long a battle report is retained, from the start of the battle. Player statistics are kept."),
+        "How long a battle report is retained, from the start of the battle. Player statistics are kept.")
+        .shared(|s| s.reports.retention_period.as_millis().to_string()),
     row("BATTLE_ABANDONED_AFTER", "battle-abandoned-after", REPORTS, Always("24h"),
         text(LIFETIME, |s, v| {
             Lifetime::parse(v).map(|v| s.reports.abandoned_after = Duration::from_millis(v.ms))
         }),
-        "Age at which an open report is closed as abandoned if its battle is no longer running."),
+        "Age at which an open report is closed as abandoned if its battle is no longer running.")
+        .shared(|s| s.reports.abandoned_after.as_millis().to_string()),
 
     row("PLAY_PAGE", "play-page", PAGES, ByMode { dev: "true", run: "false" },
         SettingKind::Switch { store: |s, v| s.pages.play = v },

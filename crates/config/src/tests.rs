@@ -287,3 +287,20 @@ fn defaults_are_valid_and_flags_are_kebab_case_names() {
         }
     }
 }
+
+#[test]
+fn shared_settings_are_compared_by_their_meaning() {
+    let shared = |env: &[(&str, &str)]| {
+        load_with(Mode::Dev, &[], env, None).unwrap().shared().collect::<BTreeMap<_, _>>()
+    };
+    for (name, one, same, other) in [
+        ("JWT_EXPIRES_IN", "1d", "24h", "25h"),
+        ("JWT_SECRET", "a", "a\r", "A"),
+        ("GUEST_AUTH", "", "Open", "token"),
+        ("ADMIN_EMAILS", "a@b.example,c@d.example", "C@d.example a@b.example", "a@b.example"),
+        ("REDIS_URL", "redis://a", "redis://ann:secret@a:6379/0", "redis://a/1"),
+    ] {
+        let [one, same, other] = [one, same, other].map(|value| shared(&[(name, value)]));
+        assert!(one == same && one[name] != other[name], "{name}");
+    }
+}

@@ -36,7 +36,7 @@ use serverv2_stores::redis::subscriber::{self, SubscribedChannels};
 use serverv2_stores::redis::{Operation, Redis, keys};
 
 use self::notice::{Notice, NoticeCommand, PeerRequestKind, count_request, request_kind};
-use crate::health::LocalCondition;
+use crate::health::{LocalCondition, NodeChecks};
 use crate::sockets::sessions::LocalSessions;
 
 /// Maximum number of in-flight notices from this node. Further ones are rejected.
@@ -92,13 +92,14 @@ struct NodeJsInterop {
 
 impl Announcer {
     /// Starts receiving notices from other nodes and, if enabled, broadcasts from Node.js processes. Also serves peers'
-    /// requests for this node's condition (health and load).
+    /// requests for this node's condition (health and load) and its checks.
     pub fn start(
         cluster: &Cluster,
         sessions: &Arc<LocalSessions>,
         redis: Option<Redis>,
         settings: &AnnounceSettings,
         condition: Arc<LocalCondition>,
+        checks: Arc<NodeChecks>,
     ) -> Arc<Self> {
         let id = cluster.id().unwrap_or_default();
         let uid = keys::node_uid(id);
@@ -141,6 +142,7 @@ impl Announcer {
             }
             Some(PeerRequestKind::Count) => local_sessions.count().to_string().into_bytes(),
             Some(PeerRequestKind::Condition) => condition.encoded_report(),
+            Some(PeerRequestKind::Checks) => checks.encoded_report(),
             None => Vec::new(),
         }));
         Arc::new(Self {

@@ -29,7 +29,7 @@ use prometheus_client::registry::Registry;
 use serverv2_base::system::cpu::CpuSampler;
 use serverv2_config::Settings;
 use serverv2_gateway::announce::Announcer;
-use serverv2_gateway::health::{LocalReadiness, ReadinessState, Stats};
+use serverv2_gateway::health::{LocalReadiness, NodeChecks, ReadinessState, Stats};
 use serverv2_gateway::net::LocalConnections;
 use serverv2_gateway::socketio::Gateway;
 use serverv2_raft::Cluster;
@@ -57,6 +57,7 @@ pub(crate) struct MetricSources<'a> {
     pub(crate) gateway: &'a Gateway,
     pub(crate) reports: &'a LocalReports,
     pub(crate) announcer: &'a Announcer,
+    pub(crate) checks: &'a NodeChecks,
     pub(crate) balance: &'a Balance,
     pub(crate) redis: Option<&'a Redis>,
     pub(crate) mirror: Option<&'a Mirror>,

@@ -21,6 +21,7 @@ use crate::rest::{App, Explained};
 mod actions;
 mod bans;
 mod battles;
+pub mod console_tokens;
 mod erasures;
 mod error;
 mod history;
@@ -28,6 +29,7 @@ mod overview;
 mod players;
 mod queue;
 mod rooms;
+pub(crate) mod warnings;
 mod webhooks;
 
 pub use actions::{ActionResult, EraseResult, OtherPlayer};

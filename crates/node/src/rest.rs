@@ -68,6 +68,7 @@ pub use personal::{ErasePlayerError, Receipt, Recipient, erase, export};
 pub use rate::RateLimits;
 pub(crate) use sessions::admin_label;
 pub use starting::starting_router;
+pub(crate) use starting::with_exclusion;
 
 /// Builds the router with all routes.
 pub fn router(app: Arc<App>, pages: Router<Arc<App>>) -> Router {

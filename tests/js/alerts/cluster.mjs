@@ -112,10 +112,11 @@ export class Cluster {
 
   /**
    * Forms a cluster, takes a backup unless told not to, and starts Prometheus.
-   * @param {{ voters?: number, learners?: number, env?: Env, slowDisks?: boolean, links?: boolean, backup?: boolean } & Parameters<typeof Prometheus.start>[2]} options
+   * @param {{ voters?: number, learners?: number, env?: Env, slowDisks?: boolean, links?: boolean, backup?: boolean, volume?: string } & Parameters<typeof Prometheus.start>[2]} options
    */
-  async form({ voters = 1, learners = 0, env = {}, slowDisks = false, links = false, backup = true, ...options } = {}) {
+  async form({ voters = 1, learners = 0, env = {}, slowDisks = false, links = false, backup = true, volume = this.dir, ...options } = {}) {
     this.env = env
+    this.volume = volume
     if (slowDisks) {
       this.library = join(this.dir, 'disk.so')
       await run('cc', ['-shared', '-fPIC', '-o', this.library, fileURLToPath(new URL('../../faults/disk.c', import.meta.url)), '-ldl'])
@@ -135,7 +136,7 @@ export class Cluster {
   }
 
   async #node(id) {
-    const dir = join(this.dir, `node-${id}`)
+    const dir = join(this.volume, `node-${id}`)
     await mkdir(dir, { recursive: true })
     return new Member(id, dir, await freePorts(2))
   }

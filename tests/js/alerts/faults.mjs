@@ -12,6 +12,7 @@ import { open } from '../player.mjs'
 import { run } from '../programs.mjs'
 import { createGuest, writePack } from '../server.mjs'
 import { startPostgres, startRedis } from '../services.mjs'
+import { smallVolume } from '../volume.mjs'
 import { eventually } from '../wait.mjs'
 
 /** Writes a pack with scripted rules, and returns the setting that loads it. */
@@ -138,6 +139,38 @@ export const FAULTS = [
       await prometheus.fires('AnswersAreSlow', 'RequestsAreNotDecided', 'DiskIsSlow')
       stop()
       await node.slowDisk(0)
+    },
+  },
+  {
+    name: 'disk-fills-up',
+    fires: ['DiskIsAlmostFull', 'DiskIsFillingUp'],
+    async run(cluster) {
+      const volume = await smallVolume()
+      cluster.cleanups.push(volume.close)
+      const { prometheus } = await cluster.form({ volume: volume.path })
+      await volume.leave(100)
+      await prometheus.fires('DiskIsFillingUp')
+      assert.deepEqual(await prometheus.query('ALERTS{alertname="DiskIsAlmostFull"}'), [])
+      await volume.leave(30)
+      await prometheus.fires('DiskIsAlmostFull')
+      volume.free()
+    },
+  },
+  {
+    name: 'token-secret-is-mistyped',
+    fires: ['NodeIsNotReady', 'SettingsDiffer'],
+    mayFire: ['NodeIsGone'],
+    async run(cluster) {
+      const { nodes: [, node], prometheus } = await cluster.form({ learners: 1 })
+      const { env } = node
+      await node.stop()
+      node.env = { ...env, JWT_SECRET: 'mistyped' }
+      node.launch()
+      await prometheus.fires('NodeIsNotReady', 'SettingsDiffer')
+      assert.deepEqual((await prometheus.query('ALERTS{alertname="SettingsDiffer"}')).map(it => it.metric.instance_id), ['node-2'])
+      await node.stop()
+      node.env = env
+      await node.resume()
     },
   },
   {

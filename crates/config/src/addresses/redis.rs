@@ -93,6 +93,14 @@ impl RedisAddress {
         hide(text, passwords.chain(sentinel.map(Secret::reveal)))
     }
 
+    /// Returns the servers and the database, in a form that depends on neither their order nor the credentials.
+    pub(crate) fn location(&self) -> String {
+        let name = self.sentinel.as_ref().map_or("", |it| &it.name);
+        let place =
+            |it: &ConnectionInfo| format!("{name}@{}/{}", it.addr(), it.redis_settings().db());
+        crate::setting::sorted(&Vec::from_iter(self.servers.iter().map(place)))
+    }
+
     /// Returns the configured servers, which are the Sentinels if Sentinel is used.
     pub fn servers(&self) -> &[ConnectionInfo] {
         &self.servers

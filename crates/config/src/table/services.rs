@@ -55,8 +55,9 @@ pub(super) const ROWS: &[Setting] = &[
             text(REDIS_URL, |s, v| {
                 redis::RedisAddress::parse(v).ok().map(|address| s.redis.address = Some(address))
             }),
-            "Redis to which this cluster mirrors its state for other services. Must be the same on all nodes. \
+            "Redis to which this cluster mirrors its state for other services. \
              Gameplay never waits for it. Prefer the environment or the configuration file to the flag.")
+            .shared(|s| s.redis.address.as_ref().map(redis::RedisAddress::location).unwrap_or_default())
     },
     row("REDIS_HOST", "redis-host", REDIS, Unset("none"),
         text("a host name or an IP address", |s, v| {
@@ -104,7 +105,8 @@ pub(super) const ROWS: &[Setting] = &[
         text("at most 64 printable characters without space, {, } and *", |s, v| {
             redis::is_valid_prefix(v).then(|| s.redis.key_prefix = v.to_owned())
         }),
-        "Prefix of all Redis keys."),
+        "Prefix of all Redis keys.")
+        .shared(|s| s.redis.key_prefix.clone()),
     row("REDIS_TIMEOUT_MS", "redis-timeout-ms", REDIS, Always("200"),
         number(MS, 10, 10_000, |s, n| s.redis.timeout = Duration::from_millis(n)),
         "Redis command timeout."),
@@ -134,11 +136,13 @@ pub(super) const ROWS: &[Setting] = &[
     row("REDIS_SESSION_TOKENS", "redis-session-tokens", REDIS, Always("false"),
         SettingKind::Switch { store: |s, v| s.redis.session_tokens = v },
         "Whether the session:* keys contain the tokens themselves, as on the Node server, instead of only their \
-         ids. Anyone who can read that Redis, its replicas or its backups can then act as any logged-in player."),
+         ids. Anyone who can read that Redis, its replicas or its backups can then act as any logged-in player.")
+        .shared(|s| s.redis.session_tokens.to_string()),
     row("NODE_INTEROP", "node-interop", REDIS, Always("false"),
         SettingKind::Switch { store: |s, v| s.announce.node_interop = v },
         "Whether to exchange announcements with Node processes that use @socket.io/redis-emitter or \
-         @socket.io/redis-adapter on this Redis. Anyone with access to the Redis can then emit events to players."),
+         @socket.io/redis-adapter on this Redis. Anyone with access to the Redis can then emit events to players.")
+        .shared(|s| s.announce.node_interop.to_string()),
     row("NODE_INTEROP_EVENTS", "node-interop-events", REDIS, Always("announcement"),
         list(EVENTS, |s, v| events(v).map(|v| s.announce.node_events = v)),
         "Events that are forwarded between Node processes and players, in both directions."),
@@ -167,7 +171,8 @@ pub(super) const ROWS: &[Setting] = &[
                 };
                 Some(())
             }),
-        "How verification codes are delivered. `console` logs the emails instead of sending them."),
+        "How verification codes are delivered. `console` logs the emails instead of sending them.")
+        .shared(|s| (s.mail.provider == MailProvider::Smtp).to_string()),
     row("EMAIL_FROM", "email-from", MAIL, Always("noreply@yuuinih.com"),
         text("an email address", |s, v| {
             mail::is_address(v).then(|| s.mail.from = v.to_owned())

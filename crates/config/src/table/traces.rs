@@ -137,7 +137,8 @@ pub(super) const ROWS: &[Setting] = &[
         text("always_on, always_off or traceidratio, optionally prefixed with parentbased_", |s, v| {
             Sampler::parse(v).map(|v| s.traces.sampler = v)
         }),
-        "Sampler that selects the events to trace. Use the same value on all nodes."),
+        "Sampler that selects the events to trace.")
+        .shared(|s| format!("{:?}", s.traces.sampler)),
     row("OTEL_TRACES_SAMPLER_ARG", "otel-traces-sampler-arg", TRACES,
         Unset("1: all"),
         text("a number from 0 to 1", |s, v| {
@@ -146,7 +147,8 @@ pub(super) const ROWS: &[Setting] = &[
             let is_unused = s.traces.sampler != Sampler::Ratio && !v.is_empty();
             (s.traces.ratio.is_some() || is_unused).then_some(())
         }),
-        "Fraction of events to trace with the traceidratio sampler."),
+        "Fraction of events to trace with the traceidratio sampler.")
+        .shared(|s| s.traces.ratio.unwrap_or(1.0).to_string()),
     row("OTEL_PROPAGATORS", "otel-propagators", TRACES,
         Unset("none"),
         list("the propagators tracecontext, baggage and none", |_, v| only(v, &["tracecontext", "baggage", "none"])),

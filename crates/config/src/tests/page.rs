@@ -34,9 +34,11 @@ fn row(setting: &Setting) -> String {
         }
     };
     let secret = if setting.secret { "**Secret.** " } else { "" };
+    let shared =
+        setting.shared.map_or("", |_| "**[Same on all nodes](#settings-that-must-agree).** ");
     let (help, allowed) = (linkify(setting.help), linkify(&setting.allowed()));
     format!(
-        "| <a id=\"{key}\"></a>`{name}`<br>`--{flag}`{short}<br>`{key}` | {default} | {secret}{help}<br>*Allowed:* \
+        "| <a id=\"{key}\"></a>`{name}`<br>`--{flag}`{short}<br>`{key}` | {default} | {secret}{shared}{help}<br>*Allowed:* \
          {allowed} |\n"
     )
 }

@@ -9,6 +9,8 @@ use serverv2_machine::{NanoId, NodeId, PlayerId, RoomId};
 use serverv2_raft::NOTICE_BYTES_MAX;
 use utoipa::ToSchema;
 
+use crate::health::checks;
+
 /// Bytes reserved for the fields of a notice other than the announcement's data.
 const ENVELOPE_BYTES_MAX: usize = 1_024;
 /// Maximum size of an announcement's data, in bytes of JSON.
@@ -75,6 +77,8 @@ pub(super) enum PeerRequestKind {
     Count,
     /// Request for this node's condition.
     Condition,
+    /// Request for this node's disk space and the fingerprints of its settings.
+    Checks,
 }
 
 /// Encodes a request for a node's socket count.
@@ -93,6 +97,7 @@ pub(super) fn request_kind(bytes: &[u8]) -> Option<PeerRequestKind> {
         [NOTICE, ..] => Some(PeerRequestKind::Notice),
         [COUNT] => Some(PeerRequestKind::Count),
         [CONDITION] => Some(PeerRequestKind::Condition),
+        [checks::REQUEST] => Some(PeerRequestKind::Checks),
         _ => None,
     }
 }

@@ -3,6 +3,7 @@
 use std::time::{Duration, Instant, SystemTime};
 
 use parking_lot::Mutex;
+use serverv2_machine::NodeId;
 use serverv2_raft::{OngoingCondition, WaitStatus};
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
@@ -12,7 +13,7 @@ use super::Health;
 /// Whether this node should receive traffic.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ReadinessState {
-    /// Not ready: the Raft log is being replayed, or no leader is known.
+    /// Not ready: the Raft log is being replayed, no leader is known, or the node is excluded.
     Starting,
     /// Ready for traffic.
     Ready,
@@ -46,6 +47,8 @@ pub struct LocalReadiness {
     unready_log: OngoingCondition,
     /// Whether the node can serve, for as long as that must not be announced.
     deferred: Mutex<Option<bool>>,
+    /// The node with whose token secrets this one's conflict, if this one has to yield.
+    excluded_by: Mutex<Option<NodeId>>,
 }
 
 impl Default for LocalReadiness {
@@ -61,6 +64,7 @@ impl Default for LocalReadiness {
             leave: CancellationToken::new(),
             unready_log,
             deferred: Mutex::default(),
+            excluded_by: Mutex::default(),
         }
     }
 }
@@ -73,7 +77,27 @@ impl LocalReadiness {
 
     /// Returns the reasons why the node cannot serve, one human-readable line each.
     pub fn waits_for(&self) -> Vec<String> {
+        let conflict = self.excluded_by.lock().map(|NodeId(node)| {
+            format!(
+                "its token secrets conflict with those of node {node}: correct JWT_SECRET or JWT_SECRET_PREVIOUS, and \
+                 restart"
+            )
+        });
+        self.waits_for_cluster().into_iter().chain(conflict).collect()
+    }
+
+    /// Like [`Self::waits_for`], but only the reasons that make this node's view of the cluster unreliable.
+    pub fn waits_for_cluster(&self) -> Vec<String> {
         if self.now().0 == ReadinessState::Starting { self.waiting.reasons() } else { Vec::new() }
+    }
+
+    /// Returns whether the node must refuse players, because its token secrets conflict with another node's.
+    pub fn is_excluded(&self) -> bool {
+        self.excluded_by.lock().is_some()
+    }
+
+    pub(super) fn set_excluded_by(&self, node: Option<NodeId>) {
+        *self.excluded_by.lock() = node;
     }
 
     /// Returns the time since this process started serving.
@@ -97,6 +121,7 @@ impl LocalReadiness {
 
     /// Sets whether the node can currently serve. Has no effect once it is draining.
     pub fn set_ready(&self, ready: bool) {
+        let ready = ready && !self.is_excluded();
         match &mut *self.deferred.lock() {
             Some(deferred) => *deferred = ready,
             None if ready => self.change(ReadinessState::Ready),

@@ -12,16 +12,16 @@ use axum::response::{IntoResponse, Response};
 use axum::routing::{get, post};
 use axum::{Extension, Json, Router};
 use serde::{Deserialize, Serialize};
-use serverv2_base::system::random;
 use serverv2_base::text::time::iso_timestamp;
 use serverv2_config::addresses::reachable;
 use serverv2_gateway::health;
 use serverv2_machine::WallTime;
 use serverv2_raft::{ChangeApplied, MembersView, MembershipChange};
-use serverv2_stores::credentials::{ConsoleToken, Role};
+use serverv2_stores::credentials::Role;
 use tokio_util::sync::CancellationToken;
 
 use super::{lifecycle, removal};
+use crate::operator::warnings::{NodeWarning, node_warnings};
 use crate::operator::{self, Operator, OperatorError, OperatorState};
 use crate::rest::App;
 
@@ -44,6 +44,7 @@ pub fn router(context: OperatorState, drain: CancellationToken) -> Router {
     let app = context.app.clone();
     let operator_routes = operator::query_routes(context.clone())
         .merge(operator::erasure_routes(context.clone()))
+        .merge(operator::console_tokens::routes(context.clone()))
         .merge(operator::webhook_routes(context.clone()))
         .merge(operator::action_routes(context))
         .merge(crate::rest::backend::routes().split_for_parts().0.with_state(app.clone()));
@@ -128,6 +129,9 @@ pub struct ClusterState {
     /// Reasons why the node cannot serve at the moment.
     #[serde(default, rename = "waitsFor")]
     pub waits_for: Vec<String>,
+    /// Problems of single nodes.
+    #[serde(default)]
+    pub warnings: Vec<NodeWarning>,
 }
 
 async fn node(State(state): State<ControlState>) -> Json<NodeState> {
@@ -188,8 +192,7 @@ pub fn issue_console_login(
     app: &App,
     ConsoleTokenRequest { role, name, hours }: ConsoleTokenRequest,
 ) -> ConsoleLogin {
-    let expires_at_s = random::wall_ms() / 1_000 + hours.saturating_mul(3_600);
-    let token = app.tokens.sign_console_token(&ConsoleToken::new(role, name, expires_at_s));
+    let (token, expires_at_s) = operator::console_tokens::issue(app, role, name, hours);
     let settings = &app.settings;
     let address = settings.pages.console_bind;
     let address =
@@ -202,7 +205,7 @@ pub fn issue_console_login(
 
 async fn members(State(state): State<ControlState>) -> Json<ClusterState> {
     let mut view = state.app.cluster.members().await;
-    let mut waits_for = state.app.readiness.waits_for();
+    let mut waits_for = state.app.readiness.waits_for_cluster();
     if state.app.cluster.is_removed() {
         waits_for.push(REMOVED_REASON.to_owned());
     }
@@ -210,7 +213,7 @@ async fn members(State(state): State<ControlState>) -> Json<ClusterState> {
         // While the node cannot serve, its view of the leader may be stale, even if that is the node itself.
         view.leader = None;
     }
-    Json(ClusterState { view, waits_for })
+    Json(ClusterState { warnings: node_warnings(&state.app, &view), view, waits_for })
 }
 
 /// Request for a membership change, with a timeout.

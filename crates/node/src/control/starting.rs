@@ -72,7 +72,7 @@ async fn members(State(starting): State<StartingNode>) -> Json<ClusterState> {
         removed: Vec::new(),
     };
     let view = starting.readiness.waiting.members().unwrap_or_else(empty_view);
-    Json(ClusterState { view, waits_for: starting.readiness.waits_for() })
+    Json(ClusterState { view, waits_for: starting.readiness.waits_for(), warnings: Vec::new() })
 }
 
 async fn reject_while_starting(State(starting): State<StartingNode>) -> OperatorError {

@@ -8,6 +8,20 @@ pub(super) const BUILD: MetricName = ("serverv2_build", "Build information");
 pub(super) const NODE: MetricName = ("serverv2_node", "Id of this node");
 pub(super) const READY: MetricName = ("serverv2_ready", "1 if this node is ready for traffic");
 pub(super) const STATE: MetricName = ("serverv2_state", "1 for this node's current state");
+pub(super) const SETTINGS_DIFFERING: MetricName = (
+    "serverv2_settings_differing",
+    "Settings that must be the same on all nodes, and in which this node differs from most",
+);
+
+// The disk of the data directory.
+pub(super) const DISK_FREE: MetricName =
+    ("serverv2_disk_free_bytes", "Free space on the disk of the data directory");
+pub(super) const DISK_SIZE: MetricName =
+    ("serverv2_disk_size_bytes", "Size of the disk of the data directory");
+pub(super) const DISK_RESERVE: MetricName =
+    ("serverv2_disk_reserve_bytes", "Free space below which this node raises the space alarm");
+pub(super) const DISK_LOW: MetricName =
+    ("serverv2_disk_low", "1 if this node has raised the space alarm");
 
 // Raft.
 pub(super) const IS_LEADER: MetricName =

@@ -5,7 +5,7 @@ use std::fmt;
 use serverv2_base::system::random;
 use serverv2_gateway::health::{Stats, backups};
 use serverv2_raft::{
-    ConsensusMetrics, HistogramCounts, MemberView, NodeStatus, QUORUM_SILENCE_MAX,
+    ConsensusMetrics, DiskSpace, HistogramCounts, MemberView, NodeStatus, QUORUM_SILENCE_MAX,
 };
 use serverv2_stores::redis::Redis;
 use serverv2_stores::redis::mirror::MirrorMetricsSnapshot;
@@ -33,6 +33,8 @@ pub(super) struct NodeSample {
     replica_errors: [(&'static str, u64); 5],
     reconnects: [(&'static str, u64); 2],
     last_backup: Option<u64>,
+    disk: Option<DiskSpace>,
+    settings_differing: usize,
     reports: [(&'static str, u64); 5],
     pub(super) database_unreachable: Option<bool>,
     notices: Vec<(&'static str, u64)>,
@@ -86,6 +88,7 @@ impl NodeSample {
     pub(super) fn take(sources: &MetricSources<'_>, failed_requests: u64) -> Self {
         let (connections, gateway) = (sources.connections, sources.gateway);
         let status = sources.cluster.status();
+        let checked = sources.checks.result(sources.cluster.node());
         let is_fresh = sources.cluster.staleness().is_some_and(|age| age < QUORUM_SILENCE_MAX);
         let (members, now_ms) = (sources.cluster.local_members().members, random::wall_ms());
         let state = sources
@@ -117,6 +120,8 @@ impl NodeSample {
             replica_errors: gateway.host.errors(),
             reconnects: gateway.counters.reconnects(),
             last_backup: backups::last(&sources.settings.data_dir),
+            disk: sources.cluster.disk_space(),
+            settings_differing: checked.map_or(0, |it| it.differences.len()),
             reports: sources.reports.counters.read(),
             database_unreachable: sources.reports.database.as_ref().map(|it| it.is_unreachable()),
             notices: sources.announcer.metrics().read().collect(),
@@ -149,6 +154,14 @@ impl NodeSample {
         page.counters(names::REPLICA_FAULTS, "fault", self.replica_errors)?;
         page.counters(names::RECONNECTS, "outcome", self.reconnects)?;
         page.gauge(names::BACKUP, self.last_backup.unwrap_or(0))?;
+        page.gauge(names::SETTINGS_DIFFERING, self.settings_differing)?;
+        if let Some(disk) = self.disk {
+            // Some network file systems report sizes beyond the range of an integer gauge.
+            page.gauge(names::DISK_FREE, disk.free_bytes as f64)?;
+            page.gauge(names::DISK_SIZE, disk.total_bytes as f64)?;
+            page.gauge(names::DISK_RESERVE, disk.reserve_bytes)?;
+            page.gauge(names::DISK_LOW, u64::from(disk.is_low))?;
+        }
         page.counters(names::REPORTS, "outcome", self.reports)?;
         page.counters(names::NOTICES, "outcome", self.notices.iter().copied())?;
         page.counters(names::ASSIGNMENTS, "outcome", self.assigned)?;

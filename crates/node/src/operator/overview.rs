@@ -7,8 +7,9 @@ use serverv2_base::system::random;
 use serverv2_base::text::time::iso_timestamp;
 use serverv2_gateway::health::condition::NodeReport;
 use serverv2_machine::NodeId;
-use serverv2_raft::{MemberView, MembersView};
+use serverv2_raft::{DiskSpace, MemberView, MembersView};
 
+use super::warnings::{NodeWarning, node_warnings};
 use crate::rest::App;
 
 /// Summary of the cluster's nodes, players, rooms, queue and services.
@@ -27,6 +28,7 @@ pub(crate) struct Overview {
     /// Reasons why this node is not ready.
     pub(crate) waits_for: Vec<String>,
     pub(crate) nodes: Vec<NodeRow>,
+    pub(crate) warnings: Vec<NodeWarning>,
     pub(crate) players: PlayerCounts,
     pub(crate) rooms: RoomCounts,
     pub(crate) queue: QueueCounts,
@@ -56,6 +58,7 @@ pub(crate) struct NodeRow {
     pub(crate) connections_max: Option<usize>,
     /// CPU usage, as a percentage of all cores.
     pub(crate) load: Option<f64>,
+    pub(crate) disk: Option<DiskSpace>,
     #[serde(rename = "homeRooms")]
     pub(crate) coordinated_rooms: usize,
     /// URL of the node's console.
@@ -115,7 +118,8 @@ pub(super) async fn build(app: &App) -> Overview {
         // If the console has its own port, only its node knows the address.
         let pages = &app.settings.pages;
         let has_console = pages.console && pages.console_bind.is_none();
-        NodeRow { console: row.console.filter(|_| has_console), ..row }
+        let disk = app.checks.result(NodeId(member.node)).and_then(|it| it.disk);
+        NodeRow { console: row.console.filter(|_| has_console), disk, ..row }
     };
     let nodes = view.members.iter().map(row).collect();
     Overview {
@@ -126,8 +130,9 @@ pub(super) async fn build(app: &App) -> Overview {
         committed: view.committed,
         level: view.level,
         is_joint: view.is_joint,
-        waits_for: app.readiness.waits_for(),
+        waits_for: app.readiness.waits_for_cluster(),
         nodes,
+        warnings: node_warnings(app, &view),
         players: PlayerCounts {
             connected: stats.players.connected,
             disconnected: stats.players.disconnected,
@@ -177,6 +182,7 @@ fn node(
         connections: condition.map(|it| it.connections),
         connections_max: condition.map(|it| it.connections_max),
         load: condition.map(|it| it.load),
+        disk: None,
         coordinated_rooms: coordinator_rooms,
         console: status.map(|status| {
             format!("http://{}:{}/console/", status.instance.host, status.instance.port)

@@ -67,6 +67,12 @@ pub(crate) enum StorePackError {
         STORED_ASSETS_BYTES_MAX >> 30
     )]
     AssetsFull,
+    /// The upload would raise the space alarm, or it is raised.
+    #[error(
+        "a node has too little disk space for this upload. The console shows each node's space: free some, and repeat \
+         the command"
+    )]
+    SpaceLow,
     /// A file cannot be read or written.
     #[error("{0}")]
     File(#[from] io::Error),
@@ -110,10 +116,12 @@ impl Upload<'_> {
     }
 
     async fn send(&self) -> Result<(), StorePackError> {
+        self.check_space(0)?;
         let mut remaining = self.prepare().await?;
         let total = remaining.bytes();
         let (mut progress, mut progress_at) = (UploadProgress { done: 0, total }, Instant::now());
         while !self.is_complete() {
+            self.check_space(remaining.bytes())?;
             (self.report)(progress);
             let started = Instant::now();
             let (commands, mut failure);
@@ -208,6 +216,10 @@ impl Upload<'_> {
     async fn propose(&self, command: Command) -> Result<(), ProposeError> {
         let applied = self.cluster.submit(self.cluster.next_request(), command, None).await?;
         Ok(applied.outcome.map(drop)?)
+    }
+
+    fn check_space(&self, bytes: u64) -> Result<(), StorePackError> {
+        if self.cluster.has_space_for(bytes) { Ok(()) } else { Err(StorePackError::SpaceLow) }
     }
 
     fn is_complete(&self) -> bool {

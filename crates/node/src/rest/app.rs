@@ -7,7 +7,7 @@ use std::sync::Arc;
 use serverv2_battle::engines::Engines;
 use serverv2_config::Settings;
 use serverv2_gateway::announce::Announcer;
-use serverv2_gateway::health::{LocalCondition, LocalReadiness, LocalStats};
+use serverv2_gateway::health::{LocalCondition, LocalReadiness, LocalStats, NodeChecks};
 use serverv2_gateway::net::LocalConnections;
 use serverv2_gateway::socketio::Gateway;
 use serverv2_raft::Cluster;
@@ -73,6 +73,8 @@ pub struct Components {
     pub registration: Option<Registration>,
     /// This node's health and load, for load balancing.
     pub condition: Arc<LocalCondition>,
+    /// The disk space of each node, and the settings in which it differs.
+    pub checks: Arc<NodeChecks>,
     /// The health and load of the other nodes, used to choose the best one for a new client.
     pub balance: Arc<Balance>,
     /// Broadcasts to the sockets of all nodes.
@@ -102,6 +104,7 @@ impl App {
             gateway: &self.gateway,
             reports: &self.reports,
             announcer: &self.announcer,
+            checks: &self.checks,
             balance: &self.balance,
             redis: self.redis.as_ref(),
             mirror: self.mirror.as_deref(),

@@ -99,7 +99,7 @@ struct GuestForm {
         ),
         (
             status = 507, body = ErrorBody<'static>,
-            description = "`PLAYERS_FULL`: the cluster cannot store any more accounts."
+            description = "`PLAYERS_FULL`: the cluster cannot store any more accounts. `DISK_SPACE_LOW`: a node is short of disk space."
         ),
         responses::BodyRejected, responses::RateLimited, responses::KeyReused, responses::Unavailable,
     ),
@@ -123,6 +123,9 @@ pub(super) async fn create_guest(
     };
     let protects =
         wants_token && app.cluster.read(|machine, _| machine.level()).value >= PROTECTION_LEVEL;
+    if app.cluster.is_space_low() && !idempotency::is_retry(&app, key.as_ref()).await {
+        return Err(ApiError::space_low());
+    }
     let guest = CreatePlayer { player: new_player_id()?, name: guest_name(SystemTime::now()) };
     // A repeated idempotency key returns the account that the first request created.
     let (player, auth) = if protects || app.settings.auth.guests_need_tokens {

@@ -68,6 +68,8 @@ pub(super) struct ApiError {
 
 /// `Retry-After` in seconds for a request whose outcome is unknown.
 const RETRY_AFTER_SECONDS: u32 = 1;
+/// `Retry-After` in seconds while disk space is low.
+const SPACE_RETRY_SECONDS: u32 = 30;
 
 impl ApiError {
     /// Creates an error without `Retry-After`.
@@ -126,6 +128,16 @@ impl ApiError {
             "CLUSTER_UNAVAILABLE",
         )
         .with_retry_after(RETRY_AFTER_SECONDS)
+    }
+
+    /// The error for a new account while the space alarm is raised.
+    pub(super) fn space_low() -> Self {
+        Self::new(
+            StatusCode::INSUFFICIENT_STORAGE,
+            "服务器存储空间不足，请稍后重试",
+            "DISK_SPACE_LOW",
+        )
+        .with_retry_after(SPACE_RETRY_SECONDS)
     }
 
     /// The error for an unreachable database. The request may have taken effect.

@@ -70,7 +70,10 @@ struct ExternalLogin<'a> {
              afterwards the id gets a new player. `NOT_EVERYWHERE`: the cluster's upgrade is not complete."
         ),
         (status = 500, description = "`EXTERNAL_LOGIN_ERROR`: no tokens were issued.", body = ErrorBody<'static>),
-        (status = 507, description = "`PLAYERS_FULL`: the cluster cannot store any more accounts.", body = ErrorBody<'static>),
+        (
+            status = 507, body = ErrorBody<'static>,
+            description = "`PLAYERS_FULL`: the cluster cannot store any more accounts. `DISK_SPACE_LOW`: a node is short of disk space."
+        ),
         responses::BodyRejected, responses::RateLimited, responses::Unavailable,
     ),
     security(("bearer" = [])),
@@ -146,6 +149,7 @@ async fn link(app: &App, external_id: &str, guest: Option<&str>) -> Result<Playe
             let claims = guard::verify_token(app, token).await;
             claims.map_err(|error| error.about("guestToken"))?.player
         }
+        (None, None) if app.cluster.is_space_low() => return Err(ApiError::space_low()),
         (None, None) => new_player_id()?,
     };
     let command = LinkPlayer { player, external_id: external_id.into() };

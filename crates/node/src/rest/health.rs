@@ -12,6 +12,7 @@ use axum::response::Response;
 use serde::Serialize;
 use serverv2_base::text::time;
 use serverv2_gateway::health::{self, LocalReadiness, Stats};
+use serverv2_raft::DiskSpace;
 use serverv2_stores::redis::Redis;
 use serverv2_stores::redis::mirror::Mirror;
 use utoipa::ToSchema;
@@ -34,6 +35,21 @@ struct Health<'a> {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     cluster: Option<ClusterHealth<'a>>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    disk: Option<DiskHealth>,
+}
+
+/// The disk of this node's data directory. Absent while the node starts, or if the file system reports no size.
+#[derive(Serialize, ToSchema)]
+#[serde(rename_all = "camelCase")]
+struct DiskHealth {
+    free_bytes: u64,
+    total_bytes: u64,
+    /// Free space below which this node raises the space alarm.
+    reserve_bytes: u64,
+    /// Whether this node has raised the space alarm.
+    is_low: bool,
 }
 
 /// The health of the cluster. Absent if cluster mode is disabled.
@@ -142,9 +158,16 @@ struct InstanceAddress<'a> {
 }
 
 impl<'a> Health<'a> {
-    fn response(readiness: &LocalReadiness, cluster: Option<ClusterHealth<'a>>) -> Response {
+    fn response(
+        readiness: &LocalReadiness,
+        cluster: Option<ClusterHealth<'a>>,
+        disk: Option<DiskSpace>,
+    ) -> Response {
+        let disk = disk.map(|DiskSpace { free_bytes, total_bytes, reserve_bytes, is_low }| {
+            DiskHealth { free_bytes, total_bytes, reserve_bytes, is_low }
+        });
         let timestamp = time::iso_timestamp(time::wall(SystemTime::now()));
-        let health = Self { status: "ok", timestamp, uptime: uptime(readiness), cluster };
+        let health = Self { status: "ok", timestamp, uptime: uptime(readiness), cluster, disk };
         json(StatusCode::OK, &health)
     }
 }
@@ -157,14 +180,14 @@ impl<'a> Health<'a> {
     get, path = "/health", tag = "Operation",
     responses((
         status = 200, body = Health<'static>,
-        description = "The process is running. `cluster.status` is `healthy` if it can serve clients, `degraded` if only Redis \
-         is unavailable, and `unhealthy` if it cannot serve."
+        description = "The process is running. `cluster.status` is `healthy` if it can serve clients, `degraded` if Redis \
+         is unavailable or a node is short of disk space, and `unhealthy` if it cannot serve."
     )),
     security(()),
 )]
 pub(super) async fn health(State(app): State<Arc<App>>) -> Response {
     let cluster = app.settings.cluster_enabled.then(|| cluster_health(&app));
-    Health::response(&app.readiness, cluster)
+    Health::response(&app.readiness, cluster, app.cluster.disk_space())
 }
 
 /// `GET /health` for a node that is still replaying its Raft log.
@@ -175,7 +198,7 @@ pub(super) fn starting(
     move || {
         let error = Some("Cluster manager not available");
         let missing = ClusterHealth { status: "unhealthy", error, details: None };
-        std::future::ready(Health::response(&readiness, cluster_enabled.then_some(missing)))
+        std::future::ready(Health::response(&readiness, cluster_enabled.then_some(missing), None))
     }
 }
 
@@ -183,7 +206,8 @@ fn cluster_health(app: &App) -> ClusterHealth<'_> {
     let raft = cluster::RaftStatus::current(app);
     let redis = app.redis.as_ref().map(|redis| RedisHealth::new(redis, app.mirror.as_deref()));
     let status = match &redis {
-        _ if !raft.ready => "unhealthy",
+        _ if !raft.ready || app.readiness.is_excluded() => "unhealthy",
+        _ if app.cluster.is_space_low() => "degraded",
         // The game still works, but other services cannot observe it.
         Some(
             RedisHealth { reachable: false, .. } | RedisHealth { takes_writes: Some(false), .. },

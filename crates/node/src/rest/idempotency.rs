@@ -58,6 +58,13 @@ pub(super) async fn key_for_log(
     }
 }
 
+/// Returns whether a request with this key has already taken effect.
+pub(super) async fn is_retry(app: &App, key: Option<&ScopedKey>) -> bool {
+    let Some(key) = key else { return false };
+    app.cluster.read(|machine, _| machine.cached_reply_for_key(key).is_some()).value
+        || app.accounts.has_stored_response(key).await
+}
+
 /// Parses a bare or quoted key. Parameters after the closing quote are ignored (RFC 8941, 3.3.3).
 fn parse_key(text: &str) -> Option<ClientKey> {
     let text = text.trim_matches(' ');

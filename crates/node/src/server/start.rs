@@ -7,14 +7,16 @@ use futures::future::BoxFuture;
 use serverv2_config::{MailProvider, Mode, Settings};
 use serverv2_gateway::announce::Announcer;
 use serverv2_gateway::health::{
-    Instance, LocalCondition, LocalReadiness, LocalStats, ReadinessState,
+    Instance, LocalCondition, LocalReadiness, LocalStats, NodeChecks, ReadinessState,
 };
 use serverv2_gateway::net::LocalConnections;
 use serverv2_gateway::socketio::{
     COMMIT_TIMEOUT, EventRate, Gateway, GatewayAuth, GatewaySettings,
 };
 use serverv2_machine::{Clocks, ErasuresView, NodeId, PackRef};
-use serverv2_raft::{Cluster, ClusterSecret, NodeConfig, PeerEncryption, QUORUM_SILENCE_MAX};
+use serverv2_raft::{
+    Cluster, ClusterSecret, NodeConfig, PeerEncryption, QUORUM_SILENCE_MAX, SpaceConfig,
+};
 use serverv2_rules::nodejs;
 use serverv2_stores::accounts::{self, OpenAccountsError};
 use serverv2_stores::credentials::{CodeKey, SecretError, TokenKeys, signing_secret};
@@ -102,6 +104,7 @@ async fn assemble(
     }));
     engines.fetch_from(Box::new(move |pack, part| packs::stored_part(&pack_source, pack, part)));
     engines.set_failures_dir(settings.data_dir.join("failed-battles"));
+    packs::bounds::start(cluster.clone(), &settings);
     tokio::spawn(packs::engines::watch(cluster.clone()));
     tokio::spawn(packs::run(cluster.clone(), engines.clone(), settings.data_dir.clone()));
     let history = Arc::<History>::default();
@@ -179,14 +182,17 @@ async fn assemble(
         InstanceMetadata { node: settings.node_id, cluster: settings.cluster_name.clone() };
     let registration =
         redis.clone().map(|redis| Registration::start(redis, member, condition.clone()));
+    let checks = NodeChecks::new(&cluster, &readiness, &settings, &secret);
     let announcer = Announcer::start(
         &cluster,
         &gateway.sessions,
         redis.clone(),
         &settings.announce,
         condition.clone(),
+        checks.clone(),
     );
     gateway.set_announcer(announcer.clone());
+    checks.start().await;
     let app = Arc::new(App::new(Components {
         settings,
         cluster,
@@ -205,6 +211,7 @@ async fn assemble(
         mirror,
         registration,
         condition,
+        checks,
         balance,
         announcer,
         reports,
@@ -306,6 +313,10 @@ fn node_config(settings: &Settings, packs: &[PackRef]) -> NodeConfig {
         election_max_ms: ms(settings.raft_election_max),
         snapshot_entries: settings.raft_snapshot_entries,
         keep_entries: settings.raft_keep_entries,
+        space: SpaceConfig {
+            ignores_log_size: settings.has_explicit_keep_entries,
+            reserve_bytes: settings.disk_reserve_bytes,
+        },
         packs: packs.to_vec(),
         engines: engines.map(|it| PackRef::for_nodejs(&it.engine, &it.version)).collect(),
         grace_ms: ms(settings.disconnect_grace),

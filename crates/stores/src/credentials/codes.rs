@@ -40,6 +40,12 @@ impl CodeKey {
         CodeHash(signed.finalize().into_bytes().into())
     }
 
+    /// Returns a short keyed hash of a setting, by which nodes compare it without sending it.
+    pub fn fingerprint(&self, name: &str, value: &Secret) -> u64 {
+        let CodeHash(hash) = self.sign(&[name.as_bytes(), b"=", value.reveal().as_bytes()]);
+        u64::from_be_bytes(std::array::from_fn(|at| hash[at]))
+    }
+
     /// Like `hash`, but six characters long, for a table column that holds no more. The result is never six digits.
     /// About one in a billion wrong codes has the same short hash.
     pub fn short_hash(&self, email: &Email, purpose: Purpose, code: &str) -> String {
