@@ -5,6 +5,7 @@
 //! if `SERVERV2_PORTABLE` is set.
 
 mod cores;
+pub mod memory;
 pub mod net;
 pub mod process;
 
