@@ -125,7 +125,11 @@ impl Pressure {
         if is_busy {
             log_limited!(warn, ""; load = self.load.ratio, "the cluster is busy, so new battles wait");
         }
-        let limit = self.load.next_limit(committed).filter(|_| self.is_enabled);
+        let limit =
+            match self.cluster.is_space_low() || serverv2_rules::budget::shortage().is_some() {
+                true => Some(0),
+                false => self.load.next_limit(committed).filter(|_| self.is_enabled),
+            };
         if limit != committed {
             self.propose(LimitBattles { limit }.into());
         }
