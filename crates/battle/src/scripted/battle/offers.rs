@@ -20,6 +20,9 @@ const CHOICES_MAX: u32 = 2_000;
 /// Maximum number of optional choices per player and battle, for the same reason.
 pub(super) const OPTIONAL_CHOICES_MAX: u32 = 400;
 
+/// A depth of JSON that the parser of a client's event accepts.
+const NESTING_SAFE: usize = 120;
+
 impl ScriptedBattle {
     /// Whether an offer or a choice is one that the player need not make.
     pub(super) fn is_optional(&self, text: &str) -> bool {
@@ -47,6 +50,17 @@ impl ScriptedBattle {
     /// Returns the error that ends a battle which has outgrown a limit, so that a prompted player cannot move. A player who
     /// has used over twice as much as any other may be avoiding a defeat, so their time runs out instead.
     pub(super) fn outgrown_limit(&self) -> Option<String> {
+        let is_too_deep = |offer: &Arc<str>| {
+            offer.len() > 2 * NESTING_SAFE
+                && !is_form(offer)
+                && serde_json::from_str::<Json>(&format!("[{offer}]")).is_err()
+        };
+        if let Some(seat) = self.pending().find(|it| self.offers_of(*it, false).all(is_too_deep)) {
+            return Some(format!(
+                "the choices of player {} are nested too deeply to be submitted",
+                seat.index()
+            ));
+        }
         let choices = self.players.map_seats(|seat| self.chosen[seat] as usize);
         let bytes = self.players.map_seats(|seat| self.result_bytes(seat));
         let limits = [

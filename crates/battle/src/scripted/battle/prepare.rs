@@ -6,7 +6,7 @@ use serde::Deserialize;
 use serde::de::IgnoredAny;
 use serverv2_machine::{Blob, Fingerprint, Input, LogTime, OwnedStep, Seat};
 use serverv2_raft::log_limited;
-use serverv2_rules::form::{Forms, VALUE_BYTES_MAX, too_long};
+use serverv2_rules::form::{Forms, VALUE_BYTES_MAX, is_form, too_long};
 use serverv2_rules::record::StepTime;
 use serverv2_rules::rng::input_seed;
 use serverv2_rules::{RulesCommand, RulesError, RulesReply, Viewer as RulesViewer, Views};
@@ -19,10 +19,14 @@ use super::owned::{Given, view_texts};
 use super::results::{NoResult, StepHeader};
 use super::views::empty_view;
 use crate::engine::{CallContext, Selection};
+use crate::forms::BattleForms as _;
 use crate::owned::{NoStep, NodeTrouble, PreparedStep, Transcript, TranscriptKey};
 
 /// The refusal of a choice after which a player would have no view.
 const CANNOT_SHOW: &str = "The game cannot be shown after this choice. Try another one.";
+
+/// Number of moves that are tried before a failure is blamed on the state.
+const OTHER_MOVES_TRIED: u32 = 2;
 
 /// A step that the rules have run.
 struct Run {
@@ -70,7 +74,11 @@ impl ScriptedBattle {
             Ok(_) | Err(NoResult::Failed(RulesError::Thrown { .. })) => false,
             _ if self.ownership.trouble.get().is_some() => false,
             Err(NoResult::NoView(_)) => {
-                self.is_optional(choice) || forms.is_some() && self.has_other_move(seat, &header)
+                self.is_optional(choice)
+                    || forms.is_some() && self.has_other_move(seat, &header) == Some(true)
+            }
+            Err(NoResult::Failed(_)) if forms.is_some() && self.results.is_some() => {
+                self.is_optional(choice) || self.has_other_move(seat, &header) != Some(false)
             }
             Err(_) => forms.is_some() && self.results.is_some(),
         };
@@ -97,17 +105,28 @@ impl ScriptedBattle {
         prepared.unwrap_or(Err(NoStep::NotDue))
     }
 
-    /// Whether the views survive the move that a timeout would make. If not, the state is to blame and not the player's
-    /// value, and refusing every value would let their time run out.
-    fn has_other_move(&mut self, seat: Seat, header: &StepHeader) -> bool {
-        let run = self.run_step(
-            &RulesCommand::Timeout { seat: seat.index() },
-            header,
-            None,
-            &self.audience(&[]),
-        );
-        self.battle_handle.get_mut().undo_step();
-        !matches!(run, Err(NoResult::NoView(_)))
+    /// Tries random values, or else a listed choice. If they fail too, the state is to blame and not the player's value, and
+    /// refusing every value would let their time run out. Returns `None` if the rules accept nothing to try.
+    fn has_other_move(&mut self, seat: Seat, header: &StepHeader) -> Option<bool> {
+        let listed = self.offers_of(seat, false).find(|it| !is_form(it)).map(ToString::to_string);
+        let mut found = None;
+        for draw in 0..OTHER_MOVES_TRIED {
+            let choice =
+                self.random_value(seat, draw).map(|it| it.to_string()).or_else(|| listed.clone());
+            let Some(Ok((command, forms))) =
+                choice.as_ref().map(|it| self.command_for_choice(seat, it))
+            else {
+                break;
+            };
+            let run = self.run_step(&command, header, forms.as_ref(), &self.audience(&[]));
+            self.battle_handle.get_mut().undo_step();
+            match run {
+                Ok(_) => return Some(true),
+                Err(NoResult::Refused(_)) => {}
+                Err(_) => found = Some(false),
+            }
+        }
+        found
     }
 
     /// Charges a player for the CPU time since `before`, and returns the text of their refusal.

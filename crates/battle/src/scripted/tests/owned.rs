@@ -18,6 +18,7 @@ module.exports = {
     words.push(word === 'count' ? calls : word);
     tell(1 - seat, 'ROLL', Math.random());
   },
+  timeout: ({ words }) => void (calls += 1, words.at(-1) === 'trap' ? words.pop() : words.push('pass')),
   leave: ({ words }) => void words.push(calls),
   end: () => null,
   view({ words }, seat) {
@@ -191,4 +192,21 @@ fn battle_that_outgrows_a_limit_fails_without_running_a_clock() {
     });
     assert!(error.unwrap().contains("has reached the limit of 2097152 bytes"));
     assert_eq!(pair.owner.replica.progress().wake_at, None);
+}
+
+#[test]
+fn choices_that_cannot_be_submitted_fail_the_battle() {
+    let deep = "words.length ? [JSON.parse('['.repeat(130) + ']'.repeat(130))] : ['pass', ";
+    let mut pair = Pair::new(WORDS.replace("MODE", "choices").replace("['pass', ", deep));
+    pair.play(pair.word("pass"));
+    assert!(pair.follower.replica.error().unwrap().contains("nested too deeply"));
+}
+
+#[test]
+fn state_in_which_every_value_exceeds_the_limit_fails_the_battle() {
+    let mut pair =
+        Pair::new(WORDS.replace("MODE", "state").replace("calls += 1;", "while (words.length);"));
+    pair.play(pair.word("first"));
+    pair.play(pair.word("innocent"));
+    assert!(pair.follower.replica.error().is_some());
 }
