@@ -168,6 +168,9 @@ fn checkpoint_is_refused_if_json_loses_some_of_its_data() {
         let error = save(value).unwrap_err().to_string();
         assert!(error.contains(&format!("the result of save() has {loss}")), "{error}");
     }
+    let error = save("Array(2).fill({})").unwrap_err().to_string();
+    assert!(error.contains("the same object at .x.0 and .x.1"), "{error}");
+    assert!(save("Array(2).fill(Object.freeze({}))").unwrap().is_some());
     let revivable = "[tell, new Date(), new Uint8Array(1), {}, [], { no: undefined },
         new (class { n = 1; get = () => this.n })(), Object.assign(new Set(), { toJSON: () => [] })]";
     assert!(save(revivable).unwrap().is_some());

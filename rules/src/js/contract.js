@@ -271,6 +271,18 @@
       if (found !== null) throw new TypeError(lossText(what, found.loss, found.path));
     },
 
+    /** Throws if a state has one mutable object in two places, which its JSON would turn into two. @param {unknown} state */
+    checkUnshared(state) {
+      const paths = new Map();
+      const visit = (/** @type {any} */ value, /** @type {string} */ path) => {
+        if (!isObject(value) || Object.isFrozen(value) || typeof value.toJSON === 'function') return;
+        if (paths.has(value)) throw new TypeError(`the state has the same object at ${paths.get(value)} and ${path}, which JSON cannot represent`);
+        paths.set(value, path);
+        for (const key of Object.keys(value)) if (isObject(value[key])) visit(value[key], `${path}.${key}`);
+      };
+      visit(state, '');
+    },
+
     /** Checks the result of `start` or `load`. @param {unknown} state @param {string} name */
     checkState(state, name) {
       if (state === undefined) throw new TypeError(`${name}() returned no state`);

@@ -545,6 +545,8 @@
       const saved = loaded.about.saves ? yield* observe('save', stateOf(request.battle)) : null;
       const text = contract.json(saved ?? null, 'the result of save()', null);
       contract.checkSaved(saved ?? null, 'the result of save()', tell);
+      // The tools compare the battle with one that was never saved instead.
+      if (request.lazy && saved && saved === stateOf(request.battle)) contract.checkUnshared(saved);
       // Not passed through `wellFormed`: `load` must get back exactly this.
       return `{"saved":${text}}`;
     }
