@@ -161,7 +161,10 @@ export const battleTransitions = {
   },
 
   /** A sync has found the player's battle over. @param {State} state @param {Snapshot} snapshot */
-  lastView(state, { view }) {
+  lastView(state, snapshot) {
+    // A repeated end has the whole view, also after the room has been removed.
+    const { stateDelta } = (state.battle.missed && bufferedEnd(state)) || {}
+    const view = snapshot.view ?? (stateDelta && patched({}, stateDelta))
     const current = catchUp(state, state.sync?.buffer)
     return view === undefined || isBlank(view) ? current : show(current, view)
   },

@@ -213,6 +213,15 @@ impl BattleHost {
             let reason = replica.as_ref().and_then(|replica| replica.abort_reason());
             if replica.is_some_and(|replica| replica.resend_end(seat, client.as_ref())) {
                 repeat_close::schedule_room_closed(&cluster, &runtime, (room, seat), &client, None);
+            } else {
+                // This node cannot run the rules.
+                let ended = cluster.read(|machine, _| {
+                    machine
+                        .room(room)
+                        .filter(|it| machine.has_owner(it.setup))
+                        .map(|it| EndedBattle::new(&it))
+                });
+                ended.value.iter().for_each(|it| it.send_result(client.as_ref()));
             }
             client.room_closed_for(room, reason);
         });

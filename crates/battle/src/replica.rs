@@ -23,9 +23,9 @@ use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 use serverv2_machine::{
-    Added, BACKEND_LEVEL, BattleSetup, Clocks, Digest, LogTime, Outcome, PerSeat, RULES_FAILED,
-    RecordTurn, Records, ReportId, ReportsView, RoomId, RuleSetId, Seat, Seats, SocketId, Turn,
-    WallTime,
+    Added, BACKEND_LEVEL, BattleSetup, Clocks, Digest, LogTime, Outcome, PerSeat, PlayerId,
+    RULES_FAILED, RecordTurn, Records, ReportId, ReportsView, RoomId, RuleSetId, Seat, Seats,
+    SocketId, Turn, WallTime,
 };
 
 pub use self::choices::{Choice, NEEDS_UPGRADE};
@@ -90,6 +90,16 @@ pub trait BattleSubscriber: Send + Sync {
     fn missed(&self, _room: RoomId, _messages: &[MissedMessage], _resumed: Option<Resumed>) {}
     /// Starts measuring the client's round trip time, which this battle credits.
     fn measure_round_trips(&self, _room: RoomId, _seat: Seat) {}
+
+    /// Sends a `BATTLE_END` with only the result, and the rules' reason if it is known.
+    fn result(
+        &self,
+        _room: RoomId,
+        _players: &Seats<PlayerId>,
+        _outcome: Outcome,
+        _reason: Option<&str>,
+    ) {
+    }
 }
 
 /// Result of applying an input to this replica.

@@ -6,6 +6,7 @@ import { after, afterEach, before, test } from 'node:test'
 import { Client, closeClients } from '../npm-client.mjs'
 import { PATIENT, startServer, writePack } from '../server.mjs'
 import { until } from '../wait.mjs'
+import { unloaded as removal } from './letters.mjs'
 
 /** The first seat chooses how many secrets the second is told. None ends the battle. */
 const SECRETS = `export default {
@@ -116,6 +117,29 @@ test('a spectator who returns after the removal of the room gets the whole end',
     await until('the removal', () => ann.ask('getState').then(() => false, () => true))
   })
   assert.deepEqual([cy.ends, cy.state, story(cy.heard)], [ann.ends, [1], 'moved1'])
+})
+
+test('a player who returns to a node that cannot run the rules gets the result', async t => {
+  const pack = writePack('secrets', `for (let at = 0; at < 3e6; at += 1);\n${SECRETS}`)
+  const { node, stop } = await startServer({ ...PATIENT, PACKS_DIR: pack, SPECTATOR_DELAY: '0' })
+  t.after(stop)
+  const [ann, bob] = await start(node.url)
+  await whileAway([bob], async () => {
+    const { id } = ann.battle
+    await move(ann, 0)
+    await removal(node, id)
+    const timer = setInterval(() => node.killRules(), 15)
+    node.killRules()
+    t.after(() => clearInterval(timer))
+  })
+  assert.equal(bob.status.result.winner, ann.playerId)
+})
+
+test('a player who returns after the removal of the room gets the whole end', async () => {
+  const [ann, bob] = await start()
+  const { id } = ann.battle
+  await whileAway([bob], () => move(ann, 0).then(() => removal(server.node, id)))
+  assert.deepEqual([bob.ends, bob.state, story(bob.heard)], [ann.ends, [1], 'moved1'])
 })
 
 test('a spectator who returns within the delay learns nothing of the end', async t => {

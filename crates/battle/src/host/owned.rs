@@ -5,6 +5,7 @@
 //! lacks the transcript, or whose node cannot run the rules, leaves its worker until it can go on (`recovery.rs`).
 
 mod audit;
+mod ended;
 mod exchange;
 mod forward;
 mod prompts;
@@ -23,13 +24,14 @@ use serverv2_machine::{
 };
 
 pub(super) use self::audit::Auditor;
+pub use self::ended::EndedBattle;
 pub(super) use self::exchange::Exchange;
 pub use self::forward::{ForwardedChoice, Verdict};
 pub(super) use self::rebuild::RebuildQueue;
 use self::rebuild::Source;
 use self::recovery::Setback;
 pub(super) use self::schedule::StepQueue;
-pub use self::spectators::{EndedBattle, SpectatorFeed};
+pub use self::spectators::SpectatorFeed;
 pub(super) use self::steps::Uncommitted;
 use super::room::HostedRoom;
 use super::work::{QUERIES_MAX, ReplicaQuery, RoomWork};

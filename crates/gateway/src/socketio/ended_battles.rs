@@ -1,4 +1,4 @@
-//! The battles that have just ended, for spectators who were away at the end. A room is removed within seconds, so every
+//! The battles that have just ended, for viewers who were away at the end. A room is removed within seconds, so every
 //! node keeps a copy in memory.
 //!
 //! A lost connection may be noticed only after the end, so all scripted battles are kept. Those for which a spectator is

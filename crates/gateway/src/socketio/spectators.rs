@@ -160,12 +160,12 @@ impl Spectators {
         watched.value.into_iter().for_each(|room| self.ended.lock().mark_awaited(room));
     }
 
-    /// Keeps a battle that has just ended for the spectators who are away.
+    /// Keeps a battle that has just ended for the viewers who are away.
     pub(super) fn keep_ended(&self, id: RoomId) {
         let is_awaited = self.ended.lock().is_awaited(id);
         let kept = self.cluster.read(|machine, _| {
             let room = machine.room(id).filter(|it| is_awaited || it.setup.pack.is_scripted())?;
-            (self.public.is_some() || room.is_private()).then(|| KeptBattle::new(&room))
+            Some(KeptBattle::new(&room))
         });
         kept.value.into_iter().for_each(|kept| self.ended.lock().insert(id, kept));
     }

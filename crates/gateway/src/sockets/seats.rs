@@ -33,12 +33,20 @@ impl LocalSocket {
         outcome: Option<Outcome>,
         rules_reason: Option<&str>,
     ) {
+        self.push(Push::BattleEvent, &Self::bare_end(players, outcome, rules_reason));
+    }
+
+    pub(super) fn bare_end(
+        players: &Seats<PlayerId>,
+        outcome: Option<Outcome>,
+        rules_reason: Option<&str>,
+    ) -> serde_json::Value {
         let winner = outcome.and_then(Outcome::sole_winner).map(|seat| players[seat]);
         let reason = outcome.map_or("abandoned", |outcome| reason_on_wire(outcome.reason));
         let mut data = json!({"winner": winner, "reason": rules_reason.unwrap_or(reason)});
         if let Some(outcome) = outcome.filter(|it| it.is_decided() && !it.is_duel()) {
             data["places"] = json!(Place::all(players, outcome));
         }
-        self.push(Push::BattleEvent, &json!({"type": "BATTLE_END", "data": data}));
+        json!({"type": "BATTLE_END", "data": data})
     }
 }

@@ -6,7 +6,7 @@ use serverv2_battle::host::BattleSubscriber;
 use serverv2_battle::message::WireMessage;
 use serverv2_battle::replica::{MissedMessage, Offer, Resumed};
 use serverv2_battle::view::View;
-use serverv2_machine::{RecordRoundTrip, RoomId, Seat, SocketId};
+use serverv2_machine::{Outcome, PlayerId, RecordRoundTrip, RoomId, Seat, Seats, SocketId};
 
 use super::extended::MissedMessages;
 use super::socket::LocalSocket;
@@ -31,6 +31,19 @@ impl BattleSubscriber for LocalSocket {
 
     fn room_closed_for(&self, room: RoomId, reason: Option<&'static str>) {
         self.push(Push::RoomClosed, &RoomClosed { room_id: room, reason });
+    }
+
+    fn result(
+        &self,
+        room: RoomId,
+        players: &Seats<PlayerId>,
+        outcome: Outcome,
+        reason: Option<&str>,
+    ) {
+        let mut end = Self::bare_end(players, Some(outcome), reason);
+        // Players' clients ignore a message without a number. The gap tells them that they have lost some.
+        end["sequenceId"] = self.take_cursor(room).unwrap_or(0).saturating_add(1).into();
+        self.push(Push::BattleEvent, &end);
     }
 
     fn offered(&self, offer: Option<Box<Offer>>) {

@@ -4,9 +4,10 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use serverv2_base::system::random::wall_ms;
-use serverv2_machine::{BattleSetup, LogTime, NodeId, NumberedInput, RoomId, RoomView, WallTime};
+use serverv2_machine::{LogTime, NodeId, NumberedInput, RoomId, WallTime};
 use tokio::sync::oneshot::{self, error::TryRecvError};
 
+use super::ended::EndedBattle;
 use super::exchange::{Description, Exchange, Message, OWNER_TIMEOUT, SPECTATOR_LEASE};
 use super::rebuild::{RebuildError, Source};
 use crate::engine::Viewer;
@@ -37,38 +38,6 @@ pub struct SpectatorFeed {
     retry_at: Instant,
 }
 
-/// All that a feed needs to show a battle after its room has been removed.
-pub struct EndedBattle(Source);
-
-impl EndedBattle {
-    /// Copies a room whose end is committed.
-    pub fn new(room: &RoomView<'_>) -> Self {
-        Self(Source {
-            room: room.id,
-            setup: room.setup.clone(),
-            rule_set: room.mode.map(|mode| mode.rule_set.clone()),
-            inputs: room.inputs.to_vec(),
-            checkpoint: None,
-        })
-    }
-
-    /// Returns the battle's setup.
-    pub fn setup(&self) -> &BattleSetup {
-        &self.0.setup
-    }
-
-    /// Returns its approximate size in memory.
-    pub fn bytes(&self) -> usize {
-        let Source { setup, inputs, .. } = &self.0;
-        let encoded = bincode::serde::encode_into_std_write(
-            (setup, inputs),
-            &mut std::io::sink(),
-            bincode::config::standard(),
-        );
-        encoded.unwrap_or_default() + size_of_val(inputs.as_slice())
-    }
-}
-
 impl BattleHost {
     /// Opens a feed that shows a battle with this delay. It may have to load the rules.
     pub fn spectate(
@@ -77,7 +46,8 @@ impl BattleHost {
         delay_ms: u64,
         ended: Option<&EndedBattle>,
     ) -> Option<SpectatorFeed> {
-        let source = Source::read(&self.cluster, room, u32::MAX).or_else(|| Some(ended?.0.clone()));
+        let source =
+            Source::read(&self.cluster, room, u32::MAX).or_else(|| Some(ended?.source.clone()));
         let (mut source, now) = (source?, self.cluster.log_time());
         let due = source.inputs.partition_point(|it| now.ms_since(it.at) >= delay_ms);
         source.checkpoint.take_if(|it| it.after as usize > due);

@@ -77,7 +77,22 @@ impl Dispatcher {
             None if attachment == Attachment::Returned && resumed.is_none() => {
                 self.spectators.send_missed_end(local);
             }
-            None => {}
+            None => resumed.into_iter().for_each(|room| self.replay_end(local, room)),
+        }
+    }
+
+    /// Sends a player the end of the battle that they resume, if this node has kept it since its room was removed.
+    fn replay_end(&self, local: &Arc<LocalSocket>, room: RoomId) {
+        let kept = self.spectators.ended.lock().get(room).map(|it| it.battle);
+        let session = &local.session;
+        if let Some(battle) = kept
+            .filter(|it| !it.setup().clocks.is_correspondence() && it.setup().pack.is_scripted())
+            && let Some(seat) = battle
+                .setup()
+                .players
+                .find(|it| it.player == session.player && it.session == session.session)
+        {
+            self.host.replay_end((battle, seat), session.clone(), local.clone());
         }
     }
 
