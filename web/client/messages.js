@@ -13,7 +13,7 @@ export const NO_MESSAGES = { messages: NONE, nextMessage: 0, lostMessages: 0 }
 /** Returns the handshake's `resume`. @param {State} state */
 export function cursorOf(state) {
   const id = activeBattle(state)?.id
-  return id ? `${id}:${state.battle.nextMessage}` : 'true'
+  return id ? [id, state.battle.nextMessage, state.epoch ?? []].flat().join(':') : 'true'
 }
 
 /**
@@ -27,6 +27,12 @@ export function record(state, added, nextMessage) {
   const lostMessages = battle.lostMessages + nextMessage - battle.nextMessage - added.length
   const appended = added.length > 0 && { added, messages: [...battle.messages, ...added].slice(-MESSAGES_MAX) }
   return update(state, 'battle', { ...appended, nextMessage, lostMessages })
+}
+
+/** Forgets all messages if the cluster has been restored. The server sends them again. @param {State} state @param {string} [epoch] */
+export function inEpoch(state, epoch = state.epoch) {
+  const isRestored = state.epoch && epoch !== state.epoch && activeBattle(state)
+  return { ...(isRestored ? update(state, 'battle', { ...NO_MESSAGES, missed: undefined }) : state), ...(epoch && { epoch }) }
 }
 
 /** Forgets the messages after this ID, which a restore from a backup has undone. @param {State} state @param {number} last */

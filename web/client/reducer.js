@@ -6,6 +6,7 @@
 /** @import { Closed } from './status.js' */
 
 import { battleEvents, battleTransitions, endOf, identify } from './battles.js'
+import { inEpoch } from './messages.js'
 import { nextDecision, promptTransitions } from './prompts.js'
 import { activeBattle, isSeated, isWatching, NO_SEARCH, resync, update } from './state.js'
 import { NONE } from './status.js'
@@ -39,9 +40,10 @@ function roomChanged(state, { room, why }) {
 const serverEvents = {
   ...battleEvents,
 
-  /** @param {State} state @param {{ isQueued: boolean, ruleSetId?: string, rematchOf?: string, isTakenOver: boolean }} session */
-  sessionOpened(state, { isQueued, ruleSetId, rematchOf, isTakenOver }) {
-    const next = { ...update(state, 'room', { isInherited: state.room.isInherited || isTakenOver }), hasSession: true, rematchOffers: NONE }
+  /** @param {State} state @param {{ isQueued: boolean, ruleSetId?: string, rematchOf?: string, epoch?: string, isTakenOver: boolean }} session */
+  sessionOpened(state, { isQueued, ruleSetId, rematchOf, epoch, isTakenOver }) {
+    const isInherited = state.room.isInherited || isTakenOver
+    const next = { ...update(inEpoch(state, epoch), 'room', { isInherited }), hasSession: true, rematchOffers: NONE }
     if (state.search.wasQueued) return withSearch(next, { ...state.search, isDropped: !isQueued })
     return hasOwnTicket(state)
       ? next

@@ -4,7 +4,8 @@ import assert from 'node:assert/strict'
 import { after, afterEach, before, test } from 'node:test'
 
 import { Client, closeClients } from '../npm-client.mjs'
-import { PATIENT, startServer, writePack } from '../server.mjs'
+import { freePorts, temporary } from '../programs.mjs'
+import { Node, PATIENT, serverv2, startServer, writePack } from '../server.mjs'
 import { until } from '../wait.mjs'
 import { unloaded as removal } from './letters.mjs'
 
@@ -148,4 +149,26 @@ test('a spectator who returns within the delay learns nothing of the end', async
   const [ann, , cy] = await start(url)
   await whileAway([cy], () => move(ann, 0).then(() => until('the end', () => ann.status.result)))
   assert.deepEqual([cy.watching, cy.state, cy.status.messages], [true, undefined, []])
+})
+
+test('a restore replaces the messages that it has undone', async t => {
+  const [[port], file] = [await freePorts(1), `${temporary()}/backup`]
+  const serve = async (/** @type {string} */ dir) => {
+    const node = new Node(['dev', '--port', String(port), '--data-dir', dir], { ...settings, SPECTATOR_DELAY: '0', JWT_SECRET: 'k7Qp2vXz9LmN4rTb8WcY1sDf6GhJ3aEu' })
+    t.after(() => node.kill())
+    return await node.start()
+  }
+  const [node, dir] = [await serve(temporary()), `${temporary()}/data`]
+  const [ann, bob] = await start(node.url)
+  await node.cli('backup', '--to', file)
+  await move(ann, 500)
+  await until('the secrets', () => bob.heard.length > 500)
+  await whileAway([bob], async () => {
+    await node.kill()
+    await serverv2('restore', '--from', file, '--data-dir', dir)
+    await serve(dir)
+    await until('the restored view', () => ann.state[0] === 0)
+    await move(ann, 1)
+  })
+  assert.equal(story(bob.status.messages), 'moved1 secret1')
 })

@@ -100,8 +100,8 @@ pub(super) fn seats_shown(socket: &SocketRef) -> usize {
 }
 
 /// Returns where a client wants to resume, if it asks for the messages that it misses.
-pub(super) fn resume(socket: &SocketRef) -> Option<Resume> {
-    Resume::parse(&Handshake::of(socket).resume?)
+pub(super) fn resume(socket: &SocketRef, cluster: &serverv2_raft::Cluster) -> Option<Resume> {
+    Resume::parse(&Handshake::of(socket).resume?, cluster)
 }
 
 /// The identity of an authenticated client.

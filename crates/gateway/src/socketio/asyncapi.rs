@@ -194,7 +194,7 @@ fn document() -> Value {
             "extended": {"type": "boolean", "description": "Asks for the extended protocol: `sessionOpened`, `sessionClosing`, `battleDetails`, all players' clocks, numbered prompts, and private rooms that wait for their host."},
             "takeOver": {"type": "boolean", "description": "With `extended`: continues the session that holds the player's battle, private room or ticket."},
             "replaces": {"type": "string", "description": "With `extended`: the ids of this client's last sockets, separated by commas. If another socket has the session, the handshake is refused with `REPLACED`."},
-            "resume": {"type": "string", "description": "With `extended`: asks for `missedMessages` in every scripted battle. It is `true`, or `<roomId>:<next>` if the client has that battle's messages before the `sequenceId` `next`."},
+            "resume": {"type": "string", "description": "With `extended`: asks for `missedMessages` in every scripted battle. It is `true`, or `<roomId>:<next>:<epoch>` if the client has that battle's messages before the `sequenceId` `next`."},
             "seats": {"type": "integer", "description": "The largest number of players that the client can show. Without it, the client is refused any queue, room or battle that may not have two."},
             "lang": {"type": "string", "description": "A language tag. Texts are in English unless it is absent or Chinese."},
         },

@@ -184,7 +184,7 @@ impl Gateway {
                 language: Language::from_query(socket.req_parts().uri.query()),
                 is_extended,
                 seats_shown: seats_shown(socket),
-                resume: is_extended.then(|| resume(socket)).flatten(),
+                resume: is_extended.then(|| resume(socket, &self.cluster)).flatten(),
             },
             inbox,
             closed: inlet.closed.clone(),

@@ -8,6 +8,7 @@ use serverv2_base::text::time::iso_timestamp;
 use serverv2_battle::replica::MissedMessage;
 use serverv2_battle::schema::NanoIdText;
 use serverv2_machine::{Ban, BattleSetup, Machine, PlayerId, Records, RoomId, Seats};
+use serverv2_raft::Cluster;
 use utoipa::ToSchema;
 
 use super::wire::Opponent;
@@ -28,6 +29,10 @@ pub(crate) struct SessionOpened<'a> {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(value_type = Option<NanoIdText>, nullable = false)]
     pub(crate) rematch_of: Option<RoomId>,
+    /// With `resume`: changes when the cluster is restored or recovered.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub(crate) epoch: Option<String>,
 }
 
 /// Maximum number of offers in the list.
@@ -167,10 +172,18 @@ pub(crate) struct MissedMessages<'a> {
 pub(crate) struct Resume(pub(super) Mutex<Option<(RoomId, u64)>>);
 
 impl Resume {
-    /// Parses `true` or `<roomId>:<next>`.
-    pub(crate) fn parse(text: &str) -> Option<Self> {
-        let cursor =
-            text.split_once(':').and_then(|(room, next)| room.parse().ok().zip(next.parse().ok()));
+    /// Identifies the cluster's history. After a restore or a recovery, sequence ids are used again.
+    pub(crate) fn epoch(cluster: &Cluster) -> String {
+        format!("{:08x}", cluster.id().unwrap_or_default() & 0xffff_ffff)
+    }
+
+    /// Parses `true` or `<roomId>:<next>[:<epoch>]`. The messages of another epoch do not count.
+    pub(crate) fn parse(text: &str, cluster: &Cluster) -> Option<Self> {
+        let mut parts = text.splitn(3, ':');
+        let (room, next) =
+            (parts.next()?.parse().ok(), parts.next().and_then(|it| it.parse().ok()));
+        let is_current = parts.next().is_none_or(|it| it == Self::epoch(cluster));
+        let cursor = room.zip(next.map(|it| if is_current { it } else { 0 }));
         (cursor.is_some() || text == "true").then(|| Self(Mutex::new(cursor)))
     }
 }

@@ -13,7 +13,7 @@ use serverv2_machine::{BattleSetup, Digest, Input, Machine, RoomId, Seat, Sessio
 use super::{Dispatcher, SeatSockets, single_seat};
 use crate::socketio::recheck::notify_rejected;
 use crate::socketio::spectators::Subscribe;
-use crate::sockets::extended::{BattleDetails, SessionOpened};
+use crate::sockets::extended::{BattleDetails, Resume, SessionOpened};
 use crate::sockets::socket::{LocalSocket, Spectating};
 
 /// What a socket has received of its session's battle so far.
@@ -97,11 +97,13 @@ impl Dispatcher {
     }
 
     fn notify_session(&self, local: &LocalSocket) {
+        let epoch = local.resume.as_ref().map(|_| Resume::epoch(&self.cluster));
         self.cluster.read(|machine, _| {
             let ticket = machine.ticket(&local.session);
             let opened = SessionOpened {
                 session_id: local.session.session.as_str(),
                 is_queued: ticket.is_some(),
+                epoch,
                 rule_set_id: ticket.and_then(|it| it.queue).map(|(it, _)| it.rule_set.as_str()),
                 rematch_of: ticket.and_then(|it| it.rematch).map(|it| it.of),
             };
