@@ -31,7 +31,7 @@ const segments = node => readdirSync(join(node.dir, 'wal')).filter(name => name.
 /** @param {Node} node */
 const health = async node => (await fetch(`${node.url}/health`)).json()
 
-test('while one node is short of space, all refuse accounts and uploads, and the rest goes on', { skip }, async t => {
+test('while one node is short of space, all refuse battles, accounts and uploads, and the rest goes on', { skip }, async t => {
   const volume = await smallVolume()
   const nodes = await clusterNodes({ ...STEADY, PACKS_DIR: lettersPack(), EXTERNAL_LOGIN_SECRET: SECRET })
   nodes[1] = new Node(['run', '--port', '0', '--data-dir', join(volume.path, 'data')], nodes[1].env)
@@ -39,7 +39,7 @@ test('while one node is short of space, all refuse accounts and uploads, and the
   const [other, small] = await Promise.all(nodes.map(node => node.start()))
   const logIn = externalId => rest(other, '/external-login', { token: SECRET, json: { externalId } })
   const signUp = key => fetch(`${other.url}/api/v1/auth/create-guest`, { method: 'POST', headers: { 'idempotency-key': key } })
-  const [ann, bob] = await writers(other, small)
+  const [ann, bob, ...waiting] = await writers(other, small, other, other)
   await meet([ann, bob])
   const known = await eventually('a login', async () => (await logIn('known')).data)
   await signUp('before')
@@ -52,6 +52,8 @@ test('while one node is short of space, all refuse accounts and uploads, and the
   assert.deepEqual([refused.status, refused.headers.get('retry-after'), (await refused.json()).code], [507, '30', 'DISK_SPACE_LOW'])
   assert.equal((await logIn('new')).code, 'DISK_SPACE_LOW')
   await assert.rejects(deploy(other, 1), /too little disk space/)
+  await eventually('a busy cluster', async () => (await ann.ok('getServerState')).isBusy)
+  for (const it of waiting) await it.ok('joinMatchmaking', { team: null })
 
   assert.deepEqual([(await signUp('before')).status, (await logIn('known')).status], [200, 200])
   await ann.choose('one')
@@ -60,7 +62,9 @@ test('while one node is short of space, all refuse accounts and uploads, and the
   await small.cli('backup', '--to', join(temporary(), 'backup'))
   await serverv2('player', 'erase', '--yes', '--data-dir', small.dir, '--', known.playerId)
 
+  assert.deepEqual(waiting[0].heard('matchSuccess'), [])
   volume.free()
+  await waiting[0].hears('matchSuccess')
   await eventually('a new account', () => createGuest(other.url))
   await deploy(other, 1)
 })
