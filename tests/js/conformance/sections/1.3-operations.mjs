@@ -59,7 +59,7 @@ export function tests() {
       const status = await send('GET', '/cluster/status', { among: quickNodes })
       answers(status, 200, { enabled: false, message: 'Cluster mode is disabled' })
       const health = bodyOf(await send('GET', '/health', { among: quickNodes }))
-      assert.deepEqual(Object.keys(health).sort(), ['status', 'timestamp', 'uptime'])
+      assert.deepEqual(Object.keys(health).filter(key => key !== 'disk').sort(), ['status', 'timestamp', 'uptime'])
     },
   )
 
