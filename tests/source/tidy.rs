@@ -196,6 +196,7 @@ fn every_route_has_an_openapi_description() {
         "crates/node/src/control/routes.rs",
         "crates/node/src/control/starting.rs",
         "crates/node/src/operator.rs",
+        "crates/node/src/operator/console_tokens.rs",
         "crates/node/src/operator/erasures.rs",
         "crates/node/src/operator/webhooks.rs",
         "crates/node/src/pages/console.rs",
