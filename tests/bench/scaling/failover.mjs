@@ -55,8 +55,8 @@ export async function failover({ modes = ['save', 'state'], seats = [2, 8], batt
     'Mode', 'Seats', 'Battles', 'First', 'p50', 'p99', 'p99 of players on other nodes',
   ])
   for (const mode of modes) {
-    // The timers that detect a lost node keep their defaults.
-    const env = { TURN_TIME_LIMIT: PATIENT.TURN_TIME_LIMIT, PACKS_DIR: pilePack(mode, loops) }
+    // The timers that detect a lost node keep their defaults. Only the victim's battles are played, so they would move.
+    const env = { LOAD_CONTROL: 'false', TURN_TIME_LIMIT: PATIENT.TURN_TIME_LIMIT, PACKS_DIR: pilePack(mode, loops) }
     for (const count of seats) {
       const waits = await withClusters([{ env }], async ([nodes]) => {
         const owners = await start(nodes, atRandom(nodes, count, battles))

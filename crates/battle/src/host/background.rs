@@ -135,6 +135,7 @@ impl Worker {
     pub(super) fn finish_replay(&mut self, Replayed { id, room, work: pending }: Replayed) {
         // Kept to the end, so that the clocks stay paused until the waiting players have been served.
         let placeholder = self.replaying.remove(&id);
+        self.steps.slow.remove(&id);
         if placeholder.as_ref().is_some_and(|placeholder| placeholder.missed_reconcile) {
             self.mailbox.request_reconcile();
         }

@@ -21,11 +21,6 @@ const WAIT_MAX: Duration = Duration::from_millis(100);
 const HELPERS_MAX: usize = 16;
 
 impl Worker {
-    /// Whether a step would leave helpers for the other work.
-    pub(super) fn may_start_step(&self) -> bool {
-        Arc::strong_count(&self.helper_count) <= HELPERS_MAX / 2
-    }
-
     /// Like [`Self::apply`], for a room that has been taken out of this worker. Returns `None` if the work is slow.
     pub(super) fn apply_on_helper(
         &mut self,
@@ -62,6 +57,7 @@ impl Worker {
         }
         drop(result);
         self.helper = None;
+        self.steps.slow.insert(id);
         self.replaying.insert(id, ReplayInProgress::default());
         self.mailbox.hold(id);
         // The thread could not be started.

@@ -98,9 +98,10 @@ impl WorkerThread {
             rooms.extend(worker.take_due_rooms());
             batcher(&mut || self.poll(worker, std::mem::take(&mut rooms)));
             wake_at = worker.next_poll().unwrap_or_else(|| Instant::now() + IDLE_SLEEP);
-            match worker.next_step_at() {
-                Some(at) => wake_at = wake_at.min(at),
-                None => self.mailbox.meter.stop(),
+            if worker.steps.is_ready() {
+                wake_at = Instant::now();
+            } else if worker.steps.is_idle() {
+                self.mailbox.meter.stop();
             }
             *sleeps_until = wake_at;
         }

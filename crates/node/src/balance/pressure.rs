@@ -21,7 +21,7 @@ const IMBALANCE: f64 = 0.3;
 const IMBALANCE_SAMPLES: u32 = 5;
 /// The load at which a node is saturated.
 const SATURATED: f64 = 0.9;
-/// The latency from which a saturated node hands over to any node that is not, in seconds.
+/// The latency from which a saturated node counts as slow, and hands over at a smaller difference, in seconds.
 const SLOW_LATENCY: f64 = 0.8;
 /// Maximum number of battles that wait for their rebuild on the new owner.
 const MOVES_MAX: f64 = 8.0;
@@ -144,11 +144,10 @@ impl Pressure {
         let others: Vec<_> = healthy.map(|(id, it)| (id, it.condition.load / 100.0)).collect();
         let is_slow = own >= SATURATED && self.load.latency >= SLOW_LATENCY;
         let idlest = others.iter().min_by(|a, b| a.1.total_cmp(&b.1));
-        let target =
-            idlest.filter(|(_, load)| own - load >= IMBALANCE || is_slow && *load < SATURATED);
+        let target = idlest
+            .filter(|(_, load)| own - load >= if is_slow { IMBALANCE * 0.6 } else { IMBALANCE });
         self.imbalanced_samples = target.map_or(0, |_| self.imbalanced_samples.saturating_add(1));
-        let Some(&(to, load)) =
-            target.filter(|_| is_slow || self.imbalanced_samples >= IMBALANCE_SAMPLES)
+        let Some(&(to, load)) = target.filter(|_| self.imbalanced_samples >= IMBALANCE_SAMPLES)
         else {
             return;
         };

@@ -2,21 +2,32 @@
 //! or a query thus waits for at most one step, however long the queue is.
 
 use std::collections::{HashSet, VecDeque};
-use std::time::{Duration, Instant};
 
 use serverv2_machine::RoomId;
 
 use crate::host::work::RoomWork;
 use crate::host::worker::Worker;
 
-/// Interval at which a worker checks whether a slow step has finished, while no other may start.
-const HELPER_POLL_INTERVAL: Duration = Duration::from_millis(20);
+/// Number of slow work items from which no step starts, so that helpers are left for the other work.
+const SLOW_MAX: usize = 8;
 
 /// The rooms that wait to take a step, each at most once.
 #[derive(Default)]
 pub(in crate::host) struct StepQueue {
     order: VecDeque<RoomId>,
     rooms: HashSet<RoomId>,
+    /// The rooms that the worker has left with a helper.
+    pub(in crate::host) slow: HashSet<RoomId>,
+}
+
+impl StepQueue {
+    pub(in crate::host) fn is_ready(&self) -> bool {
+        !self.order.is_empty() && self.slow.len() < SLOW_MAX
+    }
+
+    pub(in crate::host) fn is_idle(&self) -> bool {
+        self.order.is_empty() && self.slow.is_empty()
+    }
 }
 
 impl Worker {
@@ -31,15 +42,9 @@ impl Worker {
         }
     }
 
-    /// Returns the time at which to call [`Self::take_next_step`].
-    pub(in crate::host) fn next_step_at(&self) -> Option<Instant> {
-        let delay = if self.may_start_step() { Duration::ZERO } else { HELPER_POLL_INTERVAL };
-        self.steps.order.front().map(|_| Instant::now() + delay)
-    }
-
     /// Lets the first room take its step, and returns it. If it cannot, its next work item queues it again.
     pub(in crate::host) fn take_next_step(&mut self) -> Option<RoomId> {
-        let id = self.may_start_step().then(|| self.steps.order.pop_front())??;
+        let id = self.steps.is_ready().then(|| self.steps.order.pop_front())??;
         self.steps.rooms.remove(&id);
         if self.rooms.contains_key(&id) {
             self.process(id, RoomWork { takes_step: true, ..RoomWork::default() }, false);
