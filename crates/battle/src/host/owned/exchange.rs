@@ -152,7 +152,8 @@ impl Exchange {
             Message::Ping { id, after } => {
                 let exchange = self.clone();
                 let answer = async move {
-                    let delay = || exchange.prompts.longest(room, after);
+                    let delay =
+                        || exchange.prompts.longest(room, after, exchange.cluster.log_time());
                     while delay().is_none() {
                         sleep(FETCH_DELAY).await;
                     }

@@ -6,45 +6,62 @@ use std::collections::HashMap;
 use std::time::Duration;
 
 use parking_lot::Mutex;
-use serverv2_machine::{LogTime, NumberedInput, PerSeat, RoomId, Seat};
+use serverv2_machine::{Input, LogTime, NumberedInput, PerSeat, RoomId, Seat};
 
 use crate::replica::Replica;
+
+/// Time for which a delay shows that this node's sockets may be slow too, in milliseconds.
+const PEAK_AGE_MAX_MS: u64 = 10_000;
+/// Longest time for which that postpones a timeout.
+const PEAK_WAIT_MAX_MS: u64 = 1_200;
 
 /// A replica's last input, and the delay of each open prompt in milliseconds.
 type Delays = (u32, PerSeat<Option<u64>>);
 
 /// The delays of each battle with a replica here.
 #[derive(Default)]
-pub(in crate::host) struct PromptDelays(Mutex<HashMap<RoomId, Delays>>);
+pub(in crate::host) struct PromptDelays {
+    rooms: Mutex<HashMap<RoomId, Delays>>,
+    /// The longest recent delay in any battle, and its time.
+    peak: Mutex<(u64, LogTime)>,
+}
 
 impl PromptDelays {
     /// Notes an input whose messages were sent at this time.
     pub(super) fn note(&self, replica: &Replica, input: &NumberedInput, sent_at: LogTime) {
-        let mut rooms = self.0.lock();
+        let mut rooms = self.rooms.lock();
         let (last, delays) = rooms.entry(replica.room()).or_default();
         *last = input.number;
+        let (mut peak, delay) = (self.peak.lock(), sent_at.ms_since(input.at));
+        if delay > peak.0 || sent_at.ms_since(peak.1) > PEAK_AGE_MAX_MS {
+            *peak = (delay, sent_at);
+        }
+        // A suspension has given the time back, and the clocks start anew.
+        let is_resumed = input.input == Input::Resume;
         for seat in replica.setup().players.seats() {
             if !replica.progress().pending.contains(&seat) {
                 delays[seat] = None;
-            } else if delays[seat].is_none() || replica.prompt(seat) == input.number {
-                delays[seat] = Some(sent_at.ms_since(input.at));
+            } else if delays[seat].is_none() || is_resumed || replica.prompt(seat) == input.number {
+                delays[seat] = Some(delay);
             }
         }
     }
 
     pub(super) fn of(&self, room: RoomId, seat: Seat) -> u64 {
-        self.0.lock().get(&room).and_then(|(_, delays)| delays[seat]).unwrap_or(0)
+        self.rooms.lock().get(&room).and_then(|(_, delays)| delays[seat]).unwrap_or(0)
     }
 
-    /// Returns the longest delay, or `None` if the messages of this input have not been sent yet.
-    pub(super) fn longest(&self, room: RoomId, input: u32) -> Option<Duration> {
-        let rooms = self.0.lock();
-        let Some((last, delays)) = rooms.get(&room) else { return Some(Duration::ZERO) };
-        (*last >= input)
-            .then(|| Duration::from_millis(delays.iter().flatten().copied().max().unwrap_or(0)))
+    /// Returns the time for which a timeout has to wait, or `None` if the messages of this input have not been sent yet.
+    pub(super) fn longest(&self, room: RoomId, input: u32, now: LogTime) -> Option<Duration> {
+        let (last, delays) =
+            self.rooms.lock().get(&room).copied().unwrap_or_else(|| (input, PerSeat::default()));
+        let (own, (peak, at)) =
+            (delays.iter().flatten().copied().max().unwrap_or(0), *self.peak.lock());
+        let peak = if now.ms_since(at) > PEAK_AGE_MAX_MS { 0 } else { peak };
+        (last >= input).then(|| Duration::from_millis(own.max((own + peak).min(PEAK_WAIT_MAX_MS))))
     }
 
     pub(in crate::host) fn remove(&self, room: RoomId) {
-        self.0.lock().remove(&room);
+        self.rooms.lock().remove(&room);
     }
 }
