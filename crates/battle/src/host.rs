@@ -284,6 +284,11 @@ impl BattleHost {
         self.workers.iter().map(|worker| worker.mailbox.meter.take()).collect()
     }
 
+    /// Returns the number of times that this node could not run a battle's rules.
+    pub fn stalls(&self) -> u64 {
+        self.errors.stalled.load(std::sync::atomic::Ordering::Relaxed)
+    }
+
     /// Returns the replica error counters since startup, by name.
     pub fn errors(&self) -> [(&'static str, u64); 5] {
         self.errors.read()

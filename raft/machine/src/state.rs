@@ -20,7 +20,7 @@ use crate::records::Records;
 pub(crate) mod absences;
 pub(crate) mod accounts;
 pub(crate) mod battles;
-mod capacity;
+pub(crate) mod capacity;
 pub(crate) mod checks;
 pub(crate) mod codes;
 mod correspondence;

@@ -8,7 +8,7 @@ import { afterEach, test } from 'node:test'
 import { closeAll } from '../player.mjs'
 import { addLearner, clusterNodes, UNLIMITED, writeFiles } from '../server.mjs'
 import { eventually, until } from '../wait.mjs'
-import { lettersPack, meet, rest, STEADY, writers } from './letters.mjs'
+import { invite, lettersPack, meet, rest, STEADY, writers } from './letters.mjs'
 
 afterEach(closeAll)
 
@@ -43,15 +43,21 @@ async function busyNode(t) {
 test('new battles wait while running ones use the capacity, and their players are told why', async t => {
   const { nodes: [node], ann, stopPlaying } = await busyNode(t)
   assert.match(JSON.stringify(await rest(node, `/matchmaking/explain?playerId=${ann.id}`, ann)), /too_many_battles/)
-  const [host, friend] = await writers(node, node)
-  const { roomCode } = await host.ok('createPrivateRoom', { config: { ruleSetId: 'live' } })
-  await friend.ok('joinPrivateRoom', { roomCode })
-  await friend.ok('togglePrivateRoomReady', { ready: true })
-  const { code, retryAfter } = await host.ask('startPrivateRoomBattle', {})
+  const hosts = []
+  const { code, retryAfter } = await until('the end of the reserve for private rooms', async () => {
+    const [host, friend] = await writers(node, node)
+    hosts.push(host)
+    const { roomCode } = await host.ok('createPrivateRoom', { config: { ruleSetId: 'live' } })
+    await friend.ok('joinPrivateRoom', { roomCode })
+    await friend.ok('togglePrivateRoomReady', { ready: true })
+    const ack = await host.ask('startPrivateRoomBattle', {})
+    return ack.code && ack
+  })
   assert.deepEqual([code, retryAfter, ann.heard('matchSuccess')], ['CLUSTER_BUSY', 5, []])
+  await invite(...(await writers(node, node)))
   await stopPlaying()
   await ann.hears('matchSuccess')
-  await eventually('the private battle', () => host.ok('startPrivateRoomBattle', {}))
+  await eventually('the private battle', () => hosts.at(-1).ok('startPrivateRoomBattle', {}))
 })
 
 test('a node that joins takes over running battles', async t => {

@@ -29,6 +29,11 @@ const MOVES_MAX: f64 = 8.0;
 const TRANSFER_INTERVAL: Duration = Duration::from_secs(60);
 const TRANSFER_TIMEOUT: Duration = Duration::from_secs(3);
 
+/// A node that could not run some rules takes only so many battles per sample, for so long. It does not stop, because
+/// one battle may be the cause on all nodes.
+const STALLED_CAPACITY: u32 = 4;
+const STALL_MEMORY: Duration = Duration::from_secs(15);
+
 pub(super) struct Pressure {
     cluster: Cluster,
     /// The value of `LOAD_CONTROL`.
@@ -38,6 +43,8 @@ pub(super) struct Pressure {
     sampled: (Instant, Duration, Duration),
     /// The number of proposals until then, and their total latency in microseconds.
     proposed: (u64, u64),
+    /// The stalls so far, and the time until which the last one counts.
+    stalls: (u64, Instant),
     imbalanced_samples: u32,
     next_transfer: Instant,
 }
@@ -59,6 +66,7 @@ impl Pressure {
             load: Load::default(),
             sampled: cpu_times(),
             imbalanced_samples: 0,
+            stalls: (0, Instant::now()),
             proposed: proposals(cluster),
             next_transfer: Instant::now(),
         }
@@ -72,7 +80,7 @@ impl Pressure {
             self.sample(&host.take_activity());
             balance.local.update(100.0 * self.load.ratio);
             if self.cluster.read(|machine, _| machine.level() >= OWNER_LEVEL).value {
-                self.limit_battles();
+                self.limit_battles(host.stalls());
                 if self.is_enabled {
                     self.hand_over(&balance);
                 }
@@ -117,19 +125,29 @@ impl Pressure {
         });
     }
 
-    fn limit_battles(&self) {
-        let read = self
-            .cluster
-            .read(|machine, _| (machine.battle_limit(self.cluster.node()), machine.is_busy()));
-        let (committed, is_busy) = read.value;
-        if is_busy {
+    /// `stalls` is the number of times that this node could not run a battle's rules.
+    fn limit_battles(&mut self, stalls: u64) {
+        let me = self.cluster.node();
+        let read = self.cluster.read(|machine, _| {
+            (machine.battle_limit(me), machine.battles_at(me) as u32, machine.is_busy())
+        });
+        let ((committed, battles, is_busy), is_space_low) =
+            (read.value, self.cluster.is_space_low());
+        if is_busy && !is_space_low {
             log_limited!(warn, ""; load = self.load.ratio, "the cluster is busy, so new battles wait");
         }
-        let limit =
-            match self.cluster.is_space_low() || serverv2_rules::budget::shortage().is_some() {
-                true => Some(0),
-                false => self.load.next_limit(committed).filter(|_| self.is_enabled),
-            };
+        if stalls > self.stalls.0 {
+            self.stalls = (stalls, Instant::now() + STALL_MEMORY);
+        }
+        let limit = match self.load.next_limit(committed) {
+            _ if is_space_low => Some(0),
+            _ if serverv2_rules::budget::shortage().is_some() => Some(battles),
+            _ if !self.is_enabled => None,
+            limit if Instant::now() < self.stalls.1 => {
+                Some(limit.unwrap_or(u32::MAX).min(battles + STALLED_CAPACITY))
+            }
+            limit => limit,
+        };
         if limit != committed {
             self.propose(LimitBattles { limit }.into());
         }
@@ -143,7 +161,20 @@ impl Pressure {
             .filter(|(id, it)| *id != me && it.condition.health == Health::Healthy);
         let others: Vec<_> = healthy.map(|(id, it)| (id, it.condition.load / 100.0)).collect();
         let is_slow = own >= SATURATED && self.load.latency >= SLOW_LATENCY;
-        let idlest = others.iter().min_by(|a, b| a.1.total_cmp(&b.1));
+        // A node that takes few battles although it has little load is in other trouble.
+        let has_room = |id| {
+            self.cluster
+                .read(|machine, _| {
+                    machine
+                        .battle_limit(id)
+                        .is_none_or(|it| it > machine.battles_at(id) as u32 + STALLED_CAPACITY)
+                })
+                .value
+        };
+        let idlest = others
+            .iter()
+            .filter(|(id, load)| *load > IMBALANCE || has_room(*id))
+            .min_by(|a, b| a.1.total_cmp(&b.1));
         let target = idlest
             .filter(|(_, load)| own - load >= if is_slow { IMBALANCE * 0.6 } else { IMBALANCE });
         self.imbalanced_samples = target.map_or(0, |_| self.imbalanced_samples.saturating_add(1));

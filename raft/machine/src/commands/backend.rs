@@ -24,6 +24,7 @@ use crate::queues::QueueConfig;
 use crate::ratings::Rating;
 use crate::rejection::Rejection;
 use crate::seats::Seats;
+use crate::state::capacity::StartKind;
 use crate::state::rooms::RoomSide;
 use crate::state::{ApplyContext, Machine};
 
@@ -116,7 +117,7 @@ impl StartBattle {
         if machine.playable_pack(ctx.records) != Some(&self.pack) {
             return Err(PrivateRoomRejection::RulesChanged.into());
         }
-        machine.check_capacity()?;
+        machine.check_capacity(StartKind::direct(self.clocks))?;
         if AssignmentsView::new(ctx.records).count() >= ASSIGNMENTS_MAX {
             return Err(Rejection::CorrespondenceFull);
         }

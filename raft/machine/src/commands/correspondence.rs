@@ -17,6 +17,7 @@ use crate::limits::{AWAY_TICKET_MS, AWAY_TICKETS_MAX, NEWS_MAX, ROOMS_MAX, TEAM_
 use crate::private_rooms::PrivateRoomRejection;
 use crate::rejection::Rejection;
 use crate::seating::Terms;
+use crate::state::capacity::StartKind;
 use crate::state::invitations::Invitation;
 use crate::state::queue::Ticket;
 use crate::state::{ApplyContext, Machine};
@@ -165,7 +166,7 @@ impl PostTicket {
             || (machine.queue.len() < AWAY_TICKETS_MAX).then_some(()).ok_or(Rejection::QueueFull);
         let WantedOpponent::Inviter(inviter) = &self.opponent else {
             if self.terms.seats.max() == 1 {
-                machine.check_capacity()?;
+                machine.check_capacity(StartKind::Correspondence)?;
             }
             return has_room();
         };
@@ -180,7 +181,7 @@ impl PostTicket {
             || invitation.queue.is_none_or(|(it, _)| it.rule_set != queue.rule_set)
         {
             Err(PrivateRoomRejection::RulesChanged.into())
-        } else if let Err(rejection) = machine.check_capacity() {
+        } else if let Err(rejection) = machine.check_capacity(StartKind::Correspondence) {
             Err(rejection)
         } else if guests.len() + 2 < terms.seats.max() {
             has_room()

@@ -19,6 +19,7 @@ use crate::queues::BattleMode;
 use crate::rejection::Rejection;
 use crate::seating::Terms;
 use crate::seats::Seats;
+use crate::state::capacity::StartKind;
 use crate::state::private_rooms::EditResult;
 use crate::state::rooms::RoomSide;
 use crate::state::{ApplyContext, Machine};
@@ -125,7 +126,7 @@ impl StartPrivateRoom {
         mut sides: Seats<RoomSide>,
     ) -> Result<RoomId, Rejection> {
         let pack = machine.playable_pack(ctx.records).cloned().ok_or(Rejection::NoPack)?;
-        machine.check_capacity()?;
+        machine.check_capacity(StartKind::direct(self.clocks))?;
         if sides.iter().any(|side| machine.rooms.live_seat(&side.session).is_some()) {
             return Err(PrivateRoomRejection::InBattle.into());
         }

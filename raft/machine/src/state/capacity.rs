@@ -5,10 +5,30 @@ use imbl::OrdSet;
 
 use super::Machine;
 use crate::ids::NodeId;
-use crate::input::PackRef;
+use crate::input::{Clocks, PackRef};
 use crate::limits::ROOMS_MAX;
 use crate::private_rooms::PrivateRoomRejection;
 use crate::rejection::Rejection;
+
+/// Direct starts may exceed a limit by one, plus this fraction.
+const RESERVE_DIVISOR: usize = 16;
+
+/// Decides how far a start may use the nodes' limits. A limit of 0 stops all of them.
+#[derive(Clone, Copy)]
+pub(crate) enum StartKind {
+    /// Tickets, which wait.
+    Queued,
+    /// A request that is refused instead. It has a reserve, because waiting tickets take each free place at once.
+    Direct,
+    /// A request for a battle that is idle most of the time.
+    Correspondence,
+}
+
+impl StartKind {
+    pub(crate) fn direct(clocks: Clocks) -> Self {
+        if clocks.is_correspondence() { Self::Correspondence } else { Self::Direct }
+    }
+}
 
 impl Machine {
     /// Returns the number of live battles that a node coordinates.
@@ -25,20 +45,38 @@ impl Machine {
         self.battle_limit(node).is_some_and(|limit| self.battles_at(node) >= limit as usize)
     }
 
-    /// Returns whether the nodes' limits hold new battles back. A scripted battle needs one node with capacity, which
-    /// becomes its owner. Any other runs wherever its players are, so it needs most nodes.
+    /// Returns whether the nodes' limits hold the queue back.
     pub fn is_busy(&self) -> bool {
-        let active = || self.nodes.iter().filter(|(id, _)| self.nodes.is_active(*id));
-        let full = active().filter(|(id, _)| self.is_at_limit(*id)).count();
-        let weight = || if self.active_pack().is_some_and(PackRef::is_scripted) { 1 } else { 2 };
-        full > 0 && full * weight() >= active().count()
+        self.has_reached_limits(StartKind::Queued)
+    }
+
+    /// Any node can own a scripted battle, so the limits add up. Any other battle runs wherever its players are, so
+    /// it needs most nodes.
+    fn has_reached_limits(&self, kind: StartKind) -> bool {
+        let (mut nodes, mut full, mut battles, mut limits) = (0, 0, 0, 0_usize);
+        for (id, node) in self.nodes.iter().filter(|(id, _)| self.nodes.is_active(*id)) {
+            let limit = match (node.battle_limit.map(|it| it as usize), kind) {
+                (Some(limit @ 0), _) | (Some(limit), StartKind::Queued) => limit,
+                (Some(limit), StartKind::Direct) => limit + 1 + limit / RESERVE_DIVISOR,
+                (None, _) | (_, StartKind::Correspondence) => usize::MAX,
+            };
+            let own = self.battles_at(id);
+            (nodes, full) = (nodes + 1, full + usize::from(own >= limit));
+            (battles, limits) = (battles + own, limits.saturating_add(limit));
+        }
+        match self.active_pack().is_some_and(PackRef::is_scripted) {
+            _ if full == 0 => false,
+            // The sums also cover a node that never fills up, because it fails and passes its battles on.
+            true => battles >= limits,
+            false => 2 * full >= nodes,
+        }
     }
 
     /// Checks that another battle may start.
-    pub(crate) fn check_capacity(&self) -> Result<(), Rejection> {
+    pub(crate) fn check_capacity(&self, kind: StartKind) -> Result<(), Rejection> {
         if self.rooms.len() >= ROOMS_MAX {
             Err(PrivateRoomRejection::TooManyRooms.into())
-        } else if self.is_busy() {
+        } else if self.has_reached_limits(kind) {
             Err(Rejection::ClusterBusy)
         } else {
             Ok(())

@@ -8,6 +8,7 @@ use std::sync::Arc;
 use imbl::OrdSet;
 use serde::{Deserialize, Serialize};
 
+use super::capacity::StartKind;
 use super::queue::Ticket;
 use super::rooms::RoomSide;
 use super::{ApplyContext, Machine};
@@ -184,7 +185,7 @@ impl Machine {
     /// Starts the rematches that all their players have asked for, and reports the offers that have changed.
     pub(super) fn open_rematches(&mut self, ctx: &mut ApplyContext<'_>) {
         while !self.queue.offers.complete.is_empty()
-            && self.check_capacity().is_ok()
+            && self.check_capacity(StartKind::Queued).is_ok()
             && let Some(pack) = self.playable_pack(ctx.records).cloned()
             && let Some(of) = self.queue.offers.complete.remove_min()
         {

@@ -8,6 +8,7 @@ use std::cell::Cell;
 use imbl::{OrdMap, OrdSet};
 use serde::{Deserialize, Serialize};
 
+use super::capacity::StartKind;
 use super::queue::Ticket;
 use super::rooms::RoomSide;
 use super::{ApplyContext, Machine};
@@ -228,7 +229,7 @@ impl Machine {
     /// Runs the searches that are due and creates rooms, until none is due or the cluster is full.
     pub(super) fn pair_by_rule_set(&mut self, ctx: &mut ApplyContext<'_>) {
         while self.queue.by_rule_set.is_due(ctx.now)
-            && self.check_capacity().is_ok()
+            && self.check_capacity(StartKind::Queued).is_ok()
             && let Some(pack) = self.playable_pack(ctx.records).cloned()
             && let Some(position) = self.queue.by_rule_set.take_due()
         {

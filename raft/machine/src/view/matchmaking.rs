@@ -9,6 +9,7 @@ use crate::private_rooms::PrivateRoom;
 use crate::queues::{Candidate, Eligibility, Pairing, QueueConfig};
 use crate::records::Records;
 use crate::state::Machine;
+use crate::state::capacity::StartKind;
 
 /// Matchmaking status of a ticket.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -130,7 +131,7 @@ impl Machine {
             || self.queue.checks.is_held(ticket.position)
         {
             WaitReason::NoPack
-        } else if self.check_capacity().is_err() {
+        } else if self.check_capacity(StartKind::Queued).is_err() {
             WaitReason::TooManyBattles
         } else if ticket.rematch.is_some() {
             WaitReason::OffersRematch
