@@ -35,7 +35,7 @@ export declare const battleTransitions: {
     /** A sync has found the player's battle running. @param {State} state @param {Snapshot} snapshot @returns {State} */
     resumed(state: State, { view, sequence }: Snapshot): State;
     /** A sync has found the player's battle over. @param {State} state @param {Snapshot} snapshot */
-    lastView(state: State, { view }: Snapshot): State;
+    lastView(state: State, snapshot: Snapshot): State;
     /** @param {State} state @param {{ result: End }} event @param {number} now */
     ended(state: State, { result }: {
         result: End;

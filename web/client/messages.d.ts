@@ -15,6 +15,27 @@ export declare function cursorOf(state: State): string;
  * @param {number} nextMessage The ID of the message that follows.
  */
 export declare function record(state: State, added: Message[], nextMessage: number): State;
+/** Forgets all messages if the cluster has been restored. The server sends them again. @param {State} state @param {string} [epoch] */
+export declare function inEpoch(state: State, epoch?: string): {
+    playerId: string;
+    connection: import("./status.js").Status['connection'];
+    closed?: import("./status.js").Closed;
+    hasSession: boolean;
+    epoch?: string;
+    socket: {
+        phase: 'online' | 'lost' | 'closed';
+        why?: string;
+    };
+    sync?: import("./state.js").Sync;
+    search: import("./state.js").Search;
+    room: import("./state.js").RoomState;
+    battle: import("./state.js").BattleState;
+    prompt: import("./state.js").Prompt;
+    seat: import("./state.js").CorrespondenceSeat;
+    correspondence?: import("./status.js").Status['correspondence'];
+    rematchOffers: import("./status.js").Status['rematchOffers'];
+    announcement?: import("./status.js").Status['announcement'];
+};
 /** Forgets the messages after this ID, which a restore from a backup has undone. @param {State} state @param {number} last */
 export declare function rewind(state: State, last: number): State;
 /**

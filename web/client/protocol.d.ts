@@ -811,6 +811,8 @@ export type RoomClosed = {
 
 /** Cluster-wide counts. */
 export type ServerState = {
+  /** Present while new battles wait because the servers are busy. */
+  isBusy?: boolean
   /** Number of tickets in the queue. */
   matchmakingQueue: number
   /** Players with at least one live connection. */
@@ -832,6 +834,8 @@ export type SessionClosing = {
 
 /** The session in which a socket acts. */
 export type SessionOpened = {
+  /** With `resume`: changes when the cluster is restored or recovered. */
+  epoch?: string
   /** Whether the session is in the queue. */
   isQueued: boolean
   /** The battle whose rematch the session offers. */

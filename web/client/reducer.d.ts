@@ -34,7 +34,7 @@ declare const transitions: {
         id?: string;
     }): State;
     resumed(state: State, { view, sequence }: import("./battles.js").Snapshot): State;
-    lastView(state: State, { view }: import("./battles.js").Snapshot): State;
+    lastView(state: State, snapshot: import("./battles.js").Snapshot): State;
     ended(state: State, { result }: {
         result: import("./api.js").End;
     }, now: number): State;

@@ -11,6 +11,10 @@ export type State = {
      */
     hasSession: boolean;
     /**
+     * Identifies the cluster's history, to which the IDs of messages belong.
+     */
+    epoch?: string;
+    /**
      * It is replaced at each attempt to connect.
      */
     socket: {
@@ -206,6 +210,7 @@ export type CorrespondenceSeat = {
  * @property {Status['connection']} connection
  * @property {Closed} [closed]
  * @property {boolean} hasSession Whether the server has opened a session since `connect` was called.
+ * @property {string} [epoch] Identifies the cluster's history, to which the IDs of messages belong.
  * @property {{ phase: 'online' | 'lost' | 'closed', why?: string }} socket It is replaced at each attempt to connect.
  * @property {Sync} [sync] Present while the client fetches what it has missed.
  * @property {Search} search
