@@ -6,6 +6,7 @@ import { readdirSync } from 'node:fs'
 import { join } from 'node:path'
 import { afterEach, test } from 'node:test'
 
+import { Client, closeClients } from './npm-client.mjs'
 import { closeAll } from './player.mjs'
 import { temporary } from './programs.mjs'
 import { lettersPack, meet, rest, STEADY, writers } from './rules/letters.mjs'
@@ -41,6 +42,8 @@ test('while one node is short of space, all refuse battles, accounts and uploads
   const signUp = key => fetch(`${other.url}/api/v1/auth/create-guest`, { method: 'POST', headers: { 'idempotency-key': key } })
   const [ann, bob, ...waiting] = await writers(other, small, other, other)
   await meet([ann, bob])
+  const [host, friend] = [await Client.create(other.url), await Client.create(other.url)]
+  t.after(closeClients)
   const known = await eventually('a login', async () => (await logIn('known')).data)
   await signUp('before')
 
@@ -53,6 +56,8 @@ test('while one node is short of space, all refuse battles, accounts and uploads
   assert.equal((await logIn('new')).code, 'DISK_SPACE_LOW')
   await assert.rejects(deploy(other, 1), /too little disk space/)
   await eventually('a busy cluster', async () => (await ann.ok('getServerState')).isBusy)
+  const { invitation } = await host.ask('requestCorrespondence', { ruleSetId: 'days', invite: true })
+  await assert.rejects(friend.ask('requestCorrespondence', { invitation }), { code: 'CLUSTER_BUSY', retryAfter: 5 })
   for (const it of waiting) await it.ok('joinMatchmaking', { team: null })
 
   assert.deepEqual([(await signUp('before')).status, (await logIn('known')).status], [200, 200])

@@ -158,7 +158,7 @@ export class Connection {
             .catch(ignore)
         : undefined
       if (SUCCEEDED.includes(answer?.status)) return answer
-      if (answer && !TEMPORARY.includes(answer.details)) throw new BattleError(name, answer.code, answer.details)
+      if (answer && !TEMPORARY.includes(answer.details)) throw new BattleError(name, answer.code, answer.details, answer.retryAfter)
       await pause(RETRY_MS)
     }
   }

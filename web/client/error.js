@@ -6,11 +6,13 @@ export class BattleError extends Error {
    * @param {string} what The request that failed.
    * @param {string} code The machine-readable error code.
    * @param {string} [details]
+   * @param {number} [retryAfter] With `CLUSTER_BUSY`, the seconds after which to try again.
    */
-  constructor(what, code, details = '') {
+  constructor(what, code, details = '', retryAfter) {
     super(`${what}: ${[code, details].filter(Boolean).join(': ')}`)
     this.code = code
     this.details = details
+    if (retryAfter !== undefined) this.retryAfter = retryAfter
   }
 }
 
