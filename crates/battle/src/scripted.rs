@@ -137,7 +137,7 @@ fn execute_alone(pool: &Arc<Pool>, command: &RulesCommand<'_>) -> Result<RulesRe
     loop {
         match pool.battle_handle().execute(command, &context) {
             Err(RulesError::RunnerLost(_)) if Instant::now() < until => {
-                thread::sleep(RETRY_INTERVAL)
+                thread::sleep(RETRY_INTERVAL);
             }
             outcome => return outcome,
         }

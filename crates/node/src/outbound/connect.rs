@@ -27,7 +27,7 @@ pub(super) async fn open(
     deadline: Instant,
 ) -> Result<Stream, String> {
     let host = url.host().unwrap_or_default().trim_matches(['[', ']']);
-    let port = url.port_u16().unwrap_or(if tls.is_some() { 443 } else { 80 });
+    let port = url.port_u16().unwrap_or_else(|| if tls.is_some() { 443 } else { 80 });
     let addresses = before(deadline, resolve(host, port)).await;
     let addresses = addresses.map_err(|it| format!("cannot resolve the host name: {it}"))?;
     let tcp = TokioIo::new(first_to_accept(addresses, deadline).await?);
