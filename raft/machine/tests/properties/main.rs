@@ -38,7 +38,7 @@ use crate::log::{Log, State};
 type CheckResult = Result<(), TestCaseError>;
 
 /// The seeds that every run tries.
-const STANDARD_SEEDS: Range<u64> = 0..48;
+const STANDARD_SEEDS: Range<u64> = 0..104;
 
 /// Returns the number of records whose keys start with this tag.
 fn count_records(records: &dyn Records, tag: u8) -> usize {

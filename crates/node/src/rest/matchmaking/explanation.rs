@@ -219,7 +219,7 @@ fn english(why: Option<WaitReason>, now: LogTime) -> String {
         WaitReason::InBattle(_) => "still in a battle; matching resumes when it ends".into(),
         WaitReason::NoPack => "no pack is active, so there are no rules to play with".into(),
         WaitReason::TooManyBattles => {
-            "the cluster is overloaded, short of disk space or at its battle limit".into()
+            "the cluster is overloaded, full or short of disk space".into()
         }
         WaitReason::OffersRematch => "the offer of a rematch has not been accepted yet".into(),
         WaitReason::Alone => "no other player is waiting".into(),
