@@ -20,11 +20,8 @@ use crate::replica::{Choice, InputResult};
 const FIRST_RESEND: Duration = Duration::from_millis(300);
 const RESEND_INTERVAL: Duration = Duration::from_secs(1);
 
-/// Longest wait for a busy owner. Clients wait 10 s for an ack.
-pub(super) const BUSY_WAIT_MAX: Duration = Duration::from_secs(9);
-
-/// Longest wait for a battle that is suspended, and whose clocks are therefore stopped.
-const SUSPENDED_WAIT_MAX: Duration = Duration::from_secs(120);
+/// Longest wait for an owner that is busy or being replaced. The player's clock does not run meanwhile.
+const OWNER_WAIT_MAX: Duration = Duration::from_secs(120);
 
 /// A choice on its way to the owner.
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -147,8 +144,7 @@ impl Exchange {
         choice.received.0 = choice.received.0.saturating_sub(self.prompts.of(room, choice.seat));
         let ((waiter, mut answer), began) = (oneshot::channel(), Instant::now());
         self.choices.0.lock().insert(choice.id, PendingChoice { on_verdict, waiter });
-        let (message, mut interval, mut busy_until) =
-            (Message::Choice(choice.clone()), FIRST_RESEND, began + BUSY_WAIT_MAX);
+        let (message, mut interval) = (Message::Choice(choice.clone()), FIRST_RESEND);
         while let Some(owner) = self.owner_of(room) {
             self.send(owner, room, &message);
             let resend_at = Instant::now() + interval;
@@ -160,18 +156,10 @@ impl Exchange {
                     Some(Err(_)) => RESEND_INTERVAL,
                     None => FIRST_RESEND,
                 };
-            let read = self.cluster.read(|machine, _| {
-                (
-                    choice.known_verdict(machine, room),
-                    machine.room(room).is_some_and(|it| it.is_suspended()),
-                )
-            });
-            let ((verdict, is_suspended), now) = (read.value, Instant::now());
-            if is_suspended {
-                busy_until = (now + BUSY_WAIT_MAX).min(began + SUSPENDED_WAIT_MAX);
-            }
+            let verdict = self.cluster.read(|machine, _| choice.known_verdict(machine, room)).value;
             let has_quorum = self.cluster.staleness().is_some_and(|it| it < QUORUM_SILENCE_MAX);
-            if verdict.is_some() || now >= if has_quorum { busy_until } else { deadline } {
+            let give_up_at = if has_quorum { began + OWNER_WAIT_MAX } else { deadline };
+            if verdict.is_some() || Instant::now() >= give_up_at {
                 break;
             }
         }

@@ -36,7 +36,7 @@ impl PromptDelays {
         if delay > peak.0 || sent_at.ms_since(peak.1) > PEAK_AGE_MAX_MS {
             *peak = (delay, sent_at);
         }
-        // A suspension has given the time back, and the clocks start anew.
+        // A suspension has given the time back, and the clocks restart.
         let is_resumed = input.input == Input::Resume;
         for seat in replica.setup().players.seats() {
             if !replica.progress().pending.contains(&seat) {

@@ -13,7 +13,7 @@ use serverv2_raft::{Cluster, ProposeError};
 use tracing::debug;
 
 use super::exchange::{Exchange, Message};
-use super::forward::{BUSY_WAIT_MAX, ForwardedChoice, Verdict};
+use super::forward::{ForwardedChoice, Verdict};
 use crate::engine::{CallContext, ChoiceResult, Selection};
 use crate::host::mailbox::Mailbox;
 use crate::host::room::HostedRoom;
@@ -24,6 +24,9 @@ use crate::replica::{Choice, InputResult};
 
 /// Delay before a step whose outcome is unknown is proposed again.
 const RETRY_DELAY: Duration = Duration::from_millis(50);
+
+/// Time for which a node keeps a choice for a battle that it does not own.
+const EARLY_CHOICE_AGE_MAX: Duration = Duration::from_secs(9);
 
 /// A prepared step that will never be committed.
 pub(in crate::host) struct Uncommitted {
@@ -49,7 +52,7 @@ impl HostedRoom {
             let age = |it: &ForwardedChoice| {
                 Duration::from_millis(cluster.log_time().ms_since(it.received))
             };
-            self.owned.choices.retain(|it| age(it) < BUSY_WAIT_MAX);
+            self.owned.choices.retain(|it| age(it) < EARLY_CHOICE_AGE_MAX);
         }
         self.owned.due_after = work.due_after.take().or(self.owned.due_after);
         for Uncommitted { key, choice } in work.uncommitted.drain(..) {
