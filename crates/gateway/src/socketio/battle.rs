@@ -277,7 +277,10 @@ impl Gateway {
         let own = socket.session.player;
         let cluster = self.cluster.clone();
         let query = move |replica: Option<&mut Replica>| {
-            let Some(replica) = replica else { return ack_without_battle(responder) };
+            // No rules run for a caller who has gone.
+            let Some(replica) = replica.filter(|_| !socket.is_closed()) else {
+                return ack_without_battle(responder);
+            };
             let timers = || replica.timers(cluster.log_time(), wall_time());
             match responder.event() {
                 Event::GetState => responder.success(replica.battle().view(Viewer::Player(seat))),
