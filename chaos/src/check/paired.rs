@@ -1,7 +1,7 @@
 //! Part of I5: tickets that fill a battle are matched in the entry that makes them compatible. If that many different
 //! players are still waiting after an entry, the match is being decided outside the replicated state. Tickets that are
 //! paired by rating may have to wait for a similar opponent, and are excluded. So are tickets that are held
-//! until their team has been checked against a new pack.
+//! until their team has been checked against a new pack, or because the cluster is busy.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -99,7 +99,7 @@ impl<'a> QueueReplay<'a> {
             ["ticket-removed" | "session-closed" | "session-ended", session, ..] => {
                 self.waiting.remove(session);
             }
-            ["node-counted-out", ..] => self.waiting.clear(),
+            ["node-counted-out" | "queue-held", ..] => self.waiting.clear(),
             _ => {}
         }
     }
@@ -151,6 +151,8 @@ mod tests {
         assert_eq!(violations(&[ann, lost, ADDED, later]), 0, "the ticket may be suspended");
         let checked: &[&str] = &["ticket-rechecked ann:1 kept=false", "ticket-removed ann:1"];
         assert_eq!(violations(&[ann, ADDED, checked, later]), 0, "the ticket was held");
+        let busy: &[&str] = &["ticket-added bob:1", "queue-held"];
+        assert_eq!(violations(&[ann, busy, later]), 0, "the cluster is busy");
         let again: &[&str] = &["ticket-added cid:1", "ticket-added ann:1"];
         assert_eq!(violations(&[ann, MATCHED, again, later]), 0, "Ann is still in a battle");
     }

@@ -12,6 +12,7 @@
 
 use crate::applied::Applied;
 use crate::commands::Command;
+use crate::effect::Effect;
 use crate::entry::{Entry, Proposal};
 use crate::input::Input;
 use crate::limits::INPUTS_MAX;
@@ -95,6 +96,9 @@ impl Machine {
         self.run_due(&mut ctx);
         let outcome = proposal.command.apply(self, &mut ctx);
         self.pair(&mut ctx);
+        if ctx.effects.iter().any(|it| matches!(it, Effect::TicketAdded { .. })) && self.is_busy() {
+            ctx.emit(Effect::QueueHeld);
+        }
 
         self.windows.insert(request, &outcome);
         if let (Some(key), Ok(reply)) = (&proposal.client_key, &outcome) {

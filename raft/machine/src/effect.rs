@@ -41,6 +41,8 @@ pub enum Effect {
         /// The session.
         session: SessionKey,
     },
+    /// A ticket was added, and the cluster is too busy for further matches.
+    QueueHeld,
     /// A ticket was removed without a match.
     TicketRemoved {
         /// The ticket's session.
@@ -241,6 +243,7 @@ impl fmt::Display for Effect {
                 write!(f, "session-closed {session} {socket} at {node}")
             }
             Self::TicketAdded { session } => write!(f, "ticket-added {session}"),
+            Self::QueueHeld => f.write_str("queue-held"),
             Self::TicketRemoved { session } => write!(f, "ticket-removed {session}"),
             Self::TicketRechecked { session, rejection } => {
                 write!(f, "ticket-rechecked {session} kept={}", rejection.is_none())

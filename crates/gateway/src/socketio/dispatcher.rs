@@ -253,6 +253,8 @@ impl Dispatcher {
                 }
                 self.host.coordinator_moved(*room, *coordinator);
             }
+            // Clients learn it from `updateState`.
+            Effect::QueueHeld => {}
             Effect::PlayerVerified { player } => {
                 self.accounts.invalidate(*player);
                 self.disconnect_unauthenticated(*player);

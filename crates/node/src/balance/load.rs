@@ -15,6 +15,8 @@ const MOVE_INTERVAL: f64 = 5.0;
 /// The CPU time that is assumed for a scripted choice before any has run, and for a built-in one, in seconds.
 const UNKNOWN_COST: f64 = 0.02;
 const BUILT_IN_COST: f64 = 0.000_1;
+/// The lowest limit for the built-in game, per core. So few battles are not the cause of a node's load.
+const BUILT_IN_LIMIT_MIN: f64 = 50.0;
 /// A node with capacity for this many more battles has no limit, so that it need not commit changes.
 const AMPLE_CAPACITY: f64 = 2_000.0;
 
@@ -87,8 +89,10 @@ impl Load {
 
     /// Returns the limit that should follow the committed one, which stays unless the difference matters.
     pub(super) fn next_limit(&self, committed: Option<u32>) -> Option<u32> {
+        let lowest =
+            if self.last.is_scripted { 1.0 } else { (BUILT_IN_LIMIT_MIN * self.last.cores).ceil() };
         let (mut wanted, now) =
-            ((self.battles + self.capacity()).round().max(1.0), self.last.battles);
+            ((self.battles + self.capacity()).round().max(lowest), self.last.battles);
         if let Some(limit) = committed.map(f64::from) {
             let (free, wanted_free) = ((limit - now).max(0.0), (wanted - now).max(0.0));
             if (free - wanted_free).abs() <= free / 2.0
@@ -153,6 +157,13 @@ mod tests {
         };
         (0..60).for_each(|_| load.add(sample));
         assert!(load.next_limit(None) > Some(5));
+    }
+
+    #[test]
+    fn slow_commits_do_not_hold_back_a_few_built_in_battles() {
+        let mut load = Load::default();
+        load.add(Sample { load: 0.9, latency: 3.0, battles: 2.0, cores: 1.0, ..Sample::default() });
+        assert_eq!(load.next_limit(None), Some(50));
     }
 
     #[test]

@@ -106,6 +106,7 @@ impl EffectModel {
             | Effect::PlayerVerified { .. }
             | Effect::PlayerErased { .. }
             | Effect::ReportClosed { .. }
+            | Effect::QueueHeld
             | Effect::PrivateRoomChanged(_)
             | Effect::DigestReported { .. } => {}
         }

@@ -167,6 +167,7 @@ fn entities(effect: &Effect) -> (Option<MirrorEntity>, Option<MirrorEntity>) {
         | Effect::RematchDeclined { .. }
         | Effect::DigestReported { .. }
         | Effect::NodeMarkedDead { .. }
+        | Effect::QueueHeld
         | Effect::PrivateRoomChanged(_)
         | Effect::PlayerVerified { .. } => (None, None),
     }
