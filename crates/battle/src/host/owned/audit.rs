@@ -4,6 +4,7 @@
 use std::collections::HashMap;
 use std::sync::mpsc::Sender;
 use std::sync::{Arc, OnceLock};
+use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
 use serverv2_machine::limits::PACKS_PER_NODE_MAX;
@@ -21,17 +22,37 @@ use crate::host::repair::{ReplicaErrorCounts, count};
 /// Number of battles of each version that are all audited, counted from the start of this process.
 const FIRST_BATTLES: u32 = 20;
 
+/// An audit counts as one more of those for each such time that it takes. Heavy rules would otherwise double the load
+/// after each deployment.
+const TIME_PER_BATTLE: Duration = Duration::from_millis(25);
+
 /// One in this many later battles is audited.
 const SAMPLE_DIVISOR: u64 = 50;
 
 /// Maximum number of waiting audits. Further ones are skipped.
 const WAITING_MAX: usize = 8;
 
+/// The number of ended battles of each version.
+#[derive(Default)]
+struct BattleCounts(Mutex<HashMap<PackRef, u32>>);
+
+impl BattleCounts {
+    fn add(&self, pack: PackRef, battles: u32) -> u32 {
+        let mut counts = self.0.lock();
+        if counts.len() >= PACKS_PER_NODE_MAX && !counts.contains_key(&pack) {
+            counts.clear();
+        }
+        let count = counts.entry(pack).or_default();
+        *count = count.saturating_add(battles);
+        *count
+    }
+}
+
 pub(in crate::host) struct Auditor {
     cluster: Cluster,
     engines: Engines,
     errors: Arc<ReplicaErrorCounts>,
-    ended: Mutex<HashMap<PackRef, u32>>,
+    ended: Arc<BattleCounts>,
     waiting: Arc<Semaphore>,
     thread: OnceLock<Sender<Job>>,
 }
@@ -72,32 +93,24 @@ impl Auditor {
             return;
         };
         let is_sampled =
-            self.count_battle(pack) <= FIRST_BATTLES || draw.is_multiple_of(SAMPLE_DIVISOR);
+            self.ended.add(pack.clone(), 1) <= FIRST_BATTLES || draw.is_multiple_of(SAMPLE_DIVISOR);
         if !is_sampled || auditor != self.cluster.node() {
             return;
         }
         let Ok(permit) = self.waiting.clone().try_acquire_owned() else { return };
-        let (cluster, engines, errors) =
-            (self.cluster.clone(), self.engines.clone(), self.errors.clone());
+        let (cluster, engines, errors, ended) =
+            (self.cluster.clone(), self.engines.clone(), self.errors.clone(), self.ended.clone());
         let jobs = self.thread.get_or_init(|| start_thread("audits")).clone();
         // The room is removed in a few seconds, and its checkpoint may be on disk.
         tokio::task::spawn_blocking(move || {
             let Some(source) = Source::read(&cluster, id, u32::MAX) else { return };
             _ = jobs.send(Box::new(move || {
+                let began = Instant::now();
                 audit(&source, &engines, &errors);
+                ended.add(pack, began.elapsed().div_duration_f32(TIME_PER_BATTLE) as u32);
                 drop(permit);
             }));
         });
-    }
-
-    fn count_battle(&self, pack: PackRef) -> u32 {
-        let mut ended = self.ended.lock();
-        if ended.len() >= PACKS_PER_NODE_MAX && !ended.contains_key(&pack) {
-            ended.clear();
-        }
-        let count = ended.entry(pack).or_default();
-        *count = count.saturating_add(1);
-        *count
     }
 }
 
