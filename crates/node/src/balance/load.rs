@@ -4,7 +4,7 @@
 //! number of battles, so that those which have just started use up the capacity that is still measured as free.
 
 /// The load up to which a node takes new battles.
-const LOAD_TARGET: f64 = 0.85;
+const LOAD_TARGET: f64 = 0.88;
 /// The load from which it is attributed to the battles, and not to the node's fixed costs.
 const LOAD_OF_BATTLES: f64 = 0.3;
 /// The time that a choice may wait on a node that takes battles whatever its load, in seconds. Two programs that play at
@@ -15,6 +15,8 @@ const MOVE_INTERVAL: f64 = 5.0;
 /// The CPU time that is assumed for a scripted choice before any has run, and for a built-in one, in seconds.
 const UNKNOWN_COST: f64 = 0.02;
 const BUILT_IN_COST: f64 = 0.000_1;
+/// The number of battles that a node takes after a busy second, if its average load allows it.
+const BUSY_SECOND_CAPACITY: f64 = 2.0;
 /// The lowest limit for the built-in game, per core. So few battles are not the cause of a node's load.
 const BUILT_IN_LIMIT_MIN: f64 = 50.0;
 /// A node with capacity for this many more battles has no limit, so that it need not commit changes.
@@ -75,12 +77,15 @@ impl Load {
     fn capacity(&self) -> f64 {
         let cost =
             if self.last.is_scripted { self.choice_cost.unwrap_or(UNKNOWN_COST) } else { 0.0 };
-        let (step, ratio) = (
-            cost.max(BUILT_IN_COST) / self.last.cores,
-            self.ratio.max(self.long_ratio).max(self.last.load.min(LOAD_TARGET)),
-        );
-        let measured = if ratio > LOAD_OF_BATTLES { ratio / self.battles.max(1.0) } else { 0.0 };
-        let by_load = (LOAD_TARGET - ratio) / measured.max(step / MOVE_INTERVAL);
+        let step = cost.max(BUILT_IN_COST) / self.last.cores;
+        let free_at = |ratio: f64| {
+            let measured =
+                if ratio > LOAD_OF_BATTLES { ratio / self.battles.max(1.0) } else { 0.0 };
+            (LOAD_TARGET - ratio) / measured.max(step / MOVE_INTERVAL)
+        };
+        // One busy second may be the start of a rise, so it stops a crowd, but not the usual arrivals.
+        let by_load = free_at(self.ratio.max(self.long_ratio))
+            .min(free_at(self.last.load).max(BUSY_SECOND_CAPACITY));
         let by_wait = ((WAIT_TARGET - (self.latency - cost / self.last.cores.min(1.0)).max(0.0))
             / step)
             .ceil();
