@@ -49,8 +49,12 @@ impl Worker {
             if room.coordinator == me
                 && room.replica.setup().pack.is_scripted()
                 && *level >= SCRIPTED_LEVEL
+                && let Some(checkpoint) = room.checkpoint(id)
             {
-                due.extend(room.checkpoint(id).and_then(|it| room.defer_checkpoint(it)));
+                match room.has_owner && !room.replica.setup().clocks.is_correspondence() {
+                    true => self.exchange.checkpoints.add(id, checkpoint),
+                    false => due.push(checkpoint),
+                }
             }
             if room.coordinator == me
                 && !is_single_node

@@ -5,6 +5,7 @@
 //! lacks the transcript, or whose node cannot run the rules, leaves its worker until it can go on (`recovery.rs`).
 
 mod audit;
+mod checkpoints;
 mod ended;
 mod exchange;
 mod forward;
@@ -19,9 +20,7 @@ mod transcripts;
 use std::collections::VecDeque;
 
 use serverv2_base::system::random::wall_ms;
-use serverv2_machine::{
-    Command, LogTime, NodeId, NumberedInput, PerSeat, RequestId, RoomId, WallTime,
-};
+use serverv2_machine::{LogTime, NodeId, NumberedInput, PerSeat, RequestId, RoomId, WallTime};
 
 pub(super) use self::audit::Auditor;
 pub use self::ended::EndedBattle;
@@ -59,8 +58,6 @@ pub(super) struct OwnedRoom {
     failures: u32,
     /// Number of the last input for which the replica calls the rules without waiting for a transcript.
     runs_until: u32,
-    /// The checkpoint that is proposed with the next step.
-    checkpoint: Option<Command>,
     /// The last transcript that the replica has waited for and received.
     fetched: Option<TranscriptKey>,
     /// Whether no rebuild on this owner reaches what the players saw. The replica's error then fails the battle.

@@ -13,6 +13,7 @@ use tokio::sync::{Notify, oneshot};
 use tokio::time::{sleep, timeout};
 use tracing::debug;
 
+use super::checkpoints::WaitingCheckpoints;
 use super::forward::{ForwardedChoice, PendingChoices, Verdict};
 use super::prompts::PromptDelays;
 use super::transcripts::Transcripts;
@@ -81,6 +82,7 @@ pub(in crate::host) struct Exchange {
     pub(in crate::host) cluster: Cluster,
     runtime: tokio::runtime::Handle,
     pub(in crate::host) prompts: PromptDelays,
+    pub(in crate::host) checkpoints: WaitingCheckpoints,
     mailboxes: Mailboxes,
     pub(super) choices: PendingChoices,
     pub(super) transcripts: Mutex<Transcripts>,
@@ -99,6 +101,7 @@ impl Exchange {
             cluster: cluster.clone(),
             runtime: tokio::runtime::Handle::current(),
             prompts: PromptDelays::default(),
+            checkpoints: WaitingCheckpoints::default(),
             mailboxes,
             choices,
             transcripts,

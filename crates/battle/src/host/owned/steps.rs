@@ -6,8 +6,8 @@ use std::time::Duration;
 use serverv2_base::system::random::wall_ms;
 use serverv2_machine::limits::OUTAGE_CREDIT_MAX_MS;
 use serverv2_machine::{
-    Command, CommitStep, Input, Machine, OWNER_LEVEL, Reply, RoomId, Seat, SuspendBattle,
-    TickBattle, WallTime,
+    CommitStep, Input, Machine, OWNER_LEVEL, Reply, RoomId, Seat, SuspendBattle, TickBattle,
+    WallTime,
 };
 use serverv2_raft::{Cluster, ProposeError};
 use tracing::debug;
@@ -36,15 +36,6 @@ pub(in crate::host) struct Uncommitted {
 }
 
 impl HostedRoom {
-    /// Keeps a live battle's checkpoint for the next step, with which it can share an entry. Returns any other.
-    pub(in crate::host) fn defer_checkpoint(&mut self, checkpoint: Command) -> Option<Command> {
-        if !self.has_owner || self.replica.setup().clocks.is_correspondence() {
-            return Some(checkpoint);
-        }
-        self.owned.checkpoint = Some(checkpoint);
-        None
-    }
-
     /// Takes the choices of a work item, and undoes a step that has not been committed.
     pub(in crate::host) fn take_requests(&mut self, work: &mut RoomWork, cluster: &Cluster) {
         if self.coordinator != cluster.node() {
@@ -77,7 +68,9 @@ impl Worker {
         let is_due = room.owned.due_after.take() == Some(room.replica.last_input());
         if room.has_owner && room.coordinator == self.cluster.node() && self.can_step(&mut room) {
             // A poll saves no battle whose steps follow each other without a gap.
-            room.owned.checkpoint = room.checkpoint(id).or_else(|| room.owned.checkpoint.take());
+            if let Some(checkpoint) = room.checkpoint(id) {
+                self.exchange.checkpoints.add(id, checkpoint);
+            }
             while !room.owned.choices.is_empty()
                 && (room.ended || !room.replica.owes_step())
                 && self.can_step(&mut room)
@@ -230,10 +223,20 @@ impl Worker {
             command,
             Uncommitted { key, choice },
         );
-        match room.owned.checkpoint.take().map(|it| propose(self.cluster.clone(), it)) {
-            Some(saving) => self.runtime.spawn(async { _ = tokio::join!(saving, committing) }),
-            None => self.runtime.spawn(committing),
+        let save = || {
+            let saving = self
+                .exchange
+                .checkpoints
+                .take(&self.cluster)
+                .map(|it| Box::pin(propose(self.cluster.clone(), it)));
+            async {
+                if let Some(saving) = saving {
+                    saving.await;
+                }
+            }
         };
+        let (first, second) = (save(), save());
+        self.runtime.spawn(async { _ = tokio::join!(first, second, committing) });
     }
 }
 
