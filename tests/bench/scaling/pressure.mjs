@@ -96,8 +96,7 @@ export async function pressure(options) {
   const row = table(`Three nodes under pressure, with ${allowance} cores each and steps of ${step} ms`, [
     'Mode', 'Load'.padEnd(12), 'Moves against capacity', 'Median wait, ms', 'Lost on time', 'Held back', 'Recovery, s', 'Elections',
   ])
-  const plans = modes.map(mode => ({ env: { PACKS_DIR: writeFiles({ 'rulesets/blitz.toml': BLITZ }, pilePack(mode, loops)) } }))
-  await withClusters(plans, clusters => Promise.all(clusters.map(async (nodes, at) => {
+  const run = async (/** @type {string} */ mode, /** @type {Node[]} */ nodes) => {
     const probes = await Battle.startAll(atRandom(nodes, 2, 6))
     for (const node of nodes) confine(node, createAllowance(allowance, options.cgroup))
     const { rate: capacity } = await saturate(nodes, probes, PROBE_SECONDS)
@@ -108,7 +107,7 @@ export async function pressure(options) {
     const report = async (/** @type {string} */ load, /** @type {number[]} */ [rate, wait], held = NaN, recovery = NaN) => {
       const before = term
       term = await metric([nodes[0]], 'raft_term')
-      row(modes[at], load, ...fixed(2, rate / capacity), ...fixed(0, wait, crowd.lost.size, held), ...fixed(1, recovery / 1_000), term - before)
+      row(mode, load, ...fixed(2, rate / capacity), ...fixed(0, wait, crowd.lost.size, held), ...fixed(1, recovery / 1_000), term - before)
       crowd.lost.clear()
     }
     const regulars = await Crowd.arrive(USUAL_LOAD * full, () => crowd.match())
@@ -129,5 +128,10 @@ export async function pressure(options) {
     const leader = await nodes[0].leader()
     confine(nodes[options.kill === 'follower' ? leader % 3 : leader - 1], createAllowance(allowance * SLOW_SHARE, options.cgroup))
     await report('a slow node', await crowd.measure(2 * seconds))
-  })))
+  }
+  // One cluster runs at a time, so that the players have the CPU time to be prompt.
+  for (const mode of modes) {
+    const env = { PACKS_DIR: writeFiles({ 'rulesets/blitz.toml': BLITZ }, pilePack(mode, loops)) }
+    await withClusters([{ env }], ([nodes]) => run(mode, nodes))
+  }
 }
