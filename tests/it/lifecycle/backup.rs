@@ -282,5 +282,5 @@ async fn departed_nodes_are_removed_only_after_manual_upgrade() {
     assert!(text.contains("feature level from 1 to 14"), "{text}");
     server.wait_for_log("forgot a removed node").await;
     let text = success_output(&run_cli(&server, &["cluster", "upgrade"]).await);
-    assert!(text.contains("is already 13"), "{text}");
+    assert!(text.contains("is already 14"), "{text}");
 }
