@@ -32,7 +32,7 @@ after(closeAll)
  */
 async function serve(t, members, start = startServer) {
   const dir = writeFiles({ 'rules.js': rules(members) }, lettersPack())
-  const { node, nodes = [node], stop } = await start({ ...STEADY, PACKS_DIR: dir })
+  const { node, nodes = [node], stop } = await start({ ...STEADY, RATE_LIMIT_AUTH: '0', PACKS_DIR: dir })
   t.after(stop)
   const earlier = await writers(nodes[0], nodes[0])
   await meet(earlier)
@@ -49,6 +49,9 @@ async function restart(node, player) {
 
 /** @param {Writer} player */
 const failure = async player => (await player.hears('roomClosed')).reason
+
+/** @param {import('../server.mjs').Node[]} nodes */
+const hasAlert = async nodes => /replica_faults_total\S*"differed"\S* [1-9]/.test(String(await Promise.all(nodes.map(it => it.metrics()))))
 
 describe('rules that are not deterministic', { concurrency: true }, () => {
   test('fail after a restart, with an alert and a file to replay', async t => {
@@ -97,11 +100,13 @@ describe('rules that are not deterministic', { concurrency: true }, () => {
     await meet(players)
     await players[0].choose('one')
     await players[1].sees(...(await players[0].ok('getState')).words)
-    // This battle never ends, so no other node's counter includes its ids.
-    const next = await writers(nodes[0], nodes[0])
-    await meet(next)
-    await next[0].choose('win')
-    await until('the alert', async () => /replica_faults_total\S*"differed"\S* [1-9]/.test(String(await Promise.all(nodes.map(it => it.metrics())))))
+    // A node that has replayed every battle has the owner's count, so it may take several.
+    for (let left = 16; left > 0 && !(await hasAlert(nodes)); left -= 1) {
+      const next = await writers(nodes[0], nodes[0])
+      await meet(next)
+      await next[0].choose('win')
+    }
+    await until('the alert', () => hasAlert(nodes))
   })
 
   test('fail without an owner, before two nodes show different battles', async t => {

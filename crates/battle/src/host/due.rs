@@ -49,12 +49,8 @@ impl Worker {
             if room.coordinator == me
                 && room.replica.setup().pack.is_scripted()
                 && *level >= SCRIPTED_LEVEL
-                && let Some(checkpoint) = room.checkpoint(id)
             {
-                match room.has_owner && !room.replica.setup().clocks.is_correspondence() {
-                    true => self.exchange.checkpoints.add(id, checkpoint),
-                    false => due.push(checkpoint),
-                }
+                due.extend(self.exchange.checkpoints.save(room));
             }
             if room.coordinator == me
                 && !is_single_node

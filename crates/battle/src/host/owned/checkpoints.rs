@@ -6,15 +6,25 @@ use parking_lot::Mutex;
 use serverv2_machine::{Command, RoomId};
 use serverv2_raft::Cluster;
 
+use crate::host::room::HostedRoom;
+
 /// The waiting checkpoints, oldest first and at most one for each room. A step causes at most one, and takes two.
 #[derive(Default)]
 pub(in crate::host) struct WaitingCheckpoints(Mutex<VecDeque<(RoomId, Command)>>);
 
 impl WaitingCheckpoints {
-    pub(in crate::host) fn add(&self, room: RoomId, checkpoint: Command) {
+    /// Takes a room's checkpoint if one is due. Returns it if it cannot wait: a correspondence battle may be unloaded
+    /// before the next step.
+    pub(in crate::host) fn save(&self, room: &mut HostedRoom) -> Option<Command> {
+        let id = room.replica.room();
+        let checkpoint = room.checkpoint(id)?;
+        if !room.has_owner || room.replica.setup().clocks.is_correspondence() {
+            return Some(checkpoint);
+        }
         let mut waiting = self.0.lock();
-        waiting.retain(|(other, _)| *other != room);
-        waiting.push_back((room, checkpoint));
+        waiting.retain(|(other, _)| *other != id);
+        waiting.push_back((id, checkpoint));
+        None
     }
 
     /// Takes the oldest one whose battle this node still runs.

@@ -68,8 +68,8 @@ impl Worker {
         let is_due = room.owned.due_after.take() == Some(room.replica.last_input());
         if room.has_owner && room.coordinator == self.cluster.node() && self.can_step(&mut room) {
             // A poll saves no battle whose steps follow each other without a gap.
-            if let Some(checkpoint) = room.checkpoint(id) {
-                self.exchange.checkpoints.add(id, checkpoint);
+            if let Some(checkpoint) = self.exchange.checkpoints.save(&mut room) {
+                self.propose(checkpoint);
             }
             while !room.owned.choices.is_empty()
                 && (room.ended || !room.replica.owes_step())
