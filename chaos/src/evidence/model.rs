@@ -213,7 +213,7 @@ impl Replay {
             [
                 "session-opened" | "session-closed" | "session-ended" | "digest-stated"
                 | "report-closed" | "coordinator-moved" | "room-removed" | "node-counted-out"
-                | "player-proved" | "player-erased" | "ticket-rechecked",
+                | "player-proved" | "player-erased" | "ticket-rechecked" | "queue-held",
                 ..,
             ] => {}
             _ => self.add_violation(ModelRule::KnownEffect, index, text),
