@@ -28,6 +28,9 @@ const CANNOT_SHOW: &str = "The game cannot be shown after this choice. Try anoth
 /// Number of moves that are tried before a failure is blamed on the state.
 const OTHER_MOVES_TRIED: u32 = 2;
 
+/// The nesting from which a value is blamed for a missing view, if no other move can be tried.
+const SUSPECT_DEPTH: usize = 32;
+
 /// A step that the rules have run.
 struct Run {
     step: OwnedStep,
@@ -75,7 +78,10 @@ impl ScriptedBattle {
             _ if self.ownership.trouble.get().is_some() => false,
             Err(NoResult::NoView(_)) => {
                 self.is_optional(choice)
-                    || forms.is_some() && self.has_other_move(seat, &header) == Some(true)
+                    || forms.is_some()
+                        && self
+                            .has_other_move(seat, &header)
+                            .unwrap_or_else(|| is_deeply_nested(choice))
             }
             Err(NoResult::Failed(_)) if forms.is_some() && self.results.is_some() => {
                 self.is_optional(choice) || self.has_other_move(seat, &header) != Some(false)
@@ -330,6 +336,19 @@ impl ScriptedBattle {
         self.log_output(std::mem::take(&mut reply.warnings), std::mem::take(&mut reply.log));
         Ok((reply, text))
     }
+}
+
+/// Counts the brackets in strings too, which the rules may parse as JSON.
+fn is_deeply_nested(choice: &str) -> bool {
+    let mut depth = 0_usize;
+    choice.bytes().any(|byte| {
+        match byte {
+            b'[' | b'{' => depth += 1,
+            b']' | b'}' => depth = depth.saturating_sub(1),
+            _ => {}
+        }
+        depth >= SUSPECT_DEPTH
+    })
 }
 
 fn bare_step(result: Blob) -> OwnedStep {
