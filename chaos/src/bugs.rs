@@ -78,7 +78,8 @@ planted! {
     "ack-before-commit" [Isolate] 4_000 ms, 14 s: "I8" "I4";
     "io-flushed-before-fsync" [PowerSlow] 2_000 ms, 14 s: "I4" "I7" "I15" "I12" "W";
     "vote-not-synced" [KillLeader, KillAny] 1_500 ms, 20 s: "I12";
-    "local-read" [SlowLink] 4_000 ms, 14 s: "I10";
+    // I10 ignores reads during a fault of the nodes or their network.
+    "local-read" [RedisFlush] 1_000 ms, 14 s: "I10";
     "lease-read-without-lease" [LeaderInMinority] 7_000 ms, 18 s: "I8" "I10";
     "no-fencing-on-input" [PauseAny, SlowLink] 2_000 ms, 40 s: "I6" "I7";
     "dedup-off" [SlowLink] 3_000 ms, 12 s: "I13";
