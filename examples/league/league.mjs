@@ -34,13 +34,15 @@ const requested = new Set()
 async function start(reference, pair) {
   const urls = SERVERV2_URLS.split(',')
   const players = pair.map(externalId => ({ externalId }))
-  for (let attempt = 0; ; attempt += 1) {
+  for (let attempt = 0; !results[reference]; attempt += 1) {
     const response = await fetch(`${urls[attempt % urls.length]}/api/v1/backend/battles`, {
       method: 'POST',
       headers: { authorization: `Bearer ${BACKEND_SECRET}`, 'content-type': 'application/json' },
       body: JSON.stringify({ players, ruleSetId, reference, idempotencyKey: reference }),
       signal: AbortSignal.timeout(10_000),
     }).catch(() => undefined)
+    // After a restart, the result can arrive before the answer.
+    if (results[reference]) return
     if (response?.ok) return console.log(`${reference}: ${pair.join(' against ')}`)
     // 409 means that a player is busy or banned for now.
     if (response && response.status < 500 && ![409, 429].includes(response.status)) throw new Error(`${reference}: ${await response.text()}`)
