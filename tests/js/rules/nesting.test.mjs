@@ -10,7 +10,7 @@ import { lettersPack, meet, STEADY, writers } from './letters.mjs'
 const RULES = `export default {
   replicate: 'state',
   start: () => ({ words: [] }),
-  choices: () => [{ $form: { type: 'string', maxLength: 400 } }],
+  choices: () => [{ $form: { type: 'string', maxLength: 1000 } }],
   validate: (state, seat, text) => (text.startsWith('json:') ? null : 'Begin with json:'),
   choose(state, seat, text) { state.words.push(text.slice(5)) },
   view: ({ words }) => ({ words: words.map(it => JSON.parse(it)) }),
@@ -24,8 +24,10 @@ test('a text that nests too deeply for a view is refused, and the battle goes on
   t.after(stop)
   const [ann, bob] = await writers(node, node)
   await meet([ann, bob])
-  const { details } = await ann.ask('submitPlayerSelection', `json:${'['.repeat(130)}${']'.repeat(130)}`)
-  assert.match(String(details), /cannot be shown/)
+  for (const level of ['[', '["]",']) {
+    const { details } = await ann.ask('submitPlayerSelection', `json:${level.repeat(130)}0${']'.repeat(130)}`)
+    assert.match(String(details), /cannot be shown/)
+  }
   await bob.choose('json:"one"')
   await ann.sees('one')
 })

@@ -81,7 +81,7 @@ impl ScriptedBattle {
                     || forms.is_some()
                         && self
                             .has_other_move(seat, &header)
-                            .unwrap_or_else(|| is_deeply_nested(choice))
+                            .unwrap_or_else(|| may_nest_deeply(choice))
             }
             Err(NoResult::Failed(_)) if forms.is_some() && self.results.is_some() => {
                 self.is_optional(choice) || self.has_other_move(seat, &header) != Some(false)
@@ -338,17 +338,9 @@ impl ScriptedBattle {
     }
 }
 
-/// Counts the brackets in strings too, which the rules may parse as JSON.
-fn is_deeply_nested(choice: &str) -> bool {
-    let mut depth = 0_usize;
-    choice.bytes().any(|byte| {
-        match byte {
-            b'[' | b'{' => depth += 1,
-            b']' | b'}' => depth = depth.saturating_sub(1),
-            _ => {}
-        }
-        depth >= SUSPECT_DEPTH
-    })
+/// The rules may parse any part of a string as JSON, so only the number of opening brackets bounds a value's nesting.
+fn may_nest_deeply(choice: &str) -> bool {
+    choice.matches(['[', '{']).count() >= SUSPECT_DEPTH
 }
 
 fn bare_step(result: Blob) -> OwnedStep {
