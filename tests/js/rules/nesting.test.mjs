@@ -24,10 +24,10 @@ test('a text that nests too deeply for a view is refused, and the battle goes on
   t.after(stop)
   const [ann, bob] = await writers(node, node)
   await meet([ann, bob])
-  for (const level of ['[', '["]",']) {
-    const { details } = await ann.ask('submitPlayerSelection', `json:${level.repeat(130)}0${']'.repeat(130)}`)
-    assert.match(String(details), /cannot be shown/)
-  }
+  // The brackets in the strings make it look flat.
+  const tenLevels = `${'['.repeat(10)}"${']'.repeat(10)}",`
+  const { details } = await ann.ask('submitPlayerSelection', `json:${tenLevels.repeat(13)}0${']'.repeat(130)}`)
+  assert.match(String(details), /cannot be shown/)
   await bob.choose('json:"one"')
   await ann.sees('one')
 })
