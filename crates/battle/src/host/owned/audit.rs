@@ -32,19 +32,26 @@ const SAMPLE_DIVISOR: u64 = 50;
 /// Maximum number of waiting audits. Further ones are skipped.
 const WAITING_MAX: usize = 8;
 
-/// The number of ended battles of each version.
+/// For each version, the number of ended battles, and the time that this node's audits have taken.
 #[derive(Default)]
-struct BattleCounts(Mutex<HashMap<PackRef, u32>>);
+struct BattleCounts(Mutex<HashMap<PackRef, (u32, Duration)>>);
 
 impl BattleCounts {
-    fn add(&self, pack: PackRef, battles: u32) -> u32 {
+    /// Returns the number of battles.
+    fn add(&self, pack: PackRef, battles: u32, time: Duration) -> u32 {
         let mut counts = self.0.lock();
         if counts.len() >= PACKS_PER_NODE_MAX && !counts.contains_key(&pack) {
             counts.clear();
         }
         let count = counts.entry(pack).or_default();
-        *count = count.saturating_add(battles);
-        *count
+        *count = (count.0.saturating_add(battles), count.1 + time);
+        count.0
+    }
+
+    /// Whether the battle with this number is still among the first.
+    fn is_first(&self, pack: &PackRef, number: u32) -> bool {
+        let spent = self.0.lock().get(pack).map_or(Duration::ZERO, |it| it.1);
+        spent < TIME_PER_BATTLE * (FIRST_BATTLES + 1).saturating_sub(number)
     }
 }
 
@@ -92,9 +99,11 @@ impl Auditor {
         else {
             return;
         };
-        let is_sampled =
-            self.ended.add(pack.clone(), 1) <= FIRST_BATTLES || draw.is_multiple_of(SAMPLE_DIVISOR);
-        if !is_sampled || auditor != self.cluster.node() {
+        let number = self.ended.add(pack.clone(), 1, Duration::ZERO);
+        let is_sampled = move |ended: &BattleCounts, pack: &PackRef| {
+            ended.is_first(pack, number) || draw.is_multiple_of(SAMPLE_DIVISOR)
+        };
+        if !is_sampled(&self.ended, &pack) || auditor != self.cluster.node() {
             return;
         }
         let Ok(permit) = self.waiting.clone().try_acquire_owned() else { return };
@@ -105,9 +114,12 @@ impl Auditor {
         tokio::task::spawn_blocking(move || {
             let Some(source) = Source::read(&cluster, id, u32::MAX) else { return };
             _ = jobs.send(Box::new(move || {
-                let began = Instant::now();
-                audit(&source, &engines, &errors);
-                ended.add(pack, began.elapsed().div_duration_f32(TIME_PER_BATTLE) as u32);
+                // The audits before it may have used up the time.
+                if is_sampled(&ended, &pack) {
+                    let began = Instant::now();
+                    audit(&source, &engines, &errors);
+                    ended.add(pack, 0, began.elapsed());
+                }
                 drop(permit);
             }));
         });
@@ -127,5 +139,22 @@ fn audit(source: &Source, engines: &Engines, errors: &ReplicaErrorCounts) {
             error!(room.id = %source.room, pack = %source.setup.pack, cause, fault = replica.error(), "a replay of an ended battle differs from what its players saw");
             return count(&errors.differed);
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn slow_audit_cancels_those_that_wait_behind_it() {
+        let (counts, pack) = (
+            BattleCounts::default(),
+            PackRef { engine: "any/1".into(), digest: serverv2_machine::Digest([0; 32]) },
+        );
+        let first = || (1..100).filter(|number| counts.is_first(&pack, *number)).count();
+        assert_eq!(first(), 20);
+        counts.add(pack.clone(), 8, 19 * TIME_PER_BATTLE);
+        assert_eq!(first(), 1);
     }
 }
