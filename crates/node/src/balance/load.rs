@@ -172,6 +172,22 @@ mod tests {
     }
 
     #[test]
+    fn one_busy_second_stops_a_crowd_but_not_a_few_battles() {
+        let mut load = Load::default();
+        let usual = Sample {
+            load: 0.5,
+            latency: 0.3,
+            battles: 50.0,
+            cores: 1.0,
+            is_scripted: true,
+            ..Sample::default()
+        };
+        (0..200).for_each(|_| load.add(usual));
+        load.add(Sample { load: 1.0, ..usual });
+        assert_eq!(load.next_limit(None), Some(52));
+    }
+
+    #[test]
     fn idle_node_commits_at_most_one_limit() {
         for is_scripted in [false, true] {
             let mut load = Load::default();

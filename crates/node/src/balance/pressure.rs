@@ -58,6 +58,14 @@ fn proposals(cluster: &Cluster) -> (u64, u64) {
     (latency.above + latency.buckets.iter().map(|(_, count)| count).sum::<u64>(), latency.sum)
 }
 
+/// Takes the battles and the load of this node and of the other. Loads lag, so each sample moves only a part of the excess.
+fn battles_to_move([owned, theirs]: [f64; 2], [own, load]: [f64; 2], is_slow: bool) -> f64 {
+    let excess = (owned * (own - load).max(IMBALANCE) / own / 2.0).floor();
+    // A single battle may be slow on any node, so it moves only to one that runs more with less load.
+    let least = if is_slow && owned.max(theirs) > 1.0 { owned.min(1.0) } else { 0.0 };
+    (excess / 4.0).ceil().clamp(least, MOVES_MAX)
+}
+
 impl Pressure {
     pub(super) fn new(cluster: &Cluster, is_enabled: bool) -> Self {
         Self {
@@ -182,18 +190,19 @@ impl Pressure {
         else {
             return;
         };
-        let (owned, rebuilding) = self
+        let (counts, rebuilding) = self
             .cluster
             .read(|machine, _| {
                 let suspended = machine
                     .battles_owned_by(to)
                     .filter(|id| machine.room(*id).is_some_and(|it| it.is_suspended()));
-                (machine.battles_owned_by(me).count() as f64, suspended.count() as f64)
+                (
+                    [me, to].map(|it| machine.battles_owned_by(it).count() as f64),
+                    suspended.count() as f64,
+                )
             })
             .value;
-        // The measured loads lag, so each sample moves only a part of the excess.
-        let excess = (owned * (own - load).max(IMBALANCE) / own / 2.0).floor();
-        let count = ((excess / 4.0).ceil().min(MOVES_MAX) - rebuilding) as u8;
+        let count = (battles_to_move(counts, [own, load], is_slow) - rebuilding) as u8;
         if count > 0 {
             log_limited!(info, ""; %to, count, load = own, "moving battles to a node with less load");
             self.propose(MoveBattles { to, count }.into());
@@ -219,5 +228,18 @@ impl Pressure {
                 debug!(%error, "failed to commit a response to the load");
             }
         });
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn slow_node_hands_over_its_last_battles() {
+        let moved = |counts, is_slow| battles_to_move(counts, [0.95, 0.45], is_slow) as u8;
+        let counts = [[100.0, 50.0], [2.0, 3.0], [1.0, 3.0], [1.0, 0.0], [0.0, 3.0]];
+        assert_eq!(counts.map(|it| moved(it, true)), [7, 1, 1, 0, 0]);
+        assert_eq!(counts.map(|it| moved(it, false)), [7, 0, 0, 0, 0]);
     }
 }
