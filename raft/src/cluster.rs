@@ -168,6 +168,11 @@ impl Cluster {
         if self.0.leaving.load(Ordering::Acquire) { None } else { self.0.freshness.age() }
     }
 
+    /// Returns whether this node has heard from a majority within [`QUORUM_SILENCE_MAX`](crate::QUORUM_SILENCE_MAX).
+    pub fn has_quorum(&self) -> bool {
+        self.staleness().is_some_and(|age| age < crate::QUORUM_SILENCE_MAX)
+    }
+
     /// Waits up to two seconds for the staleness to drop below [`STALENESS_MAX`](crate::STALENESS_MAX). Returns `false`
     /// immediately if other callers have already waited that long without success.
     pub async fn wait_until_fresh(&self) -> bool {

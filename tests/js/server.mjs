@@ -78,10 +78,10 @@ export class Node extends Program {
   }
 
   /** Kills its rules processes, as a host does that is short of memory. */
-  killRules() {
+  killRules(signal = 'SIGKILL') {
     for (const { pid } of children(this.pid)) {
       try {
-        process.kill(pid, 'SIGKILL')
+        process.kill(pid, signal)
       } catch {
         // It has exited by itself.
       }

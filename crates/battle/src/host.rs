@@ -158,6 +158,11 @@ impl BattleHost {
         Box::pin(self.exchange.forward(room, choice, deadline, on_verdict))
     }
 
+    /// Notes that a player's query for their choices has arrived, or has been answered. Its wait is not charged to them.
+    pub fn note_choices_query(&self, seat: (RoomId, Seat), is_answered: bool) {
+        self.exchange.prompts.note_query(seat, is_answered, self.cluster.log_time());
+    }
+
     /// Gets the current views of a battle from its owner, if that is another node, and passes them to the local replica.
     pub async fn fetch_views(&self, room: RoomId) {
         if self.exchange.owner_of(room) != Some(self.cluster.node())

@@ -98,6 +98,7 @@ pub trait BattleSubscriber: Send + Sync {
         _players: &Seats<PlayerId>,
         _outcome: Outcome,
         _reason: Option<&str>,
+        _next_sequence: u64,
     ) {
     }
 }

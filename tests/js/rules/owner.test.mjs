@@ -3,6 +3,7 @@
 import assert from 'node:assert/strict'
 import { readFileSync } from 'node:fs'
 import { afterEach, test } from 'node:test'
+import { setTimeout as sleep } from 'node:timers/promises'
 
 import { closeAll } from '../player.mjs'
 import { clusterNodes, startCluster, startServer, writeFiles } from '../server.mjs'
@@ -184,4 +185,31 @@ test("a battle that outgrows its owner's memory for rules continues on another n
     return (await ownerOf(nodes, nodes[1], room)) !== nodes[0]
   })
   await write(players, words)
+})
+
+test('a surrender waits for a busy owner, and no other node runs the rules for it', async t => {
+  const nodes = await clusterNodes(settings('choices'))
+  nodes[0].env.FAILPOINTS = 'battles=sleep(5500)'
+  t.after(() => Promise.all(nodes.map(node => node.kill())))
+  await Promise.all(nodes.map(node => node.start()))
+  const [ann, bob] = await writers(nodes[0], nodes[1])
+  await meet([ann, bob])
+  const before = await calls(nodes[1])
+  await ann.choose({ type: 'surrender' })
+  assert.equal((await bob.hears('BATTLE_END')).data.winner, bob.id)
+  assert.equal(await calls(nodes[1]), before)
+})
+
+test('a ticket is created although the check of its team outlasts the time for a commit', async t => {
+  const env = settings('choices')
+  const rules = readFileSync(`${env.PACKS_DIR}/rules.js`, 'utf8')
+  writeFiles({ 'rules.js': rules.replace('export default {', '$& checkTeam: () => null,') }, env.PACKS_DIR)
+  const { node, stop } = await startServer(env)
+  t.after(stop)
+  const [ann, bob] = await writers(node, node)
+  const join = (/** @type {Writer} */ player) => player.ok('joinMatchmaking', { ruleSetId: 'live', team: [] })
+  await join(ann)
+  node.killRules('SIGSTOP')
+  await Promise.all([join(bob), sleep(5_000).then(() => node.killRules('SIGCONT'))])
+  await bob.hears('matchSuccess')
 })

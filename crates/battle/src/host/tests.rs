@@ -169,7 +169,7 @@ impl HostFixture {
     fn ended(&self, audience: &[&Arc<Socket>]) {
         let as_audience = |socket: &&Arc<Socket>| (*socket).clone() as Arc<dyn BattleSubscriber>;
         let audience = audience.iter().map(as_audience).collect();
-        self.host.ended(room('r'), CommittedEnd { digest: None, audience, before: None });
+        self.host.ended(room('r'), CommittedEnd { audience, ..CommittedEnd::default() });
     }
 
     fn send_marker(&self, sockets: &[&Arc<Socket>]) {
@@ -361,7 +361,7 @@ async fn end_after_feed_gap_follows_the_missed_messages() {
         .open(room, OpenReplica { setup, inputs: Vec::new(), coordinator: COORDINATOR, audience });
     fixture.host.input(room, inputs[0].clone(), CAUSE);
     fixture.host.reconcile_all();
-    fixture.host.ended(room, CommittedEnd { digest: None, audience: Vec::new(), before: None });
+    fixture.host.ended(room, CommittedEnd::default());
     fixture.host.after(room, move || a.received.send(Received::Marker).unwrap());
     drop(release);
     assert_complete_sequence(&receive_until_marker(&a_rx), 0);

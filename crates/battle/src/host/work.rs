@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use serverv2_machine::{
-    BattleSetup, Digest, NodeId, NumberedInput, PerSeat, RequestId, Seat, SocketId,
+    BattleSetup, Digest, NodeId, NumberedInput, Outcome, PerSeat, RequestId, Seat, SocketId,
 };
 use tracing::field::Empty;
 use tracing::{Span, debug_span};
@@ -41,7 +41,10 @@ pub struct SeatSocket {
 }
 
 /// A committed battle end.
+#[derive(Default)]
 pub struct CommittedEnd {
+    /// The outcome, for a replica that cannot reach the end. The room may be gone by then.
+    pub outcome: Option<Outcome>,
     /// Committed digest of all the battle's events, or `None` if it was aborted.
     pub digest: Option<Digest>,
     /// Sockets to notify that the room is closed, if there is no replica to do so.
@@ -214,6 +217,7 @@ impl RoomWork {
     pub(super) fn end(&mut self, committed_end: CommittedEnd) {
         match &mut self.committed_end {
             Some(known) => {
+                known.outcome = known.outcome.or(committed_end.outcome);
                 known.audience.extend(committed_end.audience);
                 known.before = known.before.take().or(committed_end.before);
             }

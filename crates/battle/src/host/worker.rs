@@ -6,8 +6,8 @@ use std::sync::mpsc::Sender;
 use std::time::Instant;
 
 use serverv2_machine::{
-    BattleSetup, Command, Digest, Machine, NodeId, NumberedInput, RULES_FAILED, Records, RoomId,
-    Seat, WallTime,
+    BattleSetup, Command, Digest, Machine, NodeId, NumberedInput, Outcome, RULES_FAILED, Records,
+    RoomId, Seat, WallTime,
 };
 use serverv2_raft::Cluster;
 use tracing::{debug, error, info, warn};
@@ -290,7 +290,8 @@ impl Worker {
         }
     }
 
-    fn end(&mut self, id: RoomId, CommittedEnd { digest, audience, before }: CommittedEnd) {
+    fn end(&mut self, id: RoomId, end: CommittedEnd) {
+        let CommittedEnd { outcome, digest, audience, before } = end;
         let run_before = || before.into_iter().for_each(|callback| callback());
         let Some(room) = self.rooms.get_mut(&id) else {
             run_before();
@@ -308,6 +309,9 @@ impl Worker {
         room.replica.discard();
         if std::mem::replace(&mut room.ended, true) {
             return run_before();
+        }
+        if let Some(outcome) = outcome.filter(|_| room.has_owner) {
+            room.replica.send_unreached_end(outcome);
         }
         run_before();
         if let (Some(recorded), Some((_, own))) = (digest, room.replica.end())
@@ -376,7 +380,8 @@ impl Worker {
             // Reconcile again after the interruption.
             self.mailbox.request_reconcile();
         } else if !state.live {
-            self.end(id, CommittedEnd { digest: state.digest, audience: Vec::new(), before: None });
+            let (outcome, digest) = state.result.unzip();
+            self.end(id, CommittedEnd { outcome, digest, ..CommittedEnd::default() });
         }
         true
     }
@@ -390,7 +395,7 @@ impl Worker {
                 inputs: room.inputs.iter().skip(last).cloned().collect(),
                 coordinator: room.coordinator,
                 live: room.is_live(),
-                digest: room.end.and_then(|end| end.result).map(|(_, digest)| digest),
+                result: room.end.and_then(|end| end.result),
             })
         });
         state.value
@@ -409,5 +414,5 @@ pub(super) struct CatchUpState {
     pub(super) inputs: Vec<NumberedInput>,
     coordinator: NodeId,
     live: bool,
-    digest: Option<Digest>,
+    result: Option<(Outcome, Digest)>,
 }

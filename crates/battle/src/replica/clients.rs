@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use serverv2_machine::{EndReason, LogTime, Score, Seat, Seats, SocketId, WallTime};
+use serverv2_machine::{EndReason, LogTime, Outcome, Score, Seat, Seats, SocketId, WallTime};
 
 use super::{AfterReady, BattleSubscriber, Replica};
 use crate::engine::Viewer;
@@ -107,6 +107,15 @@ impl Replica {
     /// Sends `BATTLE_END` with the full final state, if the battle has ended. Returns whether it was sent.
     pub fn resend_end(&self, seat: Seat, client: &dyn BattleSubscriber) -> bool {
         !self.broken && self.fanout.resend_end(seat, client, self.battle.as_ref())
+    }
+
+    /// Sends the sockets the committed result, if this replica has not reached the end.
+    pub(crate) fn send_unreached_end(&self, outcome: Outcome) {
+        for (seat, client) in self.fanout.subscribers().filter(|_| self.fanout.battle_end.is_none())
+        {
+            let next = self.fanout.next_sequence(seat);
+            client.result(self.room, &self.setup.player_ids(), outcome, None, next);
+        }
     }
 
     /// Resends the state, when due, to players who reconnected and whose clients may not have recovered.

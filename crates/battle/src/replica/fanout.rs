@@ -313,6 +313,12 @@ impl Fanout {
         end.for_seat(seat, delta.as_ref()).inspect(|end| client.battle_event(end)).is_some()
     }
 
+    /// Returns the sequence id of the first message that a seat's socket has not got.
+    pub(super) fn next_sequence(&self, seat: Seat) -> u64 {
+        let view = self.subscriptions[seat].as_ref().and_then(|it| it.last_view.as_ref());
+        view.map_or(0, View::next_sequence_id)
+    }
+
     /// Returns the attached sockets.
     pub(super) fn subscribers(&self) -> impl Iterator<Item = (Seat, &Arc<dyn BattleSubscriber>)> {
         let subscriptions = self.subscriptions.entries();

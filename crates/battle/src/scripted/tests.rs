@@ -5,8 +5,8 @@ use std::sync::Arc;
 use parking_lot::Mutex;
 use serde_json::{Value, json};
 use serverv2_machine::{
-    Added, BattleSetup, Clocks, EndReason, Input, LeaveReason, LogTime, NumberedInput, RoomId,
-    STEPS_LEVEL, Seat, SetupSeat, SocketId, WallTime,
+    Added, BattleSetup, Clocks, EndReason, Input, LeaveReason, LogTime, NumberedInput, Outcome,
+    PlayerId, RoomId, STEPS_LEVEL, Seat, Seats, SetupSeat, SocketId, WallTime,
 };
 use serverv2_rules::Bundle;
 
@@ -71,6 +71,10 @@ impl BattleSubscriber for Client {
     }
 
     fn room_closed(&self, _: RoomId) {}
+
+    fn result(&self, _: RoomId, _: &Seats<PlayerId>, _: Outcome, _: Option<&str>, next: u64) {
+        self.received.lock().push(json!({"type": "RESULT", "sequenceId": next}));
+    }
 
     fn clocks(&self, _: &[ClockSnapshot]) {}
 
@@ -290,6 +294,25 @@ fn turn_timeout_picks_first_choice_and_total_timeout_loses() {
         (outcome.sole_winner(), outcome.reason),
         (Some(Seat::A), EndReason::TotalTimeTimeout)
     );
+}
+
+#[test]
+fn replica_that_has_not_reached_the_end_sends_the_result_after_its_messages() {
+    let mut game = TestBattle::started(COUNTING);
+    let outcome = Outcome::lost_by(2, Seat::B, EndReason::Surrender);
+    game.choose(Seat::A, &json!({"add": 1, "of": "a"}));
+    game.replica.send_unreached_end(outcome);
+    for client in &game.clients {
+        let mut received = client.received.lock();
+        let result = received.pop().unwrap();
+        assert_eq!(result["type"], "RESULT");
+        assert!(
+            received.iter().all(|it| it["sequenceId"].as_u64() < result["sequenceId"].as_u64())
+        );
+    }
+    game.input(Input::Surrender(Seat::B));
+    game.replica.send_unreached_end(outcome);
+    assert_eq!(game.clients[0].types().last().unwrap(), "BATTLE_END");
 }
 
 #[test]

@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
-use serverv2_raft::{Cluster, QUORUM_SILENCE_MAX};
+use serverv2_raft::Cluster;
 
 use super::LocalReadiness;
 use crate::sockets::sessions::LocalSessions;
@@ -185,7 +185,7 @@ impl LocalCondition {
     }
 
     fn has_quorum_contact(&self) -> bool {
-        self.cluster.staleness().is_some_and(|age| age < QUORUM_SILENCE_MAX)
+        self.cluster.has_quorum()
     }
 
     /// Makes this process drain and exit.

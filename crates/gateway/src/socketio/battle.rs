@@ -90,7 +90,11 @@ impl Gateway {
             }
             Some(is_ready)
         });
-        match req.await_replica(is_ready).await {
+        let is_ready = req.await_replica(is_ready).await;
+        if self.has_owner(room) {
+            self.renew_deadline(&mut req);
+        }
+        match is_ready {
             Ok(Some(true)) => {
                 // The page needs the ack before its clocks.
                 req.responder.success(Status::READY);
@@ -160,7 +164,7 @@ impl Gateway {
                         .for_each(|req| ack_input(req.responder, &refusal));
                 }
             };
-            match self.commit_unless_stale(command, req, self.ack_with_result()).await {
+            match self.commit_unless_stale(command, req, self.ack_with_result(false)).await {
                 Some(outdated) => req = outdated,
                 None => return,
             }
@@ -214,11 +218,13 @@ impl Gateway {
 
     /// Proposes an input. It is acked with the result from this node's replica.
     async fn propose_input(&self, req: EventRequest, room: RoomId, input: Input) {
+        let on_outcome = self.ack_with_result(matches!(input, Input::Surrender(_)));
         let command = AppendInput { session: req.socket.session.clone(), room, input };
-        self.commit(Command::AppendInput(command), req, self.ack_with_result()).await;
+        self.commit(Command::AppendInput(command), req, on_outcome).await;
     }
 
-    fn ack_with_result(&self) -> OnOutcome {
+    /// `counts` says that the commit alone makes a choice count, even if this node's replica never reaches it.
+    fn ack_with_result(&self, counts: bool) -> OnOutcome {
         let host = self.host.clone();
         Box::new(move |responder, outcome| match outcome {
             Ok(Reply::Numbered(Numbered { number: 0, .. })) => {
@@ -229,6 +235,7 @@ impl Gateway {
                 number,
                 Box::new(move |result| match result {
                     Some(result) => ack_input(responder, result),
+                    None if counts => responder.success(Status::ACTION_ACCEPTED),
                     None => reject_too_late(responder),
                 }),
             ),
@@ -274,6 +281,13 @@ impl Gateway {
                 Err(WorkerBusy) => return unavailable(responder),
             }
         }
+        let asks_choices = responder.event() == Event::GetAvailableSelection;
+        let note = |is_answered| {
+            if asks_choices {
+                self.host.note_choices_query((room, seat), is_answered);
+            }
+        };
+        note(false);
         let own = socket.session.player;
         let cluster = self.cluster.clone();
         let query = move |replica: Option<&mut Replica>| {
@@ -306,6 +320,7 @@ impl Gateway {
         // The socket's next event waits for this, so acks stay in order. If the query never runs, dropping its
         // responder reports the battle as busy.
         let _ = self.query_replica(room, deadline.max(worker_deadline()), query).await;
+        note(true);
     }
 }
 

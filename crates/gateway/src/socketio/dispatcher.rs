@@ -22,7 +22,7 @@ use serverv2_battle::host::{
     BattleHost, BattleSubscriber, CommittedEnd, InputCause, OpenReplica, PeerDigest, SeatSocket,
 };
 use serverv2_machine::{
-    AppliedEntry, Digest, Effect, Input, LeaveReason, NodeId, PerSeat, PlayerId,
+    AppliedEntry, Digest, Effect, Input, LeaveReason, NodeId, Outcome, PerSeat, PlayerId,
     PrivateRoomChanged, Rejection, Reply, RequestId, RoomId, Seat, Seats, SessionKey, SocketId,
     TokenId,
 };
@@ -239,8 +239,8 @@ impl Dispatcher {
                 let (by, number, digest, rebuilt) = (*by, *number, *digest, *rebuilt);
                 self.host.compare_digest(*room, PeerDigest { by, number, digest, rebuilt });
             }
-            Effect::BattleEnded { room, digest, sessions, private_room, .. } => {
-                self.ended(*room, *digest, sessions, private_room.as_ref());
+            Effect::BattleEnded { room, outcome, digest, sessions, private_room } => {
+                self.ended(*room, (*outcome, *digest), sessions, private_room.as_ref());
             }
             Effect::RoomRemoved { room } => self.host.removed(*room),
             Effect::ReportClosed { room, coordinator, messages } => {
@@ -370,7 +370,7 @@ impl Dispatcher {
     fn ended(
         &self,
         room: RoomId,
-        digest: Option<Digest>,
+        (outcome, digest): (Option<Outcome>, Option<Digest>),
         sessions: &Seats<SessionKey>,
         private_room: Option<&PrivateRoomChanged>,
     ) {
@@ -384,7 +384,7 @@ impl Dispatcher {
             room,
             private_room.map(|changed| self.deferred_notification(changed, MemberRole::Spectator)),
         );
-        self.host.ended(room, CommittedEnd { digest, audience, before });
+        self.host.ended(room, CommittedEnd { outcome, digest, audience, before });
         if digest.is_some() {
             self.host.audit(room);
         }

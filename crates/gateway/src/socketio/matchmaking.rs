@@ -54,8 +54,8 @@ impl Gateway {
             _ => choice,
         };
         let raw_team = active.pack.is_scripted().then(|| whole_team(req.raw.text())).flatten();
-        let socket = &req.socket;
-        let candidate = SubmittedTeam::queued(socket.session.player, req.payload.take(), raw_team);
+        let candidate =
+            SubmittedTeam::queued(req.socket.session.player, req.payload.take(), raw_team);
         let admitted = match active.admit(candidate, &choice, TeamPurpose::Battle).await {
             Ok(admitted) => admitted,
             Err(TeamRejection::Unchecked) => {
@@ -63,6 +63,10 @@ impl Gateway {
             }
             Err(error) => return req.responder.error(error.to_string()),
         };
+        if active.pack.is_scripted() {
+            self.renew_deadline(&mut req);
+        }
+        let socket = &req.socket;
         if admitted.rule_set.clocks().is_correspondence() {
             let text = "This rule set is played by correspondence: use requestCorrespondence.";
             return req.responder.error(text);

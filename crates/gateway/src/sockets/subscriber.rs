@@ -39,10 +39,12 @@ impl BattleSubscriber for LocalSocket {
         players: &Seats<PlayerId>,
         outcome: Outcome,
         reason: Option<&str>,
+        next_sequence: u64,
     ) {
         let mut end = Self::bare_end(players, Some(outcome), reason);
         // Players' clients ignore a message without a number. The gap tells them that they have lost some.
-        end["sequenceId"] = self.take_cursor(room).unwrap_or(0).saturating_add(1).into();
+        end["sequenceId"] =
+            self.take_cursor(room).unwrap_or(0).max(next_sequence).saturating_add(1).into();
         self.push(Push::BattleEvent, &end);
     }
 

@@ -4,9 +4,7 @@ use std::fmt;
 
 use serverv2_base::system::random;
 use serverv2_gateway::health::{Stats, backups};
-use serverv2_raft::{
-    ConsensusMetrics, DiskSpace, HistogramCounts, MemberView, NodeStatus, QUORUM_SILENCE_MAX,
-};
+use serverv2_raft::{ConsensusMetrics, DiskSpace, HistogramCounts, MemberView, NodeStatus};
 use serverv2_stores::redis::Redis;
 use serverv2_stores::redis::mirror::MirrorMetricsSnapshot;
 
@@ -90,7 +88,7 @@ impl NodeSample {
         let (connections, gateway) = (sources.connections, sources.gateway);
         let status = sources.cluster.status();
         let checked = sources.checks.result(sources.cluster.node());
-        let is_fresh = sources.cluster.staleness().is_some_and(|age| age < QUORUM_SILENCE_MAX);
+        let is_fresh = sources.cluster.has_quorum();
         let (members, now_ms) = (sources.cluster.local_members().members, random::wall_ms());
         let state = sources
             .cluster

@@ -58,7 +58,7 @@ impl EndedBattle {
             _ => None,
         });
         if let Some(outcome) = self.outcome {
-            client.result(self.source.room, &self.setup().player_ids(), outcome, reason);
+            client.result(self.source.room, &self.setup().player_ids(), outcome, reason, 0);
         }
     }
 }

@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 use serverv2_machine::{
     LogTime, Machine, Rejection, Reply, RequestId, RoomId, ScopedKey, Seat, SessionKey,
 };
-use serverv2_raft::{Cluster, QUORUM_SILENCE_MAX};
+use serverv2_raft::Cluster;
 use tokio::sync::oneshot;
 use tokio::time::{Instant, timeout_at};
 
@@ -157,7 +157,7 @@ impl Exchange {
                     None => FIRST_RESEND,
                 };
             let verdict = self.cluster.read(|machine, _| choice.known_verdict(machine, room)).value;
-            let has_quorum = self.cluster.staleness().is_some_and(|it| it < QUORUM_SILENCE_MAX);
+            let has_quorum = self.cluster.has_quorum();
             let give_up_at = if has_quorum { began + OWNER_WAIT_MAX } else { deadline };
             if verdict.is_some() || Instant::now() >= give_up_at {
                 break;

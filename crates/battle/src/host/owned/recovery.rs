@@ -42,6 +42,9 @@ const DIFFERENCES_MAX: u32 = 3;
 /// play nothing else.
 const STALL_MAX_MS: u64 = 300_000;
 
+/// Longest wait for a busy owner to run a forfeit. Unlike a step, that is committed before it has a transcript.
+const FORFEIT_WAIT_MAX: Duration = Duration::from_secs(30);
+
 /// The reason why a replica cannot go on.
 pub(super) enum Setback {
     /// The rules' state is in no process on this node, or there is no replica yet.
@@ -274,11 +277,24 @@ impl Recovery {
         }
     }
 
+    /// Returns whether the owner has sent a transcript. A replay here would only add to the load that delays it.
+    async fn fetch(&mut self, owner: NodeId, key: TranscriptKey) -> bool {
+        loop {
+            let is_unwritten = matches!(key, TranscriptKey::Forfeit(_))
+                && self.standing().is_some_and(|it| it.is_live)
+                && self.began.elapsed() < FORFEIT_WAIT_MAX;
+            let has_arrived = self.exchange.fetch(owner, self.id, key).await;
+            if has_arrived || !is_unwritten {
+                return has_arrived;
+            }
+        }
+    }
+
     /// Returns whether the owner has sent what the replica needs.
     async fn ask_owner(&mut self, standing: Standing, missing: Option<TranscriptKey>) -> bool {
         // A transcript that is missed twice in a row cannot be used.
         if let Some(key) = missing
-            && self.exchange.fetch(standing.owner, self.id, key).await
+            && self.fetch(standing.owner, key).await
             && self.room.as_mut().is_some_and(|it| it.owned.fetched.replace(key) != Some(key))
         {
             return true;

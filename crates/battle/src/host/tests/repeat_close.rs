@@ -62,7 +62,7 @@ async fn end_after_rejoin(fixture: &HostFixture, sockets: [&Arc<Socket>; 2]) {
     let end = crate::host::room::abort(room, inputs.last().unwrap().number);
     fixture.node.cluster.submit(fixture.node.cluster.next_request(), end, None).await.unwrap();
     inputs[2..].iter().for_each(|input| fixture.host.input(room, input.clone(), CAUSE));
-    fixture.host.ended(room, CommittedEnd { digest: None, audience: Vec::new(), before: None });
+    fixture.host.ended(room, CommittedEnd::default());
 }
 
 #[tokio::test]

@@ -31,7 +31,9 @@ impl Gateway {
             let gives_up = self.query_replica(room, worker_deadline(), move |replica| {
                 replica.is_some_and(|it| it.is_surrender(seat, &selection))
             });
-            match req.await_replica(gives_up).await {
+            let gives_up = gives_up.await;
+            self.renew_deadline(&mut req);
+            match gives_up {
                 Ok(true) => return self.propose_input(req, room, Input::Surrender(seat)).await,
                 Ok(false) => {}
                 Err(WorkerBusy) => return unavailable(req.responder),
@@ -40,7 +42,7 @@ impl Gateway {
         let EventRequest { responder, deadline, acked, .. } = req;
         let (span, on_outcome, delivered) = (
             responder.span().start_proposal(forwarded.id),
-            self.ack_with_result(),
+            self.ack_with_result(true),
             self.delivered.clone(),
         );
         let on_verdict = move |verdict| {

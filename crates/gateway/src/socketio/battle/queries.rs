@@ -12,7 +12,7 @@ use crate::socketio::{ACK_TIMEOUT, COMMIT_TIMEOUT, EventRequest, Gateway};
 /// Polling interval while waiting for the replica of a live battle.
 const REPLICA_POLL_INTERVAL: Duration = Duration::from_millis(50);
 
-/// Timeout for a query while its battle is being replayed. The player's clock is paused during the replay.
+/// Timeout for a query while its battle is being replayed or waits for its owner.
 const REPLAY_TIMEOUT: Duration = Duration::from_secs(120);
 
 impl EventRequest {
@@ -59,9 +59,17 @@ impl<Query, Output> Drop for ReplicaQuery<Query, Output> {
 }
 
 impl Gateway {
+    /// Gives a request that has waited for scripted rules the whole time for its commit. Without a majority, the
+    /// protocol's deadline holds.
+    pub(in crate::socketio) fn renew_deadline(&self, req: &mut EventRequest) {
+        if self.cluster.has_quorum() {
+            req.deadline = Instant::now() + COMMIT_TIMEOUT;
+        }
+    }
+
     /// Runs `query` on the battle's worker, in order with the battle's messages. It receives `None` if the battle is
     /// over and has no replica. If a live battle has no replica here yet, retries until the deadline `until`, which is
-    /// extended while the battle is being replayed.
+    /// extended while the battle is being replayed, or waits for its owner.
     pub(in crate::socketio) async fn query_replica<T: Send + 'static>(
         &self,
         room: RoomId,
@@ -78,7 +86,8 @@ impl Gateway {
                 let replied =
                     timeout_at(until.min(Instant::now() + REPLICA_POLL_INTERVAL), &mut replied)
                         .await;
-                if replied.is_err() && self.host.is_replaying(room) {
+                let is_busy = || self.has_owner(room) && self.cluster.has_quorum();
+                if replied.is_err() && (self.host.is_replaying(room) || is_busy()) {
                     until = until.max(worker_deadline()).min(latest_deadline);
                 }
                 if replied.is_ok() || Instant::now() >= until {

@@ -154,7 +154,7 @@ impl Dispatcher {
             }
             return;
         };
-        self.host.ended(room, CommittedEnd { digest, audience: Vec::new(), before: None });
+        self.host.ended(room, CommittedEnd { digest, ..CommittedEnd::default() });
         if returned && is_new {
             self.host.repeat_end((room, seat), session.clone(), local.clone());
         }
