@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict'
 import { afterEach, test } from 'node:test'
 
-import { closeAll } from './player.mjs'
+import { closeAll, Guest } from './player.mjs'
 import { lettersPack, meet, rest, STEADY, Writer, writers } from './rules/letters.mjs'
 import { startCluster } from './server.mjs'
 import { eventually, until } from './wait.mjs'
@@ -47,6 +47,16 @@ test('a node with another token secret is named and takes no players, until most
 
   await change(first, { JWT_SECRET: 'mistyped' })
   await Promise.all([first.ready(), odd.ready(), excluded(last)])
+})
+
+test('a node that would reject the guests of others takes no players, until most nodes reject them', async t => {
+  const [first, odd, last] = await threeNodes(t)
+  await writers(last)
+  await (await change(odd, { GUEST_AUTH: 'token' })).ready()
+  await Guest.create(last.url)
+  await excluded(odd)
+  await (await change(first, { GUEST_AUTH: 'token' })).ready()
+  for (const node of [odd, last]) await until('a ready node', async () => (await fetch(`${node.url}/ready`)).ok)
 })
 
 test('a rotation of the token secret excludes no node, and fails no move', async t => {

@@ -68,6 +68,7 @@ pub use self::settings::GatewayAuth;
 pub use self::settings::GatewaySettings;
 use self::spectator_replicas::SpectatorReplicas;
 use self::spectators::Spectators;
+use crate::auth::guests::RecentGuests;
 use serverv2_base::events::Event;
 use serverv2_battle::engines::Engines;
 use serverv2_battle::host::{BattleHost, EmitBatcher};
@@ -119,6 +120,8 @@ pub struct Gateway {
     heartbeat: Arc<Heartbeat>,
     /// Counters for received events and disconnects.
     pub counters: Arc<SocketCounters>,
+    /// The kinds of guests that have connected.
+    pub guests: Arc<RecentGuests>,
     /// Rate limits per player and per IP address.
     pub rate_limiter: Arc<RateLimiters>,
     /// Queue of polling sessions to close. Taken once, by `spawn_polling_closer`.
@@ -224,6 +227,7 @@ impl Gateway {
             sessions,
             acks,
             precedence,
+            guests: Arc::default(),
             engines,
             tokens,
             accounts,

@@ -11,6 +11,8 @@ use serverv2_config::{Secret, Settings};
 use serverv2_machine::NodeId;
 use serverv2_stores::credentials::CodeKey;
 
+use crate::auth::guests::PerGuestKind;
+
 /// The keyed fingerprints of a node's settings, and its standing among the other nodes.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
@@ -18,6 +20,8 @@ pub(super) struct NodeSetup {
     settings: BTreeMap<String, u64>,
     signs_with: u64,
     also_accepts: Vec<u64>,
+    rejects_guests: PerGuestKind<bool>,
+    pub(super) has_guests: PerGuestKind<bool>,
     pub(super) is_excluded: bool,
     /// Wall time from which the node has served. `None` from an exclusion until it serves beside another node.
     serving_since_ms: Option<u64>,
@@ -36,6 +40,8 @@ impl NodeSetup {
             settings: shared.map(|(name, it)| (name.into(), key.fingerprint(name, &it))).collect(),
             signs_with: of_token_secret(signing),
             also_accepts: settings.auth.verification_secrets().map(of_token_secret).collect(),
+            rejects_guests: [settings.auth.guests_need_tokens, settings.auth.refuses_guests],
+            has_guests: [false; 2],
             is_excluded: false,
             serving_since_ms: Some(now_ms),
         }
@@ -78,6 +84,16 @@ pub(super) fn excluded_by(all: &Setups<'_>, own: NodeId) -> Option<NodeId> {
     }
     // A node that reaches other peers than this one may rank differently. Both must not yield.
     serving.into_iter().find(|it| all[it].conflicts_with(all[&own]) && !all[it].is_excluded)
+}
+
+/// Returns a serving node whose guests this one would reject, unless most nodes reject them too.
+pub(super) fn rejects_guests_of(all: &Setups<'_>, own: NodeId) -> Option<NodeId> {
+    let is_unusual = |kind: &usize| {
+        all[&own].rejects_guests[*kind]
+            && 2 * all.values().filter(|it| it.rejects_guests[*kind]).count() <= all.len()
+    };
+    let serving = |kind: usize| all.iter().find(|(_, it)| it.has_guests[kind] && !it.is_excluded);
+    (0..2).filter(is_unusual).find_map(serving).map(|(node, _)| *node)
 }
 
 /// Returns the settings in which a node differs from most, each with a node that has the usual value. A setting that a

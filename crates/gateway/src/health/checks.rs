@@ -16,6 +16,7 @@ use serverv2_raft::{Cluster, DiskSpace};
 
 use super::LocalReadiness;
 use super::agreement::{self, NodeSetup, Setups};
+use crate::auth::guests::RecentGuests;
 
 /// Type byte of a request for a node's report.
 pub(crate) const REQUEST: u8 = b's';
@@ -35,7 +36,7 @@ pub struct CheckResult {
     pub disk: Option<DiskSpace>,
     /// The settings in which it differs from most nodes, each with a node that has the usual value.
     pub differences: BTreeMap<String, NodeId>,
-    /// Whether it serves no players, because its token secrets conflict with another node's.
+    /// Whether it serves no players, because it would reject those of another node.
     pub is_excluded: bool,
 }
 
@@ -43,6 +44,7 @@ pub struct CheckResult {
 pub struct NodeChecks {
     cluster: Cluster,
     readiness: Arc<LocalReadiness>,
+    guests: Arc<RecentGuests>,
     // Shared between the polling task and requests. No I/O happens under the lock.
     state: Mutex<State>,
 }
@@ -65,12 +67,18 @@ impl NodeChecks {
     pub fn new(
         cluster: &Cluster,
         readiness: &Arc<LocalReadiness>,
+        guests: &Arc<RecentGuests>,
         settings: &Settings,
         signing: &Secret,
     ) -> Arc<Self> {
         let own = NodeSetup::new(settings, signing, wall_ms());
         let state = Mutex::new(State { own, peers: BTreeMap::new(), logged: String::new() });
-        Arc::new(Self { cluster: cluster.clone(), readiness: readiness.clone(), state })
+        Arc::new(Self {
+            cluster: cluster.clone(),
+            readiness: readiness.clone(),
+            guests: guests.clone(),
+            state,
+        })
     }
 
     /// Polls once, which must precede readiness, and then in the background until the last handle is dropped.
@@ -97,7 +105,8 @@ impl NodeChecks {
 
     /// Returns the encoded report for another node.
     pub(crate) fn encoded_report(&self) -> Vec<u8> {
-        let setup = self.state.lock().own.clone();
+        let mut setup = self.state.lock().own.clone();
+        setup.has_guests = self.guests.kinds();
         // Serialising strings and numbers cannot fail.
         serde_json::to_vec(&Report { disk: self.cluster.disk_space(), setup }).unwrap_or_default()
     }
@@ -113,7 +122,8 @@ impl NodeChecks {
         self.cluster.set_peer_disks(state.peers.values().filter_map(|it| it.disk).collect());
 
         let all = state.setups(own);
-        let excluded_by = agreement::excluded_by(&all, own);
+        let excluded_by =
+            agreement::excluded_by(&all, own).or_else(|| agreement::rejects_guests_of(&all, own));
         let settings = Vec::from_iter(agreement::differences(&all, own).into_keys()).join(", ");
         if settings != state.logged && !settings.is_empty() {
             tracing::warn!(settings, "this node's settings differ from those of other nodes");
@@ -122,7 +132,7 @@ impl NodeChecks {
         if let Some(peer) = excluded_by.filter(|_| !state.own.is_excluded) {
             tracing::warn!(
                 peer = peer.0,
-                "JWT_SECRET conflicts with another node's; refusing players"
+                "JWT_SECRET or GUEST_AUTH conflicts with another node's; refusing players"
             );
         }
         state.own.set_excluded(excluded_by.is_some(), !state.peers.is_empty(), wall_ms());

@@ -47,7 +47,7 @@ pub struct LocalReadiness {
     unready_log: OngoingCondition,
     /// Whether the node can serve, for as long as that must not be announced.
     deferred: Mutex<Option<bool>>,
-    /// The node with whose token secrets this one's conflict, if this one has to yield.
+    /// The node with whose settings this one's conflict, if this one has to yield.
     excluded_by: Mutex<Option<NodeId>>,
 }
 
@@ -79,7 +79,7 @@ impl LocalReadiness {
     pub fn waits_for(&self) -> Vec<String> {
         let conflict = self.excluded_by.lock().map(|NodeId(node)| {
             format!(
-                "its token secrets conflict with those of node {node}: correct JWT_SECRET or JWT_SECRET_PREVIOUS, and \
+                "its settings conflict with those of node {node}: correct JWT_SECRET, JWT_SECRET_PREVIOUS or GUEST_AUTH, and \
                  restart"
             )
         });
@@ -91,7 +91,7 @@ impl LocalReadiness {
         if self.now().0 == ReadinessState::Starting { self.waiting.reasons() } else { Vec::new() }
     }
 
-    /// Returns whether the node must refuse players, because its token secrets conflict with another node's.
+    /// Returns whether the node must refuse players, because its settings conflict with another node's.
     pub fn is_excluded(&self) -> bool {
         self.excluded_by.lock().is_some()
     }

@@ -137,6 +137,7 @@ impl Gateway {
             }
         };
         let account = account.filter(|it| !it.id.is_bot()).ok_or(HandshakeError::PlayerNotFound)?;
+        let has_token = text.is_some();
         let guests_need_tokens = self.settings.guests_need_tokens || is_stand_in;
         let token = if access::needs_token(&self.cluster, &account, guests_need_tokens) {
             let text = text.ok_or(HandshakeError::TokenRequired)?;
@@ -156,9 +157,11 @@ impl Gateway {
             None
         };
         let is_linked = || self.cluster.read(|_, it| external_id(it, player).is_some()).value;
-        if self.settings.refuses_guests && !is_stand_in && !account.is_registered() && !is_linked()
-        {
-            return Err(HandshakeError::GuestsDisabled);
+        if !is_stand_in && !account.is_registered() && !is_linked() {
+            if self.settings.refuses_guests {
+                return Err(HandshakeError::GuestsDisabled);
+            }
+            self.guests.note(has_token);
         }
         let takes_over = is_on(handshake.take_over.as_deref());
         Ok(Identity { account, session: non_empty(handshake.session_id), token, takes_over })

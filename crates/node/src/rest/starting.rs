@@ -1,5 +1,5 @@
 //! The routes of a node that is still replaying its Raft log: a subset of the usual ones, at the same paths. A node
-//! whose token secrets conflict with those of the others refuses players in the same way.
+//! whose settings conflict with those of the others refuses players in the same way.
 
 use std::sync::Arc;
 

@@ -14,9 +14,7 @@ use serverv2_gateway::socketio::{
     COMMIT_TIMEOUT, EventRate, Gateway, GatewayAuth, GatewaySettings,
 };
 use serverv2_machine::{Clocks, ErasuresView, NodeId, PackRef};
-use serverv2_raft::{
-    Cluster, ClusterSecret, NodeConfig, PeerEncryption, QUORUM_SILENCE_MAX, SpaceConfig,
-};
+use serverv2_raft::{Cluster, ClusterSecret, NodeConfig, PeerEncryption, SpaceConfig};
 use serverv2_rules::nodejs;
 use serverv2_stores::accounts::{self, OpenAccountsError};
 use serverv2_stores::credentials::{CodeKey, SecretError, TokenKeys, signing_secret};
@@ -182,7 +180,7 @@ async fn assemble(
         InstanceMetadata { node: settings.node_id, cluster: settings.cluster_name.clone() };
     let registration =
         redis.clone().map(|redis| Registration::start(redis, member, condition.clone()));
-    let checks = NodeChecks::new(&cluster, &readiness, &settings, &secret);
+    let checks = NodeChecks::new(&cluster, &readiness, &gateway.guests, &settings, &secret);
     let announcer = Announcer::start(
         &cluster,
         &gateway.sessions,
@@ -339,7 +337,7 @@ fn node_config(settings: &Settings, packs: &[PackRef]) -> NodeConfig {
 /// Returns whether this node can serve. A node without contact to a majority cannot, even if it remembers a leader.
 /// Neither can one whose state has never been fresh, because it could not validate any token.
 fn can_serve(cluster: &Cluster) -> bool {
-    cluster.status().ready && cluster.staleness().is_some_and(|age| age < QUORUM_SILENCE_MAX)
+    cluster.status().ready && cluster.has_quorum()
 }
 
 /// Polls readiness, because Raft publishes metrics rather than events and reading them is cheap. A node that was
