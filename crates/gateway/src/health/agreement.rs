@@ -86,14 +86,16 @@ pub(super) fn excluded_by(all: &Setups<'_>, own: NodeId) -> Option<NodeId> {
     serving.into_iter().find(|it| all[it].conflicts_with(all[&own]) && !all[it].is_excluded)
 }
 
-/// Returns a serving node whose guests this one would reject, unless most nodes reject them too.
+/// Returns a serving node whose guests this one would reject, while most nodes accept them. A tie changes nothing, so
+/// that the death of one node neither begins nor ends an exclusion.
 pub(super) fn rejects_guests_of(all: &Setups<'_>, own: NodeId) -> Option<NodeId> {
-    let is_unusual = |kind: &usize| {
-        all[&own].rejects_guests[*kind]
-            && 2 * all.values().filter(|it| it.rejects_guests[*kind]).count() <= all.len()
-    };
-    let serving = |kind: usize| all.iter().find(|(_, it)| it.has_guests[kind] && !it.is_excluded);
-    (0..2).filter(is_unusual).find_map(serving).map(|(node, _)| *node)
+    let own = all[&own];
+    (0..2).filter(|kind| own.rejects_guests[*kind]).find_map(|kind| {
+        let accepting = all.iter().filter(|(_, it)| !it.rejects_guests[kind]);
+        let is_usual = 2 * accepting.clone().count() + usize::from(own.is_excluded) > all.len();
+        let mut serving = accepting.filter(|(_, it)| is_usual && !it.is_excluded);
+        serving.find(|(_, it)| it.has_guests[kind] || own.is_excluded).map(|(node, _)| *node)
+    })
 }
 
 /// Returns the settings in which a node differs from most, each with a node that has the usual value. A setting that a
@@ -163,6 +165,23 @@ mod tests {
         assert!(excluded(&mut nodes[..1], 0).is_empty());
         nodes[1].serving_since_ms = Some(1_000);
         assert_eq!(excluded(&mut nodes[..2], 0), [0]);
+    }
+
+    #[test]
+    fn death_of_a_node_neither_begins_nor_ends_an_exclusion_for_guests() {
+        // `o` is open, `g` also has a guest, `t` needs tokens, and `x` is also excluded. The first node decides.
+        let node = |letter| NodeSetup {
+            rejects_guests: ["tx".contains(letter), false],
+            has_guests: [letter == 'g'; 2],
+            is_excluded: letter == 'x',
+            ..NodeSetup::default()
+        };
+        let is_excluded = |letters: &str| {
+            let nodes: Vec<_> = letters.chars().map(node).collect();
+            rejects_guests_of(&(0..).map(NodeId).zip(&nodes).collect(), NodeId(0)).is_some()
+        };
+        assert_eq!(["tgo", "xo", "xoo"].map(is_excluded), [true; 3]);
+        assert_eq!(["too", "ttg", "tg", "xtg", "x"].map(is_excluded), [false; 5]);
     }
 
     proptest! {
