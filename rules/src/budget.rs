@@ -152,6 +152,12 @@ pub fn enforce(bounds: Resources) {
     }
 }
 
+/// Returns whether the rest of the memory is needed for the growth of running battles.
+pub fn is_memory_scarce() -> bool {
+    let budget = BUDGET.lock();
+    budget.used.bytes >= budget.bounds.bytes / 4 * 3
+}
+
 /// Returns the bound because of which a battle has just lost its runner, or got none.
 pub fn shortage() -> Option<Shortage> {
     BUDGET.lock().shortage.filter(|(_, at)| at.elapsed() < SHORTAGE_PERIOD).map(|(it, _)| it)

@@ -1,4 +1,4 @@
-// Nodes whose rules need more CPU time than they get.
+// Nodes whose rules need more CPU time or memory than they get.
 
 import assert from 'node:assert/strict'
 import { readFileSync } from 'node:fs'
@@ -6,7 +6,7 @@ import { availableParallelism } from 'node:os'
 import { afterEach, test } from 'node:test'
 
 import { closeAll } from '../player.mjs'
-import { addLearner, clusterNodes, UNLIMITED, writeFiles } from '../server.mjs'
+import { addLearner, clusterNodes, startServer, UNLIMITED, writeFiles } from '../server.mjs'
 import { eventually, until } from '../wait.mjs'
 import { invite, lettersPack, meet, rest, STEADY, writers } from './letters.mjs'
 
@@ -67,4 +67,20 @@ test('a node that joins takes over running battles', async t => {
   const owners = async () => (await nodes[0].cli('room', 'list')).split('\n').map(row => row.split(/\s{2,}/)[4])
   await until('moved battles', async () => (await owners()).filter(it => it === '2').length > 2)
   await stopPlaying()
+})
+
+test('near the bound on memory, a new battle waits for the end of another', async t => {
+  const dir = lettersPack()
+  const rules = readFileSync(`${dir}/rules.js`, 'utf8').replace('if (choice.wave)', 'globalThis.cache ??= new Uint8Array(150 << 20).fill(1)\n$&')
+  const { node, stop } = await startServer({ ...STEADY, LOAD_CONTROL: 'true', RULES_MEMORY_MIB_MAX: '200', PACKS_DIR: writeFiles({ 'rules.js': rules }, dir) })
+  t.after(stop)
+  const [ann, bob, ...waiting] = await writers(node, node, node, node)
+  await meet([ann, bob])
+  await ann.choose('pass')
+  await eventually('a busy cluster', async () => (await ann.ok('getServerState')).isBusy)
+  for (const it of waiting) await it.ok('joinMatchmaking', { team: null, ruleSetId: 'live' })
+  await bob.choose('pass')
+  assert.deepEqual(waiting[0].heard('matchSuccess'), [])
+  await ann.choose('win')
+  await waiting[0].hears('matchSuccess')
 })

@@ -45,6 +45,8 @@ pub(super) struct Pressure {
     proposed: (u64, u64),
     /// The stalls so far, and the time until which the last one counts.
     stalls: (u64, Instant),
+    /// The number of battles at which the rules' memory became scarce, and the time until which that counts.
+    memory_limit: Option<(u32, Instant)>,
     imbalanced_samples: u32,
     next_transfer: Instant,
 }
@@ -73,6 +75,7 @@ impl Pressure {
             is_enabled,
             load: Load::default(),
             sampled: cpu_times(),
+            memory_limit: None,
             imbalanced_samples: 0,
             stalls: (0, Instant::now()),
             proposed: proposals(cluster),
@@ -147,7 +150,14 @@ impl Pressure {
         if stalls > self.stalls.0 {
             self.stalls = (stalls, Instant::now() + STALL_MEMORY);
         }
-        let limit = match self.load.next_limit(committed) {
+        // A process seldom returns memory, so a battle that ends makes room for another whatever is measured.
+        self.memory_limit.take_if(|(_, until)| *until <= Instant::now());
+        if serverv2_rules::budget::is_memory_scarce() {
+            let limit = self.memory_limit.map_or_else(|| battles.max(1), |(limit, _)| limit);
+            self.memory_limit = Some((limit, Instant::now() + STALL_MEMORY));
+        }
+        let limits = [self.load.next_limit(committed), self.memory_limit.map(|(limit, _)| limit)];
+        let limit = match limits.into_iter().flatten().min() {
             _ if is_space_low => Some(0),
             _ if serverv2_rules::budget::shortage().is_some() => Some(battles),
             _ if !self.is_enabled => None,
