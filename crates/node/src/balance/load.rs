@@ -4,7 +4,7 @@
 //! number of battles, so that those which have just started use up the capacity that is still measured as free.
 
 /// The load up to which a node takes new battles.
-const LOAD_TARGET: f64 = 0.88;
+const LOAD_TARGET: f64 = 0.91;
 /// The load from which it is attributed to the battles, and not to the node's fixed costs.
 const LOAD_OF_BATTLES: f64 = 0.3;
 /// The time that a choice may wait on a node that takes battles whatever its load, in seconds. Two programs that play at
