@@ -153,7 +153,7 @@ mixed: server ## Play battles during a rolling upgrade from the previous release
 	@bash tests/setup/node.sh
 	previous=$$(bash tests/setup/previous.sh "$(PREVIOUS)" "$(TARGET_DIR)"); SERVERV2_PREVIOUS="$$previous" \
 		NODEJS_20="$(NODEJS_20)" cargo test --locked --workspace --test it -- --ignored real_older_build released::; \
-		SERVERV2_PREVIOUS="$$previous" $(WITH_SERVER) node --test --test-name-pattern='rolling upgrade' tests/js/rules/owner.test.mjs
+		SERVERV2_PREVIOUS="$$previous" $(WITH_SERVER) node --test --test-name-pattern='rolling upgrade' tests/js/rules/{owner,starts}.test.mjs
 
 compose-test: server ## Kill and partition the containers of docker-compose.yml during battles. Needs root on Debian.
 	@bash tests/setup/debian.sh

@@ -56,9 +56,13 @@ export interface Undecided {
 
 /**
  * The result of a battle whose pack declares `seats`. `places` has a number from 1 for each seat; the lowest wins, unless
- * all have it. `winners` may also name all seats or none, in a co-operative or solo game.
+ * all have it. `winners` may also name all seats or none, in a co-operative or solo game. `sides` names the seats
+ * that have played together, if the rules have drawn them.
  */
-export type TableEnd = ({ winner: number | null } | { places: number[] } | { winners: number[] }) & { reason?: string };
+export type TableEnd = ({ winner: number | null } | { places: number[] } | { winners: number[] }) & {
+  reason?: string;
+  sides?: number[][];
+};
 
 /**
  * Sends a message to one player or to all viewers; with `TableRules`, also to a list of seats.
@@ -226,6 +230,8 @@ export interface Rules<State, Choice, View = State, Messages = Record<string, un
    * deterministic. By default a failover replays the choices, and a battle fails if that comes out differently.
    */
   replicate?: 'choices' | 'state';
+  /** `hidden` tells nobody whose turn it is, except that player. Use it if the turn would give a role away. */
+  turns?: 'public' | 'hidden';
 }
 
 /** Like `Rules`, but any function may be `async`. */

@@ -228,6 +228,9 @@ pub struct BattleResult {
     /// The seats that have won; all others have lost.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub winners: Option<Vec<usize>>,
+    /// The seats that have played together. Any other is a side of its own.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub sides: Option<Vec<Vec<usize>>>,
     /// The reason, as defined by the rules.
     pub reason: String,
     /// Whether the rules cannot say who has won. The battle is then not rated.
@@ -279,6 +282,8 @@ pub struct BundleInfo {
     pub saves: bool,
     /// Whether the rules set `replicate: 'state'`: each step is stored with the state after it.
     pub replicates_state: bool,
+    /// Whether players may know only their own turn, if the rules set `turns`.
+    pub hides_turns: Option<bool>,
     /// Whether the rules export `optional`, to offer choices that a player need not make.
     pub optional: bool,
     /// Whether players need no team: the rules have neither `teams` nor `checkTeam`, and their `wire` is `plain`.

@@ -1,13 +1,14 @@
 //! `serverv2 erasure`: shows the progress of erasures, scrubs the nodes' files, and exports and applies the list of
 //! erased players.
 
+use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use clap::{ArgMatches, Command};
+use clap::{Arg, ArgMatches, Command};
 use hyper::Method;
 use serverv2_base::system::output::print;
-use serverv2_machine::ErasedId;
+use serverv2_machine::{ErasedId, RoomId};
 use serverv2_node::control::client::ControlError;
 use serverv2_node::operator::{ActionResult, ErasureStatus};
 use serverv2_node::rest::parse_erasures;
@@ -17,6 +18,7 @@ use super::confirm;
 use super::files::{Existing, OutputFile, file_arg, output_name};
 use super::operate::{Target, is_json, print_success, with_target};
 
+const PLAYER: &str = "PLAYER";
 const TO: &str = "TO";
 const FROM: &str = "FROM";
 /// Number of hashes in one request, which keeps its body below the control socket's limit.
@@ -34,11 +36,17 @@ pub(super) fn command() -> Command {
         "from",
         "File with one hash or player id per line, or - for standard input.",
     );
+    let player = Arg::new(PLAYER)
+        .allow_hyphen_values(true)
+        .help("The id of one erased player, as `erasure status` shows it. Default: all of them.");
     let verbs = [
         Command::new("status").about(
             "Show unfinished erasures, and the nodes whose files may still contain erased data",
         ),
         Command::new("scrub").about("Remove erased data from the files of all nodes now"),
+        Command::new("finish")
+            .about("Abort the running battles that still name an erased player, so that the data goes now")
+            .args([player, confirm::yes_flag()]),
         Command::new("export")
             .about("Write the list of erased players to a file, to apply after a restore")
             .arg(to),
@@ -61,6 +69,7 @@ pub(super) async fn run(
     let file = |id: &str| flags.get_one::<PathBuf>(id).cloned().unwrap_or_default();
     let message = match verb {
         "scrub" => scrub(target).await?,
+        "finish" => finish(target, flags).await?,
         "export" => return export(target, flags, &file(TO)).await,
         "apply" => apply(target, flags, &file(FROM)).await?,
         _ => {
@@ -95,16 +104,21 @@ fn describe(status: &ErasureStatus) -> String {
     let cause = if status.waits_for_database { " (the database is unreachable)" } else { "" };
     let nodes: Vec<String> = status.unscrubbed_nodes.iter().map(u64::to_string).collect();
     let nodes = if nodes.is_empty() { "none".to_owned() } else { nodes.join(", ") };
+    let waiting = status.waiting_for_battles.iter().map(|it| {
+        let battles: Vec<_> = it.battles.iter().map(RoomId::as_str).collect();
+        format!("; running battles that still name {}: {}", it.player, battles.join(", "))
+    });
+    let waiting = waiting.collect::<Vec<_>>().concat();
     format!(
         "erased players: {erased}; unfinished erasures: {unfinished}{cause}; nodes that have yet to scrub their \
-         files: {nodes}"
+         files: {nodes}{waiting}"
     )
 }
 
 /// Polls the status until it satisfies the condition, for at most the command's timeout.
 async fn wait_until(
     target: &Target,
-    is_done: fn(&ErasureStatus) -> bool,
+    is_done: impl Fn(&ErasureStatus) -> bool,
 ) -> Result<(), ControlError> {
     let deadline = Instant::now() + target.timeout;
     loop {
@@ -132,7 +146,39 @@ async fn scrub(target: &Target) -> Result<String, ControlError> {
         node.request(Method::POST, "/v1/erasures/scrub", &(), target.timeout).await?;
     finished?;
     wait_until(target, |status| status.scrubbing_nodes.is_empty()).await?;
-    Ok("all nodes have removed the erased data from their files".to_owned())
+    let rest = match status(target).await?.waiting_for_battles.is_empty() {
+        true => "",
+        false => ", except what running battles still hold: `serverv2 erasure finish` aborts them",
+    };
+    Ok(format!("all nodes have removed the erased data from their files{rest}"))
+}
+
+async fn finish(target: &Target, flags: &ArgMatches) -> Result<String, ControlError> {
+    wait_until(target, |status| status.unfinished == 0).await?;
+    let (mut waiting, wanted) =
+        (status(target).await?.waiting_for_battles, flags.get_one::<String>(PLAYER));
+    waiting.retain(|it| wanted.is_none_or(|id| id.trim() == it.player.as_str()));
+    let battles = waiting.iter().flat_map(|it| &it.battles).collect::<BTreeSet<_>>().len();
+    if battles == 0 {
+        let unknown = "no erasure of that id waits for a battle: `serverv2 erasure status` lists those that do";
+        return match wanted {
+            Some(_) => Err(ControlError::Failed(unknown.to_owned())),
+            None => Ok("no erasure waits for a battle".to_owned()),
+        };
+    }
+    confirm::ask(
+        flags,
+        &format!("Abort the battles that other players are still playing ({battles})?"),
+    )?;
+    let players: Vec<_> = waiting.iter().map(|it| it.player).collect();
+    let mut node = target.node().await?;
+    let _: ActionResult =
+        node.request(Method::POST, "/v1/erasures/end-battles", &players, target.timeout).await?;
+    let waits = |status: &ErasureStatus| {
+        status.waiting_for_battles.iter().any(|it| players.contains(&it.player))
+    };
+    wait_until(target, |status| status.unfinished == 0 && !waits(status)).await?;
+    Ok(format!("finished erasures: {}; aborted battles: {battles}", players.len()))
 }
 
 async fn export(target: &Target, flags: &ArgMatches, to: &Path) -> Result<(), ControlError> {

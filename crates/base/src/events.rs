@@ -69,6 +69,8 @@ pub enum Event {
     LeaveSpectateBattle,
     /// Seats a bot in the private room.
     AddPrivateRoomBot,
+    /// Moves a player of the private room to a seat.
+    ChoosePrivateRoomSeat,
     /// Asks for a correspondence battle.
     RequestCorrespondence,
     /// Withdraws such a request.
@@ -85,7 +87,7 @@ pub enum Event {
 
 impl Event {
     /// All client events, for registering handlers.
-    pub const ALL: [Self; 38] = [
+    pub const ALL: [Self; 39] = [
         Self::GetServerState,
         Self::JoinMatchmaking,
         Self::CancelMatchmaking,
@@ -118,6 +120,7 @@ impl Event {
         Self::JoinSpectateBattle,
         Self::LeaveSpectateBattle,
         Self::AddPrivateRoomBot,
+        Self::ChoosePrivateRoomSeat,
         Self::RequestCorrespondence,
         Self::CancelCorrespondence,
         Self::GetCorrespondence,
@@ -166,6 +169,7 @@ impl Event {
             Self::JoinSpectateBattle => "joinSpectateBattle",
             Self::LeaveSpectateBattle => "leaveSpectateBattle",
             Self::AddPrivateRoomBot => "addPrivateRoomBot",
+            Self::ChoosePrivateRoomSeat => "choosePrivateRoomSeat",
             Self::RequestCorrespondence => "requestCorrespondence",
             Self::CancelCorrespondence => "cancelCorrespondence",
             Self::GetCorrespondence => "getCorrespondence",
@@ -202,6 +206,7 @@ impl Event {
                 | Self::JoinSpectateBattle
                 | Self::LeaveSpectateBattle
                 | Self::AddPrivateRoomBot
+                | Self::ChoosePrivateRoomSeat
                 | Self::RequestCorrespondence
                 | Self::CancelCorrespondence
                 | Self::OpenBattle

@@ -15,7 +15,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value as Json;
 use serde_json::value::RawValue;
 use serverv2_machine::{
-    BattleSetup, EndReason, Input, LeaveReason, LogTime, Outcome, Seat, Seats, WallTime,
+    BattleSetup, EndReason, Input, LeaveReason, LogTime, Outcome, Seat, Seats, Sides, WallTime,
 };
 use utoipa::ToSchema;
 
@@ -167,14 +167,19 @@ pub trait BattleEngine: Send + Sync {
     /// Returns the format of this engine's teams.
     fn team_format(&self) -> TeamFormat<'_>;
 
-    /// Validates a team with the scripted rules. Blocks until they reply.
-    fn check_scripted_team(&self, _team: &Json, _rule_set: &RuleSet) -> Result<(), TeamRejection> {
+    /// Validates a team with the scripted rules, which get this rule set. Blocks until they reply.
+    fn check_scripted_team(&self, _team: &Json, _rule_set: &Json) -> Result<(), TeamRejection> {
         Ok(())
     }
 
     /// Validates a value for each option of a rule set. Blocks until the scripted rules' process replies.
     fn check_options(&self, _values: &Json, _rule_set: &RuleSet) -> Result<(), String> {
         Err("Options need a pack with rules in JavaScript.".to_owned())
+    }
+
+    /// Returns the feature level below which some build would refuse this pack's rule sets, or ignore what it hides.
+    fn level(&self) -> u32 {
+        self.rule_sets().level()
     }
 
     /// Whether players can play without sending a team.
@@ -347,6 +352,11 @@ pub trait Battle: Visible + Send {
     /// Returns the reason that the rules gave for ending with [`EndReason::Rules`].
     fn scripted_end_reason(&self) -> Option<&str> {
         None
+    }
+
+    /// Returns the sides that the rules have named or implied at the end.
+    fn drawn_sides(&self) -> Sides {
+        Sides::default()
     }
 
     /// Returns a checkpoint of the battle, if one can be taken now and enough has been computed since the previous one.

@@ -25,7 +25,7 @@ use serde::{Deserialize, Serialize};
 use serverv2_machine::{
     Added, BACKEND_LEVEL, BattleSetup, Clocks, Digest, LogTime, Outcome, PerSeat, PlayerId,
     RULES_FAILED, RecordTurn, Records, ReportId, ReportsView, RoomId, RuleSetId, Seat, Seats,
-    SocketId, Turn, WallTime,
+    SocketId, TABLES_LEVEL, Turn, WallTime,
 };
 
 pub use self::choices::{Choice, NEEDS_UPGRADE};
@@ -165,7 +165,7 @@ impl Replica {
     ) -> Result<Self, SetupError> {
         let mut battle = engine.init(&setup)?;
         let rule_set = engine.rule_sets().get_or_default(rule_set.map(RuleSetId::as_str));
-        battle.set_rule_set(rule_set);
+        battle.set_rule_set(rule_set.at_level(*setup.level));
         let ready_by = setup.at.plus_ms(rule_set.ready_ms());
         let progress = battle.progress();
         let mut fanout = Fanout::default();
@@ -305,6 +305,9 @@ impl Replica {
         if level >= BACKEND_LEVEL {
             *turn.deadlines =
                 self.setup.players.seats().map(|it| self.battle.deadline(it)).collect();
+            *turn.is_hidden =
+                self.battle.clocks(self.setup.at, self.setup.wall).iter().any(|it| it.is_hidden)
+                    && level >= TABLES_LEVEL;
             *turn.warning_ms = self.warning_ms;
             *turn.left = self
                 .battle
@@ -386,6 +389,18 @@ impl Replica {
     /// Returns the choices that this player may make now.
     pub fn available(&self, seat: Seat) -> Vec<Selection> {
         self.battle.available(seat)
+    }
+
+    /// Returns the players' clocks at `now`, as the player in a seat or a spectator may see them.
+    pub fn clocks_for(
+        &self,
+        viewer: Option<Seat>,
+        now: LogTime,
+        wall: WallTime,
+    ) -> Seats<ClockSnapshot> {
+        let mut clocks = self.battle.clocks(now, wall);
+        ClockSnapshot::conceal(&mut clocks, viewer);
+        clocks
     }
 
     /// Returns the players' clocks at `now`.

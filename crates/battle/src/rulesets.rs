@@ -18,7 +18,8 @@ use std::sync::{Arc, LazyLock};
 
 use serde_json::{Map, Value as Json, json};
 use serverv2_machine::{
-    Clocks, Pairing, QueueConfig, RatingWindow, RuleSetChoice, RuleSetId, Seat, SeatRange, Seating,
+    Clocks, Grace, Pairing, QueueConfig, RESULTS_LEVEL, RatingWindow, RuleSetChoice, RuleSetId,
+    Seat, SeatRange, Seating, TABLES_LEVEL,
 };
 use serverv2_rules::Bundle;
 
@@ -73,12 +74,30 @@ pub struct RuleSet {
     options: RuleSetSettings,
     /// Whether its pack does.
     declares_seats: bool,
+    /// A built-in rule set as it is in battles from below feature level 14, without what it has from the pack's default.
+    released: Option<Arc<Self>>,
 }
 
 impl RuleSet {
     /// Returns the id that clients use.
     pub fn id(&self) -> &str {
         self.queue.rule_set.as_str()
+    }
+
+    /// Returns this rule set for a battle that has begun at a feature level.
+    pub(crate) fn at_level(&self, level: u32) -> &Self {
+        self.released.as_deref().filter(|_| level < TABLES_LEVEL).unwrap_or(self)
+    }
+
+    /// Returns a built-in rule set with all that a pack's rules get from its default one, and may rely on.
+    fn playing(self: &Arc<Self>, default: &Self) -> Self {
+        Self {
+            queue: QueueConfig { seating: default.queue.seating.clone(), ..self.queue() },
+            settings: default.settings.clone(),
+            options: default.options.clone(),
+            released: Some(self.clone()),
+            ..Self::clone(self)
+        }
     }
 
     /// Returns the queue configuration that goes into the Raft log.
@@ -187,6 +206,11 @@ impl RuleSet {
         self.is_built_in
     }
 
+    /// Whether a client that knows no rule sets has got a built-in one.
+    pub fn is_legacy(&self, choice: &RuleSetChoice) -> bool {
+        *choice == RuleSetChoice::Legacy && self.is_built_in
+    }
+
     /// Returns the rating window, if players are paired by rating.
     pub fn window(&self) -> Option<RatingWindow> {
         match self.queue.pairing {
@@ -249,7 +273,8 @@ pub(crate) fn seats_of(bundle: &Bundle) -> Option<SeatRange> {
 }
 
 impl RuleSets {
-    /// Parses a pack's rule set files, and adds the built-in rule sets that they do not override.
+    /// Parses a pack's rule set files, and adds the built-in rule sets that they do not override. Those
+    /// get the seats, settings and options of the pack's default.
     pub fn from_files(files: &RuleSetFiles) -> Result<Self, PackError> {
         Self::parse(files, None, false)
     }
@@ -264,9 +289,13 @@ impl RuleSets {
         Self::parse(&bundle.rule_sets, seats_of(bundle), true)
     }
 
-    /// Whether builds below feature level 13 cannot read these rule sets.
-    pub fn needs_newer_build(&self) -> bool {
-        self.has_new_file
+    /// Returns the feature level from which all builds can read these rule sets.
+    pub fn level(&self) -> u32 {
+        match self.iter().any(|it| *it.clocks.grace != Grace::Server) {
+            true => TABLES_LEVEL,
+            false if self.has_new_file => RESULTS_LEVEL,
+            false => 0,
+        }
     }
 
     fn parse(
@@ -305,6 +334,11 @@ impl RuleSets {
             match found.all.binary_search_by(|known| known.id().cmp(rule_set.id())) {
                 Ok(at) => found.all[at] = rule_set,
                 Err(at) => found.all.insert(at, rule_set),
+            }
+        }
+        if !found.default.is_built_in {
+            for built_in in found.all.iter_mut().filter(|it| it.is_built_in) {
+                *built_in = Arc::new(built_in.playing(&found.default));
             }
         }
         Ok(found)

@@ -16,7 +16,7 @@ use std::time::{Duration, Instant};
 
 use serde_json::Value as Json;
 use serde_json::value::to_raw_value;
-use serverv2_machine::{BattleSetup, Digest, PackRef};
+use serverv2_machine::{BattleSetup, Digest, PackRef, TABLES_LEVEL};
 use serverv2_rules::{
     Bundle, Launch, Limits, Pool, RulesCommand, RulesContext, RulesError, RulesReply,
 };
@@ -111,7 +111,7 @@ fn check_rule_sets(pool: &Arc<Pool>, rule_sets: &RuleSets) -> Result<(), RulesEr
             "rules with wire: 'battle' have two players: remove \"seats\" from pack.json".into(),
         ));
     }
-    for rule_set in rule_sets.iter().filter(|it| !it.options().is_empty()) {
+    for rule_set in rule_sets.iter().filter(|it| !it.is_built_in() && !it.options().is_empty()) {
         refusal_of_options(pool, rule_set, &Json::Null)
             .map_err(|error| thrown(format!("in {}, {error}", rule_set.id())))?;
     }
@@ -156,7 +156,9 @@ pub fn rule_sets(bundle: &Bundle) -> Vec<Json> {
     let default = all.get_or_default(None);
     let others = all.iter().filter(|other| other.id() != default.id());
     let usual = std::iter::once(default).chain(others).map(RuleSet::for_rules);
-    usual.chain(all.iter().flat_map(RuleSet::with_extreme_options)).collect()
+    usual
+        .chain(all.iter().filter(|it| !it.is_built_in()).flat_map(RuleSet::with_extreme_options))
+        .collect()
 }
 
 /// Formats a rules error with a stack trace that points into the author's source files.
@@ -177,14 +179,12 @@ impl BattleEngine for ScriptedEngine {
         TeamFormat::Scripted { has_battle_wire, samples: self.samples }
     }
 
-    fn check_scripted_team(&self, team: &Json, rule_set: &RuleSet) -> Result<(), TeamRejection> {
+    fn check_scripted_team(&self, team: &Json, rule_set: &Json) -> Result<(), TeamRejection> {
         if self.is_teamless() {
             return Ok(());
         }
-        let (team, rule_set) = (
-            to_raw_value(team).unwrap_or_default(),
-            to_raw_value(&rule_set.for_rules()).unwrap_or_default(),
-        );
+        let (team, rule_set) =
+            (to_raw_value(team).unwrap_or_default(), to_raw_value(rule_set).unwrap_or_default());
         match execute_alone(&self.pool, &RulesCommand::Team { team: &team, rule_set: &rule_set }) {
             Ok(reply) => reply.refused.map_or(Ok(()), |text| Err(TeamRejection::Rules(text))),
             Err(error) => {
@@ -201,6 +201,10 @@ impl BattleEngine for ScriptedEngine {
         refusal_of_options(&self.pool, rule_set, values)
             .map_err(|error| error.to_string())?
             .map_or(Ok(()), Err)
+    }
+
+    fn level(&self) -> u32 {
+        if self.info().hides_turns == Some(true) { TABLES_LEVEL } else { self.rule_sets.level() }
     }
 
     fn is_teamless(&self) -> bool {

@@ -33,6 +33,7 @@ pub(super) fn adjust(settings: &mut Settings, given: &dyn Fn(&str) -> bool) {
     settings.auth.has_explicit_codes_per_ip = given("EMAIL_CODES_PER_IP");
     settings.has_explicit_keep_entries = given("RAFT_KEEP_ENTRIES");
     settings.has_explicit_time_limits = given("TURN_TIME_LIMIT") || given("TOTAL_TIME_LIMIT");
+    settings.has_explicit_grace = given("DISCONNECT_GRACE_PERIOD_TTL");
     if !given("TOTAL_TIME_LIMIT") {
         settings.total_time_limit = settings.total_time_limit.max(settings.turn_time_limit);
     } else if !given("TURN_TIME_LIMIT") {

@@ -175,10 +175,14 @@ pub struct Settings {
     pub has_explicit_time_limits: bool,
     /// Whether anyone may spectate matchmade battles.
     pub public_battles: bool,
+    /// Whether the public lists of reports also have private and unlisted battles.
+    pub lists_private_reports: bool,
     /// How far spectators lag behind the players.
     pub spectator_delay: Duration,
     /// Grace period for reconnecting to a battle. With zero, a disconnected player loses immediately.
     pub disconnect_grace: Duration,
+    /// Whether it was set explicitly. If so, it applies to every battle.
+    pub has_explicit_grace: bool,
     /// How long a persistent room waits for a host who is away.
     pub invitation_lifetime: Duration,
     /// Sustained rate limit per socket, in events per second.
@@ -314,8 +318,10 @@ impl Settings {
             total_time_limit: Duration::ZERO,
             has_explicit_time_limits: false,
             public_battles: false,
+            lists_private_reports: false,
             spectator_delay: Duration::ZERO,
             disconnect_grace: Duration::ZERO,
+            has_explicit_grace: false,
             invitation_lifetime: Duration::ZERO,
             socket_events_per_second: 0,
             socket_events_burst: 0,

@@ -348,8 +348,8 @@ const CORE: &[Setting] = &[
         .shared(|s| s.total_time_limit.as_millis().to_string()),
     row("DISCONNECT_GRACE_PERIOD_TTL", "disconnect-grace-period-ttl", GAME, Always("60"),
         number(SECONDS, 0, 3_600, |s, n| s.disconnect_grace = Duration::from_secs(n)),
-        "Grace period for reconnecting to a battle. With 0, a disconnected player loses immediately. Queue tickets, private room membership and spectating are kept for the same time, but at least 60 s.")
-        .shared(|s| s.disconnect_grace.as_millis().to_string()),
+        "Grace period for reconnecting to a battle. With 0, a disconnected player loses immediately. If it is set, it also overrides the `grace` of rule sets, and applies to private rooms that would leave absence to the clocks. Queue tickets, private room membership and spectating are kept for the same time, but at least 60 s.")
+        .shared(|s| format!("{} {}", s.disconnect_grace.as_millis(), s.has_explicit_grace)),
     row("INVITATION_TTL", "invitation-ttl", GAME, Always("86400"),
         number(SECONDS, 60, 2_592_000, |s, n| s.invitation_lifetime = Duration::from_secs(n)),
         "How long a private room of the npm client or the play page waits for a host who is away.")
@@ -358,6 +358,10 @@ const CORE: &[Setting] = &[
         SettingKind::Switch { store: |s, v| s.public_battles = v },
         "Whether anyone may spectate matchmade battles. Spectators see of each player only what the opponent may see.")
         .shared(|s| s.public_battles.to_string()),
+    row("LIST_PRIVATE_BATTLES", "list-private-battles", GAME, Always("false"),
+        SettingKind::Switch { store: |s, v| s.lists_private_reports = v },
+        "Whether strangers find the reports of private rooms, invitations and unlisted battles in lists. A report has the players' names and all messages, including those for one player.")
+        .shared(|s| s.lists_private_reports.to_string()),
     row("SPECTATOR_DELAY", "spectator-delay", GAME, Always("0"),
         number(SECONDS, 0, 600, |s, n| s.spectator_delay = Duration::from_secs(n)),
         "How far spectators of a public battle lag behind the players.")

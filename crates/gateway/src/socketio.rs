@@ -36,7 +36,7 @@ mod settings;
 pub mod spectator_replicas;
 mod spectators;
 mod state;
-mod teams;
+mod terms;
 mod timekeeper;
 mod transport;
 mod upgrade;
@@ -64,8 +64,7 @@ use self::guesses::RoomCodeGuesses;
 use self::heartbeat::Heartbeat;
 use self::inbox::{InboundEvent, RawEvent};
 use self::released::Precedence;
-pub use self::settings::GatewayAuth;
-pub use self::settings::GatewaySettings;
+pub use self::settings::{ClockSettings, GatewayAuth, GatewaySettings};
 use self::spectator_replicas::SpectatorReplicas;
 use self::spectators::Spectators;
 use crate::auth::guests::RecentGuests;
@@ -249,6 +248,7 @@ impl Gateway {
             announcer: OnceLock::new(),
         });
         tokio::spawn(recheck::run(Arc::downgrade(&gateway), gateway.delivered.clone()));
+        tokio::spawn(private_rooms::start_due_rooms(Arc::downgrade(&gateway)));
         tokio::spawn(bots::run(Arc::downgrade(&gateway), gateway.delivered.clone()));
         Ok(gateway)
     }

@@ -39,6 +39,7 @@ mod health;
 pub mod idempotency;
 mod landing;
 mod language;
+mod listing;
 mod live;
 mod matchmaking;
 mod metrics;

@@ -43,7 +43,7 @@ use crate::accounts::Database;
 
 pub(crate) use names::LocalNames;
 pub use queries::{
-    FoundPlayer, Page, PlayerReport, RENDER_POLL, RENDER_TIMEOUT, Report, ReportEndTime,
+    FoundPlayer, Listing, Page, PlayerReport, RENDER_POLL, RENDER_TIMEOUT, Report, ReportEndTime,
     ReportMetadata, ReportSeat, ReportSide, Reports, end_reason, rules_failed,
 };
 pub use ratings::{LeaderboardRow, RankedRating, RatingStatistics, Ratings};

@@ -230,6 +230,9 @@ impl Draw<'_> {
             3 => ErasureStep::Finish(player),
             // A node lists only players about whom the cluster has no data.
             4 => ErasureStep::List(vec![player_id(99).into()]),
+            5 if pending.is_some_and(|(_, it)| *it.waits_for_battles) => {
+                ErasureStep::EndBattles(player)
+            }
             5 => ErasureStep::ScrubNow,
             _ => ErasureStep::Scrubbed(self.serial()),
         }

@@ -9,11 +9,30 @@ use crate::{Draw, id};
 
 const PASSWORD: CodeHash = CodeHash([4; 32]);
 
-fn clocks(takes_days: bool) -> Clocks {
-    if takes_days { Clocks::correspondence(259_200, 0) } else { Clocks::live(30, 900, 1) }
-}
-
 impl Draw<'_> {
+    fn clocks(&self, takes_days: bool) -> Clocks {
+        let mut clocks =
+            if takes_days { Clocks::correspondence(259_200, 0) } else { Clocks::live(30, 900, 1) };
+        if self.has_tables() && !takes_days && self.one_in(3) {
+            *clocks.grace = self.of([Grace::Clock, Grace::Seconds(self.or_wrong(5, u32::MAX))]);
+        }
+        clocks
+    }
+
+    fn has_tables(&self) -> bool {
+        self.machine.level() >= TABLES_LEVEL
+    }
+
+    /// Draws a value for a field that [`TABLES_LEVEL`] has added.
+    fn for_tables<T: Default>(&self, draw: impl FnOnce() -> T) -> Added<T, TABLES_LEVEL> {
+        Added(if self.has_tables() { draw() } else { T::default() })
+    }
+
+    pub(crate) fn drawn_sides(&self) -> Added<Sides, TABLES_LEVEL> {
+        let split = || Sides(Seat::ALL.chunks(1 + self.below(3)).map(<[Seat]>::to_vec).collect());
+        self.for_tables(|| if self.one_in(3) { split() } else { Sides::default() })
+    }
+
     fn team(&self) -> Arc<str> {
         self.text(TEAM_BYTES_MAX)
     }
@@ -113,7 +132,7 @@ impl Draw<'_> {
             session,
             socket: id("k0"),
             team: self.team(),
-            clocks: clocks(takes_days != self.errs()),
+            clocks: self.clocks(takes_days != self.errs()),
         }
     }
 
@@ -151,7 +170,7 @@ impl Draw<'_> {
         let queue = self.of([ticket.queue?.0.clone(), self.queue(takes_days)]);
         let kept = Readmission {
             team: self.team(),
-            clocks: clocks(takes_days),
+            clocks: self.clocks(takes_days),
             queue,
             known: self.known(),
         };
@@ -167,7 +186,7 @@ impl Draw<'_> {
             0 | 1 => WantedOpponent::Anyone,
             2 => {
                 let seats = self.seat_count(&request.queue);
-                terms = Terms { seats: SeatRange::new(seats, seats)?, options: self.options() };
+                terms = Terms::new(SeatRange::new(seats, seats)?, self.options());
                 WantedOpponent::Invited
             }
             _ => {
@@ -200,7 +219,8 @@ impl Draw<'_> {
             reference: self.one_in(2).then(|| self.text(REFERENCE_BYTES_MAX)),
             is_listed: self.one_in(2),
         };
-        let (pack, clocks, options) = (self.active_pack()?, clocks(takes_days), self.options());
+        let (pack, clocks, options) =
+            (self.active_pack()?, self.clocks(takes_days), self.options());
         Some(StartBattle { seats, pack, queue, clocks, ready_ms: self.ms(), assignment, options })
     }
 
@@ -209,7 +229,12 @@ impl Draw<'_> {
         let lock =
             || (self.one_in(8) || self.errs()).then(|| self.text(PRIVATE_ROOM_LOCK_BYTES_MAX));
         PrivateRoomConfig {
-            terms: Added(Terms { seats: queue.seating.range, options: self.options() }),
+            terms: Added(Terms {
+                seats: queue.seating.range,
+                options: self.options(),
+                sides: self.for_tables(|| queue.seating.sides.clone()),
+            }),
+            auto_start: self.for_tables(|| self.one_in(2)),
             rule_set: queue.rule_set,
             is_private: self.one_in(2),
             password: self.one_in(3).then_some(HashedPassword { salt: [0; 16], hash: PASSWORD }),
@@ -256,6 +281,19 @@ impl Draw<'_> {
             6 => (host, TransferHost { to: player }),
             7 => (host, Kick { player }),
             8 => (any, GetReady { team: self.of([None, Some(self.team())]), rule_set }),
+            11 | 12 if self.has_tables() => {
+                let seat = self.or_wrong(self.below(room.config.terms.seats.max()), SEATS_MAX - 1);
+                (self.of([host, any]), Sit { player, seat: Seat::ALL[seat] })
+            }
+            13 if self.has_tables() => (
+                any,
+                Kick {
+                    player: self
+                        .pick(room.members().filter(|it| !it.is_connected()))?
+                        .session
+                        .player,
+                },
+            ),
             9 | 10 => {
                 let session = self.session_where(&|key| key.player == player)?;
                 return Some(ChangePrivateRoom { session, change: Return });
@@ -286,11 +324,15 @@ impl Draw<'_> {
             self.or_wrong(room.config.clone(), self.config());
         let session = self.or_wrong(room.member_of(room.host)?.session.clone(), self.session()?);
         let (team, clocks) =
-            (self.or_wrong(Some(self.team()), None), clocks(self.by_correspondence()));
+            (self.or_wrong(Some(self.team()), None), self.clocks(self.by_correspondence()));
+        let rules = self.for_tables(|| RoomRules {
+            battles_at_once: self.of([0, 0, 1]),
+            lists_report: self.one_in(4),
+        });
         let check =
             |it: &Member| Some(CheckedTeam::new(it.session.player, it.team.as_ref()?, self.team()));
         Some(StartCheckedPrivateRoom {
-            start: StartPrivateRoom { session, team, rule_set, clocks, terms },
+            start: StartPrivateRoom { session, team, rule_set, clocks, terms, rules },
             pack: self.active_pack()?,
             others: guests().filter_map(check).collect(),
         })

@@ -21,7 +21,11 @@ impl<'a> BlocksView<'a> {
 
     /// Returns whether either player has blocked the other.
     pub fn is_either_blocked(self, player: PlayerId, other: PlayerId) -> bool {
-        self.0.get(&key(player, other)).is_some() || self.0.get(&key(other, player)).is_some()
+        self.has_blocked(player, other) || self.has_blocked(other, player)
+    }
+
+    pub(crate) fn has_blocked(self, blocker: PlayerId, target: PlayerId) -> bool {
+        self.0.get(&key(blocker, target)).is_some()
     }
 
     /// Returns the players that a player has blocked.

@@ -18,6 +18,7 @@ use crate::applied::{
 };
 use crate::records::Player;
 use crate::rejection::Rejection;
+use crate::state::start::check_not_erased;
 use crate::state::{ApplyContext, Machine};
 
 mod assets;
@@ -40,6 +41,7 @@ mod owners;
 mod packs;
 mod players;
 mod private_battles;
+mod private_changes;
 mod private_rooms;
 mod queue;
 mod ratings;
@@ -75,6 +77,7 @@ pub use owners::*;
 pub use packs::*;
 pub use players::*;
 pub use private_battles::*;
+pub use private_changes::*;
 pub use private_rooms::*;
 pub use queue::*;
 pub use ratings::*;

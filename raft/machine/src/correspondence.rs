@@ -12,14 +12,16 @@ use crate::clock::{LogTime, WallTime};
 use crate::codec::{self, Added};
 use crate::ids::{NANO_ID_LEN, PlayerId, RoomId, RuleSetId};
 use crate::input::{BattleSetup, Digest, NumberedInput, PackRef};
-use crate::levels::{BACKEND_LEVEL, SEATING_LEVEL};
+use crate::levels::{BACKEND_LEVEL, SEATING_LEVEL, TABLES_LEVEL};
 use crate::limits::{ENDED_CORRESPONDENCE_PER_PLAYER_MAX, RECORD_BYTES_MAX};
+use crate::origins::Audience;
 use crate::outcome::{BattleResult, Outcome};
 use crate::packs::PacksWriter;
 use crate::queues::BattleMode;
 use crate::records::{self, Counter, KeyKind, Order, Records, number, read_number};
 use crate::released;
-use crate::reports::ReportReader as _;
+use crate::reports::{ERASED_NAME, ReportReader as _};
+use crate::seating::Sides;
 use crate::seats::{PerSeat, Seat, Seats};
 use crate::timers::{self, Timer};
 
@@ -49,6 +51,16 @@ pub struct CorrespondenceRow {
     pub due: Option<LogTime>,
     /// For each seat, the log time at which its player's last holiday ends or has ended.
     pub holidays: Added<PerSeat<LogTime>, BACKEND_LEVEL>,
+    /// As in the room's [`BattleMode`].
+    pub(crate) sides: Added<Sides, TABLES_LEVEL>,
+    pub(crate) audience: Added<Option<Audience>, TABLES_LEVEL>,
+}
+
+impl CorrespondenceRow {
+    /// Returns whether the battle can be opened. Only its result stays after the erasure of a player.
+    pub fn has_room(&self) -> bool {
+        !self.players.iter().any(|it| it.is_erased())
+    }
 }
 
 /// Whose turn it is after an input. Only a replica can tell.
@@ -66,6 +78,8 @@ pub struct Turn {
     pub warning_ms: Added<u64, BACKEND_LEVEL>,
     /// For each seat, whether the battle goes on without its player.
     pub left: Added<PerSeat<bool>, SEATING_LEVEL>,
+    /// Whether players may know only their own turn.
+    pub is_hidden: Added<bool, TABLES_LEVEL>,
 }
 
 impl Turn {
@@ -250,9 +264,8 @@ impl CorrespondenceWriter<'_> {
         stored: &StoredRoom,
         due: LogTime,
     ) {
-        for (at, chunk) in
-            (0..=u16::MAX).zip(codec::encode(FORMAT, stored).chunks(RECORD_BYTES_MAX))
-        {
+        let bytes = if battle.has_room() { codec::encode(FORMAT, stored) } else { Vec::new() };
+        for (at, chunk) in (0..=u16::MAX).zip(bytes.chunks(RECORD_BYTES_MAX)) {
             let key =
                 KeyKind::CORRESPONDENCE_CHUNK.key(&[room.as_str().as_bytes(), &at.to_be_bytes()]);
             self.0.set(key, Some(chunk.into()));
@@ -263,19 +276,25 @@ impl CorrespondenceWriter<'_> {
 
     /// Removes and returns the room of an idle battle.
     pub(crate) fn take(&mut self, room: RoomId) -> Option<StoredRoom> {
-        let mut battle = CorrespondenceView(self.0).get(room)?;
+        let mut battle =
+            CorrespondenceView(self.0).get(room).filter(CorrespondenceRow::has_room)?;
         self.0.set(due_key(battle.due.take()?, room), None);
         self.put(room, &battle);
-        let (from, to) = KeyKind::CORRESPONDENCE_CHUNK.span(&[room.as_str().as_bytes()]);
-        let mut bytes = Vec::new();
-        for (key, chunk) in self.0.range(&from, &to, Order::Ascending).collect::<Vec<_>>() {
-            bytes.extend_from_slice(&chunk);
-            self.0.set(key, None);
-        }
+        let bytes = self.take_chunks(room);
         let decoded = codec::decode_room(FORMAT, &bytes);
         let mut stored: StoredRoom = decoded.unwrap_or_else(|error| self.0.unreadable(&error));
         released::interpret_inputs(&stored.setup, &mut stored.inputs);
         Some(stored)
+    }
+
+    fn take_chunks(&mut self, room: RoomId) -> Vec<u8> {
+        let (from, to) = KeyKind::CORRESPONDENCE_CHUNK.span(&[room.as_str().as_bytes()]);
+        let mut all = Vec::new();
+        for (key, chunk) in self.0.range(&from, &to, Order::Ascending).collect::<Vec<_>>() {
+            all.extend_from_slice(&chunk);
+            self.0.set(key, None);
+        }
+        all
     }
 
     pub(crate) fn remove_ended(&mut self, room: RoomId) {
@@ -283,7 +302,10 @@ impl CorrespondenceWriter<'_> {
         else {
             return;
         };
-        self.take(room);
+        if let Some(due) = battle.due {
+            self.0.set(due_key(due, room), None);
+            self.take_chunks(room);
+        }
         battle.players.iter().for_each(|player| self.0.set(player_key(*player, room), None));
         PacksWriter(self.0).count_correspondence(&battle.pack, -1);
         self.0.set(row_key(room), None);
@@ -300,10 +322,28 @@ impl CorrespondenceWriter<'_> {
         }
     }
 
-    /// Deletes the data of a player who has no running battle.
-    pub(crate) fn erase_player(&mut self, player: PlayerId) {
-        for (room, _) in CorrespondenceView(self.0).index(player).collect::<Vec<_>>() {
-            self.remove_ended(room);
+    /// Removes a player from a battle's row. A running battle keeps the id, and an ended one loses its room.
+    fn anonymise(&mut self, room: RoomId, mut battle: CorrespondenceRow, player: PlayerId) {
+        let Some(seat) = battle.players.find(|it| *it == player) else { return };
+        battle.names[seat] = ERASED_NAME.into();
+        if let Some((result, _)) = &mut battle.end {
+            // The rules' reason is free text.
+            result.reason.take_if(|_| result.outcome.is_some());
+            battle.players[seat] = PlayerId::erased(seat);
+            self.0.set(player_key(player, room), None);
+            self.take_chunks(room);
+        }
+        self.put(room, &battle);
+    }
+
+    /// Deletes a player's data, with their ended battles. With `keeps_tables`, those of more than two stay in the other
+    /// players' lists.
+    pub(crate) fn erase_player(&mut self, player: PlayerId, keeps_tables: bool) {
+        for (room, battle) in CorrespondenceView(self.0).of_player(player) {
+            match keeps_tables && battle.players.count() > 2 {
+                true => self.anonymise(room, battle, player),
+                false => self.remove_ended(room),
+            }
         }
         records::remove_if_present(self.0, name_key(player));
         self.set_holiday(player, None);

@@ -10,8 +10,9 @@ use serde::{Deserialize, Serialize};
 use sha2::{Digest as _, Sha256};
 
 use crate::clock::LogTime;
-use crate::codec;
+use crate::codec::{self, Added};
 use crate::ids::{NodeId, PlayerId};
+use crate::levels::TABLES_LEVEL;
 use crate::limits::LEFT_ROOM_LINGER_MS;
 use crate::ratings;
 use crate::records::{
@@ -72,13 +73,16 @@ pub struct PendingErasure {
     pub deleted: Option<LogTime>,
     /// Whether opponents' rating histories may contain battles that the player's own history no longer has.
     pub has_old_battles: bool,
+    /// Whether all is done but for battles that other players have yet to finish. Each end clears it.
+    pub waits_for_battles: Added<bool, TABLES_LEVEL>,
 }
 
 impl PendingErasure {
     /// Returns whether the opponent has had time to learn how the last battle ended, and proposals that were in flight
     /// have had time to arrive.
     pub fn can_finish(&self, now: LogTime) -> bool {
-        self.deleted.is_some_and(|at| now.ms_since(at) >= LEFT_ROOM_LINGER_MS)
+        !*self.waits_for_battles
+            && self.deleted.is_some_and(|at| now.ms_since(at) >= LEFT_ROOM_LINGER_MS)
     }
 }
 

@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 use crate::clock::{LogTime, WallTime};
 use crate::codec::Added;
 use crate::ids::{NanoId, NodeId, PlayerId, SessionId};
-use crate::levels::{SEATING_LEVEL, STEPS_LEVEL};
+use crate::levels::{SEATING_LEVEL, STEPS_LEVEL, TABLES_LEVEL};
 use crate::outcome::Outcome;
 use crate::seats::{Seat, Seats};
 use crate::steps::{Fingerprint, OwnedStep, StepRecord};
@@ -220,8 +220,8 @@ pub enum LeaveReason {
     GraceExpired,
     /// The player queued again from a session that had replaced the disconnected one.
     QueuedAgain,
-    /// The player is being erased. This ends the battle for all, because the rules' state has the name. Only for more than
-    /// two seats.
+    /// The player's data has to go now. This ends the battle for all, because the rules' state has the name. Only for more
+    /// than two seats.
     Erased,
 }
 
@@ -345,6 +345,21 @@ pub struct Clocks {
     /// Whether the battle is live or played by correspondence.
     #[serde(rename = "animation_max_ms")]
     pub kind: ClockKind,
+    /// How long a disconnected player keeps their seat.
+    #[serde(default)]
+    pub grace: Added<Grace, TABLES_LEVEL>,
+}
+
+/// How long a disconnected player of a live battle keeps their seat. Append-only.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Grace {
+    /// For the grace period in the server's settings.
+    #[default]
+    Server,
+    /// For this number of seconds.
+    Seconds(u32),
+    /// For as long as their clocks allow. See [`TABLE_ABSENCE_MS`](crate::limits::TABLE_ABSENCE_MS).
+    Clock,
 }
 
 /// The kind of battle that [`Clocks`] are for.
@@ -362,17 +377,27 @@ pub enum ClockKind {
 impl Clocks {
     /// Creates the clocks of a live battle.
     pub const fn live(turn_s: u32, total_s: u32, animation_max_ms: u32) -> Self {
-        Self { turn_s, total_s, kind: ClockKind::Live { animation_max_ms } }
+        Self {
+            turn_s,
+            total_s,
+            kind: ClockKind::Live { animation_max_ms },
+            grace: Added(Grace::Server),
+        }
     }
 
     /// Creates the clocks of a correspondence battle.
     pub const fn correspondence(turn_s: u32, total_s: u32) -> Self {
-        Self { turn_s, total_s, kind: ClockKind::Correspondence }
+        Self { turn_s, total_s, kind: ClockKind::Correspondence, grace: Added(Grace::Server) }
     }
 
     /// Returns whether these are the clocks of a correspondence battle.
     pub fn is_correspondence(self) -> bool {
         self.kind == ClockKind::Correspondence
+    }
+
+    /// Returns whether only these clocks limit a player's absence, while another player is there.
+    pub fn keep_seats(self) -> bool {
+        *self.grace == Grace::Clock && (self.turn_s > 0 || self.total_s > 0)
     }
 
     /// Returns the time for which an animation can pause the clocks, in milliseconds, if it can.

@@ -178,5 +178,9 @@ pub const ENGINES_LEVEL: u32 = 13;
 /// From this level on, a battle can have another number of seats than two, sides, and options.
 pub const SEATING_LEVEL: u32 = 13;
 
+/// From this level on, all starts follow docs/starts.md, a private room keeps its seats and bots, a battle can have its
+/// own grace period and sides that its rules have drawn, and an erasure lets the other players finish.
+pub const TABLES_LEVEL: u32 = 14;
+
 /// From this level on, the coordinator of a scripted battle is its owner, which alone runs its steps.
 pub const OWNER_LEVEL: u32 = 14;

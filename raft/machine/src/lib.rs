@@ -52,7 +52,7 @@
 //! # Module layering
 //!
 //! Each module uses only those listed before it: `limits`, `levels`, `codec`, `seats`, `ids`, `networks`, `clock`,
-//! `steps`, `input`, `outcome`, `released`, `queues`, `records`, `checkpoints`, `bans`, `blocks`, `guests`, `external_ids`,
+//! `steps`, `input`, `outcome`, `origins`, `released`, `queues`, `records`, `checkpoints`, `bans`, `blocks`, `guests`, `external_ids`,
 //! `ratings`, `assets`, `packs`, `uploads`, `reports`, `timers`, `assignments`, `webhooks`, `erasures`, `visits`, `persistent_rooms`,
 //! `correspondence`, `private_rooms`, `effect`, `rejection`, `applied`, `state`, `snapshot`, `view`, `commands`, `entry`, `apply`.
 //!
@@ -91,6 +91,7 @@ pub mod limits;
 mod links;
 mod networks;
 mod ord_map;
+mod origins;
 mod outcome;
 mod packs;
 mod persistent_rooms;
@@ -135,17 +136,18 @@ pub use ids::{
     RequestId, RoomId, RuleSetId, SessionId, SessionKey, SocketId, TokenId,
 };
 pub use input::{
-    BattleSetup, ClockKind, Clocks, CodeHash, Digest, Input, LeaveReason, NumberedInput, PackRef,
-    SetupSeat,
+    BattleSetup, ClockKind, Clocks, CodeHash, Digest, Grace, Input, LeaveReason, NumberedInput,
+    PackRef, SetupSeat,
 };
 pub use levels::{
     ASSETS_LEVEL, BACKEND_LEVEL, COMPLETE_ERASURE_LEVEL, CORRESPONDENCE_LEVEL, ENGINES_LEVEL,
     EXPIRY_LEVEL, FIRST_LEVEL, FORMS_LEVEL, LATE_SPECTATORS_LEVEL, LATEST_LEVEL, OWNER_LEVEL,
     PACKS_LEVEL, PRESENCE_LEVEL, PROTECTION_LEVEL, REMATCH_LEVEL, RESULTS_LEVEL, SCRIPTED_LEVEL,
-    SEATING_LEVEL, SHARED_ASSETS_LEVEL, SPREAD_LEVEL, STEPS_LEVEL, WEBHOOKS_LEVEL,
+    SEATING_LEVEL, SHARED_ASSETS_LEVEL, SPREAD_LEVEL, STEPS_LEVEL, TABLES_LEVEL, WEBHOOKS_LEVEL,
 };
 pub use links::SharedLink;
 pub use networks::{InvalidNetwork, Network};
+pub use origins::{Audience, Origin};
 pub use outcome::{ABORTED, BattleResult, EXPIRED, EndReason, Outcome, Score, Standing, UNDECIDED};
 pub use packs::{PacksView, StoredPack};
 pub use private_rooms::{

@@ -4,6 +4,8 @@
 //! Like a battle, a private room is replicated and survives the loss of any node. Its state transitions are in
 //! [`crate::state::private_rooms`].
 
+mod table;
+
 use std::fmt;
 use std::sync::Arc;
 
@@ -13,10 +15,10 @@ use crate::clock::{LogTime, WallTime};
 use crate::codec::Added;
 use crate::ids::{NanoId, PlayerId, PrivateRoomCode, RoomId, RuleSetId, SessionKey};
 use crate::input::CodeHash;
-use crate::levels::SEATING_LEVEL;
+use crate::levels::{SEATING_LEVEL, TABLES_LEVEL};
 use crate::outcome::Outcome;
 use crate::seating::Terms;
-use crate::seats::Seats;
+use crate::seats::{Seat, Seats};
 
 /// State of a private room. All members may see it, except for the teams.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -43,6 +45,8 @@ pub struct PrivateRoom {
     pub changed: WallTime,
     /// Log time of the last change.
     pub(crate) changed_at: LogTime,
+    /// Whether a player has chosen a seat. The seats then stay as they are from one battle to the next.
+    pub(crate) keeps_seats: Added<bool, TABLES_LEVEL>,
 }
 
 /// A member of a private room.
@@ -60,12 +64,19 @@ pub struct Member {
     pub team: Option<Arc<str>>,
     /// The member's last IP address; set only while they are disconnected.
     pub(crate) disconnected_from: Option<Arc<str>>,
+    /// The seat that a player has chosen, or has got after a battle. See [`PrivateRoom::seats`].
+    pub(crate) seat: Added<Option<Seat>, TABLES_LEVEL>,
 }
 
 impl Member {
     /// Returns whether the member is connected.
     pub fn is_connected(&self) -> bool {
         self.disconnected_from.is_none()
+    }
+
+    /// Returns whether the member is one of the server's bots.
+    pub fn is_bot(&self) -> bool {
+        self.session.player.is_bot()
     }
 }
 
@@ -88,6 +99,15 @@ pub struct PrivateRoomConfig {
     pub asset_lock: Option<Arc<str>>,
     /// The rule set's number of seats, and the host's options.
     pub terms: Added<Terms, SEATING_LEVEL>,
+    /// Whether the server starts each battle, so that the room needs no member to be connected.
+    pub auto_start: Added<bool, TABLES_LEVEL>,
+}
+
+impl PrivateRoomConfig {
+    /// Returns the lowest feature level that has this configuration, or 0.
+    pub(crate) fn level(&self) -> u32 {
+        self.terms.level().max(self.auto_start.layout())
+    }
 }
 
 /// A hashed password, as stored in the Raft log.
@@ -337,6 +357,9 @@ pub enum PrivateRoomRejection {
     /// The player was recently kicked from this private room.
     #[error("the player was kicked from this private room")]
     Kicked,
+    /// The seat has a player who is ready.
+    #[error("the seat is taken")]
+    SeatTaken,
 }
 
 impl PrivateRoomRejection {
@@ -364,6 +387,7 @@ impl PrivateRoomRejection {
             Self::RulesChanged => "OTHER_RULES",
             Self::TooManyRooms => "PARTIES_FULL",
             Self::Kicked => "KICKED",
+            Self::SeatTaken => "SEAT_TAKEN",
         }
     }
 }

@@ -19,8 +19,9 @@ use serde::{Deserialize, Serialize};
 use crate::clock::LogTime;
 use crate::codec::Added;
 use crate::ids::{PlayerId, PrivateRoomCode, RuleSetId};
-use crate::levels::SEATING_LEVEL;
+use crate::levels::{SEATING_LEVEL, TABLES_LEVEL};
 use crate::limits::BLOCKS_MAX;
+use crate::origins::{Audience, Origin};
 use crate::seating::{Seating, Sides};
 
 /// Maximum number of players that one search examines. Blocks and rematch delays alone cannot leave this many players
@@ -57,16 +58,6 @@ impl QueueConfig {
             seating: Added::default(),
         }
     }
-
-    /// Returns the mode of a battle from this queue.
-    pub(crate) fn mode(&self, is_rated: bool) -> BattleMode {
-        BattleMode {
-            rule_set: self.rule_set.clone(),
-            rating: self.rating.filter(|_| is_rated),
-            private_room: None,
-            sides: Added(self.seating.sides.clone()),
-        }
-    }
 }
 
 /// The rule set that a client requested. Append-only.
@@ -91,13 +82,12 @@ pub struct BattleMode {
     pub private_room: Option<PrivateRoomCode>,
     /// The seats that are not rated against each other.
     pub sides: Added<Sides, SEATING_LEVEL>,
-}
-
-impl BattleMode {
-    /// Returns the mode of a battle between players who have chosen each other.
-    pub(crate) fn unrated(rule_set: RuleSetId, private_room: Option<PrivateRoomCode>) -> Self {
-        Self { rule_set, rating: None, private_room, sides: Added::default() }
-    }
+    /// The sides that the rules have named at the end, if they have.
+    pub drawn_sides: Added<Sides, TABLES_LEVEL>,
+    /// How the players have met.
+    pub origin: Added<Option<Origin>, TABLES_LEVEL>,
+    /// Read it with [`Machine::audience`](crate::Machine::audience), which also knows that of an older battle.
+    pub(crate) audience: Added<Option<Audience>, TABLES_LEVEL>,
 }
 
 /// Strategy for pairing players.

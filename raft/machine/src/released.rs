@@ -12,6 +12,7 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use crate::ids::{Away, InvalidId, SessionId};
 use crate::input::{BattleSetup, ClockKind, Input, NumberedInput};
 use crate::limits::SESSION_ID_LEN_MAX;
+use crate::origins::Audience;
 use crate::seats::Seat;
 
 /// The animation limit that stands for [`ClockKind::Correspondence`].
@@ -62,6 +63,21 @@ pub(crate) fn interpret_inputs(setup: &BattleSetup, inputs: &mut [NumberedInput]
         if let Input::Pause { ms, .. } = numbered.input {
             numbered.input = Input::ExtendClocks { ms };
         }
+    }
+}
+
+/// Returns the audience of a battle that has started below feature level 14, and so has not stored one. `is_hidden` is
+/// what the backend has asked for.
+pub(crate) fn audience(setup: &BattleSetup, is_in_room: bool, is_hidden: bool) -> Audience {
+    // Only a private room starts a correspondence battle with the players' own sessions.
+    let has_members = setup.clocks.is_correspondence()
+        && setup.players.iter().any(|it| it.session.away.is_none());
+    if is_in_room || has_members {
+        Audience::Members { lists_report: !has_members }
+    } else if is_hidden || setup.players.iter().any(|seat| seat.session.is_invitation()) {
+        Audience::ByLink
+    } else {
+        Audience::Listed
     }
 }
 

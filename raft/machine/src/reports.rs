@@ -20,6 +20,7 @@
 //! ([`Rendered::InDatabase`](crate::Rendered::InDatabase)). It appears in no list or statistic, and its number is only
 //! an internal key. It becomes pending however the battle ended, even if there is nothing to render.
 
+mod listed;
 mod rows;
 mod store;
 mod view;

@@ -5,8 +5,10 @@ use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
+use crate::codec::Added;
+use crate::levels::{SEATING_LEVEL, TABLES_LEVEL};
 use crate::limits::{OPTIONS_BYTES_MAX, SEATS_MAX};
-use crate::seats::Seat;
+use crate::seats::{Seat, Seats};
 
 /// The smallest and the largest number of seats. The default is exactly two.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -67,6 +69,39 @@ impl Sides {
     pub fn are_partners(&self, one: Seat, other: Seat) -> bool {
         one == other || self.0.iter().any(|side| side.contains(&one) && side.contains(&other))
     }
+
+    /// Returns the players in their seats for another battle. Everybody moves up one seat, unless that splits partners.
+    /// Sides of one size then change places, and the players of other sides move up within them.
+    pub(crate) fn rotate<T: Clone>(&self, players: &Seats<T>) -> Seats<T> {
+        let stays = |one, other| {
+            self.are_partners(one, other)
+                == self.are_partners(players.after(one), players.after(other))
+        };
+        let mut named = self.0.concat();
+        named.sort();
+        // Sides that do not name each seat once have been decoded, but come from no rule set.
+        let is_plain = !players.seats().eq(named)
+            || players.seats().all(|one| players.seats().all(|other| stays(one, other)));
+        let is_even = self.0.iter().all(|side| side.len() == self.0[0].len());
+        let source = |seat: Seat| {
+            let (at, side) = self.0.iter().enumerate().find(|(_, side)| side.contains(&seat))?;
+            let place = side.iter().position(|it| *it == seat)?;
+            Some(match self.0.get(at + 1) {
+                Some(next) if is_even => next[place],
+                None if is_even => self.0[0][(place + 1) % side.len()],
+                _ => side[(place + 1) % side.len()],
+            })
+        };
+        players.map_seats(|seat| {
+            players[source(seat).filter(|_| !is_plain).unwrap_or_else(|| players.after(seat))]
+                .clone()
+        })
+    }
+
+    /// Returns whether these sides name no more seats than a battle can have.
+    pub(crate) fn fit(&self) -> bool {
+        self.0.len() <= SEATS_MAX && self.0.iter().map(Vec::len).sum::<usize>() <= SEATS_MAX
+    }
 }
 
 /// How a rule set fills its battles.
@@ -87,10 +122,22 @@ pub struct Terms {
     pub seats: SeatRange,
     /// The values of the rule set's options, as a JSON object. `None` stands for the defaults.
     pub options: Option<Arc<str>>,
+    /// In a private room, the seats that play together.
+    pub sides: Added<Sides, TABLES_LEVEL>,
 }
 
 impl Terms {
+    /// Creates terms without sides.
+    pub fn new(seats: SeatRange, options: Option<Arc<str>>) -> Self {
+        Self { seats, options, sides: Added::default() }
+    }
+
+    /// Returns the lowest feature level that has these terms, or 0.
+    pub(crate) fn level(&self) -> u32 {
+        if *self == Self::default() { 0 } else { self.sides.layout().max(SEATING_LEVEL) }
+    }
+
     pub(crate) fn fits(&self) -> bool {
-        self.options.as_ref().is_none_or(|it| it.len() <= OPTIONS_BYTES_MAX)
+        self.sides.fit() && self.options.as_ref().is_none_or(|it| it.len() <= OPTIONS_BYTES_MAX)
     }
 }

@@ -33,6 +33,7 @@ pub(crate) mod invitations;
 pub(crate) mod kicks;
 pub(crate) mod last_opponents;
 mod links;
+mod members;
 pub(crate) mod nodes;
 pub(crate) mod owners;
 pub(crate) mod packs;
@@ -47,6 +48,7 @@ pub(crate) mod seats;
 pub(crate) mod sessions;
 pub(crate) mod sockets;
 pub(crate) mod spectators;
+pub(crate) mod start;
 pub(crate) mod tokens;
 
 use absences::Absences;

@@ -8,13 +8,12 @@ use std::sync::Arc;
 
 pub use self::matchmaking::{WaitReason, WaitStatus};
 use crate::applied::Reply;
-use crate::assignments::AssignmentsView;
 use crate::clock::{LogTime, WallTime};
 use crate::ids::{Incarnation, NodeId, PlayerId, RequestId, RoomId, SessionKey, SocketId};
 use crate::input::{BattleSetup, Clocks, Digest, Input, NumberedInput, PackRef};
+use crate::origins::Audience;
 use crate::outcome::Outcome;
 use crate::queues::{BattleMode, QueueConfig};
-use crate::records::Records;
 use crate::rejection::Rejection;
 use crate::seats::{Seat, Seats};
 use crate::state::Machine;
@@ -82,12 +81,10 @@ impl<'a> RoomView<'a> {
         self.mode.is_some_and(|mode| mode.private_room.is_some())
     }
 
-    /// Returns whether strangers may find the battle: it runs, and is not between friends or hidden by the backend.
-    pub fn is_listed(&self, records: &dyn Records) -> bool {
-        self.is_live()
-            && !self.is_private()
-            && !self.setup.players.iter().any(|seat| seat.session.is_invitation())
-            && AssignmentsView::new(records).get(self.id).is_none_or(|it| it.is_listed)
+    /// See [`Audience::admits_strangers`].
+    pub fn admits_strangers(&self) -> bool {
+        let audience = self.mode.and_then(|it| *it.audience);
+        audience.map_or_else(|| !self.is_private(), Audience::admits_strangers)
     }
 
     /// Returns whether all players are ready. Ready inputs come first in every battle, so this reads only a few inputs.

@@ -193,6 +193,17 @@ pub(super) fn print_summary(
             "  add \"engine\": \"node-24\" to pack.json, with your major version. See docs/engines.md."
         )?;
     }
+    let may_have_roles = *has_hidden && pool.bundle().seats.is_some_and(|it| it.max > 2);
+    if may_have_roles && pool.info().hides_turns.is_none() {
+        writeln!(
+            out,
+            "\n  Every player and spectator sees whose turn it is, which gives a hidden role away."
+        )?;
+        writeln!(
+            out,
+            "  Set `turns: 'hidden'` in the rules, or `turns: 'public'` if turns are no secret."
+        )?;
+    }
     if !has_hidden {
         writeln!(
             out,

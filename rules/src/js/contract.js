@@ -83,6 +83,11 @@
         warn(`\`${name}\` must be '${allowed.join("' or '")}', not ${quoted(rules[name])}`);
       }
     }
+    // Rules may have a `turns` of their own, such as a number.
+    if (typeof rules.turns === 'string' && !['hidden', 'public'].includes(rules.turns)) {
+      warn(`\`turns\` must be 'hidden' or 'public', not ${quoted(rules.turns)}, so everybody sees whose turn it is`);
+    }
+    if (rules.turns === 'hidden' && rules.wire === 'battle') throw new TypeError("rules with wire: 'battle' cannot have turns: 'hidden'");
     if ((typeof rules.save === 'function') !== (typeof rules.load === 'function')) {
       warn('the rules define only one of save() and load(): define both or neither');
     }
@@ -233,6 +238,17 @@
     throw new TypeError(`the \`places\` that end() returns must be ${seats} whole numbers from 1, one for each seat, not ${quoted(end.places)}`);
   }
 
+  /** Reads `sides` from the result of `end`. Rules may use that key for anything, so it is no error. @param {any} sides @param {number} seats */
+  function readSides(sides, seats) {
+    if (isNothing(sides)) return null;
+    const named = isArray(sides) && sides.every(isArray) ? sides.flat() : null;
+    if (named?.every((it) => isSeat(it, seats)) && new Set(named).size === named.length) {
+      return { sides: sides.filter((/** @type {number[]} */ side) => side.length > 0) };
+    }
+    warn(`the \`sides\` that end() returns are ignored: they must be lists that name no seat (${seatNumbers(seats)}) twice, not ${quoted(sides)}`);
+    return null;
+  }
+
   /** @param {unknown} key */
   const isPathKey = (key) => typeof key === 'string' || (Number.isSafeInteger(key) && Number(key) >= 0);
 
@@ -257,6 +273,7 @@
         views: hasChanges || rules.views === 'message' ? 'message' : 'choice',
         saves: typeof rules.save === 'function' && typeof rules.load === 'function',
         replicates_state: rules.replicate === 'state',
+        hides_turns: rules.turns === 'hidden' || (rules.turns === 'public' ? false : null),
         optional: typeof rules.optional === 'function',
         teamless: isNothing(rules.teams) && isNothing(rules.checkTeam) && rules.wire !== 'battle',
       };
@@ -321,7 +338,7 @@
     /**
      * @param {any} end The result of `end`.
      * @param {number} [seats] If the pack declares them.
-     * @returns {{ winner: number | null, places?: number[], winners?: number[], reason: string, undecided?: true } | null}
+     * @returns {{ winner: number | null, places?: number[], winners?: number[], sides?: number[][], reason: string, undecided?: true } | null}
      */
     readEnd(end, seats) {
       if (!end) return null;
@@ -341,7 +358,7 @@
       for (const key of isObject(end) && end.reason === undefined ? Object.keys(end) : []) {
         if (key !== 'reason' && resembles(key, 'reason')) warn(`end() returns \`${key}\` but no \`reason\`: is it misspelt?`);
       }
-      return { winner, ...ranking, reason: String(reason) };
+      return { winner, ...ranking, ...(seats !== undefined && readSides(end.sides, seats)), reason: String(reason) };
     },
 
     /** @param {any} list The result of `choices` or `hidden`. @param {string} name @returns {unknown[]} */

@@ -119,6 +119,7 @@ impl RoomFixture {
             "startAnimation" => {
                 json!({"source": "x", "expectedDuration": 15_000, "ownerId": host.id})
             }
+            "choosePrivateRoomSeat" => json!({"seat": 1, "targetPlayerId": host.id}),
             "createPrivateRoom" => json!({"config": {}}),
             "joinPrivateRoom" | "joinPrivateRoomAsSpectator" | "getPrivateRoomInfo" => {
                 self.code.clone()

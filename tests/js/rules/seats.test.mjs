@@ -191,15 +191,6 @@ test('the last player standing can leave, and is not beaten by one who was elimi
   assert.equal(standings((await battle(node, roomId, it => it.result)).result.places), '2 lost, 3 lost, 1 won')
 })
 
-test('the erasure of a leaver aborts a battle that goes on, and no side wins', async () => {
-  const [ann, ...others] = await connect(4)
-  await seat([ann, ...others], 'four')
-  await ann.surrender()
-  await sees(ann, it => it.result)
-  await cluster.nodes[0].cli('player', 'erase', ann.playerId, '--id', '--yes')
-  for (const client of others) assert.deepEqual(await sees(client, it => it.result), { winner: null, reason: 'given_up' })
-})
-
 test('a player who runs out of time is last, and watches the rest', async () => {
   const [ann, bob, cat] = await connect(3)
   await seat([ann, bob, cat], 'quick')
@@ -247,7 +238,7 @@ test('an invitation starts when its seats are taken, and its battle goes on with
   await assert.rejects(ann.correspondence.invite(null, { seats: 9 }), { code: 'INVALID_CONFIG' })
   const { invitation } = await ann.correspondence.invite(null, { seats: 3, options: { stake: 2 } })
   assert.equal((await bob.correspondence.accept(invitation)).roomId, null)
-  await sees(ann, it => it.correspondence.tickets[0].missingPlayers === 1)
+  await sees(ann, it => it.correspondence.tickets[0].missingPlayers === 1 && it.correspondence.tickets[0].accepted[0].id === bob.playerId)
   const { roomId } = await cat.correspondence.accept(invitation)
   // The battle counts although its third player has not moved.
   for (const client of [ann, bob]) await client.correspondence.open(roomId).then(() => move(client)).then(() => client.correspondence.close())

@@ -1,6 +1,6 @@
 //! The clocks as clients get them.
 
-use serverv2_machine::{LogTime, PlayerId, Seats, WallTime};
+use serverv2_machine::{LogTime, PlayerId, Seat, Seats, WallTime};
 
 use super::{Clocks, SeatClock};
 use crate::engine::{ClockSnapshot, PauseReason, TimerConfig, TimerPhase};
@@ -47,6 +47,8 @@ impl Clocks {
                 has_active_animations: !advanced.animations.is_empty(),
                 pause_reason: (phase == TimerPhase::Paused).then_some(reason),
                 has_left: clock.has_left,
+                is_out: false,
+                is_hidden: false,
                 last_update_time: timestamp,
             }
         })
@@ -54,6 +56,19 @@ impl Clocks {
 }
 
 impl ClockSnapshot {
+    /// Blanks the hidden clocks, except the viewer's own. Even the total time would show who has been on turn.
+    pub(crate) fn conceal(clocks: &mut Seats<Self>, viewer: Option<Seat>) {
+        for (seat, clock) in clocks.seats().zip(clocks.iter_mut()) {
+            clock.is_hidden &= viewer != Some(seat);
+            if clock.is_hidden {
+                (clock.state, clock.pause_reason) = (TimerPhase::Paused, Some(PauseReason::System));
+                (clock.remaining_turn_time, clock.remaining_total_time) = (0.0, 0.0);
+                (clock.config.turn_time_limit, clock.config.total_time_limit) = (None, None);
+                clock.is_out = false;
+            }
+        }
+    }
+
     /// Whether a client that received this snapshot would display `later`, within the tolerance, just by counting down.
     pub(crate) fn predicts(&self, later: &Self) -> bool {
         let is_running = self.state == TimerPhase::Running && !self.has_active_animations;
@@ -63,6 +78,7 @@ impl ClockSnapshot {
         };
         self.state == later.state
             && self.has_left == later.has_left
+            && self.is_out == later.is_out
             && self.config == later.config
             && self.has_active_animations == later.has_active_animations
             && self.pause_reason == later.pause_reason

@@ -86,6 +86,15 @@ pub struct ClockSnapshot {
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     #[schema(required = false)]
     pub has_left: bool,
+    /// Present if the rules have eliminated the player.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    #[schema(required = false)]
+    pub is_out: bool,
+    /// Present if the rules hide whose turn it is, and these clocks are another player's. They then have no limits and
+    /// no time.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    #[schema(required = false)]
+    pub is_hidden: bool,
     /// The same as `timestamp`.
     pub last_update_time: u64,
 }

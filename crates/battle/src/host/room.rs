@@ -4,13 +4,14 @@ use std::time::{Duration, Instant};
 
 use serverv2_machine::limits::{CHECKPOINT_BYTES_MAX, END_REASON_BYTES_MAX};
 use serverv2_machine::{
-    AbortBattle, Blob, Checkpoint, Command, ConfirmStep, Digest, EndBattle, EndBattleWithReason,
-    FailBattle, LogTime, NodeId, ResumeBattle, RoomId, SCRIPTED_LEVEL, SaveCheckpoint, SocketId,
-    TickBattle,
+    AbortBattle, Added, Blob, Checkpoint, Command, ConfirmStep, Digest, EndBattle,
+    EndBattleWithReason, FailBattle, LogTime, NodeId, ResumeBattle, RoomId, SCRIPTED_LEVEL,
+    SaveCheckpoint, SocketId, TickBattle,
 };
 use serverv2_raft::log_limited;
 
 use super::owned::OwnedRoom;
+use crate::engine::reason_on_wire;
 use crate::recording::{Recorder, Recordings};
 use crate::replica::Replica;
 
@@ -155,16 +156,18 @@ impl HostedRoom {
         Some(match self.replica.end() {
             Some((outcome, digest)) => {
                 let end = EndBattle { room, after, outcome, digest };
-                match self
-                    .replica
-                    .battle()
+                let (battle, sides) = (self.replica.battle(), self.replica.battle().drawn_sides());
+                // Only a command with a reason has room for sides.
+                let standard = || (!sides.0.is_empty()).then(|| reason_on_wire(outcome.reason));
+                match battle
                     .scripted_end_reason()
+                    .or_else(standard)
                     .filter(|_| level >= SCRIPTED_LEVEL)
                 {
                     Some(reason) => {
                         let reason =
                             reason[..reason.floor_char_boundary(END_REASON_BYTES_MAX)].into();
-                        EndBattleWithReason { end, reason }.into()
+                        EndBattleWithReason { end, reason, sides: Added(sides) }.into()
                     }
                     None => end.into(),
                 }

@@ -41,7 +41,8 @@ impl Replica {
         }
         // A battle ends before its room does. A player who returns in between gets the end instead of the state.
         let reconnected = reconnected.filter(|_| !self.resend_end(seat, subscriber.as_ref()));
-        let reconnected = reconnected.map(|(now, wall)| (now, self.battle.clocks(now, wall)));
+        let reconnected =
+            reconnected.map(|(now, wall)| (now, self.clocks_for(Some(seat), now, wall)));
         let last = self.last_input();
         self.fanout.attach((self.room, seat), subscriber, self.battle.as_ref(), last, reconnected);
     }
@@ -56,7 +57,7 @@ impl Replica {
         (now, wall): (LogTime, WallTime),
     ) {
         let is_running = self.are_all_ready() && !self.is_over();
-        let clocks = is_running.then(|| self.battle.clocks(now, wall));
+        let clocks = is_running.then(|| self.clocks_for(Some(seat), now, wall));
         self.fanout.loaded(seat, client, clocks.as_ref().map(Seats::as_slice), (after_ready, now));
         self.resend_end(seat, client);
     }

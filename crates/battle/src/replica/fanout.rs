@@ -236,7 +236,7 @@ impl Fanout {
     }
 
     /// Called after all messages of an input have been sent, with the resulting clocks.
-    pub(super) fn finish_input(&mut self, input: &NumberedInput, clocks: &[ClockSnapshot]) {
+    pub(super) fn finish_input(&mut self, input: &NumberedInput, clocks: &Seats<ClockSnapshot>) {
         for (subscription, seat) in self.subscriptions.iter_mut().zip(Seat::ALL) {
             // Skip sockets that already got this input from the replica that this one replaces.
             let Some(subscription) =
@@ -245,7 +245,9 @@ impl Fanout {
                 continue;
             };
             subscription.last_input = input.number;
-            subscription.send_clocks(seat, clocks);
+            let mut clocks = clocks.clone();
+            ClockSnapshot::conceal(&mut clocks, Some(seat));
+            subscription.send_clocks(seat, clocks.as_slice());
         }
     }
 

@@ -112,7 +112,7 @@ impl Replica {
             }
         }
         if self.is_watched() && !is_damaged {
-            self.fanout.finish_input(&input, self.battle.clocks(input.at, input.wall).as_slice());
+            self.fanout.finish_input(&input, &self.battle.clocks(input.at, input.wall));
             self.publish_offers();
         }
         if input.number.is_multiple_of(DIGEST_EVERY) && !is_damaged {

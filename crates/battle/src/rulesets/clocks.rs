@@ -5,7 +5,7 @@ use std::fmt;
 use serde::Deserialize;
 use serde::de::{Deserializer, Error, Unexpected, Visitor};
 use serverv2_base::text::time::{InvalidDuration, parse_seconds};
-use serverv2_machine::Clocks;
+use serverv2_machine::{Added, Clocks, Grace};
 
 use super::numbers::BoundedInt;
 use crate::clocks::ClockRules;
@@ -99,6 +99,29 @@ impl<'de, const MAX: u32, const ZERO: u8> Deserialize<'de> for Seconds<MAX, ZERO
     }
 }
 
+/// The value of `grace`.
+#[derive(Clone, Copy, Deserialize)]
+#[serde(try_from = "toml::Value")]
+struct RawGrace(Grace);
+
+impl TryFrom<toml::Value> for RawGrace {
+    type Error = &'static str;
+
+    fn try_from(value: toml::Value) -> Result<Self, Self::Error> {
+        if value.as_str().is_some_and(|it| it.trim().eq_ignore_ascii_case("clock")) {
+            return Ok(Self(Grace::Clock));
+        }
+        match Seconds::<3_600, NEVER_ZERO>::deserialize(value) {
+            Ok(Seconds(seconds, Spelling::Released | Spelling::New)) => {
+                Ok(Self(Grace::Seconds(seconds)))
+            }
+            _ => Err(
+                r#"`grace` must be "clock", or a duration from 1 second to 1 hour, such as 90 or "5m""#,
+            ),
+        }
+    }
+}
+
 #[derive(Clone, Copy, Default, PartialEq, Eq, Deserialize)]
 #[serde(rename_all = "lowercase")]
 enum OnTimeout {
@@ -118,6 +141,7 @@ pub(super) struct RawClocks {
     ready: Option<Seconds<3_600, NEVER_ZERO>>,
     first_move: Option<Seconds<3_600, NONE_OR_ZERO>>,
     warning: Option<Seconds<TOTAL_S_MAX, NONE_OR_ZERO>>,
+    grace: Option<RawGrace>,
     lag_credit_ms: Option<BoundedInt<0, 5_000>>,
 }
 
@@ -129,7 +153,7 @@ impl RawClocks {
         aborts_unplayed: bool,
     ) -> Result<Clocks, &'static str> {
         let RawClocks { turn, total, longest_animation, .. } = self;
-        let Clocks { turn_s, total_s, kind } = match is_correspondence {
+        let Clocks { turn_s, total_s, kind, .. } = match is_correspondence {
             true => Clocks::correspondence(3 * DAY_S, 0),
             false => Clocks::live(60, 1_800, longest_animation.map_or(20, |it| it.0) * 1_000),
         };
@@ -149,12 +173,19 @@ impl RawClocks {
             Err("`increment` is added to the total time, so it needs a `total`")
         } else if is_correspondence && (self.first_move.is_some() || self.lag_credit_ms.is_some()) {
             Err("`first_move` and `lag_credit_ms` apply only to live battles: remove them")
+        } else if is_correspondence && self.grace.is_some() {
+            Err("`grace` applies only to live battles: remove it")
         } else if !is_correspondence && self.warning.is_some() {
             Err("`warning` applies only to correspondence battles: remove it")
         } else if !aborts_unplayed && self.first_move.is_some() {
             Err("`first_move` needs `abort_unplayed = true` above the first table")
         } else {
-            Ok(Clocks { turn_s, total_s, kind })
+            Ok(Clocks {
+                turn_s,
+                total_s,
+                kind,
+                grace: Added(self.grace.map_or(Grace::Server, |it| it.0)),
+            })
         }
     }
 

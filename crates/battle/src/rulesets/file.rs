@@ -233,6 +233,7 @@ pub(super) fn read(
             has_team_rules: raw.team.is_some(),
             team: raw.team.unwrap_or_default(),
             is_built_in: false,
+            released: None,
             settings,
             options: raw.options,
             declares_seats: pack_seats.is_some(),

@@ -334,7 +334,7 @@ impl Battle for ScriptedBattle {
     }
 
     fn clocks(&self, now: LogTime, wall: WallTime) -> Seats<ClockSnapshot> {
-        self.clocks.snapshots(&self.players, now, wall)
+        self.clock_snapshots(now, wall)
     }
 
     fn animations(&self) -> usize {
@@ -365,13 +365,7 @@ impl Battle for ScriptedBattle {
     }
 
     fn set_rule_set(&mut self, rule_set: &RuleSet) {
-        self.rule_set =
-            to_raw_value(&rule_set.for_rules_with(self.options.as_deref())).unwrap_or_default();
-        self.sides = rule_set.seating().sides.clone();
-        self.clocks.rules = rule_set.clock_rules();
-        self.clocks.rules.ignores_animations |=
-            !self.has_battle_wire() && !rule_set.asks_for_animations();
-        self.ending.set_rule_set(rule_set);
+        self.apply_rule_set(rule_set);
     }
 
     fn resolve(&self, seat: Seat, selection: Selection) -> Result<Selection, ChoiceResult> {
@@ -425,6 +419,10 @@ impl Battle for ScriptedBattle {
     fn scripted_end_reason(&self) -> Option<&str> {
         let is_rules_end = self.outcome?.reason == EndReason::Rules;
         self.end_reason.as_deref().filter(|_| is_rules_end)
+    }
+
+    fn drawn_sides(&self) -> Sides {
+        self.ending.drawn_sides.clone()
     }
 
     fn save_if_due(&mut self) -> Option<Box<RawValue>> {

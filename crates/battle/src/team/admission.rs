@@ -61,6 +61,8 @@ pub struct SubmittedTeam {
     schema: Option<Json>,
     /// The team as submitted, including keys unknown to the server. `None` if that is too large or cannot be parsed.
     raw_team: Option<Json>,
+    /// The options of its battle, as JSON.
+    options: Option<Arc<str>>,
 }
 
 impl SubmittedTeam {
@@ -68,13 +70,19 @@ impl SubmittedTeam {
     pub fn queued(player: PlayerId, payload: Option<Json>, raw_team: Option<Json>) -> Self {
         let unwrap =
             |mut payload: Json| payload.get_mut("playerSchema").map(Json::take).unwrap_or(payload);
-        Self { player, schema: payload.map(unwrap), raw_team }
+        Self { player, schema: payload.map(unwrap), raw_team, options: None }
     }
 
     /// Creates a submission from a team without a `PlayerSchema`, as sent to private rooms.
     pub fn named(player: PlayerId, name: &str, team: Json) -> Self {
         let schema = json!({"name": name, "id": player, "team": team});
-        Self { player, schema: Some(schema), raw_team: Some(team) }
+        Self { player, schema: Some(schema), raw_team: Some(team), options: None }
+    }
+
+    /// Has the team checked for a battle with these options instead of the defaults.
+    #[must_use]
+    pub fn with_options(self, options: Option<Arc<str>>) -> Self {
+        Self { options, ..self }
     }
 
     /// Creates a submission from a team text in the Raft log, whichever engine admitted it.
@@ -154,7 +162,7 @@ pub fn admit(
     new_id: &mut dyn FnMut() -> NanoId,
 ) -> Result<AdmittedTeam, TeamRejection> {
     let rule_set = engine.rule_sets().resolve(choice).map_err(TeamRejection::RuleSetGone)?.clone();
-    let is_legacy = *choice == RuleSetChoice::Legacy && rule_set.is_built_in();
+    let is_legacy = rule_set.is_legacy(choice);
     let check_rule_set = |pets: &Team, pack| {
         let applies = purpose != TeamPurpose::Seat && !is_legacy;
         let violations = if applies { rule_set.violations(pets, pack) } else { Vec::new() };
@@ -194,7 +202,10 @@ pub fn admit(
             };
             let text = storable(&team)?;
             if purpose == TeamPurpose::Battle {
-                engine.check_scripted_team(&team, &rule_set)?;
+                engine.check_scripted_team(
+                    &team,
+                    &rule_set.for_rules_with(submitted.options.as_deref()),
+                )?;
             }
             text
         }

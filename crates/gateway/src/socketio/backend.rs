@@ -73,22 +73,22 @@ impl Gateway {
         let all = active.engine.rule_sets();
         let unknown =
             || StartError::UnknownRuleSet(all.iter().map(|it| it.id().to_owned()).collect());
-        let rule_set = all.get(rule_set_id).ok_or_else(unknown)?;
-        let terms = active.terms(rule_set_id, options).await.map_err(StartError::Options)?;
-        if !terms.seats.contains(players.count()) {
-            return Err(StartError::Seats(terms.seats));
+        let terms =
+            rule_set_id.parse().ok().and_then(|id| active.resolve(RuleSetChoice::Named(id)).ok());
+        let terms =
+            terms.ok_or_else(unknown)?.with_options(options).await.map_err(StartError::Options)?;
+        if !terms.seats().contains(players.count()) {
+            return Err(StartError::Seats(terms.seats()));
         }
-        let mut queue = rule_set.queue();
+        let mut queue = terms.rule_set.queue();
         if is_rated == Some(true) && queue.rating.is_none() {
             return Err(StartError::NoRatings);
         }
         queue.rating = queue.rating.filter(|_| is_rated != Some(false));
-        let (choice, mut seats) = (RuleSetChoice::Named(queue.rule_set.clone()), Vec::new());
+        let mut seats = Vec::new();
         for (at, (Player { id, name, .. }, team)) in players.into_iter().enumerate() {
-            let admitted =
-                active.admit(SubmittedTeam::named(id, &name, team), &choice, TeamPurpose::Battle);
-            let team =
-                admitted.await.map_err(|error| StartError::Team(at, error.to_string()))?.team;
+            let admitted = terms.admit(SubmittedTeam::named(id, &name, team), TeamPurpose::Battle);
+            let team = admitted.await.map_err(|error| StartError::Team(at, error.to_string()))?;
             let known = self.reports.ratings.stored_rating(id, &queue.rule_set).await;
             seats.push(AssignedSeat { player: id, name, team, known });
         }
@@ -96,8 +96,8 @@ impl Gateway {
             seats: Seats::new(seats).ok_or(StartError::NoPack)?,
             pack: active.pack.clone(),
             queue,
-            clocks: self.settings.effective_clocks(rule_set.clocks()),
-            ready_ms: rule_set.ready_ms(),
+            clocks: terms.clocks(),
+            ready_ms: terms.rule_set.ready_ms(),
             assignment,
             options: terms.options,
         })

@@ -295,7 +295,11 @@ impl Gateway {
             let Some(replica) = replica.filter(|_| !socket.is_closed()) else {
                 return ack_without_battle(responder);
             };
-            let timers = || replica.timers(cluster.log_time(), wall_time());
+            let timers = || {
+                replica
+                    .clocks_for(Some(seat), cluster.log_time(), wall_time())
+                    .map(TimerState::from)
+            };
             match responder.event() {
                 Event::GetState => responder.success(replica.battle().view(Viewer::Player(seat))),
                 Event::GetAvailableSelection => {

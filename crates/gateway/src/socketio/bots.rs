@@ -15,15 +15,15 @@ use parking_lot::Mutex;
 use serverv2_base::system::random;
 use serverv2_battle::host::{ForwardedChoice, Verdict};
 use serverv2_battle::replica::Choice;
-use serverv2_machine::limits::NODE_LOSS_GRACE_MIN_MS;
+use serverv2_machine::limits::{NODE_LOSS_GRACE_MIN_MS, TABLE_ABSENCE_MS};
 use serverv2_machine::{
     AppendInput, ChangePrivateRoom, CloseSession, Command, CreatePlayer, FORMS_LEVEL, Input,
-    LeaveQueue, Machine, NodeId, OpenSession, PlayerId, PrivateRoomChange, ProtectGuest, RoomId,
-    Seat, SessionKey, SocketId, is_protected,
+    LeaveQueue, Machine, NodeId, OpenSession, PlayerId, PrivateRoom, PrivateRoomChange,
+    ProtectGuest, Records, RoomId, Seat, SessionKey, SocketId, WallTime, is_protected,
 };
 use serverv2_raft::Cluster;
 use tokio::sync::{oneshot, watch};
-use tokio::time::{Instant, sleep, timeout};
+use tokio::time::{sleep, timeout};
 use tracing::debug;
 
 pub use self::strategy::strongest_choice;
@@ -41,6 +41,10 @@ const MIN_INTERVAL: Duration = Duration::from_millis(100);
 const RETRY_INTERVAL: Duration = Duration::from_millis(500);
 /// How long a bot waits in a private room for the host to start the battle.
 const START_TIMEOUT: Duration = Duration::from_secs(60);
+/// How long it waits in a room that keeps its bots, while a person is connected and nothing changes.
+const IDLE_ROOM_TIMEOUT: Duration = Duration::from_secs(3_600);
+/// Maximum number of bots that wait for longer than [`START_TIMEOUT`].
+const BOTS_KEPT_MAX: u16 = 750;
 /// Range of a bot's delay before each choice, in milliseconds.
 const THINK_TIME_MS: std::ops::Range<u64> = 300..1_200;
 const NAMES: [&str; 12] =
@@ -112,9 +116,34 @@ fn owner(machine: &Machine, bot: &SessionKey) -> Option<NodeId> {
         .or_else(first_live)
 }
 
-/// Returns a bot's next step, unless it is gone or another node runs it. `is_patient` says whether it still waits for a
-/// private room's battle to start.
-fn next_step(machine: &Machine, bot: &SessionKey, me: NodeId, is_patient: bool) -> Option<Step> {
+/// Returns whether a bot still waits for a private room's next battle.
+fn is_expected(
+    machine: &Machine,
+    records: &dyn Records,
+    room: &PrivateRoom,
+    bot: &SessionKey,
+) -> bool {
+    let Some(member) = room.member(bot).filter(|_| room.host != bot.player) else { return false };
+    let since = |time: WallTime| Duration::from_millis(random::wall_ms().saturating_sub(time.0));
+    if !machine.keeps_table(records, &room.code) {
+        return member.is_ready && member.is_connected() && since(member.joined) < START_TIMEOUT;
+    }
+    // The lowest free number is hired, so a high one means that bots are scarce.
+    let timeout = match room.members().any(|it| !it.is_bot() && it.is_connected()) {
+        _ if bot.player >= PlayerId::bot(BOTS_KEPT_MAX) => START_TIMEOUT,
+        true => IDLE_ROOM_TIMEOUT,
+        false => Duration::from_millis(TABLE_ABSENCE_MS),
+    };
+    member.team.is_some() && (!room.is_waiting() || since(room.changed) < timeout)
+}
+
+/// Returns a bot's next step, unless it is gone or another node runs it.
+fn next_step(
+    machine: &Machine,
+    records: &dyn Records,
+    bot: &SessionKey,
+    me: NodeId,
+) -> Option<Step> {
     if owner(machine, bot) != Some(me) {
         return None;
     }
@@ -129,11 +158,10 @@ fn next_step(machine: &Machine, bot: &SessionKey, me: NodeId, is_patient: bool) 
             Step::GetReady(id, seat)
         });
     }
-    let is_expected = private_room.is_some_and(|it| {
-        is_patient
-            && it.host != bot.player
-            && it.member(bot).is_some_and(|member| member.is_ready && member.is_connected())
-    });
+    let is_expected = private_room.is_some_and(|it| is_expected(machine, records, it, bot));
+    if is_expected && session.is_none() {
+        return Some(Step::Reconnect);
+    }
     if is_expected || queue::is_needed(machine, bot) {
         return Some(Step::Wait);
     }
@@ -146,10 +174,11 @@ impl Bot {
         let Some(mut delivered) = self.gateway.upgrade().map(|it| it.delivered.clone()) else {
             return;
         };
-        let (since, mut done) = (Instant::now(), Step::Wait);
+        let mut done = Step::Wait;
         while let Some(gateway) = self.gateway.upgrade() {
-            let (me, is_patient) = (gateway.cluster.node(), since.elapsed() < START_TIMEOUT);
-            let step = gateway.cluster.read(|it, _| next_step(it, &self.session, me, is_patient));
+            let me = gateway.cluster.node();
+            let step =
+                gateway.cluster.read(|it, records| next_step(it, records, &self.session, me));
             let Some(step) = step.value else { return };
             let is_repeated = matches!(step, Step::Choose(..)) && step == done;
             if !is_repeated && self.take(&gateway, step).await.is_some() {

@@ -4,7 +4,7 @@
 use serde::Deserialize as _;
 use serde_json::{Value as Json, json};
 use serverv2_base::events::Event;
-use serverv2_battle::team::admission::{SubmittedTeam, TeamPurpose};
+use serverv2_battle::team::admission::{SubmittedTeam, TeamPurpose, TeamRejection};
 use serverv2_machine::limits::CORRESPONDENCE_PER_PLAYER_MAX;
 use serverv2_machine::{
     Added, Command, CorrespondenceView, LeaveCorrespondence, LeaveQueue, Machine, NanoId,
@@ -15,7 +15,6 @@ use serverv2_raft::ProposeError;
 use tokio::sync::oneshot;
 use tokio::time::timeout;
 
-use super::teams::ActivePack;
 use super::{ACK_TIMEOUT, EventRequest, Gateway, rematches};
 use crate::sockets::correspondence::{Correspondence, invitation_code, parse_invitation};
 use crate::sockets::socket::Responder;
@@ -86,21 +85,36 @@ impl Gateway {
         };
         let name = self.cluster.read(|it, records| it.display_name(records, session)).value;
         let candidate = SubmittedTeam::named(session.player, &name, payload["team"].clone());
-        let admitted = active.admit(candidate, &choice, TeamPurpose::Battle).await;
-        let admitted =
-            admitted.map_err(|it| AckError::new("TEAM_VALIDATION_FAILED", it.to_string()))?;
-        let cannot_show = |text| AckError::new("INVALID_STATE", text);
-        req.socket.check_range(admitted.rule_set.seating().range).map_err(cannot_show)?;
-        let terms = match opponent {
-            WantedOpponent::Invited => {
-                invitation_terms(&active, admitted.rule_set.id(), payload).await
+        let bad_team = |it: TeamRejection| AckError::new("TEAM_VALIDATION_FAILED", it.to_string());
+        let bad_config = |text| AckError::new("INVALID_CONFIG", text);
+        let resolved = active.resolve(choice).map_err(bad_team)?;
+        let resolved = match &opponent {
+            WantedOpponent::Invited => resolved.with_options(payload.get("options")).await,
+            _ if !(payload["seats"].is_null() && payload["options"].is_null()) => {
+                Err("Only an invitation can have `seats` and `options`.".to_owned())
             }
-            _ if payload["seats"].is_null() && payload["options"].is_null() => Ok(Terms::default()),
-            _ => Err("Only an invitation can have `seats` and `options`.".to_owned()),
+            WantedOpponent::Inviter(host) => {
+                let offered =
+                    self.cluster.read(|it, _| Some(it.ticket(host)?.invitation.terms.clone()));
+                resolved.with_stored(&offered.value.unwrap_or_default()).await
+            }
+            WantedOpponent::Anyone => Ok(resolved.with_rematch(rematch.as_ref())),
         };
-        let terms = Added(terms.map_err(|text| AckError::new("INVALID_CONFIG", text))?);
+        let resolved = resolved.map_err(bad_config)?;
+        let team = resolved.admit(candidate, TeamPurpose::Battle).await.map_err(bad_team)?;
+        req.socket
+            .check_range(resolved.seats())
+            .map_err(|text| AckError::new("INVALID_STATE", text))?;
+        let terms = Added(match opponent {
+            WantedOpponent::Invited => {
+                let size =
+                    invitation_size(resolved.seats(), &payload["seats"]).map_err(bad_config)?;
+                Terms::new(size, resolved.options.clone())
+            }
+            _ => Terms::default(),
+        });
         let sender = (session.clone(), req.socket.id.clone());
-        let mut request = self.join_checked(sender, admitted, active.pack, choice).await;
+        let mut request = self.join_checked(sender, &resolved, team).await;
         *request.rematch_of = rematch.map(|it| it.of);
         Ok(PostTicket { request, opponent, terms }.into())
     }
@@ -181,19 +195,14 @@ impl Gateway {
     }
 }
 
-/// Returns the size and the options that the author of an invitation has chosen.
-async fn invitation_terms(
-    active: &ActivePack,
-    rule_set: &str,
-    payload: &Json,
-) -> Result<Terms, String> {
-    let Terms { seats: range, options } = active.terms(rule_set, payload.get("options")).await?;
-    let count = match &payload["seats"] {
+/// Returns the size that the author of an invitation has chosen.
+fn invitation_size(range: SeatRange, seats: &Json) -> Result<SeatRange, String> {
+    let count = match seats {
         Json::Null => Some(range.queue_min()),
         count => usize::deserialize(count).ok().filter(|it| range.contains(*it)),
     };
     let seats = count.and_then(|count| SeatRange::new(count, count));
-    Ok(Terms { seats: seats.ok_or_else(|| format!("`seats` must be {range}."))?, options })
+    seats.ok_or_else(|| format!("`seats` must be {range}."))
 }
 
 /// Sends the ack for a command or its retry.

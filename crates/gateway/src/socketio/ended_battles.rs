@@ -22,12 +22,14 @@ const BYTES_MAX: usize = 32 * 1024 * 1024;
 pub(super) struct KeptBattle {
     pub(super) battle: Arc<EndedBattle>,
     pub(super) private_room: Option<PrivateRoomCode>,
+    pub(super) admits_strangers: bool,
 }
 
 impl KeptBattle {
     pub(super) fn new(room: &RoomView<'_>) -> Self {
         Self {
             battle: EndedBattle::new(room).into(),
+            admits_strangers: room.admits_strangers(),
             private_room: room.mode.and_then(|it| it.private_room.clone()),
         }
     }

@@ -2,14 +2,15 @@
 //!
 //! A ticket or battle is *inherited* if the session got it on an earlier socket, before a reconnect.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use serde_json::Value as Json;
 use serverv2_base::events::Event;
-use serverv2_battle::team::admission::{AdmittedTeam, SubmittedTeam, TeamPurpose, TeamRejection};
+use serverv2_battle::team::admission::{SubmittedTeam, TeamPurpose, TeamRejection};
 use serverv2_machine::{
     AbandonBattle, Abandoned, Added, Command, Input, JoinChecked, JoinQueue, JoinRuleSetQueue,
-    LeaveQueue, Machine, PackRef, PrivateRoomRejection, Rejection, Rematch, RoomId, RuleSetChoice,
+    LeaveQueue, Machine, PrivateRoomRejection, Rejection, Rematch, RoomId, RuleSetChoice,
     RuleSetId, SessionKey, SocketId,
 };
 use tokio::sync::oneshot;
@@ -18,6 +19,7 @@ use tracing::debug;
 
 use super::arguments::whole_team;
 use super::dispatcher::ProposalFailure;
+use super::terms::ResolvedTerms;
 use super::{EventRequest, Gateway, OnOutcome, rematches};
 use crate::sockets::socket::{LocalSocket, Responder};
 use crate::sockets::wire::{AckError, Status, unavailable_error};
@@ -56,8 +58,12 @@ impl Gateway {
         let raw_team = active.pack.is_scripted().then(|| whole_team(req.raw.text())).flatten();
         let candidate =
             SubmittedTeam::queued(req.socket.session.player, req.payload.take(), raw_team);
-        let admitted = match active.admit(candidate, &choice, TeamPurpose::Battle).await {
-            Ok(admitted) => admitted,
+        let terms = match active.resolve(choice) {
+            Ok(terms) => terms.with_rematch(rematch.as_ref()),
+            Err(error) => return req.responder.error(error.to_string()),
+        };
+        let team = match terms.admit(candidate, TeamPurpose::Battle).await {
+            Ok(team) => team,
             Err(TeamRejection::Unchecked) => {
                 return ack_failure(req.responder, &ProposalFailure::Unavailable);
             }
@@ -67,11 +73,11 @@ impl Gateway {
             self.renew_deadline(&mut req);
         }
         let socket = &req.socket;
-        if admitted.rule_set.clocks().is_correspondence() {
+        if terms.clocks().is_correspondence() {
             let text = "This rule set is played by correspondence: use requestCorrespondence.";
             return req.responder.error(text);
         }
-        if let Err(text) = socket.check_range(admitted.rule_set.seating().range) {
+        if let Err(text) = socket.check_range(terms.seats()) {
             return req.responder.error(text);
         }
         if !socket.record_queued() && self.is_matched_by_inherited_ticket(socket) {
@@ -80,9 +86,9 @@ impl Gateway {
         self.abandon_inherited_battle(socket, req.deadline).await;
         let sender = (socket.session.clone(), socket.id.clone());
         let command = match rematch {
-            None => self.join_command(sender, admitted, active.pack, choice).await,
+            None => self.join_command(sender, &terms, team).await,
             Some(Rematch { of, .. }) => {
-                let join = self.join_checked(sender, admitted, active.pack, choice).await;
+                let join = self.join_checked(sender, &terms, team).await;
                 JoinChecked { rematch_of: Added(Some(of)), ..join }.into()
             }
         };
@@ -93,15 +99,14 @@ impl Gateway {
         self.commit(command, req, on_outcome).await;
     }
 
-    /// Builds the command that queues a team, which was admitted for this pack and choice of rule set.
+    /// Builds the command that queues a team, which was admitted for these terms.
     pub(super) async fn join_command(
         &self,
         sender: (SessionKey, SocketId),
-        admitted: AdmittedTeam,
-        pack: PackRef,
-        choice: RuleSetChoice,
+        terms: &ResolvedTerms<'_>,
+        team: Arc<str>,
     ) -> Command {
-        let checked = self.join_checked(sender, admitted, pack, choice).await;
+        let checked = self.join_checked(sender, terms, team).await;
         let JoinChecked { join, queue, known, .. } = checked.clone();
         let join_queue = JoinRuleSetQueue { join: join.clone(), queue, known };
         self.newest_supported([checked.into(), join_queue.into()], join.into())
@@ -110,13 +115,13 @@ impl Gateway {
     pub(super) async fn join_checked(
         &self,
         (session, socket): (SessionKey, SocketId),
-        admitted: AdmittedTeam,
-        pack: PackRef,
-        choice: RuleSetChoice,
+        terms: &ResolvedTerms<'_>,
+        team: Arc<str>,
     ) -> JoinChecked {
-        let (queue, clocks) = (admitted.rule_set.queue(), self.clocks_for(&admitted));
+        let (queue, clocks) = (terms.rule_set.queue(), terms.clocks());
         let known = self.reports.ratings.stored_rating(session.player, &queue.rule_set).await;
-        let join = JoinQueue { session, socket, team: admitted.team, clocks };
+        let join = JoinQueue { session, socket, team, clocks };
+        let (pack, choice) = (terms.active.pack.clone(), terms.choice.clone());
         JoinChecked { join, queue, known, pack, choice, rematch_of: Added(None) }
     }
 

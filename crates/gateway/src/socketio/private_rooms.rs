@@ -4,6 +4,7 @@
 //! this node has delivered the command's effects, and a read never returns a room state that the local members have not
 //! been notified of.
 
+mod auto_start;
 mod bot;
 mod code;
 mod config;
@@ -18,11 +19,12 @@ use serde_json::{Value as Json, json};
 use serverv2_machine::{
     ChangePrivateRoom, Command, Departure, InPrivateRoom, JoinPrivateRoom, OpenPersistentRoom,
     OpenPrivateRoom, PlayerId, PrivateRoom, PrivateRoomChange, PrivateRoomConfig,
-    PrivateRoomRejection, Rejection, Reply, SessionKey,
+    PrivateRoomRejection, Rejection, Reply, Seat, SessionKey, TABLES_LEVEL,
 };
 use serverv2_raft::ProposeError;
 use tokio::time::timeout;
 
+pub(super) use self::auto_start::start_due_rooms;
 use self::config::RoomConfigUpdate;
 use self::errors::from_rejection;
 pub use self::signals::SIGNAL_BYTES_MAX;
@@ -80,7 +82,7 @@ impl Gateway {
                     if pack != active_pack() {
                         self.recheck_player(&req.socket.session).await;
                     }
-                    return;
+                    return Box::pin(self.start_if_due(&req.socket)).await;
                 }
                 // The change was validated against rules that have since changed, so retry.
                 Err(ProposeError::Rejected(Rejection::PrivateRoom(
@@ -118,7 +120,7 @@ impl Gateway {
             Event::StartPrivateRoomBattle => {
                 let private_room = self.current_room_of(event, &session)?;
                 return self
-                    .start_private_room(&private_room, &session, &payload["hostTeam"])
+                    .start_private_room(&private_room, &session, Some(&payload["hostTeam"]))
                     .await;
             }
             Event::LeavePrivateRoom => PrivateRoomChange::Leave,
@@ -161,6 +163,22 @@ impl Gateway {
             Event::TransferPrivateRoomHost => {
                 PrivateRoomChange::TransferHost { to: target(event, payload)? }
             }
+            Event::ChoosePrivateRoomSeat => {
+                let seats = self.current_room_of(event, &session)?.config.terms.seats.max();
+                let seat = usize::deserialize(&payload["seat"]).ok().filter(|it| *it < seats);
+                let invalid = || {
+                    errors::bad_config(format!(
+                        "seat must be a whole number from 0 to {}",
+                        seats - 1
+                    ))
+                };
+                let player = if payload["targetPlayerId"].is_null() {
+                    session.player
+                } else {
+                    target(event, payload)?
+                };
+                PrivateRoomChange::Sit { player, seat: Seat::ALL[seat.ok_or_else(invalid)?] }
+            }
             _ => PrivateRoomChange::Kick { player: target(event, payload)? },
         };
         Ok(ChangePrivateRoom { session, change }.into())
@@ -176,6 +194,9 @@ impl Gateway {
         let mut requested = RoomConfigUpdate::read(payload.get("config").unwrap_or(payload))?;
         let (has_rule_set, options) = (requested.has_rule_set(), requested.options.take());
         let mut config = requested.config(before, &self.codes, self.rule_set_resolver().await)?;
+        *config.auto_start &= (before.is_some() || req.socket.is_extended)
+            && !config.is_among_peers
+            && self.cluster.read(|machine, _| machine.level() >= TABLES_LEVEL).value;
         let kept = before
             .filter(|it| it.rule_set == config.rule_set)
             .and_then(|it| it.terms.options.as_deref());
@@ -293,6 +314,7 @@ impl Gateway {
             (Event::JoinPrivateRoom | Event::JoinPrivateRoomAsSpectator, _) => {
                 responder.success(status("JOINED"));
             }
+            (Event::ChoosePrivateRoomSeat, _) => responder.success(status("SEATED")),
             (Event::LeavePrivateRoom, _) => responder.success(status("LEFT")),
             (Event::TogglePrivateRoomReady, _) => responder.success(status("READY_TOGGLED")),
             (Event::SwitchToSpectator | Event::SwitchToPlayer, _) => {

@@ -14,7 +14,7 @@ use serverv2_base::events::{Event, Push};
 use serverv2_battle::team::admission::{SubmittedTeam, TeamPurpose, TeamRejection};
 use serverv2_machine::{
     Added, ChangePrivateRoom, Machine, Member, PrivateRoomChange, Readmission, RecheckTicket,
-    Records, RuleSetChoice, SeatRange, SessionKey, Terms,
+    Records, Rematch, RuleSetChoice, SessionKey, Terms,
 };
 use tokio::sync::watch;
 use tokio::task::JoinSet;
@@ -22,7 +22,7 @@ use tracing::debug;
 
 use super::Gateway;
 use super::private_rooms::purpose;
-use super::teams::ActivePack;
+use super::terms::{ActivePack, ResolvedTerms};
 use crate::sockets::socket::LocalSocket;
 use crate::sockets::wire::{AckError, Envelope, unavailable_error};
 
@@ -64,8 +64,8 @@ struct HeldTicket {
     position: u64,
     choice: RuleSetChoice,
     candidate: SubmittedTeam,
-    /// The terms of the invitation or rematch that it is for.
-    terms: Option<Terms>,
+    rematch: Option<Rematch>,
+    invitation: Option<Terms>,
 }
 
 impl Gateway {
@@ -123,14 +123,9 @@ impl Gateway {
         let tickets = machine.held_tickets().filter(|ticket| is_here(ticket.session));
         let held = tickets.take(BATCH).map(|ticket| {
             let name = machine.display_name(records, ticket.session);
-            let terms = match ticket.rematch.map(|it| it.players.count()) {
-                Some(count) => {
-                    SeatRange::new(count, count).map(|seats| Terms { seats, options: None })
-                }
-                None => ticket.session.is_invitation().then(|| ticket.invitation.terms.clone()),
-            };
             HeldTicket {
-                terms,
+                rematch: ticket.rematch.cloned(),
+                invitation: ticket.session.is_invitation().then(|| ticket.invitation.terms.clone()),
                 session: ticket.session.clone(),
                 position: ticket.position,
                 choice: machine.rule_set_choice(ticket.session),
@@ -145,18 +140,23 @@ impl Gateway {
         active: &ActivePack,
         ticket: HeldTicket,
     ) -> Result<Readmission, String> {
-        let admitted = active.admit(ticket.candidate, &ticket.choice, TeamPurpose::Battle).await;
-        let admitted = admitted.map_err(|refused| refused.to_string())?;
-        let (queue, clocks) = (admitted.rule_set.queue(), self.clocks_for(&admitted));
+        let terms = active.resolve(ticket.choice).map_err(|it| it.to_string())?;
+        let (terms, size) = match (&ticket.rematch, &ticket.invitation) {
+            (Some(it), _) => (terms.with_rematch(Some(it)), Some(it.players.count())),
+            (None, Some(it)) => (terms.with_stored(it).await?, Some(it.seats.max())),
+            (None, None) => (terms, None),
+        };
+        let team = terms
+            .admit(ticket.candidate, TeamPurpose::Battle)
+            .await
+            .map_err(|it| it.to_string())?;
+        let (queue, clocks) = (terms.rule_set.queue(), terms.clocks());
         if clocks.is_correspondence() != ticket.session.is_away() {
             return Err(TeamRejection::RuleSetGone(queue.rule_set).to_string());
         }
         let range = queue.seating.range;
-        if let Some(terms) = &ticket.terms {
-            active.renewed_terms(queue.rule_set.as_str(), terms).await?;
-            if !range.contains(terms.seats.max()) {
-                return Err(format!("The game is now for {range} players."));
-            }
+        if size.is_some_and(|it| !range.contains(it)) {
+            return Err(format!("The game is now for {range} players."));
         }
         self.sessions
             .current(&ticket.session)
@@ -164,7 +164,7 @@ impl Gateway {
             .try_for_each(|socket| socket.check_range(range))?;
         let known =
             self.reports.ratings.stored_rating(ticket.session.player, &queue.rule_set).await;
-        Ok(Readmission { team: admitted.team, clocks, queue, known })
+        Ok(Readmission { team, clocks, queue, known })
     }
 
     /// Validates the players in waiting rooms who are connected to this node or to none.
@@ -195,30 +195,28 @@ impl Gateway {
         };
         let Some(member) = private_room.member(session) else { return };
         let rule_set = private_room.config.rule_set.clone();
-        let seats = active.engine.rule_sets().get(rule_set.as_str()).map(|it| it.seating().range);
         let config = &private_room.config;
-        if let Some(seats) = seats.filter(|it| *it != config.terms.seats && !config.is_among_peers)
+        let resolved = active.resolve(RuleSetChoice::Named(rule_set.clone()));
+        // Starting the battle checks the options.
+        let resolved =
+            resolved.map(|it| ResolvedTerms { options: config.terms.options.clone(), ..it });
+        if let Ok(terms) = resolved.as_ref().map(|it| Added(it.for_room().0))
+            && terms != config.terms
+            && !config.is_among_peers
             && private_room.host == session.player
         {
-            let terms = Added(Terms { seats, ..config.terms.0.clone() });
             let change = PrivateRoomChange::SetRules { rule_set: rule_set.clone(), terms };
             // After a failure, starting the battle still checks the number of players.
             let _ = self
                 .commit_and_deliver(ChangePrivateRoom { session: session.clone(), change }.into())
                 .await;
         }
-        let choice = RuleSetChoice::Named(rule_set.clone());
-        let checked = match ready_team(member) {
-            Some(team) => {
+        let checked = match (resolved, ready_team(member)) {
+            (Ok(terms), Some(team)) => {
                 let candidate = SubmittedTeam::stored(session.player, &member.name, team);
-                active.admit(candidate, &choice, purpose(&private_room)).await.map(drop)
+                terms.admit(candidate, purpose(&private_room)).await.map(drop)
             }
-            None => active
-                .engine
-                .rule_sets()
-                .resolve(&choice)
-                .map(drop)
-                .map_err(TeamRejection::RuleSetGone),
+            (resolved, _) => resolved.map(drop),
         };
         let Some(refused) = checked.err().filter(|it| *it != TeamRejection::Unchecked) else {
             return;

@@ -17,11 +17,8 @@ use super::EventRate;
 pub struct GatewaySettings {
     /// Grace period in milliseconds for a player to reconnect to a battle. With 0, they lose immediately.
     pub grace_ms: u64,
-    /// Clock limits for clients that do not support rule sets. They apply to battles whose older ticket joined on this
-    /// node.
-    pub clocks: Clocks,
-    /// Whether the operator set these limits, in which case they override those of every live rule set.
-    pub clocks_override: bool,
+    /// The clocks.
+    pub clocks: ClockSettings,
     /// The spectator delay for matchmaking battles, or `None` if they are not open to spectators.
     pub public_battles: Option<Duration>,
     /// How long a persistent room waits for a host who is away, in milliseconds.
@@ -53,16 +50,15 @@ pub struct GatewaySettings {
     pub sockets_max: usize,
 }
 
-impl GatewaySettings {
-    /// Returns a rule set's clocks, with the operator's limits applied if they are set.
-    pub(super) fn effective_clocks(&self, rule_set_clocks: Clocks) -> Clocks {
-        let Clocks { turn_s, total_s, .. } = self.clocks;
-        if self.clocks_override && !rule_set_clocks.is_correspondence() {
-            Clocks { turn_s, total_s, ..rule_set_clocks }
-        } else {
-            rule_set_clocks
-        }
-    }
+/// What the operator's settings say about clocks.
+#[derive(Clone, Copy, Debug)]
+pub struct ClockSettings {
+    /// The clocks for clients that know no rule sets.
+    pub legacy: Clocks,
+    /// Whether their limits apply to all live battles.
+    pub overrides_limits: bool,
+    /// Whether the server's grace period does.
+    pub overrides_grace: bool,
 }
 
 /// The gateway's dependencies for authenticating clients.

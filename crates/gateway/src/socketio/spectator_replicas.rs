@@ -292,7 +292,7 @@ impl SpectatorReplica {
     fn send_clocks(&self, socket: &LocalSocket, now: LogTime) {
         if socket.is_extended {
             let at = LogTime(now.0.saturating_sub(self.view.delay_ms));
-            socket.clocks(self.feed.replica.battle().clocks(at, WallTime(wall_ms())).as_slice());
+            socket.clocks(self.feed.replica.clocks_for(None, at, WallTime(wall_ms())).as_slice());
         }
     }
 

@@ -135,7 +135,7 @@ impl Spectators {
                         .any(|it| it.session == *session && it.joined <= result.at)
                         .then_some(PRIVATE_VIEW)?
                 }
-                None => self.public?,
+                None => self.public.filter(|_| kept.admits_strangers)?,
             };
             *socket.spectating.lock() = Spectating::Watching(room);
             Some(self.replicas.watch(room, view, socket.clone(), Some(kept.battle)))
@@ -224,7 +224,7 @@ impl Spectators {
         }
         match room.mode.and_then(|mode| mode.private_room.as_ref()) {
             Some(code) => machine.private_room(code)?.member(session).map(|_| PRIVATE_VIEW),
-            None => self.public,
+            None => self.public.filter(|_| room.admits_strangers()),
         }
     }
 }

@@ -50,7 +50,8 @@ pub struct CorrespondenceBattle {
     pub started_at: String,
     /// Whether the battle waits for this player.
     pub is_your_turn: bool,
-    /// When the turn times out, or a battle without clocks is closed, as an ISO 8601 time. Null after the end.
+    /// When the turn times out, or a battle without clocks is closed, as an ISO 8601 time. Null after the end, and
+    /// during the turns of others if the rules hide them.
     #[schema(required = true)]
     pub deadline: Option<String>,
     /// Milliseconds until then.
@@ -112,6 +113,29 @@ pub struct CorrespondenceTicket {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub missing_players: Option<usize>,
+    /// The players who have accepted that invitation so far.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schema(required = false)]
+    pub accepted: Vec<InvitedPlayer>,
+}
+
+/// A player who has accepted an invitation.
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
+pub struct InvitedPlayer {
+    #[schema(value_type = NanoIdText)]
+    id: PlayerId,
+    #[schema(value_type = String)]
+    name: Arc<str>,
+}
+
+impl InvitedPlayer {
+    /// Returns the players of these tickets.
+    pub fn all(machine: &Machine, records: &dyn Records, guests: &[SessionKey]) -> Vec<Self> {
+        guests
+            .iter()
+            .map(|it| Self { id: it.player, name: machine.display_name(records, it) })
+            .collect()
+    }
 }
 
 /// Returns the code with which a friend accepts an invitation.
@@ -158,10 +182,9 @@ impl Correspondence {
                 name: name(seat),
                 has_left: game.turn.left[seat],
             };
-            let ms_left = game
-                .end
-                .is_none()
-                .then(|| machine.correspondence_deadline(&game, seat).ms_since(now));
+            let ms_left = (game.end.is_none()
+                && (!*game.turn.is_hidden || game.turn.prompts[seat].is_some()))
+            .then(|| machine.correspondence_deadline(&game, seat).ms_since(now));
             let result = game.end.as_ref();
             Some(CorrespondenceBattle {
                 room_id,
@@ -202,6 +225,7 @@ impl Correspondence {
                 invitation,
                 rematch_of,
                 missing_players,
+                accepted: InvitedPlayer::all(machine, records, &host.invitation.guests),
             })
         });
         Self { battles, tickets: tickets.collect(), max: CORRESPONDENCE_PER_PLAYER_MAX }

@@ -139,12 +139,21 @@ pub(crate) struct BattleDetails<'a> {
     players: Seats<Opponent<'a>>,
     /// Whether players may leave and come back at any time.
     is_correspondence: bool,
+    /// Present if a disconnected player keeps their seat for as long as their clocks allow.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    #[schema(required = false)]
+    keeps_seats: bool,
 }
 
 impl<'a> BattleDetails<'a> {
     pub(crate) fn new(room_id: RoomId, setup: &'a BattleSetup) -> Self {
         let players = setup.players.each_ref().map(|it| Opponent { id: it.player, name: &it.name });
-        Self { room_id, players, is_correspondence: setup.clocks.is_correspondence() }
+        Self {
+            room_id,
+            players,
+            is_correspondence: setup.clocks.is_correspondence(),
+            keeps_seats: setup.clocks.keep_seats(),
+        }
     }
 }
 

@@ -1,5 +1,7 @@
 //! The Socket.IO wire types of private rooms. A plain "room" holds one battle.
 
+mod events;
+
 use std::borrow::Cow;
 
 use serde::{Deserialize, Serialize};
@@ -9,10 +11,12 @@ use serverv2_battle::engine::reason_on_wire;
 use serverv2_battle::places::Place;
 use serverv2_battle::schema::NanoIdText;
 use serverv2_machine::{
-    Member, NanoId, PlayerId, PrivateRoom, PrivateRoomChanged, PrivateRoomConfig,
-    PrivateRoomNotice, PrivateRoomResult, PrivateRoomStage, RoomId, SeatRange, SessionKey,
+    Member, NanoId, PlayerId, PrivateRoom, PrivateRoomConfig, PrivateRoomResult, PrivateRoomStage,
+    RoomId, Seat, SeatRange, SessionKey,
 };
 use utoipa::ToSchema;
+
+pub(crate) use self::events::events_for;
 
 /// A private room. If it has a password, only its members are told who is in it.
 #[derive(Debug, Serialize, ToSchema)]
@@ -64,6 +68,14 @@ pub(crate) struct ConfigInfo<'a> {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(value_type = Option<Object>, nullable = false)]
     options: Option<&'a RawValue>,
+    /// The seats that play together, if the rule set has sides.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    #[schema(required = false)]
+    sides: Vec<Vec<usize>>,
+    /// Present if the server starts each battle.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    #[schema(required = false)]
+    auto_start: bool,
     is_private: bool,
     /// `server`, or `p2p` if a client requested it.
     battle_mode: &'static str,
@@ -91,6 +103,10 @@ pub(crate) struct MemberInfo<'a> {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     is_ready: Option<bool>,
+    /// A player's seat in the next battle, from 0. Present with `autoStart` or sides, or once a player has chosen a seat.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    seat: Option<usize>,
     /// Milliseconds since the Unix epoch.
     joined_at: u64,
     /// `online` or `offline`.
@@ -257,15 +273,22 @@ impl<'a> PrivateRoomInfo<'a> {
     pub(crate) fn new(private_room: &'a PrivateRoom, viewer: Option<&SessionKey>) -> Self {
         let shows_teams =
             viewer.is_some() && private_room.stage == PrivateRoomStage::FightsAmongPeers;
-        let player = |member: &'a Member| {
+        let shows_seats = private_room.shows_seats();
+        let player = |(member, seat): (&'a Member, Seat)| {
+            let seat = shows_seats.then(|| seat.index());
             let is_own = viewer == Some(&member.session);
             let team = member.team.as_deref().filter(|_| is_own || shows_teams).and_then(pets);
-            MemberInfo { is_ready: Some(member.is_ready), team, ..MemberInfo::new(member, viewer) }
+            MemberInfo {
+                is_ready: Some(member.is_ready),
+                seat,
+                team,
+                ..MemberInfo::new(member, viewer)
+            }
         };
         let info = Self {
             id: private_room.id,
             config: ConfigInfo::new(private_room, &private_room.config),
-            players: private_room.players.iter().map(player).collect(),
+            players: private_room.players.iter().zip(private_room.seats()).map(player).collect(),
             spectators: private_room
                 .spectators
                 .iter()
@@ -319,6 +342,15 @@ impl<'a> ConfigInfo<'a> {
             min_players: (config.terms.seats != SeatRange::default())
                 .then(|| config.terms.seats.min()),
             options: raw(&config.terms.options),
+            sides: config
+                .terms
+                .sides
+                .0
+                .0
+                .iter()
+                .map(|side| side.iter().map(|it| it.index()).collect())
+                .collect(),
+            auto_start: *config.auto_start,
             is_private: config.is_private,
             battle_mode: battle_mode(config.is_among_peers),
             p2p_transport: &config.transport,
@@ -340,6 +372,7 @@ impl<'a> MemberInfo<'a> {
             player_name: &member.name,
             session_id: SessionInfo::new(&member.session, viewer).session_id,
             is_ready: None,
+            seat: None,
             joined_at: member.joined.0,
             connection_status: if member.is_connected() { "online" } else { "offline" },
             team: None,
@@ -360,90 +393,4 @@ fn pets(team: &str) -> Option<&RawValue> {
     // Serde would also deserialise a list of one pet as this struct.
     let stored = serde_json::from_str(team).ok().filter(|_| team.starts_with('{'));
     stored.map(|StoredTeam { team }| team).or_else(|| serde_json::from_str(team).ok())
-}
-
-/// Returns the events to send to this session for a change, in order.
-pub(crate) fn events_for<'a>(
-    changed: &'a PrivateRoomChanged,
-    to: &SessionKey,
-) -> Vec<PrivateRoomEvent<'a>> {
-    let private_room = &*changed.private_room;
-    let mut events: Vec<_> =
-        changed.events.iter().filter_map(|news| event(private_room, news, to)).collect();
-    // A second update that shows the room as started would restart the battle in the players' clients.
-    let may_update =
-        private_room.is_waiting() || changed.events.contains(&PrivateRoomNotice::Started);
-    let sends_update = may_update && !changed.is_closed() && private_room.member(to).is_some();
-    events.extend(
-        sends_update
-            .then(|| PrivateRoomEvent::RoomUpdate(PrivateRoomInfo::new(private_room, Some(to)))),
-    );
-    events
-}
-
-fn event<'a>(
-    private_room: &'a PrivateRoom,
-    news: &'a PrivateRoomNotice,
-    to: &SessionKey,
-) -> Option<PrivateRoomEvent<'a>> {
-    Some(match news {
-        // The member who joined would otherwise see themselves twice.
-        PrivateRoomNotice::PlayerJoined(session) | PrivateRoomNotice::SpectatorJoined(session)
-            if session == to =>
-        {
-            return None;
-        }
-        PrivateRoomNotice::PlayerJoined(session) => {
-            let member = private_room.member(session)?;
-            let is_ready = Some(member.is_ready);
-            PrivateRoomEvent::PlayerJoined(MemberInfo {
-                is_ready,
-                ..MemberInfo::new(member, Some(to))
-            })
-        }
-        PrivateRoomNotice::SpectatorJoined(session) => PrivateRoomEvent::SpectatorJoined(
-            MemberInfo::new(private_room.member(session)?, Some(to)),
-        ),
-        PrivateRoomNotice::Left(player) => PrivateRoomEvent::PlayerLeft { player_id: *player },
-        PrivateRoomNotice::Kicked { player, by } => {
-            PrivateRoomEvent::PlayerKicked { player_id: *player, kicked_by: *by }
-        }
-        PrivateRoomNotice::Ready { player, is_ready } => {
-            PrivateRoomEvent::PlayerReady { player_id: *player, is_ready: *is_ready }
-        }
-        PrivateRoomNotice::BecameSpectator(player) => {
-            PrivateRoomEvent::PlayerSwitchedToSpectator { player_id: *player }
-        }
-        PrivateRoomNotice::BecamePlayer(player) => {
-            PrivateRoomEvent::SpectatorSwitchedToPlayer { player_id: *player }
-        }
-        PrivateRoomNotice::Configured { before, by } => PrivateRoomEvent::RoomConfigChanged {
-            old_config: ConfigInfo::new(private_room, before),
-            new_config: ConfigInfo::new(private_room, &private_room.config),
-            changed_by: *by,
-        },
-        PrivateRoomNotice::RuleSetChanged { rule_set, by } => {
-            PrivateRoomEvent::RuleSetChanged { rule_set_id: rule_set.as_str(), changed_by: *by }
-        }
-        PrivateRoomNotice::HostChanged { from, to, is_inherited } => {
-            PrivateRoomEvent::HostTransferred {
-                old_host_id: *from,
-                new_host_id: *to,
-                transferred_by: if *is_inherited { "system" } else { from.as_str() },
-            }
-        }
-        PrivateRoomNotice::BattleEnded(result) => {
-            PrivateRoomEvent::BattleFinished { battle_result: ResultInfo::from(result) }
-        }
-        // The room update already reports this.
-        PrivateRoomNotice::Started => return None,
-        PrivateRoomNotice::Closed => {
-            PrivateRoomEvent::RoomClosed { reason: close_reason(private_room) }
-        }
-    })
-}
-
-/// Returns the reason for closing. A room that still has a player was closed for inactivity.
-fn close_reason(private_room: &PrivateRoom) -> &'static str {
-    if private_room.players.is_empty() { "房间为空" } else { "房间已过期" }
 }

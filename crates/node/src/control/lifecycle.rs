@@ -13,7 +13,9 @@ use futures::stream;
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use serverv2_gateway::health::backups;
-use serverv2_machine::{ENGINES_LEVEL, FORMS_LEVEL, PackRef, PacksView, Rejection, SEATING_LEVEL};
+use serverv2_machine::{
+    ENGINES_LEVEL, FORMS_LEVEL, PackRef, PacksView, Rejection, SEATING_LEVEL, TABLES_LEVEL,
+};
 use serverv2_raft::{BackupError, ProposeError, UpgradeError};
 
 use super::space;
@@ -164,7 +166,7 @@ async fn database_warning(app: &App) -> Option<String> {
 /// Rejects rules with forms, seats, options or another engine while the cluster may contain nodes that would play them differently.
 async fn check_level(app: &App, rules: &PackRef) -> Result<(), OperatorError> {
     let level = app.cluster.read(|machine, _| machine.level()).value;
-    if level >= SEATING_LEVEL {
+    if level >= TABLES_LEVEL {
         return Ok(());
     }
     let (engines, rules) = (app.engines.clone(), rules.clone());
@@ -176,6 +178,7 @@ async fn check_level(app: &App, rules: &PackRef) -> Result<(), OperatorError> {
         })?;
         let has_options = engine.rule_sets().iter().any(|it| !it.options().is_empty());
         Some(match engines.bundle(&rules)? {
+            _ if engine.level() == TABLES_LEVEL => Some(("`grace` or hidden turns", TABLES_LEVEL)),
             _ if rules.needs_nodejs() => Some(("Node.js", ENGINES_LEVEL)),
             bundle if bundle.seats.is_some() => Some(("seats", SEATING_LEVEL)),
             _ if has_options => Some(("options", SEATING_LEVEL)),

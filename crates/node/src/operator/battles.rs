@@ -6,7 +6,7 @@ use serde_json::value::RawValue;
 use serverv2_base::text::time::iso_timestamp;
 use serverv2_battle::places::Place;
 use serverv2_machine::ReportId;
-use serverv2_stores::reports::{Report, ReportMetadata, ReportSeat, ReportSide};
+use serverv2_stores::reports::{Listing, Report, ReportMetadata, ReportSeat, ReportSide};
 
 use super::{ListQuery, OperatorError};
 use crate::rest::App;
@@ -67,7 +67,7 @@ pub(crate) struct BattleDetails {
 
 /// Lists reports, newest first.
 pub(super) async fn list(app: &App, params: &ListQuery) -> Result<BattleList, OperatorError> {
-    let page = app.reports.store.page(params.offset, params.limit()).await?;
+    let page = app.reports.store.page(Listing::All, params.offset, params.limit()).await?;
     Ok(BattleList { total: page.total, battles: page.rows.iter().map(row).collect() })
 }
 

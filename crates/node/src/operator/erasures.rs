@@ -1,12 +1,14 @@
 //! Routes for the list of erasures (the hashed ids of all erased players), and for scrubbing (rewriting each node's
 //! files without the erased data). Only the control socket serves them.
 
+use std::collections::BTreeSet;
+
 use axum::extract::State;
 use axum::extract::rejection::JsonRejection;
 use axum::routing::{get, post};
 use axum::{Extension, Json, Router};
 use serde::{Deserialize, Serialize};
-use serverv2_machine::{ErasedId, ErasureStep, ErasuresView, NodeId, Rejection};
+use serverv2_machine::{ErasedId, ErasureStep, ErasuresView, NodeId, PlayerId, Rejection, RoomId};
 use serverv2_stores::accounts::StoreError;
 
 use super::{
@@ -25,12 +27,24 @@ pub struct ErasureStatus {
     pub erased: u64,
     /// Number of erasures that are not finished, counted up to 2,000.
     pub unfinished: usize,
+    /// Erasures that are finished but for running battles of other players, with those battles.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub waiting_for_battles: Vec<WaitingErasure>,
     /// Whether the unfinished erasures are waiting for the database.
     pub waits_for_database: bool,
     /// Members whose files may still contain erased data.
     pub unscrubbed_nodes: Vec<u64>,
     /// Members that have yet to complete a scrub that an operator requested.
     pub scrubbing_nodes: Vec<u64>,
+}
+
+/// An erased player whom the state of running battles still names.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct WaitingErasure {
+    /// The player.
+    pub player: PlayerId,
+    /// The battles.
+    pub battles: BTreeSet<RoomId>,
 }
 
 /// Returns the routes. Each request must have an [`Operator`] extension.
@@ -40,6 +54,7 @@ pub(crate) fn erasure_routes(state: OperatorState) -> Router {
         .route("/v1/erasures/list", post(list))
         .route("/v1/erasures/apply", post(apply))
         .route("/v1/erasures/scrub", post(scrub))
+        .route("/v1/erasures/end-battles", post(end_battles))
         .with_state(state)
 }
 
@@ -63,16 +78,25 @@ impl From<ErasePlayerError> for OperatorError {
 async fn status(State(state): State<OperatorState>) -> JsonResult<ErasureStatus> {
     let members = state.app.cluster.members().await.members;
     let waits_for_database = erasure::check_database(&state.app).is_err();
-    let status = state.app.cluster.read_linearizable(|_, records| {
+    let status = state.app.cluster.read_linearizable(|machine, records| {
         let view = ErasuresView::new(records);
         let nodes_behind = |request: u64| -> Vec<u64> {
             let nodes = members.iter().map(|member| member.node);
             nodes.filter(|node| view.scrubbed(NodeId(*node)) < request).collect()
         };
-        let unfinished = view.pending(None, PAGE_SIZE).len();
+        let pending = view.pending(None, PAGE_SIZE);
+        let waiting = pending.iter().filter(|(_, it)| *it.waits_for_battles);
+        let waiting_for_battles: Vec<_> = waiting
+            .map(|&(player, _)| WaitingErasure {
+                player,
+                battles: machine.running_battles_naming(records, player),
+            })
+            .collect();
+        let unfinished = pending.len() - waiting_for_battles.len();
         ErasureStatus {
             erased: view.count(),
             unfinished,
+            waiting_for_battles,
             waits_for_database: waits_for_database && unfinished > 0,
             unscrubbed_nodes: nodes_behind(view.scrub_requested()),
             scrubbing_nodes: nodes_behind(view.scrub_urgent()),
@@ -116,6 +140,20 @@ async fn apply(
     let players = applying.await.map_err(stopped)??;
     state.record_action(&by, format!("applied a list of erasures; players found: {players}"));
     Ok(Json(players))
+}
+
+/// Aborts the battles that these erasures wait for.
+async fn end_battles(
+    State(state): State<OperatorState>,
+    Extension(by): Extension<Operator>,
+    players: Result<Json<Vec<PlayerId>>, JsonRejection>,
+) -> JsonResult<ActionResult> {
+    let players = parse_body(players)?;
+    for player in &players {
+        erasure::propose(&state.app, ErasureStep::EndBattles(*player)).await?;
+    }
+    let text = format!("aborted the battles that name erased players; players: {}", players.len());
+    Ok(Json(state.record_action(&by, text)))
 }
 
 async fn scrub(

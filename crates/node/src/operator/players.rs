@@ -8,7 +8,7 @@ use serverv2_base::text::time::iso_timestamp;
 use serverv2_gateway::auth::bans::BanRow;
 use serverv2_gateway::sockets::correspondence::{Correspondence, CorrespondenceBattle};
 use serverv2_machine::{BanTarget, BansView, BlocksView, PlayerId, WallTime};
-use serverv2_stores::reports::{PlayerReport, RankedRating};
+use serverv2_stores::reports::{Listing, PlayerReport, RankedRating};
 
 pub(super) use self::resolve::account;
 use super::{ListQuery, OperatorError};
@@ -198,7 +198,7 @@ pub(super) async fn details(app: &App, id_or_name: &str) -> Result<PlayerDetails
         })
         .value;
     let stats = app.reports.store.stats(id.as_str()).await?;
-    let battles = app.reports.store.page_of(id.as_str(), 0, BATTLES_SHOWN).await?;
+    let battles = app.reports.store.page_of(Listing::All, id.as_str(), 0, BATTLES_SHOWN).await?;
     let ratings = app.reports.ratings.of_player(id).await?;
     let names = app.accounts.names(blocked.clone()).await?;
     let (external_id, correspondence) = app

@@ -54,7 +54,7 @@ pub(super) async fn describe(
         None => {
             let pack = machine.active_pack().ok_or(StatusCode::SERVICE_UNAVAILABLE)?;
             let most = if app.settings.public_battles { BATTLES_MAX } else { 0 };
-            let rooms = machine.rooms().filter(|room| room.is_listed(records)).take(most);
+            let rooms = machine.listed_rooms(records).take(most);
             Ok((pack.clone(), rooms.map(|room| battle_row(&room)).collect()))
         }
     });

@@ -10,10 +10,10 @@ use axum::http::request::Parts;
 use serde::Deserialize;
 use serde_json::{Value, json};
 use serverv2_gateway::net::client;
-use serverv2_gateway::sockets::correspondence::parse_invitation;
+use serverv2_gateway::sockets::correspondence::{InvitedPlayer, parse_invitation};
 use serverv2_machine::{
-    BattleSetup, CorrespondenceView, Invitation, Machine, PrivateRoomStage, Records, ReportId,
-    RoomId, RuleSetId, SessionKey, SharedLink, Terms, TicketView,
+    Audience, BattleSetup, CorrespondenceView, Invitation, Machine, PrivateRoomStage, Records,
+    ReportId, RoomId, RuleSetId, SessionKey, SharedLink, Terms, TicketView,
 };
 
 use crate::rest::{App, backend};
@@ -79,7 +79,9 @@ async fn of_invitation(app: &App, code: &str) -> Result<Value, StatusCode> {
             let host =
                 json!({"id": inviter.player, "name": &*machine.display_name(records, &inviter)});
             let Invitation { terms, guests, .. } = ticket.invitation;
-            Some(offer(&host, &ticket.queue?.0.rule_set, guests.len() + 1, terms))
+            let mut link = offer(&host, &ticket.queue?.0.rule_set, guests.len() + 1, terms);
+            link["accepted"] = json!(InvitedPlayer::all(machine, records, guests));
+            Some(link)
         });
         waiting.ok_or_else(|| accepted(machine, records, &inviter))
     });
@@ -114,14 +116,13 @@ async fn battle(app: &App, id: RoomId) -> Result<Value, StatusCode> {
     let result = battle.result.map(|it| {
         json!({"winner": it.winner.map(|winner| winner.id), "reason": it.reason, "isAborted": it.is_aborted, "places": it.places})
     });
-    let is_private =
-        app.cluster.read(|machine, _| machine.room(id).is_some_and(|it| it.is_private()));
+    let audience = app.cluster.read(|machine, records| machine.audience(records, id)).value;
     Ok(json!({
         "id": id,
         "reportId": ReportId::for_room(id).to_string(),
         "ruleSetId": battle.rule_set_id,
         "players": players,
-        "canWatch": result.is_none() && app.settings.public_battles && !is_private.value,
+        "canWatch": result.is_none() && app.settings.public_battles && audience.is_some_and(Audience::admits_strangers),
         "result": result,
     }))
 }

@@ -38,8 +38,7 @@ pub(crate) fn routes() -> OpenApiRouter<Arc<App>> {
 pub(super) fn guarded_routes(settings: &Settings) -> OpenApiRouter<Arc<App>> {
     let secrets = Arc::new(settings.auth.backend_secrets.clone());
     routes().route_layer(from_fn(move |mut request: Request, next: Next| {
-        let setting = ("BACKEND_SECRET", "BACKEND_DISABLED");
-        let checked = studio::check_secret(&secrets, setting, request.headers());
+        let checked = studio::check_secret(&secrets, studio::BACKEND, request.headers());
         request.extensions_mut().insert(Operator("the studio's backend".into()));
         async move {
             match checked {

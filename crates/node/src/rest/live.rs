@@ -72,11 +72,10 @@ pub(super) async fn live(
     let mut battles = Vec::new();
     if app.settings.public_battles {
         let read = app.cluster.read(|machine, records| {
-            let is_public = |room: &RoomView<'_>| {
-                (has_scripted || !room.setup.pack.is_scripted()) && room.is_listed(records)
-            };
+            let is_public = |room: &RoomView<'_>| has_scripted || !room.setup.pack.is_scripted();
             // Stop at the limit, to avoid scanning all rooms. These are not necessarily the newest.
-            let mut rooms: Vec<_> = machine.rooms().filter(is_public).take(BATTLES_MAX).collect();
+            let mut rooms: Vec<_> =
+                machine.listed_rooms(records).filter(is_public).take(BATTLES_MAX).collect();
             rooms.sort_by_key(|room| std::cmp::Reverse(room.setup.at));
             rooms.iter().map(live_battle).collect()
         });

@@ -8,7 +8,7 @@ use std::sync::Arc;
 
 use axum::extract::{Path, State};
 use axum::http::header::RETRY_AFTER;
-use axum::http::{HeaderValue, StatusCode, Uri};
+use axum::http::{HeaderMap, HeaderValue, StatusCode, Uri};
 use axum::response::{IntoResponse, Response};
 use serde::Serialize;
 use serverv2_machine::{PlayerId, RATING_START, RuleSetId};
@@ -240,9 +240,11 @@ async fn player_rating(
 async fn rated_battles(
     State(app): State<Arc<App>>,
     Path((player, rule_set)): Path<(String, String)>,
+    headers: HeaderMap,
     uri: Uri,
 ) -> Result<Response, RatingRouteError> {
     let limit = limit(&QueryParams::from_uri(&uri), HISTORY_LIMIT_DEFAULT)?;
+    let listing = super::listing::for_caller(&app, &headers, Some(&player)).await;
     let (Ok(player), Ok(rule_set)) = (player.parse(), rule_set.parse()) else {
         return Ok(Success::response(None, Vec::<GameRow>::new()));
     };
@@ -250,8 +252,10 @@ async fn rated_battles(
     let opponents = games.iter().map(|game| game.opponent).collect();
     // Return the battles even if the names cannot be read.
     let names = app.accounts.names(opponents).await.unwrap_or_default();
-    let rows: Vec<_> =
-        games.into_iter().map(|game| GameRow::new(names.get(&game.opponent), &game)).collect();
+    let rows: Vec<_> = games
+        .into_iter()
+        .map(|game| GameRow::new(names.get(&game.opponent), &game, listing))
+        .collect();
     Ok(Success::response(None, rows))
 }
 

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use axum::body::{Body, Bytes};
 use axum::extract::{Path, State};
 use axum::http::header::{CONTENT_TYPE, RETRY_AFTER};
-use axum::http::{HeaderValue, StatusCode, Uri};
+use axum::http::{HeaderMap, HeaderValue, StatusCode, Uri};
 use axum::response::{IntoResponse, Response};
 use futures::StreamExt;
 use futures::stream::{self, iter};
@@ -21,7 +21,7 @@ use utoipa_axum::routes;
 use super::App;
 use super::error::{JSON_UTF8, json};
 use super::player_row::PlayerRow;
-use super::responses;
+use super::{listing, responses};
 
 pub mod query;
 pub(super) mod rows;
@@ -163,7 +163,8 @@ const PAGE_RENDER_TIMEOUT: std::time::Duration = std::time::Duration::from_secs(
 
 /// List battles with their messages, newest first.
 ///
-/// The response can be large, because each record contains all messages of its battle.
+/// The response can be large, because each record contains all messages of its battle. Private and unlisted battles
+/// are left out, unless the request has `BACKEND_SECRET` as its bearer token.
 #[utoipa::path(
     get, path = "/api/v1/battles", operation_id = "list_battles", tag = "Battle reports",
     params(PageParams),
@@ -175,9 +176,15 @@ const PAGE_RENDER_TIMEOUT: std::time::Duration = std::time::Duration::from_secs(
     security(()),
 )]
 // The records are read and streamed one at a time, because a page may be large.
-async fn battles(State(app): State<Arc<App>>, uri: Uri) -> Result<Response, ReportRouteError> {
+async fn battles(
+    State(app): State<Arc<App>>,
+    headers: HeaderMap,
+    uri: Uri,
+) -> Result<Response, ReportRouteError> {
     let Pagination { limit, offset } = QueryParams::from_uri(&uri).page()?;
-    let page = reports(&app).page(offset, limit).await.map_err(|error| storage_error(&error))?;
+    let listing = listing::for_caller(&app, &headers, None).await;
+    let page =
+        reports(&app).page(listing, offset, limit).await.map_err(|error| storage_error(&error))?;
     let end = Paged::<()>::json_suffix(page.total, limit, offset);
     let deadline = tokio::time::Instant::now() + PAGE_RENDER_TIMEOUT;
     let records = iter(page.rows).enumerate().then(move |(index, report)| {
@@ -237,6 +244,8 @@ pub(super) async fn response(app: &App, id: &str) -> Result<Option<Response>, St
 }
 
 /// List a player's battles, newest first.
+///
+/// Private and unlisted battles are left out, unless the request has that player's token or `BACKEND_SECRET`.
 #[utoipa::path(
     get, path = "/api/v1/players/{playerId}/battles", operation_id = "list_battles_of_player", tag = "Battle reports",
     params(responses::PlayerInPath, PageParams),
@@ -258,11 +267,12 @@ pub(super) async fn response(app: &App, id: &str) -> Result<Option<Response>, St
 async fn battles_of(
     State(app): State<Arc<App>>,
     Path(player): Path<String>,
+    headers: HeaderMap,
     uri: Uri,
 ) -> Result<Response, ReportRouteError> {
     let Pagination { limit, offset } = QueryParams::from_uri(&uri).page()?;
     let page = reports(&app)
-        .page_of(&player, offset, limit)
+        .page_of(listing::for_caller(&app, &headers, Some(&player)).await, &player, offset, limit)
         .await
         .map_err(|error| storage_error(&error))?;
     let data = page.rows.iter().map(PlayerBattle::new).collect();

@@ -10,6 +10,9 @@ use subtle::ConstantTimeEq as _;
 use super::error::ApiError;
 use super::{App, guard};
 
+/// The setting with the backend's secret, for [`check_secret`].
+pub(super) const BACKEND: (&str, &str) = ("BACKEND_SECRET", "BACKEND_DISABLED");
+
 /// Checks that a request has one of the two secrets of this setting. `disabled` is the code if it is not set.
 pub(super) fn check_secret(
     secrets: &[Option<Secret>; 2],

@@ -11,7 +11,7 @@ use serverv2_gateway::health::{
 };
 use serverv2_gateway::net::LocalConnections;
 use serverv2_gateway::socketio::{
-    COMMIT_TIMEOUT, EventRate, Gateway, GatewayAuth, GatewaySettings,
+    COMMIT_TIMEOUT, ClockSettings, EventRate, Gateway, GatewayAuth, GatewaySettings,
 };
 use serverv2_machine::{Clocks, ErasuresView, NodeId, PackRef};
 use serverv2_raft::{Cluster, ClusterSecret, NodeConfig, PeerEncryption, SpaceConfig};
@@ -267,12 +267,15 @@ fn gateway_settings(settings: &Settings, connections: &LocalConnections) -> Gate
     let event_limits = settings.event_limits.iter();
     GatewaySettings {
         grace_ms: ms(settings.disconnect_grace),
-        clocks: Clocks::live(
-            seconds(settings.turn_time_limit),
-            seconds(settings.total_time_limit),
-            ANIMATION_MAX_MS,
-        ),
-        clocks_override: settings.has_explicit_time_limits,
+        clocks: ClockSettings {
+            legacy: Clocks::live(
+                seconds(settings.turn_time_limit),
+                seconds(settings.total_time_limit),
+                ANIMATION_MAX_MS,
+            ),
+            overrides_grace: settings.has_explicit_grace,
+            overrides_limits: settings.has_explicit_time_limits,
+        },
         public_battles: settings.public_battles.then_some(settings.spectator_delay),
         host_wait_ms: ms(settings.invitation_lifetime),
         queue_bots: settings.pages.bots,

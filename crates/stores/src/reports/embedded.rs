@@ -15,7 +15,8 @@ use super::deferred::DeferredReports;
 use super::queries::{RENDER_POLL, RENDER_TIMEOUT};
 use super::rendering::{self, ReportBody};
 use super::{
-    FoundPlayer, LocalNames, Page, PlayerReport, Report, ReportMetadata, Reports, rules_failed,
+    FoundPlayer, Listing, LocalNames, Page, PlayerReport, Report, ReportMetadata, Reports,
+    rules_failed,
 };
 use crate::accounts::{StoreError, StoreFuture};
 
@@ -54,13 +55,22 @@ impl EmbeddedReports {
         Report::from_row(row, &details.value)
     }
 
-    fn player_page(&self, player: &str, offset: u64, limit: usize) -> Page<PlayerReport> {
+    fn player_page(
+        &self,
+        listing: Listing,
+        player: &str,
+        offset: u64,
+        limit: usize,
+    ) -> Page<PlayerReport> {
         let Ok(player) = player.parse::<PlayerId>() else {
             return Page { rows: Vec::new(), total: 0 };
         };
         let page = self.cluster.read(|_, records| {
             let view = ReportsView::new(records);
-            (view.newest_of(player, offset, limit), view.count_of(player))
+            match listing {
+                Listing::All => (view.newest_of(player, offset, limit), view.count_of(player)),
+                Listing::Public => view.listed(Some(player), offset, limit),
+            }
         });
         let (rows, total) = page.value;
         let for_player = |row: ReportRow| PlayerReport::new(self.report(&row), player.as_str());
@@ -69,11 +79,14 @@ impl EmbeddedReports {
 }
 
 impl Reports for EmbeddedReports {
-    fn page(&self, offset: u64, limit: usize) -> StoreFuture<'_, Page<Report>> {
+    fn page(&self, listing: Listing, offset: u64, limit: usize) -> StoreFuture<'_, Page<Report>> {
         Box::pin(async move {
             let page = self.cluster.read(|_, records| {
                 let view = ReportsView::new(records);
-                (view.newest(offset, limit), view.count())
+                match listing {
+                    Listing::All => (view.newest(offset, limit), view.count()),
+                    Listing::Public => view.listed(None, offset, limit),
+                }
             });
             let (rows, total) = page.value;
             Ok(Page { rows: rows.iter().map(|row| self.report(row)).collect(), total })
@@ -125,11 +138,12 @@ impl Reports for EmbeddedReports {
 
     fn page_of<'a>(
         &'a self,
+        listing: Listing,
         player: &'a str,
         offset: u64,
         limit: usize,
     ) -> StoreFuture<'a, Page<PlayerReport>> {
-        Box::pin(async move { Ok(self.player_page(player, offset, limit)) })
+        Box::pin(async move { Ok(self.player_page(listing, player, offset, limit)) })
     }
 
     fn stats<'a>(&'a self, player: &'a str) -> StoreFuture<'a, Option<PlayerStats>> {

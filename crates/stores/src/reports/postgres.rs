@@ -25,7 +25,8 @@ use serverv2_raft::Cluster;
 use tokio::time::{Instant, sleep, timeout};
 
 use super::{
-    FoundPlayer, Page, PlayerReport, RENDER_POLL, RENDER_TIMEOUT, Report, ReportBody, Reports,
+    FoundPlayer, Listing, Page, PlayerReport, RENDER_POLL, RENDER_TIMEOUT, Report, ReportBody,
+    Reports,
 };
 use crate::accounts::postgres::error::QueryError;
 use crate::accounts::postgres::pool::CONNECTION_TIMEOUT;
@@ -143,8 +144,8 @@ impl PostgresReports {
 }
 
 impl Reports for PostgresReports {
-    fn page(&self, offset: u64, limit: usize) -> StoreFuture<'_, Page<Report>> {
-        Box::pin(self.read(move |_| read::page(&self.database.pool, offset, limit)))
+    fn page(&self, listing: Listing, offset: u64, limit: usize) -> StoreFuture<'_, Page<Report>> {
+        Box::pin(self.read(move |_| read::page(&self.database.pool, listing, None, offset, limit)))
     }
 
     fn find<'a>(&'a self, id: &'a str) -> StoreFuture<'a, Option<Report>> {
@@ -180,11 +181,14 @@ impl Reports for PostgresReports {
 
     fn page_of<'a>(
         &'a self,
+        listing: Listing,
         player: &'a str,
         offset: u64,
         limit: usize,
     ) -> StoreFuture<'a, Page<PlayerReport>> {
-        Box::pin(self.read(move |_| read::page_of(&self.database.pool, player, offset, limit)))
+        Box::pin(
+            self.read(move |_| read::page_of(&self.database.pool, listing, player, offset, limit)),
+        )
     }
 
     fn stats<'a>(&'a self, player: &'a str) -> StoreFuture<'a, Option<PlayerStats>> {

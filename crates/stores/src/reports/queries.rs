@@ -22,10 +22,19 @@ pub const RENDER_TIMEOUT: Duration = Duration::from_secs(1);
 /// Interval at which a waiting request checks whether the report's messages are ready.
 pub const RENDER_POLL: Duration = Duration::from_millis(20);
 
+/// The reports that a list has.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Listing {
+    /// All of them, for their own player, the backend or an operator.
+    All,
+    /// Those that strangers may find.
+    Public,
+}
+
 /// Read access to battle reports.
 pub trait Reports: Send + Sync {
     /// Returns a page of reports, newest first.
-    fn page(&self, offset: u64, limit: usize) -> StoreFuture<'_, Page<Report>>;
+    fn page(&self, listing: Listing, offset: u64, limit: usize) -> StoreFuture<'_, Page<Report>>;
 
     /// Returns one report. Waits briefly for the messages of a battle that has just ended.
     fn find<'a>(&'a self, id: &'a str) -> StoreFuture<'a, Option<Report>>;
@@ -42,6 +51,7 @@ pub trait Reports: Send + Sync {
     /// Returns a page of a player's reports, newest first.
     fn page_of<'a>(
         &'a self,
+        listing: Listing,
         player: &'a str,
         offset: u64,
         limit: usize,

@@ -5,27 +5,26 @@ use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
-use super::sessions::{end_all, leave_private_rooms};
+use super::sessions::end_all;
 use super::{CommandHandler, check_not_erased};
 use crate::applied::{Ended, Started};
 use crate::assignments::{self, Assignment, AssignmentsView};
-use crate::bans::BansView;
 use crate::correspondence::CorrespondenceWriter;
 use crate::effect::Effect;
 use crate::ids::{PlayerId, SessionKey};
 use crate::input::{Clocks, PackRef};
 use crate::levels::BACKEND_LEVEL;
 use crate::limits::{
-    ABSENCE_MIN_MS, ASSIGNMENTS_MAX, GRACE_MAX_MS, NAME_CHARS_MAX, OPTIONS_BYTES_MAX,
-    REFERENCE_BYTES_MAX, TEAM_BYTES_MAX, truncated,
+    ABSENCE_MIN_MS, GRACE_MAX_MS, NAME_CHARS_MAX, OPTIONS_BYTES_MAX, REFERENCE_BYTES_MAX,
+    TEAM_BYTES_MAX, truncated,
 };
+use crate::origins::{Audience, Origin};
 use crate::private_rooms::PrivateRoomRejection;
 use crate::queues::QueueConfig;
 use crate::ratings::Rating;
 use crate::rejection::Rejection;
 use crate::seats::Seats;
-use crate::state::capacity::StartKind;
-use crate::state::rooms::RoomSide;
+use crate::state::start::{BattlePlan, PlannedSeat};
 use crate::state::{ApplyContext, Machine};
 
 /// Starts a battle between named players, who may be offline. In a live battle, each player's newest session takes the
@@ -67,6 +66,10 @@ impl CommandHandler for StartBattle {
     const LEVEL: u32 = BACKEND_LEVEL;
     const IS_LARGE: bool = true;
 
+    fn required_level(&self) -> u32 {
+        self.clocks.grace.layout().max(Self::LEVEL)
+    }
+
     fn apply(
         &self,
         machine: &mut Machine,
@@ -79,19 +82,28 @@ impl CommandHandler for StartBattle {
             return is_retry.then_some(Started { room, is_new: false }).ok_or(Rejection::KeyReused);
         }
         self.check(machine, ctx)?;
-        let sides = self.seats.each_ref().map(|seat| self.prepare(machine, ctx, seat));
-        let (mode, conditions) = (self.queue.mode(true), (self.clocks, self.options.clone()));
+        let seats = self.seats.each_ref().map(|seat| self.prepare(machine, ctx, seat));
+        let sessions = seats.each_ref().map(|seat| seat.session.clone());
         // The battle's first event repeats the reference.
         let room = machine.new_room_id(ctx);
         assignments::insert(ctx.records, room, &self.assignment);
-        machine.open_room(ctx, self.pack.clone(), sides.clone(), conditions, Some(mode));
+        let plan = BattlePlan {
+            origin: Origin::Backend,
+            pack: self.pack.clone(),
+            rule_set: self.queue.clone(),
+            clocks: self.clocks,
+            options: self.options.clone(),
+            audience: (!self.assignment.is_listed).then_some(Audience::ByLink),
+            seats,
+        };
+        machine.start(ctx, plan);
         // The ready deadline comes first, so that a player who never connects does not lose.
         let grace_ms = self.ready_ms.min(GRACE_MAX_MS);
-        for (seat, side) in sides.entries().filter(|_| !self.clocks.is_correspondence()) {
-            if side.session.is_away() {
+        for (seat, session) in sessions.entries().filter(|_| !self.clocks.is_correspondence()) {
+            if session.is_away() {
                 machine.await_player(room, seat, ctx.now.plus_ms(grace_ms + ABSENCE_MIN_MS));
-                let others = sides.others(seat).map(|it| sides[it].session.clone()).collect();
-                let player = side.session.player;
+                let others = sessions.others(seat).map(|it| sessions[it].clone()).collect();
+                let player = session.player;
                 ctx.emit(Effect::SeatLost { room, seat, player, others, grace_ms });
             }
         }
@@ -117,34 +129,17 @@ impl StartBattle {
         if machine.playable_pack(ctx.records) != Some(&self.pack) {
             return Err(PrivateRoomRejection::RulesChanged.into());
         }
-        machine.check_capacity(StartKind::direct(self.clocks))?;
-        if AssignmentsView::new(ctx.records).count() >= ASSIGNMENTS_MAX {
-            return Err(Rejection::CorrespondenceFull);
-        }
-        let is_live = !self.clocks.is_correspondence();
-        self.seats.iter().try_for_each(|AssignedSeat { player, .. }| {
-            check_not_erased(ctx, *player)?;
-            if !machine.uses_external_database() && ctx.records.player(*player).is_none() {
-                Err(Rejection::PlayerUnknown)
-            } else if BansView::new(ctx.records).find(*player, None, ctx.wall).is_some() {
-                Err(Rejection::Banned)
-            } else if is_live && machine.has_live_seat(*player) {
-                Err(PrivateRoomRejection::InBattle.into())
-            } else if is_live {
-                Ok(())
-            } else {
-                machine.check_game_limit(ctx.records, *player)
-            }
-        })
+        let players = self.seats.each_ref().map(|it| SessionKey::away(it.player));
+        machine.admit(ctx, Origin::Backend, (&self.queue, self.clocks), players.as_slice())
     }
 
-    /// Stores what the battle needs from the external database, and frees the session that takes the seat.
+    /// Stores what the battle needs from the external database, and chooses the session that takes the seat.
     fn prepare(
         &self,
-        machine: &mut Machine,
+        machine: &Machine,
         ctx: &mut ApplyContext<'_>,
         seat: &AssignedSeat,
-    ) -> RoomSide {
+    ) -> PlannedSeat {
         let AssignedSeat { player, name, team, known } = seat;
         if machine.uses_external_database() {
             let name = truncated(name, 4 * NAME_CHARS_MAX);
@@ -154,15 +149,8 @@ impl StartBattle {
         let sessions = machine.sessions_of(*player).filter(|_| !self.clocks.is_correspondence());
         let newest =
             sessions.max_by_key(|(_, it)| (it.authenticated, it.opened)).map(|(key, _)| key);
-        if let Some(session) = &newest {
-            machine.leave_correspondence(ctx, session);
-            if machine.take_ticket(session).is_some() {
-                ctx.emit(Effect::TicketRemoved { session: session.clone() });
-            }
-            leave_private_rooms(machine, ctx, std::slice::from_ref(session));
-        }
         let session = newest.unwrap_or_else(|| SessionKey::away(*player));
-        RoomSide { session, team: Arc::clone(team) }
+        PlannedSeat { session, team: Arc::clone(team) }
     }
 }
 

@@ -7,15 +7,15 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 use sha2::{Digest as _, Sha256};
 
-use super::{CommandHandler, JoinQueue, StartPrivateRoom, check_not_erased};
+use super::{CommandHandler, JoinQueue, StartPrivateRoom};
 use crate::applied::{Done, InPrivateRoom, Queued};
-use crate::bans::BansView;
 use crate::codec::Added;
 use crate::effect::Effect;
 use crate::ids::{PlayerId, RoomId, SessionKey};
 use crate::input::{Clocks, Digest, PackRef};
 use crate::levels::{CHECKS_LEVEL, REMATCH_LEVEL};
 use crate::limits::{REJECTION_BYTES_MAX, TEAM_BYTES_MAX};
+use crate::origins::Origin;
 use crate::private_rooms::{Member, PrivateRoomRejection};
 use crate::queues::{QueueConfig, RuleSetChoice};
 use crate::ratings::Rating;
@@ -49,15 +49,13 @@ impl JoinChecked {
         ctx: &ApplyContext<'_>,
     ) -> Result<Option<Rematch>, Rejection> {
         let Some(of) = *self.rematch_of else { return Ok(None) };
-        let may_play = |player: &PlayerId| {
-            check_not_erased(ctx, *player).is_ok()
-                && BansView::new(ctx.records).find(*player, None, ctx.wall).is_none()
-        };
         let fits = |it: &Rematch| {
+            let players = it.players.each_ref().map(|it| SessionKey::away(*it));
+            let rules = (&self.queue, self.join.clocks);
             it.rule_set == self.queue.rule_set
                 && self.queue.seating.range.contains(it.players.count())
                 && it.is_correspondence == self.join.clocks.is_correspondence()
-                && it.players.iter().all(may_play)
+                && machine.admit(ctx, Origin::Rematch, rules, players.as_slice()).is_ok()
         };
         let rematch = machine.rematch(ctx.records, self.join.session.player, of).filter(fits);
         rematch.map(Some).ok_or(Rejection::RematchUnavailable)
@@ -70,7 +68,8 @@ impl CommandHandler for JoinChecked {
     const LEVEL: u32 = CHECKS_LEVEL;
 
     fn required_level(&self) -> u32 {
-        self.rematch_of.layout().max(self.queue.seating.layout()).max(Self::LEVEL)
+        let added = self.rematch_of.layout().max(self.queue.seating.layout());
+        added.max(self.join.required_level()).max(Self::LEVEL)
     }
 
     fn apply(
@@ -149,7 +148,8 @@ impl CommandHandler for RecheckTicket {
     const LEVEL: u32 = CHECKS_LEVEL;
 
     fn required_level(&self) -> u32 {
-        self.result.as_ref().map_or(0, |it| it.queue.seating.layout()).max(Self::LEVEL)
+        let layout = |it: &Readmission| it.queue.seating.layout().max(it.clocks.grace.layout());
+        self.result.as_ref().map_or(0, layout).max(Self::LEVEL)
     }
 
     fn apply(&self, machine: &mut Machine, ctx: &mut ApplyContext<'_>) -> Result<Done, Rejection> {

@@ -14,10 +14,10 @@ use crate::effect::Effect;
 use crate::ids::{NanoId, RoomId, SessionKey};
 use crate::levels::{BACKEND_LEVEL, CORRESPONDENCE_LEVEL, SEATING_LEVEL};
 use crate::limits::{AWAY_TICKET_MS, AWAY_TICKETS_MAX, NEWS_MAX, ROOMS_MAX, TEAM_BYTES_MAX};
+use crate::origins::Origin;
 use crate::private_rooms::PrivateRoomRejection;
 use crate::rejection::Rejection;
 use crate::seating::Terms;
-use crate::state::capacity::StartKind;
 use crate::state::invitations::Invitation;
 use crate::state::queue::Ticket;
 use crate::state::{ApplyContext, Machine};
@@ -51,7 +51,7 @@ impl CommandHandler for PostTicket {
     const LEVEL: u32 = CORRESPONDENCE_LEVEL;
 
     fn required_level(&self) -> u32 {
-        self.request.required_level().max(self.terms.layout()).max(Self::LEVEL)
+        self.request.required_level().max(self.terms.level()).max(Self::LEVEL)
     }
 
     fn apply(
@@ -148,7 +148,7 @@ impl PostTicket {
 
     fn check(&self, machine: &Machine, ctx: &ApplyContext<'_>) -> Result<(), Rejection> {
         let JoinChecked { join, queue, .. } = &self.request;
-        check_authenticated(machine, &join.session)?;
+        machine.check_authenticated(&join.session)?;
         if machine.playable_pack(ctx.records) != Some(&self.request.pack) {
             return Err(PrivateRoomRejection::RulesChanged.into());
         }
@@ -164,9 +164,18 @@ impl PostTicket {
         machine.check_game_limit(ctx.records, join.session.player)?;
         let has_room =
             || (machine.queue.len() < AWAY_TICKETS_MAX).then_some(()).ok_or(Rejection::QueueFull);
+        let player = join.session.player;
+        let admit = || {
+            machine.admit(
+                ctx,
+                Origin::Invitation,
+                (queue, join.clocks),
+                &[SessionKey::away(player)],
+            )
+        };
         let WantedOpponent::Inviter(inviter) = &self.opponent else {
             if self.terms.seats.max() == 1 {
-                machine.check_capacity(StartKind::Correspondence)?;
+                admit()?;
             }
             return has_room();
         };
@@ -174,14 +183,20 @@ impl PostTicket {
         let invitation = invitation.ok_or(PrivateRoomRejection::Unknown)?;
         let Invitation { terms, guests, .. } = invitation.invitation;
         let mut tickets = guests.iter().filter_map(|guest| machine.queue.get(guest));
-        if inviter.player == join.session.player {
+        let keeps_out = |it: &SessionKey| {
+            machine.is_kept_out(ctx.records, Origin::Invitation, player, it.player)
+        };
+        if inviter.player == player {
             Err(PrivateRoomRejection::TargetIsSelf.into())
+        } else if keeps_out(inviter) || guests.iter().any(keeps_out) {
+            // A player is never told of a block.
+            Err(PrivateRoomRejection::Unknown.into())
         } else if machine.queue.checks.is_held(invitation.position)
             || tickets.any(|it| machine.queue.checks.is_held(it.position))
             || invitation.queue.is_none_or(|(it, _)| it.rule_set != queue.rule_set)
         {
             Err(PrivateRoomRejection::RulesChanged.into())
-        } else if let Err(rejection) = machine.check_capacity(StartKind::Correspondence) {
+        } else if let Err(rejection) = admit() {
             Err(rejection)
         } else if guests.len() + 2 < terms.seats.max() {
             has_room()
@@ -189,12 +204,6 @@ impl PostTicket {
             Ok(())
         }
     }
-}
-
-/// Opponents learn a guest's id, which must not be enough to play that guest's moves while they are away.
-pub(super) fn check_authenticated(machine: &Machine, key: &SessionKey) -> Result<(), Rejection> {
-    let session = machine.sessions.get(key).ok_or(Rejection::NotConnected)?;
-    if session.authenticated { Ok(()) } else { Err(Rejection::TokenRequired) }
 }
 
 impl fmt::Display for PostTicket {
@@ -226,13 +235,15 @@ impl CommandHandler for OpenCorrespondence {
     const LEVEL: u32 = CORRESPONDENCE_LEVEL;
 
     fn apply(&self, machine: &mut Machine, ctx: &mut ApplyContext<'_>) -> Result<Done, Rejection> {
-        let battle =
-            CorrespondenceView::new(ctx.records).get(self.room).ok_or(Rejection::RoomUnknown)?;
+        let battle = CorrespondenceView::new(ctx.records)
+            .get(self.room)
+            .filter(|it| it.has_room())
+            .ok_or(Rejection::RoomUnknown)?;
         let mut taker = None;
         if let Some(session) = &self.session {
             let seat =
                 battle.players.find(|it| *it == session.player).ok_or(Rejection::RoomUnknown)?;
-            check_authenticated(machine, session)?;
+            machine.check_authenticated(session)?;
             if machine.rooms.live_seat(session).is_some() {
                 return Err(PrivateRoomRejection::InBattle.into());
             }
@@ -302,7 +313,8 @@ impl CommandHandler for RecordTurn {
             .deadlines
             .layout()
             .max(self.turn.warning_ms.layout())
-            .max(self.turn.left.layout());
+            .max(self.turn.left.layout())
+            .max(self.turn.is_hidden.layout());
         added.max(self.news.layout()).max(Self::LEVEL)
     }
 

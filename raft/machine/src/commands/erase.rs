@@ -8,10 +8,10 @@ use super::CommandHandler;
 use super::sessions::expel;
 use crate::applied::Swept;
 use crate::blocks;
-use crate::correspondence::{CorrespondenceView, CorrespondenceWriter};
+use crate::correspondence::CorrespondenceWriter;
 use crate::effect::Effect;
 use crate::ids::PlayerId;
-use crate::levels::{ERASURE_LEVEL, RESULTS_LEVEL};
+use crate::levels::{ERASURE_LEVEL, RESULTS_LEVEL, TABLES_LEVEL};
 use crate::limits::REPORTS_SWEPT_MAX;
 use crate::rejection::Rejection;
 use crate::reports::ReportsWriter;
@@ -41,10 +41,7 @@ impl CommandHandler for ErasePlayer {
         let player = self.player;
         expel(machine, ctx, player);
         machine.forfeit_correspondence(ctx, player);
-        // Wait for the battle to end, because that writes data about the player again.
-        if machine.end_battles_naming(ctx, player)
-            || !CorrespondenceView::new(ctx.records).running_of(player).is_empty()
-        {
+        if machine.erasure_waits(ctx, player) {
             return Ok(Swept { reports: 0, next: Some(0) });
         }
         let reports = ReportsWriter(ctx.records).erase_player(player, REPORTS_SWEPT_MAX);
@@ -52,7 +49,7 @@ impl CommandHandler for ErasePlayer {
             return Ok(Swept { reports, next: Some(0) });
         }
         ratings::RatingsWriter(ctx.records).erase_player(player);
-        CorrespondenceWriter(ctx.records).erase_player(player);
+        CorrespondenceWriter(ctx.records).erase_player(player, machine.level >= TABLES_LEVEL);
         if machine.level >= RESULTS_LEVEL
             && let Some(external_id) = external_ids::external_id(ctx.records, player)
         {

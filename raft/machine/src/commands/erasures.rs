@@ -7,15 +7,15 @@ use serde::{Deserialize, Serialize};
 use super::sessions::expel;
 use super::{CommandHandler, ErasePlayer};
 use crate::applied::Done;
+use crate::codec::Added;
 use crate::correspondence::CorrespondenceView;
 use crate::erasures::{self, ErasedId, ErasuresView, PendingErasure};
 use crate::ids::PlayerId;
-use crate::levels::COMPLETE_ERASURE_LEVEL;
+use crate::levels::{COMPLETE_ERASURE_LEVEL, TABLES_LEVEL};
 use crate::limits::RATING_HISTORY_MAX;
 use crate::ratings::RatingsView;
 use crate::rejection::Rejection;
 use crate::state::{ApplyContext, Machine};
-use crate::visits::VisitsView;
 
 /// Records one step of an erasure. Every step is safe to repeat, and one that is out of order changes nothing.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -41,12 +41,18 @@ pub enum ErasureStep {
     ScrubNow,
     /// Records that the proposing node has completed all scrub requests up to this number.
     Scrubbed(u64),
+    /// Aborts the battles that others play on without this erased player, so that their data goes now.
+    EndBattles(PlayerId),
 }
 
 impl CommandHandler for AdvanceErasure {
     const POSITION: u32 = 57;
     const KIND: u8 = 70;
     const LEVEL: u32 = COMPLETE_ERASURE_LEVEL;
+
+    fn required_level(&self) -> u32 {
+        if matches!(self.step, ErasureStep::EndBattles(_)) { TABLES_LEVEL } else { Self::LEVEL }
+    }
 
     fn apply(&self, machine: &mut Machine, ctx: &mut ApplyContext<'_>) -> Result<Done, Rejection> {
         match &self.step {
@@ -64,6 +70,12 @@ impl CommandHandler for AdvanceErasure {
                 }
             }
             ErasureStep::Finish(player) => finish(machine, ctx, *player)?,
+            ErasureStep::EndBattles(player) => {
+                if ErasuresView::new(ctx.records).pending_of(*player).is_some() {
+                    machine.forfeit_correspondence(ctx, *player);
+                    machine.end_battles_naming(ctx, *player);
+                }
+            }
             ErasureStep::List(ids) => ids.iter().for_each(|id| erasures::add(ctx.records, *id)),
             ErasureStep::ScrubNow => erasures::request_scrub(ctx.records, true),
             ErasureStep::Scrubbed(request) => {
@@ -90,7 +102,12 @@ fn begin(
         let running = u32::try_from(running).unwrap_or(u32::MAX);
         let has_old_battles =
             ratings.iter().any(|(_, it)| it.games().saturating_add(running) > RATING_HISTORY_MAX);
-        let pending = PendingErasure { since: ctx.now, deleted: None, has_old_battles };
+        let pending = PendingErasure {
+            since: ctx.now,
+            deleted: None,
+            has_old_battles,
+            waits_for_battles: Added(false),
+        };
         erasures::set_pending(ctx.records, player, Some(pending));
         erasures::add(ctx.records, player.into());
     }
@@ -113,18 +130,14 @@ fn finish(
         && (ErasePlayer { player }).apply(machine, ctx)?.next.is_none()
     {
         machine.forget_player(ctx, player);
-        erasures::set_pending(ctx.records, player, None);
+        let waiting =
+            pending.filter(|_| !machine.running_battles_naming(ctx.records, player).is_empty());
+        erasures::set_pending(
+            ctx.records,
+            player,
+            waiting.map(|it| PendingErasure { waits_for_battles: Added(true), ..it }),
+        );
         erasures::request_scrub(ctx.records, false);
-    }
-    Ok(())
-}
-
-/// Rejects a command that would store data about a player who is erased, or whose expiry has begun.
-pub(super) fn check_not_erased(ctx: &ApplyContext<'_>, player: PlayerId) -> Result<(), Rejection> {
-    if ErasuresView::new(ctx.records).contains(player)
-        || VisitsView::new(ctx.records).is_expiring(player)
-    {
-        return Err(Rejection::PlayerUnknown);
     }
     Ok(())
 }
@@ -139,6 +152,7 @@ impl fmt::Display for AdvanceErasure {
             }
             ErasureStep::Finish(player) => write!(f, "erasure finish {player}"),
             ErasureStep::List(ids) => write!(f, "erasure list players={}", ids.len()),
+            ErasureStep::EndBattles(player) => write!(f, "erasure end-battles {player}"),
             ErasureStep::ScrubNow => f.write_str("erasure scrub-now"),
             ErasureStep::Scrubbed(request) => write!(f, "erasure scrubbed {request}"),
         }

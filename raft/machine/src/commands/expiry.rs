@@ -196,7 +196,7 @@ fn delete(machine: &mut Machine, ctx: &mut ApplyContext<'_>, player: PlayerId) -
     // No report is left, so this only removes the statistics.
     ReportsWriter(ctx.records).erase_player(player, 1);
     RatingsWriter(ctx.records).erase_player(player);
-    CorrespondenceWriter(ctx.records).erase_player(player);
+    CorrespondenceWriter(ctx.records).erase_player(player, false);
     Machine::forget_ended_logins(ctx.records, player);
     blocks::remove_all(ctx.records, player);
     // Revoking the logins would fill the revocation table, which logouts need. It is also unnecessary: the tokens now

@@ -6,22 +6,24 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 
 use super::CommandHandler;
-use super::private_rooms::{check_host, check_waiting};
+use super::private_changes::{check_host, check_waiting};
 use crate::applied::InPrivateRoom;
 use crate::codec::Added;
-use crate::ids::{PlayerId, PrivateRoomCode, RoomId, RuleSetId, SessionKey};
+use crate::ids::{PlayerId, RoomId, RuleSetId, SessionKey};
 use crate::input::Clocks;
-use crate::levels::{CORRESPONDENCE_LEVEL, QUEUES_LEVEL, SEATING_LEVEL};
+use crate::levels::{QUEUES_LEVEL, SEATING_LEVEL, TABLES_LEVEL};
 use crate::limits::TEAM_BYTES_MAX;
+use crate::origins::{Audience, Origin};
 use crate::persistent_rooms;
-use crate::private_rooms::{Member, PrivateRoomNotice, PrivateRoomRejection, PrivateRoomStage};
-use crate::queues::BattleMode;
+use crate::private_rooms::{
+    Member, PrivateRoom, PrivateRoomNotice, PrivateRoomRejection, PrivateRoomStage,
+};
+use crate::queues::QueueConfig;
 use crate::rejection::Rejection;
 use crate::seating::Terms;
 use crate::seats::Seats;
-use crate::state::capacity::StartKind;
 use crate::state::private_rooms::EditResult;
-use crate::state::rooms::RoomSide;
+use crate::state::start::{BattlePlan, PlannedSeat};
 use crate::state::{ApplyContext, Machine};
 
 /// Starts a private room's battle.
@@ -37,6 +39,17 @@ pub struct StartPrivateRoom {
     pub clocks: Clocks,
     /// Its seats, and the room's options, which were validated against it.
     pub terms: Added<Terms, SEATING_LEVEL>,
+    /// What else the rule set and its pack say.
+    pub rules: Added<RoomRules, TABLES_LEVEL>,
+}
+
+/// A part of [`StartPrivateRoom`].
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct RoomRules {
+    /// As in [`QueueConfig`].
+    pub battles_at_once: u32,
+    /// As in [`Audience::Members`].
+    pub lists_report: bool,
 }
 
 impl CommandHandler for StartPrivateRoom {
@@ -45,7 +58,7 @@ impl CommandHandler for StartPrivateRoom {
     const LEVEL: u32 = QUEUES_LEVEL;
 
     fn required_level(&self) -> u32 {
-        self.terms.layout().max(Self::LEVEL)
+        self.terms.level().max(self.rules.layout()).max(self.clocks.grace.layout()).max(Self::LEVEL)
     }
 
     fn apply(
@@ -70,7 +83,7 @@ impl StartPrivateRoom {
             return Err(Rejection::TeamTooLarge);
         }
         let private_room = machine.private_rooms.of_session(&self.session);
-        let private_room = private_room.ok_or(PrivateRoomRejection::NotMember)?;
+        let private_room = &Arc::clone(private_room.ok_or(PrivateRoomRejection::NotMember)?);
         let (code, host) = (private_room.code.clone(), self.session.player);
         check_host(private_room, host)?;
         check_waiting(private_room)?;
@@ -81,18 +94,24 @@ impl StartPrivateRoom {
             return Err(PrivateRoomRejection::Full.into());
         }
         if private_room.config.rule_set != self.rule_set
+            || !self.terms.sides.fit()
             || private_room.config.terms.options != self.terms.options
         {
             return Err(PrivateRoomRejection::RulesChanged.into());
         }
+        let keeps_bots =
+            machine.keeps_table(ctx.records, &code) && !self.clocks.is_correspondence();
+        // The server sends no team when it starts the battle for the host.
+        let is_by_host = self.team.is_some() || !*private_room.config.auto_start;
         let side = |member: &Member| {
             let host_team = self.team.as_ref().filter(|_| member.session.player == host);
-            let is_ready =
-                member.is_connected() && (member.is_ready || member.session.player == host);
+            let is_willing =
+                is_by_host && member.session.player == host || keeps_bots && member.is_bot();
+            let is_ready = member.is_connected() && (member.is_ready || is_willing);
             let team = host_team.or(member.team.as_ref()).filter(|_| is_ready);
             let team = team.ok_or(PrivateRoomRejection::NotReady)?;
             let team = host_team.cloned().or_else(|| validated_team(member, team));
-            Ok(RoomSide {
+            Ok(PlannedSeat {
                 session: member.session.clone(),
                 team: team.ok_or(PrivateRoomRejection::RulesChanged)?,
             })
@@ -105,11 +124,12 @@ impl StartPrivateRoom {
         let sides = Seats::new(sides).ok_or(PrivateRoomRejection::NotReady)?;
         let battle = match private_room.config.is_among_peers {
             true => None,
-            false => Some(self.open_battle(machine, ctx, &code, sides.clone())?),
+            false => Some(self.open_battle(machine, ctx, private_room, &sides)?),
         };
         let stage = battle.map_or(PrivateRoomStage::FightsAmongPeers, PrivateRoomStage::Fights);
         machine.change_private_room(ctx, &code, None, |private_room| {
             private_room.stage = stage;
+            private_room.config.terms.sides.clone_from(&self.terms.sides);
             for (member, side) in private_room.players.iter_mut().zip(sides) {
                 member.team = Some(side.team);
             }
@@ -118,44 +138,46 @@ impl StartPrivateRoom {
         Ok(InPrivateRoom { code, battle })
     }
 
+    /// `seats` are in the order of joining.
     fn open_battle(
         &self,
         machine: &mut Machine,
         ctx: &mut ApplyContext<'_>,
-        code: &PrivateRoomCode,
-        mut sides: Seats<RoomSide>,
+        room: &PrivateRoom,
+        seats: &Seats<PlannedSeat>,
     ) -> Result<RoomId, Rejection> {
         let pack = machine.playable_pack(ctx.records).cloned().ok_or(Rejection::NoPack)?;
-        machine.check_capacity(StartKind::direct(self.clocks))?;
-        if sides.iter().any(|side| machine.rooms.live_seat(&side.session).is_some()) {
-            return Err(PrivateRoomRejection::InBattle.into());
-        }
-        for side in sides.iter().filter(|_| self.clocks.is_correspondence()) {
-            if machine.level < CORRESPONDENCE_LEVEL {
-                return Err(Rejection::UnsupportedByNode);
+        let RoomRules { battles_at_once, lists_report } = *self.rules;
+        let mut rule_set = QueueConfig {
+            rule_set: self.rule_set.clone(),
+            battles_at_once,
+            ..QueueConfig::casual()
+        };
+        rule_set.seating.sides.clone_from(&self.terms.sides);
+        let (origin, clocks) = (Origin::PrivateRoom, self.clocks);
+        let sessions = seats.each_ref().map(|it| it.session.clone());
+        machine.admit(ctx, origin, (&rule_set, clocks), sessions.as_slice())?;
+        let is_persistent = persistent_rooms::wait_ms(ctx.records, &room.code).is_some();
+        let seats = match room.last_result.as_ref().filter(|_| is_persistent) {
+            Some(last) if machine.level < TABLES_LEVEL => next_seats(seats, &last.players),
+            _ => {
+                let mut seated: Vec<_> = room.seats().into_iter().zip(seats).collect();
+                seated.sort_by_key(|(seat, _)| *seat);
+                Seats::new(seated.into_iter().map(|(_, it)| it.clone()).collect())
+                    .ok_or(PrivateRoomRejection::NotReady)?
             }
-            super::correspondence::check_authenticated(machine, &side.session)?;
-            machine.check_game_limit(ctx.records, side.session.player)?;
-        }
-        let last = machine.private_rooms.get(code).and_then(|it| it.last_result.as_ref());
-        if let Some(last) = last.filter(|_| persistent_rooms::wait_ms(ctx.records, code).is_some())
-        {
-            sides = next_seats(&sides, &last.players);
-        }
-        let mode = BattleMode::unrated(self.rule_set.clone(), Some(code.clone()));
-        Ok(machine.open_room(
-            ctx,
-            pack,
-            sides,
-            (self.clocks, self.terms.options.clone()),
-            Some(mode),
-        ))
+        };
+        let audience =
+            Some(Audience::Members { lists_report: lists_report || !pack.is_scripted() });
+        let options = self.terms.options.clone();
+        Ok(machine
+            .start(ctx, BattlePlan { origin, pack, rule_set, clocks, options, audience, seats }))
     }
 }
 
-/// Returns the seats of a rematch. The same players each move up one seat. Otherwise they sit in the order of joining,
-/// moved up by one if that would give anybody their last seat again.
-fn next_seats(sides: &Seats<RoomSide>, last: &Seats<PlayerId>) -> Seats<RoomSide> {
+/// Returns the seats of a rematch below [`TABLES_LEVEL`]. The same players each move up one seat. Otherwise they sit in the
+/// order of joining, moved up by one if that would give anybody their last seat again.
+fn next_seats(sides: &Seats<PlannedSeat>, last: &Seats<PlayerId>) -> Seats<PlannedSeat> {
     let of = |player: &PlayerId| sides.iter().find(|side| side.session.player == *player).cloned();
     let as_before = last.iter().map(of).collect::<Option<_>>().and_then(Seats::new);
     let sides = as_before.filter(|it| it.count() == sides.count()).unwrap_or_else(|| sides.clone());

@@ -43,6 +43,10 @@ impl CommandHandler for JoinQueue {
     const KIND: u8 = 8;
     const LEVEL: u32 = 1;
 
+    fn required_level(&self) -> u32 {
+        self.clocks.grace.layout().max(Self::LEVEL)
+    }
+
     fn apply(
         &self,
         machine: &mut Machine,
@@ -173,7 +177,7 @@ impl CommandHandler for JoinRuleSetQueue {
     const LEVEL: u32 = QUEUES_LEVEL;
 
     fn required_level(&self) -> u32 {
-        self.queue.seating.layout().max(Self::LEVEL)
+        self.queue.seating.layout().max(self.join.required_level()).max(Self::LEVEL)
     }
 
     fn apply(
@@ -236,6 +240,9 @@ impl CommandHandler for BlockPlayer {
         blocks::set(ctx.records, by, target, blocked);
         if blocked {
             machine.decline_rematches(ctx, by, |it| it.players.iter().any(|it| *it == target));
+            for player in [target, by] {
+                machine.withdraw_acceptances(ctx, player);
+            }
         } else {
             machine.search_again(by);
         }

@@ -10,11 +10,12 @@ use super::CommandHandler;
 use super::battles::{EndBattle, live_battle};
 use crate::applied::Done;
 use crate::checkpoints;
-use crate::codec::Blob;
+use crate::codec::{Added, Blob};
 use crate::ids::RoomId;
-use crate::levels::SCRIPTED_LEVEL;
+use crate::levels::{SCRIPTED_LEVEL, TABLES_LEVEL};
 use crate::limits::{CHECKPOINT_BYTES_MAX, END_REASON_BYTES_MAX, truncated};
 use crate::rejection::Rejection;
+use crate::seating::Sides;
 use crate::seats::Seat;
 use crate::state::{ApplyContext, Machine};
 
@@ -25,6 +26,8 @@ pub struct EndBattleWithReason {
     pub end: EndBattle,
     /// The reason, truncated to [`END_REASON_BYTES_MAX`].
     pub reason: Arc<str>,
+    /// The sides that the rules have drawn, which replace those of the rule set in the ratings.
+    pub sides: Added<Sides, TABLES_LEVEL>,
 }
 
 impl CommandHandler for EndBattleWithReason {
@@ -32,10 +35,29 @@ impl CommandHandler for EndBattleWithReason {
     const KIND: u8 = 49;
     const LEVEL: u32 = SCRIPTED_LEVEL;
 
+    fn required_level(&self) -> u32 {
+        self.sides.layout().max(Self::LEVEL)
+    }
+
     fn apply(&self, machine: &mut Machine, ctx: &mut ApplyContext<'_>) -> Result<Done, Rejection> {
         let EndBattle { room, outcome, digest, .. } = self.end;
         self.end.check(machine)?;
-        let reason = truncated(&self.reason, END_REASON_BYTES_MAX);
+        let names_nobody = machine
+            .rooms
+            .get(room)
+            .is_none_or(|it| machine.erased_in(ctx.records, &it.setup).is_empty());
+        // The reason is free text, which may have the name of an erased player.
+        let reason = if names_nobody {
+            truncated(&self.reason, END_REASON_BYTES_MAX)
+        } else {
+            "finished".into()
+        };
+        if !self.sides.fit() {
+            return Err(Rejection::InputInvalid);
+        }
+        if let Some(mode) = machine.rooms.modes.get_mut(&room) {
+            mode.drawn_sides.clone_from(&self.sides);
+        }
         machine.record_end(ctx, room, Some((outcome, digest)), Some(Arc::clone(&reason)));
         Machine::set_report_reason(ctx, room, reason);
         Ok(Done)

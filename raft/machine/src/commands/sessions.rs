@@ -259,7 +259,7 @@ pub(super) fn close_session(
     ctx.emit(Effect::SessionClosed { session, socket, node: closed.node });
     let grace_ms = grace_ms.min(GRACE_MAX_MS);
     machine.begin_absence(ctx, (key, &closed), cause, grace_ms);
-    machine.lose_seat(ctx, key, &closed, siblings, grace_ms);
+    machine.lose_seat(ctx, key, &closed, siblings, (cause, grace_ms));
     if cause == CloseCause::NodeLost
         && let Some((room, _)) = machine.seat_of(key)
     {

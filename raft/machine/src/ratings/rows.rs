@@ -4,10 +4,11 @@ use serde::{Deserialize, Serialize};
 
 use super::{calculation, leaderboard};
 use crate::clock::WallTime;
-use crate::codec;
+use crate::codec::{self, Added};
 use crate::ids::{PlayerId, RoomId, RuleSetId};
+use crate::levels::TABLES_LEVEL;
 use crate::limits::RATING_HISTORY_MAX;
-use crate::outcome::{Outcome, Score};
+use crate::outcome::{Outcome, Score, Standing};
 use crate::queues::RatingSystem;
 use crate::records::{self, Counter, KeyKind, KeyValue, Order, Records};
 use crate::seating::Sides;
@@ -63,6 +64,8 @@ pub struct RatedBattle {
     pub after: u32,
     /// Wall time at which the battle ended.
     pub at: WallTime,
+    /// Whether strangers may not learn the battle's id.
+    pub is_unlisted: Added<bool, TABLES_LEVEL>,
 }
 
 impl Rating {
@@ -143,6 +146,10 @@ pub(crate) struct EndedBattle<'a> {
     pub(crate) system: RatingSystem,
     pub(crate) players: Seats<PlayerId>,
     pub(crate) sides: &'a Sides,
+    /// Whether an opponent counts with the best place of their side, so that nobody gains by outlasting a leaver whose side
+    /// has won.
+    pub(crate) rates_against_sides: bool,
+    pub(crate) is_unlisted: bool,
     pub(crate) outcome: Outcome,
     pub(crate) at: WallTime,
     /// Whether the new ratings must be written to an external database.
@@ -155,6 +162,15 @@ impl EndedBattle<'_> {
         let all =
             |score| self.outcome.standings().all(|(_, it)| it.score == score && it.place == 1);
         all(Score::Won) || all(Score::Lost)
+    }
+
+    /// Returns the standing with which an opponent counts.
+    fn standing_of(&self, seat: Seat, own: Standing) -> Standing {
+        let side = self
+            .outcome
+            .standings()
+            .filter(|(it, _)| self.rates_against_sides && self.sides.are_partners(seat, *it));
+        side.map(|(_, it)| it).min_by_key(|it| it.place).unwrap_or(own)
     }
 
     /// Returns an opponent's rating, moved so that it differs from the player's own as their sides' means do.
@@ -198,8 +214,9 @@ impl RatingsWriter<'_> {
             };
             let Some((best, _)) = others().min_by_key(|(_, other)| other.place) else { continue };
             let opponents = before.map_seats(|other| ended.as_opponent(&before, seat, other));
-            let duels: Vec<_> =
-                others().map(|(at, it)| (&opponents[at], own.against(it))).collect();
+            let duels: Vec<_> = others()
+                .map(|(at, it)| (&opponents[at], own.against(ended.standing_of(at, it))))
+                .collect();
             let (value, spread) =
                 calculation::after_battle(ended.system, &before[seat], &duels, ended.at);
             let player = ended.players[seat];
@@ -212,6 +229,7 @@ impl RatingsWriter<'_> {
                 before: before[seat].value,
                 after: value,
                 at: ended.at,
+                is_unlisted: Added(ended.is_unlisted),
             };
             let number = before[seat].games();
             self.0.set(

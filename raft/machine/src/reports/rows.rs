@@ -9,8 +9,10 @@ use serde::{Deserialize, Serialize};
 use sha1::{Digest as _, Sha1};
 
 use crate::clock::{LogTime, WallTime};
+use crate::codec::Added;
 use crate::ids::{NodeId, PlayerId, RoomId, RuleSetId};
 use crate::input::Digest;
+use crate::levels::TABLES_LEVEL;
 use crate::outcome::{Outcome, Score};
 use crate::seats::{PerSeat, Seats};
 
@@ -93,12 +95,24 @@ pub struct ReportRow {
     pub end: Option<ReportEnd>,
     /// Status of the report's messages.
     pub messages: ReportMessages,
+    /// Whether strangers do not find the report in lists.
+    pub is_unlisted: Added<bool, TABLES_LEVEL>,
+    /// Running totals of the unlisted reports before this one: in the list of all, and in each seat's player's. They
+    /// make the n-th listed report a binary search.
+    pub(crate) unlisted_before: Added<(u64, PerSeat<u64>), TABLES_LEVEL>,
 }
 
 impl ReportRow {
     /// Returns the report's public id.
     pub fn id(&self) -> ReportId {
         ReportId::for_room(self.room)
+    }
+
+    /// Returns the running total of unlisted reports up to and including this one, in a player's list or in that of all.
+    pub(super) fn unlisted_total(&self, list: Option<PlayerId>) -> u64 {
+        let (all, by_seat) = *self.unlisted_before;
+        let seat = list.and_then(|player| self.players.find(|it| *it == player));
+        seat.map_or(all, |seat| by_seat[seat]).saturating_add((*self.is_unlisted).into())
     }
 
     /// Replaces a player with the placeholder for their seat.

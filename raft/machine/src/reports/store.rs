@@ -125,7 +125,8 @@ impl ReportsWriter<'_> {
     /// Appends a report. The caller must have checked that its room has none.
     pub(crate) fn insert(&mut self, mut row: ReportRow) {
         let report = self.records().counter(Counter::NextReport);
-        for (&player, sequence) in row.players.iter().zip(row.numbers.iter_mut()) {
+        let seats = row.players.iter().zip(row.numbers.iter_mut());
+        for (&player, sequence) in seats.filter(|(player, _)| !player.is_erased()) {
             let mut index = self.records().player_index(player);
             *sequence = index.next;
             index.next += 1;

@@ -173,13 +173,16 @@ impl<'a> ReportsView<'a> {
     }
 
     /// Returns whether this player has an open or pending report, which may still have to be written to the external
-    /// database.
+    /// database. A running battle of more than two does not count, because it can go on without the player.
     pub fn has_unwritten(self, player: PlayerId) -> bool {
         [KeyKind::OPEN_REPORT, KeyKind::PENDING_REPORT].into_iter().any(|kind| {
             let (from, to) = kind.span(&[]);
             let rows = self.0.range(&from, &to, Order::Ascending);
             let mut rows = rows.filter_map(|(key, _)| self.row(read_number(&key[1..])));
-            rows.any(|row| row.players.iter().any(|it| *it == player))
+            rows.any(|row| {
+                (row.end.is_some() || row.players.count() <= 2)
+                    && row.players.iter().any(|it| *it == player)
+            })
         })
     }
 

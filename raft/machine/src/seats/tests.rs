@@ -6,13 +6,13 @@ use super::*;
 use crate::codec::{decode_record, encode};
 use crate::commands::CommandHandler as _;
 use crate::records::{self, Counter};
-use crate::state::rooms::RoomSide;
+use crate::state::start::{BattlePlan, PlannedSeat};
 use crate::state::test_context;
 use crate::{
-    BattleMode, Clocks, CorrespondenceView, Digest, EndBattle, EndReason, Fingerprint,
-    LATEST_LEVEL, Machine, MemoryRecords, Outcome, PackRef, PauseClocks, PlayerId,
-    PrivateRoomResult, RatingSystem, Records as _, Rejection, ReportId, ReportResult, ReportsView,
-    RoomId, Score, SessionKey, Snapshot, Standing, Turn, WallTime, WebhooksView,
+    Clocks, CorrespondenceView, Digest, EndBattle, EndReason, Fingerprint, LATEST_LEVEL, Machine,
+    MemoryRecords, Origin, Outcome, PackRef, PauseClocks, PlayerId, PrivateRoomResult, QueueConfig,
+    RatingSystem, Records as _, Rejection, ReportId, ReportResult, ReportsView, RoomId, Score,
+    SessionKey, Snapshot, Standing, Turn, WallTime, WebhooksView,
 };
 
 fn player(seat: Seat) -> PlayerId {
@@ -24,13 +24,21 @@ fn battle_of(players: &Seats<PlayerId>, clocks: Clocks) -> (Machine, MemoryRecor
     let (mut machine, mut records) = (Machine::new(), MemoryRecords::default());
     (machine.level, machine.reports.enabled) = (LATEST_LEVEL, true);
     records::count(&mut records, Counter::WebhooksEnabled, 1);
-    let sides =
-        players.clone().map(|it| RoomSide { session: SessionKey::away(it), team: "[]".into() });
+    let seats =
+        players.clone().map(|it| PlannedSeat { session: SessionKey::away(it), team: "[]".into() });
     let pack = PackRef { engine: "js/1".into(), digest: Digest([1; 32]) };
     let (rule_set, rating) = ("rated".parse().unwrap(), Some(RatingSystem::Elo));
-    let mode = Some(BattleMode { rule_set, rating, private_room: None, sides: Default::default() });
-    let room =
-        machine.open_room(&mut test_context(&mut records, 1), pack, sides, (clocks, None), mode);
+    let rule_set = QueueConfig { rule_set, rating, ..QueueConfig::casual() };
+    let plan = BattlePlan {
+        origin: Origin::Queue,
+        pack,
+        rule_set,
+        clocks,
+        options: None,
+        audience: None,
+        seats,
+    };
+    let room = machine.start(&mut test_context(&mut records, 1), plan);
     (machine, records, room)
 }
 

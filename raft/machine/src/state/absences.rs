@@ -15,7 +15,7 @@ use super::{ApplyContext, Machine};
 use crate::clock::LogTime;
 use crate::ids::SessionKey;
 use crate::levels::{MISSED_END_LEVEL, PRESENCE_LEVEL};
-use crate::limits::{ABSENCE_MIN_MS, PERSISTENT_ROOMS_MAX};
+use crate::limits::{ABSENCE_MIN_MS, PERSISTENT_ROOMS_MAX, TABLE_ABSENCE_MS};
 use crate::persistent_rooms;
 
 /// The deadlines of disconnected sessions that are in a private room or watch a battle. A suspended ticket stores its
@@ -78,6 +78,8 @@ impl Machine {
             cause != CloseCause::Ended && self.private_rooms.len() <= PERSISTENT_ROOMS_MAX;
         let hosted = private_room.filter(|it| may_wait && it.host == key.player);
         let wait_ms = hosted.and_then(|it| persistent_rooms::wait_ms(ctx.records, &it.code));
+        let is_table = private_room.is_some_and(|it| may_wait && *it.config.auto_start);
+        let wait_ms = wait_ms.or(is_table.then_some(TABLE_ABSENCE_MS));
         if private_room.is_some() || keeps_watching {
             self.set_absence(key, deadline.max(ctx.now.plus_ms(wait_ms.unwrap_or(0))));
         }

@@ -5,7 +5,6 @@
 use std::sync::Arc;
 
 use super::due::Due;
-use super::rematches::Rematch;
 use super::rooms::{Room, RoomEnd};
 use super::seats::Presence;
 use super::{ApplyContext, Machine};
@@ -16,7 +15,7 @@ use crate::correspondence::CorrespondenceWriter;
 use crate::effect::Effect;
 use crate::ids::{PlayerId, RoomId, SessionKey};
 use crate::input::{Digest, Input, LeaveReason, NumberedInput};
-use crate::levels::{OWNER_LEVEL, PRESENCE_LEVEL, REMATCH_LEVEL, RESULTS_LEVEL};
+use crate::levels::{OWNER_LEVEL, PRESENCE_LEVEL, REMATCH_LEVEL, RESULTS_LEVEL, TABLES_LEVEL};
 use crate::limits::{
     ENDED_ROOM_LINGER_MS, INPUTS_MAX, LEFT_ROOM_LINGER_MS, PAUSES_MAX, ROOM_AGE_MAX_MS, for_seats,
 };
@@ -63,7 +62,7 @@ impl Room {
         self.inputs.last().is_some_and(|last| matches!(last.input, Input::FinalResult { .. }))
     }
 
-    fn is_ready(&self, seat: Seat) -> bool {
+    pub(super) fn is_ready(&self, seat: Seat) -> bool {
         self.inputs.iter().any(|numbered| numbered.input == Input::Ready(seat))
     }
 
@@ -123,23 +122,15 @@ impl Machine {
         Some(Effect::SeatLeft { room: id, seat, session })
     }
 
-    /// Ends the battles that would go on without a player who is being erased. Returns whether any battle of theirs has
-    /// yet to end.
-    pub(crate) fn end_battles_naming(
-        &mut self,
-        ctx: &mut ApplyContext<'_>,
-        player: PlayerId,
-    ) -> bool {
-        let mut is_waiting = false;
+    /// Ends the battles that would go on without a player who is being erased.
+    pub(crate) fn end_battles_naming(&mut self, ctx: &mut ApplyContext<'_>, player: PlayerId) {
         for id in self.rooms.ids_of_player(player) {
             let Some(room) = self.rooms.get(id).filter(|room| room.is_live()) else { continue };
             let seat = room.seats.find(|it| it.session.player == player);
             if let Some(seat) = seat.filter(|_| room.outlasts_leavers() && !room.is_forfeited()) {
                 let _ = self.append(ctx, id, Input::Leave(seat, LeaveReason::Erased));
             }
-            is_waiting |= self.rooms.get(id).is_some_and(Room::is_live);
         }
-        is_waiting
     }
 
     /// Records a battle's end and releases its players. `None` aborts the battle.
@@ -225,6 +216,7 @@ impl Machine {
         if let Some(reason) = abort_reason {
             Self::set_report_reason(ctx, id, reason);
         }
+        self.resume_erasures(ctx, &setup);
     }
 
     /// Applies a battle's end to its players: updates their ratings and last opponents, or returns their private room
@@ -235,7 +227,7 @@ impl Machine {
         id: RoomId,
         outcome: Option<Outcome>,
     ) -> Option<PrivateRoomChanged> {
-        let BattleMode { rule_set, rating, private_room, sides } =
+        let BattleMode { rule_set, rating, private_room, sides, drawn_sides, audience, .. } =
             self.rooms.modes.get(&id).cloned()?;
         if let Some(code) = private_room {
             return self.end_private_battle(ctx, &code, id, outcome);
@@ -248,7 +240,8 @@ impl Machine {
         let is_complete = !room.outlasts_leavers() || !room.seats.iter().any(|it| it.is_gone());
         if is_complete && !(has_rematches && room.is_correspondence()) {
             let rematch = has_rematches.then(|| {
-                Rematch::new(id, &players, rule_set.clone(), false).with_options(&room.setup)
+                self.again(ctx.records, id, (&players, &sides), rule_set.clone(), false)
+                    .with_options(&room.setup)
             });
             self.last_opponents.record(&players, ctx.now, rematch.as_ref());
         }
@@ -259,7 +252,9 @@ impl Machine {
                 rule_set: &rule_set,
                 system,
                 players,
-                sides: &sides,
+                sides: if drawn_sides.layout() > 0 { &drawn_sides } else { &sides },
+                is_unlisted: audience.is_some_and(|it| !it.lists_report()),
+                rates_against_sides: self.level >= TABLES_LEVEL,
                 outcome,
                 at,
                 has_external_database,

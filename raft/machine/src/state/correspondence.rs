@@ -63,6 +63,12 @@ impl Machine {
             end: None,
             due: None,
             holidays: Added::default(),
+            sides: Added(
+                mode.filter(|it| it.origin.is_some())
+                    .map(|it| it.sides.0.clone())
+                    .unwrap_or_default(),
+            ),
+            audience: mode.map(|it| it.audience).unwrap_or_default(),
         };
         CorrespondenceWriter(ctx.records).insert(id, &battle);
         for seat in battle.players.seats() {

@@ -3,12 +3,68 @@
 use std::collections::BTreeSet;
 
 use super::due::Due;
+use super::rooms::Room;
 use super::{ApplyContext, Machine};
-use crate::ids::PlayerId;
+use crate::codec::Added;
+use crate::correspondence::CorrespondenceView;
+use crate::erasures::{self, ErasuresView, PendingErasure};
+use crate::ids::{PlayerId, RoomId};
+use crate::input::BattleSetup;
+use crate::levels::TABLES_LEVEL;
+use crate::ratings::RatingsWriter;
+use crate::records::Records;
 use crate::{guests, visits};
 
 impl Machine {
-    /// Removes the last traces of a player who has no session, ticket, battle or private room.
+    /// Returns the running battles in which a player has or had a seat.
+    pub fn running_battles_naming(
+        &self,
+        records: &dyn Records,
+        player: PlayerId,
+    ) -> BTreeSet<RoomId> {
+        let loaded = self.rooms.ids_of_player(player).into_iter();
+        let live = loaded.filter(|id| self.rooms.get(*id).is_some_and(Room::is_live));
+        live.chain(CorrespondenceView::new(records).running_of(player)).collect()
+    }
+
+    /// Returns whether a player's own data has to stay until a battle that they have lost is recorded. A battle that others
+    /// can play on is left to them, if an unfinished erasure will remove what its end writes.
+    pub(crate) fn erasure_waits(&mut self, ctx: &mut ApplyContext<'_>, player: PlayerId) -> bool {
+        let may_go_on = self.level >= TABLES_LEVEL
+            && ErasuresView::new(ctx.records).pending_of(player).is_some();
+        if !may_go_on {
+            self.end_battles_naming(ctx, player);
+        }
+        let goes_on = |id| may_go_on && self.rooms.get(id).is_some_and(Room::outlasts_leavers);
+        !self.running_battles_naming(ctx.records, player).into_iter().all(goes_on)
+    }
+
+    /// Continues the erasures of the players of a battle that has just ended.
+    pub(super) fn resume_erasures(&self, ctx: &mut ApplyContext<'_>, setup: &BattleSetup) {
+        for player in setup.player_ids().into_iter().filter(|_| self.outlasts_erasures(setup)) {
+            let Some(pending) = ErasuresView::new(ctx.records).pending_of(player) else { continue };
+            // The rest can wait until the other players have got the end.
+            RatingsWriter(ctx.records).erase_player(player);
+            let (deleted, waits_for_battles) = (pending.deleted.map(|_| ctx.now), Added(false));
+            erasures::set_pending(
+                ctx.records,
+                player,
+                Some(PendingErasure { deleted, waits_for_battles, ..pending }),
+            );
+        }
+    }
+
+    /// Returns the players of a battle that has gone on after their erasure.
+    pub(crate) fn erased_in(&self, records: &dyn Records, setup: &BattleSetup) -> Vec<PlayerId> {
+        let players = setup.player_ids().into_iter().filter(|_| self.outlasts_erasures(setup));
+        players.filter(|it| ErasuresView::new(records).contains(*it)).collect()
+    }
+
+    fn outlasts_erasures(&self, setup: &BattleSetup) -> bool {
+        self.level >= TABLES_LEVEL && setup.players.count() > 2
+    }
+
+    /// Removes the last traces of a player who has no session, ticket or private room, except from running battles.
     pub(crate) fn forget_player(&mut self, ctx: &mut ApplyContext<'_>, player: PlayerId) {
         for id in self.rooms.ids_of_player(player) {
             if let Some(end) = self.rooms.get(id).and_then(|room| room.end.as_ref()) {

@@ -5,8 +5,9 @@ use serde::{Deserialize, Serialize};
 
 use super::{ApplyContext, Machine};
 use crate::effect::Effect;
-use crate::ids::SessionKey;
+use crate::ids::{PlayerId, SessionKey};
 use crate::input::PackRef;
+use crate::origins::Origin;
 use crate::seating::Terms;
 
 /// What a ticket has to do with an invitation. An invitation for two without options has the default.
@@ -33,9 +34,24 @@ impl Machine {
         };
         let sessions: Vec<_> = [host].into_iter().chain(&invitation.guests).cloned().collect();
         if sessions.len() >= invitation.terms.seats.max() {
-            self.open_matched_room(ctx, pack.clone(), sessions);
+            self.start_tickets(ctx, Origin::Invitation, pack.clone(), sessions);
         } else if sessions.len() > 1 {
             self.announce_invitation(ctx, host);
+        }
+    }
+
+    /// Removes a player's acceptances of the invitations in which a block now keeps them from another player.
+    pub(crate) fn withdraw_acceptances(&mut self, ctx: &mut ApplyContext<'_>, player: PlayerId) {
+        let is_kept_out = |host: &SessionKey| {
+            let guests = self.queue.get(host).into_iter().flat_map(|it| &it.invitation.guests);
+            let mut earlier = [host].into_iter().chain(guests).take_while(|it| it.player != player);
+            earlier.any(|it| self.is_kept_out(ctx.records, Origin::Invitation, player, it.player))
+        };
+        let tickets = self.queue.of_player(player);
+        let refused =
+            tickets.filter(|(_, it)| it.invitation.host.as_ref().is_some_and(is_kept_out));
+        for session in refused.map(|(key, _)| key.clone()).collect::<Vec<_>>() {
+            self.drop_ticket(ctx, &session);
         }
     }
 

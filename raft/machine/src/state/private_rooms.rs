@@ -12,12 +12,12 @@ use imbl::OrdMap;
 use serde::{Deserialize, Serialize};
 
 use super::due::Due;
-use super::sessions::Session;
 use super::{ApplyContext, Machine};
 use crate::clock::LogTime;
+use crate::codec::Added;
 use crate::effect::Effect;
 use crate::ids::{NanoId, PlayerId, PrivateRoomCode, RoomId, SessionKey};
-use crate::levels::PRESENCE_LEVEL;
+use crate::levels::TABLES_LEVEL;
 use crate::limits::{
     PRIVATE_ROOM_SPECTATORS_MAX, PRIVATE_ROOM_TTL_MS, PRIVATE_ROOMS_MAX,
     PRIVATE_ROOMS_PER_PLAYER_MAX,
@@ -37,7 +37,7 @@ pub(crate) struct PrivateRooms {
     #[serde(with = "crate::ord_map")]
     by_code: OrdMap<PrivateRoomCode, Arc<PrivateRoom>>,
     #[serde(skip)]
-    by_session: OrdMap<SessionKey, PrivateRoomCode>,
+    pub(super) by_session: OrdMap<SessionKey, PrivateRoomCode>,
 }
 
 impl PrivateRooms {
@@ -147,6 +147,7 @@ impl Machine {
             created: ctx.wall,
             changed: ctx.wall,
             changed_at: ctx.now,
+            keeps_seats: Added(false),
         };
         self.index_member(session, &code);
         self.due.add(expiry_of(&private_room), Due::PrivateRoomEnd(code.clone()));
@@ -207,7 +208,7 @@ impl Machine {
         Ok(())
     }
 
-    fn index_member(&mut self, session: &SessionKey, code: &PrivateRoomCode) {
+    pub(super) fn index_member(&mut self, session: &SessionKey, code: &PrivateRoomCode) {
         self.private_rooms.by_session.insert(session.clone(), code.clone());
         self.departures.remove(session);
     }
@@ -220,6 +221,7 @@ impl Machine {
             is_ready: false,
             team: None,
             disconnected_from: None,
+            seat: Added(None),
         }
     }
 
@@ -275,18 +277,16 @@ impl Machine {
             .clone();
         let player = session.player;
         let former_member = Some(session.clone());
-        let mut is_closed = false;
+        let (mut is_closed, is_current) = (false, self.level >= TABLES_LEVEL);
         self.private_rooms.by_session.remove(session);
         self.record_room_departure(session, &code);
-        if kicked_by.is_some() && self.level >= PRESENCE_LEVEL {
-            self.kicks.insert(&code, player, ctx.now);
-        }
         self.change_private_room(ctx, &code, former_member, |private_room| {
+            private_room.fix_sides();
             private_room.players.retain(|member| member.session != *session);
             private_room.spectators.retain(|member| member.session != *session);
             let mut events = Vec::new();
             if private_room.host == player {
-                match private_room.players.first() {
+                match private_room.players.iter().find(|it| !(is_current && it.is_bot())) {
                     Some(next) => {
                         let to = next.session.player;
                         events.push(PrivateRoomNotice::HostChanged {
@@ -354,65 +354,6 @@ impl Machine {
         }
     }
 
-    /// Updates a member's connection state and notifies the other members.
-    pub(crate) fn set_member_connection(
-        &mut self,
-        ctx: &mut ApplyContext<'_>,
-        session: &SessionKey,
-        disconnected_from: Option<Arc<str>>,
-    ) {
-        let Some(private_room) = self.private_rooms.of_session(session) else { return };
-        let code = private_room.code.clone();
-        let result = self.change_private_room(ctx, &code, None, |private_room| {
-            let member = private_room.member_mut(session).ok_or(PrivateRoomRejection::NotMember)?;
-            if member.disconnected_from == disconnected_from {
-                return Ok(EditResult::Unchanged);
-            }
-            member.disconnected_from = disconnected_from;
-            Ok(EditResult::Changed(Vec::new()))
-        });
-        debug_assert!(result.is_ok(), "the private room was looked up by this session");
-    }
-
-    /// Replaces a disconnected member with another session of the same player, if that is allowed.
-    pub(crate) fn rejoin_private_room(
-        &mut self,
-        ctx: &mut ApplyContext<'_>,
-        key: &SessionKey,
-        session: &Session,
-    ) -> Result<(), Rejection> {
-        let can_replace = |member: &Member| {
-            let last_address =
-                member.disconnected_from.as_ref().filter(|address| !address.is_empty());
-            let is_same_address = last_address == Some(&session.address);
-            member.session.player == key.player
-                && member.disconnected_from.is_some()
-                && (session.authenticated || is_same_address)
-        };
-        let lost = self.private_rooms.of_player(key.player).find_map(|private_room| {
-            let member = private_room.members().find(|member| can_replace(member))?;
-            Some((private_room.code.clone(), member.session.clone()))
-        });
-        let (code, former_member) = lost.ok_or(PrivateRoomRejection::NotMember)?;
-        if self.queue.get(key).is_some() {
-            return Err(PrivateRoomRejection::Queued.into());
-        }
-        let stage = self.private_rooms.get(&code).map(|private_room| private_room.stage);
-        let own_battle = self.rooms.live_seat(key).map(|(room, _)| PrivateRoomStage::Fights(room));
-        if own_battle.is_some() && own_battle != stage {
-            return Err(PrivateRoomRejection::InBattle.into());
-        }
-        self.change_private_room(ctx, &code, None, |private_room| {
-            let member =
-                private_room.member_mut(&former_member).ok_or(PrivateRoomRejection::NotMember)?;
-            (member.session, member.disconnected_from) = (key.clone(), None);
-            Ok(EditResult::Changed(Vec::new()))
-        })?;
-        self.private_rooms.by_session.remove(&former_member);
-        self.index_member(key, &code);
-        Ok(())
-    }
-
     /// Handles the end of a private room's battle. The room returns to the waiting stage; teams are kept and ready
     /// flags are cleared.
     pub(crate) fn end_private_battle(
@@ -424,11 +365,15 @@ impl Machine {
     ) -> Option<PrivateRoomChanged> {
         let players = self.rooms.get(room)?.setup.player_ids();
         let result = PrivateRoomResult { room, players, outcome, at: ctx.wall };
+        let rotates = self.keeps_table(ctx.records, code);
         let ended = self.edit_private_room(ctx, code, None, |private_room| {
             if private_room.stage != PrivateRoomStage::Fights(room) {
                 return Ok(EditResult::Unchanged);
             }
             reset_to_waiting(private_room);
+            if rotates {
+                private_room.rotate_seats(&result.players);
+            }
             private_room.last_result = Some(result.clone());
             Ok(EditResult::Changed(vec![PrivateRoomNotice::BattleEnded(result)]))
         });
@@ -440,5 +385,5 @@ impl Machine {
 /// Returns a private room to the waiting stage and clears the ready flags.
 fn reset_to_waiting(private_room: &mut PrivateRoom) {
     private_room.stage = PrivateRoomStage::Waiting;
-    private_room.players.iter_mut().for_each(|member| member.is_ready = false);
+    private_room.clear_ready();
 }

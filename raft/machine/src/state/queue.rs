@@ -22,7 +22,6 @@ use super::dedup::ScopedKey;
 use super::due::Due;
 use super::invitations::Invitation;
 use super::rematches::{Offers, Rematch};
-use super::rooms::RoomSide;
 use super::rule_set_queues::RuleSetQueues;
 use super::{ApplyContext, Machine};
 use crate::clock::{LogTime, WallTime};
@@ -32,6 +31,7 @@ use crate::ids::{PlayerId, SessionKey};
 use crate::input::Clocks;
 use crate::levels::{PRESENCE_LEVEL, REMATCH_LEVEL, SEATING_LEVEL};
 use crate::limits::ROOMS_MAX;
+use crate::origins::Origin;
 use crate::queues::QueueConfig;
 
 /// All tickets.
@@ -203,13 +203,8 @@ impl Machine {
         while self.rooms.len() < ROOMS_MAX
             && let Some((first, second)) = self.queue.next_pair()
             && let Some(pack) = self.playable_pack(ctx.records).cloned()
-            && let (Some(a), Some(b)) = (self.take_ticket(&first), self.take_ticket(&second))
         {
-            let sides = [
-                RoomSide { session: first, team: a.team },
-                RoomSide { session: second, team: b.team },
-            ];
-            self.open_room(ctx, pack, sides.into(), (a.clocks, None), None);
+            self.start_tickets(ctx, Origin::Queue, pack, vec![first, second]);
         }
     }
 

@@ -10,18 +10,18 @@ use serde::{Deserialize, Serialize};
 
 use super::capacity::StartKind;
 use super::queue::Ticket;
-use super::rooms::RoomSide;
 use super::{ApplyContext, Machine};
 use crate::assignments::{self, Assignment, AssignmentsView};
-use crate::blocks::BlocksView;
+use crate::codec::Added;
 use crate::correspondence::CorrespondenceView;
 use crate::effect::Effect;
 use crate::ids::{PlayerId, RoomId, RuleSetId, SessionKey};
 use crate::input::{BattleSetup, PackRef};
-use crate::levels::REMATCH_LEVEL;
+use crate::levels::{REMATCH_LEVEL, TABLES_LEVEL};
 use crate::limits::ASSIGNMENTS_MAX;
-use crate::queues::BattleMode;
+use crate::origins::{Audience, Origin};
 use crate::records::Records;
+use crate::seating::Sides;
 use crate::seats::{Seat, Seats};
 
 /// Another battle between the players of one that has ended.
@@ -37,18 +37,14 @@ pub struct Rematch {
     pub is_correspondence: bool,
     /// The options that the battle's host has set, and the pack whose rules have checked them.
     pub options: Option<Arc<(PackRef, Arc<str>)>>,
+    /// The audience of the new battle, which is no wider than that of the old one.
+    pub(crate) audience: Added<Option<Audience>, TABLES_LEVEL>,
 }
 
 impl Rematch {
-    /// Every player moves up one seat, and the first takes the last.
-    pub(crate) fn new(
-        of: RoomId,
-        players: &Seats<PlayerId>,
-        rule_set: RuleSetId,
-        is_correspondence: bool,
-    ) -> Self {
-        let players = players.map_seats(|seat| players[players.after(seat)]);
-        Self { of, players, rule_set, is_correspondence, options: None }
+    /// Returns the options of the new battle, which has the defaults if the pack has changed.
+    pub fn options_for(&self, pack: &PackRef) -> Option<Arc<str>> {
+        self.options.as_ref().filter(|it| it.0 == *pack).map(|it| Arc::clone(&it.1))
     }
 
     /// Keeps the options of the battle that has ended.
@@ -152,7 +148,7 @@ impl Machine {
         };
         let rematch = offered.or_else(live).cloned().or_else(|| {
             let row = CorrespondenceView::new(records).get(of).filter(|it| it.end.is_some())?;
-            let rematch = Rematch::new(of, &row.players, row.rule_set, true);
+            let rematch = self.again(records, of, (&row.players, &row.sides), row.rule_set, true);
             let idle = || CorrespondenceView::new(records).idle_setup(of);
             match self.rooms.get(of).map(|it| (*it.setup).clone()).or_else(idle) {
                 Some(setup) => Some(rematch.with_options(&setup)),
@@ -160,7 +156,9 @@ impl Machine {
             }
         })?;
         let is_allowed = |other: &PlayerId| {
-            !other.is_bot() && !BlocksView::new(records).is_either_blocked(player, *other)
+            !other.is_bot()
+                && !other.is_erased()
+                && !self.is_kept_out(records, Origin::Rematch, player, *other)
         };
         let has_played = rematch.players.iter().any(|it| *it == player);
         (has_played && rematch.players.iter().all(is_allowed)).then_some(rematch)
@@ -190,31 +188,60 @@ impl Machine {
             && let Some(of) = self.queue.offers.complete.remove_min()
         {
             let Some((rematch, sessions)) = self.complete_offer(of) else { continue };
-            let (mut sides, mut clocks) = (Vec::new(), None);
-            for session in sessions {
-                self.last_opponents.close_rematch(session.player, of);
-                let Some(ticket) = self.take_ticket(&session) else { continue };
-                if session.is_away() {
-                    ctx.emit(Effect::TicketRemoved { session: session.clone() });
-                }
-                clocks.get_or_insert(ticket.clocks);
-                sides.push(RoomSide { session, team: ticket.team });
-            }
-            let (Some(sides), Some(clocks)) = (Seats::new(sides), clocks) else { continue };
-            // A battle that the backend has hidden from strangers has a hidden rematch.
-            let view = AssignmentsView::new(ctx.records);
-            let hidden = view.get(of).filter(|it| !it.is_listed && view.count() < ASSIGNMENTS_MAX);
-            if let Some(hidden) = hidden {
-                let (room, assignment) =
-                    (self.new_room_id(ctx), Assignment { key: None, reference: None, ..hidden });
-                assignments::insert(ctx.records, room, &assignment);
-            }
-            let options = rematch.options.filter(|it| it.0 == pack).map(|it| Arc::clone(&it.1));
-            let mode = BattleMode::unrated(rematch.rule_set, None);
-            self.open_room(ctx, pack, sides, (clocks, options), Some(mode));
+            sessions.iter().for_each(|it| self.last_opponents.close_rematch(it.player, of));
+            let options = rematch.options_for(&pack);
+            let Some(mut plan) = self.take_tickets(ctx, Origin::Rematch, pack, sessions) else {
+                continue;
+            };
+            (plan.rule_set.rule_set, plan.options) = (rematch.rule_set, options);
+            plan.audience =
+                rematch.audience.or_else(|| self.hide_like(ctx, of, rematch.is_correspondence));
+            self.start(ctx, plan);
         }
         for player in std::mem::take(&mut self.queue.offers.changed) {
             ctx.emit(Effect::RematchOffersChanged { player });
+        }
+    }
+
+    /// Returns the audience of a rematch that was offered below [`TABLES_LEVEL`], where only an assignment hides a live battle.
+    fn hide_like(
+        &self,
+        ctx: &mut ApplyContext<'_>,
+        of: RoomId,
+        is_correspondence: bool,
+    ) -> Option<Audience> {
+        let view = AssignmentsView::new(ctx.records);
+        let hidden = view.get(of).filter(|it| !it.is_listed && view.count() < ASSIGNMENTS_MAX);
+        let Some(hidden) = hidden else { return is_correspondence.then_some(Audience::ByLink) };
+        let (room, assignment) =
+            (self.new_room_id(ctx), Assignment { key: None, reference: None, ..hidden });
+        assignments::insert(ctx.records, room, &assignment);
+        Some(Audience::ByLink)
+    }
+
+    /// Returns the rematch of an ended battle, without its options.
+    pub(super) fn again(
+        &self,
+        records: &dyn Records,
+        of: RoomId,
+        (players, sides): (&Seats<PlayerId>, &Sides),
+        rule_set: RuleSetId,
+        is_correspondence: bool,
+    ) -> Rematch {
+        let (players, audience) = match self.level >= TABLES_LEVEL {
+            true => (sides.rotate(players), self.audience(records, of)),
+            false => (Sides::default().rotate(players), None),
+        };
+        // A correspondence rematch is an invitation.
+        let narrow =
+            |it| if is_correspondence && it == Audience::Listed { Audience::ByLink } else { it };
+        Rematch {
+            of,
+            players,
+            rule_set,
+            is_correspondence,
+            options: None,
+            audience: Added(audience.map(narrow)),
         }
     }
 

@@ -5,15 +5,16 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 
 use super::{ApplyContext, Machine};
+use crate::codec::Added;
 use crate::effect::Effect;
 use crate::ids::RoomId;
 use crate::input::{BattleSetup, Digest};
-use crate::levels::{BACKLOG_LEVEL, SCRIPTED_LEVEL};
+use crate::levels::{BACKLOG_LEVEL, SCRIPTED_LEVEL, TABLES_LEVEL};
 use crate::limits::{REPORTS_MAX, REPORTS_WAITING_MAX};
 use crate::outcome::Outcome;
 use crate::reports::{
-    DeleteOutcome, PendingReport, ReportDetails, ReportId, ReportMessages, ReportReader as _,
-    ReportResult, ReportRow, ReportsView, ReportsWriter,
+    DeleteOutcome, MissingReason, PendingReport, ReportDetails, ReportId, ReportMessages,
+    ReportReader as _, ReportResult, ReportRow, ReportsView, ReportsWriter,
 };
 use crate::seats::PerSeat;
 
@@ -40,7 +41,9 @@ impl Machine {
                 ctx.records.put_player(&player);
             }
         }
-        let row = ReportRow {
+        let view = ReportsView::new(ctx.records);
+        let audience = self.audience(ctx.records, room).filter(|_| self.level >= TABLES_LEVEL);
+        let mut row = ReportRow {
             room,
             players: setup.player_ids(),
             names: setup.players.each_ref().map(|seat| Arc::clone(&seat.name)),
@@ -49,8 +52,10 @@ impl Machine {
             numbers: PerSeat::default(),
             end: None,
             messages: ReportMessages::None,
+            is_unlisted: Added(audience.is_some_and(|it| !it.lists_report())),
+            unlisted_before: Added(view.unlisted_totals(&setup.player_ids())),
         };
-        let view = ReportsView::new(ctx.records);
+        self.erased_in(ctx.records, setup).into_iter().for_each(|it| row.anonymise(it));
         let (count, waiting) = (view.count(), view.pending_count().0);
         let mut writer = ReportsWriter(ctx.records);
         if self.uses_external_database() {
@@ -88,11 +93,10 @@ impl Machine {
         let mut coordinator = ctx.request.node;
         let is_external = self.uses_external_database();
         if let Some((outcome, digest)) = result {
-            let counted = row
-                .players
-                .iter()
-                .zip(outcome.standings())
-                .filter(|_| !is_external && outcome.is_decided());
+            let counted =
+                row.players.iter().zip(outcome.standings()).filter(|(player, _)| {
+                    !is_external && outcome.is_decided() && !player.is_erased()
+                });
             for (&player, (_, standing)) in counted {
                 let mut index = ctx.records.player_index(player);
                 index.stats.get_or_insert_default().record(standing.score, ctx.wall);
@@ -112,12 +116,15 @@ impl Machine {
                 }
                 let pending = PendingReport::new(id, coordinator, ctx.now, digest);
                 let battle = (&*room.setup, &room.inputs[..]);
-                let stored = ReportsWriter(ctx.records).put_pending(
-                    report,
-                    pending,
-                    battle,
-                    self.level >= BACKLOG_LEVEL,
-                );
+                let stored = match self.erased_in(ctx.records, &room.setup).is_empty() {
+                    true => ReportsWriter(ctx.records).put_pending(
+                        report,
+                        pending,
+                        battle,
+                        self.level >= BACKLOG_LEVEL,
+                    ),
+                    false => Err(MissingReason::PlayerErased),
+                };
                 row.messages = match stored {
                     Ok(()) => ReportMessages::Pending,
                     Err(reason) => ReportMessages::Missing(reason),

@@ -11,22 +11,17 @@ use std::sync::Arc;
 use imbl::{OrdMap, OrdSet};
 use serde::{Deserialize, Serialize};
 
-use super::due::Due;
 use super::seats::SeatState;
 use super::{ApplyContext, Machine};
 use crate::checkpoints;
 use crate::clock::LogTime;
-use crate::codec::Added;
 use crate::effect::Effect;
 use crate::ids::{NanoId, NodeId, PlayerId, RoomId, SessionId, SessionKey};
-use crate::input::{BattleSetup, Clocks, Digest, NumberedInput, PackRef, SetupSeat};
-use crate::levels::STEPS_LEVEL;
-use crate::limits::ROOM_AGE_MAX_MS;
+use crate::input::{BattleSetup, Digest, NumberedInput};
 use crate::outcome::Outcome;
 use crate::queues::BattleMode;
 use crate::released;
 use crate::seats::{Seat, Seats};
-use crate::webhooks::WebhookEvent;
 
 /// All rooms.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -48,13 +43,6 @@ pub(crate) struct Rooms {
     /// for them.
     #[serde(skip)]
     pub(crate) modes: OrdMap<RoomId, BattleMode>,
-}
-
-/// The session and team for one seat of a new room.
-#[derive(Clone, Debug)]
-pub(crate) struct RoomSide {
-    pub(crate) session: SessionKey,
-    pub(crate) team: Arc<str>,
 }
 
 /// A room, which holds one battle.
@@ -287,74 +275,6 @@ impl Rooms {
 }
 
 impl Machine {
-    /// Creates a room. Players paired by matchmaking are notified.
-    pub(crate) fn open_room(
-        &mut self,
-        ctx: &mut ApplyContext<'_>,
-        pack: PackRef,
-        sides: Seats<RoomSide>,
-        (clocks, options): (Clocks, Option<Arc<str>>),
-        mode: Option<BattleMode>,
-    ) -> RoomId {
-        let id = self.new_room_id(ctx);
-        let players = sides.each_ref().map(|RoomSide { session, team }| SetupSeat {
-            player: session.player,
-            session: session.session.clone(),
-            name: self.display_name(ctx.records, session),
-            team: Arc::clone(team),
-        });
-        let has_level = pack.is_scripted() && self.level >= STEPS_LEVEL;
-        let setup = Arc::new(BattleSetup {
-            pack,
-            seed: battle_seed(ctx),
-            players,
-            clocks,
-            at: ctx.now,
-            wall: ctx.wall,
-            level: Added(if has_level { self.level } else { 0 }),
-            options: Added(options),
-        });
-        let keys = sides.map(|side| side.session);
-        let is_matched = mode.as_ref().is_none_or(|mode| mode.private_room.is_none());
-        let coordinator = self.choose_coordinator(&keys, &setup, &[]).unwrap_or(ctx.request.node);
-        ctx.rooms_opened += 1;
-        let room = Room {
-            order: 0,
-            setup: Arc::clone(&setup),
-            inputs: Vec::new(),
-            coordinator,
-            seats: keys.clone().map(SeatState::new),
-            end: None,
-        };
-        if let Some(link) = self.link_to(ctx.records, mode.as_ref(), &keys) {
-            link.lead_to(ctx.records, id);
-        }
-        self.rooms.insert(id, room, mode);
-        for key in &keys {
-            self.refresh_tickets_of(key.player);
-            self.spectators.remove(key);
-        }
-        self.push_webhook(ctx, id, WebhookEvent::Started);
-        ctx.emit(Effect::RoomOpened { room: id, setup: Arc::clone(&setup), coordinator });
-        if clocks.is_correspondence() {
-            self.start_correspondence(ctx, id);
-            return id;
-        }
-        self.due.add(ctx.now.plus_ms(ROOM_AGE_MAX_MS), Due::RoomAge(id));
-        self.open_report(ctx, id, &setup);
-        for (seat, session) in keys.seats().zip(keys).filter(|_| is_matched) {
-            let opponent = &setup.players[setup.players.after(seat)];
-            ctx.emit(Effect::MatchFound {
-                session,
-                room: id,
-                seat,
-                opponent: opponent.player,
-                opponent_name: Arc::clone(&opponent.name),
-            });
-        }
-        id
-    }
-
     pub(crate) fn remove_room(&mut self, ctx: &mut ApplyContext<'_>, id: RoomId) {
         if self.rooms.get(id).is_some_and(Room::is_correspondence) {
             self.store_room(ctx, id);
@@ -378,10 +298,4 @@ impl Machine {
             ctx.rooms_opened += 1;
         }
     }
-}
-
-fn battle_seed(ctx: &ApplyContext<'_>) -> [u8; 16] {
-    let mut seed = [0; 16];
-    seed.copy_from_slice(&ctx.derive_bytes(b"battle")[..16]);
-    seed
 }

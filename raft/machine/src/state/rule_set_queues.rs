@@ -10,15 +10,15 @@ use serde::{Deserialize, Serialize};
 
 use super::capacity::StartKind;
 use super::queue::Ticket;
-use super::rooms::RoomSide;
+use super::start::{BattlePlan, PlannedSeat};
 use super::{ApplyContext, Machine};
-use crate::blocks::BlocksView;
 use crate::clock::LogTime;
 use crate::effect::Effect;
 use crate::ids::{PlayerId, RuleSetId, SessionKey};
 use crate::input::PackRef;
-use crate::levels::{QUEUES_LEVEL, UNRATED_BOTS_LEVEL};
+use crate::levels::QUEUES_LEVEL;
 use crate::limits::{REMATCH_MS, SEATS_MAX};
+use crate::origins::Origin;
 use crate::queues::{Candidate, CandidatePool, Eligibility, QueueConfig, SearchResult};
 use crate::ratings::{RATING_START, RatingsView};
 use crate::records::Records;
@@ -171,11 +171,7 @@ impl Machine {
         let (position, since, rematch) = (*position, *at, rematch.0.clone());
         let max_battles =
             self.queue.by_rule_set.get(session).map_or(0, |entry| entry.config.battles_at_once);
-        let is_busy = || {
-            let battles = self.rooms.live_of_player(session.player).take(max_battles as usize);
-            max_battles > 0 && battles.count() >= max_battles as usize
-        };
-        let is_free = is_free && !is_busy();
+        let is_free = is_free && !self.has_battles(session.player, max_battles);
         if let Some(rematch) = rematch {
             self.queue.offers.set_free(&rematch, (session.player, position), is_free);
         } else if is_free {
@@ -237,7 +233,7 @@ impl Machine {
             let found = self.find_players(ctx.records, &session, position);
             if found.can_start {
                 let sessions = found.positions.iter().filter_map(|it| self.queue.at_position(*it));
-                self.open_matched_room(ctx, pack, sessions.cloned().collect());
+                self.start_tickets(ctx, Origin::Queue, pack, sessions.cloned().collect());
                 continue;
             }
             let retry_at = found.retry_at().map(|at| at.max(ctx.now.plus_ms(1)));
@@ -250,32 +246,40 @@ impl Machine {
         }
     }
 
-    /// Opens a room for matched tickets, in the order of their age. The oldest one's queue configuration and clocks apply.
-    pub(crate) fn open_matched_room(
+    /// Starts the battle of these tickets, in the order of their age. The oldest one's rule set and clocks apply.
+    pub(crate) fn start_tickets(
         &mut self,
         ctx: &mut ApplyContext<'_>,
+        origin: Origin,
         pack: PackRef,
         mut sessions: Vec<SessionKey>,
     ) {
         sessions.sort_by_key(|session| self.queue.get(session).map(|ticket| ticket.position));
-        let Some(first) = sessions.first() else { return };
-        let config = self.queue.by_rule_set.get(first).map(|entry| entry.config.clone());
-        let has_bot =
-            self.level >= UNRATED_BOTS_LEVEL && sessions.iter().any(|it| it.player.is_bot());
-        let mode =
-            config.unwrap_or_else(QueueConfig::casual).mode(!has_bot && !first.is_invitation());
+        if let Some(plan) = self.take_tickets(ctx, origin, pack, sessions) {
+            self.start(ctx, plan);
+        }
+    }
+
+    /// Removes these tickets, and returns the plan of their battle.
+    pub(super) fn take_tickets(
+        &mut self,
+        ctx: &mut ApplyContext<'_>,
+        origin: Origin,
+        pack: PackRef,
+        sessions: Vec<SessionKey>,
+    ) -> Option<BattlePlan> {
+        let entry = self.queue.by_rule_set.get(sessions.first()?);
+        let rule_set = entry.map_or_else(QueueConfig::casual, |entry| entry.config.clone());
         let take = |session: SessionKey| Some((self.take_ticket(&session)?, session));
-        let Some(tickets) = Seats::new(sessions.into_iter().filter_map(take).collect()) else {
-            return;
-        };
+        let tickets = Seats::new(sessions.into_iter().filter_map(take).collect())?;
         let away = || tickets.iter().filter(|(_, session)| session.is_away());
-        let Some((oldest, _)) = away().chain(&tickets).next() else { return };
-        let conditions = (oldest.clocks, oldest.invitation.terms.options.clone());
+        let (first, _) = away().chain(&tickets).next()?;
+        let (clocks, options) = (first.clocks, first.invitation.terms.options.clone());
         for (_, session) in away() {
             ctx.emit(Effect::TicketRemoved { session: session.clone() });
         }
-        let sides = tickets.map(|(ticket, session)| RoomSide { session, team: ticket.team });
-        self.open_room(ctx, pack, sides, conditions, Some(mode));
+        let seats = tickets.map(|(ticket, session)| PlannedSeat { session, team: ticket.team });
+        Some(BattlePlan { origin, pack, rule_set, clocks, options, audience: None, seats })
     }
 
     /// Searches for the other players of a pairable ticket's battle. If a block by one of them keeps the battle from
@@ -326,7 +330,7 @@ impl Machine {
                     return Eligibility::Never;
                 }
                 let is_blocked =
-                    |it: &PlayerId| BlocksView::new(records).is_either_blocked(*it, other.player);
+                    |it: &PlayerId| self.is_kept_out(records, Origin::Queue, other.player, *it);
                 if let Some(partner) = partners().find(is_blocked) {
                     blocker.set(Some(partner));
                     return Eligibility::Never;
@@ -363,7 +367,7 @@ impl Machine {
         other: &Candidate,
     ) -> Eligibility {
         let (a, b) = (one.player, other.player);
-        if BlocksView::new(records).is_either_blocked(a, b) {
+        if self.is_kept_out(records, Origin::Queue, a, b) {
             return Eligibility::Never;
         }
         if config.seating.range.max() > 2 {

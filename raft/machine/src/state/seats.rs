@@ -16,12 +16,15 @@
 //! A session that was bound to a seat has *inherited* the battle, and its player may be unaware of that. If they queue
 //! from that session, they therefore leave the battle first. Once a bound session has sent an input, the player is
 //! aware of the battle and leaves it only by their own choice.
+//!
+//! A seat that the backend has assigned is *awaited* until its player is ready. Nobody inherits it or loses by it.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
+use super::absences::CloseCause;
 use super::due::Due;
 use super::rooms::Room;
 use super::sessions::Session;
@@ -30,8 +33,10 @@ use crate::clock::LogTime;
 use crate::codec::Added;
 use crate::effect::Effect;
 use crate::ids::{RoomId, SessionId, SessionKey, SocketId};
-use crate::input::LeaveReason;
-use crate::levels::{LOST_SOCKET_LEVEL, PRESENCE_LEVEL, RESULTS_LEVEL};
+use crate::input::{Grace, LeaveReason};
+use crate::levels::{LOST_SOCKET_LEVEL, PRESENCE_LEVEL, RESULTS_LEVEL, TABLES_LEVEL};
+use crate::limits::{GRACE_MAX_MS, NODE_LOSS_GRACE_MIN_MS, TABLE_ABSENCE_MS};
+use crate::origins::Origin;
 use crate::seats::{Seat, Seats};
 
 /// One seat of a room.
@@ -126,7 +131,7 @@ impl Machine {
         key: &SessionKey,
         closed: &Session,
         siblings: BTreeSet<SessionId>,
-        grace_ms: u64,
+        (cause, grace_ms): (CloseCause, u64),
     ) {
         self.leave_correspondence(ctx, key);
         let Some((id, seat)) = self.rooms.live_seat(key) else { return };
@@ -138,6 +143,12 @@ impl Machine {
         if room.seat(seat).presence != Presence::Here {
             return;
         }
+        let min_ms = if cause == CloseCause::NodeLost { NODE_LOSS_GRACE_MIN_MS } else { 1 };
+        let grace_ms = match *room.setup.clocks.grace {
+            Grace::Server => grace_ms,
+            Grace::Seconds(seconds) => (u64::from(seconds) * 1_000).clamp(min_ms, GRACE_MAX_MS),
+            Grace::Clock => TABLE_ABSENCE_MS,
+        };
         let deadline = ctx.now.plus_ms(grace_ms);
         let socket = Added((self.level >= LOST_SOCKET_LEVEL).then(|| closed.socket.clone()));
         let lost = LostSeat { deadline, address: Arc::clone(&closed.address), siblings, socket };
@@ -155,18 +166,33 @@ impl Machine {
         }
     }
 
+    /// Returns whether a seat's player has neither asked for the battle nor confirmed that they see it.
+    pub(crate) fn is_awaited(&self, id: RoomId, seat: Seat) -> bool {
+        self.rooms.modes.get(&id).is_some_and(|it| *it.origin == Some(Origin::Backend))
+            && self.rooms.get(id).is_some_and(|room| !room.is_ready(seat))
+    }
+
     /// Handles the end of a seat's grace period.
     pub(crate) fn expire_grace(&mut self, ctx: &mut ApplyContext<'_>, id: RoomId, seat: Seat) {
+        let is_awaited = self.is_awaited(id, seat);
         let Some(room) = self.rooms.edit(id) else { return };
         if room.is_correspondence() {
             return self.expire_vacancy(ctx, id, seat);
         }
-        // The last deadline of the players who have not left, if they are all lost.
+        let keeps_seats = room.setup.clocks.keep_seats();
+        let others = room.seats.others(seat).map(|other| room.seat(other));
         let others =
-            room.seats.others(seat).map(|other| room.seat(other)).filter(|it| !it.is_gone());
+            others.filter(|it| !(it.is_gone() || keeps_seats && it.session.player.is_bot()));
         let deadlines = others.map(|other| Some(other.lost()?.deadline));
-        let others = deadlines.reduce(|one, other| Some(one?.max(other?))).flatten();
-        match others.filter(|_| self.level >= PRESENCE_LEVEL && !room.is_forfeited()) {
+        let extended = match deadlines.reduce(|one, other| Some(one?.max(other?))) {
+            _ if self.level < PRESENCE_LEVEL || room.is_forfeited() => None,
+            _ if is_awaited => Some(ctx.now),
+            // All who have not left are lost.
+            Some(Some(last)) => Some(last),
+            Some(None) if keeps_seats => Some(ctx.now.plus_ms(TABLE_ABSENCE_MS)),
+            _ => None,
+        };
+        match extended {
             None => self.leave_battle(ctx, id, seat, LeaveReason::GraceExpired),
             Some(deadline) if deadline <= ctx.now => self.finish(ctx, id, None),
             Some(deadline) => {
@@ -222,9 +248,14 @@ impl Machine {
         };
         let (id, seat) = self.newest_lost_seat(key, can_reclaim)?;
         let previous = self.rooms.get(id)?.seat(seat).session.clone();
+        if self.level >= TABLES_LEVEL {
+            let own_room = self.rooms.modes.get(&id).and_then(|it| it.private_room.clone());
+            self.free_for_seat(ctx, key, own_room.as_ref());
+        }
         self.rooms.reseat(id, seat, key);
         self.spectators.remove(key);
-        self.rooms.edit(id)?.seat_mut(seat).bound = true;
+        let is_inherited = !self.is_awaited(id, seat);
+        self.rooms.edit(id)?.seat_mut(seat).bound = is_inherited;
         self.refresh_ticket(&previous);
         self.refresh_ticket(key);
         ctx.emit(Effect::SeatBound { room: id, seat, session: key.clone() });
@@ -243,9 +274,11 @@ impl Machine {
                 let bound = self.rooms.get(id).is_some_and(|room| room.seat(seat).bound);
                 bound.then_some((id, seat))
             }
-            None if !session.client_chose_id => self.newest_lost_seat(key, |lost, _| {
-                !lost.is_sibling(key) && lost.is_same_address(session)
-            }),
+            None if !session.client_chose_id => self
+                .newest_lost_seat(key, |lost, _| {
+                    !lost.is_sibling(key) && lost.is_same_address(session)
+                })
+                .filter(|(id, seat)| !self.is_awaited(*id, *seat)),
             None => None,
         }
     }

@@ -2,9 +2,10 @@
 
 use std::sync::Arc;
 
-use super::TicketView;
+use super::{RoomView, TicketView};
 use crate::clock::LogTime;
 use crate::ids::{PlayerId, PrivateRoomCode, RoomId, SessionKey};
+use crate::origins::Audience;
 use crate::private_rooms::PrivateRoom;
 use crate::queues::{Candidate, Eligibility, Pairing, QueueConfig};
 use crate::records::Records;
@@ -80,6 +81,12 @@ impl TicketView<'_> {
 }
 
 impl Machine {
+    /// Returns the running battles that strangers may find, in id order.
+    pub fn listed_rooms(&self, records: &dyn Records) -> impl Iterator<Item = RoomView<'_>> {
+        self.rooms()
+            .filter(|it| it.is_live() && self.audience(records, it.id) == Some(Audience::Listed))
+    }
+
     /// Returns the private room with this code.
     pub fn private_room(&self, code: &PrivateRoomCode) -> Option<&Arc<PrivateRoom>> {
         self.private_rooms.get(code)

@@ -43,6 +43,7 @@ fn open(key: &SessionKey) -> OpenSession {
 
 fn config() -> PrivateRoomConfig {
     PrivateRoomConfig {
+        auto_start: Default::default(),
         rule_set: QueueConfig::casual().rule_set,
         is_private: false,
         password: None,
@@ -221,6 +222,7 @@ fn private_room_settings_and_teams_are_size_limited() {
     world.ok(change(&keys[1], ready(TEAM_BYTES_MAX)));
     let clocks = Clocks::live(30, 900, 20_000);
     let start = |length| StartPrivateRoom {
+        rules: Default::default(),
         session: host.clone(),
         team: text(length),
         rule_set: rule_set.clone(),

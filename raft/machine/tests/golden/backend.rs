@@ -35,6 +35,7 @@ fn commands(room: RoomId) -> [(&'static str, Command); 7] {
     let deadline = Some(LogTime(259_200_000));
     let (deadlines, warning_ms) = (Added([deadline, None].into()), Added(3_600_000));
     let turn = Turn {
+        is_hidden: Added(false),
         after: 2,
         prompts: [Some(1), None].into(),
         deadline,
@@ -72,7 +73,7 @@ fn invite_four() -> Command {
     let (seats, mut request) = (SeatRange::new(4, 4).unwrap(), join(None));
     let sides = Sides(vec![vec![Seat::A, Seat::C], vec![Seat::B, Seat::D]]);
     *request.queue.seating = Seating { range: seats, fill_after_s: 20, sides };
-    let terms = Added(Terms { seats, options: Some(r#"{"rounds":3}"#.into()) });
+    let terms = Added(Terms::new(seats, Some(r#"{"rounds":3}"#.into())));
     PostTicket { request, opponent: WantedOpponent::Invited, terms }.into()
 }
 

@@ -20,6 +20,7 @@ pub(crate) fn entries_with_checks() -> Vec<(&'static str, Entry)> {
         known: None,
     };
     let start = StartPrivateRoom {
+        rules: Default::default(),
         session: session("ann", "1"),
         team: Some("[3]".into()),
         rule_set: "cup".parse().unwrap(),

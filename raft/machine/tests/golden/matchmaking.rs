@@ -239,6 +239,7 @@ fn block(blocked: bool) -> BlockPlayer {
 
 pub(crate) fn config(rule_set: &str) -> PrivateRoomConfig {
     PrivateRoomConfig {
+        auto_start: Default::default(),
         rule_set: rule_set.parse().unwrap(),
         is_private: false,
         password: None,
@@ -276,6 +277,7 @@ fn join_command(name: &str, code: &PrivateRoomCode) -> JoinPrivateRoom {
 fn start(name: &str, rule_set: &str) -> StartPrivateRoom {
     let (session, rule_set) = (session(name, "1"), rule_set.parse().unwrap());
     StartPrivateRoom {
+        rules: Default::default(),
         session,
         team: Some("[3]".into()),
         rule_set,

@@ -13,7 +13,10 @@ fn commands(room: RoomId) -> [(&'static str, Command); 3] {
     [
         ("pause-clocks", PauseClocks { room, seat: Seat::B, ms: 30_000 }.into()),
         ("save-checkpoint", SaveCheckpoint { room, after: 1, bytes: Blob([7; 9].into()) }.into()),
-        ("end-battle-because", EndBattleWithReason { end, reason: "équal".into() }.into()),
+        (
+            "end-battle-because",
+            EndBattleWithReason { end, reason: "équal".into(), sides: Default::default() }.into(),
+        ),
     ]
 }
 

@@ -71,7 +71,7 @@ fn battle_is_as_requested(
     prop_assert!(*mode.sides == queue.seating.sides);
     prop_assert!(queue.seating.range.contains(room.seats.count()));
     prop_assert!(AssignmentsView::new(records).get(id).as_ref() == Some(&start.assignment));
-    prop_assert!(room.is_listed(records) == start.assignment.is_listed);
+    prop_assert!(machine.listed_rooms(records).any(|it| it.id == id) == start.assignment.is_listed);
     let teams = setup.players.iter().map(|it| (it.player, &it.team));
     prop_assert!(teams.eq(start.seats.iter().map(|it| (it.player, &it.team))));
     // A player's other session may be paired by the same proposal.

@@ -302,7 +302,12 @@ impl World {
                 };
                 let end = EndBattle { room, after, outcome, digest: Digest([9; 32]) };
                 match args.take_key("because") {
-                    Some(reason) => EndBattleWithReason { end, reason: reason.into() }.into(),
+                    Some(reason) => EndBattleWithReason {
+                        end,
+                        reason: reason.into(),
+                        sides: Default::default(),
+                    }
+                    .into(),
                     None => end.into(),
                 }
             }

@@ -54,7 +54,7 @@ pub(crate) fn terms(
     let text = args.take_key("seats").unwrap_or("2");
     let (min, max) = text.split_once('-').unwrap_or((text, text));
     let seats = SeatRange::new(number(min)?, number(max)?).ok_or("invalid seats")?;
-    Ok(Added(Terms { seats, options: None }))
+    Ok(Added(Terms::new(seats, None)))
 }
 
 fn password(text: &str) -> CodeHash {
@@ -117,6 +117,7 @@ impl World {
                     team,
                     rule_set,
                     clocks: CLOCKS,
+                    rules: Added::default(),
                     terms: terms(args)?,
                 };
                 let Some(pack) = args.take_key("for").map(pack) else { return Ok(start.into()) };
@@ -271,6 +272,7 @@ fn config(args: &mut ArgumentConsumer<'_>) -> Result<PrivateRoomConfig, ScriptEr
         transport: "auto".into(),
         pack_lock: args.take_key("packs").map(Into::into),
         asset_lock: None,
+        auto_start: Added::default(),
         terms: terms(args)?,
     })
 }

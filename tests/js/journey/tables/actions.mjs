@@ -4,6 +4,7 @@ import { randomUUID } from 'node:crypto'
 import { existsSync, renameSync, writeFileSync } from 'node:fs'
 
 import { createGuest } from '../../../../web/client/client.js'
+import { rest } from '../../rules/letters.mjs'
 import { eventually, until } from '../../wait.mjs'
 import { isOnline } from './club.mjs'
 import { RULE_SETS, TURN_DAYS } from './packs.mjs'
@@ -54,6 +55,22 @@ async function write(battle, person, word) {
   return true
 }
 
+/**
+ * Joins a private room or an invitation. With a stake of 5, the host first blocks the person for one attempt.
+ * @param {Club} club @param {Lobby} lobby @param {Person} person @param {() => Promise<unknown>} join
+ */
+async function admit(club, lobby, person, join) {
+  const [{ id, token }] = lobby.members
+  const block = method => eventually('a block', async () => (await rest({ url: club.site.url() }, `/players/${id}/blocks/${person.id}`, { token, method })).status === 200)
+  if (lobby.stake === 5 && lobby.members.length === 1) {
+    await block('PUT')
+    club.expect('entitlement', 'block', `the refusal of ${person.name}`, await refusal(join()), `${lobby.origin.toUpperCase()}_NOT_FOUND`)
+    await block('DELETE')
+  }
+  await join()
+  lobby.members.push(person)
+}
+
 /** Takes a ticket for a queue or a rematch. @param {Club} club @param {Person} person @param {Omit<Lobby, 'members'>} terms */
 async function wait(club, person, terms) {
   const { origin, ruleSetId, previous } = terms
@@ -86,36 +103,40 @@ const STARTS = {
   accept: online(async (club, person, host) => {
     const lobby = club.lobbies.findLast(it => it.origin === 'invitation' && it.members[0].name === host)
     if (!lobby || lobby.members.includes(person)) return false
-    await person.client.correspondence.accept(lobby.code)
-    lobby.members.push(person)
+    await admit(club, lobby, person, () => person.client.correspondence.accept(lobby.code))
   }),
   host: free(async (club, person, ruleSetId, stake) => {
     await person.client.correspondence.close()
-    const { config } = await person.client.createRoom({ ruleSetId, options: { stake: Number(stake) } })
+    const { config } = await person.client.createRoom({ ruleSetId, autoStart: stake !== '2', options: { stake: Number(stake) } })
     club.lobbies.push({ origin: 'room', ruleSetId, code: config.roomCode, stake: Number(stake), members: [person], isListed: false })
   }),
   enter: free(async (club, person, member) => {
     const room = club.lobbyOf(await club.person(member))
-    if (!room?.code || club.running.includes(room.previous) || room.members.length === (RULE_SETS[room.ruleSetId].seats ?? 8)) return false
+    if (!room?.code || club.running.includes(room.previous) || room.members.length + (room.bots ?? 0) === (RULE_SETS[room.ruleSetId].seats ?? 8)) return false
     await person.client.correspondence.close()
-    await person.client.joinRoom(room.code)
-    room.members.push(person)
+    await admit(club, room, person, () => person.client.joinRoom(room.code))
   }),
-  /** The members of a person's room get ready, and its host starts the battle. */
+  /** The members of a person's room get ready, and its host or the server starts the battle. With a stake of 9, the host chooses a seat. */
   begin: online(async (club, person, bots = '0') => {
     const room = club.lobbyOf(person)
     if (!room?.code || club.running.includes(room.previous) || !room.members.every(isOnline)) return false
-    const seats = room.members.length + Number(bots)
+    const seated = room.members.length + (room.bots ?? 0)
+    const seats = room.bots ? seated : seated + Number(bots)
     if (seats < 2 || seats > 8 || seats !== (RULE_SETS[room.ruleSetId].seats ?? seats)) return false
     const { client } = room.members.find(({ id }) => id === person.client.room.config.hostPlayerId)
+    const choosesSeat = room.stake === 9 && !room.previous
+    if (choosesSeat) await client.chooseSeat(seats - 1)
     await Promise.all(room.members.map(it => it.client === client || it.client.setReady()))
-    for (let count = room.members.length; ; count += 1) {
+    for (let count = seated; ; count += 1) {
       await until(`${count} players in the room`, () => client.room.players.length === count, club.patienceMs)
       if (count === seats) break
       await client.addBot()
     }
-    await client.startBattle()
-    room.previous = await club.started(room, Number(bots))
+    const { autoStart, maxPlayers } = client.room.config
+    await (autoStart && (room.previous || seats === maxPlayers) ? client.setHostReady() : client.startBattle())
+    room.bots = seats - room.members.length
+    room.previous = await club.started(room, room.bots)
+    if (choosesSeat) club.expect('picture', 'chosen-seat', room.previous, room.previous.players.at(-1).id, client.playerId)
   }),
   /** The backend starts a `rated`, `unrated` or `unlisted` battle, and repeats its request. */
   assign: async (club, ruleSetId, stake, kind, ...names) => {
@@ -195,7 +216,6 @@ const CONNECTION = {
     const battle = club.seatOf(person)
     if (!battle?.awaited.includes(person)) return
     battle.awaited = battle.awaited.filter(it => it !== person)
-    if (club.lobbyOf(person) && club.tolerates('late-seat-keeps-lobby')) await person.client.leaveRoom().then(() => person.client.cancel())
     club.withdraw(person)
   }),
 }
@@ -245,9 +265,6 @@ const OPERATOR = {
     await club.site.operate(`/v1/players/${person.id}/erase`, {})
     person.isErased = true
     await expelled(club, person, 'erasure')
-    for (const battle of club.running.filter(it => it.players.includes(person))) {
-      if (club.tolerates('erasure-aborts')) battle.finish('aborted')
-    }
   }),
   abort: inBattle(battle => battle.club.backend(`/battles/${battle.id}/abort`, {}).then(() => battle.finish('aborted'))),
   days: async (club, days) => {

@@ -3,6 +3,7 @@
 import { isBot } from '../../../../web/client/util.js'
 import { rest } from '../../rules/letters.mjs'
 import { isOnline } from './club.mjs'
+import { HIDDEN_MODE } from './packs.mjs'
 
 /** @import { Battle, Club, Person } from './club.mjs' */
 
@@ -39,7 +40,8 @@ function checkClient(club, person) {
   expect('connection', connection, 'online')
   expect('search', Boolean(queue), Boolean(lobby && !lobby.code))
   const members = room?.players.filter(it => !isBot(it.playerId)).map(it => it.playerName)
-  expect(room?.status === 'started' ? 'members-stale' : 'room', members?.sort(), lobby?.code && lobby.members.map(it => it.name).sort())
+  expect('room', members?.sort(), lobby?.code && lobby.members.map(it => it.name).sort())
+  if (lobby?.bots) expect('bots', room.players.length - members.length, lobby.bots)
   expect('room-status', room?.status, lobby?.code && (club.running.includes(lobby.previous) ? 'started' : 'waiting'))
   const due = club.seatOf(person) ?? club.running.find(it => it === person.watches)
   if (due) expect('seat', shown?.id, due.id)
@@ -57,12 +59,13 @@ function checkClient(club, person) {
 
 /** @param {Club} club @param {Person} person @param {Battle} battle the one that the person's client shows */
 function checkBattle(club, person, battle) {
-  const { view, choices, messages, lostMessages, result, seat } = person.client.status
+  const { view, choices, clocks, messages, lostMessages, result, seat } = person.client.status
   const expect = (kind, actual, expected) => club.expect('picture', kind, `${person.name} in ${battle}`, actual, expected)
   const { end, moves, words, waves, stake, isLive } = battle
   const isPlayer = battle.players.includes(person)
   expect('prompt', choices.length > 0, battle.movers.includes(person))
   if (isLive && battle.gone.includes(seat) && battle.players.length > 2) return expect('left', Boolean(result), true)
+  if (club.mode === HIDDEN_MODE) expect('hidden-turn', clocks.some((it, at) => at !== seat && it?.running), false)
   expect('end', Boolean(result), Boolean(end))
   // Nodes keep an ended battle for its spectators only in memory, and not after an erasure.
   if (!isPlayer && result?.reason === 'missed' && (battle.mayBeForgotten || battle.players.some(it => it.isErased))) return

@@ -27,6 +27,7 @@ import { prompted, rules } from './rules.mjs'
  * @property {string} ruleSetId
  * @property {Person[]} members
  * @property {number} [seats] how many members start the battle
+ * @property {number} [bots] how many have played in the private room, and stay
  * @property {number} [stake] the value of the rule set's option
  * @property {string} [code] of a private room or an invitation
  * @property {Battle} [previous] of the same players

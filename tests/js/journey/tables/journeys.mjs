@@ -15,7 +15,7 @@ import { Club } from './club.mjs'
 import { EXPECTED, generate } from './generate.mjs'
 import { MODES, writePacks } from './packs.mjs'
 
-const SETTINGS = { DISCONNECT_GRACE_PERIOD_TTL: '600', SPECTATOR_DELAY: '0', BOTS: '8', BOTS_AFTER: '1', BATTLE_REPORT_RETENTION: '1y' }
+const SETTINGS = { SPECTATOR_DELAY: '0', BOTS: '8', BOTS_AFTER: '1', BATTLE_REPORT_RETENTION: '1y' }
 
 /** @param {boolean} [hasDays] needs a server with fail points @returns {Promise<import('../report.mjs').Journeys>} */
 export async function startTables(hasDays = false) {

@@ -5,9 +5,4 @@
 export const KNOWN_FAULTS = {
   'expelled-as-disconnect': 'A loss by a ban or an erasure has the reason `disconnect`.',
   'reason-forgotten': 'Some readers of a result get `finished` instead of the reason that the rules gave.',
-  'erasure-aborts': 'An erasure aborts a battle that the others could continue.',
-  'private-report-listed': 'The public list of reports has the battles of private rooms, and unlisted ones.',
-  'late-seat-keeps-lobby': "A player who takes the seat of a backend's battle by connecting stays in their private room or queue.",
-  'members-stale': 'During a battle, the npm client still lists a member who has left the private room.',
-  'partners-split': 'A rematch rotates the seats, so that partners become opponents.',
 }

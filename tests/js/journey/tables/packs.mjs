@@ -6,6 +6,8 @@ import { join } from 'node:path'
 import { writeFiles } from '../../server.mjs'
 
 export const MODES = ['choices', 'state']
+/** The pack of this mode also hides whose turn it is. */
+export const HIDDEN_MODE = 'state'
 export const SEATS = [2, 3, 4, 5, 6, 7, 8]
 export const TURN_DAYS = 3
 
@@ -26,7 +28,7 @@ export async function writePacks(dir) {
   for (const mode of MODES) {
     const files = {
       'pack.json': JSON.stringify({ id: mode, rules: 'rules.js', seats: { min: 2, max: 8 } }),
-      'rules.js': `${source.replaceAll(/^export /gm, '')}export default { ...rules, replicate: '${mode}' }`,
+      'rules.js': `${source.replaceAll(/^export /gm, '')}export default { ...rules, replicate: '${mode}', turns: '${mode === HIDDEN_MODE ? 'hidden' : 'public'}' }`,
     }
     for (const [id, { isLive, ...seating }] of Object.entries(RULE_SETS)) {
       const keys = { id, ...seating, correspondence: !isLive, fill_after: id === 'bots' ? 1 : 600 }
@@ -34,7 +36,7 @@ export async function writePacks(dir) {
       if (/^live\d/.test(id)) keys.seats = [2, keys.seats]
       files[`rulesets/${id}.toml`] = [
         ...Object.entries(keys).map(([key, value]) => `${key} = ${JSON.stringify(value)}`),
-        isLive ? 'clocks = { turn = "30m", ready = 3600 }' : `clocks = { turn = "${TURN_DAYS} days", timeout = "lose" }`,
+        isLive ? 'clocks = { turn = "30m", ready = 3600, grace = "clock" }' : `clocks = { turn = "${TURN_DAYS} days", timeout = "lose" }`,
         `settings = { isLive = ${isLive}, mode = "${mode}" }`,
         'options.stake = { type = "integer", minimum = 1, maximum = 9, default = 1 }',
       ].join('\n')

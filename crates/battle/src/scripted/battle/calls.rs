@@ -221,6 +221,11 @@ impl ScriptedBattle {
             self.emit_end(&end.reason, sink);
         } else if is_deserted {
             self.end_for_remaining(sink);
+        } else if prompts && self.hides_turns() {
+            // Each client then asks for its own choices.
+            let present = self.players.entries().filter(|(seat, _)| !self.clocks.has_left(*seat));
+            let present: Vec<_> = present.map(|(_, player)| *player).collect();
+            self.emit("TURN_ACTION", &json!({"isHidden": true, "player": present}), sink);
         } else if prompts {
             let prompted: Vec<PlayerId> = self.pending().map(|seat| self.players[seat]).collect();
             self.emit("TURN_ACTION", &json!({"player": prompted}), sink);
@@ -257,6 +262,11 @@ impl ScriptedBattle {
             self.outcome.filter(|it| it.is_decided() && self.pool.bundle().seats.is_some())
         {
             data["places"] = json!(Place::all(&self.players, outcome));
+            if self.ending.has_tables && !self.sides.0.is_empty() {
+                let ids =
+                    |side: &Vec<Seat>| side.iter().filter_map(|it| self.players.get(*it)).collect();
+                data["sides"] = json!(self.sides.0.iter().map(ids).collect::<Vec<Vec<_>>>());
+            }
         }
         self.emit("BATTLE_END", &data, sink);
     }

@@ -1,7 +1,10 @@
 //! Decides a scripted battle's one result, whatever ends it. Players, records, ratings and webhooks all get this result.
 
 use serde::{Deserialize, Serialize};
-use serverv2_machine::{BattleSetup, EndReason, Outcome, PerSeat, RESULTS_LEVEL, Seat};
+use serde_json::value::to_raw_value;
+use serverv2_machine::{
+    BattleSetup, EndReason, Outcome, PerSeat, RESULTS_LEVEL, Seat, Sides, TABLES_LEVEL,
+};
 use serverv2_rules::{BattleResult, RulesCommand};
 
 use super::places::Ranking;
@@ -14,6 +17,9 @@ pub(super) struct Ending {
     /// Whether the battle began at feature level 13 or later. In an older one, a forfeit is always a loss, and every
     /// choice gets new time.
     pub(super) is_current: bool,
+    /// Whether it began at feature level 14 or later, from which turns can be hidden and the end has sides.
+    pub(super) has_tables: bool,
+    pub(super) drawn_sides: Sides,
     aborts_unplayed: bool,
     pub(super) timeouts: Timeouts,
 }
@@ -25,11 +31,13 @@ pub(super) struct Timeouts(PerSeat<bool>);
 impl Ending {
     pub(super) fn new(setup: &BattleSetup) -> Self {
         let is_current = *setup.level >= RESULTS_LEVEL;
-        Self { is_current, aborts_unplayed: false, timeouts: Timeouts::default() }
-    }
-
-    pub(super) fn set_rule_set(&mut self, rule_set: &RuleSet) {
-        self.aborts_unplayed = self.is_current && rule_set.aborts_unplayed();
+        Self {
+            is_current,
+            has_tables: *setup.level >= TABLES_LEVEL,
+            drawn_sides: Sides::default(),
+            aborts_unplayed: false,
+            timeouts: Timeouts::default(),
+        }
     }
 }
 
@@ -40,6 +48,39 @@ fn parse_end_reason(reason: &str) -> EndReason {
 }
 
 impl ScriptedBattle {
+    pub(super) fn apply_rule_set(&mut self, rule_set: &RuleSet) {
+        self.rule_set =
+            to_raw_value(&rule_set.for_rules_with(self.options.as_deref())).unwrap_or_default();
+        self.sides = rule_set.seating().sides.clone();
+        self.clocks.rules = rule_set.clock_rules();
+        self.clocks.rules.ignores_animations |=
+            !self.has_battle_wire() && !rule_set.asks_for_animations();
+        self.ending.aborts_unplayed = self.ending.is_current && rule_set.aborts_unplayed();
+    }
+
+    /// Notes the sides for the ratings: those that the rules name, or else the `winners` and the rest if the rule set has
+    /// none.
+    fn note_sides(&mut self, end: &BattleResult) {
+        let seats = |side: &Vec<usize>| side.iter().map(|it| self.seat_at(*it)).collect::<Vec<_>>();
+        let sides = match (&end.sides, end.winners.as_ref().map(seats)) {
+            (Some(sides), _) => sides.iter().map(seats).collect(),
+            (None, Some(winners))
+                if self.sides.0.is_empty()
+                    && (1..self.players.count()).contains(&winners.len()) =>
+            {
+                let (winners, rest) = self.players.seats().partition(|it| winners.contains(it));
+                vec![winners, rest]
+            }
+            _ => return,
+        };
+        if self.ending.has_tables && self.players.count() > 2 {
+            self.ending.drawn_sides = Sides(sides);
+            if end.sides.is_some() {
+                self.sides.clone_from(&self.ending.drawn_sides);
+            }
+        }
+    }
+
     /// Whether the battle would be aborted if it ended now, because of a player for whom `counts` is true. Two
     /// players' moves make it count, since the rules may never prompt some of the others.
     pub(super) fn is_unplayed(&self, counts: impl Fn(Seat) -> bool) -> bool {
@@ -83,6 +124,7 @@ impl ScriptedBattle {
         }
         self.status = Lifecycle::Ended;
         self.clocks.stop();
+        self.note_sides(end);
         let standings = Ranking::declared(&self.players, end).standings(&self.departures.leavers);
         self.outcome = Some(match end.undecided {
             true => Outcome::new(self.players.count(), None, EndReason::Undecided),

@@ -1,13 +1,27 @@
 //! Pauses the clocks, and says whose time has run out.
 
-use serverv2_machine::{Input, LogTime, NanoId, Seat};
+use serverv2_machine::{Input, LogTime, NanoId, Seat, Seats, WallTime};
 use sha2::{Digest as _, Sha256};
 
 use super::{Lifecycle, ScriptedBattle};
 use crate::clocks::Clocks;
-use crate::engine::{AnimationRequest, AnimationStart, CallContext};
+use crate::engine::{AnimationRequest, AnimationStart, CallContext, ClockSnapshot};
 
 impl ScriptedBattle {
+    pub(super) fn hides_turns(&self) -> bool {
+        self.ending.has_tables && self.pool.info().hides_turns == Some(true)
+    }
+
+    /// Returns the true clocks, with those marked that [`ClockSnapshot::conceal`] has to blank for a viewer.
+    pub(super) fn clock_snapshots(&self, now: LogTime, wall: WallTime) -> Seats<ClockSnapshot> {
+        let mut clocks = self.clocks.snapshots(&self.players, now, wall);
+        for (seat, clock) in self.players.seats().zip(clocks.iter_mut()) {
+            (clock.is_out, clock.is_hidden) =
+                (self.departures.out.contains(&seat), self.hides_turns());
+        }
+        clocks
+    }
+
     pub(super) fn begin_animation(
         &mut self,
         animation: &AnimationRequest<'_>,

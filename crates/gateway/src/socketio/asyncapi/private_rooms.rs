@@ -149,6 +149,24 @@ pub(super) fn event_doc(event: Event) -> EventDoc {
                     "BOT_UNAVAILABLE",
                 ],
             ),
+            Event::ChoosePrivateRoomSeat => (
+                Some(object(
+                    &["seat"],
+                    &[
+                        ("seat", json!({"type": "integer", "minimum": 0})),
+                        ("targetPlayerId", schema_ref::<NanoIdText>()),
+                    ],
+                )),
+                status_ack("SEATED"),
+                &[
+                    "NOT_IN_ROOM",
+                    "NOT_HOST",
+                    "INVALID_STATE",
+                    "INVALID_CONFIG",
+                    "PLAYER_NOT_FOUND",
+                    "SEAT_TAKEN",
+                ],
+            ),
             Event::JoinSpectateBattle => (
                 Some(object(&["battleRoomId"], &[("battleRoomId", schema_ref::<NanoIdText>())])),
                 status_ack("SPECTATING"),
@@ -218,6 +236,10 @@ fn config() -> Value {
             (
                 "options",
                 json!({"type": "object", "description": "Values for the rule set's options."}),
+            ),
+            (
+                "autoStart",
+                json!({"type": "boolean", "description": "Whether the server starts each battle. Only for a new persistent room."}),
             ),
             ("isPrivate", json!({"type": "boolean"})),
             ("password", text()),
@@ -298,8 +320,13 @@ fn event_text(event: Event) -> EventText {
         ),
         Event::AddPrivateRoomBot => (
             "Seat a bot, which is ready with this team.",
-            "Only the host may, and only if the server has bots or serves its play page. The bot leaves after one \
-             battle, or if the host does not start it within a minute.",
+            "Only the host may, and only if the server has bots or serves its play page. A persistent room keeps \
+             the bot. It leaves any other after one battle, or if the host does not start that within a minute.",
+        ),
+        Event::ChoosePrivateRoomSeat => (
+            "Choose a seat for the next battle.",
+            "A player takes a free seat, or swaps with a bot or with a player who is not ready. The host may move \
+             anybody to any seat. The players must get ready again.",
         ),
         Event::JoinSpectateBattle => (
             "Spectate a battle.",

@@ -116,8 +116,9 @@ async fn queue_bot(gateway: &Arc<Gateway>, Example { choice, team }: Example) ->
     }
     let name = gateway.cluster.read(|it, records| it.display_name(records, &bot.session)).value;
     let candidate = SubmittedTeam::named(bot.session.player, &name, team);
-    let admitted = active.admit(candidate, &choice, TeamPurpose::Battle).await.ok()?;
+    let terms = active.resolve(choice).ok()?;
+    let team = terms.admit(candidate, TeamPurpose::Battle).await.ok()?;
     let sender = (bot.session.clone(), socket_id());
-    let join = gateway.join_command(sender, admitted, active.pack, choice).await;
+    let join = gateway.join_command(sender, &terms, team).await;
     propose(&gateway.cluster, join).await.map(|()| bot)
 }

@@ -98,7 +98,7 @@ impl Dispatcher {
 
 fn notify_session(sessions: &LocalSessions, changed: &PrivateRoomChanged, session: &SessionKey) {
     let Some(local) = sessions.current(session) else { return };
-    for event in events_for(changed, session) {
+    for event in events_for(changed, session, local.is_extended) {
         local.push(Push::PrivateRoomEvent, &event.translated(local.language));
     }
 }

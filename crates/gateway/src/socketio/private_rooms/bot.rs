@@ -1,9 +1,10 @@
-//! `addPrivateRoomBot`: seats one of the server's bots in a private room, ready for one battle. With `count`, it
-//! seats bots until the room has that many, so that a retry adds none.
+//! `addPrivateRoomBot`: seats one of the server's bots in a private room. With `count`, it goes on until that many are
+//! ready, so that a retry adds none. A bot that has stayed from the last battle gets ready before another joins.
 
 use std::sync::Arc;
 use std::time::Duration;
 
+use serverv2_base::events::Event;
 use serverv2_battle::team::admission::TeamPurpose;
 use serverv2_machine::limits::SEATS_MAX;
 use serverv2_machine::{
@@ -26,6 +27,7 @@ impl Gateway {
             Ok(()) => req.responder.success(Status::new("JOINED")),
             Err(error) => req.responder.reject(error),
         }
+        Box::pin(self.start_if_due(&req.socket)).await;
     }
 
     async fn seat_bots(self: &Arc<Self>, req: &EventRequest) -> Result<(), AckError> {
@@ -58,6 +60,13 @@ impl Gateway {
             if ready >= count {
                 return Ok(());
             }
+            let stays =
+                self.cluster.read(|it, records| it.keeps_table(records, &private_room.code)).value;
+            if let Some(bot) = bots()
+                .find(|it| stays && private_room.is_waiting() && !it.is_ready && it.team.is_some())
+            {
+                return self.ready_bot(req, &bot.session).await;
+            }
             if ready == bots().count()
                 || !private_room.is_waiting()
                 || Instant::now() >= req.deadline
@@ -75,7 +84,7 @@ impl Gateway {
         }
         let bot = self.hire_bot().await.ok_or_else(errors::no_bot)?;
         let seated = self.prepare_bot(req, &private_room, &bot.session).await;
-        // A bot that is not ready leaves by itself.
+        // A bot without a team leaves by itself.
         tokio::spawn(bot.run());
         seated
     }
@@ -87,10 +96,6 @@ impl Gateway {
         bot: &SessionKey,
     ) -> Result<(), AckError> {
         let (event, config) = (req.responder.event(), &private_room.config);
-        let failed = |error| match error {
-            ProposeError::Rejected(rejection) => from_rejection(event, &rejection),
-            _ => unavailable_error(event),
-        };
         let join = JoinPrivateRoom {
             session: bot.clone(),
             code: private_room.code.clone(),
@@ -99,12 +104,24 @@ impl Gateway {
             assets: config.asset_lock.clone(),
             watches: false,
         };
-        self.commit_and_deliver(join.into()).await.map_err(failed)?;
+        self.commit_and_deliver(join.into()).await.map_err(|error| failure(event, &error))?;
+        self.ready_bot(req, bot).await
+    }
+
+    async fn ready_bot(&self, req: &EventRequest, bot: &SessionKey) -> Result<(), AckError> {
+        let event = req.responder.event();
         let (joined, team) = (self.current_room_of(event, bot)?, &req.payload()["team"]);
         let team = self.private_room_team(&joined, bot, team, TeamPurpose::Battle).await?;
         let rule_set = joined.config.rule_set.clone();
         let change = PrivateRoomChange::GetReady { team: Some(team), rule_set };
         let ready = ChangePrivateRoom { session: bot.clone(), change };
-        self.commit_and_deliver(ready.into()).await.map_err(failed)
+        self.commit_and_deliver(ready.into()).await.map_err(|error| failure(event, &error))
+    }
+}
+
+fn failure(event: Event, error: &ProposeError) -> AckError {
+    match error {
+        ProposeError::Rejected(rejection) => from_rejection(event, rejection),
+        _ => unavailable_error(event),
     }
 }

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use serde::Deserialize;
 use serde_json::{Map, Value as Json};
-use serverv2_machine::{PrivateRoomConfig, RuleSetId};
+use serverv2_machine::{Added, PrivateRoomConfig, RuleSetId};
 use serverv2_stores::credentials::{CodeKey, passwords};
 
 use super::errors;
@@ -20,6 +20,7 @@ pub(super) struct RoomConfigUpdate {
     rule_set_id: Option<String>,
     is_private: Option<bool>,
     password: Option<String>,
+    auto_start: Option<bool>,
     battle_mode: Option<String>,
     #[serde(rename = "p2pTransport")]
     transport: Option<String>,
@@ -93,6 +94,7 @@ impl RoomConfigUpdate {
             transport: transport.transpose()?.unwrap_or_else(current_transport),
             pack_lock: lock(self.required_pack_lock, existing.map(|it| &it.pack_lock)),
             asset_lock: lock(self.required_asset_lock, existing.map(|it| &it.asset_lock)),
+            auto_start: existing.map_or(Added(self.auto_start == Some(true)), |it| it.auto_start),
             terms: existing.map(|it| it.terms.clone()).unwrap_or_default(),
         })
     }

@@ -14,6 +14,9 @@ pub(super) fn from_rejection(event: Event, rejection: &Rejection) -> AckError {
         PrivateRoomRejection::InAnotherRoom => ("ALREADY_IN_ROOM", "该会话已在其他房间中"),
         PrivateRoomRejection::AlreadyMember => ("ALREADY_IN_ROOM", "该会话已在房间中"),
         PrivateRoomRejection::Queued => ("INVALID_STATE", "当前在匹配队列中，请先取消匹配"),
+        PrivateRoomRejection::InBattle if event == Event::StartPrivateRoomBattle => {
+            ("INVALID_STATE", "有玩家正在进行其他战斗")
+        }
         PrivateRoomRejection::InBattle => ("INVALID_STATE", "当前在战斗中"),
         PrivateRoomRejection::NotWaiting => ("INVALID_STATE", not_waiting(event)),
         PrivateRoomRejection::PackMismatch => ("PACK_LOCK_MISMATCH", "资源包与房间要求不一致"),
@@ -27,6 +30,7 @@ pub(super) fn from_rejection(event: Event, rejection: &Rejection) -> AckError {
         }
         PrivateRoomRejection::Full => ("ROOM_FULL", "房间已满"),
         PrivateRoomRejection::Kicked => ("KICKED_FROM_ROOM", "你已被房主移出该房间，请稍后再试"),
+        PrivateRoomRejection::SeatTaken => ("SEAT_TAKEN", "该座位上的玩家已准备"),
         PrivateRoomRejection::NotHost => return not_host(event),
         PrivateRoomRejection::TargetUnknown => ("PLAYER_NOT_FOUND", "目标用户不在房间中"),
         PrivateRoomRejection::TargetIsSelf if event == Event::KickPlayerFromPrivateRoom => {
@@ -65,6 +69,7 @@ fn not_host(event: Event) -> AckError {
         Event::KickPlayerFromPrivateRoom => "只有房主可以踢出玩家",
         Event::TransferPrivateRoomHost => "只有房主可以转移房主权限",
         Event::UpdatePrivateRoomRuleSet => "只有房主可以更改规则集",
+        Event::ChoosePrivateRoomSeat => "只有房主可以调整其他玩家的座位",
         Event::AddPrivateRoomBot => "只有房主可以添加机器人",
         _ => "只有房主可以更改房间配置",
     };

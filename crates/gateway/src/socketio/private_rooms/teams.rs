@@ -12,7 +12,7 @@ use serverv2_machine::{
 
 use super::errors;
 use crate::socketio::Gateway;
-use crate::socketio::teams::ActivePack;
+use crate::socketio::terms::{ActivePack, ResolvedTerms};
 use crate::sockets::socket::LocalSocket;
 use crate::sockets::wire::AckError;
 
@@ -32,7 +32,7 @@ impl Gateway {
     ) -> Result<Arc<str>, AckError> {
         let active = self.active_pack().await.ok_or_else(errors::no_engine)?;
         let candidate = to_candidate(&active, private_room, session, team, purpose)?;
-        admit(&active, private_room, candidate, purpose).await
+        admit(&terms_of(&active, private_room).await?, candidate, purpose).await
     }
 
     /// Returns the stored team with which `togglePrivateRoomReady` makes a player ready, or `None` if it makes them not
@@ -69,45 +69,50 @@ impl Gateway {
         let Some(active) = self.active_pack().await.filter(|_| !is_among_peers) else {
             return Ok(Added::default());
         };
-        let terms = active.terms(rule_set.as_str(), options).await.map_err(errors::bad_config)?;
+        let terms = active.resolve(RuleSetChoice::Named(rule_set.clone()));
+        let terms = terms.or_else(|_| active.resolve(RuleSetChoice::Default)).map_err(refusal)?;
+        let (terms, _) = terms.with_options(options).await.map_err(errors::bad_config)?.for_room();
         socket.check_range(terms.seats).map_err(errors::cannot_show)?;
         Ok(Added(terms))
     }
 
     /// Builds the command that starts a room's battle. All teams are validated again against one pack, because the pack
-    /// or the room may have changed since the players became ready.
+    /// or the room may have changed since the players became ready. Without `host_team`, the host
+    /// plays with the team with which they are ready.
     pub(super) async fn start_private_room(
         &self,
         private_room: &PrivateRoom,
         session: &SessionKey,
-        host_team: &Json,
+        host_team: Option<&Json>,
     ) -> Result<Command, AckError> {
         let active = self.active_pack().await.ok_or_else(errors::no_engine)?;
         let (mut team, mut others) = (None, Vec::new());
-        let purpose = purpose(private_room);
+        let (resolved, purpose) = (terms_of(&active, private_room).await?, purpose(private_room));
         // Otherwise the state machine rejects the command and gives the reason.
         if private_room.host == session.player && private_room.is_waiting() {
-            if private_room.players.iter().any(|member| member.session == *session) {
+            if let Some(host_team) = host_team
+                && private_room.players.iter().any(|member| member.session == *session)
+            {
                 let candidate = to_candidate(&active, private_room, session, host_team, purpose)?;
-                team = Some(admit(&active, private_room, candidate, purpose).await?);
+                team = Some(admit(&resolved, candidate, purpose).await?);
             }
-            for member in private_room.players.iter().filter(|member| member.session != *session) {
+            for member in
+                private_room.players.iter().filter(|it| team.is_none() || it.session != *session)
+            {
                 let Some(stored) = &member.team else { continue };
                 let player = member.session.player;
                 let candidate = SubmittedTeam::stored(player, &member.name, stored);
-                let admitted = admit(&active, private_room, candidate, purpose).await?;
+                let admitted = admit(&resolved, candidate, purpose).await?;
                 others.push(CheckedTeam::new(player, stored, admitted));
             }
         }
         let rule_set = private_room.config.rule_set.clone();
-        let clocks = active.engine.rule_sets().get_or_default(Some(rule_set.as_str())).clocks();
-        let clocks = self.settings.effective_clocks(clocks);
-        let terms = match private_room.config.is_among_peers {
-            true => Terms::default(),
-            false => active
-                .renewed_terms(rule_set.as_str(), &private_room.config.terms)
-                .await
-                .map_err(errors::bad_config)?,
+        let is_table =
+            self.cluster.read(|it, records| it.keeps_table(records, &private_room.code)).value;
+        let clocks = if is_table { resolved.clocks_among_friends() } else { resolved.clocks() };
+        let (terms, rules) = match private_room.config.is_among_peers {
+            true => Default::default(),
+            false => resolved.for_room(),
         };
         let start = StartPrivateRoom {
             session: session.clone(),
@@ -115,8 +120,10 @@ impl Gateway {
             rule_set,
             clocks,
             terms: Added(terms),
+            rules: Added(rules),
         };
-        let checked = StartCheckedPrivateRoom { start: start.clone(), pack: active.pack, others };
+        let checked =
+            StartCheckedPrivateRoom { start: start.clone(), pack: active.pack.clone(), others };
         Ok(self.newest_supported([checked.into()], start.into()))
     }
 
@@ -149,20 +156,30 @@ fn to_candidate(
     Ok(SubmittedTeam::named(session.player, name, team.clone()))
 }
 
+async fn terms_of<'a>(
+    active: &'a ActivePack,
+    room: &PrivateRoom,
+) -> Result<ResolvedTerms<'a>, AckError> {
+    let terms =
+        active.resolve(RuleSetChoice::Named(room.config.rule_set.clone())).map_err(refusal)?;
+    terms.with_stored(&room.config.terms).await.map_err(errors::bad_config)
+}
+
 async fn admit(
-    active: &ActivePack,
-    private_room: &PrivateRoom,
+    terms: &ResolvedTerms<'_>,
     candidate: SubmittedTeam,
     purpose: TeamPurpose,
 ) -> Result<Arc<str>, AckError> {
-    let choice = RuleSetChoice::Named(private_room.config.rule_set.clone());
-    match active.admit(candidate, &choice, purpose).await {
-        Ok(admitted) => Ok(admitted.team),
+    terms.admit(candidate, purpose).await.map_err(refusal)
+}
+
+fn refusal(rejection: TeamRejection) -> AckError {
+    match rejection {
         // The room's page shows all violations.
-        Err(TeamRejection::RuleSet(violations)) => {
+        TeamRejection::RuleSet(violations) => {
             let texts: Vec<_> = violations.into_iter().map(|violation| violation.message).collect();
-            Err(errors::bad_team(texts.join("; ")))
+            errors::bad_team(texts.join("; "))
         }
-        Err(refused) => Err(errors::bad_team(refused.to_string())),
+        refused => errors::bad_team(refused.to_string()),
     }
 }

@@ -7,7 +7,7 @@ use axum::body::Bytes;
 use serde_json::value::RawValue;
 use serverv2_base::text::time::iso_timestamp;
 use serverv2_stores::accounts::StoreError;
-use serverv2_stores::reports::Report;
+use serverv2_stores::reports::{Listing, Report};
 
 use super::{App, OwnBattle};
 
@@ -51,7 +51,8 @@ impl BattleExport {
                     return Ok(None);
                 }
                 let store = &self.app.reports.store;
-                let page = store.page_of(&self.player, self.offset, BATTLES_PAGE).await?;
+                let page =
+                    store.page_of(Listing::All, &self.player, self.offset, BATTLES_PAGE).await?;
                 if page.rows.is_empty() {
                     self.offset = u64::MAX;
                     return Ok(Some(Bytes::from_static(b"]}\n")));

@@ -16,6 +16,7 @@ use serverv2_machine::{
 };
 use serverv2_raft::ProposeError;
 use serverv2_stores::accounts::StoreError;
+use serverv2_stores::reports::Listing;
 use tokio::time::{Instant, sleep};
 
 use super::App;
@@ -66,7 +67,7 @@ pub(super) async fn erase(app: &App, player: PlayerId) -> Result<u64, ErasePlaye
     // Count first, because the leader may take over some of the work.
     let mut stored = 0;
     if check_database(app).is_ok() {
-        let page = app.reports.store.page_of(player.as_str(), 0, 1).await;
+        let page = app.reports.store.page_of(Listing::All, player.as_str(), 0, 1).await;
         stored = page.map_or(0, |page| page.total);
     }
     match delete(app, player, BATTLE_END_TIMEOUT).await {

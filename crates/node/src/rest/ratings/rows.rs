@@ -5,6 +5,7 @@ use std::sync::Arc;
 use serde::Serialize;
 use serverv2_base::text::time;
 use serverv2_machine::{PlayerId, RatedBattle, Rating, ReportId, Score};
+use serverv2_stores::reports::Listing;
 use serverv2_stores::reports::{LeaderboardRow, RankedRating, RatingStatistics};
 use utoipa::ToSchema;
 
@@ -115,7 +116,9 @@ impl RatingStatisticsRow {
 #[schema(as = RatedBattle)]
 pub(super) struct GameRow {
     /// The ID of the battle's record at `/api/v1/battles/{id}`.
-    battle_id: String,
+    /// Null for an unlisted battle, unless the request has the player's token or `BACKEND_SECRET`.
+    #[schema(required = true)]
+    battle_id: Option<String>,
     opponent_id: String,
     /// Null if the opponent's account no longer exists or cannot be read right now.
     #[schema(required = true)]
@@ -136,9 +139,10 @@ enum GameResult {
 }
 
 impl GameRow {
-    pub(super) fn new(opponent: Option<&Arc<str>>, game: &RatedBattle) -> Self {
+    pub(super) fn new(opponent: Option<&Arc<str>>, game: &RatedBattle, listing: Listing) -> Self {
         Self {
-            battle_id: ReportId::for_room(game.room).to_string(),
+            battle_id: (listing == Listing::All || !*game.is_unlisted)
+                .then(|| ReportId::for_room(game.room).to_string()),
             opponent_id: game.opponent.to_string(),
             opponent_name: opponent.cloned(),
             result: match game.score {

@@ -12,7 +12,8 @@ use crate::accounts::postgres::error::QueryError;
 use crate::accounts::postgres::pool::{PgPool, PgTransaction};
 use crate::accounts::postgres::value::SqlValue;
 use crate::reports::{
-    FoundPlayer, Page, PlayerReport, Report, ReportBody, ReportEndTime, ReportMetadata, ReportSide,
+    FoundPlayer, Listing, Page, PlayerReport, Report, ReportBody, ReportEndTime, ReportMetadata,
+    ReportSide,
 };
 
 /// The columns that [`report_from_row`] reads. Times are in milliseconds since the Unix epoch.
@@ -114,8 +115,9 @@ pub(super) async fn ping(pool: &Arc<PgPool>) -> Result<(), QueryError> {
 }
 
 /// Returns a page of all reports, or of one player's.
-async fn page_with_total(
+pub(super) async fn page(
     pool: &Arc<PgPool>,
+    listing: Listing,
     player: Option<&str>,
     offset: u64,
     limit: usize,
@@ -123,12 +125,16 @@ async fn page_with_total(
     let (offset, limit) = offset_and_limit(offset, limit);
     let mut tx = pool.begin().await?;
     let filter = match player {
-        None => "",
+        None => "true",
         Some(_) if has_battle_seats(&mut tx).await? => {
-            " where player_a_id = $1 or player_b_id = $1 \
+            "player_a_id = $1 or player_b_id = $1 \
              or id = any (array(select battle_id from serverv2.battle_seats where player_id = $1))"
         }
-        Some(_) => " where player_a_id = $1 or player_b_id = $1",
+        Some(_) => "player_a_id = $1 or player_b_id = $1",
+    };
+    let filter = match listing {
+        Listing::All => format!(" where {filter}"),
+        Listing::Public => format!(" where ({filter}) and metadata ->> 'isUnlisted' is null"),
     };
     let mut values: Vec<SqlValue<'_>> = player.map(Into::into).into_iter().collect();
     let total = tx.row(&format!("select count(*) from battle_records{filter}"), &values).await?;
@@ -144,14 +150,6 @@ async fn page_with_total(
     let rows = reports(&mut tx, &rows).await?;
     tx.end_read_only();
     Ok(Page { rows, total: count(total) })
-}
-
-pub(super) async fn page(
-    pool: &Arc<PgPool>,
-    offset: u64,
-    limit: usize,
-) -> Result<Page<Report>, QueryError> {
-    page_with_total(pool, None, offset, limit).await
 }
 
 pub(super) async fn find(pool: &Arc<PgPool>, id: &str) -> Result<Option<Report>, QueryError> {
@@ -181,6 +179,7 @@ pub(super) async fn find_with_body(
 
 pub(super) async fn page_of(
     pool: &Arc<PgPool>,
+    listing: Listing,
     player: &str,
     offset: u64,
     limit: usize,
@@ -188,7 +187,7 @@ pub(super) async fn page_of(
     if contains_nul(player) {
         return Ok(Page { rows: Vec::new(), total: 0 });
     }
-    let Page { rows, total } = page_with_total(pool, Some(player), offset, limit).await?;
+    let Page { rows, total } = page(pool, listing, Some(player), offset, limit).await?;
     Ok(Page {
         rows: rows.into_iter().map(|report| PlayerReport::new(report, player)).collect(),
         total,

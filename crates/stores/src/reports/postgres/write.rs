@@ -83,7 +83,7 @@ pub(super) async fn open(pool: &Arc<PgPool>, row: &ReportRow) -> Result<(), Quer
         seconds(report.started.0).into(),
         (&*report.result).into(),
         report.reason_in_column().into(),
-        metadata(&report, None, None).into(),
+        metadata(row, &report, None, None).into(),
     ];
     tx.run(sql, &values).await?;
     seats::write(&mut tx, &report).await?;
@@ -145,7 +145,7 @@ pub(super) async fn close(
         seconds(report.started.0).into(),
         (&*report.result).into(),
         report.reason_in_column().into(),
-        metadata(&report, why, error).into(),
+        metadata(row, &report, why, error).into(),
         seconds(end.at.0).into(),
         i32::try_from(end.seconds).unwrap_or(i32::MAX).into(),
         winner.into(),
@@ -201,7 +201,12 @@ async fn update_stats(
 }
 
 /// Builds the metadata JSON in the form that the routes return for an embedded report.
-fn metadata(report: &Report, why: Option<MissingReason>, error: Option<&str>) -> String {
+fn metadata(
+    row: &ReportRow,
+    report: &Report,
+    why: Option<MissingReason>,
+    error: Option<&str>,
+) -> String {
     let (room, true_reason) = match &report.metadata {
         ReportMetadata::Embedded { room, true_reason, .. } => (room, true_reason),
         ReportMetadata::Stored(stored) => return stored.get().to_owned(),
@@ -214,6 +219,9 @@ fn metadata(report: &Report, why: Option<MissingReason>, error: Option<&str>) ->
     }
     if let Some(reason) = true_reason {
         metadata["endReason"] = reason.as_str().into();
+    }
+    if *row.is_unlisted {
+        metadata["isUnlisted"] = true.into();
     }
     metadata.to_string()
 }

@@ -23,6 +23,8 @@ fn insert_orphaned_report(records: &mut MemoryRecords, number: usize, opened: u6
         started: WallTime(opened),
         opened: LogTime(opened),
         numbers: Default::default(),
+        is_unlisted: Default::default(),
+        unlisted_before: Default::default(),
         end: None,
         messages: ReportMessages::None,
     });

@@ -1,0 +1,236 @@
+//! Resolves the terms of a new battle in the active pack: its rule set, seats, options and clocks. Only [`ResolvedTerms`]
+//! admits a team, so `checkTeam` sees what `start` will see, however the battle starts.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use serde_json::{Map, Value as Json};
+use serverv2_base::system::random;
+use serverv2_battle::engine::BattleEngine;
+use serverv2_battle::replica::NEEDS_UPGRADE;
+use serverv2_battle::rulesets::RuleSet;
+use serverv2_battle::team::admission::{
+    self, SubmittedTeam, TeamFormat, TeamPurpose, TeamRejection,
+};
+use serverv2_machine::limits::OPTIONS_BYTES_MAX;
+use serverv2_machine::{
+    CORRESPONDENCE_LEVEL, Clocks, Command, Grace, PackRef, PacksView, Rematch, RoomRules,
+    RuleSetChoice, SeatRange, TABLES_LEVEL, Terms,
+};
+use tokio::task::spawn_blocking;
+use tokio::time::Instant;
+
+use super::Gateway;
+use super::settings::ClockSettings;
+
+/// How long a player waits for a new cluster's rules to be stored, and the polling interval.
+const PACK_UPLOAD_TIMEOUT: Duration = Duration::from_secs(3);
+const PACK_UPLOAD_POLL_INTERVAL: Duration = Duration::from_millis(20);
+
+/// The pack that was active at one moment, with its engine. Commands include it, so that the state machine knows which
+/// pack a team was validated for.
+pub(super) struct ActivePack {
+    pub pack: PackRef,
+    pub(super) engine: Arc<dyn BattleEngine>,
+    /// The feature level at that moment.
+    level: u32,
+    settings: ClockSettings,
+}
+
+/// A rule set of the active pack, with valid options.
+pub(super) struct ResolvedTerms<'a> {
+    pub(super) active: &'a ActivePack,
+    pub(super) choice: RuleSetChoice,
+    pub(super) rule_set: Arc<RuleSet>,
+    /// `None` stands for the defaults.
+    pub(super) options: Option<Arc<str>>,
+}
+
+impl ActivePack {
+    /// Resolves a client's choice of rule set, with the default options.
+    pub(super) fn resolve(
+        &self,
+        choice: RuleSetChoice,
+    ) -> Result<ResolvedTerms<'_>, TeamRejection> {
+        let rule_set =
+            self.engine.rule_sets().resolve(&choice).map_err(TeamRejection::RuleSetGone)?.clone();
+        Ok(ResolvedTerms { active: self, choice, rule_set, options: None })
+    }
+
+    /// Whether the pack is played with the built-in game's clients.
+    fn has_battle_wire(&self) -> bool {
+        !matches!(self.engine.team_format(), TeamFormat::Scripted { has_battle_wire: false, .. })
+    }
+}
+
+impl ResolvedTerms<'_> {
+    /// Sets the options that a client has sent. The error says what is wrong with them.
+    pub(super) async fn with_options(self, options: Option<&Json>) -> Result<Self, String> {
+        let default = |(name, schema): (&String, &Json)| (name.clone(), schema["default"].clone());
+        let defaults: Map<String, Json> = self.rule_set.options().iter().map(default).collect();
+        let mut values = defaults.clone();
+        match options.unwrap_or(&Json::Null) {
+            Json::Null => {}
+            Json::Object(given) => values.extend(given.clone()),
+            _ => return Err("The options must be an object.".to_owned()),
+        }
+        if values == defaults {
+            return Ok(Self { options: None, ..self });
+        }
+        let values = Json::from(values);
+        let text = values.to_string();
+        if defaults.is_empty() {
+            return Err("This rule set has no options.".to_owned());
+        }
+        if text.len() > OPTIONS_BYTES_MAX {
+            return Err(format!(
+                "The options must have at most {OPTIONS_BYTES_MAX} bytes of JSON."
+            ));
+        }
+        let (engine, rule_set) = (self.active.engine.clone(), self.rule_set.clone());
+        let checked = spawn_blocking(move || engine.check_options(&values, &rule_set)).await;
+        checked.map_err(|error| error.to_string())??;
+        Ok(Self { options: Some(text.into()), ..self })
+    }
+
+    /// Sets the options of a private room or an invitation, which may have been checked for an earlier pack.
+    pub(super) async fn with_stored(self, stored: &Terms) -> Result<Self, String> {
+        let options = stored.options.as_deref().and_then(|it| serde_json::from_str(it).ok());
+        Ok(Self { options: stored.options.clone(), ..self.with_options(options.as_ref()).await? })
+    }
+
+    /// Sets the options that a rematch keeps.
+    pub(super) fn with_rematch(self, rematch: Option<&Rematch>) -> Self {
+        Self { options: rematch.and_then(|it| it.options_for(&self.active.pack)), ..self }
+    }
+
+    /// Returns the number of seats.
+    pub(super) fn seats(&self) -> SeatRange {
+        self.rule_set.seating().range
+    }
+
+    /// Returns the clocks, with those of the operator's settings that override them.
+    pub(super) fn clocks(&self) -> Clocks {
+        let ClockSettings { legacy, overrides_limits, overrides_grace } = self.active.settings;
+        if self.rule_set.is_legacy(&self.choice) {
+            return legacy;
+        }
+        let mut clocks = self.rule_set.clocks();
+        if overrides_limits && !clocks.is_correspondence() {
+            (clocks.turn_s, clocks.total_s) = (legacy.turn_s, legacy.total_s);
+        }
+        if overrides_grace {
+            *clocks.grace = Grace::Server;
+        }
+        clocks
+    }
+
+    /// Like [`Self::clocks`], but leaves absence to them unless the rule set, the operator or the built-in game's clients
+    /// expect a grace period.
+    pub(super) fn clocks_among_friends(&self) -> Clocks {
+        let mut clocks = self.clocks();
+        let is_fixed = self.active.settings.overrides_grace || self.active.has_battle_wire();
+        if *clocks.grace == Grace::Server && !is_fixed && !clocks.is_correspondence() {
+            *clocks.grace = Grace::Clock;
+        }
+        clocks
+    }
+
+    /// Returns what a private room stores of the terms, and what else its start needs.
+    pub(super) fn for_room(&self) -> (Terms, RoomRules) {
+        let mut terms = Terms::new(self.seats(), self.options.clone());
+        if self.active.level < TABLES_LEVEL {
+            return (terms, RoomRules::default());
+        }
+        let queue = self.rule_set.queue();
+        // A co-operative game has no side to choose.
+        if queue.seating.sides.0.len() > 1 {
+            *terms.sides = queue.seating.0.sides;
+        }
+        (
+            terms,
+            RoomRules {
+                battles_at_once: queue.battles_at_once,
+                lists_report: self.active.has_battle_wire(),
+            },
+        )
+    }
+
+    /// Returns the reason why no battle can have these terms, if there is one.
+    fn obstacle(&self) -> Option<&'static str> {
+        let (ActivePack { pack, engine, level, .. }, rule_set) = (self.active, &self.rule_set);
+        if *level < engine.level() || rule_set.needs_newer_clocks() && *level < CORRESPONDENCE_LEVEL
+        {
+            Some(NEEDS_UPGRADE)
+        } else if pack.is_scripted() {
+            None
+        } else if rule_set.clocks().is_correspondence() {
+            // The cluster does not store a data pack, so it could not keep one for months.
+            Some("Correspondence battles need a pack with rules in JavaScript.")
+        } else {
+            rule_set
+                .aborts_unplayed()
+                .then_some("`abort_unplayed` needs a pack with rules in JavaScript.")
+        }
+    }
+
+    /// Validates a team, and returns its text for the Raft log. Scripted rules run in another process, so they are called
+    /// on a blocking thread.
+    pub(super) async fn admit(
+        &self,
+        candidate: SubmittedTeam,
+        purpose: TeamPurpose,
+    ) -> Result<Arc<str>, TeamRejection> {
+        if let Some(text) = self.obstacle() {
+            return Err(TeamRejection::Rules(text.to_owned()));
+        }
+        let (engine, choice) = (self.active.engine.clone(), self.choice.clone());
+        let candidate = candidate.with_options(self.options.clone());
+        let admit = move || {
+            Ok(admission::admit(&*engine, &candidate, &choice, purpose, &mut random::nano_id)?.team)
+        };
+        if !self.active.pack.is_scripted() {
+            return admit();
+        }
+        let failed = |_| Err(TeamRejection::Rules("The rules can't read this team".to_owned()));
+        spawn_blocking(admit).await.unwrap_or_else(failed)
+    }
+}
+
+impl Gateway {
+    /// Returns the pack for new battles, or `None` if there is none or this node cannot load it.
+    pub(super) async fn active_pack(&self) -> Option<ActivePack> {
+        let pack = self.cluster.read(|machine, _| machine.active_pack().cloned()).value?;
+        if pack.is_scripted() {
+            self.wait_until_stored(&pack).await;
+        }
+        let engine = if self.engines.is_loaded(&pack) {
+            self.engines.get(&pack)
+        } else {
+            let (engines, pack) = (self.engines.clone(), pack.clone());
+            spawn_blocking(move || engines.get(&pack)).await.ok()?
+        };
+        let level = self.cluster.read(|machine, _| machine.level()).value;
+        Some(ActivePack { pack, engine: engine?, level, settings: self.settings.clocks })
+    }
+
+    /// Waits briefly until a new cluster's rules are in its Raft log.
+    async fn wait_until_stored(&self, pack: &PackRef) {
+        let is_stored =
+            || self.cluster.read(|_, records| PacksView::new(records).is_complete(pack)).value;
+        let until = Instant::now() + PACK_UPLOAD_TIMEOUT;
+        while !is_stored() && Instant::now() < until {
+            tokio::time::sleep(PACK_UPLOAD_POLL_INTERVAL).await;
+        }
+    }
+
+    /// Returns the first of the newer forms of a command that every node can apply, or else the oldest form.
+    pub(super) fn newest_supported(
+        &self,
+        newer: impl IntoIterator<Item = Command>,
+        oldest: Command,
+    ) -> Command {
+        let level = self.cluster.read(|machine, _| machine.level()).value;
+        newer.into_iter().find(|command| command.since_level() <= level).unwrap_or(oldest)
+    }
+}

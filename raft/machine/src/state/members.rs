@@ -1,0 +1,131 @@
+//! The members of a private room who disconnect, return or are removed.
+
+use std::sync::Arc;
+
+use super::private_rooms::EditResult;
+use super::sessions::Session;
+use super::{ApplyContext, Machine};
+use crate::ids::{PlayerId, PrivateRoomCode, SessionKey};
+use crate::input::LeaveReason;
+use crate::levels::{PRESENCE_LEVEL, TABLES_LEVEL};
+use crate::persistent_rooms;
+use crate::private_rooms::{Member, PrivateRoomRejection, PrivateRoomStage};
+use crate::records::Records;
+use crate::rejection::Rejection;
+
+impl Machine {
+    /// Returns whether a private room keeps its seats and bots from one battle to the next.
+    pub fn keeps_table(&self, records: &dyn Records, code: &PrivateRoomCode) -> bool {
+        self.level >= TABLES_LEVEL && persistent_rooms::wait_ms(records, code).is_some()
+    }
+
+    /// Frees a seat for a person, if a bot can be spared.
+    pub(crate) fn dismiss_spare_bot(&mut self, ctx: &mut ApplyContext<'_>, code: &PrivateRoomCode) {
+        let private_room =
+            self.private_rooms.get(code).filter(|_| self.keeps_table(ctx.records, code));
+        let bot =
+            private_room.and_then(|it| it.spare_bot().filter(|bot| bot.session.player != it.host));
+        if let Some(bot) = bot.map(|it| it.session.clone()) {
+            // Cannot fail: the bot is a member.
+            let _ = self.leave_private_room(ctx, &bot, None);
+        }
+    }
+
+    /// Removes a member at the host's request, and bars them for a while.
+    ///
+    /// A room that starts its own battles must not wait for anybody. Once it has started one, any player can therefore
+    /// remove a member who is disconnected. That member leaves the running battle, and may join the room again.
+    pub(crate) fn kick(
+        &mut self,
+        ctx: &mut ApplyContext<'_>,
+        by: &SessionKey,
+        player: PlayerId,
+    ) -> Result<(), Rejection> {
+        let room =
+            Arc::clone(self.private_rooms.of_session(by).ok_or(PrivateRoomRejection::NotMember)?);
+        let is_absent = *room.config.auto_start
+            && room.member_of(player).is_some_and(|it| !it.is_connected() && !it.is_bot());
+        let has_started = room.last_result.is_some() || !room.is_waiting();
+        let may_remove =
+            is_absent && has_started && room.players.iter().any(|it| it.session == *by);
+        if room.host != by.player && !may_remove {
+            return Err(PrivateRoomRejection::NotHost.into());
+        }
+        if player == by.player {
+            return Err(PrivateRoomRejection::TargetIsSelf.into());
+        }
+        let target = &room.member_of(player).ok_or(PrivateRoomRejection::TargetUnknown)?.session;
+        // The host's next bot may have the same id.
+        let may_return = is_absent || player.is_bot() && self.level >= TABLES_LEVEL;
+        if self.level >= PRESENCE_LEVEL && !may_return {
+            self.kicks.insert(&room.code, player, ctx.now);
+        }
+        self.leave_private_room(ctx, target, Some(by.player))?;
+        if let Some((id, seat)) = self.rooms.live_seat(target)
+            && is_absent
+            && room.stage == PrivateRoomStage::Fights(id)
+        {
+            self.leave_battle(ctx, id, seat, LeaveReason::GraceExpired);
+        }
+        Ok(())
+    }
+
+    /// Updates a member's connection state and notifies the other members.
+    pub(crate) fn set_member_connection(
+        &mut self,
+        ctx: &mut ApplyContext<'_>,
+        session: &SessionKey,
+        disconnected_from: Option<Arc<str>>,
+    ) {
+        let Some(private_room) = self.private_rooms.of_session(session) else { return };
+        let code = private_room.code.clone();
+        let result = self.change_private_room(ctx, &code, None, |private_room| {
+            let member = private_room.member_mut(session).ok_or(PrivateRoomRejection::NotMember)?;
+            if member.disconnected_from == disconnected_from {
+                return Ok(EditResult::Unchanged);
+            }
+            member.disconnected_from = disconnected_from;
+            Ok(EditResult::Changed(Vec::new()))
+        });
+        debug_assert!(result.is_ok(), "the private room was looked up by this session");
+    }
+
+    /// Replaces a disconnected member with another session of the same player, if that is allowed.
+    pub(crate) fn rejoin_private_room(
+        &mut self,
+        ctx: &mut ApplyContext<'_>,
+        key: &SessionKey,
+        session: &Session,
+    ) -> Result<(), Rejection> {
+        let can_replace = |member: &Member| {
+            let last_address =
+                member.disconnected_from.as_ref().filter(|address| !address.is_empty());
+            let is_same_address = last_address == Some(&session.address);
+            member.session.player == key.player
+                && member.disconnected_from.is_some()
+                && (session.authenticated || is_same_address)
+        };
+        let lost = self.private_rooms.of_player(key.player).find_map(|private_room| {
+            let member = private_room.members().find(|member| can_replace(member))?;
+            Some((private_room.code.clone(), member.session.clone()))
+        });
+        let (code, former_member) = lost.ok_or(PrivateRoomRejection::NotMember)?;
+        if self.queue.get(key).is_some() {
+            return Err(PrivateRoomRejection::Queued.into());
+        }
+        let stage = self.private_rooms.get(&code).map(|private_room| private_room.stage);
+        let own_battle = self.rooms.live_seat(key).map(|(room, _)| PrivateRoomStage::Fights(room));
+        if own_battle.is_some() && own_battle != stage {
+            return Err(PrivateRoomRejection::InBattle.into());
+        }
+        self.change_private_room(ctx, &code, None, |private_room| {
+            let member =
+                private_room.member_mut(&former_member).ok_or(PrivateRoomRejection::NotMember)?;
+            (member.session, member.disconnected_from) = (key.clone(), None);
+            Ok(EditResult::Changed(Vec::new()))
+        })?;
+        self.private_rooms.by_session.remove(&former_member);
+        self.index_member(key, &code);
+        Ok(())
+    }
+}

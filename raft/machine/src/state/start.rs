@@ -1,0 +1,295 @@
+//! Starts battles. Each origin makes a [`BattlePlan`], has [`Machine::admit`] check its players by the origin's
+//! [`Policy`], and passes it to [`Machine::start`]. Tickets that wait are checked with the same predicates.
+
+use std::sync::Arc;
+
+use super::capacity::StartKind;
+use super::due::Due;
+use super::rooms::Room;
+use super::seats::SeatState;
+use super::{ApplyContext, Machine};
+use crate::assignments::AssignmentsView;
+use crate::bans::BansView;
+use crate::blocks::BlocksView;
+use crate::codec::Added;
+use crate::correspondence::CorrespondenceView;
+use crate::effect::Effect;
+use crate::erasures::ErasuresView;
+use crate::ids::{PlayerId, PrivateRoomCode, RoomId, SessionKey};
+use crate::input::{BattleSetup, Clocks, PackRef, SetupSeat};
+use crate::levels::{CORRESPONDENCE_LEVEL, STEPS_LEVEL, TABLES_LEVEL};
+use crate::limits::{ASSIGNMENTS_MAX, ROOM_AGE_MAX_MS};
+use crate::origins::{Audience, Blocks, Origin, Policy, Rated, WhenBusy};
+use crate::private_rooms::PrivateRoomRejection;
+use crate::queues::{BattleMode, QueueConfig};
+use crate::records::Records;
+use crate::rejection::Rejection;
+use crate::released;
+use crate::seating::Sides;
+use crate::seats::Seats;
+use crate::visits::VisitsView;
+use crate::webhooks::WebhookEvent;
+
+/// All that decides a new battle.
+pub(crate) struct BattlePlan {
+    pub(crate) origin: Origin,
+    pub(crate) pack: PackRef,
+    /// The rule set, with its rating system and sides.
+    pub(crate) rule_set: QueueConfig,
+    pub(crate) clocks: Clocks,
+    pub(crate) options: Option<Arc<str>>,
+    /// `None` stands for that of the origin.
+    pub(crate) audience: Option<Audience>,
+    pub(crate) seats: Seats<PlannedSeat>,
+}
+
+/// The session and team for one seat of a new room.
+#[derive(Clone, Debug)]
+pub(crate) struct PlannedSeat {
+    pub(crate) session: SessionKey,
+    pub(crate) team: Arc<str>,
+}
+
+/// Rejects a command that would store data about a player who is erased, or whose expiry has begun.
+pub(crate) fn check_not_erased(ctx: &ApplyContext<'_>, player: PlayerId) -> Result<(), Rejection> {
+    if ErasuresView::new(ctx.records).contains(player)
+        || VisitsView::new(ctx.records).is_expiring(player)
+    {
+        return Err(Rejection::PlayerUnknown);
+    }
+    Ok(())
+}
+
+impl Machine {
+    /// Checks that a battle may start for these sessions, or that their tickets may wait for it. A player who takes part
+    /// without a session of their own has their away session. The order of the checks decides which error clients get.
+    pub(crate) fn admit(
+        &self,
+        ctx: &ApplyContext<'_>,
+        origin: Origin,
+        (rule_set, clocks): (&QueueConfig, Clocks),
+        sessions: &[SessionKey],
+    ) -> Result<(), Rejection> {
+        let policy = Policy::of(origin, self.level);
+        if policy.when_busy != WhenBusy::Waits {
+            self.check_capacity(StartKind::direct(clocks))?;
+        }
+        if origin == Origin::Backend && AssignmentsView::new(ctx.records).count() >= ASSIGNMENTS_MAX
+        {
+            return Err(Rejection::CorrespondenceFull);
+        }
+        if sessions.iter().any(|it| !it.is_away() && self.rooms.live_seat(it).is_some()) {
+            return Err(PrivateRoomRejection::InBattle.into());
+        }
+        for session in sessions {
+            if policy.checks_accounts {
+                self.check_account(ctx, origin, session.player)?;
+            }
+            let limit = match policy.when_busy {
+                WhenBusy::Waits | WhenBusy::RefusesTicket => continue,
+                WhenBusy::Refuses => rule_set.battles_at_once,
+                WhenBusy::RefusesSecond => 1,
+            };
+            if clocks.is_correspondence() {
+                self.check_correspondent(ctx.records, session)?;
+            } else if self.has_battles(session.player, limit) {
+                return Err(PrivateRoomRejection::InBattle.into());
+            }
+        }
+        Ok(())
+    }
+
+    fn check_account(
+        &self,
+        ctx: &ApplyContext<'_>,
+        origin: Origin,
+        player: PlayerId,
+    ) -> Result<(), Rejection> {
+        check_not_erased(ctx, player)?;
+        // Only the backend can name a player who has had no session.
+        let may_be_unknown = origin == Origin::Backend && !self.uses_external_database();
+        if may_be_unknown && ctx.records.player(player).is_none() {
+            Err(Rejection::PlayerUnknown)
+        } else if BansView::new(ctx.records).find(player, None, ctx.wall).is_some() {
+            Err(Rejection::Banned)
+        } else {
+            Ok(())
+        }
+    }
+
+    /// Checks that a session may have one more correspondence battle.
+    fn check_correspondent(
+        &self,
+        records: &dyn Records,
+        session: &SessionKey,
+    ) -> Result<(), Rejection> {
+        if self.level < CORRESPONDENCE_LEVEL {
+            return Err(Rejection::UnsupportedByNode);
+        }
+        if !session.is_away() {
+            self.check_authenticated(session)?;
+        }
+        self.check_game_limit(records, session.player)
+    }
+
+    /// Opponents learn a guest's id, which must not be enough to play that guest's moves while they are away.
+    pub(crate) fn check_authenticated(&self, key: &SessionKey) -> Result<(), Rejection> {
+        let session = self.sessions.get(key).ok_or(Rejection::NotConnected)?;
+        if session.authenticated { Ok(()) } else { Err(Rejection::TokenRequired) }
+    }
+
+    /// Returns whether a player has reached a limit on live battles. 0 is no limit.
+    pub(crate) fn has_battles(&self, player: PlayerId, limit: u32) -> bool {
+        limit > 0 && self.rooms.live_of_player(player).nth(limit as usize - 1).is_some()
+    }
+
+    /// Returns whether a block keeps a newcomer from joining a player, who in a private room is the host.
+    pub(crate) fn is_kept_out(
+        &self,
+        records: &dyn Records,
+        origin: Origin,
+        newcomer: PlayerId,
+        other: PlayerId,
+    ) -> bool {
+        match Policy::of(origin, self.level).blocks {
+            Blocks::All => BlocksView::new(records).is_either_blocked(newcomer, other),
+            Blocks::OfHost => {
+                !newcomer.is_bot() && BlocksView::new(records).has_blocked(other, newcomer)
+            }
+            Blocks::Ignored => false,
+        }
+    }
+
+    /// Takes a session out of all that it cannot be in with a seat: an open correspondence battle, a queue, and any
+    /// private room but the battle's own.
+    pub(crate) fn free_for_seat(
+        &mut self,
+        ctx: &mut ApplyContext<'_>,
+        session: &SessionKey,
+        own_room: Option<&PrivateRoomCode>,
+    ) {
+        self.leave_correspondence(ctx, session);
+        if self.take_ticket(session).is_some() {
+            ctx.emit(Effect::TicketRemoved { session: session.clone() });
+        }
+        if self.private_rooms.of_session(session).is_some_and(|it| Some(&it.code) != own_room) {
+            // Cannot fail: the session is a member.
+            let _ = self.leave_private_room(ctx, session, None);
+        }
+    }
+
+    /// Returns the audience of a battle, in memory or idle.
+    pub fn audience(&self, records: &dyn Records, id: RoomId) -> Option<Audience> {
+        let mode = self.rooms.modes.get(&id);
+        let view = CorrespondenceView::new(records);
+        let stored = mode.map_or_else(|| *view.get(id)?.audience, |it| *it.audience);
+        stored.or_else(|| {
+            let setup = self.rooms.get(id).map(|it| Arc::clone(&it.setup));
+            let setup = setup.or_else(|| view.idle_setup(id).map(Arc::new))?;
+            let is_in_room = mode.is_some_and(|it| it.private_room.is_some());
+            let is_hidden = AssignmentsView::new(records).get(id).is_some_and(|it| !it.is_listed);
+            Some(released::audience(&setup, is_in_room, is_hidden))
+        })
+    }
+
+    fn mode_of(&self, plan: &BattlePlan) -> BattleMode {
+        let (policy, is_current) =
+            (Policy::of(plan.origin, self.level), self.level >= TABLES_LEVEL);
+        let is_rated = match policy.rated {
+            Rated::Always => true,
+            Rated::WithoutBots => !plan.seats.iter().any(|it| it.session.player.is_bot()),
+            Rated::Never => false,
+        };
+        let member = plan.seats.iter().next().filter(|_| plan.origin == Origin::PrivateRoom);
+        let has_sides = is_current || plan.origin != Origin::Rematch;
+        BattleMode {
+            rule_set: plan.rule_set.rule_set.clone(),
+            rating: plan.rule_set.rating.filter(|_| is_rated),
+            private_room: member
+                .and_then(|it| Some(self.private_rooms.of_session(&it.session)?.code.clone())),
+            sides: Added(if has_sides {
+                plan.rule_set.seating.sides.clone()
+            } else {
+                Sides::default()
+            }),
+            drawn_sides: Added::default(),
+            origin: Added(is_current.then_some(plan.origin)),
+            audience: Added(is_current.then(|| plan.audience.unwrap_or(policy.audience))),
+        }
+    }
+
+    /// Opens the room of a battle that has been admitted, and notifies its players.
+    pub(crate) fn start(&mut self, ctx: &mut ApplyContext<'_>, plan: BattlePlan) -> RoomId {
+        let mode = self.has_rule_set_queues().then(|| self.mode_of(&plan));
+        let BattlePlan { origin, pack, clocks, options, seats, .. } = plan;
+        let own_room = mode.as_ref().and_then(|it| it.private_room.as_ref());
+        for seat in seats.iter().filter(|it| !it.session.is_away()) {
+            if origin == Origin::Backend || self.level >= TABLES_LEVEL {
+                self.free_for_seat(ctx, &seat.session, own_room);
+            }
+        }
+        let id = self.new_room_id(ctx);
+        let players = seats.each_ref().map(|PlannedSeat { session, team }| SetupSeat {
+            player: session.player,
+            session: session.session.clone(),
+            name: self.display_name(ctx.records, session),
+            team: Arc::clone(team),
+        });
+        let has_level = pack.is_scripted() && self.level >= STEPS_LEVEL;
+        let setup = Arc::new(BattleSetup {
+            pack,
+            seed: battle_seed(ctx),
+            players,
+            clocks,
+            at: ctx.now,
+            wall: ctx.wall,
+            level: Added(if has_level { self.level } else { 0 }),
+            options: Added(options),
+        });
+        let keys = seats.map(|seat| seat.session);
+        let is_matched = origin != Origin::PrivateRoom;
+        let coordinator = self.choose_coordinator(&keys, &setup, &[]).unwrap_or(ctx.request.node);
+        ctx.rooms_opened += 1;
+        let room = Room {
+            order: 0,
+            setup: Arc::clone(&setup),
+            inputs: Vec::new(),
+            coordinator,
+            seats: keys.clone().map(SeatState::new),
+            end: None,
+        };
+        if let Some(link) = self.link_to(ctx.records, mode.as_ref(), &keys) {
+            link.lead_to(ctx.records, id);
+        }
+        self.rooms.insert(id, room, mode);
+        for key in &keys {
+            self.refresh_tickets_of(key.player);
+            self.spectators.remove(key);
+        }
+        self.push_webhook(ctx, id, WebhookEvent::Started);
+        ctx.emit(Effect::RoomOpened { room: id, setup: Arc::clone(&setup), coordinator });
+        if clocks.is_correspondence() {
+            self.start_correspondence(ctx, id);
+            return id;
+        }
+        self.due.add(ctx.now.plus_ms(ROOM_AGE_MAX_MS), Due::RoomAge(id));
+        self.open_report(ctx, id, &setup);
+        for (seat, session) in keys.seats().zip(keys).filter(|_| is_matched) {
+            let opponent = &setup.players[setup.players.after(seat)];
+            ctx.emit(Effect::MatchFound {
+                session,
+                room: id,
+                seat,
+                opponent: opponent.player,
+                opponent_name: Arc::clone(&opponent.name),
+            });
+        }
+        id
+    }
+}
+
+fn battle_seed(ctx: &ApplyContext<'_>) -> [u8; 16] {
+    let mut seed = [0; 16];
+    seed.copy_from_slice(&ctx.derive_bytes(b"battle")[..16]);
+    seed
+}

@@ -1,0 +1,120 @@
+//! A table of friends: its seats, its bots, and the players who are away.
+
+use serverv2_machine::limits::TABLE_ABSENCE_MS;
+use serverv2_machine::*;
+
+use crate::world::{LIVE, World, player, session, sides};
+
+const BY_CLOCK: Clocks = Clocks { grace: Added(Grace::Clock), ..LIVE };
+
+fn table(seats: usize, sides: Sides) -> World {
+    let mut world = World::new();
+    world.open_room(seats, sides, true).unwrap();
+    for number in 1..seats {
+        world.enter(session(number)).unwrap();
+    }
+    world
+}
+
+fn play(world: &mut World, clocks: Clocks) {
+    for member in world.room().players.clone().into_iter().filter(|it| !it.is_bot()) {
+        assert!(!world.room().is_due());
+        world.get_ready(member.session).unwrap();
+    }
+    assert_eq!(world.room().is_due(), *world.room().config.auto_start);
+    world.start_room(clocks).unwrap();
+    world.all_ready();
+}
+
+#[test]
+fn chosen_seats_stay_when_a_player_is_replaced() {
+    let mut world = table(4, sides(&[&[0, 1], &[2, 3]]));
+    play(&mut world, LIVE);
+    world.end(&[1, 1, 3, 3], Sides::default());
+    assert_eq!(world.room().seats(), [Seat::D, Seat::C, Seat::A, Seat::B]);
+
+    let sit = |number, seat| PrivateRoomChange::Sit { player: player(number), seat };
+    world.get_ready(session(2)).unwrap();
+    assert_eq!(world.change(1, sit(1, Seat::A)), Err(PrivateRoomRejection::SeatTaken.into()));
+    assert_eq!(world.change(1, sit(3, Seat::C)), Err(PrivateRoomRejection::NotHost.into()));
+    world.change(0, sit(1, Seat::A)).unwrap();
+    assert!(world.room().players.iter().all(|it| !it.is_ready));
+    play(&mut world, LIVE);
+    assert_eq!(world.seating(), [1, 3, 2, 0]);
+
+    world.end(&[1, 1, 3, 3], Sides::default());
+    world.change(3, PrivateRoomChange::Leave).unwrap();
+    world.enter(session(4)).unwrap();
+    play(&mut world, LIVE);
+    assert_eq!(world.seating(), [1, 4, 2, 0]);
+}
+
+#[test]
+fn bot_stays_for_the_next_battle_and_never_becomes_the_host() {
+    for auto_start in [true, false] {
+        let (mut world, bot) =
+            (World::new(), SessionKey { player: PlayerId::bot(0), ..session(0) });
+        world.ok(CreatePlayer { player: bot.player, name: "Bot".into() });
+        world.connect(bot.clone()).unwrap();
+        world.open_room(2, Sides::default(), auto_start).unwrap();
+        world.enter(bot.clone()).and_then(|_| world.get_ready(bot)).unwrap();
+        for _ in 0..2 {
+            play(&mut world, LIVE);
+            world.end(&[1, 2], Sides::default());
+        }
+        // Released programs expect the seat to be free again.
+        assert_eq!(world.enter(session(1)).is_ok(), !auto_start);
+        world.change(0, PrivateRoomChange::Leave).unwrap();
+        assert_eq!(world.machine.private_room_count(), usize::from(!auto_start));
+    }
+}
+
+#[test]
+fn seat_outlives_its_connection_until_everybody_has_left() {
+    let mut world = table(3, Sides::default());
+    play(&mut world, BY_CLOCK);
+    world.disconnect(1);
+    (0..3).for_each(|_| world.wait(TABLE_ABSENCE_MS));
+    assert!(!world.battle().seat(Seat::B).gone && world.room().players.len() == 3);
+
+    world.wait(1_000);
+    [0, 2].into_iter().for_each(|it| world.disconnect(it));
+    world.wait(TABLE_ABSENCE_MS - 1);
+    assert!(world.battle().is_live());
+    world.wait(1);
+    assert_eq!(world.battle().end.map(|it| it.result), Some(None));
+}
+
+#[test]
+fn seat_is_lost_after_the_rule_sets_own_period_or_if_no_clock_runs() {
+    let own = Clocks { grace: Added(Grace::Seconds(300)), ..LIVE };
+    for (clocks, ms) in [(own, 300_000), (Clocks { turn_s: 0, ..BY_CLOCK }, TABLE_ABSENCE_MS)] {
+        let mut world = table(3, Sides::default());
+        play(&mut world, clocks);
+        world.disconnect(1);
+        world.wait(ms - 1);
+        assert!(!world.battle().seat(Seat::B).gone);
+        world.wait(1);
+        assert!(world.battle().seat(Seat::B).gone);
+    }
+}
+
+#[test]
+fn any_player_removes_an_absent_host_who_may_come_back() {
+    let mut world = table(3, Sides::default());
+    let kick = || PrivateRoomChange::Kick { player: player(0) };
+    world.disconnect(0);
+    assert_eq!(
+        world.change(2, kick()),
+        Err(PrivateRoomRejection::NotHost.into()),
+        "she may be sending the link"
+    );
+    world.connect(session(0)).unwrap();
+    play(&mut world, BY_CLOCK);
+    assert_eq!(world.change(2, kick()), Err(PrivateRoomRejection::NotHost.into()));
+    world.disconnect(0);
+    world.change(2, kick()).unwrap();
+    assert!(world.battle().seat(Seat::A).gone && world.room().host == player(1));
+    world.end(&[3, 1, 2], Sides::default());
+    world.connect(session(0)).and_then(|_| world.enter(session(0))).unwrap();
+}
