@@ -26,6 +26,7 @@ use tokio::sync::mpsc;
 use tokio::time::{Instant, sleep};
 
 pub(crate) use self::reader::BackupReader;
+pub use self::reader::CheckedBackup;
 use crate::disk::stores::Stores;
 use crate::disk::transfer::{OutgoingSnapshot, SnapshotPart};
 use crate::node::RaftNode;

@@ -68,7 +68,7 @@ mod state;
 mod transport;
 mod types;
 
-pub use backup::{Backup, BackupError, BackupMetadata};
+pub use backup::{Backup, BackupError, BackupMetadata, CheckedBackup};
 pub use cluster::Cluster;
 pub use consensus::reads::{QUORUM_SILENCE_MAX, STALENESS_MAX};
 pub use disk::space::{DiskSpace, SpaceConfig};

@@ -5,7 +5,7 @@ use std::io::{self, PipeWriter, Write};
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
-use clap::{Arg, ArgMatches, Command};
+use clap::{Arg, ArgAction, ArgMatches, Command};
 use serverv2_base::system::output::print_error;
 use serverv2_base::text::file::is_standard_stream;
 use serverv2_base::text::time::iso_timestamp;
@@ -13,7 +13,8 @@ use serverv2_machine::{NodeId, WallTime};
 use serverv2_node::control::client::ControlError;
 use serverv2_node::control::space::SparingWriter;
 use serverv2_node::rest::apply_erasures_at_start;
-use serverv2_raft::{BackupMetadata, OfflineError};
+use serverv2_node::server::rehearsal;
+use serverv2_raft::{BackupMetadata, CheckedBackup, OfflineError};
 
 use super::BAD_SETTINGS;
 use super::files::{self, Existing, OutputFile, file_arg, output_name};
@@ -25,6 +26,12 @@ const FROM: &str = "FROM";
 const NODE_ID: &str = "NODE_ID";
 const PEERS: &str = "PEERS";
 const ERASURES: &str = "ERASURES";
+const CHECK: &str = "CHECK";
+
+/// What a restore cannot bring back. docs/backup.md has the whole list.
+const LOST: &str = "Lost if newer than the backup: moves, unfinished battles, queues, private rooms, holidays, deployed rules.";
+const LOST_WITHOUT_DATABASE: &str = "Lost too, unless a database has them: players, results, ratings, reports, bans, blocks, \
+    logouts, erasures.";
 
 pub(super) fn backup_command() -> Command {
     let to = file_arg(
@@ -53,10 +60,15 @@ pub(super) fn restore_command() -> Command {
         );
     let help = "List from `serverv2 erasure export`. The node erases these players before it serves clients.";
     let erasures = file_arg(ERASURES, "erasures", help).required(false);
+    let check = Arg::new(CHECK)
+        .long("check")
+        .action(ArgAction::SetTrue)
+        .conflicts_with(ERASURES)
+        .help("Only verify the backup and print what it holds. Nothing is written.");
     operate::with_dir(
         Command::new("restore")
             .about("Restore a backup into a new data directory, as the first node of a new cluster")
-            .args([from, erasures, node, peers]),
+            .args([from, check, erasures, node, peers]),
     )
 }
 
@@ -78,7 +90,7 @@ pub(super) async fn backup(target: &Target, flags: &ArgMatches) -> Result<(), Co
     node.download("/v1/backup", &mut writer, target.timeout, on_progress).await?;
     drop((writer, progress));
     let checked = checking.await.unwrap_or_else(|error| Err(error.to_string()));
-    let metadata = checked.map_err(|reason| {
+    let CheckedBackup { metadata, .. } = checked.map_err(|reason| {
         ControlError::Failed(format!(
             "the node sent an unusable backup: {reason}; check its log, or use another node"
         ))
@@ -114,7 +126,24 @@ fn describe(metadata: &BackupMetadata) -> String {
     )
 }
 
+fn check(flags: &ArgMatches) -> Result<String, String> {
+    let from = flags.get_one::<PathBuf>(FROM).cloned().unwrap_or_default();
+    let checked = files::open(&from)
+        .and_then(|file| serverv2_raft::check_backup(Progress::new("check").reader(file, None)));
+    let CheckedBackup { metadata, has_database, totals } = checked
+        .map_err(|reason| format!("cannot restore the backup {}: {reason}", from.display()))?;
+    let mut lines = vec![format!("the backup is intact: {}", describe(&metadata))];
+    lines.extend(totals.iter().map(|(name, count)| format!("{name}: {count}")));
+    lines.extend(has_database.then(|| "players and reports: in the database".to_owned()));
+    Ok(lines.join("\n"))
+}
+
 pub(super) fn restore(flags: &ArgMatches) -> ExitCode {
+    if flags.get_flag(CHECK) {
+        let printed = check(flags).map(|message| print_success(flags, &message));
+        return printed
+            .map_or_else(|error| failed("restore", flags, &error), |()| ExitCode::SUCCESS);
+    }
     let settings = match operate::settings(flags, &[operate::DATA_DIR, NODE_ID, PEERS]) {
         Ok((settings, _)) => settings,
         Err(bad) => return super::reject_settings(&bad),
@@ -130,7 +159,7 @@ pub(super) fn restore(flags: &ArgMatches) -> ExitCode {
     match restore_into(&dir, NodeId(node), &address, flags) {
         Ok(metadata) => {
             let message = format!(
-                "{} is the data directory of node {node}, the only node of a new cluster: {}",
+                "{} is the data directory of node {node}, the only node of a new cluster: {}\n{LOST}\n{LOST_WITHOUT_DATABASE}",
                 dir.display(),
                 describe(&metadata)
             );
@@ -158,7 +187,10 @@ fn restore_into(
     let file = files::open(&from).map_err(unusable)?;
     let total = file.metadata().ok().filter(|it| it.is_file()).map(|it| it.len());
     let input = Progress::new("restore").reader(file, total);
-    let store_list = || list.map_or(Ok(()), |list| apply_erasures_at_start(dir, &list));
+    let store_list = || {
+        rehearsal::allow(dir)?;
+        list.map_or(Ok(()), |list| apply_erasures_at_start(dir, &list))
+    };
     serverv2_raft::restore(input, dir, node, address, store_list).map_err(|error| match error {
         OfflineError::Backup(reason) => unusable(reason),
         other => other.to_string(),

@@ -161,7 +161,7 @@ pub(super) fn run(name: &str, flags: &ArgMatches) -> ExitCode {
                 post_action(target, flags, &player::path("/v1/players", flags), "kick", &body).await
             }
             ("player", "pause" | "resume" | "logout")
-            | ("battle", "start" | "running" | "result" | "abort" | "add-time") => {
+            | ("battle", "start" | "running" | "result" | "results" | "abort" | "add-time") => {
                 league::run(verb, target, flags).await
             }
             ("player", "export") => personal::export(target, flags).await,

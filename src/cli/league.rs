@@ -1,5 +1,5 @@
-//! The commands that match the routes of a studio's backend: `battle start`, `running`, `result`, `abort` and `add-time`,
-//! and `player pause`, `resume` and `logout`.
+//! The commands that match the routes of a studio's backend: `battle start`, `running`, `result`, `results`, `abort` and
+//! `add-time`, and `player pause`, `resume` and `logout`.
 
 use clap::{Arg, ArgAction, ArgMatches, Command};
 use hyper::Method;
@@ -9,7 +9,7 @@ use serde_json::{Value as Json, json};
 use serverv2_base::text::time::parse_seconds;
 use serverv2_node::control::client::ControlError;
 use serverv2_node::operator::PlayerDetails;
-use serverv2_node::rest::backend::{BackendBattle, BattlePage};
+use serverv2_node::rest::backend::{BackendBattle, BackendResult, BattlePage, ResultPage};
 
 use super::inspect::{ID, LIMIT, join_path, path_with_id, print_reply};
 use super::operate::{Target, with_target};
@@ -33,7 +33,7 @@ fn switch(name: &'static str, help: &'static str) -> Arg {
 }
 
 /// Returns the subcommands of `battle`.
-pub(super) fn battle_commands(room: &Arg, limit: &Arg) -> [Command; 5] {
+pub(super) fn battle_commands(room: &Arg, limit: &Arg) -> [Command; 6] {
     let players = |help| option("player", "PLAYER", help).id(PLAYERS).action(ArgAction::Append);
     let time = Arg::new(TIME).value_name("DURATION").required(true).value_parser(duration);
     [
@@ -65,6 +65,9 @@ pub(super) fn battle_commands(room: &Arg, limit: &Arg) -> [Command; 5] {
         Command::new("result")
             .about("Show a battle's result, or whose turn it is")
             .arg(room.clone()),
+        Command::new("results")
+            .about("List the results of the last 30 days, oldest first")
+            .args([limit.clone(), option("after", "CURSOR", "Continue after an earlier page.")]),
         Command::new("abort")
             .about("End a battle without a result")
             .args([room.clone(), confirm::yes_flag()]),
@@ -159,12 +162,16 @@ pub(super) async fn run(
             })
             .await
         }
-        "running" => {
+        "running" | "results" => {
             let mut query = url::form_urlencoded::Serializer::new(String::new());
             query.extend_pairs(flags.get_one::<u64>(LIMIT).map(|it| ("limit", it.to_string())));
             query
                 .extend_pairs(text("after").map(|it| ("after", it)))
                 .extend_pairs(ids.first().map(|it| ("id", it)));
+            if verb == "results" {
+                let path = format!("/api/v1/backend/results?{}", query.finish());
+                return call(on, (Method::GET, &path), &Json::Null, results).await;
+            }
             call(on, (Method::GET, &format!("{BATTLES}?{}", query.finish())), &Json::Null, page)
                 .await
         }
@@ -209,6 +216,30 @@ fn page(BattlePage { battles, next }: &BattlePage) -> String {
     if battles.is_empty() { format!("no running battles{more}") } else { rows(battles) + &more }
 }
 
+fn results(ResultPage { battles, next, .. }: &ResultPage) -> String {
+    let list = if battles.is_empty() { "no results".to_owned() } else { rows(battles) };
+    format!("{list}\nfor later ones, add --after {next}")
+}
+
+/// Says who has won and why, and who did not play to the end.
+fn describe(battle: &BackendBattle, result: &BackendResult) -> String {
+    let winners = battle.players.iter().zip(&result.places).filter(|(_, it)| it.has_won());
+    let winners: Vec<_> = winners.map(|(it, _)| it.name.as_str()).collect();
+    let outcome = match winners[..] {
+        _ if result.is_aborted => "no result".to_owned(),
+        [] if result.places.iter().any(|it| it.result == "lost") => "no winner".to_owned(),
+        [] => "draw".to_owned(),
+        [winner] => format!("{winner} has won"),
+        _ => format!("{} have won", winners.join(", ")),
+    };
+    let absent = battle.players.iter().zip(&result.seats).filter(|(_, it)| it.status != "played");
+    let absent = absent.map(|(player, seat)| format!("{}: {}", player.name, seat.status));
+    std::iter::once(format!("{outcome}: {}", result.reason))
+        .chain(absent)
+        .collect::<Vec<_>>()
+        .join("; ")
+}
+
 fn one(battle: &BackendBattle) -> String {
     rows(std::slice::from_ref(battle))
 }
@@ -222,11 +253,7 @@ fn rows(battles: &[BackendBattle]) -> String {
             players.map(|it| it.name.as_str()).collect::<Vec<_>>().join(", ")
         };
         let state = match (&battle.result, names(true)) {
-            (Some(result), _) if result.is_aborted => format!("no result: {}", result.reason),
-            (Some(result), _) => match &result.winner {
-                Some(winner) => format!("{} has won: {}", winner.name, result.reason),
-                None => format!("draw: {}", result.reason),
-            },
+            (Some(result), _) => describe(battle, result),
             (None, waiting) if waiting.is_empty() => "running".to_owned(),
             (None, waiting) => format!("waits for {waiting}"),
         };

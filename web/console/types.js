@@ -111,6 +111,12 @@
  * @typedef {{everyMs: number, samples: Sample[], events: Happening[]}} Past
  */
 
-/** @typedef {{winner: string | null, reason: string | null, places?: {playerId: string, place: number, result: string}[]}} End */
+/**
+ * @typedef {object} End
+ * @property {string | null} winner
+ * @property {string | null} reason
+ * @property {{playerId: string, place: number, result: string}[]} [places]
+ * @property {{status: string}[]} [seats]
+ */
 
 export {}

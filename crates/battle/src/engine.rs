@@ -371,11 +371,5 @@ pub trait Battle: Visible + Send {
 
 /// Returns the protocol's name for an end reason (docs/protocol §5.6 `BATTLE_END`).
 pub fn reason_on_wire(reason: EndReason) -> &'static str {
-    match reason {
-        EndReason::AllPetFainted => "all_pet_fainted",
-        EndReason::Surrender => "surrender",
-        EndReason::TotalTimeTimeout => "total_time_timeout",
-        EndReason::Rules => "finished",
-        EndReason::Undecided => serverv2_machine::UNDECIDED,
-    }
+    reason.name()
 }

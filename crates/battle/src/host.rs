@@ -220,11 +220,11 @@ impl BattleHost {
                 repeat_close::schedule_room_closed(&cluster, &runtime, (room, seat), &client, None);
             } else {
                 // This node cannot run the rules.
-                let ended = cluster.read(|machine, _| {
+                let ended = cluster.read(|machine, records| {
                     machine
                         .room(room)
                         .filter(|it| machine.has_owner(it.setup))
-                        .map(|it| EndedBattle::new(&it))
+                        .map(|it| EndedBattle::new(machine, records, &it))
                 });
                 ended.value.iter().for_each(|it| it.send_result(client.as_ref()));
             }

@@ -24,6 +24,7 @@ mod patch;
 pub mod places;
 pub mod recording;
 pub mod replica;
+pub mod results;
 pub mod rulesets;
 pub mod schema;
 pub mod scripted;

@@ -141,6 +141,8 @@ pub struct Replica {
     optional: PerSeat<u32>,
     /// For each seat, the number of the input that ended its last prompt.
     prompts: PerSeat<u32>,
+    /// For each seat, whether its player has lost on time.
+    pub(crate) timed_out: PerSeat<bool>,
     /// The last [`DIGESTS_KEPT`] digests with their input numbers, taken every [`DIGEST_EVERY`] inputs.
     digests: VecDeque<(u32, Digest)>,
     progress: Progress,
@@ -153,6 +155,8 @@ pub struct Replica {
     is_incomplete: bool,
     /// Whether the coordinator has recorded that the rules failed.
     has_recorded_failure: bool,
+    /// The reason in the battle's result, if that was committed before this replica reached the end.
+    pub(crate) recorded_reason: Option<Arc<str>>,
 }
 
 impl Replica {
@@ -185,6 +189,7 @@ impl Replica {
             waiting: BTreeMap::new(),
             optional: PerSeat::default(),
             prompts: PerSeat::default(),
+            timed_out: PerSeat::default(),
             digests: VecDeque::new(),
             progress,
             fanout,
@@ -193,6 +198,7 @@ impl Replica {
             broken: false,
             is_incomplete: false,
             has_recorded_failure: false,
+            recorded_reason: None,
         })
     }
 

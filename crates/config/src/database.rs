@@ -16,6 +16,10 @@ pub struct DatabaseSettings {
     pub(super) has_supabase_api_url: bool,
     /// Maximum number of database connections of this node.
     pub connections_max: u32,
+    /// The id of the cluster from which this one takes the database for good.
+    pub takeover: Option<u128>,
+    /// Whether the node rehearses a restore, and so only reads the database.
+    pub is_rehearsal: bool,
 }
 
 impl DatabaseSettings {

@@ -97,6 +97,10 @@ pub fn load(mode: Mode, sources: &Sources<'_>) -> Result<Settings, InvalidSettin
     if problems.is_empty() {
         check_constraints(&settings, &mut problems);
     }
+    if settings.database.is_rehearsal {
+        (settings.redis.address, settings.announce.node_interop) = (None, false);
+        (settings.webhooks.url, settings.mail.provider) = (None, super::MailProvider::Console);
+    }
     if problems.is_empty() { Ok(settings) } else { Err(InvalidSettings(problems)) }
 }
 

@@ -7,6 +7,7 @@ pub mod correspondence;
 pub(crate) mod counters;
 pub(crate) mod disconnector;
 pub(crate) mod extended;
+mod private_results;
 pub mod private_rooms;
 pub mod rate_limiter;
 mod seats;

@@ -2,6 +2,7 @@
 
 mod log_targets;
 mod prepare;
+pub mod rehearsal;
 pub mod run;
 pub mod shutdown;
 mod start;

@@ -3,6 +3,7 @@
 //! An event leaves the outbox after the receiver has accepted it, and a battle's next event is sent only once that
 //! removal is committed. A new sender therefore repeats at most one event per battle, and none out of order.
 
+pub(crate) mod event;
 pub(crate) mod request;
 pub(crate) mod roles;
 mod schedule;
@@ -14,7 +15,8 @@ use hyper::StatusCode;
 use serverv2_config::WebhookSettings;
 use serverv2_machine::limits::{WEBHOOK_TEXT_BYTES_MAX, WEBHOOKS_MAX, WEBHOOKS_REMOVED_MAX};
 use serverv2_machine::{
-    BACKEND_LEVEL, ChangeWebhooks, Digest, RemoveWebhooks, WebhookChange, WebhooksView,
+    BACKEND_LEVEL, ChangeWebhooks, Digest, RemoveWebhooks, WebhookChange, WebhookEvent,
+    WebhooksView,
 };
 use serverv2_raft::{Cluster, log_limited};
 use tokio::task::JoinSet;
@@ -28,6 +30,8 @@ use crate::history::History;
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
 /// Interval between checks whether this node has become the sender.
 const IDLE_INTERVAL: Duration = Duration::from_millis(500);
+/// Age in log time until which the event of a result waits for the database to have it.
+const FINAL_WAIT_MS: u64 = 2_000;
 /// Age of an event in log time after which a failed attempt is its last.
 const RETRY_MS: u64 = 24 * 3_600_000;
 /// Maximum number of events that one command gives up, so that their reasons fit into it.
@@ -177,13 +181,29 @@ struct Context {
 }
 
 impl Context {
+    /// Waits briefly if the event tells a result that is not final yet.
+    async fn await_final(&self, number: u64) {
+        for _ in 0..u128::from(FINAL_WAIT_MS) / POLL_INTERVAL.as_millis() {
+            let since = self.cluster.read(|machine, records| {
+                let (_, entry) = WebhooksView::new(records).list(number, 1).pop()?;
+                let end = entry.battle().filter(|it| matches!(it.event, WebhookEvent::Ended(_)))?;
+                (!machine.is_result_final(records, end.room)).then_some(end.at)
+            });
+            if since.value.is_none_or(|at| self.cluster.log_time().ms_since(at) >= FINAL_WAIT_MS) {
+                return;
+            }
+            sleep(POLL_INTERVAL).await;
+        }
+    }
+
     /// Sends an event once.
     async fn attempt(&self, number: u64) -> Outcome {
-        let found = self.cluster.read(|_, records| {
+        self.await_final(number).await;
+        let found = self.cluster.read(|machine, records| {
             let view = WebhooksView::new(records);
             let (_, entry) = view.list(number, 1).pop().filter(|it| it.0 == number)?;
             Some((
-                Event::of(records, number, &entry),
+                Event::of(machine, records, number, &entry),
                 entry.times().0,
                 view.is_enabled(),
                 view.gone(),

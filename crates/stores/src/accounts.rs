@@ -255,14 +255,9 @@ pub fn open<'a>(
             Some(AccountsLocation::Database(id)) => Some(id),
             Some(AccountsLocation::Cluster) | None => None,
         };
-        let database = PostgresAccounts::open(
-            cluster.clone(),
-            target.clone(),
-            settings.connections_max,
-            codes,
-            expected,
-        )
-        .await?;
+        let database =
+            PostgresAccounts::open(cluster.clone(), target.clone(), settings, codes, expected)
+                .await?;
         if let Some(id) = database.id() {
             record_backend(cluster, AccountsLocation::Database(id)).await?;
         }

@@ -35,7 +35,8 @@ use serverv2_battle::engines::Engines;
 use serverv2_battle::recording::Recordings;
 use serverv2_machine::limits::PENDING_REPORTS_MAX;
 use serverv2_machine::{
-    AppliedEntry, MissingReason, NodeId, PlayerId, ReportId, ReportMessages, ReportsView, RoomId,
+    AppliedEntry, Epoch, MissingReason, NodeId, PlayerId, ReportId, ReportMessages, ReportsView,
+    ResultRecord, ResultsView, RoomId, WallTime,
 };
 use serverv2_raft::{Cluster, log_limited};
 
@@ -44,7 +45,7 @@ use crate::accounts::Database;
 pub(crate) use names::LocalNames;
 pub use queries::{
     FoundPlayer, Page, PlayerReport, RENDER_POLL, RENDER_TIMEOUT, Report, ReportEndTime,
-    ReportMetadata, ReportSeat, ReportSide, Reports, end_reason, rules_failed,
+    ReportMetadata, ReportSeat, ReportSide, Reports, rules_failed,
 };
 pub use ratings::{LeaderboardRow, RankedRating, RatingStatistics, Ratings};
 pub use rendering::{ReplaySource, ReportBody, watch};
@@ -154,6 +155,31 @@ impl LocalReports {
             counters,
             ratings,
         }))
+    }
+
+    /// Returns the result of a report's battle, if it has a record. Corrects a report that does not have that result yet.
+    pub fn settle(&self, report: &mut Report) -> Option<ResultRecord> {
+        let id = ReportId::parse(&report.id)?;
+        let record =
+            self.cluster.read(|_, records| ResultsView::new(records).for_report(id)).value?;
+        let (row, details) = record.to_report();
+        let settled = Report::from_row(&row, &details);
+        if report.end.is_none() || report.result != settled.result {
+            *report = settled;
+        }
+        Some(record)
+    }
+
+    /// Returns a report without messages for a battle that started after this time, if a restore has kept only its result.
+    pub fn lost_report(&self, id: &str, since: WallTime) -> Option<Report> {
+        let record = self.cluster.read(|_, records| {
+            Epoch::load(records)?.previous.and(self.database.as_ref())?;
+            ResultsView::new(records).for_report(ReportId::parse(id)?)
+        });
+        let (mut row, details) =
+            record.value.filter(|it| it.has_report && it.started > since)?.to_report();
+        row.messages = ReportMessages::None;
+        Some(Report::from_row(&row, &details))
     }
 
     /// Handles a battle that has started with this node as its coordinator, or has moved to this node.

@@ -176,6 +176,39 @@ impl Draw<'_> {
         }
     }
 
+    pub(crate) fn end_with_timeouts(&self) -> Option<EndWithTimeouts> {
+        let end = self.end_battle()?;
+        let end = match self.one_in(3) {
+            true => Err(AbortBattle { room: end.room, after: end.after }),
+            false => Ok(EndBattleWithReason { end, reason: self.text(END_REASON_BYTES_MAX) }),
+        };
+        Some(EndWithTimeouts { end, timed_out: Seat::ALL.iter().map(|_| self.one_in(3)).collect() })
+    }
+
+    pub(crate) fn adopt_archived(&self) -> Option<AdoptArchived> {
+        self.when(self.machine.restore_stage(self.records).is_some())?;
+        let now = WallTime(self.machine.last_at().0);
+        let result = self.end_battle().and_then(|EndBattle { room, outcome, .. }| {
+            let told = BattleResult { outcome: self.of([None, Some(outcome)]), reason: None };
+            Some(ResultRecord::released(
+                room,
+                &self.machine.room(room)?.setup.player_ids(),
+                &told,
+                now,
+            ))
+        });
+        let protection = match self.below(4) {
+            0 => Protection::Ban(self.ban_target(), None, None),
+            1 => Protection::Block(self.player(), self.player(), self.one_in(2)),
+            2 => Protection::Guest(self.player()),
+            _ => Protection::LoginsEnded(self.player(), now),
+        };
+        Some(AdoptArchived {
+            results: Vec::from_iter(result),
+            protections: vec![protection; self.size(1, ADOPTED_MAX)],
+        })
+    }
+
     pub(crate) fn restore_step(&self) -> Option<RestoreStep> {
         self.when(self.machine.restore_stage(self.records).is_some())?;
         Some(match self.below(6) {

@@ -88,6 +88,9 @@ table! { |d|
         1 ExpireReports { before: WallTime(d.ms()), older_than_ms: d.ms(), at_most: d.of([0, 1, 3]) };
         1 CloseStaleReports { older_than_ms: d.ms(), from: d.serial() };
         9 AdvanceRestore { step: d.restore_step()? };
+        1 BeginEpoch { id: [d.below(3) as u8; 16] };
+        1 MarkArchived { results: d.serial(), protections: d.of([0, u64::MAX]) };
+        2 AdoptArchived = d.adopt_archived()?;
     }
     Accounts {
         1 CreatePlayer = d.internal()?.guest();
@@ -145,6 +148,7 @@ table! { |d|
         1 AbortBattle = d.after().map(|(room, after)| AbortBattle { room, after })?;
         2 FailBattle = d.after().map(|(room, after)| FailBattle { room, after, why: d.text(FAILURE_BYTES_MAX) })?;
         3 EndBattleWithReason { end: d.end_battle()?, reason: d.text(END_REASON_BYTES_MAX) };
+        2 EndWithTimeouts = d.end_with_timeouts()?;
         1 StateDigest = d.after().map(|(room, number)| {
             StateDigest { room, number, digest: Digest([1; 32]), rebuilt: d.one_in(2) }
         })?;

@@ -58,7 +58,7 @@ pub struct Ban {
 }
 
 impl Ban {
-    fn is_active(&self, now: WallTime) -> bool {
+    pub(crate) fn is_active(&self, now: WallTime) -> bool {
         self.until.is_none_or(|until| now < until)
     }
 }

@@ -29,6 +29,7 @@ mod checks;
 mod clocks;
 mod codes;
 mod correspondence;
+mod epochs;
 mod erase;
 mod erasures;
 mod expiry;
@@ -52,6 +53,7 @@ mod spectators;
 mod steps;
 mod table;
 mod tick;
+mod timeouts;
 mod tokens;
 mod webhooks;
 
@@ -64,6 +66,7 @@ pub use checks::*;
 pub use clocks::*;
 pub use codes::*;
 pub use correspondence::*;
+pub use epochs::*;
 pub use erase::*;
 pub use erasures::*;
 pub use expiry::*;
@@ -86,6 +89,7 @@ pub use sessions::*;
 pub use spectators::*;
 pub use steps::*;
 pub use tick::*;
+pub use timeouts::*;
 pub use tokens::*;
 pub use webhooks::*;
 
@@ -183,6 +187,10 @@ table::commands! {
         ReassignBattles => Done,
         LimitBattles => Done,
         MoveBattles => Done,
+        BeginEpoch => Done,
+        MarkArchived => Done,
+        AdoptArchived => Done,
+        EndWithTimeouts => Done,
     }
 }
 

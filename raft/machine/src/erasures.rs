@@ -105,6 +105,8 @@ pub enum MentionKind {
     Webhook,
     /// An event that was given up.
     FailedWebhook,
+    /// The index of results names their players.
+    Result,
 }
 
 /// A record and the players that it names.
@@ -205,6 +207,7 @@ impl<'a> ErasuresView<'a> {
             MentionKind::Block => KeyKind::BLOCK,
             MentionKind::RatedBattle => KeyKind::RATED_BATTLE,
             MentionKind::Report => KeyKind::REPORT,
+            MentionKind::Result => KeyKind::PLAYER_RESULT,
             MentionKind::Webhook => KeyKind::WEBHOOK,
             MentionKind::FailedWebhook => KeyKind::FAILED_WEBHOOK,
         };
@@ -214,6 +217,7 @@ impl<'a> ErasuresView<'a> {
                 | MentionKind::Protection
                 | MentionKind::Login
                 | MentionKind::Visit
+                | MentionKind::Result
                 | MentionKind::Rating => Vec::from_iter(player_in(&key, 0)),
                 MentionKind::Block => (0..2).filter_map(|at| player_in(&key, at)).collect(),
                 MentionKind::RatedBattle => {

@@ -58,6 +58,7 @@
 //! | 13 | 0.5.0 | a lost seat has the id of its last socket ([`LOST_SOCKET_LEVEL`]) |
 //! | 13 | 0.5.0 | [`StartBattle`](crate::StartBattle) and the other commands of a studio's backend ([`BACKEND_LEVEL`]) |
 //! | 13 | 0.5.0 | [`ChangeWebhooks`](crate::ChangeWebhooks): failed events are kept; events for little time and for news ([`BACKEND_LEVEL`]) |
+//! | 14 | 0.6.0 | [`BeginEpoch`](crate::BeginEpoch) and the other commands that keep results and protections across a restore ([`EPOCH_LEVEL`]) |
 //! | 14 | 0.6.0 | [`CommitStep`](crate::CommitStep) and the other commands of the one node that runs a scripted battle ([`OWNER_LEVEL`]) |
 //!
 //! A new command declares its level next to its struct (the compiler enforces this), as does an existing command that
@@ -177,6 +178,9 @@ pub const ENGINES_LEVEL: u32 = 13;
 
 /// From this level on, a battle can have another number of seats than two, sides, and options.
 pub const SEATING_LEVEL: u32 = 13;
+
+/// From this level on, each ended battle has a result record, and a restore or a recovery begins an epoch.
+pub const EPOCH_LEVEL: u32 = 14;
 
 /// From this level on, the coordinator of a scripted battle is its owner, which alone runs its steps.
 pub const OWNER_LEVEL: u32 = 14;

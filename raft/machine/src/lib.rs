@@ -53,8 +53,10 @@
 //!
 //! Each module uses only those listed before it: `limits`, `levels`, `codec`, `seats`, `ids`, `networks`, `clock`,
 //! `steps`, `input`, `outcome`, `released`, `queues`, `records`, `checkpoints`, `bans`, `blocks`, `guests`, `external_ids`,
-//! `ratings`, `assets`, `packs`, `uploads`, `reports`, `timers`, `assignments`, `webhooks`, `erasures`, `visits`, `persistent_rooms`,
-//! `correspondence`, `private_rooms`, `effect`, `rejection`, `applied`, `state`, `snapshot`, `view`, `commands`, `entry`, `apply`.
+//! `ratings`, `assets`, `packs`, `uploads`, `reports`, `timers`, `assignments`, `results`, `epochs`, `protections`,
+//! `webhooks`, `erasures`, `visits`, `persistent_rooms`,
+//! `correspondence`, `private_rooms`, `effect`, `rejection`, `applied`, `state`, `snapshot`, `view`, `inventory`,
+//! `commands`, `entry`, `apply`.
 //!
 //! # Adding a command
 //!
@@ -81,11 +83,13 @@ mod correspondence;
 mod effect;
 mod engines;
 mod entry;
+mod epochs;
 mod erasures;
 mod external_ids;
 mod guests;
 mod ids;
 mod input;
+mod inventory;
 mod levels;
 pub mod limits;
 mod links;
@@ -95,12 +99,14 @@ mod outcome;
 mod packs;
 mod persistent_rooms;
 mod private_rooms;
+mod protections;
 mod queues;
 mod ratings;
 mod records;
 mod rejection;
 mod released;
 mod reports;
+mod results;
 mod seating;
 mod seats;
 mod snapshot;
@@ -127,6 +133,7 @@ pub use commands::*;
 pub use correspondence::{CorrespondenceRow, CorrespondenceView, News, Turn};
 pub use effect::Effect;
 pub use entry::{Entry, Proposal, decode_entry, encode_entry, encoded_len};
+pub use epochs::Epoch;
 pub use erasures::{ErasedId, ErasuresView, InvalidErasedId, Mention, MentionKind, PendingErasure};
 pub use external_ids::{external_id, linked_player};
 pub use guests::is_protected;
@@ -138,11 +145,12 @@ pub use input::{
     BattleSetup, ClockKind, Clocks, CodeHash, Digest, Input, LeaveReason, NumberedInput, PackRef,
     SetupSeat,
 };
+pub use inventory::Inventory;
 pub use levels::{
     ASSETS_LEVEL, BACKEND_LEVEL, COMPLETE_ERASURE_LEVEL, CORRESPONDENCE_LEVEL, ENGINES_LEVEL,
-    EXPIRY_LEVEL, FIRST_LEVEL, FORMS_LEVEL, LATE_SPECTATORS_LEVEL, LATEST_LEVEL, OWNER_LEVEL,
-    PACKS_LEVEL, PRESENCE_LEVEL, PROTECTION_LEVEL, REMATCH_LEVEL, RESULTS_LEVEL, SCRIPTED_LEVEL,
-    SEATING_LEVEL, SHARED_ASSETS_LEVEL, SPREAD_LEVEL, STEPS_LEVEL, WEBHOOKS_LEVEL,
+    EPOCH_LEVEL, EXPIRY_LEVEL, FIRST_LEVEL, FORMS_LEVEL, LATE_SPECTATORS_LEVEL, LATEST_LEVEL,
+    OWNER_LEVEL, PACKS_LEVEL, PRESENCE_LEVEL, PROTECTION_LEVEL, REMATCH_LEVEL, RESULTS_LEVEL,
+    SCRIPTED_LEVEL, SEATING_LEVEL, SHARED_ASSETS_LEVEL, SPREAD_LEVEL, STEPS_LEVEL, WEBHOOKS_LEVEL,
 };
 pub use links::SharedLink;
 pub use networks::{InvalidNetwork, Network};
@@ -152,6 +160,7 @@ pub use private_rooms::{
     HashedPassword, Member, PrivateRoom, PrivateRoomChanged, PrivateRoomConfig, PrivateRoomNotice,
     PrivateRoomRejection, PrivateRoomResult, PrivateRoomStage,
 };
+pub use protections::Protection;
 pub use queues::{
     BattleMode, Candidate, CandidatePool, Eligibility, Pairing, QueueConfig, RatingSystem,
     RatingWindow, RuleSetChoice, SearchResult,
@@ -165,6 +174,7 @@ pub use reports::{
     ERASED_NAME, MissingReason, PendingReport, PlayerStats, RULES_FAILED, ReportDetails, ReportEnd,
     ReportId, ReportMessages, ReportResult, ReportRow, ReportStatistics, ReportsView,
 };
+pub use results::{ResultRecord, ResultSeat, ResultsView, SeatStatus};
 pub use seating::{SeatRange, Seating, Sides, Terms};
 pub use seats::{PerSeat, Seat, Seats};
 pub use snapshot::Snapshot;
@@ -183,4 +193,4 @@ pub use view::{
     WaitReason, WaitStatus,
 };
 pub use visits::VisitsView;
-pub use webhooks::{OutboxEntry, Subject, Webhook, WebhookEvent, WebhooksView};
+pub use webhooks::{EventId, OutboxEntry, Subject, Webhook, WebhookEvent, WebhooksView};

@@ -235,6 +235,18 @@ pub const AWAY_TICKET_MS: u64 = 30 * 24 * 3_600_000;
 pub const AWAY_TICKETS_MAX: usize = TICKETS_MAX / 2;
 /// Maximum number of idle battles that one command announces after a restore, and of other items in such a command.
 pub const RESTORED_MAX: usize = 200;
+/// Maximum number of results and protections that one command adopts after a restore. More are rejected.
+pub const ADOPTED_MAX: usize = 50;
+/// Maximum size of a result. The limits on its parts keep it smaller, and a larger one is not adopted.
+pub const RESULT_BYTES_MAX: usize = 4 * 1024;
+/// Time for which a result is kept, in log time. An external database keeps results and protections for as long.
+pub const RESULT_MS: u64 = 30 * 24 * 3_600_000;
+/// Maximum number of results in the cluster. A new one evicts the oldest.
+pub const RESULTS_MAX: u64 = 10_000_000;
+/// Maximum number of results that one command anonymises. The erasure then takes another.
+pub const RESULTS_ERASED_MAX: usize = 1_000;
+/// Maximum number of protections that wait for an external database. The oldest stays in force, but is not written.
+pub const PROTECTIONS_WAITING_MAX: u64 = 100_000;
 /// Maximum size of the reference that a studio gives a battle. A longer one is rejected.
 pub const REFERENCE_BYTES_MAX: usize = 255;
 /// Maximum number of battles that a backend has started, and that run or have ended within [`ASSIGNMENT_MS`]. Another is

@@ -200,3 +200,16 @@ pub enum EndReason {
     /// no rating or statistics. Requires feature level 13.
     Undecided,
 }
+
+impl EndReason {
+    /// Returns the protocol's name for it.
+    pub fn name(self) -> &'static str {
+        match self {
+            Self::AllPetFainted => "all_pet_fainted",
+            Self::Surrender => "surrender",
+            Self::TotalTimeTimeout => "total_time_timeout",
+            Self::Rules => "finished",
+            Self::Undecided => UNDECIDED,
+        }
+    }
+}

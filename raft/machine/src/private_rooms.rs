@@ -14,7 +14,8 @@ use crate::codec::Added;
 use crate::ids::{NanoId, PlayerId, PrivateRoomCode, RoomId, RuleSetId, SessionKey};
 use crate::input::CodeHash;
 use crate::levels::SEATING_LEVEL;
-use crate::outcome::Outcome;
+use crate::outcome::{BattleResult, Outcome};
+use crate::results::ResultRecord;
 use crate::seating::Terms;
 use crate::seats::Seats;
 
@@ -121,9 +122,19 @@ pub struct PrivateRoomResult {
     pub outcome: Option<Outcome>,
     /// Wall time of the end, for display.
     pub at: WallTime,
+    /// A copy of the battle's result, because members get the room without a read of the records.
+    pub record: Added<Option<Arc<ResultRecord>>, { crate::levels::EPOCH_LEVEL }>,
 }
 
 impl PrivateRoomResult {
+    /// Returns the battle's result.
+    pub fn to_record(&self) -> ResultRecord {
+        self.record.as_deref().cloned().unwrap_or_else(|| {
+            let told = BattleResult { outcome: self.outcome, reason: None };
+            ResultRecord::released(self.room, &self.players, &told, self.at)
+        })
+    }
+
     /// Returns the winner, if any.
     pub fn winner(&self) -> Option<PlayerId> {
         self.players.get(self.outcome?.sole_winner()?).copied()

@@ -37,10 +37,12 @@ pub(crate) mod nodes;
 pub(crate) mod owners;
 pub(crate) mod packs;
 pub(crate) mod private_rooms;
+mod protections;
 pub(crate) mod queue;
 pub(crate) mod rematches;
 pub(crate) mod reports;
 pub(crate) mod restore;
+pub(crate) mod results;
 pub(crate) mod rooms;
 pub(crate) mod rule_set_queues;
 pub(crate) mod seats;
@@ -210,6 +212,7 @@ impl Machine {
             .chain(self.next_game_due(records))
             .chain(self.next_upload_expiry(records))
             .chain(crate::timers::next(records))
+            .chain(crate::results::ResultsView::new(records).next_expiry())
             .min()
     }
 

@@ -4,16 +4,18 @@
 use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
+use sha2::{Digest as _, Sha256};
 
 use crate::clock::{LogTime, WallTime};
 use crate::codec::{self, Added, CodecError};
 use crate::ids::{NodeId, PlayerId, RoomId, RuleSetId};
 use crate::input::Digest;
-use crate::levels::BACKEND_LEVEL;
+use crate::levels::{BACKEND_LEVEL, EPOCH_LEVEL};
 use crate::limits::{FAILED_WEBHOOKS_MAX, WEBHOOKS_MAX};
 use crate::outcome::BattleResult;
 use crate::records::{self, Counter, KeyKind, Order, Records, Single, Value, read_number};
 use crate::reports::ReportReader as _;
+use crate::results::ResultRecord;
 use crate::seats::{Seat, Seats};
 
 /// Format version of an entry that consists of a [`Webhook`] alone, and of any other.
@@ -39,6 +41,25 @@ pub struct Webhook {
     pub event: WebhookEvent,
     /// The studio's own name for the battle.
     pub reference: Added<Option<Arc<str>>, BACKEND_LEVEL>,
+    /// The hash of the battle and of the event's content. Older events are identified by their number.
+    pub id: Added<Option<EventId>, EPOCH_LEVEL>,
+}
+
+/// Identifies an event about a battle, in every epoch.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct EventId(pub [u8; 16]);
+
+impl EventId {
+    pub(crate) fn new(room: RoomId, content: &impl Serialize) -> Self {
+        let hash = Sha256::digest(codec::encode(WEBHOOK_FORMAT, &(room, content)));
+        Self(std::array::from_fn(|at| hash[at]))
+    }
+
+    /// Returns the id of the event that tells this result. It has nothing that an erasure changes.
+    pub fn of_result(record: &ResultRecord) -> Self {
+        let end = WebhookEvent::Ended(BattleResult { outcome: record.outcome, reason: None });
+        Self::new(record.room, &(end, record.ended))
+    }
 }
 
 /// The kinds of events about a battle. Append-only.
@@ -269,6 +290,7 @@ mod tests {
             wall: WallTime(0),
             event: WebhookEvent::Started,
             reference: Added(None),
+            id: Added(None),
         }))
     }
 

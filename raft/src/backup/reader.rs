@@ -2,12 +2,23 @@
 
 use std::io::{self, Read};
 
-use serverv2_machine::{LATEST_LEVEL, Snapshot};
+use serverv2_machine::{AccountsLocation, Inventory, LATEST_LEVEL, Snapshot};
 
 use super::{BackupMetadata, CHUNK_BYTES_MAX, FORMAT, MAGIC, METADATA_BYTES_MAX};
 use crate::disk::snapshot_format::{self, MACHINE_BYTES_MAX};
 use crate::disk::transfer::SnapshotPart;
 use crate::types::codec;
+
+/// What an intact backup holds.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct CheckedBackup {
+    /// Where and when it was taken.
+    pub metadata: BackupMetadata,
+    /// Whether its players and reports are in an external database.
+    pub has_database: bool,
+    /// The number of items of each kind.
+    pub totals: Vec<(&'static str, u64)>,
+}
 
 /// Reads a backup file chunk by chunk.
 pub(crate) struct BackupReader<R> {
@@ -18,6 +29,7 @@ pub(crate) struct BackupReader<R> {
     hash: crc32fast::Hasher,
     records: u64,
     ended: bool,
+    inventory: Inventory,
 }
 
 impl<R: Read> BackupReader<R> {
@@ -52,7 +64,14 @@ impl<R: Read> BackupReader<R> {
         if metadata.machine_bytes > MACHINE_BYTES_MAX || metadata.index == 0 {
             return Err(corrupt("invalid metadata"));
         }
-        Ok(Self { file, metadata, hash: crc32fast::Hasher::new(), records: 0, ended: false })
+        Ok(Self {
+            file,
+            metadata,
+            hash: crc32fast::Hasher::new(),
+            records: 0,
+            ended: false,
+            inventory: Inventory::default(),
+        })
     }
 
     /// Reads the state machine's snapshot, which comes first. Returns it both encoded and decoded.
@@ -78,13 +97,14 @@ impl<R: Read> BackupReader<R> {
         }
         if let Some(chunk) = self.chunk()? {
             let mut bytes = &chunk[..];
-            while let Some((key, _)) =
+            while let Some((key, value)) =
                 snapshot_format::read_record(&mut bytes).map_err(|error| error.to_string())?
             {
                 if !(1..=serverv2_storage::RECORD_KEY_MAX).contains(&key.len()) {
                     return Err(corrupt("invalid record key"));
                 }
                 self.records += 1;
+                self.inventory.add(key, &value);
             }
             return Ok(Some(SnapshotPart::Chunk(chunk)));
         }
@@ -114,10 +134,16 @@ impl<R: Read> BackupReader<R> {
     }
 
     /// Verifies the whole file.
-    pub(crate) fn check(mut self) -> Result<BackupMetadata, String> {
-        self.machine()?;
+    pub(crate) fn check(mut self) -> Result<CheckedBackup, String> {
+        let (machine, _) = self.machine()?.1.restore();
         while self.records()?.is_some() {}
-        Ok(self.metadata)
+        let has_database =
+            matches!(machine.accounts_location(), Some(AccountsLocation::Database(_)));
+        Ok(CheckedBackup {
+            metadata: self.metadata,
+            has_database,
+            totals: self.inventory.totals(&machine),
+        })
     }
 }
 

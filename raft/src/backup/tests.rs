@@ -39,7 +39,7 @@ fn file(edit_metadata: impl FnOnce(&mut BackupMetadata), chunk_bytes: usize) -> 
 }
 
 fn check(bytes: &[u8]) -> Result<BackupMetadata, String> {
-    BackupReader::open(bytes)?.check()
+    BackupReader::open(bytes)?.check().map(|it| it.metadata)
 }
 
 #[test]

@@ -15,7 +15,7 @@ use serverv2_storage::{DataDir, OfflineOperation, PurgedPosition, SnapshotFile, 
 use tokio::sync::mpsc;
 
 use super::OfflineError;
-use crate::backup::{BackupMetadata, BackupReader};
+use crate::backup::{BackupMetadata, BackupReader, CheckedBackup};
 use crate::disk::snapshot_format::SnapshotHeader;
 use crate::disk::stores::{Stores, write_durably};
 use crate::disk::transfer::{SnapshotPart, receive};
@@ -29,8 +29,8 @@ const BUFFER_BYTES: usize = 256 * 1024;
 /// Maximum number of chunks queued between the file reader and the directory writer.
 const QUEUED_CHUNKS_MAX: usize = 4;
 
-/// Reads a whole backup, verifies its integrity and returns its metadata.
-pub fn check_backup(backup: impl Read) -> Result<BackupMetadata, String> {
+/// Reads a whole backup, verifies its integrity and returns what it holds.
+pub fn check_backup(backup: impl Read) -> Result<CheckedBackup, String> {
     BackupReader::open(BufReader::with_capacity(BUFFER_BYTES, backup))?.check()
 }
 

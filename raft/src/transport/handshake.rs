@@ -254,6 +254,18 @@ impl NodeIdentity {
         }
     }
 
+    /// Returns whether this node or the peer may be a new member that has yet to reach the entry that added it. Until
+    /// then, it can have the cluster's id from before a recovery. Both sides check, and a recovery leaves no other member,
+    /// so a node of the old cluster is still rejected.
+    fn is_catching_up(&self, peer: &Hello) -> bool {
+        let roster = self.shared_state.roster();
+        let members = roster.members.membership();
+        match members.get_node(&self.node) {
+            Some(_) => members.get_node(&peer.node).is_some_and(|member| member.dir == peer.dir),
+            None => !self.is_self_removed(),
+        }
+    }
+
     /// Checks that both nodes are in the same cluster, or could form one.
     fn check_cluster(&self, peer: &Hello) -> Result<(), String> {
         if peer.version != VERSION {
@@ -270,7 +282,7 @@ impl NodeIdentity {
         }
         let own = self.cluster();
         match (own, peer.cluster) {
-            (Some(own), Some(other)) if own != other => {
+            (Some(own), Some(other)) if own != other && !self.is_catching_up(peer) => {
                 return Err("it belongs to another cluster. If a cluster was recovered or restored without a node, that node \
                  cannot rejoin with its old data directory: start it with an empty directory under a new node id, \
                  and add it to the cluster"

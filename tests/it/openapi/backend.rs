@@ -35,6 +35,7 @@ pub(super) async fn check(document: &OpenApiDocument) {
     send(409, POST, &format!("{battle}/add-time"), with_json(&time)).await;
     send(200, GET, &battle, bare()).await;
     send(200, GET, &format!("{battle}/report"), bare()).await;
+    send(200, GET, "/results", bare()).await;
     for verb in ["pause", "resume", "logout"] {
         send(200, POST, &format!("/players/{verb}"), with_json(&json!({"players": [{"id": ann}]})))
             .await;

@@ -4,9 +4,9 @@ use std::time::{Duration, Instant};
 
 use serverv2_machine::limits::{CHECKPOINT_BYTES_MAX, END_REASON_BYTES_MAX};
 use serverv2_machine::{
-    AbortBattle, Blob, Checkpoint, Command, ConfirmStep, Digest, EndBattle, EndBattleWithReason,
-    FailBattle, LogTime, NodeId, ResumeBattle, RoomId, SCRIPTED_LEVEL, SaveCheckpoint, SocketId,
-    TickBattle,
+    AbortBattle, Blob, Checkpoint, Command, ConfirmStep, Digest, EPOCH_LEVEL, EndBattle,
+    EndBattleWithReason, EndWithTimeouts, FailBattle, LogTime, NodeId, ResumeBattle, RoomId,
+    SCRIPTED_LEVEL, SaveCheckpoint, SocketId, TickBattle,
 };
 use serverv2_raft::log_limited;
 
@@ -152,6 +152,13 @@ impl HostedRoom {
         if self.replica.is_broken() {
             return None;
         }
+        let timed_out = self.replica.timed_out;
+        let with_timeouts = |end: Result<EndBattleWithReason, AbortBattle>| -> Command {
+            match level >= EPOCH_LEVEL && timed_out.iter().any(|it| *it) {
+                true => EndWithTimeouts { end, timed_out }.into(),
+                false => end.map_or_else(Into::into, Into::into),
+            }
+        };
         Some(match self.replica.end() {
             Some((outcome, digest)) => {
                 let end = EndBattle { room, after, outcome, digest };
@@ -164,12 +171,12 @@ impl HostedRoom {
                     Some(reason) => {
                         let reason =
                             reason[..reason.floor_char_boundary(END_REASON_BYTES_MAX)].into();
-                        EndBattleWithReason { end, reason }.into()
+                        with_timeouts(Ok(EndBattleWithReason { end, reason }))
                     }
                     None => end.into(),
                 }
             }
-            None if self.replica.is_over() => abort(room, after),
+            None if self.replica.is_over() => with_timeouts(Err(AbortBattle { room, after })),
             None => match self.replica.error() {
                 Some(why) => FailBattle { room, after, why: why.into() }.into(),
                 None if self.replica.is_suspended() => ResumeBattle { room, after }.into(),

@@ -311,6 +311,10 @@ impl Worker {
             return run_before();
         }
         if let Some(outcome) = outcome.filter(|_| room.has_owner) {
+            if room.replica.end().is_none() {
+                let result = self.cluster.read(|machine, records| machine.result_of(records, id));
+                room.replica.recorded_reason = result.value.map(|it| it.reason);
+            }
             room.replica.send_unreached_end(outcome);
         }
         run_before();

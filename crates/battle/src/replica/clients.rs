@@ -114,7 +114,13 @@ impl Replica {
         for (seat, client) in self.fanout.subscribers().filter(|_| self.fanout.battle_end.is_none())
         {
             let next = self.fanout.next_sequence(seat);
-            client.result(self.room, &self.setup.player_ids(), outcome, None, next);
+            client.result(
+                self.room,
+                &self.setup.player_ids(),
+                outcome,
+                self.recorded_reason.as_deref(),
+                next,
+            );
         }
     }
 

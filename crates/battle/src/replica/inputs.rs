@@ -1,7 +1,7 @@
 //! How a replica consumes an input: the battle takes it, and then the sockets and the waiting acks get its outcome. A
 //! step of scripted rules is confirmed in between (`steps.rs`).
 
-use serverv2_machine::{Input, NumberedInput, PerSeat, Seat};
+use serverv2_machine::{EndReason, Input, NumberedInput, PerSeat, Score, Seat};
 use serverv2_rules::form::is_optional;
 
 use super::held::HeldMessages;
@@ -47,6 +47,7 @@ impl Replica {
             let timers = self.timers(input.at, input.wall);
             answered = timers.iter().map(|it| it.remaining_turn_time <= 0.0).collect();
         }
+        let overdue = self.overdue(input);
         let starts = self.count(&input.input);
         let is_scripted = self.setup.pack.is_scripted();
         let mut messages = is_scripted.then(|| HeldMessages::new(self.fanout.viewers()));
@@ -55,6 +56,7 @@ impl Replica {
             None => &mut self.fanout,
         };
         let result = advance(self.battle.as_mut(), input, starts, sink);
+        self.note_timeouts(&overdue, input);
         if let Input::Select(seat, text) = &input.input {
             answered[*seat] =
                 result == InputResult::Choice(ChoiceResult::Accepted) && !is_optional(text);
@@ -68,6 +70,28 @@ impl Replica {
         self.note_step(input);
         self.computed = Some(Computed { input: input.clone(), result, answered, messages });
         Ok(true)
+    }
+
+    /// Returns the remaining players whose time is over at a tick.
+    fn overdue(&self, input: &NumberedInput) -> Vec<Seat> {
+        if input.input != Input::Tick {
+            return Vec::new();
+        }
+        let clocks = self.battle.clocks(input.at, input.wall);
+        let is_over = |seat| self.battle.deadline(seat).is_some_and(|at| at <= input.at);
+        clocks.seats().filter(|seat| !clocks[*seat].has_left && is_over(*seat)).collect()
+    }
+
+    /// Notes for which of them the tick has ended the battle, and not just a turn.
+    fn note_timeouts(&mut self, overdue: &[Seat], input: &NumberedInput) {
+        for &seat in overdue {
+            let has_lost = self.battle.progress().result.is_some_and(|it| {
+                it.reason == EndReason::TotalTimeTimeout && it.score(seat) != Some(Score::Won)
+            });
+            self.timed_out[seat] |= has_lost
+                || self.battle.is_aborted()
+                || self.battle.clocks(input.at, input.wall)[seat].has_left;
+        }
     }
 
     /// Counts a repeatable input towards its limit. Returns whether the input starts the battle.

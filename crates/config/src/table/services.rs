@@ -48,6 +48,17 @@ pub(super) const ROWS: &[Setting] = &[
     row("DATABASE_CONNECTIONS_MAX", "database-connections-max", DATABASE, Always("10"),
         number("", 1, 1_000, |s, n| s.database.connections_max = n as u32),
         "Maximum number of database connections of this node."),
+    row("DATABASE_TAKEOVER", "database-takeover", DATABASE, Unset("none"),
+        text("a cluster's id: 32 hexadecimal digits", |s, v| {
+            let id = u128::from_str_radix(v, 16).ok().filter(|_| v.len() == 32);
+            id.map(|id| s.database.takeover = Some(id))
+        }),
+        "Id of another cluster that uses the database, or did. This cluster takes the database from it at once \
+         and for good, and that cluster stops."),
+    row("REHEARSAL", "rehearsal", DATABASE, Always("false"),
+        SettingKind::Switch { store: |s, v| s.database.is_rehearsal = v },
+        "Whether the node tries out a backup that was just restored. It only reads the database, and uses no \
+         Redis, webhooks or mail. Its data directory is then good only for rehearsals."),
 
     Setting {
         secret: true,

@@ -9,7 +9,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use serverv2_battle::host::EndedBattle;
-use serverv2_machine::{PlayerId, PrivateRoomCode, RoomId, RoomView};
+use serverv2_machine::{Machine, PlayerId, PrivateRoomCode, Records, RoomId, RoomView};
 
 /// Time for which a spectator can return to a battle that has ended.
 const KEPT_FOR: Duration = Duration::from_secs(600);
@@ -25,9 +25,9 @@ pub(super) struct KeptBattle {
 }
 
 impl KeptBattle {
-    pub(super) fn new(room: &RoomView<'_>) -> Self {
+    pub(super) fn new(machine: &Machine, records: &dyn Records, room: &RoomView<'_>) -> Self {
         Self {
-            battle: EndedBattle::new(room).into(),
+            battle: EndedBattle::new(machine, records, room).into(),
             private_room: room.mode.and_then(|it| it.private_room.clone()),
         }
     }

@@ -117,9 +117,9 @@ impl Spectators {
         room: RoomId,
     ) -> Option<oneshot::Receiver<()>> {
         let session = &socket.session;
-        let started = self.cluster.read(|machine, _| {
+        let started = self.cluster.read(|machine, records| {
             let kept = match machine.room(room) {
-                Some(room) => (!room.is_live()).then(|| KeptBattle::new(&room)),
+                Some(room) => (!room.is_live()).then(|| KeptBattle::new(machine, records, &room)),
                 None => self.ended.lock().get(room),
             };
             let kept = kept.filter(|it| {
@@ -163,9 +163,9 @@ impl Spectators {
     /// Keeps a battle that has just ended for the viewers who are away.
     pub(super) fn keep_ended(&self, id: RoomId) {
         let is_awaited = self.ended.lock().is_awaited(id);
-        let kept = self.cluster.read(|machine, _| {
+        let kept = self.cluster.read(|machine, records| {
             let room = machine.room(id).filter(|it| is_awaited || it.setup.pack.is_scripted())?;
-            Some(KeptBattle::new(&room))
+            Some(KeptBattle::new(machine, records, &room))
         });
         kept.value.into_iter().for_each(|kept| self.ended.lock().insert(id, kept));
     }
@@ -173,7 +173,7 @@ impl Spectators {
     /// Tells a socket that has just connected about the end of the battle that its session was watching.
     pub(super) fn send_missed_end(&self, socket: &LocalSocket) {
         let session = &socket.session;
-        self.cluster.read(|machine, _| {
+        self.cluster.read(|machine, records| {
             if is_queued_or_in_battle(machine, session) {
                 return;
             }
@@ -188,15 +188,10 @@ impl Spectators {
             if spectating == Spectating::Watching(room) || spectating == Spectating::Stopped(room) {
                 return;
             }
-            let public = || {
-                let room = machine.room(room)?;
-                let players = room.setup.player_ids();
-                Some((players, Some(room.end?.result?.0)))
-            };
-            if let Some((players, outcome)) =
-                private.map(|it| (it.players, it.outcome)).or_else(public)
-            {
-                socket.send_result(&players, outcome, None);
+            let public = || machine.result_of(records, room).filter(|it| it.outcome.is_some());
+            if let Some(result) = private.map(|it| it.to_record()).or_else(public) {
+                let reason = result.outcome.and(result.scripted_reason());
+                socket.send_result(&result.players(), result.outcome, reason);
             }
             socket.room_closed(room);
         });

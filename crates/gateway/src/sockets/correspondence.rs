@@ -5,13 +5,12 @@ use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 use serverv2_base::text::time::iso_timestamp;
-use serverv2_battle::engine::reason_on_wire;
-use serverv2_battle::places::Place;
+use serverv2_battle::results::WireResult;
 use serverv2_battle::schema::NanoIdText;
 use serverv2_machine::limits::CORRESPONDENCE_PER_PLAYER_MAX;
 use serverv2_machine::{
-    ABORTED, BattleResult, CorrespondenceRow, CorrespondenceView, LogTime, Machine, NanoId,
-    PlayerId, Records, RoomId, Seats, SessionKey, WallTime,
+    CorrespondenceRow, CorrespondenceView, LogTime, Machine, NanoId, PlayerId, Records, RoomId,
+    SessionKey, WallTime,
 };
 use utoipa::ToSchema;
 
@@ -58,7 +57,7 @@ pub struct CorrespondenceBattle {
     pub ms_left: Option<u64>,
     /// Null while the battle is running.
     #[schema(required = true)]
-    pub result: Option<CorrespondenceResult>,
+    pub result: Option<WireResult>,
 }
 
 /// A player of a correspondence battle.
@@ -71,25 +70,6 @@ pub struct CorrespondencePlayer {
     name: Arc<str>,
     /// Whether the battle has gone on without this player.
     has_left: bool,
-}
-
-/// The end of a battle.
-#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
-#[serde(rename_all = "camelCase")]
-pub struct CorrespondenceResult {
-    /// Null for a draw, or if the battle was aborted.
-    #[schema(value_type = Option<NanoIdText>, required = true)]
-    pub winner_id: Option<PlayerId>,
-    /// As in `BATTLE_END`. An aborted battle has `aborted`, `expired` or `rules_failed`.
-    pub reason: String,
-    /// Whether the battle ended without a result.
-    pub is_aborted: bool,
-    /// ISO 8601.
-    pub ended_at: String,
-    /// In the order of the seats. Absent if `winnerId` says everything about two players.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    #[schema(required = false)]
-    pub places: Vec<Place>,
 }
 
 /// A request for a correspondence battle.
@@ -126,21 +106,6 @@ pub fn parse_invitation(code: &str) -> Option<SessionKey> {
     Some(SessionKey::for_ticket(host.parse().ok()?, ticket.parse().ok()?, true))
 }
 
-impl CorrespondenceResult {
-    /// Describes the end of a battle between these players.
-    pub fn new(players: &Seats<PlayerId>, result: &BattleResult, at: WallTime) -> Self {
-        let BattleResult { outcome, reason } = result;
-        let fallback = outcome.map_or(ABORTED, |it| reason_on_wire(it.reason));
-        Self {
-            winner_id: outcome.and_then(|it| it.sole_winner()).map(|seat| players[seat]),
-            reason: reason.as_deref().unwrap_or(fallback).to_owned(),
-            is_aborted: outcome.is_none(),
-            ended_at: iso_timestamp(at),
-            places: Place::unless_duel(players, *outcome),
-        }
-    }
-}
-
 impl Correspondence {
     /// Reads a player's list. `now` is the current log time, which may be well after the last entry's.
     pub fn of(machine: &Machine, records: &dyn Records, player: PlayerId, now: LogTime) -> Self {
@@ -162,7 +127,7 @@ impl Correspondence {
                 .end
                 .is_none()
                 .then(|| machine.correspondence_deadline(&game, seat).ms_since(now));
-            let result = game.end.as_ref();
+            let result = game.end.as_ref().and_then(|_| machine.result_of(records, room_id));
             Some(CorrespondenceBattle {
                 room_id,
                 rule_set_id: game.rule_set.to_string(),
@@ -178,7 +143,7 @@ impl Correspondence {
                 is_your_turn: result.is_none() && game.turn.prompts[seat].is_some(),
                 deadline: ms_left.map(|ms| iso_timestamp(WallTime(wall.saturating_add(ms)))),
                 ms_left,
-                result: result.map(|(it, at)| CorrespondenceResult::new(&game.players, it, *at)),
+                result: result.as_ref().map(WireResult::from),
             })
         };
         let games = CorrespondenceView::new(records).of_player(player);

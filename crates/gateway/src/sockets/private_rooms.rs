@@ -5,14 +5,14 @@ use std::borrow::Cow;
 use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
 use serverv2_base::language::Language;
-use serverv2_battle::engine::reason_on_wire;
-use serverv2_battle::places::Place;
 use serverv2_battle::schema::NanoIdText;
 use serverv2_machine::{
     Member, NanoId, PlayerId, PrivateRoom, PrivateRoomChanged, PrivateRoomConfig,
-    PrivateRoomNotice, PrivateRoomResult, PrivateRoomStage, RoomId, SeatRange, SessionKey,
+    PrivateRoomNotice, PrivateRoomStage, RoomId, SeatRange, SessionKey,
 };
 use utoipa::ToSchema;
+
+use super::private_results::ResultInfo;
 
 /// A private room. If it has a password, only its members are told who is in it.
 #[derive(Debug, Serialize, ToSchema)]
@@ -127,38 +127,6 @@ impl<'a> SessionInfo<'a> {
 /// Returns the name under which other members know a session. It is unique, because a player is in a room only once.
 pub(crate) fn alias(session: &SessionKey) -> String {
     format!("member-{}", session.player)
-}
-
-/// The result of a private room's last battle.
-#[derive(Clone, Debug, Serialize, ToSchema)]
-#[serde(rename_all = "camelCase")]
-#[schema(as = PrivateBattleResult)]
-pub(crate) struct ResultInfo {
-    /// Null if there is no winner.
-    #[schema(value_type = Option<NanoIdText>)]
-    winner: Option<PlayerId>,
-    /// As in `BATTLE_END`, or `aborted` if the battle could not continue.
-    reason: &'static str,
-    /// Milliseconds since the Unix epoch.
-    ended_at: u64,
-    #[schema(value_type = NanoIdText)]
-    battle_room_id: RoomId,
-    /// In the order of the seats. Absent if `winner` says everything about two players.
-    #[serde(skip_serializing_if = "Vec::is_empty")]
-    #[schema(required = false)]
-    places: Vec<Place>,
-}
-
-impl From<&PrivateRoomResult> for ResultInfo {
-    fn from(result: &PrivateRoomResult) -> Self {
-        Self {
-            winner: result.winner(),
-            reason: result.outcome.map_or("aborted", |outcome| reason_on_wire(outcome.reason)),
-            ended_at: result.at.0,
-            battle_room_id: result.room,
-            places: Place::unless_duel(&result.players, result.outcome),
-        }
-    }
 }
 
 /// An event sent to a private room's members (`privateRoomEvent`).

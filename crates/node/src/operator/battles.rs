@@ -5,6 +5,7 @@ use serde_json::Value as Json;
 use serde_json::value::RawValue;
 use serverv2_base::text::time::iso_timestamp;
 use serverv2_battle::places::Place;
+use serverv2_battle::results::{SeatResult, WireResult};
 use serverv2_machine::ReportId;
 use serverv2_stores::reports::{Report, ReportMetadata, ReportSeat, ReportSide};
 
@@ -39,8 +40,11 @@ pub struct BattleRow {
     pub seconds: Option<u32>,
     /// The winner's player id.
     pub winner: Option<String>,
-    /// `running`, or the end reason in the report.
+    /// `running`, or the result's reason.
     pub reason: String,
+    /// What became of each seat, if the battle has a result record.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub seats: Vec<SeatResult>,
 }
 
 /// One player of a battle.
@@ -68,7 +72,10 @@ pub(crate) struct BattleDetails {
 /// Lists reports, newest first.
 pub(super) async fn list(app: &App, params: &ListQuery) -> Result<BattleList, OperatorError> {
     let page = app.reports.store.page(params.offset, params.limit()).await?;
-    Ok(BattleList { total: page.total, battles: page.rows.iter().map(row).collect() })
+    Ok(BattleList {
+        total: page.total,
+        battles: page.rows.into_iter().map(|it| row(app, it)).collect(),
+    })
 }
 
 /// Returns a report, by its own id or its room's.
@@ -94,10 +101,12 @@ pub(super) async fn details(app: &App, id: &str) -> Result<BattleDetails, Operat
         }
     };
     let without_messages = without_messages.filter(|_| messages.get() == "[]");
-    Ok(BattleDetails { row: row(&report), messages, state, without_messages })
+    Ok(BattleDetails { row: row(app, report), messages, state, without_messages })
 }
 
-fn row(report: &Report) -> BattleRow {
+fn row(app: &App, mut report: Report) -> BattleRow {
+    let result = app.reports.settle(&mut report).as_ref().map(WireResult::from);
+    let (reason, seats) = result.map(|it| (it.reason, it.seats)).unzip();
     let player = |it: &ReportSide| BattlePlayer {
         player_id: it.player.clone(),
         player_name: it.name.clone(),
@@ -116,8 +125,9 @@ fn row(report: &Report) -> BattleRow {
         ended_at: report.end.as_ref().map(|end| iso_timestamp(end.at)),
         seconds: report.end.as_ref().map(|end| end.seconds),
         winner: report.winner.map(|winner| report.sides[winner].player.clone()),
+        seats: seats.unwrap_or_default(),
         reason: match &report.end {
-            Some(_) => report.reason.to_string(),
+            Some(_) => reason.map_or_else(|| report.reason.to_string(), super::rooms::shown_reason),
             None => "running".to_owned(),
         },
     }

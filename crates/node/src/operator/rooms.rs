@@ -7,10 +7,11 @@ use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
 use serverv2_base::text::time::iso_timestamp;
 use serverv2_battle::places::Place;
+use serverv2_battle::results::{SeatResult, WireResult};
 use serverv2_machine::{
-    LogTime, Machine, Records, ReportId, ReportsView, RoomId, RoomView, Seat, SeatView, Seats,
+    EndReason, LogTime, Machine, Records, RoomId, RoomView, Seat, SeatView, Seats,
 };
-use serverv2_stores::reports::{ReplaySource, ReportBody, end_reason, watch};
+use serverv2_stores::reports::{ReplaySource, ReportBody, watch};
 
 use super::{ListQuery, OperatorError};
 use crate::rest::App;
@@ -67,8 +68,11 @@ pub struct RoomEnd {
     /// The players' places, unless `winner` says everything about two players.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub places: Vec<Place>,
-    /// `aborted`, or the same reasons as in battle reports.
+    /// The result's reason.
     pub reason: String,
+    /// What became of each seat, if the battle has a result record.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub seats: Vec<SeatResult>,
 }
 
 /// A room with its whole battle.
@@ -133,24 +137,14 @@ pub(super) fn row(machine: &Machine, records: &dyn Records, room: &RoomView<'_>)
         (true, true) => "active",
         (true, false) => "waiting",
     };
-    // A battle without a report has no details.
-    let details = || ReportsView::new(records).details(ReportId::for_room(room.id));
-    let end = room.end.map(|end| match end.result {
-        Some((outcome, _)) => {
-            let mut details = details();
-            details.disconnected = outcome.is_disconnect(room.inputs);
-            details.reason.get_or_insert_with(|| "finished".into());
-            RoomEnd {
-                winner: outcome.sole_winner().map(|seat| player(room, seat)),
-                places: Place::unless_duel(&room.setup.player_ids(), Some(outcome)),
-                reason: end_reason(outcome.reason, &details).into_owned(),
-            }
+    let end = room.end.and_then(|_| machine.result_of(records, room.id)).map(|record| {
+        let WireResult { winner_id, places, reason, seats, .. } = (&record).into();
+        RoomEnd {
+            winner: winner_id.map(|it| it.to_string()),
+            places,
+            reason: shown_reason(reason),
+            seats,
         }
-        None => RoomEnd {
-            winner: None,
-            places: Vec::new(),
-            reason: details().reason.as_deref().unwrap_or("aborted").to_owned(),
-        },
     });
     RoomRow {
         room_id: room.id.as_str().to_owned(),
@@ -162,6 +156,11 @@ pub(super) fn row(machine: &Machine, records: &dyn Records, room: &RoomView<'_>)
         players: room.seats.map_seats(|seat| seat_row(machine, room, seat)),
         end,
     }
+}
+
+/// Operators get the reports' word for a loss on time.
+pub(super) fn shown_reason(reason: String) -> String {
+    if reason == EndReason::TotalTimeTimeout.name() { "timeout".to_owned() } else { reason }
 }
 
 fn player(room: &RoomView<'_>, seat: Seat) -> String {

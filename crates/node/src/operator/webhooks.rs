@@ -89,7 +89,7 @@ async fn status(
     let status = app.cluster.read(|machine, records| {
         let view = WebhooksView::new(records);
         let failed = |(number, entry): (u64, OutboxEntry)| {
-            let event = Event::of(records, number, &entry);
+            let event = Event::of(machine, records, number, &entry);
             FailedWebhook {
                 number,
                 id: event.id,

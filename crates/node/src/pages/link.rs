@@ -112,7 +112,7 @@ async fn battle(app: &App, id: RoomId) -> Result<Value, StatusCode> {
     let players: Vec<_> =
         battle.players.iter().map(|it| json!({"id": it.id, "name": it.name})).collect();
     let result = battle.result.map(|it| {
-        json!({"winner": it.winner.map(|winner| winner.id), "reason": it.reason, "isAborted": it.is_aborted, "places": it.places})
+        json!({"winner": it.winner.map(|winner| winner.id), "reason": it.reason, "isAborted": it.is_aborted, "places": it.places, "seats": it.seats})
     });
     let is_private =
         app.cluster.read(|machine, _| machine.room(id).is_some_and(|it| it.is_private()));

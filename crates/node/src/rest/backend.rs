@@ -5,6 +5,7 @@ mod actions;
 mod battles;
 mod players;
 mod request;
+mod results;
 mod start;
 
 use std::sync::Arc;
@@ -18,7 +19,8 @@ use utoipa_axum::routes;
 
 pub(crate) use self::actions::{AbortError, abort};
 pub(crate) use self::battles::find_battle;
-pub use self::battles::{BackendBattle, BattlePage};
+pub use self::battles::{BackendBattle, BackendResult, BattlePage};
+pub use self::results::ResultPage;
 use super::{App, Operator, studio};
 
 /// Returns the routes. Each request must have an [`Operator`] extension.
@@ -27,6 +29,7 @@ pub(crate) fn routes() -> OpenApiRouter<Arc<App>> {
         .routes(routes!(start::start, battles::list))
         .routes(routes!(battles::get))
         .routes(routes!(battles::report))
+        .routes(routes!(results::list))
         .routes(routes!(actions::abort_battle))
         .routes(routes!(actions::add_time))
         .routes(routes!(players::pause))

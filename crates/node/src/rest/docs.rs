@@ -116,6 +116,9 @@ pub(super) fn routes<S: Clone + Send + Sync + 'static>(
 /// Serialises the document without unreferenced schemas. The schema of a response's data is inlined in its envelope.
 fn published(described: &OpenApi) -> Bytes {
     let mut document = described.clone();
+    // utoipa has no field for them.
+    let others = document.extensions.get_or_insert_default();
+    others.insert("webhooks".to_owned(), crate::webhooks::event::described());
     loop {
         // The document contains only strings and numbers, so this cannot fail.
         let text = serde_json::to_string(&document).unwrap_or_default();

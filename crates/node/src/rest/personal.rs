@@ -19,6 +19,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
 use serverv2_base::system::random;
 use serverv2_base::text::time::iso_timestamp;
+use serverv2_battle::results::WireResult;
 use serverv2_gateway::auth::bans::BanRow;
 use serverv2_gateway::sockets::correspondence::Correspondence;
 use serverv2_machine::limits::RATING_HISTORY_MAX;
@@ -58,6 +59,8 @@ struct PersonalData {
     #[schema(required = true)]
     external_id: Option<Arc<str>>,
     correspondence: Correspondence,
+    /// The results that are kept, oldest first, whether or not their battles have reports.
+    results: Vec<WireResult>,
     created_at: String,
     last_login_at: String,
     /// The metadata in the account's row, if it is stored in a database.
@@ -329,6 +332,7 @@ async fn data_without_battles(
     Ok(PersonalData {
         external_id,
         correspondence,
+        results: battles::results(&app, id),
         exported_at: iso_timestamp(now),
         player_id: id.to_string(),
         player_name: player.name.clone(),

@@ -12,6 +12,7 @@ use futures::StreamExt;
 use futures::stream::{self, iter};
 use serde::Serialize;
 use serverv2_base::system::random;
+use serverv2_machine::WallTime;
 use serverv2_stores::accounts::StoreError;
 use serverv2_stores::reports::Reports;
 use utoipa::{IntoParams, IntoResponses, ToSchema};
@@ -185,10 +186,14 @@ async fn battles(State(app): State<Arc<App>>, uri: Uri) -> Result<Response, Repo
         async move {
             // Load the report's body: its messages and final state. The response has already started, so an error
             // here aborts it.
-            let (report, body) = reports(&app).with_body(report, Some(deadline)).await?;
+            let (mut report, body) = reports(&app).with_body(report, Some(deadline)).await?;
+            let result = app.reports.settle(&mut report);
             let mut text = if index == 0 { Vec::new() } else { vec![b','] };
             // Serialising strings and numbers into memory cannot fail.
-            let _ = serde_json::to_writer(&mut text, &BattleRecord::new(&report, body.as_ref()));
+            let _ = serde_json::to_writer(
+                &mut text,
+                &BattleRecord::new(&report, body.as_ref(), result),
+            );
             Ok::<_, StoreError>(Bytes::from(text))
         }
     });
@@ -231,9 +236,13 @@ async fn battle(
 
 /// Returns the response with a whole report, if it exists.
 pub(super) async fn response(app: &App, id: &str) -> Result<Option<Response>, StoreError> {
-    let Some(report) = reports(app).find(id).await? else { return Ok(None) };
-    let (report, body) = reports(app).with_body(report, None).await?;
-    Ok(Some(json(StatusCode::OK, &BattleRecord::new(&report, body.as_ref()))))
+    let since =
+        WallTime(random::wall_ms().saturating_sub(app.settings.reports.retention().reports_ms));
+    let found = reports(app).find(id).await?.or_else(|| app.reports.lost_report(id, since));
+    let Some(report) = found else { return Ok(None) };
+    let (mut report, body) = reports(app).with_body(report, None).await?;
+    let result = app.reports.settle(&mut report);
+    Ok(Some(json(StatusCode::OK, &BattleRecord::new(&report, body.as_ref(), result))))
 }
 
 /// List a player's battles, newest first.
@@ -261,10 +270,11 @@ async fn battles_of(
     uri: Uri,
 ) -> Result<Response, ReportRouteError> {
     let Pagination { limit, offset } = QueryParams::from_uri(&uri).page()?;
-    let page = reports(&app)
+    let mut page = reports(&app)
         .page_of(&player, offset, limit)
         .await
         .map_err(|error| storage_error(&error))?;
+    page.rows.iter_mut().for_each(|own| drop(app.reports.settle(&mut own.report)));
     let data = page.rows.iter().map(PlayerBattle::new).collect();
     Ok(json(StatusCode::OK, &Paged::new(data, page.total, limit, offset)))
 }

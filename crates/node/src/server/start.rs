@@ -25,6 +25,7 @@ use serverv2_stores::reports::{self, LocalReports};
 use tokio::time::sleep;
 
 use super::prepare::Prepared;
+use super::rehearsal;
 use crate::balance::Balance;
 use crate::balance::registry::{InstanceMetadata, Registration};
 use crate::history::History;
@@ -52,6 +53,12 @@ pub enum ServerStartError {
     /// Redis contains another cluster's mirror.
     #[error(transparent)]
     Mirror(#[from] ForeignMirror),
+    /// The data directory does not suit `REHEARSAL`.
+    #[error(transparent)]
+    Rehearsal(std::io::Error),
+    /// The node stopped while it waited for the database.
+    #[error("the node stopped before the restore was complete: see the error above")]
+    Stopped,
     /// The workers cannot be started.
     #[error("cannot start the battle workers: {0}")]
     Workers(std::io::Error),
@@ -75,6 +82,13 @@ async fn assemble(
     connections: Arc<LocalConnections>,
 ) -> Result<Arc<App>, ServerStartError> {
     let Prepared { engines, mailer, peer_tls, .. } = prepared;
+    let is_rehearsal = settings.database.is_rehearsal;
+    rehearsal::begin(&settings.data_dir, is_rehearsal).map_err(ServerStartError::Rehearsal)?;
+    if is_rehearsal {
+        tracing::info!(
+            "this is a rehearsal: nothing is written to the database, Redis, webhooks or mail"
+        );
+    }
     if settings.mode == Mode::Run && settings.mail.provider == MailProvider::Console {
         tracing::warn!("EMAIL_PROVIDER is console: verification codes are logged and not emailed");
     }
@@ -126,7 +140,11 @@ async fn assemble(
     if settings.webhooks.url.is_some() {
         webhooks::roles::sync(&cluster, true).await;
     }
-    reports::restore::complete(cluster.clone(), reports.database.clone()).await;
+    let was_restored = tokio::select! {
+        done = reports::restore::complete(cluster.clone(), reports.database.clone()) => done,
+        _ = cluster.stopped() => return Err(ServerStartError::Stopped),
+    };
+    rehearsal::forbid(&settings.data_dir).map_err(ServerStartError::Rehearsal)?;
     let address = settings.redis.address.clone();
     let redis = address.map(|address| Redis::start(&settings.redis, address));
     let blacklist = redis.clone().map(Blacklist::new);
@@ -217,7 +235,7 @@ async fn assemble(
         metrics: Arc::default(),
         history,
     }));
-    erasure::tasks::start(&app).await;
+    erasure::tasks::start(&app, was_restored).await;
     app.readiness.set_ready(can_serve(&app.cluster));
     tokio::spawn(watch_readiness(app.clone()));
     // Last, because a process that exits while it reads the history makes the next one discard it.

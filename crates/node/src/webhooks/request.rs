@@ -1,4 +1,4 @@
-//! The body and headers of a webhook, as the Standard Webhooks specification defines them.
+//! The request and the signature of a webhook, as the Standard Webhooks specification defines them.
 
 use std::time::{Duration, SystemTime};
 
@@ -7,20 +7,14 @@ use hmac::{Hmac, KeyInit as _, Mac as _};
 use http_body_util::Full;
 use hyper::header::{CONNECTION, CONTENT_TYPE, RETRY_AFTER, USER_AGENT};
 use hyper::{HeaderMap, Request, StatusCode, Uri};
-use serde_json::{Value as Json, json};
-use serverv2_base::system::random::{nano_id, wall_ms};
+use serverv2_base::system::random::wall_ms;
 use serverv2_base::text::secret::hide;
-use serverv2_base::text::time::iso_timestamp;
-
 use serverv2_config::{TraceSettings, WebhookSettings};
-use serverv2_gateway::sockets::correspondence::CorrespondenceResult;
-use serverv2_machine::{
-    Digest, OutboxEntry, PlayerId, Records, ReportId, Subject, WallTime, Webhook, WebhookEvent,
-    external_id,
-};
+use serverv2_machine::Digest;
 use sha2::{Digest as _, Sha256};
 use tokio::time::timeout;
 
+pub(crate) use super::event::Event;
 use crate::outbound::{HttpClient, SendError, read_body};
 
 /// Time that the receiver has for the head of its response, and then for the body, which is ignored.
@@ -28,81 +22,6 @@ const RESPONSE_TIMEOUT: Duration = Duration::from_secs(15);
 const BODY_TIMEOUT: Duration = Duration::from_millis(250);
 /// A longer `Retry-After` is shortened.
 const RETRY_AFTER_MAX: Duration = Duration::from_secs(24 * 3_600);
-
-/// An event as it is sent.
-pub(crate) struct Event {
-    /// The `webhook-id`, which is the same for all attempts.
-    pub(crate) id: String,
-    pub(crate) kind: &'static str,
-    body: String,
-}
-
-impl Event {
-    /// Renders the event with this number. It holds only what every spectator may know, and what the studio has said.
-    pub(crate) fn of(records: &dyn Records, number: u64, entry: &OutboxEntry) -> Self {
-        let (number, (_, wall)) = (entry.resent.map_or(number, |(first, _)| first), entry.times());
-        let (about, (kind, data)) = match &entry.subject {
-            Subject::Battle(webhook) => (webhook.room.as_str(), battle_data(records, webhook)),
-            Subject::Restore { grace_until, .. } => (
-                "cluster",
-                ("cluster.restored", json!({"graceUntil": iso_timestamp(*grace_until)})),
-            ),
-        };
-        // Numbers repeat after a restore.
-        Self::new(format!("msg_{about}_{number}_{}", wall.0), kind, wall, &data)
-    }
-
-    /// Returns an event with which an operator tries the receiver.
-    pub(crate) fn test() -> Self {
-        Self::new(format!("msg_test_{}", nano_id()), "test", WallTime(wall_ms()), &json!({}))
-    }
-
-    fn new(id: String, kind: &'static str, wall: WallTime, data: &Json) -> Self {
-        let body = json!({"type": kind, "timestamp": iso_timestamp(wall), "data": data});
-        Self { id, kind, body: body.to_string() }
-    }
-}
-
-fn battle_data(records: &dyn Records, webhook: &Webhook) -> (&'static str, Json) {
-    let player = |id: PlayerId| json!({"id": id, "externalId": external_id(records, id)});
-    let mut data = json!({
-        "roomId": webhook.room,
-        "ruleSetId": webhook.rule_set,
-        "isCorrespondence": webhook.is_correspondence,
-        "players": webhook.players.clone().map(player),
-        "reference": *webhook.reference,
-    });
-    let kind = match &webhook.event {
-        WebhookEvent::Started => "battle.started",
-        WebhookEvent::Turn(seat, deadline) => {
-            data["player"] = player(webhook.players[*seat]);
-            data["deadline"] = json!(deadline.map(iso_timestamp));
-            "turn.started"
-        }
-        WebhookEvent::LowTime(seat, deadline) => {
-            data["player"] = player(webhook.players[*seat]);
-            data["deadline"] = iso_timestamp(*deadline).into();
-            "turn.expiring"
-        }
-        WebhookEvent::News(seat, name) => {
-            data["player"] = player(webhook.players[*seat]);
-            data["name"] = json!(name);
-            "battle.news"
-        }
-        WebhookEvent::Ended(result) => {
-            let result = CorrespondenceResult::new(&webhook.players, result, webhook.wall);
-            data["winner"] = json!(result.winner_id.map(player));
-            if !result.places.is_empty() {
-                data["places"] = json!(result.places);
-            }
-            data["reason"] = result.reason.into();
-            data["isAborted"] = result.is_aborted.into();
-            data["reportId"] = ReportId::for_room(webhook.room).to_string().into();
-            "battle.ended"
-        }
-    };
-    (kind, data)
-}
 
 /// A failed attempt.
 #[derive(Clone, Debug, Default)]

@@ -14,7 +14,7 @@
 //! Passwords and email addresses are never logged: database errors are reported by code and constraint name.
 
 use std::collections::HashMap;
-use std::sync::{Arc, OnceLock, Weak};
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use futures::future::BoxFuture;
@@ -25,10 +25,10 @@ use serverv2_machine::{
     OpenSession, Player, PlayerId, RefreshExternalTokens, RefreshTokens, Rejection, RenamePlayer,
     ScopedKey, TokenLifetimes, VisitsView, external_id,
 };
-use serverv2_raft::{Cluster, log_limited};
+use serverv2_raft::Cluster;
 use tokio::sync::Semaphore;
 use tokio::time::{Instant, sleep, timeout};
-use tracing::{info, warn};
+use tracing::warn;
 
 pub use self::migrations::SCHEMA_VERSION;
 use super::{Accounts, EmailBinding, NewCode, StoreError, StoreFuture, SubmittedCode};
@@ -37,23 +37,25 @@ use crate::credentials::CodeKey;
 mod auth_cache;
 mod codes;
 mod connect;
+mod epoch;
 pub(crate) mod erase;
 pub(crate) mod error;
 pub(super) mod expiry;
 pub(crate) mod links;
 mod migrations;
+mod open;
 mod players;
 pub(crate) mod pool;
+pub(crate) mod protections;
 pub(crate) mod requirements;
+pub(crate) mod results;
 mod tls;
 pub mod value;
 
 pub use migrations::DatabaseError;
 
 use auth_cache::AuthCache;
-use connect::PgConnector;
 use error::{QueryError, Reachability};
-use migrations::prepare;
 use pool::PgPool;
 
 /// Timeout for a query, including retries. Shorter than the timeout for a whole request.
@@ -67,10 +69,6 @@ const ATTEMPT_DELAY: Duration = Duration::from_millis(50);
 const QUERIES_WAITING_MAX: usize = 512;
 /// Timeout for erasing a player, who may have thousands of battles.
 const ERASE_TIMEOUT: Duration = Duration::from_secs(20);
-/// How long startup waits for the database if the cluster is not yet bound to one.
-const START_TIMEOUT: Duration = Duration::from_secs(60);
-/// Delay between attempts to reach the database.
-const RECONNECT_DELAY: Duration = Duration::from_secs(1);
 /// The [`Accounts`] backend that stores accounts in PostgreSQL.
 pub struct PostgresAccounts {
     cluster: Cluster,
@@ -151,53 +149,6 @@ pub fn check_target(target: &PostgresTarget) -> Result<(), DatabaseError> {
 }
 
 impl PostgresAccounts {
-    /// Connects and creates the tables. If the database ID is already known (`expected`), does not wait for an
-    /// unreachable database.
-    pub(crate) async fn open(
-        cluster: Cluster,
-        target: PostgresTarget,
-        connections_max: u32,
-        codes: Arc<CodeKey>,
-        expected: Option<[u8; 16]>,
-    ) -> Result<Self, DatabaseError> {
-        let database = Arc::new(Database {
-            pool: PgPool::new(PgConnector::new(target), connections_max),
-            id: OnceLock::new(),
-            query_permits: Semaphore::new(QUERIES_WAITING_MAX),
-            readers: Semaphore::new((connections_max as usize / 2).max(1)),
-            reachability: Reachability::default(),
-        });
-        let started = Instant::now();
-        loop {
-            match prepare(database.pool.connector(), expected).await {
-                Ok(id) => {
-                    requirements::complete(&database.pool).await;
-                    let _ = database.id.set(id);
-                    break;
-                }
-                Err(error) if !error.is_transient() => {
-                    if matches!(error, DatabaseError::Tables { .. }) {
-                        requirements::check(&database.pool).await;
-                    }
-                    return Err(error);
-                }
-                Err(error) => {
-                    if let Some(expected) = expected {
-                        warn!(%error, "the database is unreachable; starting without it");
-                        tokio::spawn(wait_for_database(Arc::downgrade(&database), expected));
-                        break;
-                    }
-                    if started.elapsed() > START_TIMEOUT {
-                        return Err(error);
-                    }
-                    warn!(%error, "waiting for the database");
-                    sleep(RECONNECT_DELAY).await;
-                }
-            }
-        }
-        Ok(Self { cluster, database, codes, auth_cache: AuthCache::default() })
-    }
-
     /// Returns the database's ID, once it is known.
     pub fn id(&self) -> Option<[u8; 16]> {
         self.database.id.get().copied()
@@ -232,25 +183,6 @@ impl PostgresAccounts {
         key: Option<ScopedKey>,
     ) -> Result<Issued, StoreError> {
         Ok(self.cluster.propose(IssueTokens { player, lifetimes }, key).await?.reply)
-    }
-}
-
-/// Waits for the database after the node has started without it. Exits when the node shuts down.
-async fn wait_for_database(database: Weak<Database>, expected: [u8; 16]) {
-    loop {
-        sleep(RECONNECT_DELAY).await;
-        let Some(database) = database.upgrade() else { return };
-        match prepare(database.pool.connector(), Some(expected)).await {
-            Ok(id) => {
-                requirements::complete(&database.pool).await;
-                let _ = database.id.set(id);
-                info!("the database is reachable");
-                return;
-            }
-            Err(problem) => {
-                log_limited!(error, problem; %problem, "the database cannot be used yet");
-            }
-        }
     }
 }
 
@@ -412,6 +344,10 @@ impl Accounts for PostgresAccounts {
 
     fn erase(&self, player: PlayerId) -> StoreFuture<'_, u64> {
         Box::pin(async move {
+            // A rehearsal applies the erasures since its backup to its own state.
+            if self.database.pool.epoch().is_none() {
+                return Ok(0);
+            }
             let erase = |_| Box::pin(erase::player(&self.database.pool, player));
             let battles = self.database.query_with_timeout(ERASE_TIMEOUT, erase).await?;
             self.auth_cache.invalidate(player);

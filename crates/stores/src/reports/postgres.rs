@@ -19,19 +19,21 @@ use std::sync::Arc;
 use serverv2_config::Retention;
 use serverv2_machine::{
     MissingReason, PlayerId, PlayerStats, ReportDetails, ReportId, ReportRow, ReportStatistics,
-    ReportsView,
+    ReportsView, ResultsView,
 };
 use serverv2_raft::Cluster;
 use tokio::time::{Instant, sleep, timeout};
 
 use super::{
-    FoundPlayer, Page, PlayerReport, RENDER_POLL, RENDER_TIMEOUT, Report, ReportBody, Reports,
+    FoundPlayer, Page, PlayerReport, RENDER_POLL, RENDER_TIMEOUT, Report, ReportBody,
+    ReportMetadata, Reports,
 };
 use crate::accounts::postgres::error::QueryError;
 use crate::accounts::postgres::pool::CONNECTION_TIMEOUT;
 use crate::accounts::postgres::{erase, requirements};
 use crate::accounts::{Database, StoreError, StoreFuture};
 
+mod archive;
 mod ratings;
 mod read;
 mod restored;
@@ -49,11 +51,13 @@ const SWEEP_WAITING_MAX: u64 = 10_000;
 pub struct PostgresReports {
     cluster: Cluster,
     database: Arc<Database>,
+    /// Number of the first result that this node has not written. It is locked while results are written, to keep their order.
+    next_result: tokio::sync::Mutex<u64>,
 }
 
 impl PostgresReports {
     pub(super) fn new(cluster: Cluster, database: Arc<Database>) -> Self {
-        Self { cluster, database }
+        Self { cluster, database, next_result: 0.into() }
     }
 
     /// Returns whether the last query got no response.
@@ -98,6 +102,7 @@ impl PostgresReports {
         body: Result<Option<&ReportBody>, MissingReason>,
         error: Option<&str>,
     ) -> Result<ReportWrite, StoreError> {
+        self.write_results_first().await?;
         // This timeout is longer than a request's, because no client is waiting.
         let close = |_| Box::pin(write::close(&self.database.pool, row, body, error));
         let written = self.database.query_with_timeout(CLOSE_TIMEOUT, close).await;
@@ -135,6 +140,18 @@ impl PostgresReports {
         self.database.query(work).await
     }
 
+    /// Returns an ended battle's report without its messages, if the database lacks it or `is_away`.
+    fn unwritten_report(&self, id: ReportId, is_away: bool) -> Option<Report> {
+        let found = self.cluster.read(|_, records| {
+            let view = ReportsView::new(records);
+            let row = view.find(id).filter(|row| row.end.is_some());
+            let result = ResultsView::new(records).for_report(id);
+            let result = result.filter(|it| row.is_some() || is_away && it.has_report);
+            result.map(|it| it.to_report()).or_else(|| Some((row?, view.details(id))))
+        });
+        found.value.map(|(row, details)| Report::from_row(&row, &details))
+    }
+
     /// Returns whether the battle has ended but its outcome has not been written yet.
     fn is_unwritten(&self, id: ReportId) -> bool {
         let row = self.cluster.read(|_, records| ReportsView::new(records).find(id)).value;
@@ -149,16 +166,29 @@ impl Reports for PostgresReports {
 
     fn find<'a>(&'a self, id: &'a str) -> StoreFuture<'a, Option<Report>> {
         Box::pin(async move {
-            if let Some(report_id) = ReportId::parse(id) {
-                let started = Instant::now();
-                while self.is_unwritten(report_id)
-                    && !self.is_unreachable()
-                    && started.elapsed() < RENDER_TIMEOUT
-                {
-                    sleep(RENDER_POLL).await;
+            let Some(report_id) = ReportId::parse(id) else {
+                return self.read(move |_| read::find(&self.database.pool, id)).await;
+            };
+            let started = Instant::now();
+            while self.is_unwritten(report_id)
+                && !self.is_unreachable()
+                && started.elapsed() < RENDER_TIMEOUT
+            {
+                sleep(RENDER_POLL).await;
+            }
+            if let Some(report) = self.unwritten_report(report_id, false) {
+                return Ok(Some(report));
+            }
+            match self.read(move |_| read::find(&self.database.pool, id)).await {
+                Ok(Some(report)) if report.end.is_some() => Ok(Some(report)),
+                found => {
+                    // This node may be behind too. Without a leader, it answers from what it has.
+                    let _ =
+                        timeout(RENDER_TIMEOUT, self.cluster.read_linearizable(|_, _| ())).await;
+                    self.unwritten_report(report_id, found.is_err())
+                        .map_or(found, |it| Ok(Some(it)))
                 }
             }
-            self.read(move |_| read::find(&self.database.pool, id)).await
         })
     }
 
@@ -168,6 +198,9 @@ impl Reports for PostgresReports {
         _: Option<Instant>,
     ) -> StoreFuture<'_, (Report, Option<ReportBody>)> {
         Box::pin(async move {
+            if matches!(report.metadata, ReportMetadata::Embedded { .. }) {
+                return Ok((report, None));
+            }
             let found =
                 self.read(|_| read::find_with_body(&self.database.pool, &report.id)).await?;
             Ok(match found {

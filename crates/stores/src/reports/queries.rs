@@ -7,9 +7,9 @@ use std::time::Duration;
 use serde_json::value::RawValue;
 use serverv2_battle::engine::{DISCONNECT, reason_on_wire};
 use serverv2_machine::{
-    ABORTED, EXPIRED, EndReason, FinalResult, Outcome, PlayerId, PlayerStats, RULES_FAILED,
-    ReportDetails, ReportMessages, ReportResult, ReportRow, ReportStatistics, RoomId, Score, Seat,
-    Seats, Standing, WallTime,
+    ABORTED, BattleResult, EXPIRED, EndReason, FinalResult, Outcome, PlayerId, PlayerStats,
+    RULES_FAILED, ReportDetails, ReportMessages, ReportResult, ReportRow, ReportStatistics,
+    ResultRecord, RoomId, Score, Seat, Seats, Standing, WallTime,
 };
 use tokio::time::Instant;
 
@@ -150,7 +150,7 @@ pub fn rules_failed(error: &str) -> String {
 const END_REASON_VALUES: [&str; 4] = ["all_pet_fainted", "surrender", "timeout", DISCONNECT];
 
 /// Returns a battle's end reason: a value from docs/protocol §6.2, or one defined by the rules.
-pub fn end_reason(reason: EndReason, details: &ReportDetails) -> Cow<'static, str> {
+fn end_reason(reason: EndReason, details: &ReportDetails) -> Cow<'static, str> {
     match (reason, &details.reason) {
         (EndReason::Rules, Some(value)) => value.replace('\0', "\u{fffd}").into(),
         // Below feature level 7, the rules' reason was not stored.
@@ -221,8 +221,8 @@ impl Report {
             .unwrap_or(column)
     }
 
-    /// Returns the result of a battle that has ended, as its players and the webhooks got it.
-    pub fn final_result(&self, room: RoomId) -> Option<FinalResult> {
+    /// Derives the result of an ended battle that has no result record.
+    pub fn released_result(&self, room: RoomId) -> Option<ResultRecord> {
         let true_reason = match &self.metadata {
             ReportMetadata::Embedded { true_reason, .. } => true_reason.clone(),
             ReportMetadata::Stored(stored) => {
@@ -232,7 +232,19 @@ impl Report {
             }
         };
         let reason = true_reason.as_deref().unwrap_or(&self.reason);
-        self.end.as_ref().map(|_| final_result(room, (&self.result, reason), &self.seats))
+        let FinalResult { outcome, reason, .. } =
+            final_result(room, (&self.result, reason), &self.seats);
+        let players = self.players();
+        let ids =
+            Seats::new(players.iter().map(|it| it.player.parse().ok()).collect::<Option<_>>()?)?;
+        let told = BattleResult { outcome, reason: Some(reason) };
+        let mut record = ResultRecord::released(room, &ids, &told, self.end.as_ref()?.at);
+        record
+            .seats
+            .iter_mut()
+            .zip(players)
+            .for_each(|(seat, it)| seat.name = it.name.as_str().into());
+        Some(ResultRecord { started: self.started, ..record })
     }
 
     /// Builds a report from a row in the cluster's records.

@@ -1,5 +1,5 @@
-//! Completes a restore (docs/backup.md): adopts the ratings, results and external ids that the database has learnt since
-//! the backup, and then has the state machine tell the studio's backend.
+//! Completes a restore or a recovery (docs/backup.md): begins the epoch, adopts what the database has learnt in earlier
+//! ones, and then has the state machine tell the studio's backend.
 //!
 //! Every step is safe to repeat, so a node that is interrupted starts again from the first.
 
@@ -7,10 +7,11 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures::future::BoxFuture;
-use serverv2_machine::limits::RESTORED_MAX;
+use serverv2_base::system::random::wall_ms;
+use serverv2_machine::limits::{ADOPTED_MAX, RESTORED_MAX};
 use serverv2_machine::{
-    AdvanceRestore, CorrespondenceView, RatingsView, RestoreStage, RestoreStep, RoomId,
-    linked_player,
+    AdoptArchived, AdvanceRestore, BeginEpoch, CorrespondenceView, EPOCH_LEVEL, Epoch, RatingsView,
+    ReportId, RestoreStage, RestoreStep, ResultsView, RoomId, WallTime, linked_player,
 };
 use serverv2_raft::{Cluster, log_limited};
 use tokio::time::sleep;
@@ -22,18 +23,46 @@ use crate::accounts::StoreError;
 /// Interval between attempts, and between checks whether a restore has become due with a higher feature level.
 const INTERVAL: Duration = Duration::from_secs(1);
 
-fn stage(cluster: &Cluster) -> Option<RestoreStage> {
-    cluster.read(|machine, records| machine.restore_stage(records)).value
+/// Results are compared from this long before the last one that the cluster has stored, because clocks differ.
+const OVERLAP_MS: u64 = 3_600_000;
+
+/// What has to be done next.
+#[derive(Clone, Copy)]
+enum Stage {
+    Begin(BeginEpoch),
+    Restore(RestoreStage),
+}
+
+fn stage(cluster: &Cluster) -> Option<Stage> {
+    let id = cluster.id().unwrap_or_default().to_be_bytes();
+    let stage = cluster.read(|machine, records| {
+        match machine.level() >= EPOCH_LEVEL && Epoch::load(records).is_none_or(|it| it.id != id) {
+            true => Some(Stage::Begin(BeginEpoch { id })),
+            false => machine.restore_stage(records).map(Stage::Restore),
+        }
+    });
+    stage.value
+}
+
+/// Returns whether the cluster has all that the database has.
+pub(super) fn is_reconciled(cluster: &Cluster) -> bool {
+    matches!(stage(cluster), None | Some(Stage::Restore(RestoreStage::AnnounceTurns)))
 }
 
 /// Waits until a restore has been reconciled, so that no battle is played twice, and does the rest in the background.
+/// Returns whether there was one.
 pub fn complete(
     cluster: Cluster,
     database: Option<Arc<PostgresReports>>,
-) -> BoxFuture<'static, ()> {
+) -> BoxFuture<'static, bool> {
     Box::pin(async move {
-        while stage(&cluster) == Some(RestoreStage::Reconcile) {
-            advance(&cluster, database.as_deref(), RestoreStage::Reconcile).await;
+        let mut was_restored = false;
+        while let Some(stage) = stage(&cluster).filter(|_| !is_reconciled(&cluster)) {
+            was_restored |= matches!(stage, Stage::Restore(_));
+            advance(&cluster, database.as_deref(), stage).await;
+        }
+        if let Some(database) = database.clone() {
+            tokio::spawn(database.run_archive());
         }
         tokio::spawn(async move {
             loop {
@@ -43,13 +72,17 @@ pub fn complete(
                 }
             }
         });
+        was_restored
     })
 }
 
-async fn advance(cluster: &Cluster, database: Option<&PostgresReports>, stage: RestoreStage) {
+async fn advance(cluster: &Cluster, database: Option<&PostgresReports>, stage: Stage) {
     let result = match stage {
-        RestoreStage::Reconcile => reconcile(cluster, database).await,
-        RestoreStage::AnnounceTurns => propose(cluster, RestoreStep::AnnounceTurns).await,
+        Stage::Begin(begin) => cluster.propose(begin, None).await.map(drop).map_err(Into::into),
+        Stage::Restore(RestoreStage::Reconcile) => reconcile(cluster, database).await,
+        Stage::Restore(RestoreStage::AnnounceTurns) => {
+            propose(cluster, RestoreStep::AnnounceTurns).await
+        }
     };
     if let Err(error) = result {
         log_limited!(warn, error; %error, "cannot complete the restore yet; will retry");
@@ -79,11 +112,23 @@ async fn reconcile(
     database: Option<&PostgresReports>,
 ) -> Result<(), StoreError> {
     if let Some(database) = database {
+        if !database.is_read_only() {
+            database.check_epoch().await?;
+            // The database then has the latest change of each protection, from whichever epoch.
+            database.archive_protections().await?;
+        }
+        let has_epochs = cluster.read(|machine, _| machine.level() >= EPOCH_LEVEL).value;
         // First, so that the events about the results name the players by their external ids.
         let links = adopt_links(cluster, database).await?;
+        let mut results = if has_epochs { adopt_results(cluster, database).await? } else { 0 };
         let ratings = adopt_ratings(cluster, database).await?;
-        let results = adopt_results(cluster, database).await?;
-        info!(links, ratings, results, "adopted what the database has learnt since the backup");
+        results += adopt_reported(cluster, database).await?;
+        // Last, because a ban forfeits the battles that are still running.
+        let protections = if has_epochs { adopt_protections(cluster, database).await? } else { 0 };
+        info!(
+            links,
+            ratings, results, protections, "adopted what the database has learnt since the backup"
+        );
     }
     propose(cluster, RestoreStep::Reconciled).await
 }
@@ -122,6 +167,53 @@ async fn adopt_ratings(cluster: &Cluster, database: &PostgresReports) -> Result<
 }
 
 async fn adopt_results(cluster: &Cluster, database: &PostgresReports) -> Result<usize, StoreError> {
+    let last_stored = cluster.read(|_, records| {
+        let view = ResultsView::new(records);
+        view.at(view.first_unstored().checked_sub(1)?)
+    });
+    let from = last_stored.value.map_or(0, |it| it.ended.0.saturating_sub(OVERLAP_MS));
+    let (mut after, mut count) = ((WallTime(from), String::new()), 0);
+    loop {
+        let mut page = database.results_after(&after).await?;
+        let Some(last) = page.last() else { return Ok(count) };
+        after = (last.ended, ReportId::for_room(last.room).to_string());
+        cluster.read(|_, records| {
+            let view = ResultsView::new(records);
+            page.retain(|it| !view.get(it.room).is_some_and(|own| own.is_same_end(it)));
+        });
+        for batch in page.chunks(ADOPTED_MAX) {
+            let adopt = AdoptArchived { results: batch.to_vec(), protections: Vec::new() };
+            cluster.propose(adopt, None).await?;
+        }
+        count += page.len();
+    }
+}
+
+async fn adopt_protections(
+    cluster: &Cluster,
+    database: &PostgresReports,
+) -> Result<usize, StoreError> {
+    let (mut after, mut count) = (String::new(), 0);
+    loop {
+        let mut page = database.protections_after(&after).await?;
+        let Some(last) = page.last() else { return Ok(count) };
+        after = last.subject();
+        let now = WallTime(wall_ms());
+        cluster
+            .read(|machine, records| page.retain(|it| !machine.has_protection(records, it, now)));
+        for batch in page.chunks(ADOPTED_MAX) {
+            let adopt = AdoptArchived { results: Vec::new(), protections: batch.to_vec() };
+            cluster.propose(adopt, None).await?;
+        }
+        count += page.len();
+    }
+}
+
+/// Ends the running battles of which the database has only a report.
+async fn adopt_reported(
+    cluster: &Cluster,
+    database: &PostgresReports,
+) -> Result<usize, StoreError> {
     let live = cluster.read(|machine, _| {
         let live =
             machine.rooms().filter(|it| it.is_live() && !it.setup.clocks.is_correspondence());

@@ -190,7 +190,7 @@ impl CommandHandler for EndLogins {
 
     fn apply(&self, machine: &mut Machine, ctx: &mut ApplyContext<'_>) -> Result<Ended, Rejection> {
         check_not_erased(ctx, self.player)?;
-        machine.end_logins(ctx, self.player);
+        machine.end_logins(ctx, self.player, ctx.wall);
         let sessions = machine.sessions.of_player(self.player).collect();
         Ok(Ended { sessions: end_all(machine, ctx, sessions, self.grace_ms) })
     }

@@ -48,6 +48,7 @@ impl CommandHandler for PutBan {
         if !bans::set(ctx.records, self.target, Some(&ban), ctx.wall) {
             return Err(Rejection::BansFull);
         }
+        machine.archive_ban(ctx, self.target);
         let sessions = match self.target {
             BanTarget::Player(player) => {
                 let sessions = expel(machine, ctx, player);
@@ -66,6 +67,7 @@ impl CommandHandler for PutBan {
                     (is_in_network(newest) || older.iter().any(is_in_network)).then_some(key)
                 };
                 let keys: Vec<_> = machine.sessions.iter().filter_map(affected).collect();
+                keys.iter().for_each(|key| machine.note_banned(ctx, key));
                 let sessions = end_all(machine, ctx, keys.clone(), 0);
                 leave_private_rooms(machine, ctx, &keys);
                 sessions
@@ -97,8 +99,12 @@ impl CommandHandler for LiftBan {
     const KIND: u8 = 47;
     const LEVEL: u32 = BANS_LEVEL;
 
-    fn apply(&self, _machine: &mut Machine, ctx: &mut ApplyContext<'_>) -> Result<Done, Rejection> {
+    fn apply(&self, machine: &mut Machine, ctx: &mut ApplyContext<'_>) -> Result<Done, Rejection> {
+        let was_banned = BansView::new(ctx.records).get(self.target, ctx.wall).is_some();
         bans::set(ctx.records, self.target, None, ctx.wall);
+        if was_banned {
+            machine.archive_ban(ctx, self.target);
+        }
         Ok(Done)
     }
 }

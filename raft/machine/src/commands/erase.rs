@@ -12,9 +12,10 @@ use crate::correspondence::{CorrespondenceView, CorrespondenceWriter};
 use crate::effect::Effect;
 use crate::ids::PlayerId;
 use crate::levels::{ERASURE_LEVEL, RESULTS_LEVEL};
-use crate::limits::REPORTS_SWEPT_MAX;
+use crate::limits::{REPORTS_SWEPT_MAX, RESULTS_ERASED_MAX};
 use crate::rejection::Rejection;
 use crate::reports::ReportsWriter;
+use crate::results::ResultsWriter;
 use crate::state::{ApplyContext, Machine};
 use crate::{bans, external_ids, ratings};
 
@@ -48,7 +49,8 @@ impl CommandHandler for ErasePlayer {
             return Ok(Swept { reports: 0, next: Some(0) });
         }
         let reports = ReportsWriter(ctx.records).erase_player(player, REPORTS_SWEPT_MAX);
-        if reports == REPORTS_SWEPT_MAX {
+        let has_more = !ResultsWriter(ctx.records).erase_player(player, RESULTS_ERASED_MAX);
+        if reports == REPORTS_SWEPT_MAX || has_more {
             return Ok(Swept { reports, next: Some(0) });
         }
         ratings::RatingsWriter(ctx.records).erase_player(player);
@@ -58,6 +60,9 @@ impl CommandHandler for ErasePlayer {
         {
             let random = ctx.derive_bytes(b"ban key");
             bans::outlive_erasure(ctx.records, (player, &external_id), random, ctx.wall);
+            if bans::BansView::new(ctx.records).find(player, None, ctx.wall).is_some() {
+                machine.archive_ban(ctx, bans::BanTarget::Player(player));
+            }
         }
         external_ids::remove(ctx.records, player);
         blocks::remove_all(ctx.records, player);

@@ -24,6 +24,7 @@ use crate::ratings::{RatingsView, RatingsWriter};
 use crate::records::Records;
 use crate::rejection::Rejection;
 use crate::reports::{ReportsView, ReportsWriter};
+use crate::results::{ResultsView, ResultsWriter};
 use crate::state::{ApplyContext, Machine};
 use crate::visits::{self, VisitsView};
 use crate::{blocks, external_ids, guests};
@@ -187,12 +188,16 @@ impl Machine {
     }
 }
 
-/// Deletes a guest's data. Returns the number of rated battles and blocks in it.
+/// Deletes a guest's data. Returns the number of rated battles, results and blocks in it.
 fn delete(machine: &mut Machine, ctx: &mut ApplyContext<'_>, player: PlayerId) -> u32 {
     let ratings = RatingsView::new(ctx.records).for_player(player);
     let games = ratings.iter().map(|(_, rating)| rating.games().min(RATING_HISTORY_MAX));
     let blocked = blocks::BlocksView::new(ctx.records).list(player).len();
     let work = games.fold(u32::try_from(blocked).unwrap_or(u32::MAX), u32::saturating_add);
+    let results = ResultsView::new(ctx.records).of_player(player).count();
+    let work = work.saturating_add(u32::try_from(results).unwrap_or(u32::MAX));
+    ResultsWriter(ctx.records).erase_player(player, results);
+    crate::protections::forget(ctx.records, player);
     // No report is left, so this only removes the statistics.
     ReportsWriter(ctx.records).erase_player(player, 1);
     RatingsWriter(ctx.records).erase_player(player);

@@ -11,6 +11,7 @@ use crate::effect::Effect;
 use crate::guests;
 use crate::ids::PlayerId;
 use crate::levels::PROTECTION_LEVEL;
+use crate::protections::Protection;
 use crate::records::Player;
 use crate::rejection::Rejection;
 use crate::state::tokens::TokenLifetimes;
@@ -34,6 +35,7 @@ impl CommandHandler for ProtectGuest {
             return Err(Rejection::PlayerUnknown);
         }
         guests::set_protected(ctx.records, self.player, true);
+        machine.archive(ctx, &Protection::Guest(self.player));
         ctx.emit(Effect::PlayerVerified { player: self.player });
         Ok(Done)
     }

@@ -16,6 +16,7 @@ use crate::input::Clocks;
 use crate::levels::{PRESENCE_LEVEL, QUEUES_LEVEL};
 use crate::limits::{BLOCKS_MAX, TEAM_BYTES_MAX, TICKETS_MAX};
 use crate::private_rooms::PrivateRoomRejection;
+use crate::protections::Protection;
 use crate::queues::QueueConfig;
 use crate::ratings::{self, Rating};
 use crate::records::Records;
@@ -234,6 +235,9 @@ impl CommandHandler for BlockPlayer {
             super::check_not_erased(ctx, target)?;
         }
         blocks::set(ctx.records, by, target, blocked);
+        if blocked != block_list.contains(&target) {
+            machine.archive(ctx, &Protection::Block(by, target, blocked));
+        }
         if blocked {
             machine.decline_rematches(ctx, by, |it| it.players.iter().any(|it| *it == target));
         } else {

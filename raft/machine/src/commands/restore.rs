@@ -99,7 +99,7 @@ impl RestoreStep {
 }
 
 impl FinalResult {
-    fn adopt(&self, machine: &mut Machine, ctx: &mut ApplyContext<'_>) {
+    pub(super) fn adopt(&self, machine: &mut Machine, ctx: &mut ApplyContext<'_>) {
         let Self { room: id, outcome, .. } = *self;
         machine.open_correspondence(ctx, id, None);
         let Some(room) = machine.rooms.get(id).filter(|room| room.is_live()) else { return };

@@ -7,6 +7,7 @@ use serde::{Deserialize, Serialize};
 use super::CommandHandler;
 use crate::applied::Done;
 use crate::rejection::Rejection;
+use crate::results::ResultsWriter;
 use crate::state::{ApplyContext, Machine};
 use crate::uploads;
 
@@ -24,6 +25,7 @@ impl CommandHandler for Tick {
         machine.maintain_logins(ctx);
         machine.wake_correspondence(ctx);
         machine.fire_timers(ctx);
+        ResultsWriter(ctx.records).expire(ctx.now);
         uploads::expire(ctx.records, ctx.now);
         Ok(Done)
     }

@@ -213,17 +213,45 @@ impl RatingsWriter<'_> {
                 after: value,
                 at: ended.at,
             };
-            let number = before[seat].games();
-            self.0.set(
-                game_key(player, set_key, number),
-                Some(codec::encode(ROW_FORMAT, &battle).into()),
+            self.add_game(
+                (player, set_key),
+                before[seat].games(),
+                &battle,
+                ended.has_external_database,
             );
-            if let Some(old) = number.checked_sub(RATING_HISTORY_MAX) {
-                self.0.set(game_key(player, set_key, old), None);
-            }
-            if ended.has_external_database {
-                self.0.set(unsynced_key(player, set_key), Some([1][..].into()));
-            }
+        }
+    }
+
+    fn add_game(
+        &mut self,
+        (player, set_key): (PlayerId, [u8; 8]),
+        number: u32,
+        battle: &RatedBattle,
+        has_external_database: bool,
+    ) {
+        self.0
+            .set(game_key(player, set_key, number), Some(codec::encode(ROW_FORMAT, battle).into()));
+        if let Some(old) = number.checked_sub(RATING_HISTORY_MAX) {
+            self.0.set(game_key(player, set_key, old), None);
+        }
+        if has_external_database {
+            self.0.set(unsynced_key(player, set_key), Some([1][..].into()));
+        }
+    }
+
+    /// Adopts the rating that a player had after a battle of an earlier epoch, unless theirs counts it already.
+    pub(crate) fn adopt_game(
+        &mut self,
+        (player, rule_set): (PlayerId, &RuleSetId),
+        after: &Rating,
+        battle: &RatedBattle,
+        has_external_database: bool,
+    ) {
+        let set_key = leaderboard::rule_set_key(rule_set);
+        if after.games() > self.get(player, set_key).map_or(0, |own| own.games()) {
+            self.adopt_newer(player, rule_set, after);
+            self.put(player, rule_set, self.get(player, set_key).as_ref(), &after.bounded());
+            self.add_game((player, set_key), after.games() - 1, battle, has_external_database);
         }
     }
 

@@ -64,6 +64,20 @@ pub(crate) enum Counter {
     NextLink = 28,
     /// Number of rated battles so far with more than two players.
     LargeRatedBattles = 29,
+    /// Number of the oldest result.
+    FirstResult = 30,
+    /// Number of the next result.
+    NextResult = 31,
+    /// Number of the first result that the external database may lack.
+    StoredResults = 32,
+    /// Log time at which the oldest result expires.
+    ResultExpiry = 33,
+    /// Number of protections that the external database may lack.
+    WaitingProtections = 34,
+    /// Version of the newest protection.
+    LastProtection = 35,
+    /// Version of the last protection that no longer waits.
+    StoredProtection = 36,
 }
 
 /// Values that exist at most once. Append-only.
@@ -76,4 +90,6 @@ pub(crate) enum Single {
     AnnouncedBattle = 1,
     /// The hash of the URL whose receiver has said that it is gone.
     GoneReceiver = 2,
+    /// The current [`Epoch`](crate::Epoch).
+    Epoch = 3,
 }

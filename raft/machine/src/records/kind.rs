@@ -105,6 +105,16 @@ impl KeyKind {
     pub(crate) const EXTERNAL_ID: Self = Self::new(b'U', 32);
     /// External ids, by player id.
     pub(crate) const PLAYER_LINK: Self = Self::new(b'V', PLAYER_KEY);
+    /// Results, by number.
+    pub(crate) const RESULT: Self = Self::new(b'#', NUMBER_KEY);
+    /// The numbers of results, by the id of their battle's report.
+    pub(crate) const RESULT_ID: Self = Self::new(b'$', 16);
+    /// Each player's results, by player and number.
+    pub(crate) const PLAYER_RESULT: Self = Self::new(b'%', PLAYER_KEY + NUMBER_KEY);
+    /// Why players have left a running battle, by room.
+    pub(crate) const SEAT_STATUS: Self = Self::new(b'&', ROOM_KEY);
+    /// Protections that the external database may lack, by version.
+    pub(crate) const PROTECTION: Self = Self::new(b'(', NUMBER_KEY);
     /// Assets, by their hash.
     pub(crate) const ASSET: Self = Self::new(b'0', 32);
     /// The bytes of assets, by hash and chunk number.
@@ -141,7 +151,12 @@ impl KeyKind {
     pub(crate) const SINGLE: Self = Self::new(b'z', 1);
 
     /// All kinds, ordered by their first byte.
-    pub(crate) const ALL: [Self; 64] = [
+    pub(crate) const ALL: [Self; 69] = [
+        Self::RESULT,
+        Self::RESULT_ID,
+        Self::PLAYER_RESULT,
+        Self::SEAT_STATUS,
+        Self::PROTECTION,
         Self::ASSET,
         Self::ASSET_CHUNK,
         Self::ASSET_LIST,

@@ -81,7 +81,7 @@ proptest! {
         prop_assert!(webhooks.iter().all(|(_, it)| matches!(&it.subject, crate::Subject::Battle(it) if it.players == players)));
 
         let views = players.seats().map(|seat| Some(seat.index() as u64)).collect();
-        let result = PrivateRoomResult { room, players, outcome: Some(outcome), at: WallTime(1) };
+        let result = PrivateRoomResult { room, players, outcome: Some(outcome), at: WallTime(1), record: crate::Added(None) };
         let others = (end, Fingerprint { events: None, views }, result);
         prop_assert_eq!(decode_record(1, &encode(1, &others)), Ok(others));
     }

@@ -91,6 +91,7 @@ impl Machine {
         if room.seat(seat).is_gone() || room.outlasts_leavers() && room.has_left(seat) {
             return;
         }
+        self.note_leaver(ctx, id, seat);
         if self.level >= PRESENCE_LEVEL && room.is_aborted_without(seat) {
             return self.finish(ctx, id, None);
         }
@@ -198,6 +199,7 @@ impl Machine {
         let abort_reason = is_named.then(|| told.reason.clone().unwrap_or_else(|| ABORTED.into()));
         self.rooms.end(id, RoomEnd { result, at: ctx.now, remove_at });
         self.due.add(remove_at, Due::RoomRemoval(id));
+        let unrated = self.record_result(ctx, id, &told);
         self.push_webhook(ctx, id, WebhookEvent::Ended(told.clone()));
         if self.level >= RESULTS_LEVEL {
             assignments::end(ctx.records, id, ctx.now);
@@ -211,6 +213,7 @@ impl Machine {
             self.keep_ended_room(id, until);
         }
         let private_room = self.apply_result(ctx, id, outcome);
+        unrated.into_iter().for_each(|result| result.add_ratings(ctx));
         for session in &sessions {
             self.renew_tickets_of(ctx.records, session.player);
         }

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use super::due::Due;
 use super::{ApplyContext, Machine};
 use crate::ids::PlayerId;
-use crate::{guests, visits};
+use crate::{guests, protections, visits};
 
 impl Machine {
     /// Removes the last traces of a player who has no session, ticket, battle or private room.
@@ -28,6 +28,7 @@ impl Machine {
         self.departures.forget(player);
         guests::set_protected(ctx.records, player, false);
         visits::forget(ctx.records, player);
+        protections::forget(ctx.records, player);
         self.last_opponents.forget(player);
         self.private_rooms.forget(player);
         self.windows.forget(player);

@@ -1,5 +1,7 @@
 //! The events that battles cause for a studio's backend. Their storage is in [`crate::webhooks`].
 
+use serde::Serialize;
+
 use super::{ApplyContext, Machine};
 use crate::assignments::{self, AssignmentsView};
 use crate::clock::{LogTime, WallTime};
@@ -8,13 +10,16 @@ use crate::correspondence::{
     CorrespondenceRow, CorrespondenceView, CorrespondenceWriter, News, Turn,
 };
 use crate::effect::Effect;
+use crate::epochs::Epoch;
 use crate::ids::RoomId;
 use crate::input::Input;
-use crate::levels::{BACKEND_LEVEL, WEBHOOKS_LEVEL};
+use crate::levels::{BACKEND_LEVEL, EPOCH_LEVEL, WEBHOOKS_LEVEL};
 use crate::limits::{WEBHOOK_TEXT_BYTES_MAX, truncated};
+use crate::outcome::BattleResult;
+use crate::results::{ResultRecord, ResultsView};
 use crate::seats::Seat;
 use crate::timers::{self, Timer};
-use crate::webhooks::{Subject, Webhook, WebhookEvent, WebhooksView, WebhooksWriter};
+use crate::webhooks::{EventId, Subject, Webhook, WebhookEvent, WebhooksView, WebhooksWriter};
 
 impl ApplyContext<'_> {
     /// Converts a later log time to wall time, for display.
@@ -26,8 +31,24 @@ impl ApplyContext<'_> {
 impl Machine {
     /// Writes an event about a battle to the outbox, if webhooks are enabled. The battle may be idle.
     pub(crate) fn push_webhook(&self, ctx: &mut ApplyContext<'_>, id: RoomId, event: WebhookEvent) {
+        self.push_caused(ctx, id, event, &());
+    }
+
+    /// Like `push_webhook`. `cause` distinguishes the event from others of its battle with the same content.
+    fn push_caused(
+        &self,
+        ctx: &mut ApplyContext<'_>,
+        id: RoomId,
+        event: WebhookEvent,
+        cause: &impl Serialize,
+    ) {
         if self.level < WEBHOOKS_LEVEL || !WebhooksView::new(ctx.records).is_enabled() {
             return;
+        }
+        if matches!(event, WebhookEvent::Ended(_))
+            && let Some(record) = ResultsView::new(ctx.records).get(id)
+        {
+            return self.announce_result(ctx, &record);
         }
         let (players, rule_set, is_correspondence) = if let Some(room) = self.rooms.get(id) {
             let rule_set = self.rooms.modes.get(&id).map(|mode| mode.rule_set.clone());
@@ -40,8 +61,29 @@ impl Machine {
         let reference =
             Added(AssignmentsView::new(ctx.records).get(id).and_then(|it| it.reference));
         let (room, at, wall) = (id, ctx.now, ctx.wall);
+        let id = Added((self.level >= EPOCH_LEVEL).then(|| EventId::new(room, &(&event, cause))));
         let webhook =
-            Webhook { room, players, rule_set, is_correspondence, at, wall, event, reference };
+            Webhook { room, players, rule_set, is_correspondence, at, wall, event, reference, id };
+        WebhooksWriter(ctx.records).push(&Subject::Battle(webhook).into(), self.level);
+    }
+
+    /// Tells the backend a result, if webhooks are enabled. The cluster need not have the battle.
+    pub(crate) fn announce_result(&self, ctx: &mut ApplyContext<'_>, record: &ResultRecord) {
+        if !WebhooksView::new(ctx.records).is_enabled() {
+            return;
+        }
+        let told = BattleResult { outcome: record.outcome, reason: Some(record.reason.clone()) };
+        let webhook = Webhook {
+            room: record.room,
+            players: record.players(),
+            rule_set: record.rule_set.clone(),
+            is_correspondence: record.is_correspondence,
+            at: ctx.now,
+            wall: record.ended,
+            event: WebhookEvent::Ended(told),
+            reference: Added(record.assignment.as_ref().and_then(|it| it.reference.clone())),
+            id: Added(Some(EventId::of_result(record))),
+        };
         WebhooksWriter(ctx.records).push(&Subject::Battle(webhook).into(), self.level);
     }
 
@@ -59,10 +101,14 @@ impl Machine {
             battle.moved_at = ctx.now;
         }
         CorrespondenceWriter(ctx.records).put(id, &battle);
-        for News { input, seat, name } in news {
+        for (at, News { input, seat, name }) in news.iter().enumerate() {
             if *input > before.after && battle.players.get(*seat).is_some() {
                 let name = truncated(name, WEBHOOK_TEXT_BYTES_MAX);
-                self.push_webhook(ctx, id, WebhookEvent::News(*seat, name));
+                // Another epoch may have had another input with this number.
+                let made = self.rooms.get(id).and_then(|it| it.inputs.get(*input as usize - 1));
+                let earlier = news[..at].iter().filter(|it| it.input == *input).count();
+                let cause = (input, made.map(|it| it.wall), earlier);
+                self.push_caused(ctx, id, WebhookEvent::News(*seat, name), &cause);
             }
         }
         for seat in battle.players.seats() {
@@ -103,7 +149,9 @@ impl Machine {
             false => first,
         });
         let deadline = deadline.map(|at| ctx.wall_at(at));
-        self.push_webhook(ctx, id, WebhookEvent::Turn(seat, deadline));
+        // A turn that a restore brings back is a new one to a player who had moved.
+        let cause = (battle.turn.after, Epoch::load(ctx.records).map(|it| it.id));
+        self.push_caused(ctx, id, WebhookEvent::Turn(seat, deadline), &cause);
     }
 
     /// Fires a batch of the timers in the records.

@@ -84,6 +84,7 @@ impl PrivateRooms {
                 && let Some(result) = &mut Arc::make_mut(private_room).last_result
             {
                 result.players[seat] = PlayerId::erased(seat);
+                result.record.iter_mut().for_each(|it| Arc::make_mut(it).anonymise(player));
             }
             true
         });
@@ -423,7 +424,8 @@ impl Machine {
         outcome: Option<Outcome>,
     ) -> Option<PrivateRoomChanged> {
         let players = self.rooms.get(room)?.setup.player_ids();
-        let result = PrivateRoomResult { room, players, outcome, at: ctx.wall };
+        let record = crate::Added(crate::ResultsView::new(ctx.records).get(room).map(Arc::new));
+        let result = PrivateRoomResult { room, players, outcome, at: ctx.wall, record };
         let ended = self.edit_private_room(ctx, code, None, |private_room| {
             if private_room.stage != PrivateRoomStage::Fights(room) {
                 return Ok(EditResult::Unchanged);

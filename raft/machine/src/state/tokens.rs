@@ -34,6 +34,7 @@ use crate::limits::{
     LOGINS_PER_PLAYER_MAX, LOGINS_SWEPT_MAX, LOGINS_TICK_MAX, REFRESH_REPEAT_MS, REVOCATIONS_MAX,
     TOKEN_FAMILIES_MAX,
 };
+use crate::protections::Protection;
 use crate::records::{Player, Records};
 use crate::rejection::Rejection;
 use crate::visits;
@@ -275,6 +276,9 @@ impl Machine {
             }
             Some(before) => Revocation { end: end.max(before.end), ..before },
         };
+        if before != Some(revocation) {
+            self.archive(ctx, &Protection::Logout(token, ctx.wall_at(revocation.end)));
+        }
         self.put_revocation(ctx, id, revocation);
         Ok(())
     }

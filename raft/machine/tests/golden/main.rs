@@ -26,6 +26,7 @@ mod backend;
 mod bans;
 mod checks;
 mod entries;
+mod epochs;
 mod hex;
 mod matchmaking;
 mod owners;
@@ -80,6 +81,7 @@ fn files() -> [(&'static str, Vec<(&'static str, Entry)>); 13] {
         ("entries-1-level-11.txt", people::entries_of_level_11()),
         ("entries-1-level-12-steps.txt", steps::entries()),
         ("entries-1-level-14.txt", owners::entries()),
+        ("entries-1-level-14-epochs.txt", epochs::entries()),
         ("entries-1-level-12-assets.txt", assets::entries_with_assets()),
         ("entries-1-level-13.txt", backend::entries()),
     ]
@@ -135,6 +137,7 @@ fn snapshots() -> [(&'static str, (Machine, MemoryRecords)); 14] {
         ("snapshot-6.txt", people::state_with_idle_game()),
         ("snapshot-level-12-steps.txt", steps::state()),
         ("snapshot-1-level-12-assets.txt", assets::state_with_assets()),
+        ("snapshot-level-14-epochs.txt", epochs::state()),
         ("snapshot-level-13.txt", backend::state()),
         ("snapshot-level-14.txt", owners::state()),
     ]

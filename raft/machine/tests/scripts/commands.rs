@@ -110,6 +110,7 @@ impl World {
             | "give-up"
             | "link"
             | "log-in" => self.correspondence_command(name, args)?,
+            "epoch" | "archive" | "adopt" => self.epoch_command(name, args)?,
             "confirm" | "step" | "commit" | "suspend" | "resume" => {
                 self.step_command(name, args)?
             }

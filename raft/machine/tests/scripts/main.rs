@@ -38,6 +38,7 @@ mod external;
 mod matchmaking;
 mod packs;
 mod reports;
+mod results;
 mod show;
 mod steps;
 mod world;
@@ -55,7 +56,7 @@ macro_rules! areas {
     )*};
 }
 
-areas! { absences bans checks codes correspondence erasing queues nodes external packs private_rooms players ratings rematches reports seats sessions matchmaking rooms battles dedup snapshot tokens }
+areas! { absences bans checks codes correspondence erasing queues nodes external packs private_rooms players ratings rematches reports results seats sessions matchmaking rooms battles dedup snapshot tokens }
 
 fn run_area(area: &str) {
     let dir = Path::new(env!("CARGO_MANIFEST_DIR")).join("testscripts").join(area);

@@ -15,6 +15,7 @@ impl World {
                 out = self.show_matchmaking(what, args)?;
             }
             what @ ("games" | "webhooks" | "link") => out = self.show_correspondence(what, args)?,
+            "results" => out = self.show_results()?,
             "counts" => {
                 let counts = self.machine.counts();
                 let (online, tickets) = (counts.online_players, counts.tickets);

@@ -24,6 +24,8 @@ pub(crate) struct World {
     players: BTreeMap<String, PlayerId>,
     rooms: Vec<RoomId>,
     tokens: Vec<TokenId>,
+    pub(crate) backup: (Machine, MemoryRecords),
+    pub(crate) archived: serverv2_machine::AdoptArchived,
     pub(crate) private_rooms: Vec<PrivateRoomCode>,
 }
 
@@ -50,6 +52,7 @@ impl Runner for World {
                 self.machine.mark_restored();
                 String::new()
             }
+            name @ ("backup" | "go-back") => self.travel(name),
             "floor" => self.floor(node, &mut args)?,
             "show" => self.show(&mut args)?,
             name => {

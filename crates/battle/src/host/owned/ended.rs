@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use serverv2_machine::{BattleSetup, Input, Outcome, RoomView, Seat, SessionKey};
+use serverv2_machine::{BattleSetup, Machine, Records, ResultRecord, RoomView, Seat, SessionKey};
 use tokio::sync::Semaphore;
 use tokio::task::spawn_blocking;
 use tokio::time::timeout;
@@ -19,12 +19,12 @@ static REPLAYS: Semaphore = Semaphore::const_new(2);
 /// All that is needed to show a battle after its room has been removed.
 pub struct EndedBattle {
     pub(super) source: Source,
-    outcome: Option<Outcome>,
+    result: Option<ResultRecord>,
 }
 
 impl EndedBattle {
     /// Copies a room whose end is committed.
-    pub fn new(room: &RoomView<'_>) -> Self {
+    pub fn new(machine: &Machine, records: &dyn Records, room: &RoomView<'_>) -> Self {
         let source = Source {
             room: room.id,
             setup: room.setup.clone(),
@@ -32,7 +32,7 @@ impl EndedBattle {
             inputs: room.inputs.to_vec(),
             checkpoint: None,
         };
-        Self { source, outcome: room.end.and_then(|it| it.result).map(|(outcome, _)| outcome) }
+        Self { source, result: machine.result_of(records, room.id) }
     }
 
     /// Returns the battle's setup.
@@ -53,11 +53,10 @@ impl EndedBattle {
 
     /// Sends a player the committed result, unless the battle was aborted.
     pub(in crate::host) fn send_result(&self, client: &dyn BattleSubscriber) {
-        let reason = self.source.inputs.last().and_then(|last| match &last.input {
-            Input::FinalResult { reason, .. } => Some(&**reason),
-            _ => None,
-        });
-        if let Some(outcome) = self.outcome {
+        if let Some(result) = &self.result
+            && let Some(outcome) = result.outcome
+        {
+            let reason = result.scripted_reason();
             client.result(self.source.room, &self.setup().player_ids(), outcome, reason, 0);
         }
     }

@@ -11,13 +11,12 @@ use serde::{Deserialize, Serialize};
 use serverv2_base::system::random::wall_ms;
 use serverv2_base::text::time::iso_timestamp;
 use serverv2_battle::places::Place;
+use serverv2_battle::results::{SeatResult, WireResult};
 use serverv2_battle::schema::NanoIdText;
-use serverv2_gateway::sockets::correspondence::CorrespondenceResult;
 use serverv2_machine::{
     AssignmentsView, CorrespondenceRow, CorrespondenceView, LogTime, Machine, PlayerId, Records,
-    ReportId, ReportsView, RoomId, RoomView, Seats, WallTime, external_id,
+    ReportId, ResultRecord, RoomId, RoomView, WallTime, external_id,
 };
-use serverv2_stores::reports::Report;
 use tokio::time::{Instant, timeout_at};
 use utoipa::{IntoParams, ToSchema};
 
@@ -26,7 +25,7 @@ use crate::rest::error::{ApiError, Success};
 use crate::rest::{App, reports, responses};
 
 /// Maximum number of battles on a page, and of the correspondence battles that it examines, ended ones included.
-const PAGE_MAX: usize = 200;
+pub(super) const PAGE_MAX: usize = 200;
 const EXAMINED_MAX: usize = 2_000;
 /// Time that a request spends on finding out whose turn it is in live battles.
 const STATUS_BUDGET: Duration = Duration::from_secs(5);
@@ -90,12 +89,18 @@ pub struct BackendResult {
     pub winner: Option<BackendPlayer>,
     /// In the order of the seats. Empty if the battle was aborted.
     pub places: Vec<Place>,
-    /// As in `BATTLE_END`. An aborted battle has `aborted`, `expired` or `rules_failed`.
+    /// As in `BATTLE_END`, or `banned` or `erased`. An aborted battle has `aborted`, `expired` or `rules_failed`.
     pub reason: String,
     /// Whether the battle ended without a result.
     pub is_aborted: bool,
     /// ISO 8601.
     ended_at: String,
+    /// What became of each seat. Empty if the battle has no result record.
+    #[serde(default)]
+    pub seats: Vec<SeatResult>,
+    /// `false` while the database lacks the result, so that a restore would undo it.
+    #[serde(default)]
+    is_final: bool,
 }
 
 /// A page of running battles, in the order of their ids.
@@ -180,20 +185,6 @@ impl BackendBattle {
         let mut battle = Self::new(records, (*room, row.started), players);
         (battle.rule_set_id, battle.is_correspondence) =
             (Some(row.rule_set.to_string()), Some(true));
-        if let Some((result, at)) = &row.end {
-            let CorrespondenceResult { winner_id, reason, is_aborted, ended_at, .. } =
-                CorrespondenceResult::new(&row.players, result, *at);
-            let winner =
-                winner_id.and_then(|id| battle.players.iter().find(|it| it.id == id.as_str()));
-            battle.result = Some(BackendResult {
-                places: result.outcome.map(|it| Place::all(&row.players, it)).unwrap_or_default(),
-                winner: winner.cloned(),
-                reason,
-                is_aborted,
-                ended_at,
-            });
-            return battle;
-        }
         let seats = row.players.map_seats(|seat| {
             let is_on_turn = row.turn.prompts[seat].is_some();
             (is_on_turn, is_on_turn.then(|| machine.correspondence_deadline(row, seat)))
@@ -205,25 +196,28 @@ impl BackendBattle {
         battle
     }
 
-    fn reported(records: &dyn Records, room: RoomId, report: &Report) -> Self {
-        let ids =
-            Seats::new(report.players().iter().filter_map(|it| it.player.parse().ok()).collect());
-        let players = report.players().into_iter().map(|side| (&*side.player, &*side.name));
-        let mut battle = Self::new(records, (room, report.started), players);
-        battle.result =
-            report.final_result(room).zip(report.end.as_ref()).map(|(it, end)| BackendResult {
-                winner: it
-                    .outcome
-                    .and_then(|it| battle.players.get(it.sole_winner()?.index()).cloned()),
-                places: ids
-                    .zip(it.outcome)
-                    .map(|(ids, it)| Place::all(&ids, it))
-                    .unwrap_or_default(),
-                reason: it.reason.to_string(),
-                is_aborted: it.outcome.is_none(),
-                ended_at: iso_timestamp(end.at),
-            });
-        battle
+    pub(super) fn ended(machine: &Machine, records: &dyn Records, record: &ResultRecord) -> Self {
+        let players = record.seats.iter().map(|it| (it.player.as_str(), &*it.name));
+        let battle = Self::new(records, (record.room, record.started), players);
+        let WireResult { reason, is_aborted, ended_at, seats, .. } = record.into();
+        let winner = record.outcome.and_then(|it| battle.players.get(it.sole_winner()?.index()));
+        let result = BackendResult {
+            winner: winner.cloned(),
+            places: record.outcome.map(|it| Place::all(&record.players(), it)).unwrap_or_default(),
+            reason,
+            is_aborted,
+            ended_at,
+            seats,
+            is_final: machine.is_result_final(records, record.room),
+        };
+        let reference = record.assignment.as_ref().and_then(|it| it.reference.as_deref());
+        Self {
+            rule_set_id: record.rule_set.as_ref().map(ToString::to_string),
+            is_correspondence: record.rule_set.as_ref().map(|_| record.is_correspondence),
+            reference: reference.map(str::to_owned).or(battle.reference),
+            result: Some(result),
+            ..battle
+        }
     }
 
     pub(super) fn set_turn(&mut self, app: &App, seats: &[(bool, Option<LogTime>)]) {
@@ -318,7 +312,7 @@ pub(super) async fn list(
 
 /// Get a battle, with its result once it has ended.
 ///
-/// An ended battle is found for as long as its report is kept, and a correspondence battle for at least 14 days.
+/// An ended battle is found for 30 days, and then for as long as its report is kept.
 #[utoipa::path(
     get, path = "/api/v1/backend/battles/{roomId}", operation_id = "get_backend_battle", tag = "Backend",
     params(RoomInPath),
@@ -337,25 +331,23 @@ pub(super) async fn get(
 /// Looks a battle up, wherever the cluster has it.
 pub(super) async fn find(app: &App, room: RoomId) -> Result<BackendBattle, ApiError> {
     let known = app.cluster.read_linearizable(|machine, records| {
-        let battle = match CorrespondenceView::new(records).get(room) {
+        if let Some(record) = machine.result_of(records, room) {
+            return Some(BackendBattle::ended(machine, records, &record));
+        }
+        match CorrespondenceView::new(records).get(room) {
             Some(row) => Some(BackendBattle::correspondence(app, (machine, records), &(room, row))),
-            None => machine
-                .room(room)
-                .filter(RoomView::is_live)
-                .map(|it| BackendBattle::live(records, &it)),
-        };
-        (battle, ReportsView::new(records).find(ReportId::for_room(room)).is_some())
+            None => machine.room(room).map(|it| BackendBattle::live(records, &it)),
+        }
     });
-    let (battle, has_row) = known.await.map_err(refusal)?.value;
-    if let Some(battle) = battle {
+    if let Some(battle) = known.await.map_err(refusal)?.value {
         return Ok(battle);
     }
     let report = app.reports.store.find(&ReportId::for_room(room).to_string()).await;
     let report = report.map_err(|error| ApiError::from_proposal(error, request::FAILED))?;
     // The database has the start of a battle that a restore has lost.
-    let report =
-        report.filter(|it| has_row || it.end.is_some()).ok_or_else(|| request::no_battle(room))?;
-    Ok(app.cluster.read(|_, records| BackendBattle::reported(records, room, &report)).value)
+    let record =
+        report.and_then(|it| it.released_result(room)).ok_or_else(|| request::no_battle(room))?;
+    Ok(app.cluster.read(|machine, records| BackendBattle::ended(machine, records, &record)).value)
 }
 
 /// Like [`find`], for a page.
@@ -370,7 +362,7 @@ pub(crate) async fn find_battle(app: &App, room: RoomId) -> Result<BackendBattle
 #[utoipa::path(
     get, path = "/api/v1/backend/battles/{roomId}/report", operation_id = "get_backend_report", tag = "Backend",
     params(RoomInPath),
-    responses((status = 200, description = "The report.", body = Object), Refused, responses::Unavailable),
+    responses((status = 200, description = "The report.", body = reports::rows::BattleRecord<'static>), Refused, responses::Unavailable),
     security(("bearer" = [])),
 )]
 pub(super) async fn report(

@@ -6,6 +6,8 @@ use std::sync::Arc;
 use axum::body::Bytes;
 use serde_json::value::RawValue;
 use serverv2_base::text::time::iso_timestamp;
+use serverv2_battle::results::WireResult;
+use serverv2_machine::{PlayerId, ResultsView};
 use serverv2_stores::accounts::StoreError;
 use serverv2_stores::reports::Report;
 
@@ -13,6 +15,13 @@ use super::{App, OwnBattle};
 
 /// Number of battles read per page.
 const BATTLES_PAGE: usize = 20;
+
+/// Returns a player's results. Each is read by itself, so that the state is never locked for long.
+pub(super) fn results(app: &App, player: PlayerId) -> Vec<WireResult> {
+    let own = app.cluster.read(|_, it| ResultsView::new(it).of_player(player).collect::<Vec<_>>());
+    let read = |at| app.cluster.read(|_, records| ResultsView::new(records).at(at)).value;
+    own.value.into_iter().filter_map(read).map(|record| (&record).into()).collect()
+}
 
 /// The state of an export, which reads a player's battles as it streams them.
 pub(super) struct BattleExport {

@@ -6,7 +6,8 @@ use serde::{Serialize, Serializer};
 use serde_json::value::RawValue;
 use serverv2_base::text::time;
 use serverv2_battle::recording::RECORD_KEY;
-use serverv2_machine::{PlayerStats, ReportStatistics};
+use serverv2_battle::results::WireResult;
+use serverv2_machine::{PlayerStats, ReportStatistics, ResultRecord};
 use serverv2_stores::reports::{
     FoundPlayer, PlayerReport, Report, ReportBody, ReportMetadata, ReportSeat,
 };
@@ -40,7 +41,7 @@ impl<T> Paged<T> {
 /// The stored record of one battle.
 // All columns of `battle_records`.
 #[derive(Serialize, ToSchema)]
-pub(super) struct BattleRecord<'a> {
+pub(in crate::rest) struct BattleRecord<'a> {
     id: &'a str,
     player_a_id: &'a str,
     player_a_name: &'a str,
@@ -70,6 +71,10 @@ pub(super) struct BattleRecord<'a> {
     #[serde(skip_serializing_if = "Vec::is_empty")]
     #[schema(required = false)]
     players: Vec<ReportPlayer<'a>>,
+    /// A scripted battle's result record, once it has ended and for as long as that is kept.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    result: Option<WireResult>,
 }
 
 /// A player of a reported battle.
@@ -160,7 +165,11 @@ impl Serialize for RawOrEmpty<'_> {
 }
 
 impl<'a> BattleRecord<'a> {
-    pub(super) fn new(report: &'a Report, body: Option<&'a ReportBody>) -> Self {
+    pub(super) fn new(
+        report: &'a Report,
+        body: Option<&'a ReportBody>,
+        result: Option<ResultRecord>,
+    ) -> Self {
         let [a, b] = &report.sides;
         Self {
             id: &report.id,
@@ -180,6 +189,7 @@ impl<'a> BattleRecord<'a> {
                 .map_or(RawOrEmpty::NoState, |body| RawOrEmpty::public_state(&body.final_state)),
             metadata: MetadataRow::new(&report.metadata, body.is_some()),
             created_at: time::as_stored(report.created),
+            result: result.filter(|it| it.is_scripted).as_ref().map(Into::into),
             players: ReportPlayer::all(report),
         }
     }

@@ -26,9 +26,7 @@ const WITHOUT_TEXTS: &str = "battle_messages = '[]', final_state = '{}', \
 
 /// Returns whether `serverv2.battle_seats` exists (`requirements.rs`).
 pub(crate) async fn has_battle_seats(tx: &mut PgTransaction) -> Result<bool, QueryError> {
-    let sql = "select from pg_class c join pg_namespace n on n.oid = c.relnamespace \
-        where n.nspname = 'serverv2' and c.relname = 'battle_seats'";
-    Ok(tx.row(sql, &[]).await?.is_some())
+    tx.has_table("battle_seats").await
 }
 
 /// Erases a player and returns the number of their battles.
@@ -43,6 +41,7 @@ pub(super) async fn player(pool: &Arc<PgPool>, player: PlayerId) -> Result<u64, 
     if has_battle_seats(&mut tx).await? {
         battles += anonymise_seats(&mut tx, &id).await?;
     }
+    super::results::erase(&mut tx, player).await?;
     let sql = "insert into serverv2.requests (scope, key, kind, player, at) \
                values ('erased', $1, 'erasure', '', 'infinity') on conflict do nothing";
     tx.run(sql, &[ErasedId::from(player).to_string().into()]).await?;
@@ -53,7 +52,7 @@ pub(super) async fn player(pool: &Arc<PgPool>, player: PlayerId) -> Result<u64, 
         "delete from email_verification_codes where player_id = $1 \
          or email = (select email from players where id = $1)",
         "delete from serverv2.requests where scope = 'player ' || $1 \
-         or position(convert_to($1, 'UTF8') in player) > 0",
+         or position(convert_to($1, 'UTF8') in player) > 0 and (scope, key) <> ('protection', 'ban ' || $1)",
         // An adopted database may lack cascading deletes for these tables.
         "delete from player_stats where player_id = $1",
         "delete from player_elo_ratings where player_id = $1",

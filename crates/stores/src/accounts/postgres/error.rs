@@ -47,6 +47,10 @@ pub(crate) enum QueryError {
     CommitUnknown(Error),
     /// The operation timed out.
     Timeout,
+    /// This node may not write: another cluster holds the database, or this is a rehearsal.
+    Fenced,
+    /// A stored result or protection cannot be decoded.
+    Unreadable,
 }
 
 impl From<Rejection> for QueryError {
@@ -85,7 +89,10 @@ impl QueryError {
     fn classify(&self) -> ErrorClass {
         match self {
             Self::Rejected(_) => ErrorClass::Bug,
-            Self::Timeout | Self::CommitUnknown(_) => ErrorClass::Transient,
+            Self::Fenced | Self::Timeout | Self::CommitUnknown(_) => ErrorClass::Transient,
+            Self::Unreadable => {
+                ErrorClass::Operator("use the newest version that has written to this database")
+            }
             Self::Tls(problem) => classify_tls(problem),
             Self::Connect(error) | Self::Sql(error) => {
                 let is_connecting = matches!(self, Self::Connect(..));
@@ -113,7 +120,12 @@ impl QueryError {
                 let is_conflict = error.code().is_some_and(|code| code.code().starts_with("40"));
                 is_conflict || self.is_connection_error()
             }
-            Self::Rejected(_) | Self::Connect(..) | Self::Tls(_) | Self::Timeout => false,
+            Self::Rejected(_)
+            | Self::Connect(..)
+            | Self::Tls(_)
+            | Self::Timeout
+            | Self::Fenced
+            | Self::Unreadable => false,
         }
     }
 
@@ -144,6 +156,8 @@ impl QueryError {
         match self {
             Self::Rejected(rejection) => rejection.to_string(),
             Self::Timeout => "timed out".into(),
+            Self::Fenced => "this cluster does not hold the database".into(),
+            Self::Unreadable => "a stored result or protection cannot be decoded".into(),
             Self::Tls(problem) => problem.to_string(),
             Self::Connect(error) | Self::Sql(error) | Self::CommitUnknown(error) => {
                 hide(&describe(error), PASSWORDS.lock().iter().map(Secret::reveal))
@@ -264,6 +278,7 @@ impl Reachability {
                 self.mark_reachable();
                 return Err(StoreError::Rejected(rejection));
             }
+            Err(QueryError::Fenced) => return Err(StoreError::NoDatabase),
             Err(error) => error,
         };
         let reason = error.describe();

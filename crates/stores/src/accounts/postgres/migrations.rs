@@ -8,8 +8,8 @@ use sha2::{Digest, Sha384};
 use tokio::time::timeout;
 use tokio_postgres::Client;
 
-use super::connect::PgConnector;
 use super::error::QueryError;
+use super::pool::PgPool;
 use super::value::SqlValue;
 
 /// The migrations. Their SQL must never change.
@@ -52,6 +52,12 @@ pub enum DatabaseError {
     /// This is not the database that stores this cluster's players.
     #[error("{}", crate::accounts::OTHER_DATABASE)]
     WrongDatabase,
+    /// The cluster with this id holds the database.
+    #[error(
+        "the database belongs to another cluster, {0}, which is running or has replaced this one. To try out a backup, \
+         start with --rehearsal. To stop that cluster for good and take its place, set DATABASE_TAKEOVER={0}"
+    )]
+    InUse(String),
     /// The tables cannot be created or adopted.
     #[error("cannot create the tables in the database: {message}{}", advice_suffix(.advice))]
     Tables {
@@ -73,7 +79,7 @@ impl DatabaseError {
     /// Returns whether a later retry may succeed.
     pub fn is_transient(&self) -> bool {
         match self {
-            Self::WrongDatabase => false,
+            Self::WrongDatabase | Self::InUse(_) => false,
             Self::Connect { advice, .. } | Self::Tables { advice, .. } => advice.is_none(),
         }
     }
@@ -98,10 +104,10 @@ impl DatabaseError {
 /// Runs pending migrations and returns the database's ID. If `expected` is set, a database with a different ID or with
 /// none is left untouched.
 pub(super) async fn prepare(
-    connector: &PgConnector,
+    pool: &PgPool,
     expected: Option<[u8; 16]>,
 ) -> Result<[u8; 16], DatabaseError> {
-    let connected = timeout(CONNECT_TIMEOUT, connector.connect()).await;
+    let connected = timeout(CONNECT_TIMEOUT, pool.connector().connect()).await;
     let connection =
         connected.unwrap_or(Err(QueryError::Timeout)).map_err(|it| DatabaseError::connect(&it))?;
     let work = async {
@@ -109,7 +115,10 @@ pub(super) async fn prepare(
         let tables_error = |error| DatabaseError::tables(&QueryError::Sql(error));
         // After waiting for another node, this transaction must see that node's changes, whatever the default isolation
         // level is.
-        let begin = "begin isolation level read committed";
+        let begin = match pool.epoch() {
+            Some(_) => "begin isolation level read committed",
+            None => "begin read only",
+        };
         client.batch_execute(begin).await.map_err(tables_error)?;
         if expected.is_some() && database_id(client).await? != expected {
             return Err(DatabaseError::WrongDatabase);

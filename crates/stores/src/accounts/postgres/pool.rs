@@ -17,7 +17,8 @@ use futures::future::BoxFuture;
 use parking_lot::Mutex;
 use tokio::sync::{Notify, OwnedSemaphorePermit, Semaphore};
 use tokio::time::{Instant, sleep, sleep_until, timeout, timeout_at};
-use tokio_postgres::Row;
+use tokio_postgres::error::SqlState;
+use tokio_postgres::{Row, SimpleQueryMessage};
 
 use super::connect::{PgConnection, PgConnector};
 use super::error::QueryError;
@@ -43,9 +44,14 @@ const SWEEP_INTERVAL: Duration = Duration::from_secs(5);
 const BEGIN: &str = "begin isolation level read committed; set local statement_timeout = '3s'; set local lock_timeout = '2s'; \
     set local idle_in_transaction_session_timeout = '5s'; set local time zone 'UTC'";
 
+/// The key of the advisory lock that keeps the holder of the database from changing during a commit (`epoch.rs`).
+pub(super) const EPOCH_LOCK: &str = "hashtext('serverv2.epoch')";
+
 /// A pool of PostgreSQL connections.
 pub(crate) struct PgPool {
     connector: PgConnector,
+    /// The id of the cluster that writes, or `None` if this node only reads.
+    epoch: Option<String>,
     permits: Arc<Semaphore>,
     idle: Mutex<IdleConnections>,
     /// Notified when a connection is returned.
@@ -65,9 +71,14 @@ struct IdleConnection {
 }
 
 impl PgPool {
-    pub(super) fn new(connector: PgConnector, connections_max: u32) -> Arc<Self> {
+    pub(super) fn new(
+        connector: PgConnector,
+        connections_max: u32,
+        epoch: Option<String>,
+    ) -> Arc<Self> {
         let pool = Arc::new(Self {
             connector,
+            epoch,
             permits: Arc::new(Semaphore::new(connections_max as usize)),
             idle: Mutex::new(IdleConnections {
                 connections: Vec::new(),
@@ -91,6 +102,11 @@ impl PgPool {
         &self.connector
     }
 
+    /// Returns the id under which this node writes, unless it only reads.
+    pub(crate) fn epoch(&self) -> Option<&str> {
+        self.epoch.as_deref()
+    }
+
     /// Starts a transaction.
     pub(crate) fn begin(self: &Arc<Self>) -> BoxFuture<'_, Result<PgTransaction, QueryError>> {
         Box::pin(async move {
@@ -101,6 +117,9 @@ impl PgPool {
                 Some(connection) => connection,
                 None => self.new_or_returned(deadline).await?,
             };
+            if self.epoch.is_none() {
+                connection.client.batch_execute("set transaction read only").await?;
+            }
             let pooled = PooledConnection { connection, pool: self.clone(), _permit: permit };
             Ok(PgTransaction {
                 pooled: Some(pooled),
@@ -221,6 +240,11 @@ struct PooledConnection {
 }
 
 impl PooledConnection {
+    fn error(&self, error: tokio_postgres::Error) -> QueryError {
+        let is_write = error.code() == Some(&SqlState::READ_ONLY_SQL_TRANSACTION);
+        if is_write && self.pool.epoch.is_none() { QueryError::Fenced } else { error.into() }
+    }
+
     fn release(self) {
         let created = self.connection.created;
         let mut idle = self.pool.idle.lock();
@@ -261,7 +285,7 @@ impl PgTransaction {
             let result = pooled.connection.client.query_typed(sql, &values).await;
             self.is_in_flight = false;
             self.is_broken |= result.is_err();
-            Ok(result?)
+            result.map_err(|error| pooled.error(error))
         })
     }
 
@@ -287,7 +311,7 @@ impl PgTransaction {
             let result = pooled.connection.client.execute_typed(sql, &values).await;
             self.is_in_flight = false;
             self.is_broken |= result.is_err();
-            Ok(result?)
+            result.map_err(|error| pooled.error(error))
         })
     }
 
@@ -296,11 +320,41 @@ impl PgTransaction {
         self.end_statement = "end";
     }
 
-    /// Commits the transaction. If the response is lost, it may still have committed.
+    /// Returns whether the schema `serverv2` has this table.
+    pub(crate) async fn has_table(&mut self, name: &str) -> Result<bool, QueryError> {
+        let sql = "select from pg_class c join pg_namespace n on n.oid = c.relnamespace \
+            where n.nspname = 'serverv2' and c.relname = $1::name";
+        Ok(self.row(sql, &[name.into()]).await?.is_some())
+    }
+
+    /// Commits the transaction, unless another cluster holds the database. If the response is lost, it may still have
+    /// committed.
     pub(crate) async fn commit(mut self) -> Result<(), QueryError> {
         let pooled = self.pooled.as_ref().filter(|_| !self.is_broken).ok_or(QueryError::Timeout)?;
+        let own = pooled.pool.epoch().ok_or(QueryError::Fenced)?;
+        // Two statements, because the second must see a takeover for which the first has waited.
+        let sql = format!(
+            "select null, pg_advisory_xact_lock_shared({EPOCH_LOCK}); \
+             select kind from serverv2.requests where scope = 'epoch' and key = 'holder'"
+        );
         self.is_in_flight = true;
-        let result = pooled.connection.client.batch_execute("commit").await;
+        let messages = Box::pin(pooled.connection.client.simple_query(&sql)).await;
+        self.is_in_flight = false;
+        for message in messages? {
+            if let SimpleQueryMessage::Row(row) = message
+                && row.try_get(0)?.is_some_and(|holder| holder != own)
+            {
+                return Err(QueryError::Fenced);
+            }
+        }
+        self.commit_unchecked("commit").await
+    }
+
+    /// Commits the transaction with this statement, whoever holds the database.
+    pub(super) async fn commit_unchecked(mut self, statement: &str) -> Result<(), QueryError> {
+        let pooled = self.pooled.as_ref().filter(|_| !self.is_broken).ok_or(QueryError::Timeout)?;
+        self.is_in_flight = true;
+        let result = pooled.connection.client.batch_execute(statement).await;
         self.is_in_flight = false;
         match (result, self.pooled.take()) {
             (Ok(()), Some(pooled)) => {

@@ -1,7 +1,7 @@
 //! Checks that the database has the tables and privileges that this node needs, and writes the SQL for what it lacks.
 //!
-//! `serverv2.battle_seats` is created here and not by a migration, because released nodes refuse a database with a newer
-//! migration, and a game of two players works without the table.
+//! `serverv2.battle_seats` and `serverv2.battle_results` are created here and not by a migration, because released nodes
+//! refuse a database with a newer migration, and a node can serve without them.
 
 use std::sync::Arc;
 
@@ -10,16 +10,16 @@ use tokio::time::timeout;
 use tracing::debug;
 
 use super::QUERY_TIMEOUT;
-use super::erase::has_battle_seats;
 use super::error::QueryError;
 use super::pool::{PgPool, PgTransaction};
 
 const SEATS: &str = "serverv2.battle_seats";
+const RESULTS: &str = "serverv2.battle_results";
 const MIGRATIONS: &str = "serverv2.migrations";
 const READ_WRITE: &str = "select, insert, update, delete";
 
 /// The tables, and the privileges that are needed on each.
-const TABLES: [(&str, &str); 11] = [
+const TABLES: [(&str, &str); 12] = [
     (MIGRATIONS, "select"),
     ("serverv2.identity", "select"),
     ("players", READ_WRITE),
@@ -31,6 +31,7 @@ const TABLES: [(&str, &str); 11] = [
     ("serverv2.code_windows", READ_WRITE),
     ("serverv2.requests", READ_WRITE),
     (SEATS, READ_WRITE),
+    (RESULTS, READ_WRITE),
 ];
 
 const CREATE_SEATS: [&str; 2] = [
@@ -41,7 +42,15 @@ const CREATE_SEATS: [&str; 2] = [
     "create index if not exists battle_seats_by_player on serverv2.battle_seats (player_id)",
 ];
 
-/// Selects the roles that nodes may use. They all read the table of seats as soon as it exists.
+const CREATE_RESULTS: [&str; 3] = [
+    "create table if not exists serverv2.battle_results (\
+         battle_id text primary key, room_id text not null, ended_at timestamptz not null, \
+         players text[] not null, result jsonb not null, record bytea not null, epoch text not null)",
+    "create index if not exists battle_results_by_end on serverv2.battle_results (ended_at, battle_id)",
+    "create index if not exists battle_results_by_player on serverv2.battle_results using gin (players)",
+];
+
+/// Selects the roles that nodes may use. They all read these two tables as soon as they exist.
 const NODE_ROLES: &str = "select string_agg(name, ', ' order by name) from (select quote_ident(current_user) as name \
     union select case a.grantee when 0 then 'public' else a.grantee::regrole::text end \
     from pg_class c join pg_namespace n on n.oid = c.relnamespace, \
@@ -69,10 +78,12 @@ const INSPECT: &str = "select w.name, c.oid is not null, array_remove(array[ \
         and s.nspname || '.' || t.relname in (w.name, 'public.' || w.name))) \
     left join pg_namespace n on n.oid = c.relnamespace order by w.at";
 
-/// Creates the table of seats if this user may, and then does the same as [`check`].
+/// Creates the tables of seats and results if this user may, and then does the same as [`check`].
 pub(crate) async fn complete(pool: &Arc<PgPool>) -> Option<Vec<String>> {
-    if let Ok(Err(error)) = timeout(QUERY_TIMEOUT, create_seats(pool)).await {
-        debug!(error = error.describe(), "cannot create the table of seats");
+    for table in [SEATS, RESULTS] {
+        if let Ok(Err(error)) = timeout(QUERY_TIMEOUT, create(pool, table)).await {
+            debug!(table, error = error.describe(), "cannot create a table");
+        }
     }
     check(pool).await
 }
@@ -89,22 +100,23 @@ pub(super) async fn check(pool: &Arc<PgPool>) -> Option<Vec<String>> {
     Some(missing)
 }
 
-async fn create_seats(pool: &Arc<PgPool>) -> Result<(), QueryError> {
+async fn create(pool: &Arc<PgPool>, table: &str) -> Result<(), QueryError> {
     let mut tx = pool.begin().await?;
     tx.run("select pg_advisory_xact_lock(hashtext('serverv2.battle_seats')) is null", &[]).await?;
-    if !has_battle_seats(&mut tx).await? {
-        for sql in seats_statements(&mut tx).await? {
+    if !tx.has_table(table.trim_start_matches("serverv2.")).await? {
+        for sql in create_statements(&mut tx, table).await? {
             tx.run(&sql, &[]).await?;
         }
     }
     tx.commit().await
 }
 
-async fn seats_statements(tx: &mut PgTransaction) -> Result<Vec<String>, QueryError> {
+async fn create_statements(tx: &mut PgTransaction, table: &str) -> Result<Vec<String>, QueryError> {
     let roles =
         tx.row(NODE_ROLES, &[]).await?.map(|row| row.try_get::<_, String>(0)).transpose()?;
-    let grant = roles.map(|roles| format!("grant {READ_WRITE} on {SEATS} to {roles}"));
-    Ok(CREATE_SEATS.map(String::from).into_iter().chain(grant).collect())
+    let grant = roles.map(|roles| format!("grant {READ_WRITE} on {table} to {roles}"));
+    let create: &[&str] = if table == SEATS { &CREATE_SEATS } else { &CREATE_RESULTS };
+    Ok(create.iter().copied().map(String::from).chain(grant).collect())
 }
 
 async fn missing_statements(pool: &Arc<PgPool>) -> Result<Vec<String>, QueryError> {
@@ -116,7 +128,7 @@ async fn missing_statements(pool: &Arc<PgPool>) -> Result<Vec<String>, QueryErro
             (_, true) => row.try_get(2)?,
             // The first start creates everything.
             (MIGRATIONS, false) => break,
-            (SEATS, false) => seats_statements(&mut tx).await?,
+            (table @ (SEATS | RESULTS), false) => create_statements(&mut tx, table).await?,
             (name, false) => {
                 vec![format!(
                     "/* restore the table {name}, or add its schema to the search_path */"

@@ -13,6 +13,8 @@ pub enum SqlValue<'a> {
     Texts(Vec<String>),
     /// A `bytea`.
     Bytes(Vec<u8>),
+    /// A `bytea[]`.
+    Blobs(Vec<Vec<u8>>),
     /// An `int4`.
     Int(i32),
     /// An `int4[]`.
@@ -32,6 +34,7 @@ impl SqlValue<'_> {
             Self::Text(text) => (text, Type::TEXT),
             Self::Texts(texts) => (texts, Type::TEXT_ARRAY),
             Self::Bytes(bytes) => (bytes, Type::BYTEA),
+            Self::Blobs(blobs) => (blobs, Type::BYTEA_ARRAY),
             Self::Int(number) => (number, Type::INT4),
             Self::Ints(numbers) => (numbers, Type::INT4_ARRAY),
             Self::Long(number) => (number, Type::INT8),
@@ -58,6 +61,7 @@ from! {
     Option<&'a str>, text => Self::Text(text.map(Into::into));
     Vec<String>, texts => Self::Texts(texts);
     Vec<u8>, bytes => Self::Bytes(bytes);
+    Vec<Vec<u8>>, blobs => Self::Blobs(blobs);
     i32, number => Self::Int(number);
     Vec<i32>, numbers => Self::Ints(numbers);
     i64, number => Self::Long(number);

@@ -2,7 +2,7 @@
 //! result at the same index.
 
 use serde_json::json;
-use serverv2_battle::places::Place;
+use serverv2_battle::results::WireResult;
 use serverv2_machine::{Login, Machine, NodeId, PlayerId, Records, RoomId, TokenPair};
 
 use super::dirty::MirrorEntity;
@@ -62,7 +62,7 @@ pub(super) fn project(
     writes: &mut Vec<MirrorWrite>,
 ) {
     match entity {
-        MirrorEntity::Room(id) => writes.push(room(machine, names, id)),
+        MirrorEntity::Room(id) => writes.push(room(machine, records, names, id)),
         MirrorEntity::Player(id) => writes.push(player(machine, names, id)),
         MirrorEntity::Seats(id) => {
             let seats = machine.room(id).map(|room| room.seats.map(|seat| seat.session.player));
@@ -85,7 +85,7 @@ pub(super) fn project(
     }
 }
 
-fn room(machine: &Machine, names: &MirrorNames, id: RoomId) -> MirrorWrite {
+fn room(machine: &Machine, records: &dyn Records, names: &MirrorNames, id: RoomId) -> MirrorWrite {
     let key = keys::room(&names.prefix, &id);
     let Some(room) = machine.room(id) else { return MirrorWrite::Delete { key } };
     let status = match (room.is_live(), room.has_started()) {
@@ -97,17 +97,19 @@ fn room(machine: &Machine, names: &MirrorNames, id: RoomId) -> MirrorWrite {
     let active = room.inputs.last().map_or(created, |input| input.wall.0);
     let players = room.setup.players.each_ref().map(|seat| seat.player.to_string());
     let sessions = room.seats.each_ref().map(|seat| seat.session.session.as_str().to_owned());
-    let outcome = room.end.map(|end| match end.result {
-        Some((outcome, _)) => {
-            let winner = outcome.sole_winner().map(|seat| players[seat].clone());
-            let mut value = json!({"reason": outcome.reason, "winner": winner});
-            if !outcome.is_duel() {
-                value["places"] = json!(Place::all(&room.setup.player_ids(), outcome));
+    let result = room.end.and_then(|_| machine.result_of(records, id));
+    let mut metadata = json!({"createdAt": created, "outcome": null});
+    if let Some(record) = result {
+        let result = WireResult::from(&record);
+        metadata["outcome"] = match record.outcome {
+            Some(it) if it.is_duel() => json!({"reason": it.reason, "winner": result.winner_id}),
+            Some(it) => {
+                json!({"reason": it.reason, "winner": result.winner_id, "places": result.places})
             }
-            value
-        }
-        None => json!({"reason": "aborted"}),
-    });
+            None => json!({"reason": "aborted"}),
+        };
+        metadata["result"] = json!(result);
+    }
     let fields = vec![
         ("id", id.to_string()),
         ("status", status.to_owned()),
@@ -115,7 +117,7 @@ fn room(machine: &Machine, names: &MirrorNames, id: RoomId) -> MirrorWrite {
         ("sessions", json!(sessions).to_string()),
         ("instanceId", names.instance(room.coordinator)),
         ("lastActive", active.to_string()),
-        ("metadata", json!({"createdAt": created, "outcome": outcome}).to_string()),
+        ("metadata", metadata.to_string()),
     ];
     MirrorWrite::Hash { key, fields, ttl_ms: None }
 }

@@ -1,14 +1,36 @@
 //! Reads what the database has learnt since the backup that a cluster was restored from.
 
-use serverv2_machine::{FinalResult, LinkPlayer, ReportId, RoomId};
+use serverv2_machine::{FinalResult, LinkPlayer, Protection, ReportId, ResultRecord, RoomId};
 
 use super::PostgresReports;
 use crate::accounts::StoreError;
-use crate::accounts::postgres::links;
+use crate::accounts::postgres::results::{self, ResultPosition};
+use crate::accounts::postgres::{links, protections};
 use crate::reports::queries::final_result;
 
 impl PostgresReports {
-    /// Returns the results of those of these battles that have ended.
+    /// Fails while another cluster holds the database, and may add to it.
+    pub(crate) async fn check_epoch(&self) -> Result<(), StoreError> {
+        self.database.query(|_| async { self.database.pool.begin().await?.commit().await }).await
+    }
+
+    /// Returns the next page of results.
+    pub(crate) async fn results_after(
+        &self,
+        after: &ResultPosition,
+    ) -> Result<Vec<ResultRecord>, StoreError> {
+        self.database.query(|_| results::page(&self.database.pool, after)).await
+    }
+
+    /// Returns the next page of protections. Start after the empty string.
+    pub(crate) async fn protections_after(
+        &self,
+        after: &str,
+    ) -> Result<Vec<Protection>, StoreError> {
+        self.database.query(|_| protections::page(&self.database.pool, after)).await
+    }
+
+    /// Returns the results that the reports of these battles have, for those without a result record.
     pub(crate) async fn results_of(
         &self,
         rooms: &[RoomId],

@@ -63,6 +63,7 @@ async fn write_batch(
     if unwritten.is_empty() {
         return Ok(false);
     }
+    database.write_results_first().await.map_err(|_| RatingWriteError::Unavailable)?;
     let found = database.write_ratings(&unwritten).await.map_err(|error| match error {
         StoreError::Failed => RatingWriteError::Rejected,
         _ => RatingWriteError::Unavailable,

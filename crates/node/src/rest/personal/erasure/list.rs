@@ -108,6 +108,7 @@ pub(crate) async fn apply(
         MentionKind::Block,
         MentionKind::RatedBattle,
         MentionKind::Report,
+        MentionKind::Result,
     ];
     let mut games = BTreeMap::<PlayerId, Vec<Vec<u8>>>::new();
     for kind in kinds {

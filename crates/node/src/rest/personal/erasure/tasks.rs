@@ -27,9 +27,9 @@ const TAKEOVER_DELAY_MS: u64 = 5_000;
 /// Number of erasures that the leader advances together.
 const BATCH_SIZE: usize = 256;
 
-/// Applies the list of erasures that a restore has left, if any, and starts the tasks. They end when the node starts to
+/// Applies the erasures that are newer than a restored state, and starts the tasks. They end when the node starts to
 /// drain.
-pub(crate) async fn start(app: &Arc<App>) {
+pub(crate) async fn start(app: &Arc<App>, was_restored: bool) {
     // The node must not serve clients until this has succeeded.
     let is_complete = loop {
         match Box::pin(list::apply_restored(app)).await {
@@ -38,6 +38,10 @@ pub(crate) async fn start(app: &Arc<App>) {
         }
         sleep(RETRY_DELAY).await;
     };
+    while was_restored && let Err(error) = Box::pin(list::apply_tombstones(app)).await {
+        log_unfinished(&error.to_string());
+        sleep(RETRY_DELAY).await;
+    }
     if !is_complete {
         tokio::spawn(reapply_after_upgrade(Arc::downgrade(app)));
     }

@@ -1,0 +1,164 @@
+//! Lets one cluster at a time write to a database: its *holder*. Every commit checks that (`pool.rs`).
+//!
+//! The state is in rows of `serverv2.requests`, which released nodes ignore and every node's role can write: the holder's
+//! id, its heartbeat, and a row for each cluster that has lost the database.
+//!
+//! A new cluster takes the database from a holder that has been silent. That holder may only have been cut off, so a node
+//! of it that has run ever since takes the database back. `DATABASE_TAKEOVER` rules that out.
+
+use std::sync::{Arc, Weak};
+use std::time::Duration;
+
+use serverv2_raft::Cluster;
+use tokio::time::{sleep, timeout};
+use tracing::{debug, error, info, warn};
+
+use super::error::QueryError;
+use super::pool::{EPOCH_LOCK, PgPool, PgTransaction};
+use super::{Database, DatabaseError, QUERY_TIMEOUT, results};
+
+/// Interval between a node's heartbeats, and between looks at another cluster's.
+const HEARTBEAT_INTERVAL: Duration = Duration::from_secs(2);
+const WATCH_INTERVAL: Duration = Duration::from_millis(250);
+/// Time without a heartbeat, while the database is up, after which another cluster may take it.
+const SILENCE_S: f64 = 8.0;
+/// Why a cluster has lost the database.
+const SILENT: &str = "silent";
+const REPLACED: &str = "replaced";
+
+const READ: &str = "select holder.kind, beat.kind, own.kind, \
+        extract(epoch from clock_timestamp() - greatest(beat.at, pg_postmaster_start_time()))::float8 \
+    from serverv2.requests holder \
+    left join serverv2.requests beat on beat.scope = 'epoch' and beat.key = 'heartbeat' \
+    left join serverv2.requests own on own.scope = 'epoch' and own.key = $1 \
+    where holder.scope = 'epoch' and holder.key = 'holder'";
+const BEAT: &str = "insert into serverv2.requests (scope, key, kind, player) \
+    select 'epoch', 'heartbeat', clock_timestamp()::text, '' from serverv2.requests \
+    where scope = 'epoch' and key = 'holder' and kind = $1 \
+    on conflict (scope, key) do update set kind = excluded.kind, at = now()";
+
+enum Verdict {
+    Held,
+    /// The holder may still be running.
+    Wait,
+    /// The cluster with this id keeps the database.
+    Refused(String),
+}
+
+/// This node's claim to the database.
+pub(super) struct Claim {
+    own: String,
+    takeover: Option<String>,
+    /// Whether this process has found its cluster to be the holder.
+    has_held: bool,
+    /// The first heartbeat of another cluster that this process has seen.
+    seen: Option<String>,
+}
+
+/// Returns a cluster's id as the database and operators get it.
+pub(super) fn name(id: u128) -> String {
+    format!("{id:032x}")
+}
+
+impl Claim {
+    pub(super) fn new(own: String, takeover: Option<u128>) -> Self {
+        Self { own, takeover: takeover.map(name), has_held: false, seen: None }
+    }
+
+    /// Sends a heartbeat, or waits until it is decided who holds the database. An outage leaves that to the next call.
+    pub(super) async fn renew(&mut self, pool: &Arc<PgPool>) -> Result<(), DatabaseError> {
+        loop {
+            let verdict = timeout(QUERY_TIMEOUT, Box::pin(self.attempt(pool))).await;
+            match verdict.unwrap_or(Err(QueryError::Timeout)) {
+                Ok(Verdict::Held) => self.has_held = true,
+                Ok(Verdict::Wait) => {
+                    sleep(WATCH_INTERVAL).await;
+                    continue;
+                }
+                Ok(Verdict::Refused(holder)) => return Err(DatabaseError::InUse(holder)),
+                Err(error) => {
+                    if error.is_connection_error() {
+                        pool.invalidate_connections();
+                    }
+                    debug!(error = error.describe(), "cannot renew the claim to the database");
+                }
+            }
+            return Ok(());
+        }
+    }
+
+    /// Renews the claim until the node stops, and stops the node if another cluster has taken the database.
+    pub(super) async fn keep(mut self, cluster: Cluster, database: Weak<Database>) {
+        loop {
+            sleep(HEARTBEAT_INTERVAL).await;
+            let Some(database) = database.upgrade() else { return };
+            if database.id.get().is_some()
+                && cluster.has_quorum()
+                && let Err(error) = self.renew(&database.pool).await
+            {
+                error!(%error, "stopping, because another cluster holds the database");
+                return cluster.shutdown().await;
+            }
+        }
+    }
+
+    async fn attempt(&mut self, pool: &Arc<PgPool>) -> Result<Verdict, QueryError> {
+        let mut tx = pool.begin().await?;
+        if tx.run(BEAT, &[(&self.own).into()]).await? == 0 {
+            if let Err(verdict) = self.decide(&mut tx).await? {
+                return Ok(verdict);
+            }
+            // Waits for the commits that have passed their check.
+            tx.run(&format!("select pg_advisory_xact_lock({EPOCH_LOCK})"), &[]).await?;
+            match self.decide(&mut tx).await? {
+                Ok(holder) => self.take(&mut tx, holder).await?,
+                Err(verdict) => return Ok(verdict),
+            }
+        }
+        if let Some(other) = self.takeover.as_ref().filter(|it| !self.has_held && **it != self.own)
+        {
+            put(&mut tx, other, REPLACED).await?;
+        }
+        tx.commit_unchecked("end").await?;
+        Ok(Verdict::Held)
+    }
+
+    /// Returns the holder, if any, from which this cluster may take the database now.
+    async fn decide(
+        &mut self,
+        tx: &mut PgTransaction,
+    ) -> Result<Result<Option<String>, Verdict>, QueryError> {
+        let Some(row) = tx.row(READ, &[(&self.own).into()]).await? else { return Ok(Ok(None)) };
+        let (holder, beat): (String, Option<String>) = (row.try_get(0)?, row.try_get(1)?);
+        let (lost, silence_s): (Option<&str>, f64) = (row.try_get(2)?, row.try_get(3)?);
+        let beat = beat.unwrap_or_default();
+        Ok(match lost {
+            _ if holder == self.own => Ok(None),
+            _ if !self.has_held && self.takeover.as_ref() == Some(&holder) => Ok(Some(holder)),
+            Some(SILENT) if self.has_held => Ok(Some(holder)),
+            Some(_) => Err(Verdict::Refused(holder)),
+            None if silence_s >= SILENCE_S => Ok(Some(holder)),
+            None if *self.seen.get_or_insert_with(|| beat.clone()) == beat => Err(Verdict::Wait),
+            None => Err(Verdict::Refused(holder)),
+        })
+    }
+
+    async fn take(&self, tx: &mut PgTransaction, from: Option<String>) -> Result<(), QueryError> {
+        put(tx, "holder", &self.own).await?;
+        tx.run(BEAT, &[(&self.own).into()]).await?;
+        let Some(from) = from else { return Ok(()) };
+        if self.has_held {
+            warn!(from, "taking the database back from a cluster that took it during an outage");
+            results::undo_aborts(tx, &from).await?;
+        } else {
+            info!(from, "taking over the database from another cluster");
+        }
+        put(tx, &from, if self.has_held { REPLACED } else { SILENT }).await
+    }
+}
+
+async fn put(tx: &mut PgTransaction, key: &str, value: &str) -> Result<(), QueryError> {
+    let sql = "insert into serverv2.requests (scope, key, kind, player, at) values ('epoch', $1, $2, '', 'infinity') \
+        on conflict (scope, key) do update set kind = excluded.kind";
+    tx.run(sql, &[key.into(), value.into()]).await.map(drop)
+}

@@ -1,0 +1,131 @@
+//! `serverv2.battle_results`: copies of the cluster's results, so that they outlive a restore. The table may be missing
+//! (`requirements.rs`).
+
+use std::sync::Arc;
+
+use serverv2_battle::results::WireResult;
+use serverv2_machine::{ErasedId, PlayerId, ReportId, ResultRecord, WallTime};
+use tokio_postgres::Row;
+
+use super::error::QueryError;
+use super::pool::{PgPool, PgTransaction};
+
+/// A position among the results: the time of an end, and a report's id.
+pub(crate) type ResultPosition = (WallTime, String);
+
+async fn has_table(tx: &mut PgTransaction) -> Result<bool, QueryError> {
+    tx.has_table("battle_results").await
+}
+
+fn millis(at: WallTime) -> i64 {
+    i64::try_from(at.0).unwrap_or(i64::MAX)
+}
+
+fn decode(rows: &[Row]) -> Result<Vec<ResultRecord>, QueryError> {
+    let decode =
+        |row: &Row| ResultRecord::decode(row.try_get(0)?).map_err(|_| QueryError::Unreadable);
+    rows.iter().map(decode).collect()
+}
+
+/// Stores results, without the players who have been erased. Returns `false` if there is no table.
+pub(crate) async fn write(
+    pool: &Arc<PgPool>,
+    mut records: Vec<ResultRecord>,
+) -> Result<bool, QueryError> {
+    let mut tx = pool.begin().await?;
+    if !has_table(&mut tx).await? {
+        return Ok(false);
+    }
+    let players: Vec<_> = records.iter().flat_map(ResultRecord::players).collect();
+    let hashes: Vec<_> = players.iter().map(|it| ErasedId::from(*it).to_string()).collect();
+    let sql = "select key from serverv2.requests where scope = 'erased' and key = any($1)";
+    for row in tx.rows(sql, &[hashes.clone().into()]).await? {
+        let erased: &str = row.try_get(0)?;
+        for (player, _) in players.iter().zip(&hashes).filter(|(_, hash)| *hash == erased) {
+            records.iter_mut().for_each(|record| record.anonymise(*player));
+        }
+    }
+    // Another end is from a copy of the cluster that has held the database meanwhile.
+    let replace = ", epoch = excluded.epoch where r.ended_at <> excluded.ended_at";
+    put(&mut tx, &records, pool.epoch().unwrap_or_default(), replace).await?;
+    tx.commit().await?;
+    Ok(true)
+}
+
+async fn put(
+    tx: &mut PgTransaction,
+    records: &[ResultRecord],
+    epoch: &str,
+    on_conflict: &str,
+) -> Result<(), QueryError> {
+    let sql = format!(
+        "insert into serverv2.battle_results as r (battle_id, room_id, ended_at, players, result, record, epoch) \
+         select id, room, to_timestamp(ms / 1000.0), string_to_array(players, ' '), result::jsonb, record, $7 \
+         from unnest($1::text[], $2::text[], $3::bigint[], $4::text[], $5::text[], $6::bytea[]) \
+             as b (id, room, ms, players, result, record) order by id \
+         on conflict (battle_id) do update set ended_at = excluded.ended_at, players = excluded.players, \
+         result = excluded.result, record = excluded.record{on_conflict}"
+    );
+    let texts = |text: fn(&ResultRecord) -> String| records.iter().map(text).collect::<Vec<_>>();
+    let values = [
+        texts(|it| ReportId::for_room(it.room).to_string()).into(),
+        texts(|it| it.room.to_string()).into(),
+        records.iter().map(|it| millis(it.ended)).collect::<Vec<_>>().into(),
+        texts(|it| it.players().map(|id| id.to_string()).as_slice().join(" ")).into(),
+        texts(|it| {
+            // `jsonb` cannot store NUL.
+            let result = WireResult { reason: it.reason.replace('\0', "\u{fffd}"), ..it.into() };
+            serde_json::json!(result).to_string()
+        })
+        .into(),
+        records.iter().map(ResultRecord::encode).collect::<Vec<_>>().into(),
+        epoch.into(),
+    ];
+    tx.run(&sql, &values).await.map(drop)
+}
+
+/// Returns the next page of results, oldest first.
+pub(crate) async fn page(
+    pool: &Arc<PgPool>,
+    (ended, id): &ResultPosition,
+) -> Result<Vec<ResultRecord>, QueryError> {
+    let mut tx = pool.begin().await?;
+    if !has_table(&mut tx).await? {
+        return Ok(Vec::new());
+    }
+    let sql = "select record from serverv2.battle_results \
+        where (ended_at, battle_id) > (to_timestamp($1 / 1000.0), $2) order by ended_at, battle_id limit 1000";
+    let rows = tx.rows(sql, &[millis(*ended).into(), id.into()]).await?;
+    tx.end_read_only();
+    decode(&rows)
+}
+
+/// Anonymises a player in their results.
+pub(super) async fn erase(tx: &mut PgTransaction, player: PlayerId) -> Result<(), QueryError> {
+    if !has_table(tx).await? {
+        return Ok(());
+    }
+    let sql = "select record from serverv2.battle_results where players @> array[$1] order by battle_id for update";
+    let mut records = decode(&tx.rows(sql, &[player.as_str().into()]).await?)?;
+    records.iter_mut().for_each(|record| record.anonymise(player));
+    put(tx, &records, "", "").await
+}
+
+/// Reopens the battles that a copy of the cluster has given up because their players were not with it.
+pub(super) async fn undo_aborts(tx: &mut PgTransaction, epoch: &str) -> Result<(), QueryError> {
+    let sql = "with undone as (delete from serverv2.battle_results \
+            where epoch = $1 and result->>'isAborted' = 'true' \
+            and ended_at > now() - interval '1 day' returning battle_id) \
+        update battle_records set ended_at = null, duration_seconds = null where id in (select battle_id from undone)";
+    if has_table(tx).await? {
+        tx.run(sql, &[epoch.into()]).await?;
+    }
+    Ok(())
+}
+
+/// Deletes a batch of the results that ended before this time, and returns their number.
+pub(crate) async fn sweep(tx: &mut PgTransaction, before: WallTime) -> Result<u64, QueryError> {
+    let sql = "delete from serverv2.battle_results where battle_id in (select battle_id from serverv2.battle_results \
+        where ended_at < to_timestamp($1 / 1000.0) limit 1000 for update skip locked)";
+    if has_table(tx).await? { tx.run(sql, &[millis(before).into()]).await } else { Ok(0) }
+}

@@ -1,0 +1,111 @@
+//! Copies results and protections to the database. The leader does so, and then records it in the Raft log.
+//!
+//! A result is written before its ratings and its report. A restore would otherwise find a rated battle without its end.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use serverv2_base::system::random::wall_ms;
+use serverv2_machine::limits::{RESTORED_MAX, RESULT_MS};
+use serverv2_machine::{MarkArchived, Protection, ResultsView, WallTime};
+use tokio::time::{Instant, sleep};
+
+use super::PostgresReports;
+use crate::accounts::StoreError;
+use crate::accounts::postgres::{protections, results};
+use crate::reports::restore;
+
+/// Interval between the leader's checks for something to write, and the delay after a failure.
+const CHECK_INTERVAL: Duration = Duration::from_millis(100);
+const RETRY_DELAY: Duration = Duration::from_secs(1);
+/// Interval between deletions of expired rows.
+const SWEEP_INTERVAL: Duration = Duration::from_secs(600);
+
+impl PostgresReports {
+    /// Runs until the node stops.
+    pub(crate) async fn run_archive(self: Arc<Self>) {
+        let mut sweep_at = Instant::now() + SWEEP_INTERVAL;
+        while !self.is_read_only() {
+            sleep(CHECK_INTERVAL).await;
+            if !self.cluster.status().is_leader {
+                continue;
+            }
+            // Failures are logged with the query.
+            if self.archive_protections().await.and(self.archive_results().await).is_err() {
+                sleep(RETRY_DELAY).await;
+            }
+            if Instant::now() >= sweep_at && self.sweep_archive().await.unwrap_or(0) == 0 {
+                sweep_at = Instant::now() + SWEEP_INTERVAL;
+            }
+        }
+    }
+
+    /// Returns whether this node rehearses a restore.
+    pub(crate) fn is_read_only(&self) -> bool {
+        self.database.pool.epoch().is_none()
+    }
+
+    /// Writes all protections that wait.
+    pub(crate) async fn archive_protections(&self) -> Result<(), StoreError> {
+        loop {
+            let waiting = self.cluster.read(|_, it| Protection::waiting(it, RESTORED_MAX)).value;
+            let Some(&(last, _)) = waiting.last() else { return Ok(()) };
+            self.database.query(|_| protections::write(&self.database.pool, &waiting)).await?;
+            self.cluster.propose(MarkArchived { results: 0, protections: last }, None).await?;
+            if waiting.len() < RESTORED_MAX {
+                return Ok(());
+            }
+        }
+    }
+
+    async fn archive_results(&self) -> Result<(), StoreError> {
+        let results = self.write_results().await?;
+        if results > self.cluster.read(|_, it| ResultsView::new(it).first_unstored()).value {
+            self.cluster.propose(MarkArchived { results, protections: 0 }, None).await?;
+        }
+        Ok(())
+    }
+
+    /// Writes the results that precede a rating or a report. Those do not wait for a missing table or privilege.
+    pub(crate) async fn write_results_first(&self) -> Result<(), StoreError> {
+        match Box::pin(self.write_results()).await {
+            Ok(_) | Err(StoreError::Failed) => Ok(()),
+            Err(error) => Err(error),
+        }
+    }
+
+    /// Writes all results that this node has applied, and returns the number of the next.
+    async fn write_results(&self) -> Result<u64, StoreError> {
+        if !restore::is_reconciled(&self.cluster) {
+            return Err(StoreError::NoDatabase);
+        }
+        let unstored = self.cluster.read(|_, records| {
+            let view = ResultsView::new(records);
+            view.first_unstored()..view.numbers().end
+        });
+        let mut next = self.next_result.lock().await;
+        *next = unstored.value.start.max(*next);
+        while *next < unstored.value.end {
+            let until = unstored.value.end.min(*next + RESTORED_MAX as u64);
+            let batch = self.cluster.read(|_, records| {
+                (*next..until).filter_map(|at| ResultsView::new(records).at(at)).collect::<Vec<_>>()
+            });
+            let write = |_| results::write(&self.database.pool, batch.value.clone());
+            if !self.database.query(write).await? {
+                return Err(StoreError::Failed);
+            }
+            *next = until;
+        }
+        Ok(*next)
+    }
+
+    async fn sweep_archive(&self) -> Result<u64, StoreError> {
+        let before = WallTime(wall_ms().saturating_sub(RESULT_MS));
+        let sweep = |_| async {
+            let mut tx = self.database.pool.begin().await?;
+            let rows = results::sweep(&mut tx, before).await? + protections::sweep(&mut tx).await?;
+            tx.commit().await.map(|()| rows)
+        };
+        self.database.query(sweep).await
+    }
+}

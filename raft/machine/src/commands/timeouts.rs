@@ -1,0 +1,54 @@
+//! Ends a battle in which players have lost on time. Only a replica knows who they are.
+
+use std::fmt;
+
+use serde::{Deserialize, Serialize};
+
+use super::battles::battle_after;
+use super::{AbortBattle, CommandHandler, EndBattleWithReason};
+use crate::applied::Done;
+use crate::levels::EPOCH_LEVEL;
+use crate::rejection::Rejection;
+use crate::results::{ResultsWriter, SeatStatus};
+use crate::seats::PerSeat;
+use crate::state::{ApplyContext, Machine};
+
+/// The end of a scripted battle, with the seats whose time has run out.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct EndWithTimeouts {
+    /// The underlying command.
+    pub end: Result<EndBattleWithReason, AbortBattle>,
+    /// For each seat, whether its player has lost on time.
+    pub timed_out: PerSeat<bool>,
+}
+
+impl CommandHandler for EndWithTimeouts {
+    const POSITION: u32 = 94;
+    const KIND: u8 = 107;
+    const LEVEL: u32 = EPOCH_LEVEL;
+
+    fn apply(&self, machine: &mut Machine, ctx: &mut ApplyContext<'_>) -> Result<Done, Rejection> {
+        let room = match &self.end {
+            Ok(it) => it.end.check(machine).map(|()| it.end.room)?,
+            Err(it) => battle_after(machine, it.room, it.after).map(|_| it.room)?,
+        };
+        for (seat, _) in self.timed_out.entries().filter(|(_, it)| **it) {
+            ResultsWriter(ctx.records).set_status(room, seat, SeatStatus::TimedOut);
+        }
+        match &self.end {
+            Ok(end) => end.apply(machine, ctx),
+            Err(abort) => abort.apply(machine, ctx),
+        }
+    }
+}
+
+impl fmt::Display for EndWithTimeouts {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match &self.end {
+            Ok(end) => end.fmt(f)?,
+            Err(abort) => abort.fmt(f)?,
+        }
+        let mut seats = self.timed_out.entries().filter(|(_, it)| **it);
+        seats.try_for_each(|(seat, _)| write!(f, " timed-out={seat}"))
+    }
+}

@@ -1,0 +1,196 @@
+//! The one result of each ended battle. `state/results.rs` writes it, and everything that tells a result reads it.
+
+mod store;
+
+use std::sync::Arc;
+
+use serde::{Deserialize, Serialize};
+
+pub use self::store::ResultsView;
+pub(crate) use self::store::ResultsWriter;
+use crate::assignments::Assignment;
+use crate::clock::{LogTime, WallTime};
+use crate::codec::{self, CodecError};
+use crate::ids::{PlayerId, RoomId, RuleSetId};
+use crate::limits::{END_REASON_BYTES_MAX, RESULT_BYTES_MAX};
+use crate::outcome::{ABORTED, BattleResult, EXPIRED, EndReason, Outcome};
+use crate::ratings::Rating;
+use crate::reports::{ERASED_NAME, ReportDetails, ReportMessages, ReportResult, ReportRow};
+use crate::seats::{PerSeat, Seats};
+
+/// Format version of a result, in the records and in an external database.
+const FORMAT: u8 = 1;
+/// End reason of a battle that a player has left.
+pub(crate) const DISCONNECT: &str = "disconnect";
+
+/// The result of a battle. Only an erasure changes it.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ResultRecord {
+    /// The battle's room.
+    pub room: RoomId,
+    /// The battle's rule set.
+    pub rule_set: Option<RuleSetId>,
+    /// Whether it was played by correspondence.
+    pub is_correspondence: bool,
+    /// Whether it had scripted rules.
+    pub is_scripted: bool,
+    /// Whether reports were enabled.
+    pub has_report: bool,
+    /// Wall time of the start.
+    pub started: WallTime,
+    /// Wall time of the end.
+    pub ended: WallTime,
+    /// `None` if the battle was aborted.
+    pub outcome: Option<Outcome>,
+    /// The reason for the end.
+    pub reason: Arc<str>,
+    /// The players.
+    pub seats: Seats<ResultSeat>,
+    /// The key and the reference of a battle that a backend has started.
+    pub assignment: Option<Assignment>,
+}
+
+/// One seat of a [`ResultRecord`].
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ResultSeat {
+    /// The player.
+    pub player: PlayerId,
+    /// Their name at the start.
+    pub name: Arc<str>,
+    /// `None` in a result that is [derived](ResultRecord::released).
+    pub status: Option<SeatStatus>,
+    /// The rating before the battle and after it, if the battle was rated.
+    pub rating: Option<(u32, Rating)>,
+}
+
+/// What became of a seat's player. Append-only.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum SeatStatus {
+    /// They stayed until the end.
+    Played,
+    /// They never got ready, or the battle was aborted when the time for their first move ran out.
+    NoShow,
+    /// They disconnected, and did not return.
+    Left,
+    /// They gave up.
+    Surrendered,
+    /// Their time ran out.
+    TimedOut,
+    /// A ban removed them.
+    Banned,
+    /// The erasure of their account removed them.
+    Erased,
+}
+
+impl SeatStatus {
+    /// Returns the word that clients, webhooks and databases get.
+    pub fn name(self) -> &'static str {
+        match self {
+            Self::Played => "played",
+            Self::NoShow => "no_show",
+            Self::Left => "left",
+            Self::Surrendered => "surrendered",
+            Self::TimedOut => "timed_out",
+            Self::Banned => "banned",
+            Self::Erased => "erased",
+        }
+    }
+}
+
+impl ResultRecord {
+    /// Derives a result from what a room, a report or an event has, for a battle without a record: it ended below feature
+    /// level 14, or its record has expired.
+    pub fn released(
+        room: RoomId,
+        players: &Seats<PlayerId>,
+        BattleResult { outcome, reason }: &BattleResult,
+        ended: WallTime,
+    ) -> Self {
+        let seat = |player| ResultSeat { player, name: "".into(), status: None, rating: None };
+        let fallback = || outcome.map_or(ABORTED, |it| it.reason.name()).into();
+        Self {
+            room,
+            rule_set: None,
+            is_correspondence: false,
+            is_scripted: false,
+            has_report: false,
+            started: ended,
+            ended,
+            outcome: *outcome,
+            reason: reason.clone().unwrap_or_else(fallback),
+            seats: players.clone().map(seat),
+            assignment: None,
+        }
+    }
+
+    /// Returns the players.
+    pub fn players(&self) -> Seats<PlayerId> {
+        self.seats.each_ref().map(|seat| seat.player)
+    }
+
+    /// Returns the reason for `BATTLE_END` and private rooms, unless clients know only the outcome's.
+    pub fn scripted_reason(&self) -> Option<&str> {
+        self.is_scripted.then_some(&self.reason)
+    }
+
+    /// Returns whether both describe the same end of a battle, whoever has been erased since.
+    pub fn is_same_end(&self, other: &Self) -> bool {
+        (self.room, self.ended, self.outcome) == (other.room, other.ended, other.outcome)
+    }
+
+    fn is_by_leaving(&self) -> bool {
+        [DISCONNECT, SeatStatus::Banned.name(), SeatStatus::Erased.name()].contains(&&*self.reason)
+    }
+
+    /// Removes a player, and the rules' own reason, which may name them.
+    pub fn anonymise(&mut self, player: PlayerId) {
+        let Some(at) = self.seats.find(|it| it.player == player) else { return };
+        let seat = &mut self.seats[at];
+        (seat.player, seat.name, seat.rating) = (PlayerId::erased(at), ERASED_NAME.into(), None);
+        if let Some(outcome) = self.outcome.filter(|_| !self.is_by_leaving()) {
+            self.reason = outcome.reason.name().into();
+        }
+    }
+
+    /// Returns the battle's report without its messages, for when the stored one lacks this result.
+    pub fn to_report(&self) -> (ReportRow, ReportDetails) {
+        let mut row = ReportRow {
+            room: self.room,
+            players: self.players(),
+            names: self.seats.each_ref().map(|seat| Arc::clone(&seat.name)),
+            started: self.started,
+            opened: LogTime(self.started.0),
+            numbers: PerSeat::default(),
+            end: None,
+            messages: self.outcome.map_or(ReportMessages::None, |_| ReportMessages::Pending),
+        };
+        let abandoned = ReportResult::Abandoned { timeout: &*self.reason == EXPIRED };
+        let result = self.outcome.map_or(abandoned, ReportResult::Played);
+        row.end = Some(row.end_at(LogTime(self.ended.0), self.ended, result));
+        let is_surrender = self.outcome.is_some_and(|it| it.reason == EndReason::Surrender);
+        let details = ReportDetails {
+            rule_set: self.rule_set.clone(),
+            disconnected: is_surrender && self.is_by_leaving(),
+            reason: self.scripted_reason().map(Into::into),
+        };
+        (row, details)
+    }
+
+    /// Returns whether a result from outside can be stored.
+    pub(crate) fn is_valid(&self) -> bool {
+        self.outcome.is_none_or(|it| it.standings().count() == self.seats.count())
+            && self.reason.len() <= END_REASON_BYTES_MAX
+            && self.encode().len() <= RESULT_BYTES_MAX
+    }
+
+    /// Encodes the result for an external database.
+    pub fn encode(&self) -> Vec<u8> {
+        codec::encode(FORMAT, self)
+    }
+
+    /// Decodes a result from untrusted bytes.
+    pub fn decode(bytes: &[u8]) -> Result<Self, CodecError> {
+        let record = Some(codec::decode_record(FORMAT, bytes)?).filter(Self::is_valid);
+        record.ok_or_else(|| CodecError::Malformed("not a valid result".into()))
+    }
+}
