@@ -24,66 +24,98 @@ const rounds = Array.from({ length: last }, (_, round) =>
   }).filter(({ pair }) => !pair.includes(undefined)),
 )
 
-const file = `${league}.json`
-/** Each player's points, by the battle's reference. @type {Record<string, Record<string, number>>} */
-const results = existsSync(file) ? JSON.parse(readFileSync(file, 'utf8')) : {}
-/** The references of the battles that this process has asked for. @type {Set<string>} */
-const requested = new Set()
+/** @typedef {{ reference: string, pair: unknown[] }} Pairing */
+/** @type {Record<string, number>} */
+const POINTS = { won: 1, drew: 0.5, lost: 0 }
 
-/** Starts a battle. Its key makes every repetition harmless. @param {string} reference @param {unknown[]} pair */
-async function start(reference, pair) {
+const file = `${league}.json`
+/**
+ * The position in the server's list of results, and each player's points by the battle's reference.
+ * @type {{ cursor: string, results: Record<string, Record<string, number>> }}
+ */
+const state = existsSync(file) ? JSON.parse(readFileSync(file, 'utf8')) : { cursor: '', results: {} }
+
+function save() {
+  writeFileSync(`${file}.new`, JSON.stringify(state, null, 2), { flush: true })
+  renameSync(`${file}.new`, file)
+}
+
+/** Asks the nodes in turn until one answers. @param {string} path @param {object} [body] @returns {Promise<any>} */
+async function ask(path, body) {
   const urls = SERVERV2_URLS.split(',')
-  const players = pair.map(externalId => ({ externalId }))
-  for (let attempt = 0; !results[reference]; attempt += 1) {
-    const response = await fetch(`${urls[attempt % urls.length]}/api/v1/backend/battles`, {
-      method: 'POST',
+  for (let attempt = 0; ; attempt += 1) {
+    const answer = await fetch(`${urls[attempt % urls.length]}/api/v1/backend${path}`, {
+      method: body ? 'POST' : 'GET',
       headers: { authorization: `Bearer ${BACKEND_SECRET}`, 'content-type': 'application/json' },
-      body: JSON.stringify({ players, ruleSetId, reference, idempotencyKey: reference }),
+      body: JSON.stringify(body),
       signal: AbortSignal.timeout(10_000),
-    }).catch(() => undefined)
-    // After a restart, the result can arrive before the answer.
-    if (results[reference]) return
-    if (response?.ok) return console.log(`${reference}: ${pair.join(' against ')}`)
-    // 409 means that a player is busy or banned for now.
-    if (response && response.status < 500 && ![409, 429].includes(response.status)) throw new Error(`${reference}: ${await response.text()}`)
+    })
+      .then(response => (response.status < 500 && response.status !== 429 ? response.json() : undefined))
+      .catch(() => undefined)
+    if (answer) return answer
     await setTimeout(1_000)
   }
 }
 
-/** Starts the first round that is not complete, or else prints the table. */
-function advance() {
-  const open = rounds.map(round => round.filter(({ reference }) => !results[reference])).find(round => round.length > 0)
-  for (const { reference, pair } of open ?? []) {
-    if (!requested.has(reference)) void start(reference, pair)
-    requested.add(reference)
-  }
-  if (open) return
-  const table = users.map(user => ({ user, points: Object.values(results).reduce((sum, result) => sum + (result[user] ?? 0), 0) }))
-  for (const { user, points } of table.sort((one, other) => other.points - one.points)) console.log(`${points}\t${user}`)
-  server.close()
+/** Points go by seat, because an erased player has no id. @param {Pairing} pairing @param {(seat: number) => number} points */
+function score({ reference, pair }, points) {
+  state.results[reference] = Object.fromEntries(pair.map((user, seat) => [user, points(seat)]))
 }
 
+/** Reads the new results. One that is listed again after a restore replaces itself. */
+async function catchUp() {
+  for (;;) {
+    const { data, message } = await ask(`/results?onlyFinal=true&after=${state.cursor}`)
+    if (!data) throw new Error(message)
+    if (data.battles.length === 0) return
+    for (const { reference, result } of data.battles) {
+      const pairing = rounds.flat().find(it => it.reference === reference)
+      const stayed = (/** @type {number} */ seat) => result.seats[seat]?.status === 'played'
+      if (!pairing) continue
+      if (result.isAborted) score(pairing, seat => Number(stayed(seat) && !stayed(1 - seat)))
+      else score(pairing, seat => POINTS[result.places[seat]?.result ?? 'drew'])
+    }
+    state.cursor = data.next
+    save()
+  }
+}
+
+/** Starts a battle. With its key, a repetition starts it again only if a restore has lost it. @param {Pairing} pairing */
+async function start(pairing) {
+  const { reference, pair } = pairing
+  const players = pair.map(externalId => ({ externalId }))
+  const { data, code, message } = await ask('/battles', { players, ruleSetId, reference, idempotencyKey: reference })
+  if (data?.isNew) console.log(`${reference}: ${pair.join(' against ')}`)
+  if (data || ['PLAYER_BUSY', 'GAMES_FULL'].includes(code)) return
+  if (!['PLAYER_BANNED', 'PLAYER_NOT_FOUND'].includes(code)) throw new Error(`${reference}: ${message}`)
+  const absent = message.includes('players[0]') ? 0 : 1
+  console.log(`${reference}: ${pair[absent]} cannot play (${code})`)
+  score(pairing, seat => Number(seat !== absent))
+  save()
+  wake()
+}
+
+// A webhook only says that it is worth looking now.
+let wake = () => {}
 const webhook = new Webhook(WEBHOOK_SECRET)
 const server = createServer(async (request, response) => {
-  /** @type {any} */
-  let event
   try {
-    event = webhook.verify(await text(request), /** @type {any} */ (request.headers))
+    const { type } = /** @type {any} */ (webhook.verify(await text(request), /** @type {any} */ (request.headers)))
+    if (['battle.ended', 'cluster.restored'].includes(type)) wake()
+    response.writeHead(204, { connection: 'close' }).end()
   } catch {
-    return response.writeHead(400).end()
+    response.writeHead(400).end()
   }
-  const { reference, winner, isAborted } = event.data
-  const pairing = event.type === 'battle.ended' && !results[reference] && rounds.flat().find(it => it.reference === reference)
-  if (pairing) {
-    const points = (/** @type {unknown} */ user) => (isAborted ? 0 : !winner ? 0.5 : winner.externalId === user ? 1 : 0)
-    results[reference] = Object.fromEntries(pairing.pair.map(user => [user, points(user)]))
-    // The result is stored before the event is accepted.
-    writeFileSync(`${file}.new`, JSON.stringify(results, null, 2), { flush: true })
-    renameSync(`${file}.new`, file)
-  }
-  response.writeHead(204, { connection: 'close' }).end()
-  // A restore loses the battles that are newer than its backup.
-  if (event.type === 'cluster.restored') requested.clear()
-  if (server.listening) advance()
-})
-server.listen(Number(PORT), HOST, advance)
+}).listen(Number(PORT), HOST)
+
+for (;;) {
+  const woken = new Promise(resolve => (wake = () => resolve(undefined)))
+  await catchUp()
+  const open = rounds.map(round => round.filter(({ reference }) => !state.results[reference])).find(round => round.length > 0)
+  if (!open) break
+  for (const pairing of open) await start(pairing)
+  await Promise.race([woken, setTimeout(10_000, undefined, { ref: false })])
+}
+const table = users.map(user => ({ user, points: Object.values(state.results).reduce((sum, result) => sum + (result[user] ?? 0), 0) }))
+for (const { user, points } of table.sort((one, other) => other.points - one.points)) console.log(`${points}\t${user}`)
+server.close()

@@ -9,16 +9,22 @@ import { fileURLToPath } from 'node:url'
 import { logIn, SECRETS } from './backend.mjs'
 import { closeAll } from './player.mjs'
 import { freePorts, launch, temporary } from './programs.mjs'
-import { lettersPack, STEADY, Writer } from './rules/letters.mjs'
-import { startCluster } from './server.mjs'
+import { byMail, lettersPack, STEADY, Writer } from './rules/letters.mjs'
+import { startCluster, startServer } from './server.mjs'
 import { eventually } from './wait.mjs'
 
 const USERS = ['ann', 'bob', 'cy', 'dee', 'eve']
 
-test('every pairing of a league is played once, although the leader and the league are killed', async t => {
-  const [cwd, [PORT]] = [temporary(), await freePorts(1)]
+/** Returns a directory with the example. */
+function install() {
+  const cwd = temporary()
   cpSync(fileURLToPath(new URL('../../examples/league/league.mjs', import.meta.url)), join(cwd, 'league.mjs'))
   symlinkSync(fileURLToPath(new URL('node_modules', import.meta.url)), join(cwd, 'node_modules'))
+  return cwd
+}
+
+test('every pairing of a league is played once, although the leader and the league are killed', async t => {
+  const [cwd, [PORT]] = [install(), await freePorts(1)]
   const { nodes, stop } = await startCluster({ ...STEADY, ...SECRETS, WEBHOOK_URL: `http://127.0.0.1:${PORT}/`, PACKS_DIR: lettersPack() })
   const env = { ...SECRETS, PORT: String(PORT), SERVERV2_URLS: nodes.map(({ url }) => url).join() }
   const accounts = await Promise.all(USERS.map(async name => (await logIn(nodes[0], name)).data))
@@ -58,4 +64,24 @@ test('every pairing of a league is played once, although the leader and the leag
   await league.line('0\t')
   assert.deepEqual(league.stdout.trim().split('\n').slice(-5), USERS.map((name, at) => `${4 - at}\t${name}`))
   for (const { battles } of await lists()) assert.deepEqual([battles.length, new Set(battles.map(it => it.opponentId)).size], [4, 4])
+})
+
+test('a league ends although its players stay away, are banned or are erased', async t => {
+  const [cwd, [PORT]] = [install(), await freePorts(1)]
+  const PACKS_DIR = lettersPack({ ruleSets: { quick: byMail('turn = 2\ntimeout = "lose"') } })
+  const { node, stop } = await startServer({ ...SECRETS, WEBHOOK_URL: `http://127.0.0.1:${PORT}/`, PACKS_DIR })
+  t.after(stop)
+  const play = async (/** @type {string[]} */ ...users) => {
+    const env = { ...SECRETS, PORT: String(PORT), SERVERV2_URLS: node.url }
+    const league = launch([process.execPath, 'league.mjs', users.join('-'), 'quick', ...users], { cwd, env })
+    await league.line('0\t')
+    await league.stop()
+    return league.stdout.trim().split('\n').slice(-2)
+  }
+  for (const name of USERS) await logIn(node, name)
+  await node.cli('ban', 'player', 'external:cy', '--reason', 'engine')
+  await node.cli('player', 'erase', 'external:dee', '--yes')
+  assert.deepEqual(await play('ann', 'bob'), ['1\tbob', '0\tann'])
+  assert.deepEqual(await play('cy', 'bob'), ['1\tbob', '0\tcy'])
+  assert.deepEqual(await play('bob', 'dee'), ['1\tbob', '0\tdee'])
 })

@@ -187,7 +187,7 @@ test('a permanent ban forfeits, and a temporary one does not', async () => {
   await bob.choose('two')
   assert.equal((await bob.listed(roomId)).result, null)
   await two.cli('ban', 'player', '--id', ann.id)
-  assert.deepEqual(await bob.result(roomId), [bob.id, 'disconnect'])
+  assert.deepEqual(await bob.result(roomId), [bob.id, 'banned'])
 })
 
 test('a battle keeps its rules through more than 16 new versions', async () => {

@@ -1,5 +1,4 @@
 //! Golden tests of the released encodings of all commands and snapshots, which must remain decodable.
-//!
 //! `testdata/` has one file per format version, and a file never changes once its version is released.
 //! `UPDATE_GOLDENFILES=1` writes the files of an unreleased version.
 
@@ -68,7 +67,7 @@ fn released_commands_decode_to_equal_values() {
 }
 
 /// Each later feature level has its own file, so that older files never change.
-fn files() -> [(&'static str, Vec<(&'static str, Entry)>); 13] {
+fn files() -> [(&'static str, Vec<(&'static str, Entry)>); 14] {
     [
         ("entries-1.txt", entries()),
         ("entries-1-level-4.txt", entries_of_level_4()),
@@ -123,7 +122,7 @@ fn released_snapshots_decode_to_equal_state() {
 }
 
 /// Returns a state for each snapshot version, and states with records added by later feature levels.
-fn snapshots() -> [(&'static str, (Machine, MemoryRecords)); 14] {
+fn snapshots() -> [(&'static str, (Machine, MemoryRecords)); 15] {
     [
         ("snapshot-1.txt", populated_state()),
         ("snapshot-2.txt", state_with_two_sockets()),

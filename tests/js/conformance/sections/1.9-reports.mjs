@@ -157,7 +157,7 @@ export function tests() {
     const { body } = await get('/battles?limit=2')
     assert.deepEqual(Object.keys(body).sort(), ['data', 'has_more', 'limit', 'offset', 'total'])
     assert.deepEqual([body.limit, body.offset, body.data.length, body.has_more], [2, 0, 2, body.total > 2])
-    for (const row of body.data) assert.deepEqual(Object.keys(row).sort(), RECORD)
+    for (const { result: _, ...row } of body.data) assert.deepEqual(Object.keys(row).sort(), RECORD)
     assert.ok(Date.parse(body.data[0].started_at) >= Date.parse(body.data[1].started_at))
     const next = (await get('/battles?limit=1&offset=1')).body
     assert.deepEqual([next.limit, next.offset, next.data.length], [1, 1, 1])

@@ -26,7 +26,7 @@ async function fights([host, guest, ...watchers]) {
   const ends = await Promise.all([host.play(), guest.play()])
   for (const page of everybody) {
     const [{ battleResult }, room] = await page.hears('battleFinished', 'roomUpdate')
-    const { endedAt, ...result } = battleResult
+    const { endedAt, seats: _, ...result } = battleResult
     const { winner, reason } = ends[0].data
     assert.deepEqual(result, { winner, reason, battleRoomId: started.battleRoomId })
     assert.ok(Math.abs(endedAt - Date.now()) < 60_000)

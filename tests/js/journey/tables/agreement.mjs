@@ -81,17 +81,21 @@ function checkBattle(club, person, battle) {
   }
 }
 
-/** @param {Battle} battle @param {string} reader @param {{winner?: any, reason?: string, places?: {place: number}[]}} [result] */
-function checkResult(battle, reader, { winner, reason, places } = {}) {
+/** @param {Battle} battle @param {string} reader @param {{winner?: any, reason?: string, places?: {place: number}[], seats?: {status: string}[]}} [result] */
+function checkResult(battle, reader, { winner, reason, places, seats } = {}) {
   const { club, end, players } = battle
   const expect = (kind, actual, expected) => club.expect('results', kind, battle, actual, expected)
   const best = players.filter((_, seat) => end.places[seat] === 1)
   if (!best[0]?.isErased) expect(reader, winner?.id ?? winner ?? null, best.length === 1 ? best[0].id : null)
   if (players.length > 2 || places?.length) expect(reader, places?.map(it => it.place) ?? [], end.places)
-  if (end.reason === 'expelled') expect('expelled-as-disconnect', reason === 'disconnect', false)
-  else if (reason === 'finished') expect('reason-forgotten', reason, end.reason)
-  // The npm client and the reports have their own words for two reasons.
-  else expect(reader, { given_up: 'aborted', timeout: 'total_time_timeout' }[reason] ?? reason, end.reason)
+  const absent = seats?.flatMap(({ status }, seat) => (status === 'played' ? [] : [seat]))
+  if (reader !== 'client' && end.places.length > 0) expect(`${reader}-seats`, battle.gone.filter(seat => !absent?.includes(seat)), [])
+  // `BATTLE_END` has the reason that the rules were given.
+  if (end.reason === 'expelled') expect(reader, ['banned', 'erased', reader === 'client' && 'disconnect'].includes(reason), true)
+  // An erasure removes the rules' own reason.
+  else if (reason === 'finished') expect(reader, players.some(it => it.isErased), true)
+  // The npm client has its own word for an abort.
+  else expect(reader, { given_up: 'aborted' }[reason] ?? reason, end.reason)
 }
 
 /** @param {Club} club @param {Battle} battle one that has ended */
@@ -102,7 +106,7 @@ async function checkReaders(club, battle) {
   const { data } = await club.backend(`/battles/${battle.id}`)
   checkResult(battle, 'backend', data?.result ?? undefined)
   const report = await rest({ url: club.site.url() }, `/battles/${data.reportId}`)
-  if (battle.end.places.length > 0) checkResult(battle, 'report', { winner: report.winner_id, reason: report.end_reason, places: report.players })
+  if (battle.end.places.length > 0) checkResult(battle, 'report', { ...report.result, winner: report.winner_id, places: report.players })
   if (battle.isListed === false) {
     const reports = await club.site.get('/battles?limit=5')
     club.expect('entitlement', 'private-report-listed', battle, Boolean(reports?.some(({ id }) => id === data.reportId)), false)

@@ -3,8 +3,6 @@
 
 /** @type {Record<string, string>} */
 export const KNOWN_FAULTS = {
-  'expelled-as-disconnect': 'A loss by a ban or an erasure has the reason `disconnect`.',
-  'reason-forgotten': 'Some readers of a result get `finished` instead of the reason that the rules gave.',
   'erasure-aborts': 'An erasure aborts a battle that the others could continue.',
   'private-report-listed': 'The public list of reports has the battles of private rooms, and unlisted ones.',
   'late-seat-keeps-lobby': "A player who takes the seat of a backend's battle by connecting stays in their private room or queue.",

@@ -1,0 +1,111 @@
+// What outlives a restore or a recovery, and which cluster may write to the database.
+
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+
+import { backend, battle, logIn, start, user } from '../backend.mjs'
+import { serverv2 } from '../server.mjs'
+import { until } from '../wait.mjs'
+import { rest } from './letters.mjs'
+import { startStudio } from './studio.mjs'
+
+/** @param {{ url: string }} node @param {...string} names */
+const users = (node, ...names) => Promise.all(names.map(name => user(node, name)))
+
+/** @param {import('../server.mjs').Node} node @param {RegExp} why */
+const refuses = (node, why) => assert.rejects(node.start(), why)
+
+test('a result names those who lost on time, and is told while the database is away', async t => {
+  const { node, proxy, hooks } = await startStudio(t)
+  const roomId = await start(node, await users(node, 'ann', 'bob', 'cy'), 'quick')
+  proxy.setOpen(false)
+  const { result, reportId } = await battle(node, roomId, it => it.result)
+  assert.deepEqual([result.seats.map(it => it.status), result.isFinal], [['timed_out', 'timed_out', 'played'], false])
+  assert.deepEqual((await rest(node, `/battles/${reportId}`)).result.seats, result.seats)
+  assert.equal((await hooks.next('battle.ended', roomId)).isFinal, false)
+  const final = async () => (await backend(node, '/results?onlyFinal=true')).data.battles.length
+  assert.deepEqual([await final(), (await backend(node, '/results?after=x')).status], [0, 400])
+  proxy.setOpen(true)
+  await until('a final result', final)
+  assert.match(await node.cli('battle', 'results'), /has won: total_time_timeout; .*: timed_out/)
+})
+
+test('a restore keeps later bans, blocks, logouts and erasures', async t => {
+  const { node, database, backUp, restore, takeover } = await startStudio(t)
+  const [ann, bob, cy, dee] = await users(node, 'ann', 'bob', 'cy', 'dee', 'eve')
+  await node.cli('ban', 'player', 'external:eve', '--reason', 'a mistake')
+  const file = await backUp(node)
+  const roomId = await start(node, [cy, dee])
+  await cy.write(roomId, 'win')
+  await battle(node, roomId, it => it.result?.isFinal)
+  await node.cli('ban', 'lift-player', 'external:eve')
+  await node.cli('ban', 'player', 'external:cy', '--reason', 'engine')
+  await node.cli('player', 'erase', 'external:cy', '--yes')
+  await node.cli('player', 'block', 'external:dee', 'external:ann')
+  await rest(node, '/auth/logout', { token: ann.token, json: {} })
+  await backend(node, '/players/logout', { players: [{ id: bob.id }] })
+  await until('the last change', () => database.sql(`select key from serverv2.requests where key = 'logins ${bob.id}'`))
+
+  const restored = await (await restore(file, await takeover())).start()
+  await until('the old cluster to stop', () => node.hasEnded)
+  const isValid = async ({ id, token }) => (await rest(restored, `/players/${id}/correspondence`, { token })).status === 200
+  assert.deepEqual(await Promise.all([ann, bob, cy, dee].map(isValid)), [false, false, false, true])
+  assert.deepEqual([(await logIn(restored, 'cy')).status, (await logIn(restored, 'eve')).status], [403, 200])
+  assert.ok((await restored.cli('player', 'show', 'external:dee', '--json')).includes(ann.id))
+  const { data } = await backend(restored, `/battles/${roomId}`)
+  assert.deepEqual(data.result.places.map(it => it.result), ['won', 'lost'])
+  const stored = await database.sql("select r::text || encode(record, 'escape') from serverv2.battle_results r")
+  assert.deepEqual([cy, dee].map(it => (stored + JSON.stringify(data)).includes(it.id)), [false, true])
+  await refuses(node, /belongs to another cluster/)
+})
+
+test('a copy beside the live cluster only rehearses', async t => {
+  const { node, database, hooks, backUp, restore } = await startStudio(t)
+  const roomId = await start(node, await users(node, 'ann', 'bob'))
+  const file = await backUp(node)
+  assert.match((await serverv2('restore', '--check', '--from', file)).stdout, /correspondence battles: 1/)
+  const copy = await restore(file)
+  await refuses(copy, /belongs to another cluster/)
+
+  copy.env.REHEARSAL = 'true'
+  await (await user(await copy.start(), 'ann')).write(roomId, 'win')
+  await battle(copy, roomId, it => it.result)
+  assert.equal((await rest(copy, '/auth/create-guest', { json: {} })).status, 503)
+  await copy.terminate()
+  assert.equal(await database.sql('select 1 from serverv2.battle_results union select 1 from player_elo_ratings'), '')
+  assert.deepEqual([hooks.all('battle.ended', roomId), hooks.all('cluster.restored')], [[], []])
+
+  await node.kill()
+  copy.env.REHEARSAL = 'false'
+  node.env.REHEARSAL = 'true'
+  await refuses(copy, /was used for a rehearsal/)
+  await refuses(node, /a rehearsal needs/)
+})
+
+test('a live cluster takes its database back from a copy that started during an outage', async t => {
+  const { node, database, proxy, backUp, restore } = await startStudio(t)
+  const [ann, bob] = await users(node, 'ann', 'bob')
+  const roomId = await start(node, [ann, bob])
+  const copy = await restore(await backUp(node), database.env)
+  proxy.setOpen(false)
+  await backend(await copy.start(), `/battles/${roomId}/abort`, {})
+  const stored = () => database.sql("select battle_result, result->>'winnerId' from battle_records, serverv2.battle_results")
+  await until("the copy's abort", stored)
+  await ann.write(roomId, 'win')
+  proxy.setOpen(true)
+  await until('the copy to stop', () => copy.hasEnded)
+  await until('the real result', async () => (await stored()) === `player_a_wins|${ann.id}`)
+})
+
+test('nodes join a recovered cluster whose snapshot is from before the recovery', async t => {
+  const { node, hooks, grow, takeover } = await startStudio(t)
+  // This takes a snapshot, and purges the Raft log.
+  await node.cli('erasure', 'scrub')
+  await node.logged(/removed erased data/)
+  await node.terminate()
+  await node.cli('cluster', 'recover', '--lose-the-others', '--yes')
+  Object.assign(node.env, await takeover())
+  const nodes = await grow(await node.start())
+  assert.equal((await logIn(nodes[2], 'ann')).status, 200)
+  await hooks.next('cluster.restored')
+})
