@@ -348,8 +348,10 @@ export type CorrespondenceResult = {
   isAborted: boolean
   /** In the order of the seats. Absent if `winnerId` says everything about two players. */
   places?: Array<Place>
-  /** As in `BATTLE_END`. An aborted battle has `aborted`, `expired` or `rules_failed`. */
+  /** As in `BATTLE_END`, or `banned` or `erased`. An aborted battle has `aborted`, `expired` or `rules_failed`. */
   reason: string
+  /** What became of each seat. Absent if the battle has no result record. */
+  seats?: Array<SeatResult>
   winnerId: NanoIdText | null
 }
 
@@ -598,6 +600,8 @@ export type PrivateBattleResult = {
   places?: Array<Place>
   /** As in `BATTLE_END`, or `aborted` if the battle could not continue. */
   reason: string
+  /** What became of each seat of a scripted battle. Absent if it has no result record. */
+  seats?: Array<SeatResult>
   winner?: NanoIdText | null
 }
 
@@ -775,6 +779,12 @@ export type RateLimitWarning = {
   perSecond: number
 }
 
+/** A player's rating before and after a battle. */
+export type RatingChange = {
+  after: number
+  before: number
+}
+
 /** The last message of a reconnect. */
 export type ReconnectTest = {
   message: string
@@ -807,6 +817,15 @@ export type RoomClosed = {
   /** `rules_failed` if an error in the scripted rules aborted the battle. `vacated` if this session has left a correspondence battle, which goes on. `left` if the player has given up a live battle of more than two. */
   reason?: string
   roomId: NanoIdText
+}
+
+/** What became of one seat. */
+export type SeatResult = {
+  /** The player. */
+  playerId: NanoIdText
+  rating: RatingChange | null
+  /** `played`, `no_show`, `left`, `surrendered`, `timed_out`, `banned` or `erased`. */
+  status: string
 }
 
 /** Cluster-wide counts. */

@@ -178,11 +178,11 @@ impl Draw<'_> {
 
     pub(crate) fn end_with_timeouts(&self) -> Option<EndWithTimeouts> {
         let end = self.end_battle()?;
-        let end = match self.one_in(3) {
-            true => Err(AbortBattle { room: end.room, after: end.after }),
-            false => Ok(EndBattleWithReason { end, reason: self.text(END_REASON_BYTES_MAX) }),
-        };
-        Some(EndWithTimeouts { end, timed_out: Seat::ALL.iter().map(|_| self.one_in(3)).collect() })
+        let end =
+            self.of([Ok(end), Ok(end), Err(AbortBattle { room: end.room, after: end.after })]);
+        let reason = self.one_in(2).then(|| self.text(END_REASON_BYTES_MAX));
+        let timed_out = Seat::ALL.iter().map(|_| self.one_in(3)).collect();
+        Some(EndWithTimeouts { end, reason, timed_out })
     }
 
     pub(crate) fn adopt_archived(&self) -> Option<AdoptArchived> {

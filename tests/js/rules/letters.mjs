@@ -85,11 +85,12 @@ export class Writer extends Guest {
    * Connects a new session.
    * @param {{ url: string }} node
    * @param {{ playerId: string, auth: { accessToken: string } }} [account] By default, a new guest.
+   * @param {Record<string, string>} [more] Further parameters of the handshake.
    * @returns {Promise<Writer>}
    */
-  static async at(node, account) {
+  static async at(node, account, more = {}) {
     account ??= await eventually('a guest', async () => (await rest(node, '/auth/create-guest', { json: { token: true } })).data)
-    const query = { playerId: account.playerId, sessionId: `session-${(sessions += 1)}`, extended: 'true' }
+    const query = { playerId: account.playerId, sessionId: `session-${(sessions += 1)}`, extended: 'true', ...more }
     const token = account.auth.accessToken
     return Object.assign(await Writer.create(node.url, { query, auth: { token }, reconnection: false }), { account, token })
   }

@@ -61,7 +61,7 @@ class Season {
         const found = await battle(this.node, roomId, it => it.result || it.players.some((one, at) => one.isOnTurn && at !== seat))
         if (found.result) break
         seat = found.players.findIndex(it => it.isOnTurn)
-        const player = await eventually('a connection', () => Writer.at(this.node, players[seat]))
+        const player = await eventually('a connection', () => Writer.at(this.node, players[seat], { seats: '4' }))
         await player.write(roomId, passes > 0 ? 'pass' : 'win')
       }
       await battle(this.node, roomId, it => it.result)

@@ -153,30 +153,25 @@ impl HostedRoom {
             return None;
         }
         let timed_out = self.replica.timed_out;
-        let with_timeouts = |end: Result<EndBattleWithReason, AbortBattle>| -> Command {
-            match level >= EPOCH_LEVEL && timed_out.iter().any(|it| *it) {
-                true => EndWithTimeouts { end, timed_out }.into(),
-                false => end.map_or_else(Into::into, Into::into),
-            }
-        };
+        let has_timeouts = level >= EPOCH_LEVEL && timed_out.iter().any(|it| *it);
         Some(match self.replica.end() {
             Some((outcome, digest)) => {
                 let end = EndBattle { room, after, outcome, digest };
-                match self
-                    .replica
-                    .battle()
-                    .scripted_end_reason()
-                    .filter(|_| level >= SCRIPTED_LEVEL)
-                {
-                    Some(reason) => {
-                        let reason =
-                            reason[..reason.floor_char_boundary(END_REASON_BYTES_MAX)].into();
-                        with_timeouts(Ok(EndBattleWithReason { end, reason }))
+                let reason = self.replica.battle().scripted_end_reason();
+                let reason = reason.filter(|_| level >= SCRIPTED_LEVEL);
+                match reason.map(|it| it[..it.floor_char_boundary(END_REASON_BYTES_MAX)].into()) {
+                    reason if has_timeouts => {
+                        EndWithTimeouts { end: Ok(end), reason, timed_out }.into()
                     }
+                    Some(reason) => EndBattleWithReason { end, reason }.into(),
                     None => end.into(),
                 }
             }
-            None if self.replica.is_over() => with_timeouts(Err(AbortBattle { room, after })),
+            None if self.replica.is_over() && has_timeouts => {
+                EndWithTimeouts { end: Err(AbortBattle { room, after }), reason: None, timed_out }
+                    .into()
+            }
+            None if self.replica.is_over() => abort(room, after),
             None => match self.replica.error() {
                 Some(why) => FailBattle { room, after, why: why.into() }.into(),
                 None if self.replica.is_suspended() => ResumeBattle { room, after }.into(),

@@ -74,7 +74,7 @@ impl Replica {
 
     /// Returns the remaining players whose time is over at a tick.
     fn overdue(&self, input: &NumberedInput) -> Vec<Seat> {
-        if input.input != Input::Tick {
+        if input.input != Input::Tick || !self.setup.pack.is_scripted() {
             return Vec::new();
         }
         let clocks = self.battle.clocks(input.at, input.wall);
@@ -85,8 +85,12 @@ impl Replica {
     /// Notes for which of them the tick has ended the battle, and not just a turn.
     fn note_timeouts(&mut self, overdue: &[Seat], input: &NumberedInput) {
         for &seat in overdue {
+            // The rules' `leave` may give a loss on time another result.
+            let is_forfeit =
+                self.battle.owned().is_some_and(|it| it.has_owner() && it.timed_out().is_none());
             let has_lost = self.battle.progress().result.is_some_and(|it| {
-                it.reason == EndReason::TotalTimeTimeout && it.score(seat) != Some(Score::Won)
+                (is_forfeit || it.reason == EndReason::TotalTimeTimeout)
+                    && it.score(seat) != Some(Score::Won)
             });
             self.timed_out[seat] |= has_lost
                 || self.battle.is_aborted()

@@ -141,11 +141,17 @@ fn adopt_result(machine: &mut Machine, ctx: &mut ApplyContext<'_>, mut record: R
         let result = FinalResult { room, outcome: record.outcome, reason: record.reason };
         return result.adopt(machine, ctx);
     }
-    let view = AssignmentsView::new(ctx.records);
     if let Some(assignment) = &record.assignment
-        && view.get(room).is_none()
-        && assignment.key.is_none_or(|key| view.by_key(key).is_none())
+        && AssignmentsView::new(ctx.records).get(room).is_none()
     {
+        // An earlier restore had lost this key's battle, and the backend has had it played again.
+        if let Some((lost, _)) =
+            assignment.key.and_then(|key| AssignmentsView::new(ctx.records).by_key(key))
+        {
+            assignments::remove(ctx.records, lost);
+            machine.open_correspondence(ctx, lost, None);
+            machine.finish(ctx, lost, None);
+        }
         assignments::insert(ctx.records, room, assignment);
         assignments::end(ctx.records, room, ctx.now);
     }

@@ -1,11 +1,12 @@
 //! Ends a battle in which players have lost on time. Only a replica knows who they are.
 
 use std::fmt;
+use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
 use super::battles::battle_after;
-use super::{AbortBattle, CommandHandler, EndBattleWithReason};
+use super::{AbortBattle, CommandHandler, EndBattle, EndBattleWithReason};
 use crate::applied::Done;
 use crate::levels::EPOCH_LEVEL;
 use crate::rejection::Rejection;
@@ -13,11 +14,13 @@ use crate::results::{ResultsWriter, SeatStatus};
 use crate::seats::PerSeat;
 use crate::state::{ApplyContext, Machine};
 
-/// The end of a scripted battle, with the seats whose time has run out.
+/// The end of a battle, with the seats whose time has run out.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct EndWithTimeouts {
     /// The underlying command.
-    pub end: Result<EndBattleWithReason, AbortBattle>,
+    pub end: Result<EndBattle, AbortBattle>,
+    /// The rules' own reason, as in [`EndBattleWithReason`].
+    pub reason: Option<Arc<str>>,
     /// For each seat, whether its player has lost on time.
     pub timed_out: PerSeat<bool>,
 }
@@ -29,15 +32,16 @@ impl CommandHandler for EndWithTimeouts {
 
     fn apply(&self, machine: &mut Machine, ctx: &mut ApplyContext<'_>) -> Result<Done, Rejection> {
         let room = match &self.end {
-            Ok(it) => it.end.check(machine).map(|()| it.end.room)?,
+            Ok(it) => it.check(machine).map(|()| it.room)?,
             Err(it) => battle_after(machine, it.room, it.after).map(|_| it.room)?,
         };
         for (seat, _) in self.timed_out.entries().filter(|(_, it)| **it) {
             ResultsWriter(ctx.records).set_status(room, seat, SeatStatus::TimedOut);
         }
-        match &self.end {
-            Ok(end) => end.apply(machine, ctx),
-            Err(abort) => abort.apply(machine, ctx),
+        match (self.end, self.reason.clone()) {
+            (Ok(end), Some(reason)) => EndBattleWithReason { end, reason }.apply(machine, ctx),
+            (Ok(end), None) => end.apply(machine, ctx),
+            (Err(abort), _) => abort.apply(machine, ctx),
         }
     }
 }

@@ -26,7 +26,10 @@ fn commands(room: RoomId) -> [(&'static str, Command); 5] {
     let end = Err(AbortBattle { room, after: 0 });
     [
         ("first-epoch", BeginEpoch { id: [1; 16] }.into()),
-        ("end-with-timeouts", EndWithTimeouts { end, timed_out: [true, false].into() }.into()),
+        (
+            "end-with-timeouts",
+            EndWithTimeouts { end, reason: None, timed_out: [true, false].into() }.into(),
+        ),
         ("mark-archived", MarkArchived { results: 1, protections: 2 }.into()),
         ("second-epoch", BeginEpoch { id: [2; 16] }.into()),
         ("adopt-archived", AdoptArchived { results: vec![result], protections }.into()),

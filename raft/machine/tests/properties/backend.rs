@@ -6,8 +6,8 @@ use std::collections::BTreeMap;
 use proptest::prelude::*;
 use serverv2_machine::limits::ASSIGNMENT_MS;
 use serverv2_machine::{
-    Applied, AssignmentsView, BansView, Command, Digest, Effect, ErasuresView, LogTime, Proposal,
-    Records, Rejection, Reply, RoomId, StartBattle, Started,
+    Applied, AssignmentsView, BansView, Command, Digest, EPOCH_LEVEL, Effect, ErasuresView,
+    LogTime, Proposal, Records, Rejection, Reply, ResultsView, RoomId, StartBattle, Started,
 };
 
 use crate::CheckResult;
@@ -31,6 +31,15 @@ impl BackendModel {
         for effect in &applied.effects {
             if let Effect::BattleEnded { room, .. } = effect {
                 self.ends.insert(*room, now);
+                // A battle can expire just before the level rises.
+                if state.machine.level() >= EPOCH_LEVEL
+                    && !matches!(proposal.command, Command::RaiseLevel(_))
+                {
+                    prop_assert!(
+                        ResultsView::new(&state.records).get(*room).is_some(),
+                        "an ended battle has a result"
+                    );
+                }
             }
         }
         let Command::StartBattle(start) = &proposal.command else { return Ok(()) };

@@ -5,7 +5,8 @@ use serverv2_generator::mentions;
 use serverv2_machine::limits::LEFT_ROOM_LINGER_MS;
 use serverv2_machine::{
     AbortBattle, AdvanceErasure, BanTarget, COMPLETE_ERASURE_LEVEL, ErasePlayer, ErasureStep,
-    ErasuresView, LiftBan, PlayerId, Records, Rendered, ReportsView, Snapshot, StoreReport,
+    ErasuresView, LiftBan, MarkArchived, PlayerId, Protection, Records, Rendered, ReportsView,
+    Snapshot, StoreReport,
 };
 
 use crate::CheckResult;
@@ -52,6 +53,11 @@ fn erase(log: &mut Log, player: PlayerId) -> CheckResult {
     let advance = |step| AdvanceErasure { step };
     // A ban outlives an erasure.
     log.propose(LiftBan { target: BanTarget::Player(player) }, 0)?;
+    for (version, change) in Protection::waiting(&log.state.records, usize::MAX) {
+        if matches!(change, Protection::Ban(..)) {
+            log.propose(MarkArchived { results: 0, protections: version }, 0)?;
+        }
+    }
     log.propose(advance(ErasureStep::Begin(player)), 0)?;
     log.propose(ErasePlayer { player }, 0)?;
     for room in log.state.machine.clone().rooms().filter(|it| it.is_live()) {
