@@ -28,9 +28,9 @@ impl Draw<'_> {
         Added(if self.has_tables() { draw() } else { T::default() })
     }
 
-    pub(crate) fn drawn_sides(&self) -> Added<Sides, TABLES_LEVEL> {
+    pub(crate) fn drawn_sides(&self) -> Sides {
         let split = || Sides(Seat::ALL.chunks(1 + self.below(3)).map(<[Seat]>::to_vec).collect());
-        self.for_tables(|| if self.one_in(3) { split() } else { Sides::default() })
+        if self.one_in(2) { split() } else { Sides::default() }
     }
 
     fn team(&self) -> Arc<str> {

@@ -30,6 +30,7 @@ mod checks;
 mod clocks;
 mod codes;
 mod correspondence;
+mod epochs;
 mod erase;
 mod erasures;
 mod expiry;
@@ -54,6 +55,7 @@ mod spectators;
 mod steps;
 mod table;
 mod tick;
+mod timeouts;
 mod tokens;
 mod webhooks;
 
@@ -66,6 +68,7 @@ pub use checks::*;
 pub use clocks::*;
 pub use codes::*;
 pub use correspondence::*;
+pub use epochs::*;
 pub use erase::*;
 pub use erasures::*;
 pub use expiry::*;
@@ -89,6 +92,7 @@ pub use sessions::*;
 pub use spectators::*;
 pub use steps::*;
 pub use tick::*;
+pub use timeouts::*;
 pub use tokens::*;
 pub use webhooks::*;
 
@@ -186,6 +190,10 @@ table::commands! {
         ReassignBattles => Done,
         LimitBattles => Done,
         MoveBattles => Done,
+        BeginEpoch => Done,
+        MarkArchived => Done,
+        AdoptArchived => Done,
+        EndWithTimeouts => Done,
     }
 }
 

@@ -20,7 +20,7 @@ const RULES = `export default {
   choices: (state, seat) => (seat === 0 ? ['bite'] : []),
   choose(state) { state.isOver = true },
   end: ({ seats, isOver }) => isOver && { places: seats.map(it => (it < 2 ? 1 : 2)), sides: [seats.slice(0, 2), seats.slice(2)] },
-  hidden: () => [],
+  hidden: () => ['a secret'],
 }`
 const OPEN_RULES = RULES.replace("turns: 'hidden',", '')
 const TERMS = 'seats = 3\noptions.budget = { type = "integer", minimum = 1, maximum = 50, default = 10 }'

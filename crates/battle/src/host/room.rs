@@ -4,14 +4,13 @@ use std::time::{Duration, Instant};
 
 use serverv2_machine::limits::{CHECKPOINT_BYTES_MAX, END_REASON_BYTES_MAX};
 use serverv2_machine::{
-    AbortBattle, Added, Blob, Checkpoint, Command, ConfirmStep, Digest, EndBattle,
-    EndBattleWithReason, FailBattle, LogTime, NodeId, ResumeBattle, RoomId, SCRIPTED_LEVEL,
-    SaveCheckpoint, SocketId, TickBattle,
+    AbortBattle, Blob, Checkpoint, Command, ConfirmStep, Digest, EPOCH_LEVEL, EndBattle,
+    EndBattleWithReason, EndWithTimeouts, FailBattle, LogTime, NodeId, ResumeBattle, RoomId,
+    SCRIPTED_LEVEL, SaveCheckpoint, SocketId, TickBattle,
 };
 use serverv2_raft::log_limited;
 
 use super::owned::OwnedRoom;
-use crate::engine::reason_on_wire;
 use crate::recording::{Recorder, Recordings};
 use crate::replica::Replica;
 
@@ -153,25 +152,29 @@ impl HostedRoom {
         if self.replica.is_broken() {
             return None;
         }
+        let timed_out = self.replica.timed_out;
+        let has_timeouts = level >= EPOCH_LEVEL && timed_out.iter().any(|it| *it);
+        let sides = self.replica.battle().drawn_sides();
         Some(match self.replica.end() {
             Some((outcome, digest)) => {
                 let end = EndBattle { room, after, outcome, digest };
-                let (battle, sides) = (self.replica.battle(), self.replica.battle().drawn_sides());
-                // Only a command with a reason has room for sides.
-                let standard = || (!sides.0.is_empty()).then(|| reason_on_wire(outcome.reason));
-                match battle
-                    .scripted_end_reason()
-                    .or_else(standard)
-                    .filter(|_| level >= SCRIPTED_LEVEL)
-                {
-                    Some(reason) => {
-                        let reason =
-                            reason[..reason.floor_char_boundary(END_REASON_BYTES_MAX)].into();
-                        EndBattleWithReason { end, reason, sides: Added(sides) }.into()
+                let reason = self.replica.battle().scripted_end_reason();
+                let reason = reason.filter(|_| level >= SCRIPTED_LEVEL);
+                match reason.map(|it| it[..it.floor_char_boundary(END_REASON_BYTES_MAX)].into()) {
+                    reason if has_timeouts || !sides.0.is_empty() => {
+                        EndWithTimeouts { end: Ok(end), reason, timed_out, sides }.into()
                     }
+                    Some(reason) => EndBattleWithReason { end, reason }.into(),
                     None => end.into(),
                 }
             }
+            None if self.replica.is_over() && has_timeouts => EndWithTimeouts {
+                end: Err(AbortBattle { room, after }),
+                reason: None,
+                timed_out,
+                sides,
+            }
+            .into(),
             None if self.replica.is_over() => abort(room, after),
             None => match self.replica.error() {
                 Some(why) => FailBattle { room, after, why: why.into() }.into(),

@@ -13,7 +13,7 @@ use crate::input::BattleSetup;
 use crate::levels::TABLES_LEVEL;
 use crate::ratings::RatingsWriter;
 use crate::records::Records;
-use crate::{guests, visits};
+use crate::{guests, protections, visits};
 
 impl Machine {
     /// Returns the running battles in which a player has or had a seat.
@@ -84,6 +84,7 @@ impl Machine {
         self.departures.forget(player);
         guests::set_protected(ctx.records, player, false);
         visits::forget(ctx.records, player);
+        protections::forget(ctx.records, player);
         self.last_opponents.forget(player);
         self.private_rooms.forget(player);
         self.windows.forget(player);

@@ -1,5 +1,4 @@
 //! Golden tests of the released encodings of all commands and snapshots, which must remain decodable.
-//!
 //! `testdata/` has one file per format version, and a file never changes once its version is released.
 //! `UPDATE_GOLDENFILES=1` writes the files of an unreleased version.
 
@@ -26,6 +25,7 @@ mod backend;
 mod bans;
 mod checks;
 mod entries;
+mod epochs;
 mod hex;
 mod matchmaking;
 mod owners;
@@ -67,7 +67,7 @@ fn released_commands_decode_to_equal_values() {
 }
 
 /// Each later feature level has its own file, so that older files never change.
-fn files() -> [(&'static str, Vec<(&'static str, Entry)>); 13] {
+fn files() -> [(&'static str, Vec<(&'static str, Entry)>); 14] {
     [
         ("entries-1.txt", entries()),
         ("entries-1-level-4.txt", entries_of_level_4()),
@@ -80,6 +80,7 @@ fn files() -> [(&'static str, Vec<(&'static str, Entry)>); 13] {
         ("entries-1-level-11.txt", people::entries_of_level_11()),
         ("entries-1-level-12-steps.txt", steps::entries()),
         ("entries-1-level-14.txt", owners::entries()),
+        ("entries-1-level-14-epochs.txt", epochs::entries()),
         ("entries-1-level-12-assets.txt", assets::entries_with_assets()),
         ("entries-1-level-13.txt", backend::entries()),
     ]
@@ -95,7 +96,7 @@ fn every_command_has_golden_entry() {
         .map(|kind| format!("{kind:?}"))
         .collect();
     // Update this number when adding a command. It appears nowhere else.
-    assert_eq!(kinds.len(), 91);
+    assert_eq!(kinds.len(), 95);
 }
 
 #[test]
@@ -121,7 +122,7 @@ fn released_snapshots_decode_to_equal_state() {
 }
 
 /// Returns a state for each snapshot version, and states with records added by later feature levels.
-fn snapshots() -> [(&'static str, (Machine, MemoryRecords)); 14] {
+fn snapshots() -> [(&'static str, (Machine, MemoryRecords)); 15] {
     [
         ("snapshot-1.txt", populated_state()),
         ("snapshot-2.txt", state_with_two_sockets()),
@@ -135,6 +136,7 @@ fn snapshots() -> [(&'static str, (Machine, MemoryRecords)); 14] {
         ("snapshot-6.txt", people::state_with_idle_game()),
         ("snapshot-level-12-steps.txt", steps::state()),
         ("snapshot-1-level-12-assets.txt", assets::state_with_assets()),
+        ("snapshot-level-14-epochs.txt", epochs::state()),
         ("snapshot-level-13.txt", backend::state()),
         ("snapshot-level-14.txt", owners::state()),
     ]

@@ -110,6 +110,7 @@ impl World {
             | "give-up"
             | "link"
             | "log-in" => self.correspondence_command(name, args)?,
+            "epoch" | "archive" | "adopt" => self.epoch_command(name, args)?,
             "confirm" | "step" | "commit" | "suspend" | "resume" => {
                 self.step_command(name, args)?
             }
@@ -302,12 +303,7 @@ impl World {
                 };
                 let end = EndBattle { room, after, outcome, digest: Digest([9; 32]) };
                 match args.take_key("because") {
-                    Some(reason) => EndBattleWithReason {
-                        end,
-                        reason: reason.into(),
-                        sides: Default::default(),
-                    }
-                    .into(),
+                    Some(reason) => EndBattleWithReason { end, reason: reason.into() }.into(),
                     None => end.into(),
                 }
             }

@@ -169,10 +169,11 @@ impl World {
             outcome: Outcome::with_standings(&standings, EndReason::Rules),
             digest: Digest([2; 32]),
         };
-        self.ok(EndBattleWithReason {
-            end,
-            reason: "Name 0 was the wolf".into(),
-            sides: Added(sides),
+        self.ok(EndWithTimeouts {
+            end: Ok(end),
+            timed_out: PerSeat::default(),
+            reason: Some("Name 0 was the wolf".into()),
+            sides,
         });
     }
 

@@ -6,7 +6,6 @@ import { backend } from '../../backend.mjs'
 import { Client } from '../../npm-client.mjs'
 import { eventually, until } from '../../wait.mjs'
 import { Finding } from '../finding.mjs'
-import { KNOWN_FAULTS } from './known-faults.mjs'
 import { RULE_SETS } from './packs.mjs'
 import { prompted, rules } from './rules.mjs'
 
@@ -215,7 +214,7 @@ export class Club {
   }
 
   /**
-   * Throws a finding if two values differ as JSON, unless that is a known fault.
+   * Throws a finding if two values differ as JSON.
    * @param {import('../finding.mjs').Invariant} invariant
    * @param {string} kind
    * @param {unknown} subject
@@ -224,13 +223,7 @@ export class Club {
    */
   expect(invariant, kind, subject, actual, expected) {
     const [is, should] = [JSON.stringify(actual), JSON.stringify(expected)]
-    if (is !== should && !this.tolerates(kind)) throw new Finding(invariant, kind, `${subject} has ${is} instead of ${should}`)
-  }
-
-  /** Whether this is a known fault. It is counted once per journey. @param {string} kind */
-  tolerates(kind) {
-    if (kind in KNOWN_FAULTS && !this.happened.includes(`known fault: ${kind}`)) this.happened.push(`known fault: ${kind}`)
-    return kind in KNOWN_FAULTS
+    if (is !== should) throw new Finding(invariant, kind, `${subject} has ${is} instead of ${should}`)
   }
 
   /** Erases the players, so that the next journey meets none of their tickets or battles. */
