@@ -42,7 +42,7 @@ impl ViewChange {
                 let Some(key) = key(last) else { return false };
                 match value {
                     Some(value) => members.insert(key.into(), value),
-                    None => members.remove(&*key),
+                    None => members.shift_remove(&*key),
                 };
             }
             (Some(JsonParts::Array(items)), value) => match (index(last), value) {

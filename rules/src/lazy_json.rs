@@ -3,12 +3,13 @@
 //! A view can have tens of kilobytes, of which a turn changes little. Equal parts of two views are recognised by their
 //! text, and an edit copies only the values on its path.
 
-use std::collections::BTreeMap;
 use std::fmt;
 use std::ops::Range;
 use std::sync::{Arc, OnceLock};
 
+use indexmap::IndexMap;
 use serde::de::Error as _;
+use serde::ser::Error as _;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use serde_json::Value as Json;
 use serde_json::value::RawValue;
@@ -21,7 +22,7 @@ pub(crate) mod source;
 /// Maximum nesting of arrays and objects. It is that of `serde_json`'s parser.
 pub(crate) const DEPTH_MAX: usize = 127;
 
-/// A JSON value. Clones share it. It compares and serialises as a [`serde_json::Value`] does.
+/// A JSON value. Clones share it. It keeps the order of an object's members, which `==` ignores.
 #[derive(Clone)]
 pub struct LazyJson(Arc<Node>);
 
@@ -36,7 +37,7 @@ struct Node {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum JsonParts {
     /// The members of an object.
-    Object(BTreeMap<Arc<str>, LazyJson>),
+    Object(IndexMap<Arc<str>, LazyJson>),
     /// The items of an array.
     Array(Vec<LazyJson>),
     /// Any other value.
@@ -82,7 +83,7 @@ impl LazyJson {
         let mut values = source.values_in(range.start);
         Some(match text.as_bytes().first()? {
             b'{' => {
-                let mut members = BTreeMap::new();
+                let mut members = IndexMap::new();
                 while let Some((key, value)) = values.next().zip(values.next()) {
                     members.insert(serde_json::from_str(&source.text[key]).ok()?, part(value));
                 }
@@ -99,6 +100,26 @@ impl LazyJson {
         members.get(key)
     }
 
+    /// Whether both values have the same text, and so their members in the same order.
+    pub fn is_identical(&self, other: &Self) -> bool {
+        if Arc::ptr_eq(&self.0, &other.0) {
+            return true;
+        }
+        if let Some((own, other)) = self.text().zip(other.text()) {
+            return own == other;
+        }
+        match (self.parts(), other.parts()) {
+            (JsonParts::Object(own), JsonParts::Object(other)) => {
+                own.keys().eq(other.keys())
+                    && own.values().zip(other.values()).all(|(a, b)| a.is_identical(b))
+            }
+            (JsonParts::Array(own), JsonParts::Array(other)) => {
+                own.len() == other.len() && own.iter().zip(other).all(|(a, b)| a.is_identical(b))
+            }
+            (own, other) => own == other,
+        }
+    }
+
     /// Returns the value's [fingerprint](crate::fingerprint).
     pub fn fingerprint(&self) -> u64 {
         match &self.0.text {
@@ -109,7 +130,7 @@ impl LazyJson {
         }
     }
 
-    /// Parses the whole value.
+    /// Parses the whole value, which sorts the members of each object.
     pub fn to_value(&self) -> Json {
         let parsed = self.text().and_then(|text| serde_json::from_str(text).ok());
         parsed.unwrap_or_else(|| match self.parts() {
@@ -153,7 +174,15 @@ impl fmt::Debug for LazyJson {
 
 impl Serialize for LazyJson {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        self.to_value().serialize(serializer)
+        if let Some(text) = self.text() {
+            let raw: &RawValue = serde_json::from_str(text).map_err(S::Error::custom)?;
+            return raw.serialize(serializer);
+        }
+        match self.parts() {
+            JsonParts::Object(members) => serializer.collect_map(members),
+            JsonParts::Array(items) => items.serialize(serializer),
+            JsonParts::Scalar(value) => value.serialize(serializer),
+        }
     }
 }
 
@@ -173,14 +202,15 @@ mod tests {
     }
 
     #[test]
-    fn compares_and_serialises_as_a_parsed_value() {
-        let text = r#"{"b": [1e+21, {"y":"é\"", "x":null}], "a\n":-0.5}"#;
+    fn keeps_the_order_of_members_but_compares_without_it() {
+        let text = r#"{"b":[1e+21,{"y":"é\"","x":null}],"a\n":-0.5}"#;
         let (mut value, parsed) = (lazy(text), serde_json::from_str::<Json>(text).unwrap());
         assert_eq!(value, LazyJson::from(&parsed));
         assert_ne!(value, lazy(&text.replace("null", "0")));
-        assert_eq!(serde_json::to_string(&value).unwrap(), parsed.to_string());
+        assert_eq!(serde_json::to_string(&value).unwrap(), text);
         value.parts_mut();
-        assert_eq!(serde_json::to_string(&value).unwrap(), parsed.to_string());
+        assert!(value.is_identical(&lazy(text)) && !value.is_identical(&LazyJson::from(&parsed)));
+        assert_eq!(serde_json::to_string(&value).unwrap(), text);
     }
 
     #[test]

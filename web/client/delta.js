@@ -23,6 +23,8 @@ function changed(old, delta) {
   if (delta._t === 'a') return changedList(old, delta)
   const next = { ...old }
   for (const [key, change] of Object.entries(delta)) {
+    // The server adds a member again to move it to the end.
+    if (Array.isArray(change) && change.length === 1) delete next[key]
     next[key] = changed(next[key], change)
     if (next[key] === undefined) delete next[key]
   }

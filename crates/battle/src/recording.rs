@@ -8,9 +8,11 @@ use std::sync::{Arc, Weak};
 
 use parking_lot::Mutex;
 use serverv2_machine::{Digest, Machine, PackRef, Records, RoomId};
+use serverv2_rules::ViewChange;
 
 use super::engine::Viewer;
 use super::replica::Replica;
+use super::view::View;
 
 /// Key in a scripted battle's final state that holds everything needed to replay it.
 pub const RECORD_KEY: &str = "$record";
@@ -66,15 +68,12 @@ impl Recorder {
         }
         let mut messages = std::mem::take(&mut *self.messages.lock());
         messages.push(b']');
-        let view = replica.battle().view(Viewer::Unrestricted);
-        let Some(record) = replica.battle().record() else {
-            return Some(Recording { messages, state: serde_json::to_vec(&view).ok()? });
-        };
-        let mut state = serde_json::to_value(&view).ok()?;
-        if let Some(state) = state.as_object_mut() {
-            state.insert(RECORD_KEY.into(), serde_json::from_str(&record).ok()?);
+        let mut view = replica.battle().view(Viewer::Unrestricted);
+        if let (View::Own(view), Some(record)) = (&mut view, replica.battle().record()) {
+            let value = Some(serde_json::from_str(&record).ok()?);
+            ViewChange { path: vec![RECORD_KEY.into()], value }.apply(&mut view.state);
         }
-        Some(Recording { messages, state: serde_json::to_vec(&state).ok()? })
+        Some(Recording { messages, state: serde_json::to_vec(&view).ok()? })
     }
 }
 

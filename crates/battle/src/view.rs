@@ -12,7 +12,7 @@ use serde::ser::SerializeMap as _;
 use serde::{Deserialize, Serialize, Serializer};
 use serde_json::{Map, Value};
 use serverv2_machine::{NanoId, PlayerId};
-use serverv2_rules::LazyJson;
+use serverv2_rules::{JsonParts, LazyJson};
 use utoipa::ToSchema;
 
 use super::schema::NanoIdText;
@@ -64,12 +64,12 @@ pub struct ScriptedView {
 
 impl Serialize for ScriptedView {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        let state = self.state.to_value();
-        let (Some(state), Some(number)) = (state.as_object(), self.sequence_id) else {
-            return state.serialize(serializer);
+        let (JsonParts::Object(state), Some(number)) = (self.state.parts(), self.sequence_id)
+        else {
+            return self.state.serialize(serializer);
         };
         let mut map = serializer.serialize_map(None)?;
-        for (key, value) in state.iter().filter(|(key, _)| *key != "sequenceId") {
+        for (key, value) in state.iter().filter(|(key, _)| key.as_ref() != "sequenceId") {
             map.serialize_entry(key, value)?;
         }
         map.serialize_entry("sequenceId", &number)?;

@@ -2,8 +2,10 @@
 //!
 //! Arrays are matched by index. Values other than arrays and objects are replaced whole. An initial state that is not
 //! an object replaces the client's empty object.
+//!
+//! The format cannot move a member of an object. From the first one that is out of place, members are therefore added
+//! again. A client that moves an added member to the end has the rules' order, and any other still has the right values.
 
-use std::collections::BTreeMap;
 use std::fmt::Display;
 
 use serde::ser::SerializeMap;
@@ -20,8 +22,13 @@ pub struct JsonDelta<'a> {
 impl<'a> JsonDelta<'a> {
     /// Returns `None` if the values are equal. A missing `old` stands for the empty object.
     pub(super) fn between(old: Option<&'a LazyJson>, new: &'a LazyJson) -> Option<Self> {
-        (old != Some(new)).then_some(Self { old, new })
+        (!old.is_some_and(|old| old.is_identical(new))).then_some(Self { old, new })
     }
+}
+
+/// Whether JavaScript sorts this key by its number, whenever it was added.
+fn is_index(key: &str) -> bool {
+    key.parse().is_ok_and(|index: u32| index < u32::MAX && index.to_string() == key)
 }
 
 /// Writes the entry of a member or an item, unless it is unchanged.
@@ -40,12 +47,18 @@ fn entry<M: SerializeMap>(
 
 impl Serialize for JsonDelta<'_> {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        let empty = JsonParts::Object(BTreeMap::new());
+        let empty = JsonParts::Object(Default::default());
         match (self.old.map_or(&empty, LazyJson::parts), self.new.parts()) {
             (JsonParts::Object(old), JsonParts::Object(new)) => {
                 let mut map = serializer.serialize_map(None)?;
+                let mut next_place = 0;
                 for (key, new) in new {
-                    entry(&mut map, key, old.get(key), new)?;
+                    let mut kept = old.get_full(key);
+                    if !is_index(key) {
+                        kept = kept.filter(|(place, ..)| *place >= next_place);
+                        next_place = kept.map_or(usize::MAX, |(place, ..)| place + 1);
+                    }
+                    entry(&mut map, key, kept.map(|(.., old)| old), new)?;
                 }
                 for (key, old) in old.iter().filter(|(key, _)| !new.contains_key(*key)) {
                     map.serialize_entry(key, &(old, 0, 0))?;
@@ -111,6 +124,22 @@ mod tests {
         ViewChange { path, value: value.map(LazyJson::from) }
     }
 
+    #[test]
+    fn members_that_are_out_of_place_are_added_again() {
+        let old: LazyJson = serde_json::from_str(r#"{"7":0,"c":1,"b":2,"a":3}"#).unwrap();
+        for (new, expected) in [
+            (r#"{"7":0,"b":2,"a":3,"c":1}"#, r#"{"c":[1]}"#),
+            (r#"{"7":0,"c":1,"b":2,"z":{"y":0,"x":0},"a":3}"#, r#"{"z":[{"y":0,"x":0}],"a":[3]}"#),
+            (r#"{"5":0,"7":0,"c":1,"a":4}"#, r#"{"5":[0],"a":[3,4],"b":[2,0,0]}"#),
+        ] {
+            let new = serde_json::from_str(new).unwrap();
+            assert_eq!(
+                serde_json::to_string(&JsonDelta::between(Some(&old), &new)).unwrap(),
+                expected
+            );
+        }
+    }
+
     proptest! {
         #[test]
         fn edited_view_gives_the_same_delta_as_its_text(
@@ -123,7 +152,8 @@ mod tests {
                 change(&new.to_value(), &picks, values.get("a")).apply(&mut new);
             }
             let delta = |new| json!(JsonDelta::between(Some(&old), &new));
-            prop_assert_eq!(delta(LazyJson::from(&new.to_value())), delta(new));
+            let text = serde_json::to_string(&new).unwrap();
+            prop_assert_eq!(delta(serde_json::from_str(&text).unwrap()), delta(new));
         }
 
         #[test]
