@@ -226,6 +226,12 @@ export interface Rules<State, Choice, View = State, Messages = Record<string, un
    * deterministic. By default a failover replays the choices, and a battle fails if that comes out differently.
    */
   replicate?: 'choices' | 'state';
+
+  /** The size that the value of a form may have, in bytes of JSON: from 1,024, which is the default, to 65,536. */
+  valueBytes?: number;
+
+  /** With `false`, the server seats no bots, for a game in which they would find no move. */
+  hasBots?: boolean;
 }
 
 /** Like `Rules`, but any function may be `async`. */

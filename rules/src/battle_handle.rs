@@ -58,7 +58,7 @@ enum Checkpoint<'a> {
 
 /// A handle to one battle in a pool of runners.
 pub struct BattleHandle {
-    pool: Arc<Pool>,
+    pub(crate) pool: Arc<Pool>,
     battle: u64,
     /// The number of seats, if the pack declares a range.
     seats: Option<usize>,

@@ -283,6 +283,10 @@ pub struct BundleInfo {
     pub optional: bool,
     /// Whether players need no team: the rules have neither `teams` nor `checkTeam`, and their `wire` is `plain`.
     pub teamless: bool,
+    /// Maximum size of a form's value, in bytes of JSON.
+    pub value_bytes: usize,
+    /// Whether the server's bots can play the game.
+    pub has_bots: bool,
     /// Probable mistakes in the exports. The bundle is still playable.
     pub warnings: Vec<String>,
     /// The console output while the bundle was loading.

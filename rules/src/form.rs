@@ -10,8 +10,8 @@ use serde_json::value::RawValue;
 use crate::battle_handle::{BattleHandle, RulesContext};
 use crate::call::RulesError;
 
-/// Maximum size of a form's value, in bytes of JSON. It is the same as for a listed choice.
-pub const VALUE_BYTES_MAX: usize = 1024;
+/// Maximum size of a form's value, in bytes of JSON, that the rules' `valueBytes` can allow.
+pub const VALUE_BYTES_MAX: usize = 64 * 1024;
 /// CPU limit for checking a new value. It is well below the limit of the replicas' own check, which fails the battle.
 pub const CHECK_MAX: Duration = Duration::from_millis(250);
 
@@ -34,9 +34,9 @@ pub fn is_prompted(offers: &[Box<RawValue>]) -> bool {
     offers.iter().any(|offer| !is_optional(offer.get()))
 }
 
-/// Returns the refusal of a value that exceeds [`VALUE_BYTES_MAX`].
-pub fn too_long() -> String {
-    format!("The choice is too long: the limit is {VALUE_BYTES_MAX} bytes.")
+/// Returns the refusal of a value that exceeds this limit.
+pub fn too_long(bytes_max: usize) -> String {
+    format!("The choice is too long: the limit is {bytes_max} bytes.")
 }
 
 /// The forms that one player is offered.
@@ -99,8 +99,9 @@ impl BattleHandle {
         value: &str,
         context: &RulesContext<'_>,
     ) -> Result<Option<String>, RulesError> {
-        if value.len() > VALUE_BYTES_MAX {
-            return Ok(Some(too_long()));
+        let bytes_max = self.pool.info().value_bytes;
+        if value.len() > bytes_max {
+            return Ok(Some(too_long(bytes_max)));
         }
         let Ok(choice) = serde_json::from_str::<&RawValue>(value) else {
             return Ok(Some("The choice is not valid JSON.".to_owned()));

@@ -182,6 +182,11 @@ pub trait BattleEngine: Send + Sync {
         false
     }
 
+    /// Whether the server's bots can play the game.
+    fn has_bots(&self) -> bool {
+        true
+    }
+
     /// Returns the rule sets under which players are matched.
     fn rule_sets(&self) -> &RuleSets;
 

@@ -3,7 +3,7 @@
 
 use serde_json::Value as Json;
 use serverv2_machine::Seat;
-pub use serverv2_rules::form::too_long;
+pub use serverv2_rules::form::{VALUE_BYTES_MAX, too_long};
 
 use crate::engine::Selection;
 
@@ -11,6 +11,9 @@ use crate::engine::Selection;
 pub trait BattleForms {
     /// Whether this player may fill in a form now.
     fn is_offered(&self, seat: Seat) -> bool;
+
+    /// Returns the size that the rules allow a value, in bytes of JSON.
+    fn value_bytes_max(&self) -> usize;
 
     /// Checks a choice before it is proposed. Returns `None` if the choice is listed or the player has no form. The
     /// error is a text for the player.

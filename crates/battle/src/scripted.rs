@@ -203,6 +203,10 @@ impl BattleEngine for ScriptedEngine {
             .map_or(Ok(()), Err)
     }
 
+    fn has_bots(&self) -> bool {
+        self.pool.info().has_bots
+    }
+
     fn is_teamless(&self) -> bool {
         self.pool.info().teamless
     }

@@ -79,6 +79,13 @@ impl Draw<'_> {
 
     pub(crate) fn commit_step(&self) -> Option<CommitStep> {
         let AppendStep { session, room, after, input, result } = self.append_step()?;
+        let input = match input {
+            Input::Select(by, text) => {
+                let padding = "x".repeat(self.of([0, 0, SELECTION_BYTES_MAX]));
+                Input::Select(by, format!("{text}{padding}").into())
+            }
+            other => other,
+        };
         let fingerprint =
             Fingerprint { events: self.of([None, Some(1)]), ..Fingerprint::default() };
         Some(CommitStep {

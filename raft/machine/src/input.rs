@@ -9,6 +9,7 @@ use crate::clock::{LogTime, WallTime};
 use crate::codec::Added;
 use crate::ids::{NanoId, NodeId, PlayerId, SessionId};
 use crate::levels::{SEATING_LEVEL, STEPS_LEVEL};
+use crate::limits::SELECTION_BYTES_MAX;
 use crate::outcome::Outcome;
 use crate::seats::{Seat, Seats};
 use crate::steps::{Fingerprint, OwnedStep, StepRecord};
@@ -153,6 +154,15 @@ pub enum Input {
 }
 
 impl Input {
+    /// Returns the size with which a step counts towards the limits on results. Only an owner commits a choice above
+    /// [`SELECTION_BYTES_MAX`], which counts too.
+    pub fn step_bytes(&self, result: &[u8]) -> usize {
+        match self {
+            Self::Select(_, text) if text.len() > SELECTION_BYTES_MAX => result.len() + text.len(),
+            _ => result.len(),
+        }
+    }
+
     /// Returns whether the input can change more of a battle with an owner than its clocks and who is ready.
     pub fn can_advance_rules(&self) -> bool {
         matches!(

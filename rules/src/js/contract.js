@@ -16,10 +16,13 @@
   /** Characters of a value that a message quotes. */
   const QUOTED_CHARS_MAX = 80;
 
+  /** The range of `valueBytes`, whose start is the default. */
+  const [VALUE_BYTES_MIN, VALUE_BYTES_MAX] = [1024, 65_536];
+
   const REQUIRED = ['start', 'choices', 'choose', 'end'];
   const OPTIONAL = ['view', 'changes', 'timeout', 'leave', 'checkTeam', 'save', 'load', 'invariant', 'hidden'];
   const SETTINGS = { wire: ['plain', 'battle'], views: ['choice', 'message'], replicate: ['choices', 'state'] };
-  const EXPORTS = [...REQUIRED, ...OPTIONAL, ...Object.keys(SETTINGS), 'teams'];
+  const EXPORTS = [...REQUIRED, ...OPTIONAL, ...Object.keys(SETTINGS), 'teams', 'valueBytes', 'hasBots'];
 
   /** @type {string[]} */
   const warnings = [];
@@ -83,6 +86,7 @@
         warn(`\`${name}\` must be '${allowed.join("' or '")}', not ${quoted(rules[name])}`);
       }
     }
+    if (!isNothing(rules.hasBots) && typeof rules.hasBots !== 'boolean') warn(`\`hasBots\` must be true or false, not ${quoted(rules.hasBots)}`);
     if ((typeof rules.save === 'function') !== (typeof rules.load === 'function')) {
       warn('the rules define only one of save() and load(): define both or neither');
     }
@@ -203,6 +207,13 @@
     return text;
   }
 
+  /** @param {any} bytes @returns {number} */
+  function readValueBytes(bytes) {
+    if (Number.isInteger(bytes) && bytes >= VALUE_BYTES_MIN && bytes <= VALUE_BYTES_MAX) return bytes;
+    if (!isNothing(bytes)) warn(`\`valueBytes\` must be a whole number from ${VALUE_BYTES_MIN} to ${VALUE_BYTES_MAX}, not ${quoted(bytes)}`);
+    return VALUE_BYTES_MIN;
+  }
+
   /** @param {unknown} teams @returns {unknown[]} */
   function readTeams(teams) {
     if (isNothing(teams)) return [null];
@@ -259,6 +270,8 @@
         replicates_state: rules.replicate === 'state',
         optional: typeof rules.optional === 'function',
         teamless: isNothing(rules.teams) && isNothing(rules.checkTeam) && rules.wire !== 'battle',
+        value_bytes: readValueBytes(rules.valueBytes),
+        has_bots: rules.hasBots !== false,
       };
       // Reported only once the rules offer a form. Other rules may use such names for anything.
       const misspeltValidate = rules.validate ? undefined : namesOf(rules).find((name) => resembles(name, 'validate') && name !== 'validate');

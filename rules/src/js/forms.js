@@ -18,7 +18,7 @@
   const PARTS_MAX = 1024;
   /** Items and characters after which a request generates no further value. It bounds the CPU time for large forms. */
   const REQUEST_PARTS_MAX = 4096;
-  /** Bytes of a value's JSON. */
+  /** Bytes of a generated or suggested value's JSON. */
   const VALUE_BYTES_MAX = 1024;
   /** Successive duplicates after which a list of unique items ends. */
   const REPEATS_MAX = 64;

@@ -88,6 +88,8 @@ pub(super) struct ScriptedBattle {
     /// Number of each seat's choices so far, and of its optional ones.
     chosen: PerSeat<u32>,
     optional_chosen: PerSeat<u32>,
+    /// Total size of each seat's values that needed the rules' `valueBytes`.
+    long_value_bytes: PerSeat<usize>,
     optional_budgets: Mutex<PerSeat<RateBudget>>,
     /// The reason why the last submitted choice was refused, if it was a value for a form.
     refusal: Option<String>,
@@ -149,6 +151,7 @@ impl ScriptedBattle {
             offers: Default::default(),
             chosen: PerSeat::default(),
             optional_chosen: PerSeat::default(),
+            long_value_bytes: PerSeat::default(),
             optional_budgets: Mutex::default(),
             refusal: None,
             refusal_budgets: Mutex::default(),

@@ -16,7 +16,7 @@ use serde_json::value::RawValue;
 use serde_json::{Map, Number, Value as Json};
 use serverv2_base::events::Event;
 use serverv2_base::text;
-use serverv2_battle::team;
+use serverv2_battle::{forms, team};
 use serverv2_machine::ClientKey;
 
 /// Maximum size of an event with all its arguments, or of the retained part of a team, in bytes.
@@ -50,11 +50,20 @@ pub(crate) enum BadArguments {
     ContainsNul,
 }
 
+/// Returns the maximum size of an event's text. The largest choice needs room for the event's name and options.
+pub(super) fn bytes_max(event: Event) -> usize {
+    if event == Event::SubmitPlayerSelection {
+        forms::VALUE_BYTES_MAX + 1024
+    } else {
+        EVENT_BYTES_MAX
+    }
+}
+
 /// Parses an event's text. Arguments after the payload and the options are ignored.
 pub(super) fn arguments(event: Event, text: &str) -> Result<Arguments, BadArguments> {
     let all = match event {
         Event::JoinMatchmaking => filtered(&text::replace_lone_surrogates(text))?,
-        _ if text.len() > EVENT_BYTES_MAX => return Err(BadArguments::TooLarge),
+        _ if text.len() > bytes_max(event) => return Err(BadArguments::TooLarge),
         _ => serde_json::from_str(&text::replace_lone_surrogates(text))
             .map_err(|_| BadArguments::NotJson)?,
     };
@@ -244,7 +253,7 @@ mod tests {
     #[test]
     fn deep_nesting_and_large_payloads_are_rejected() {
         let deep = format!("{}{}", "[".repeat(10_000), "]".repeat(10_000));
-        let large = format!("{:?}", "x".repeat(EVENT_BYTES_MAX));
+        let large = format!("{:?}", "x".repeat(bytes_max(Event::SubmitPlayerSelection)));
         for event in [Event::JoinMatchmaking, Event::SubmitPlayerSelection] {
             assert_eq!(parse_args(event, &[&deep]), Err(BadArguments::NotJson));
             assert_eq!(parse_args(event, &[&large]), Err(BadArguments::TooLarge));

@@ -19,7 +19,6 @@ use serde::Deserialize;
 use serde_json::Value as Json;
 use serverv2_base::events::Event;
 use serverv2_battle::engine::{AnimationStart, ChoiceResult, Selection, TimerState, Viewer};
-use serverv2_battle::forms::too_long;
 use serverv2_battle::host::BattleHost;
 use serverv2_battle::replica::{AfterReady, Choice, InputResult, Replica};
 use serverv2_battle::selection;
@@ -117,11 +116,15 @@ impl Gateway {
             true => Selection::scripted(payload),
             false => selection::parse(payload, req.socket.session.player),
         };
-        let Ok(selection) = selection else {
-            if self.has_scripted_rules(room) && self.has_form(room, seat).await {
-                return req.responder.reject(forms::refused(too_long()));
+        let selection = match selection {
+            Ok(selection) => selection,
+            Err(_) if self.has_scripted_rules(room) => {
+                match self.long_value(room, seat, payload).await {
+                    Ok(selection) => selection,
+                    Err(error) => return self.reject(req, error).await,
+                }
             }
-            return req.responder.error("INVALID_SELECTION_DATA");
+            Err(_) => return req.responder.error("INVALID_SELECTION_DATA"),
         };
         let last_input = self.cluster.read(|machine, _| {
             machine.room(room).filter(|it| it.is_live()).map(|it| it.last_number())

@@ -243,6 +243,9 @@ impl Bot {
 impl Gateway {
     /// Connects a bot that is in nothing yet. Returns `None` if there is none.
     pub(super) async fn hire_bot(self: &Arc<Self>) -> Option<Bot> {
+        if self.active_pack().await.is_some_and(|it| !it.engine.has_bots()) {
+            return None;
+        }
         let mut busy = self.cluster.read(|machine, _| machine.bot_sessions()).value;
         busy.extend(self.bots.0.lock().iter().cloned());
         let busy: BTreeSet<PlayerId> = busy.iter().map(|bot| bot.player).collect();

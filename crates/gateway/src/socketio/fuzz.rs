@@ -19,7 +19,9 @@ use serverv2_machine::limits::{ANIMATION_TEXT_MAX, SELECTION_BYTES_MAX, TEAM_BYT
 use serverv2_machine::{BattleSetup, Clocks, LogTime, NanoId, PlayerId, Seat, SetupSeat, WallTime};
 use serverv2_testkit::fuzz::{any_json, json_mutations, mutate_json, mutate_text, text_mutations};
 
-use super::arguments::{BadArguments, EVENT_BYTES_MAX, VALUE_BYTES, arguments, whole_team};
+use super::arguments::{
+    BadArguments, EVENT_BYTES_MAX, VALUE_BYTES, arguments, bytes_max, whole_team,
+};
 use super::battle::parse_animation;
 
 const ANN: &str = "V1StGXR8_Z5jdHi6B-myT";
@@ -224,7 +226,7 @@ proptest! {
         match arguments(event, &text) {
             Ok(found) => {
                 let team = event == Event::JoinMatchmaking;
-                prop_assert!(team || text.len() <= EVENT_BYTES_MAX);
+                prop_assert!(team || text.len() <= bytes_max(event));
                 prop_assert!(event.has_payload() || found.payload.is_none());
                 let _ = whole_team(&text);
                 if mutations.is_none() && event.has_payload() {

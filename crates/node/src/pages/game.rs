@@ -83,6 +83,7 @@ pub(super) async fn describe(
     let default = engine.rule_sets().get_or_default(None).id();
     let rule_sets = engine.rule_sets().iter().map(|rule_set| rule_set_row(rule_set, default));
     game["ruleSets"] = Value::Array(rule_sets.collect());
+    game["hasBots"] = engine.has_bots().into();
     game["hasGuests"] = (!app.settings.auth.refuses_guests).into();
     game["hasRematches"] =
         app.cluster.read(|machine, _| machine.level() >= REMATCH_LEVEL).value.into();

@@ -6,7 +6,7 @@ use std::fmt;
 use serde::{Deserialize, Serialize};
 
 use super::CommandHandler;
-use super::battles::{live_battle, seat_of_sender};
+use super::battles::live_battle;
 use super::steps::{inputs_since, store_step};
 use crate::applied::{Done, Numbered};
 use crate::ids::{Incarnation, NodeId, RoomId, SessionKey};
@@ -63,7 +63,9 @@ impl CommandHandler for CommitStep {
         let Self { session, room: id, after, input, step } = self;
         let room = owned_battle(machine, *id, ctx.request.node)?;
         match (session, input) {
-            (Some(session), Input::Select(..)) => _ = seat_of_sender(room, session, input)?,
+            (Some(session), Input::Select(by, _)) => {
+                room.seat_of(session).filter(|seat| seat == by).ok_or(Rejection::NotSeated)?;
+            }
             (None, Input::Start | Input::Tick) => {}
             _ => return Err(Rejection::InputInvalid),
         }

@@ -123,10 +123,12 @@ pub(super) fn store_step(
     record: StepRecord,
 ) -> Result<Numbered, Rejection> {
     let room = live_battle(machine, id)?;
-    let stored = room.inputs.iter().filter_map(NumberedInput::result).map(<[u8]>::len);
-    if stored.sum::<usize>() + result.0.len()
-        > for_seats(STEP_RESULTS_BYTES_MAX, room.seats.count())
-    {
+    let bytes = input.step_bytes(&result.0);
+    if bytes > STEP_RESULT_BYTES_MAX {
+        return Err(Rejection::InputInvalid);
+    }
+    let stored = room.inputs.iter().filter_map(|it| Some(it.input.step_bytes(it.result()?)));
+    if stored.sum::<usize>() + bytes > for_seats(STEP_RESULTS_BYTES_MAX, room.seats.count()) {
         return Err(Rejection::InputsFull);
     }
     let extension =

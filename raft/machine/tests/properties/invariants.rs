@@ -9,8 +9,8 @@ use serverv2_machine::limits::{
     ABSENCE_MIN_MS, ADDRESS_LEN_MAX, ANIMATION_TEXT_MAX, CODE_WINDOWS_MAX, CODES_MAX,
     ENDED_ROOM_LINGER_MS, GRACE_MAX_MS, INPUTS_MAX, NAME_CHARS_MAX, NODES_MAX, PACK_ENGINE_LEN_MAX,
     PACKS_PER_NODE_MAX, PLAYERS_MAX, REVOCATIONS_MAX, ROOM_AGE_MAX_MS, ROOMS_MAX,
-    SELECTION_BYTES_MAX, SESSIONS_MAX, SESSIONS_PER_PLAYER_MAX, TEAM_BYTES_MAX, TICKETS_MAX,
-    TOKEN_FAMILIES_MAX,
+    SELECTION_BYTES_MAX, SESSIONS_MAX, SESSIONS_PER_PLAYER_MAX, STEP_RESULT_BYTES_MAX,
+    TEAM_BYTES_MAX, TICKETS_MAX, TOKEN_FAMILIES_MAX,
 };
 use serverv2_machine::{
     Applied, BansView, CorrespondenceView, Effect, Input, Machine, MemoryRecords, PacksView,
@@ -269,7 +269,10 @@ fn every_limit_holds(machine: &Machine, records: &MemoryRecords) -> CheckResult 
     prop_assert!(machine.counts().rooms <= ROOMS_MAX);
     for room in machine.rooms() {
         prop_assert!(room.inputs.len() <= INPUTS_MAX as usize);
-        prop_assert!(room.inputs.iter().all(|input| fits(&input.input)));
+        for it in room.inputs.iter() {
+            let bytes = it.owned_step().map(|step| it.input.step_bytes(&step.result.0));
+            prop_assert!(bytes.map_or_else(|| fits(&it.input), |it| it <= STEP_RESULT_BYTES_MAX));
+        }
         prop_assert!(room.setup.players.iter().all(|seat| seat.team.len() <= TEAM_BYTES_MAX));
         // A player whom the backend has seated has the time to get ready on top.
         let extra_ms =

@@ -41,7 +41,10 @@ pub(super) fn occasion(command: &RulesCommand<'_>, input: u32) -> String {
     match command {
         RulesCommand::Start { .. } => "when the battle started".to_owned(),
         RulesCommand::Choose { seat, choice } => {
-            format!("when player {seat} chose {choice} (input {input})")
+            format!(
+                "when player {seat} chose {:.SELECTION_BYTES_MAX$} (input {input})",
+                choice.get()
+            )
         }
         RulesCommand::Timeout { seat } => format!("when player {seat} timed out (input {input})"),
         RulesCommand::Leave { seat, .. } => format!("when player {seat} left (input {input})"),

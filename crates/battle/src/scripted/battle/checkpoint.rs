@@ -41,6 +41,8 @@ struct SavedBattle {
     #[serde(default)]
     optional_chosen: PerSeat<u32>,
     #[serde(default)]
+    long_value_bytes: PerSeat<usize>,
+    #[serde(default)]
     timeouts: Timeouts,
     next_sequence: u64,
     #[serde(rename = "unheard")]
@@ -103,6 +105,7 @@ impl ScriptedBattle {
             offers: self.offers.clone(),
             chosen: self.chosen,
             optional_chosen: self.optional_chosen,
+            long_value_bytes: self.long_value_bytes,
             timeouts: self.ending.timeouts,
             next_sequence: self.next_sequence,
             hidden_counts: self.hidden_counts,
@@ -149,6 +152,7 @@ impl ScriptedBattle {
             offers,
             chosen,
             optional_chosen,
+            long_value_bytes,
             timeouts,
             next_sequence,
             hidden_counts,
@@ -168,7 +172,7 @@ impl ScriptedBattle {
         (self.clocks, self.offers, self.chosen) = (clocks, offers, chosen);
         (self.next_sequence, self.hidden_counts) = (next_sequence, hidden_counts);
         self.private_count = private_count.unwrap_or_else(|| hidden_counts.iter().sum());
-        self.departures = departures;
+        (self.departures, self.long_value_bytes) = (departures, long_value_bytes);
         (self.last, self.call_log, self.optional_chosen) = (last, call_log, optional_chosen);
         Ok(())
     }

@@ -150,6 +150,10 @@ impl BattleForms for ScriptedBattle {
         self.open_forms(seat, false).is_some()
     }
 
+    fn value_bytes_max(&self) -> usize {
+        self.pool.info().value_bytes
+    }
+
     fn check_value(&self, seat: Seat, selection: &Selection) -> Option<Result<(), String>> {
         let (forms, value) = self.as_value(seat, selection)?;
         // Legacy clients have other ways to write a listed choice.

@@ -65,7 +65,7 @@ impl ScriptedBattle {
         let bytes = self.players.map_seats(|seat| self.result_bytes(seat));
         let limits = [
             (choices, CHOICES_MAX as usize, "choices"),
-            (bytes, SEAT_RESULTS_BYTES_MAX, "bytes of changes to the state"),
+            (bytes, SEAT_RESULTS_BYTES_MAX, "bytes of changes to the state and of long values"),
         ];
         limits.into_iter().find_map(|(used, max, unit)| {
             let seat = self.pending().find(|it| used[*it] >= max && !self.clocks.has_left(*it))?;

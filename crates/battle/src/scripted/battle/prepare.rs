@@ -6,8 +6,9 @@ use serde::Deserialize;
 use serde::de::IgnoredAny;
 use serverv2_machine::{Blob, Fingerprint, Input, LogTime, OwnedStep, Seat};
 use serverv2_raft::log_limited;
-use serverv2_rules::form::{Forms, VALUE_BYTES_MAX, is_form, too_long};
+use serverv2_rules::form::{Forms, is_form, too_long};
 use serverv2_rules::record::StepTime;
+use serverv2_rules::result_codec::{RESULT_BYTES_MAX, too_large};
 use serverv2_rules::rng::input_seed;
 use serverv2_rules::{RulesCommand, RulesError, RulesReply, Viewer as RulesViewer, Views};
 
@@ -54,8 +55,8 @@ impl ScriptedBattle {
         seat: Seat,
         choice: &'a str,
     ) -> Result<(RulesCommand<'a>, Option<Forms>), String> {
-        if choice.len() > VALUE_BYTES_MAX && self.results.is_some() {
-            return Err(too_long());
+        if choice.len() > self.value_bytes_max() && self.results.is_some() {
+            return Err(too_long(self.value_bytes_max()));
         }
         let raw = serde_json::from_str(choice).map_err(|error| error.to_string())?;
         let forms = self.as_value(seat, &Selection::Own(choice.into())).map(|(forms, _)| forms);
@@ -88,13 +89,18 @@ impl ScriptedBattle {
             }
             Err(_) => forms.is_some() && self.results.is_some(),
         };
+        let input = Input::Select(seat, choice.into());
         match run {
+            Ok(run) if input.step_bytes(&run.step.result.0) > RESULT_BYTES_MAX => {
+                self.battle_handle.get_mut().undo_step();
+                Err(NoStep::Refused(self.refuse(seat, NoResult::Refused(too_large()), before)))
+            }
             Err(no_result) if is_refused => {
                 // The player pays for undoing the step too.
                 _ = self.battle_handle.get_mut().warm_up();
                 Err(NoStep::Refused(self.refuse(seat, no_result, before)))
             }
-            run => self.conclude(run, (Input::Select(seat, choice.into()), &command), header, call),
+            run => self.conclude(run, (input, &command), header, call),
         }
     }
 

@@ -87,7 +87,7 @@ impl ScriptedBattle {
     }
 
     pub(super) fn result_bytes(&self, seat: Seat) -> usize {
-        self.results.as_ref().map_or(0, |it| it.bytes[seat])
+        self.results.as_ref().map_or(0, |it| it.bytes[seat]) + self.long_value_bytes[seat]
     }
 
     /// Returns the time since which the battle waits for the result of its start.
@@ -249,6 +249,9 @@ impl ScriptedBattle {
         let StepHeader { moment, seat, is_leave, received, error } = header;
         if let Some((results, seat)) = self.results.as_mut().zip(seat) {
             results.bytes[seat] += result.len();
+        }
+        if let Some(seat) = seat {
+            self.long_value_bytes[seat] += input.step_bytes(&[]);
         }
         let (players, rule_set) = (self.setup.clone(), self.rule_set.clone());
         let (command, actor) = match (input, seat) {
