@@ -12,6 +12,7 @@ import { nextFit, UNSCALED } from './scale.js'
  * @property {Json} view
  * @property {number | 'spectator'} seat
  * @property {string[]} names
+ * @property {number[]} [absent]
  * @property {Json[]} choices
  * @property {Schema[]} forms
  * @property {Json[]} optional
@@ -261,6 +262,8 @@ export class Look {
         this.#wantsWidth = !this.#wantsWidth
         return this.#owner.changed()
       }
+      case 'frame':
+        return port.postMessage({ frame: [frame.clientWidth, frame.clientHeight] })
       case 'open':
         return void (/^https?:\/\//i.test(data.link) && open(data.link, '_blank', 'noopener,noreferrer'))
       case 'store':

@@ -9,6 +9,9 @@ const BLANK = ':root { color-scheme: light } body { display: flow-root; margin: 
 const FILLS = '.fills body { margin: 0; padding: 0 }'
 /** Libraries such as React draw, and give up, a little after they are called. */
 const DRAWN_MS = 100
+/** How long a first drawing waits for the frame to be shown and sized, and how often it asks the page for that size. */
+const [SIZED_MS_MAX, SIZE_POLL_MS] = [2_000, 20]
+const SCROLL_BAR_PX = 20
 
 /** The most elements that a look may have around a library's mount point, and still be blank. */
 const WRAPPERS_MAX = 3
@@ -74,13 +77,15 @@ export async function start({ dom, theme, code, teams, ...files }, port, load) {
   port.postMessage({ type: 'started' })
   /** @type {any} */
   let picture
+  /** Set while drawing waits for the frame's size, because many boards measure themselves only once. */
+  let waitsUntil = 0
   /** The last error, and whether it came from loading or calling the look. */
   let failure = { text: '', isFatal: false }
   let reported = ''
   const isFrozen = watchLoops()
   const judge = () => {
     if (!failure.isFatal && picture && !isBlank() && !isFrozen()) failure.text = ''
-    const error = failure.isFatal || picture ? failure.text : ''
+    const error = failure.isFatal || (picture && !waitsUntil) ? failure.text : ''
     if (error !== reported) port.postMessage({ type: 'error', error })
     reported = error
   }
@@ -140,7 +145,10 @@ export async function start({ dom, theme, code, teams, ...files }, port, load) {
       h('style', null, look.css),
       h('style', null, FILLS),
     )
-    if (look.fill === true) fill()
+    if (look.fill === true) {
+      fill()
+      measure()
+    }
     const { title, about, cover, offersChoices, offersOptional } = look
     const names = teams.map(team => team !== null && look.teamName?.(team))
     port.postMessage({ type: 'about', title, about, cover, offersChoices, offersOptional, teams: names, fit: look.fit === true })
@@ -164,7 +172,7 @@ export async function start({ dom, theme, code, teams, ...files }, port, load) {
   /** Libraries add dialogs and canvases of their own to the body. @type {Node[]} */
   let shown = []
   const redraw = () => {
-    if (!picture) return
+    if (!picture || waitsUntil) return
     document.documentElement.lang = picture.language
     const given = {
       ...picture,
@@ -185,7 +193,17 @@ export async function start({ dom, theme, code, teams, ...files }, port, load) {
     measure()
     if (failure.text || reported) setTimeout(judge, DRAWN_MS)
   }
+  const askForSize = () => port.postMessage({ type: 'frame' })
+  /** A frame learns its size later than the page does. @param {number[]} size What the page has given it. */
+  const drawIfSized = ([width, height]) => {
+    const { clientWidth, clientHeight } = document.documentElement
+    const gap = Math.max(Math.abs(width - clientWidth), look.fill === true ? Math.abs(height - clientHeight) : 0)
+    if ((width === 0 || gap > SCROLL_BAR_PX) && performance.now() < waitsUntil) return void setTimeout(askForSize, SIZE_POLL_MS)
+    waitsUntil = 0
+    redraw()
+  }
   port.onmessage = ({ data }) => {
+    if (data.frame) return drawIfSized(data.frame)
     if (typeof data !== 'string') {
       unanswered.get(data.number)?.(data.isAccepted)
       return void unanswered.delete(data.number)
@@ -196,6 +214,10 @@ export async function start({ dom, theme, code, teams, ...files }, port, load) {
       return void (showsClocks && redraw())
     }
     picture = sent
+    if (!waitsUntil && !reported && (!before || document.documentElement.clientWidth === 0)) {
+      waitsUntil = performance.now() + SIZED_MS_MAX
+      askForSize()
+    }
     if (before?.turn !== picture.turn) for (const form of document.forms) form.reset()
     redraw()
   }
