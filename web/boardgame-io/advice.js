@@ -9,25 +9,42 @@
 const SEATS_MAX = 8
 /** The events that clients may call unless the game turns them off. */
 const EVENTS = ['endTurn', 'pass', 'endPhase', 'setPhase', 'endStage', 'setStage', 'setActivePlayers']
-const REQUESTS = /\bfetch\(|\bfrom\s*["'](axios|superagent|ky)["']/
+const REQUESTS =
+  /\b(?:fetch|new (?:WebSocket|EventSource|XMLHttpRequest|LobbyClient))\([^\n(),]{0,80}|\bfrom\s*["'](?:axios|superagent|ky|socket\.io-client)["']/g
+const REMOTE_PICTURE = /https?:\/\/[^"'`\s()]{1,300}\.(?:png|svg|jpe?g|webp|gif)\b/g
+const VARIABLE = /\b(process\.env|import\.meta\.env)\.([A-Z][A-Z\d_]*)/g
+/** The public files that only a site of its own needs. */
+const SITE_FILE = /^(index\.html|robots\.txt|manifest\.json)$|\.(webmanifest|map)$/
 const PICTURE_URL = /["'`]\/([\w-]+\/)[^"'`\n]*\.(?:png|svg|jpe?g|webp|gif)["'`]/g
 const REMOTE_FILE = /https?:\/\/[^"'`\s()]{1,300}\.(?:woff2?|ttf|otf|mp3|wav|ogg|glb|gltf|hdr)\b/g
-const REMOTE_FILES_SHOWN = 3
+const NAMES_SHOWN = 10
 /** Turning the event off is no use of it. */
 const ACTIVE_PLAYERS = /activePlayers(?!["']?\s*:\s*false)/i
 const SEVERAL_ACTIVE = /\b(all|others)["']?\s*:|ActivePlayers\s*\.\s*(ALL|OTHERS)|\bvalue\s*[:,}]|setActivePlayers\W*\(\s*[[\w]/
+
+/** @param {string[] | null | undefined} names */
+function listOf(names) {
+  const all = [...new Set(names)]
+  return all.slice(0, NAMES_SHOWN).join(', ') + (all.length > NAMES_SHOWN ? ` and ${all.length - NAMES_SHOWN} more` : '')
+}
 
 /**
  * Returns the seats that the pack should get, if it needs others. Throws if the game cannot play with those that it has.
  * @param {Inspected} inspected
  * @param {Seats | undefined} declared
  * @param {boolean} mayWrite
+ * @param {(text: string) => void} warn
  * @returns {Seats | undefined}
  */
-export function seatsFor({ game: { minPlayers, maxPlayers } }, declared, mayWrite) {
+export function seatsFor({ game: { minPlayers, maxPlayers } }, declared, mayWrite, warn) {
   if (minPlayers > SEATS_MAX) throw new Error(`the game needs at least ${minPlayers} players, but a battle has at most ${SEATS_MAX}`)
   const max = Math.min(maxPlayers ?? Math.max(minPlayers ?? 2, 2), SEATS_MAX)
   const own = { min: Math.max(minPlayers ?? Math.min(2, max), 1), max }
+  if (!declared && !maxPlayers) {
+    warn(`the game has no maxPlayers, so it gets ${max} seats. Set "seats" in pack.json, such as {"min": ${own.min}, "max": ${SEATS_MAX}}.`)
+  } else if (!declared && maxPlayers > (mayWrite ? max : 2)) {
+    warn(`the game allows ${maxPlayers} players, but gets ${mayWrite ? max : 2} seats. "seats" in pack.json can allow up to ${SEATS_MAX}.`)
+  }
   if (!declared && mayWrite) return own.min === 2 && own.max === 2 ? undefined : own
   const { min: least, max: most } = declared ?? { min: 2, max: 2 }
   const advice = `set "seats": ${JSON.stringify(own)} in pack.json`
@@ -39,11 +56,11 @@ export function seatsFor({ game: { minPlayers, maxPlayers } }, declared, mayWrit
 /**
  * Returns the warnings about a game.
  * @param {Inspected} inspected
- * @param {string} source The game's own files.
+ * @param {{ source: string, boardSource: string }} sources The game's and the board's own files.
  * @param {Seats} seats
  * @param {boolean} hasRuleSets Whether a rule set may supply the `setupData`.
  */
-export function adviceFor({ game, options, engine, rules, styles }, source, { min, max }, hasRuleSets) {
+export function adviceFor({ game, options, engine, rules, styles }, { source, boardSource }, { min, max }, hasRuleSets) {
   const warnings = []
   const { foreign } = styles
   if (foreign.length > 0) {
@@ -55,6 +72,9 @@ export function adviceFor({ game, options, engine, rules, styles }, source, { mi
   if (open.length > 0) warnings.push(`a player can call ${open.join(', ')} at will. Set each to false or true in the game's \`events\`.`)
   if (!game.endIf && !options.endIf && game.events?.endGame !== true && !/\bendGame\W{0,3}\(/.test(source)) {
     warnings.push('the game never sets gameover, so its winner can lose on time. Pass `endIf` to toRules(), and return the winner from G.')
+  }
+  if (game.events?.endGame === undefined && /\bevents\W{1,2}endGame\b/.test(boardSource) && !/\bendGame\b/.test(source)) {
+    warnings.push("the board calls endGame, with which a player can name the winner. To allow that, set it to true in the game's `events`.")
   }
   const isEnumerated = (options.enumerate ?? game.ai?.enumerate) && !engine.hasSecrets
   if (max > 1 && !options.isAwaited && !isEnumerated && ACTIVE_PLAYERS.test(source) && SEVERAL_ACTIVE.test(source)) {
@@ -81,8 +101,11 @@ export function adviceFor({ game, options, engine, rules, styles }, source, { mi
  */
 export function boardAdviceFor(source, files) {
   const warnings = []
-  if (REQUESTS.test(source))
-    warnings.push('the board seems to send requests. A look can fetch only its own assets, so those to a server fail.')
+  const requests = listOf(source.match(REQUESTS)?.map(it => (it.startsWith('from') ? it.slice(4).trim() : `${it})`)))
+  if (requests)
+    warnings.push(`the board seems to send requests: ${requests}. A look can fetch only its own assets, so those to a server fail.`)
+  const pictures = listOf(source.match(REMOTE_PICTURE))
+  if (pictures) warnings.push(`the board may show ${pictures}. A look cannot load from another site: import a copy instead.`)
   const missing = [...source.matchAll(PICTURE_URL)].find(([, dir]) => !files.some(file => file.startsWith(dir)))
   if (missing) warnings.push(`the public directory has nothing at /${missing[1]}. Pass \`public: { dir, url }\` in build.mjs.`)
   return warnings
@@ -90,9 +113,7 @@ export function boardAdviceFor(source, files) {
 
 /** Returns the warnings about fonts, sounds and models on other sites, without which a board may stay blank. @param {string} code The built look, with its packages. */
 export function remoteAdviceFor(code) {
-  const urls = [...new Set(code.match(REMOTE_FILE))]
-  const more = urls.length > REMOTE_FILES_SHOWN ? ` and ${urls.length - REMOTE_FILES_SHOWN} more` : ''
-  const named = urls.slice(0, REMOTE_FILES_SHOWN).join(', ') + more
+  const named = listOf(code.match(REMOTE_FILE))
   return named ? [`the board or one of its packages may need ${named}. A look cannot load from another site: import a copy instead.`] : []
 }
 
@@ -101,3 +122,17 @@ export const seatAdviceFor = (source, { max }) =>
   max > 1 && !/\b(playerID|isActive)\b/.test(source)
     ? ['the board never reads playerID or isActive. If it was made for one shared screen, it may move for the wrong player.']
     : []
+
+/** Returns the warning about the public files that are left out. @param {string[]} files @param {boolean} hasAssets */
+export function droppedAdviceFor(files, hasAssets) {
+  const named = listOf(files.filter(file => !SITE_FILE.test(file)))
+  const advice = hasAssets ? 'If the board needs one, import it in src/look' : 'Add "assets": "assets" to pack.json'
+  return named ? [`these public files are left out: ${named}. ${advice}.`] : []
+}
+
+/** Returns the warning about variables that are read but have no value. @param {string} source @param {Record<string, string>} define As for esbuild. */
+export function variableAdviceFor(source, define) {
+  const unset = [...source.matchAll(VARIABLE)].filter(([whole, owner, name]) => !(whole in define || define[owner]?.includes(`"${name}":`)))
+  const named = listOf(unset.map(([whole]) => whole))
+  return named ? [`these variables have no value: ${named}. If one is needed, pass it in \`esbuild: { define }\` in build.mjs.`] : []
+}

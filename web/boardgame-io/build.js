@@ -8,7 +8,7 @@ import { existsSync, readFileSync } from 'node:fs'
 import { dirname, join, posix, resolve } from 'node:path'
 import { fileURLToPath } from 'node:url'
 
-import { adviceFor, boardAdviceFor, remoteAdviceFor, seatAdviceFor, seatsFor } from './advice.js'
+import { adviceFor, boardAdviceFor, droppedAdviceFor, remoteAdviceFor, seatAdviceFor, seatsFor, variableAdviceFor } from './advice.js'
 import { NEXT_ID } from './ids.js'
 import { bundlerImports, filesIn, globalsOf, MEDIA, nodeModules, nonStrictPackages } from './imports.js'
 import { inspectRules, replace, resetAssets, writeLook, writeRules } from './output.js'
@@ -54,7 +54,14 @@ async function buildPack(root, project, { watch = false, seats: writesSeats = fa
   const common = commonOptions(dirs, project, Boolean(assets), /** @type {EsbuildOptions} */ (own))
   const publicDir = served ? resolve(root, served.dir) : project?.publicDir
   if (served && !existsSync(String(publicDir))) throw new Error(`${publicDir} does not exist: correct \`public\` in build.mjs`)
-  const stored = assets && publicDir ? filesIn(publicDir).filter(file => !UNUSED.test(file)) : []
+  const offered = publicDir ? filesIn(publicDir) : []
+  const isStored = (/** @type {string} */ file) => assets && !UNUSED.test(file)
+  const stored = offered.filter(isStored)
+  if (pack.look)
+    droppedAdviceFor(
+      offered.filter(file => !isStored(file)),
+      Boolean(assets),
+    ).forEach(warn)
   const files = stored.map(file => posix.join('/', served?.url ?? '', file).slice(1))
   if (assets) resetAssets(assets, new Map(stored.map((file, at) => [files[at], join(String(publicDir), file)])))
   /** The text of the game or the board. @param {BuildResult} result */
@@ -73,7 +80,7 @@ async function buildPack(root, project, { watch = false, seats: writesSeats = fa
   function finishLook(result) {
     writeLook(result, join(root, pack.look), assets, project ? PROJECT_PAGE : BLANK_PAGE)
     boardSource = sourceOf(result)
-    if (project) boardAdviceFor(boardSource, files).forEach(warn)
+    boardAdviceFor(boardSource, files).forEach(warn)
     remoteAdviceFor(readText(join(root, pack.look))).forEach(warn)
     if (usesChat === boardSource.includes('sendChatMessage')) return
     usesChat = !usesChat
@@ -82,13 +89,15 @@ async function buildPack(root, project, { watch = false, seats: writesSeats = fa
   /** @param {BuildResult} result */
   function finishRules(result) {
     const inspected = inspectRules(result, join(root, pack.rules))
-    const seats = inspected && seatsFor(inspected, readPack().seats, writesSeats)
+    const seats = inspected && seatsFor(inspected, readPack().seats, writesSeats, warn)
     if (seats) {
       replace(join(root, 'pack.json'), `${JSON.stringify({ ...readPack(), seats }, null, 2)}\n`)
       console.log(`pack.json now has the game's ${seats.min} to ${seats.max} seats`)
     }
     const declared = readPack().seats ?? { min: 2, max: 2 }
-    if (inspected) adviceFor(inspected, sourceOf(result), declared, existsSync(join(root, 'rulesets'))).forEach(warn)
+    const source = sourceOf(result)
+    if (inspected) adviceFor(inspected, { source, boardSource }, declared, hasSettings(join(root, 'rulesets'))).forEach(warn)
+    variableAdviceFor(`${source}\n${boardSource}`, common.define ?? {}).forEach(warn)
     if (project && boardSource) seatAdviceFor(boardSource, declared).forEach(warn)
     writeRules(result, join(root, pack.rules), assets)
   }
@@ -97,7 +106,7 @@ async function buildPack(root, project, { watch = false, seats: writesSeats = fa
   if (pack.look) {
     const imports =
       project &&
-      (await surroundingsOf(esbuild, project, common).catch(error => void warn(`the app's styles are left out: ${error.message}`)))
+      (await surroundingsOf(esbuild, project, common, warn).catch(error => void warn(`the app's styles are left out: ${error.message}`)))
     const page = { html: project?.html, files, base: `assets/${BUILT}/public` }
     const plugins = [
       ...(common.plugins ?? []),
@@ -116,6 +125,9 @@ async function buildPack(root, project, { watch = false, seats: writesSeats = fa
   rules = await bundle(esbuild, pack.rules, options, watch, finishRules)
   return isBuilt && rules.isBuilt
 }
+
+/** Whether a rule set in this directory may supply `setupData`. @param {string} dir */
+const hasSettings = dir => existsSync(dir) && filesIn(dir).some(file => /^[\s["']*(settings|options)\b/m.test(readText(join(dir, file))))
 
 /** Returns the files outside packages, and all that relative imports lead to from there. @param {import('esbuild').Metafile['inputs']} inputs */
 function ownFilesOf(inputs) {

@@ -32,7 +32,7 @@ export interface View<G = any> {
   G: G
   ctx: Ctx
   plugins: Record<string, { data?: any }>
-  /** At least the last 200 entries, without the arguments of other players' redacted moves. */
+  /** Whole up to 512 KiB, but without the arguments of other players' redacted moves. */
   log: LogEntry[]
   _stateID: number
   /** The time at which the battle started. It is not the battle's ID. */
@@ -41,10 +41,14 @@ export interface View<G = any> {
   actions: string[]
   /** At least the last 200. Spectators get none. */
   chatMessages?: ChatMessage[]
+  /** Whether the game waits for this viewer, whose actions are then no optional choices. */
+  isAwaited?: boolean
   /** Whether the game has a `playerView`. */
   hasSecrets?: boolean
   /** Set for a spectator whom `playerView` would show a secret. Such a view has no position and no log. */
   isHidden?: boolean
+  /** The player who has left, if the game has ended because it cannot go on without them. */
+  stoppedBy?: PlayerID
 }
 
 export interface Options<G = any> {

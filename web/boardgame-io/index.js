@@ -3,25 +3,32 @@
 // Every action is a value of one form, with its arguments as JSON text, because a game declares no types for them. The
 // results of `ai.enumerate` are never listed to players: it sees the secret state.
 
-/** @import { Game, LogEntry } from 'boardgame.io' */
+/** @import { Game } from 'boardgame.io' */
 /** @import { Action, Chat, ChatMessage, GameRules, Options } from './index.js' */
+/** @import { Log } from './log.js' */
 /** @import { Match } from './match.js' */
 /** @import { Table, Turn } from './referee.js' */
 
 import { usesChat } from './board.js'
 import { checkGame, stylesOf } from './check.js'
+import { logJson, partOf, record } from './log.js'
 import { Engine, positionOf, Refusal } from './match.js'
 import { orElse, Referee } from './referee.js'
 import { without } from './waiting.js'
 
 /** @typedef {{ answering: string[], continues: boolean }} Progress The awaited players whose opponent has acted since they did, and whether the last action earns no time. */
-/** @typedef {Turn & Progress & { id: string, table: Table, match: Match, log: LogEntry[], chat: ChatMessage[], left: string[] }} State */
-/** @typedef {{ match: Match, entries: LogEntry[], turn: Turn }} Attempt */
+/** @typedef {{ left: string[], skipped?: { playerID: string, turn: number, inRow: number }, stoppedBy?: string }} Leavers `skipped` is the last skip. */
+/** @typedef {Turn & Progress & Leavers & { id: string, table: Table, match: Match, log: Log, chat: ChatMessage[] }} State */
+/** @typedef {{ match: Match, entries: Log, turn: Turn }} Attempt */
 
-/** A log or a chat with twice as many entries is cut to this length. Cutting it rarely keeps the views' deltas small. */
+/** A chat with twice as many entries is cut to this length. Cutting it rarely keeps the views' deltas small. */
 const ENTRIES_KEPT = 200
 /** Enumerated moves that a timeout tries. */
 const TRIES_MAX = 32
+/** Skips in a row after which the game is taken to return to its leavers for ever. */
+const SKIPS_MAX = 32
+/** Every view has the chat, so a message gets less room than a move. */
+const CHAT_CHARS_MAX = 1024
 const CHAT_FORM = { $form: { type: 'object', properties: { chat: { type: 'string', title: 'Message', minLength: 1 } } } }
 
 /** @param {Game<any, any>} game @param {Options} [options] @returns {GameRules} */
@@ -38,12 +45,12 @@ export function toRules(game, options = {}) {
   }
   const chatForms = (options.chat ?? usesChat) ? [CHAT_FORM] : []
 
-  /** Plays an action, and throws now if its result would make a later call throw. @param {State} state @param {number} seat @param {Action} choice @returns {Attempt} */
-  function attempt({ match, table, waiting }, seat, choice) {
-    const next = engine.play(match, String(seat), choice)
-    for (let at = 0; hasSecrets && at < table.count; at++) JSON.stringify(engine.view(positionOf(next.match), String(at)))
+  /** Plays an action, and throws now if its result would make a later call throw. @param {State} state @param {number} seat @param {Action} choice @param {string[]} [allowed] @returns {Attempt} */
+  function attempt({ match, table, waiting }, seat, choice, allowed) {
+    const next = engine.play(match, String(seat), choice, allowed)
+    for (let at = 0; hasSecrets && at < table.count; at++) engine.viewJson(next.match, String(at))
     const { [seat]: _, ...rested } = waiting.rested
-    return { ...next, turn: referee.turnOf(next.match, table, rested) }
+    return { match: next.match, entries: next.entries.map(partOf), turn: referee.turnOf(next.match, table, rested) }
   }
 
   /** What `validate` has computed. `choose` gets the same object only if it follows in the same step. @type {WeakMap<Action, Attempt>} */
@@ -53,9 +60,44 @@ export function toRules(game, options = {}) {
   function apply(state, seat, choice) {
     const next = validated.get(choice) ?? orElse(() => attempt(state, seat, choice), null)
     if (next === null) return false
-    Object.assign(state, progressOf(state, String(seat), choice, next.turn), next.turn, { match: next.match })
-    state.log = appended(state.log, next.entries)
+    advance(state, seat, choice, next)
+    if (state.skipped) state.skipped.inRow = 0
     return true
+  }
+
+  /** @param {State} state @param {number} seat @param {Action} choice @param {Attempt} next */
+  function advance(state, seat, choice, { match, turn, entries }) {
+    Object.assign(state, progressOf(state, String(seat), choice, turn), turn, { match })
+    record(state.log, entries)
+    const { skipped, result, number, active } = state
+    if (skipped?.turn === number && !result && referee.isStuck(match, active)) stopFor(state, skipped.playerID)
+  }
+
+  /** Ends the turn or the stage of a player who has left. Returns whether the game has allowed that. @param {State} state @param {number} seat */
+  function skip(state, seat) {
+    const [playerID, inRow] = [String(seat), (state.skipped?.inRow ?? 0) + 1]
+    for (const action of inRow > SKIPS_MAX ? [] : referee.skipsOf(state.match, playerID)) {
+      const choice = { action, args: '[]' }
+      const next = orElse(() => attempt(state, seat, choice, [action]), null)
+      if (!next || !(next.turn.result || referee.hasMovedOn(state.match, next.match, playerID))) continue
+      state.skipped = { playerID, turn: state.number, inRow }
+      advance(state, seat, choice, next)
+      return true
+    }
+    return false
+  }
+
+  /** @param {State} state @param {number | 'spectator' | 'report'} viewer @param {{ asJson?: boolean }} [form] @returns {any} */
+  function view(state, viewer, { asJson } = {}) {
+    if (!asJson) return JSON.parse(view(state, viewer, { asJson: true }))
+    const { id, match, log, chat, waiting, stoppedBy } = state
+    const playerID = typeof viewer === 'number' ? String(viewer) : null
+    const common = { _stateID: match._stateID, matchID: id, actions, hasSecrets, stoppedBy }
+    if (viewer === 'spectator' && !options.spectators && engine.secretOfSpectators(match))
+      return JSON.stringify({ ...common, isHidden: true })
+    const position = viewer === 'report' ? JSON.stringify(engine.wholeView(positionOf(match))) : engine.viewJson(match, playerID)
+    const rest = JSON.stringify({ chatMessages: playerID ? chat : [], isAwaited: waiting.awaited.includes(String(viewer)), ...common })
+    return `${position.slice(0, -1)},"log":${logJson(log, playerID)},${rest.slice(1)}`
   }
 
   /** @param {Match} match @param {number} seat */
@@ -67,6 +109,8 @@ export function toRules(game, options = {}) {
   const rules = {
     // boardgame.io's own server stores states, so its games may depend on anything, such as a counter for ids.
     replicate: 'state',
+    valueBytes: 65_536,
+    hasBots: Boolean(referee.enumerate),
 
     /** @param {unknown[]} players @param {unknown} _tell @param {{ settings: Record<string, unknown>, sides?: number[][] }} ruleSet @returns {State} */
     start(players, _tell, { settings, sides }) {
@@ -86,8 +130,9 @@ export function toRules(game, options = {}) {
 
     /** @param {State} state @param {number} seat @param {Action | Chat} choice */
     validate(state, seat, choice) {
+      if ('chat' in choice) return choice.chat.length > CHAT_CHARS_MAX ? 'That message is too long.' : null
       try {
-        if (!('chat' in choice)) validated.set(choice, attempt(state, seat, choice))
+        validated.set(choice, attempt(state, seat, choice))
         return null
       } catch (error) {
         if (error instanceof Refusal) return error.message
@@ -117,15 +162,17 @@ export function toRules(game, options = {}) {
     /** @param {State} state @param {number} seat */
     timeout(state, seat) {
       if (orElse(() => sample(state.match, seat), []).some(choice => apply(state, seat, choice))) return
-      if (state.waiting.isCertain) {
-        state.result = referee.ignoredEnd(state.match) ?? referee.lossOnTime(state, String(seat))
+      const [playerID, { likely, isCertain }] = [String(seat), state.waiting]
+      if (state.left.includes(playerID)) {
+        if (skip(state, seat)) return
+        if (isCertain || (likely.length > 0 && likely.every(it => state.left.includes(it)))) return stopFor(state, playerID)
+      }
+      if (isCertain) {
+        state.result = referee.ignoredEnd(state.match) ?? referee.lossOnTime(state, playerID)
         return
       }
-      state.waiting = without(state.waiting, positionOf(state.match).ctx, String(seat))
-      if (state.waiting.awaited.length > 0) return
-      const { likely } = state.waiting
-      const waitsForLeavers = likely.length > 0 && likely.every(playerID => state.left.includes(playerID))
-      state.result = waitsForLeavers ? referee.lossOnTime(state, likely[0]) : referee.stalledEnd(state.match, state.active)
+      state.waiting = without(state.waiting, positionOf(state.match).ctx, playerID)
+      if (state.waiting.awaited.length === 0) state.result = referee.stalledEnd(state.match, state.active)
     },
 
     /** @param {State} state @param {number} seat @param {unknown} _tell @param {string} reason */
@@ -140,16 +187,8 @@ export function toRules(game, options = {}) {
     /** @param {State} state */
     end: ({ result }) => result,
 
-    /** @param {State} state @param {number | 'spectator' | 'report'} viewer */
-    view({ id, match, log, chat }, viewer) {
-      const position = positionOf(match)
-      const playerID = typeof viewer === 'number' ? String(viewer) : null
-      const common = { _stateID: match._stateID, matchID: id, actions, hasSecrets }
-      if (viewer === 'spectator' && !options.spectators && engine.secretOfSpectators(match)) return { ...common, isHidden: true }
-      const shown = viewer === 'report' ? engine.wholeView(position) : engine.view(position, playerID)
-      // As on boardgame.io's socket, what JSON lacks is lost without a warning.
-      return { ...JSON.parse(JSON.stringify(shown)), log: engine.log(log, playerID), chatMessages: playerID ? chat : [], ...common }
-    },
+    // The mark is on the function, so that it goes if an author replaces `view`.
+    view: Object.assign(view, { $returnsJson: true }),
 
     /** A battle hides a move that throws behind a refusal, so the test tries one itself. @param {State} state */
     invariant(state) {
@@ -171,6 +210,12 @@ export function toRules(game, options = {}) {
   // The build defines this function, to inspect the game.
   Reflect.get(globalThis, 'serverv2Inspect')?.({ game, options, engine, rules, styles: stylesOf(game) })
   return /** @type {any} */ (rules)
+}
+
+/** Ends a game that cannot go on without a player who has left. @param {State} state @param {string} playerID */
+function stopFor(state, playerID) {
+  state.result = { undecided: true }
+  state.stoppedBy = playerID
 }
 
 /** A rule set's other settings and the host's options are added to its `setupData`. @param {Record<string, unknown>} settings @param {Options} options */

@@ -43,6 +43,9 @@ export const positionOf = ({ position }) => unpack(position)
 export const playersOf = ({ numPlayers }) => Array.from({ length: numPlayers }, (_, seat) => String(seat))
 
 export class Engine {
+  /** The last view. Without secrets, it is the same for every viewer. */
+  #shown = { position: '', json: '' }
+
   /** @param {Game<any, any>} game */
   constructor(game) {
     /** Whether some viewers may see less than others. */
@@ -92,11 +95,12 @@ export class Engine {
    * @param {Match} match
    * @param {string} playerID
    * @param {Action} choice
+   * @param {string[]} [allowed] The actions that the sender may use.
    * @returns {{ match: Match, entries: LogEntry[] }}
    */
-  play(match, playerID, { action, args, stateID = match._stateID }) {
+  play(match, playerID, { action, args, stateID = match._stateID }, allowed = this.actions) {
     const position = positionOf(match)
-    if (!this.actions.includes(action) || !this.isActive(position, playerID)) throw new Refusal(NOT_NOW)
+    if (!allowed.includes(action) || !this.isActive(position, playerID)) throw new Refusal(NOT_NOW)
     const [kind, name = null] = /** @type {[keyof typeof TYPES, string?]} */ (action.split(/\.(.*)/s))
     /** @type {any} */
     const move = kind === 'moves' && this.game.flow.getMove(position.ctx, String(name), playerID)
@@ -104,9 +108,9 @@ export class Engine {
     if (kind === 'moves' && !move) throw new Refusal(NOT_NOW)
     const { activePlayers } = position.ctx
     if (name === null && Object.keys(activePlayers ?? {}).length > 1) throw new Refusal(`You cannot ${kind} while others may move.`)
-    const nothing = new Refusal(`There is nothing that you can ${kind}.`)
+    const nothing = () => new Refusal(`There is nothing that you can ${kind}.`)
     // The reducers before 0.42 do not know who has made a move.
-    if (name === null && activePlayers && (kind === 'undo' ? match._undo.at(-1) : match._redo[0])?.playerID !== playerID) throw nothing
+    if (name === null && activePlayers && (kind === 'undo' ? match._undo.at(-1) : match._redo[0])?.playerID !== playerID) throw nothing()
     const payload = { type: name, args: name === null ? null : argumentsOf(args), playerID }
     // The reducer reads only the position that it restores.
     const restored = kind === 'undo' ? match._undo.at(-2) : kind === 'redo' && match._redo[0]
@@ -121,8 +125,8 @@ export class Engine {
       throw new Error(`${String(cause.message).split('\n')[0]} Check that boardgame.io has the game's own version.`)
     // Earlier versions refuse an action by changing nothing.
     const isUnchanged = name === null ? next._undo.length === state._undo.length : next._stateID === state._stateID && kind !== 'plugins'
-    if (next.transients?.error || isUnchanged) throw name === null ? nothing : new Refusal(NOT_ALLOWED)
-    return { match: this.#keep(next, lastId), entries: JSON.parse(JSON.stringify(next.deltalog ?? [])) }
+    if (next.transients?.error || isUnchanged) throw name === null ? nothing() : new Refusal(NOT_ALLOWED)
+    return { match: this.#keep(next, lastId), entries: next.deltalog ?? [] }
   }
 
   /**
@@ -145,13 +149,13 @@ export class Engine {
   /** Returns a position without its seed. @param {Position} position @returns {Position} */
   wholeView = position => ({ ...position, plugins: { ...position.plugins, random: { data: undefined } } })
 
-  /** Returns the log without the arguments of other players' redacted moves. @param {LogEntry[]} entries @param {string | null} playerID */
-  log = (entries, playerID) =>
-    entries.map(entry => {
-      const { redact, action, ...others } = entry
-      if (redact !== true || action.payload.playerID === playerID) return entry
-      return { action: { ...action, payload: { ...action.payload, args: null } }, ...others }
-    })
+  /** Returns `view` as JSON. As on boardgame.io's socket, what JSON lacks is lost. @param {Match} match @param {string | null} playerID */
+  viewJson(match, playerID) {
+    if (this.hasSecrets || this.#shown.position !== match.position) {
+      this.#shown = { position: match.position, json: JSON.stringify(this.view(positionOf(match), playerID)) }
+    }
+    return this.#shown.json
+  }
 
   /** Says what a spectator would see that is hidden from a player. @param {Match} match @returns {string | undefined} */
   secretOfSpectators(match) {

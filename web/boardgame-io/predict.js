@@ -6,11 +6,13 @@
 
 import { CreateGameReducer } from 'boardgame.io/internal'
 
-/** @typedef {Pick<View, 'G' | '_stateID'>} Prediction */
+import { pack, unpack } from './pack.js'
+
+/** @typedef {Pick<View, 'G' | 'plugins' | '_stateID'>} Prediction */
 /** @typedef {(view: View, playerID: string, choice: Action) => Prediction | undefined} Predict */
 
 /** The reducer freezes what it gets and returns, and a board may change its props. @template T @param {T} value @returns {T} */
-const copyOf = value => JSON.parse(JSON.stringify(value))
+const copyOf = value => unpack(pack({ value })).value
 
 /** @param {Game<any, any> | undefined} game @returns {Predict | undefined} */
 export function predictorOf(game) {
@@ -18,7 +20,6 @@ export function predictorOf(game) {
   const reduce = CreateGameReducer({ game, isClient: true })
   return ({ G, ctx, plugins, _stateID }, playerID, { action, args }) => {
     if (!action.startsWith('moves.')) return undefined
-    const state = { ...copyOf({ G, ctx, plugins: { ...plugins, random: { data: { seed: '0' } } } }), _stateID, _undo: [], _redo: [] }
     const payload = { type: action.slice('moves.'.length), args: JSON.parse(args), playerID }
     const { random } = Math
     let isRandom = false
@@ -27,8 +28,11 @@ export function predictorOf(game) {
       return random()
     }
     try {
+      const state = { ...copyOf({ G, ctx, plugins: { ...plugins, random: { data: { seed: '0' } } } }), _stateID, _undo: [], _redo: [] }
       const next = reduce(/** @type {any} */ (state), /** @type {any} */ ({ type: 'MAKE_MOVE', payload }))
-      return next._stateID > _stateID && !isRandom ? { G: copyOf(next.G), _stateID: next._stateID } : undefined
+      if (next._stateID === _stateID || isRandom) return undefined
+      const data = Object.entries(next.plugins).map(([name, { data }]) => [name, name === 'random' ? plugins.random : { data }])
+      return copyOf({ G: next.G, plugins: Object.fromEntries(data), _stateID: next._stateID })
     } catch {
       // The server decides.
       return undefined

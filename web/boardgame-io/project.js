@@ -6,6 +6,8 @@ import { basename, dirname, extname, join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import util from 'node:util'
 
+import { publicVariables } from './env.js'
+
 /**
  * @typedef {object} Project
  * @property {string} root The directory of its package.json.
@@ -19,8 +21,6 @@ import util from 'node:util'
  * @property {boolean} hasMediaModules Whether `require` of a picture returns `{ default }`, as with react-scripts 4.
  */
 
-/** Any other variable may be a secret of the game's server. */
-const PUBLIC_VARIABLE = /^(REACT_APP|VITE|NEXT_PUBLIC)_/
 const ENV_FILES = ['.env', '.env.production', '.env.local', '.env.production.local']
 const REMOTE = /^(https?:)?\/\//i
 const ENTRIES = ['index', 'main'].flatMap(name => ['tsx', 'jsx', 'ts', 'js'].map(type => `src/${name}.${type}`))
@@ -74,9 +74,11 @@ export async function readProject(root, warn) {
   if (!findPackage('boardgame.io/core', [root])) throw new Error(`boardgame.io is not installed: install the project's packages in ${root}`)
   const vite = await viteConfigOf(root, warn)
   const stored = ENV_FILES.map(name => join(root, name)).filter(existsSync)
-  const variables = [...stored.map(path => Reflect.get(util, 'parseEnv')(readText(path))), process.env].flatMap(Object.entries)
+  const { name, version, dependencies, devDependencies } = JSON.parse(readText(join(root, 'package.json')))
+  const variables = Object.assign({}, ...stored.map(path => Reflect.get(util, 'parseEnv')(readText(path))))
+  const given = { ...process.env, npm_package_name: name, npm_package_version: version, PUBLIC_URL: '' }
   /** @type {Project['env']} */
-  const env = { ...vite?.env, ...Object.fromEntries(variables.filter(([name]) => PUBLIC_VARIABLE.test(name))), PUBLIC_URL: '' }
+  const env = { ...vite?.env, ...publicVariables(variables, given, warn), PUBLIC_URL: '' }
 
   const publicDir = [vite?.publicDir || join(root, 'public'), join(root, 'static')].find(existsSync)
   const file = [vite?.root ?? root, join(root, 'public'), join(root, 'src')].map(dir => join(dir, 'index.html')).find(existsSync)
@@ -93,7 +95,7 @@ export async function readProject(root, warn) {
     ...scripts.flatMap(local).filter(path => !publicDir || !path.startsWith(publicDir)),
     ...ENTRIES.map(it => join(root, it)).filter(existsSync),
   ]
-  const missing = [...links.filter(url => REMOTE.test(url)), ...scripts.filter(url => local(url) !== entry)]
+  const missing = [...links.filter(url => local(url).length === 0), ...scripts.filter(url => local(url) !== entry)]
   for (const url of attributesOf(html, /<img\b[^>]*>/gi, 'src').filter(it => REMOTE.test(it))) {
     // A page often links to its own repository.
     const copy = [root, publicDir ?? root].map(dir => join(dir, basename(url))).find(path => extname(path) !== '' && existsSync(path))
@@ -104,7 +106,6 @@ export async function readProject(root, warn) {
   if (missing.length > 0)
     warn(`a look cannot load these parts of index.html. If the board needs one, import a copy in src/look: ${missing.join(' ')}`)
 
-  const { dependencies, devDependencies } = JSON.parse(readText(join(root, 'package.json')))
   const define = Object.entries(vite?.define ?? {}).map(([name, value]) => [
     name,
     typeof value === 'string' ? value : JSON.stringify(value),

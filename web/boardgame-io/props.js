@@ -31,9 +31,9 @@ export class Seat {
 
   /** @param {Table} table */
   propsOf(table) {
-    const { seat, names, isConnected } = table
+    const { seat, names, absent = [], isConnected } = table
     const { G, ctx, plugins, log, _stateID, matchID, chatMessages = [] } = this.sender.shown(table.view)
-    const matchData = names.map((name, id) => ({ id, name, isConnected: true }))
+    const matchData = names.map((name, id) => ({ id, name, isConnected: !absent.includes(id) }))
     this.#props = share(this.#props, {
       ...{ G, ctx, plugins, log, _stateID, matchID, matchData, chatMessages, isConnected },
       ...this.#dispatchers,

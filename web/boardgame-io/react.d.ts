@@ -17,7 +17,7 @@ export interface BoardClient<G>
   extends Store<{
     view?: View<G>
     seat?: number
-    players: { name: string }[]
+    players: { name: string; awayUntil?: number; hasLeft?: boolean }[]
     choices: unknown[]
     optional: unknown[]
     isSending: boolean

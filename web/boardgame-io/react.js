@@ -2,13 +2,13 @@
 
 /** @import { Game } from 'boardgame.io' */
 /** @import { BoardClient, Store } from './react.js' */
-/** @import { Connection, Table } from './sender.js' */
+/** @import { Table } from './sender.js' */
 
 import { useCallback, useEffect, useMemo, useReducer, useState, useSyncExternalStore } from 'react'
 
+import { connectionOf, tableOf } from './connection.js'
 import { predictorOf } from './predict.js'
 import { Seat } from './props.js'
-import { takesActions } from './sender.js'
 
 /** @template Status @param {Store<Status>} client @returns {Status} */
 export function useBattle(client) {
@@ -17,36 +17,8 @@ export function useBattle(client) {
   return useSyncExternalStore(subscribe, read, read)
 }
 
-/** @param {BoardClient<unknown>['status']} status @returns {Table | undefined} */
-function tableOf({ view, seat, players, result, connection }) {
-  // A player's view is empty until all are ready.
-  return (
-    view?.ctx && { view, seat, names: players.map(({ name }) => name), isOver: result !== undefined, isConnected: connection === 'online' }
-  )
-}
-
 /** Identifies a seat of a battle. @param {Table | undefined} table */
 const keyOf = table => JSON.stringify([table?.view.actions ?? [], table?.view.matchID, table?.seat])
-
-/** @param {BoardClient<unknown>} client @param {(text: string) => void} setRefusal @returns {Connection} */
-function connectionOf(client, setRefusal) {
-  const { status } = client
-  const isOptional = status.choices.length === 0
-  const answered = (/** @type {Promise<boolean>} */ sending) => {
-    setRefusal('')
-    return sending.catch(error => {
-      setRefusal(error.details ?? error.message)
-      return false
-    })
-  }
-  const isOffered = !status.isSending && [...status.choices, ...status.optional].some(it => takesActions(Object(it).$form))
-  return {
-    table: tableOf(status),
-    isOptional,
-    send: isOffered ? action => answered(isOptional ? client.chooseOptional(action) : client.choose(action)) : undefined,
-    say: message => answered(client.chooseOptional(message)),
-  }
-}
 
 /** @param {BoardClient<unknown>} client @param {{ game?: Game<any, any> }} [options] */
 export function useBoardProps(client, { game } = {}) {

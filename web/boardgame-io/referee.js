@@ -7,7 +7,7 @@
 import { endOf, mayBeOrder, ownRankingOf, rankingOf } from './gameover.js'
 import { playersOf, positionOf, Refusal } from './match.js'
 import { TAKES_CONTEXT } from './version.js'
-import { certainly, guess } from './waiting.js'
+import { certainly, guess, situationOf } from './waiting.js'
 
 /** @typedef {{ count: number, isCooperative: boolean }} Table */
 /** @typedef {{ active: string[], out: string[], waiting: Waiting, result: object | null, number: number }} Turn `result` is for the rules' `end`. */
@@ -56,6 +56,28 @@ export class Referee {
     }
     const out = playersOf(ctx).filter(playerID => this.options.isOut?.({ G, ctx, playerID }))
     return { active, out, waiting: this.#waitingOf(match, position, active, rested), result, number: ctx.turn }
+  }
+
+  /** Returns the events that may end the turn or the stage of a player who has left. @param {Match} match @param {string} playerID */
+  skipsOf(match, playerID) {
+    const ctx = /** @type {any} */ (positionOf(match).ctx)
+    // With a limit on everybody's moves, the others still have theirs to make.
+    const isShared = Object.keys(ctx.activePlayers ?? {}).length > 1 && (ctx._activePlayersMaxMoves ?? ctx._activePlayersMoveLimit)
+    if (ctx.currentPlayer !== playerID || isShared) return ['events.endStage']
+    // `pass` overrides `minMoves`, so the game has to offer it.
+    return ['events.endTurn', ...this.engine.actions.filter(it => it === 'events.pass')]
+  }
+
+  /** Whether the game has moved on from this player's turn or stage. @param {Match} before @param {Match} after @param {string} playerID */
+  hasMovedOn(before, after, playerID) {
+    const [earlier, later] = [before, after].map(match => situationOf(positionOf(match).ctx, playerID))
+    return earlier !== later
+  }
+
+  /** Whether the players are in stages, in which none of them has a move. @param {Match} match @param {string[]} active */
+  isStuck(match, active) {
+    const position = positionOf(match)
+    return Boolean(position.ctx.activePlayers) && active.every(playerID => this.engine.movesOf(position, playerID).length === 0)
   }
 
   /** boardgame.io ignores a 0 from `endIf`, which may mean that player 0 has won. @param {Match} match */

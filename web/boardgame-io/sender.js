@@ -11,6 +11,7 @@
  * @property {View} view
  * @property {number | undefined} seat Absent for a spectator.
  * @property {string[]} names
+ * @property {number[]} [absent] The seats whose players are disconnected or have left.
  * @property {boolean} isOver
  * @property {boolean} isConnected
  */
@@ -26,6 +27,7 @@
 /**
  * @typedef {object} Series Actions of this player that do not outdate each other.
  * @property {number} reached The `_stateID` after the last accepted one, which the view may not have yet.
+ * @property {boolean} [isOutdated] Whether the rest were made on a board that showed a move which the server has refused.
  */
 
 /** Further actions are dropped. */
@@ -80,6 +82,11 @@ export class Sender {
     this.#changed = changed
   }
 
+  /** Whether the server has answered every action. */
+  get isIdle() {
+    return this.#queue.length === 0
+  }
+
   /** Returns the view with the predicted moves that it does not have yet. @param {View} view @returns {View} */
   shown(view) {
     if (this.#ahead && this.#ahead._stateID <= view._stateID) this.#ahead = undefined
@@ -107,12 +114,12 @@ export class Sender {
     const { view, seat } = table
     // The rules of version 0.4.0 lack `hasSecrets`, and refuse a `stateID`.
     const isChecked = !this.isMounting && view.hasSecrets !== undefined
-    const canPredict = isChecked && !view.hasSecrets && this.#queue.every(it => it.isPredicted)
-    const ahead = canPredict ? this.#predict?.(this.shown(view), String(seat), choice) : undefined
     const input = currentInput()
     const isFurther = input ? input !== this.#last.input : gestures !== this.#last.gestures
     // A further click or drag is meant for the board that the player sees.
-    if (isFurther && this.#last.isUnseen) this.#series = { reached: 0 }
+    if (isFurther && this.#last.isUnseen) this.#series = { reached: this.shown(view)._stateID }
+    const canPredict = isChecked && this.#queue.every(it => it.isPredicted || it.series !== this.#series)
+    const ahead = canPredict ? this.#predict?.(this.shown(view), String(seat), choice) : undefined
     this.#last = { input: input ?? this.#last.input, gestures, isUnseen: isChecked && !ahead }
     this.#queue.push({
       choice: isChecked ? { ...choice, stateID: view._stateID } : choice,
@@ -134,12 +141,13 @@ export class Sender {
   /** Sends the next action, if the server takes one now. Call it whenever the battle changes. */
   async flush() {
     const { table, send, isOptional } = this.#current()
-    if (this.#isSending || this.#queue.length === 0) return
+    if (this.#isSending || this.isIdle) return
     if (!table || !isActive(table)) {
       this.#queue = []
       return this.#show(undefined)
     }
-    if (!send) return
+    // The offers arrive after the view, and the server would refuse this player's action as an optional choice.
+    if (!send || (isOptional && table.view.isAwaited)) return
     this.#isSending = true
     try {
       const wait = isOptional ? this.#pacedUntil - Date.now() - (OPTIONAL_BURST - 1) * OPTIONAL_INTERVAL_MS : 0
@@ -154,10 +162,14 @@ export class Sender {
 
   /** @param {(action: Action) => Promise<boolean>} send */
   async #sendFirst(send) {
-    const [{ choice, series }] = this.#queue
-    const stateID = choice.stateID === undefined ? undefined : Math.max(choice.stateID, series.reached)
+    const [{ choice, series, isPredicted }] = this.#queue
+    const stateID = choice.stateID === undefined ? undefined : series.isOutdated ? -1 : Math.max(choice.stateID, series.reached)
     const isAccepted = await send(stateID === undefined ? choice : { ...choice, stateID }).finally(() => this.#queue.shift())
     if (isAccepted) series.reached = stateID === undefined ? (this.#current().table?.view._stateID ?? 0) : stateID + 1
-    else this.#show(undefined)
+    else if (isPredicted) {
+      for (const later of this.#queue) later.series.isOutdated = true
+      this.#series = { reached: 0 }
+      this.#show(undefined)
+    }
   }
 }

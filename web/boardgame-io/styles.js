@@ -61,7 +61,9 @@ export const styles = (dirs, project, warn) => ({
     })
 
     build.onResolve({ filter: /^([^#]|$)/ }, async ({ path, kind, resolveDir, importer, pluginData }) => {
-      if (pluginData || !['url-token', 'import-rule'].includes(kind) || /^([a-z]+:|\/\/)/i.test(path)) return undefined
+      if (pluginData || !['url-token', 'import-rule'].includes(kind)) return undefined
+      if (/^(https?:)?\/\//i.test(path)) warn(`${importer} refers to ${path}. A look cannot load from another site: import a copy instead.`)
+      if (/^([a-z]+:|\/\/)/i.test(path)) return undefined
       if (path === '') return { path: 'data:,', external: true }
       const inPublic = project?.publicDir ? [join(project.publicDir, path), join(project.root, path)] : []
       for (const place of [path.replace(/^~(?!\/)/, ''), ...inPublic]) {
@@ -81,9 +83,13 @@ export const styles = (dirs, project, warn) => ({
  * @param {typeof import('esbuild')} esbuild
  * @param {Project} project
  * @param {BuildOptions} options
+ * @param {(text: string) => void} warn
  */
-export async function surroundingsOf(esbuild, { root, entry, sheets }, options) {
-  if (!entry) return sheets
+export async function surroundingsOf(esbuild, { root, entry, sheets }, options, warn) {
+  if (!entry) {
+    warn('the app has no src/index or src/main, so its global styles and fonts are left out. Import them in src/look.')
+    return sheets
+  }
   const bare = [...readText(entry).matchAll(/^import\s*["']([^"']+)["']/gm)].map(([, name]) => name)
   /** @type {Set<string>} */
   const setups = new Set()
@@ -95,6 +101,7 @@ export async function surroundingsOf(esbuild, { root, entry, sheets }, options) 
         if (pluginData || kind === 'entry-point') return undefined
         const found = await build.resolve(path, { kind, resolveDir, importer, pluginData: { isNested: true } })
         if (importer === entry && bare.includes(path) && found.path) setups.add(found.path)
+        if (!found.path && STYLE.test(path)) warn(`${importer} imports ${path}, which cannot be found and is left out`)
         const isOwn = /\.[cm]?[jt]sx?$/.test(found.path) && !found.path.includes('node_modules') && !setups.has(found.path)
         return { path: found.path || `missing:${path}`, external: !isOwn }
       }),

@@ -18,7 +18,7 @@ const WAITING = /^(idle|wait|watch|spectat|observ|inactive|chat|done|finished)/i
  */
 
 /** @param {Ctx} ctx @param {string} playerID */
-const situationOf = ({ turn, phase, activePlayers }, playerID) => JSON.stringify([turn, phase, activePlayers?.[playerID]])
+export const situationOf = ({ turn, phase, activePlayers }, playerID) => JSON.stringify([turn, phase, activePlayers?.[playerID]])
 
 /** @param {Omit<Waiting, 'awaited'>} waiting @returns {Waiting} */
 function withAwaited(waiting) {

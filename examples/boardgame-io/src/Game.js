@@ -19,6 +19,7 @@ function lineIn(columns) {
 
 export const FourInARow = {
   name: 'four-in-a-row',
+  maxPlayers: 2,
 
   // Each column lists the owners of its discs, from the bottom.
   setup: () => ({ columns: Array.from({ length: COLUMNS }, () => []) }),

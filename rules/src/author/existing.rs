@@ -27,6 +27,7 @@ const PACKAGE: &str = r#"{
 }
 "#;
 const BUILD: &str = include_str!("../../../examples/boardgame-io/build.mjs");
+const RULE_SET: &str = include_str!("../../../examples/boardgame-io/rulesets/friends.toml");
 const IGNORED: &str = include_str!("../../../examples/boardgame-io/.gitignore");
 
 /// A value that one of the project's files exports.
@@ -147,6 +148,7 @@ fn contents(pack: &Path, project: &Path, game: &Export, board: Option<&Export>) 
             ),
         ),
         ("package.json", PACKAGE.to_owned()),
+        ("rulesets/friends.toml", RULE_SET.to_owned()),
         (
             "src/rules.js",
             format!(

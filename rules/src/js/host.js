@@ -368,6 +368,8 @@
     for (const viewer of call.request.views) {
       try {
         if (loaded.viewName === null) text ??= viewJson(state, viewer);
+        // The boardgame.io adapter has most of a view as text already.
+        else if (rules.view?.$returnsJson) text = yield* observe('view', state, viewer, { asJson: true });
         else text = viewJson(yield* observe(loaded.viewName, state, viewer), viewer);
         seen.push(`"${viewer}":${text}`);
       } catch (error) {

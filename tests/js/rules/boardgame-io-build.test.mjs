@@ -5,10 +5,12 @@ import { createCipheriv } from 'node:crypto'
 import { mkdirSync, readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'node:test'
+import { parseEnv } from 'node:util'
 
 import { Runtime } from '../../../rules/node.mjs'
 
 import { build } from '../../../web/boardgame-io/build.js'
+import { publicVariables } from '../../../web/boardgame-io/env.js'
 import { pack, unpack } from '../../../web/boardgame-io/pack.js'
 import { run, temporary } from '../programs.mjs'
 import { serverv2, writeFiles } from '../server.mjs'
@@ -136,6 +138,27 @@ test('the build warns of what a board would lack, and takes pictures from anothe
   assert.match(await warnings(), /send requests.*nothing at \/static\/.*may need https:\/\/fonts.example\/a.woff\..*one shared screen/)
   assert.doesNotMatch(await warnings({ public: { dir: 'art', url: 'static/' } }), /nothing at/)
   assert.equal(readFileSync(join(dir, 'assets/built/public/static/cards/ace.png'), 'utf8'), 'ace')
+})
+
+test('the build names what it drops or guesses', async t => {
+  const warn = t.mock.method(console, 'warn', () => {})
+  const dir = project('export default { moves: {} }', {
+    'package.json': '{}',
+    'pack.json': JSON.stringify({ id: 'game', version: '1.0.0', rules: 'rules.js', look: 'look.js', assets: 'assets' }),
+    'src/look.js': "import './board.css'; export default ({ events }) => [new WebSocket('/live'), process.env.REACT_APP_ART, events.endGame()]",
+    'src/board.css': '@import "https://fonts.example/icons";',
+    'public/help.html': '',
+  })
+  assert.ok(await build({ dir, project: '.' }))
+  const warnings = warn.mock.calls.map(call => call.arguments[0]).join('\n')
+  for (const name of ['help.html', 'global styles', 'fonts.example/icons', "WebSocket('/live')", 'REACT_APP_ART', 'gets 2 seats', 'calls endGame']) assert.ok(warnings.includes(name), name)
+})
+
+test('references in .env files are expanded, and one without a value is named', () => {
+  const stored = parseEnv(`ART=/art\nHOST=file\nVITE_A=\${ART}/$HOST\nVITE_B=\${NONE:-\${VITE_A}} \\$ART $5\nVITE_C=$VITE_C!`)
+  const warnings = []
+  assert.deepEqual(publicVariables(stored, { HOST: 'a$b' }, text => warnings.push(text)), { VITE_A: '/art/a$b', VITE_B: '/art/a$b $ART $5', VITE_C: '!' })
+  assert.match(warnings.join(), /^VITE_C refers to VITE_C/)
 })
 
 test('the packed packages pass strict TypeScript outside the checkout, with the types of the game', async () => {

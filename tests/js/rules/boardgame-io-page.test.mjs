@@ -10,6 +10,7 @@ import { after, afterEach, before, test } from 'node:test'
 import { buildSync } from 'esbuild'
 
 import { startBrowser } from '../browser.mjs'
+import { Client, closeClients } from '../npm-client.mjs'
 import { launch, temporary } from '../programs.mjs'
 import { PATIENT, serverv2, startServer, writeFiles } from '../server.mjs'
 import { until } from '../wait.mjs'
@@ -115,6 +116,28 @@ test('a board renders again after it has mounted, and a repeated drag that it do
   }
   await ann.context().setOffline(false)
   assert.equal(await look(ann).getByText('|').textContent(), 'Got [gem|]')
+})
+
+test('a board is mounted at its final size, and says who has stopped the game by leaving', async t => {
+  const dir = project('export default { moves: { go() {} }, turn: { minMoves: 1 }, events: { pass: false } }', {
+    'pack.json': JSON.stringify({ id: 'size', rules: 'rules.js', look: 'look.js', seats: { min: 3, max: 3 } }),
+    'src/look.js': `import { toLook } from 'serverv2-boardgame-io/look'
+      export const [theme, fill, fit] = [false, true, true]
+      export default toLook(() => <p id="area" ref={it => void (it && (it.dataset.first ??= it.offsetWidth))}>Board</p>)`,
+  })
+  const { url, stop } = await startServer({ ...PATIENT, PACKS_DIR: await built(dir) })
+  t.after(() => (closeClients(), stop()))
+  const others = [await Client.create(url), await Client.create(url)]
+  for (const other of others) await other.join()
+  const page = await open(`${url}/play/`, 'Ann')
+  await page.locator('#find').click()
+  for (let load = 0; load < 4; load++) {
+    if (load > 0) await page.reload()
+    const first = await look(page).locator('#area').getAttribute('data-first')
+    assert.equal(Number(first), await page.locator('.wide iframe.look').evaluate(it => it.clientWidth))
+  }
+  await others[0].surrender()
+  await look(page).getByText('has left, and this game cannot go on').waitFor()
 })
 
 test('a board makes several moves in one click and hears of a refusal, as a look and with the hooks in strict mode', async t => {

@@ -4,6 +4,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 
 import { endOf, ownRankingOf, rankingOf } from '../../../web/boardgame-io/gameover.js'
+import { logJson, partOf, record } from '../../../web/boardgame-io/log.js'
 import { Seat } from '../../../web/boardgame-io/props.js'
 import { findSecret } from '../../../web/boardgame-io/secrets.js'
 import { built, localBattle, project } from './boardgame-io/projects.mjs'
@@ -76,8 +77,38 @@ const CHATTY = `const say = () => {}
 test('a player who stalls does not win because another has left', async () => {
   const { battle, call } = await start(CHATTY, 3)
   await call('leave', { seat: 2, reason: 'surrender' })
-  for (const seat of [0, 1, 2]) await call('timeout', { seat })
+  for (const seat of [0, 1, 2, 0, 1]) await call('timeout', { seat })
   assert.match(JSON.stringify(battle.end), /undecided/)
+})
+
+test("a leaver's turn or stage is skipped where the game allows it, and otherwise nobody wins", async () => {
+  for (const [more, leaver, expected] of [
+    ['events: { endTurn: false, pass: false }', 0, [1]],
+    ['turn: { minMoves: 1 }', 0, [1]],
+    ["turn: { activePlayers: { all: 'bid', maxMoves: 1 } }", 0, [1, 2]],
+    ["turn: { activePlayers: { others: 'bid' } }", 1, [2]],
+    ['turn: { minMoves: 1 }, events: { pass: false }', 0, []],
+    ['turn: { order: { first: () => 0, next: () => 0 } }', 0, []],
+    ["turn: { activePlayers: { value: { 0: 'wait', 1: 'bid' } }, stages: { wait: { moves: {} } } }", 1, []],
+  ]) {
+    const { battle, call, awaited } = await start(`export default { moves: { go() {} }, ${more} }`, 3)
+    await call('leave', { seat: leaver, reason: 'surrender' })
+    for (let steps = 0; steps < 99 && awaited().includes(leaver); steps++) await call('timeout', { seat: leaver })
+    const end = expected.length > 0 ? [undefined, undefined] : ['undecided', String(leaver)]
+    assert.deepEqual([awaited(), battle.end?.reason, battle.views[2].stoppedBy], [expected, ...end], more)
+  }
+})
+
+test('the log is whole until it reaches its limit', t => {
+  t.mock.method(console, 'warn', () => {})
+  const log = []
+  const entries = Array.from({ length: 4_000 }, (_, turn) => ({ turn, action: { payload: { args: ['x'.repeat(100)] } } }))
+  record(log, entries.slice(0, 3_000).map(partOf))
+  assert.deepEqual(JSON.parse(logJson(log, null)), entries.slice(0, 3_000))
+  record(log, entries.slice(3_000).map(partOf))
+  const kept = JSON.parse(logJson(log, null))
+  assert.ok(kept.length > 1_500 && kept.length < 2_000)
+  assert.deepEqual(kept, entries.slice(-kept.length))
 })
 
 test('a player who may only be waiting never loses on time', async () => {
@@ -151,6 +182,7 @@ test('chat reaches the players in or out of turn, but neither spectators nor the
   const { battle, choose } = await start('export default { moves: { go() {} } }\nexport const options = { chat: true }')
   await choose(1, { chat: '{"text":"psst"}' })
   await choose(0, { chat: 'psst to you' })
+  assert.match(await choose(0, { chat: 'x'.repeat(1_025) }), /too long/)
   assert.deepEqual(battle.views[0].chatMessages, [{ id: '1', sender: '1', payload: { text: 'psst' } }, { id: '2', sender: '0', payload: 'psst to you' }])
   assert.doesNotMatch(JSON.stringify([battle.views.spectator, battle.views.report]), /psst/)
 })
@@ -170,7 +202,7 @@ test("a board's moves show at once, follow each other, and are taken back after 
   assert.deepEqual([ahead.G.count, ahead.G.map === before.G.map, ahead.matchData === before.matchData], [3, true, true])
   await answer(true)
   await answer(false)
-  assert.deepEqual([sent.map(it => it.stateID), seat.propsOf(table).G.count], [[4, 5, 5], 0])
+  assert.deepEqual([sent.map(it => it.stateID), seat.propsOf(table).G.count], [[4, 5, -1], 0])
 })
 
 test('a further click is outdated while the board does not show the first', async t => {
@@ -188,4 +220,23 @@ test('a further click is outdated while the board does not show the first', asyn
   }
   await new Promise(setImmediate)
   assert.deepEqual(sent, ['moves.play', 'moves.draw', 'moves.play', 'moves.draw'])
+})
+
+test('a click waits for its prompt, and follows a shown move across a refused one', async t => {
+  const table = { view: { G: {}, ctx: { currentPlayer: '0' }, _stateID: 4, hasSecrets: true, isAwaited: true }, seat: 0, names: ['Ann', 'Bob'] }
+  const sent = []
+  const connection = { table, isOptional: true, send: async ({ args, stateID }) => (sent.push(stateID), args === '[true]') }
+  const predict = ({ _stateID }, _playerID, { args }) => (args === '[true]' ? { _stateID: _stateID + 1 } : undefined)
+  const seat = new Seat(['moves.play'], () => connection, predict, () => {})
+  seat.sender.isMounting = false
+  t.after(() => delete globalThis.event)
+  for (const isValid of [true, false, true]) {
+    globalThis.event = new Event('click')
+    seat.propsOf(table).moves.play(isValid)
+  }
+  assert.deepEqual(sent, [])
+  connection.isOptional = false
+  seat.sender.flush()
+  await new Promise(setImmediate)
+  assert.deepEqual(sent, [4, 5, 5])
 })

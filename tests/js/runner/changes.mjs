@@ -26,6 +26,7 @@ const AREAS = [
   [/^web\/(play|game|look)\//, /^js\/(rules\/)?play\.|^js\/rules\/(chess-page|links|looks|table)\.|^journey-browsers/],
   [/^web\/rules\/|^rules\/src\/workbench/, /^js\/rules\/page\./],
   [/^web\/boardgame-io\//, /^js\/rules\/boardgame-io/],
+  [/^(web\/client\/delta|crates\/battle\/src\/(delta|scripted)|rules\/src\/lazy_json)/, /^js\/rules\/(boardgame-io-differential|values-cluster)\./],
   [/^examples\/chess\//, /^js\/rules\/chess-page\./],
   [/^docs\/protocol\/.*\.json/, /^js\/documents\./],
   [/^docs\/tutorial\.md/, /^js\/rules\/play\.\S+ the manual/],

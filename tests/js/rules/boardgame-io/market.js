@@ -4,7 +4,7 @@
 import { INVALID_MOVE } from 'boardgame.io/core'
 
 /** Lets a function for 0.50 take the parameters of earlier versions too. */
-const any =
+export const any =
   run =>
   (first, ...rest) =>
     'ctx' in first ? run(first, ...rest) : run({ ...rest[0], G: first, ctx: rest[0] }, ...rest.slice(1))
