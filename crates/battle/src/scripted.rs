@@ -207,6 +207,10 @@ impl BattleEngine for ScriptedEngine {
         if self.info().hides_turns == Some(true) { TABLES_LEVEL } else { self.rule_sets.level() }
     }
 
+    fn has_bots(&self) -> bool {
+        self.pool.info().has_bots
+    }
+
     fn is_teamless(&self) -> bool {
         self.pool.info().teamless
     }
