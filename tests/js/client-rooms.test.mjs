@@ -55,6 +55,19 @@ test('the host is ready only after `setHostReady`, so a program that starts as s
   assert.equal(await isHostReady(), false)
 })
 
+test('a room with `autoStart` starts its battle with the seats that were chosen', async () => {
+  const [ann, bob] = [await Client.create(server.url), await Client.create(server.url)]
+  await bob.joinRoom((await ann.createRoom({ autoStart: true })).config.roomCode)
+  await ann.setHostReady(ann.team)
+  await assert.rejects(bob.chooseSeat(0), { code: 'SEAT_TAKEN' })
+  await assert.rejects(bob.chooseSeat(1, ann.playerId), { code: 'NOT_HOST' })
+  await ann.chooseSeat(0, bob.playerId)
+  assert.deepEqual(ann.room.players.map(({ seat, isReady }) => [seat, isReady]), [[1, false], [0, false]])
+  await ann.setHostReady(ann.team)
+  await bob.setReady(bob.team)
+  await holds(() => bob.status.seat === 0 && ann.status.seat === 1)
+})
+
 test('a room has a battle and a rematch, which its spectator watches', async () => {
   const all = await inRoom()
   const [ann, bob, cy] = all

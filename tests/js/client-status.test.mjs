@@ -127,14 +127,15 @@ test('the status has the reasons for a kick and a ban', async () => {
   await assert.rejects(ann.connect(), { code: 'BANNED', details: 'rude “words”' })
 })
 
-test('a bot joins a private room for one battle, and a new client leaves that room for the queue', async () => {
+test('a bot stays in a private room after its battle, and a new client leaves that room for the queue', async () => {
   const ann = await Client.create(server.url)
   await ann.createRoom()
   await ann.addBot()
   await ann.startBattle()
   await holds(() => ann.status.choices.length > 0 && ann.status.clocks[1]?.running === false)
   await ann.surrender()
-  await holds(() => ann.room.players.length === 1)
+  await holds(() => ann.room.status === 'waiting')
+  assert.deepEqual(ann.room.players.map(it => it.isReady), [false, false])
   ann.close()
   const next = await another(ann)
   assert.equal(next.room.id, ann.room.id)

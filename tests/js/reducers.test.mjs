@@ -26,7 +26,7 @@ function drawEvent(dice, state) {
   const result = { winner: dice.pick([ME, OTHER, null]), reason: dice.pick(['surrender', 'aborted']) }
   const snapshot = { view: dice.pick([{ turn: 1 }, {}, ['list']]), sequence: dice.pick([-1, 3, 7]), isStopped: false }
   const room = { config: { roomCode: 'CODE' }, players: players.map(playerId => ({ playerId })), battleRoomId: dice.pick([undefined, roomId]) }
-  const clock = playerId => ({ playerId, state: dice.pick(['running', 'paused']), remainingTurnTime: 9, config: { turnTimeLimit: 30 } })
+  const clock = playerId => ({ playerId, state: dice.pick(['running', 'paused']), isOut: dice.chance(0.1), isHidden: dice.chance(0.1), remainingTurnTime: 9, config: { turnTimeLimit: 30 } })
   const message = (type, data) => ['battleEvent', { sequenceId, type, data, stateDelta: { turn: [sequenceId] } }]
   const { decision, offer } = state.prompt
   const anyTime = [
@@ -47,11 +47,11 @@ function drawEvent(dice, state) {
     dice.pick([{ type: 'joined', request: state.search.request }, { type: 'cancelled' }, { type: 'caughtUp' }, { type: 'vacated' }, { type: 'stoppedWatching' }]),
     { type: 'offered', decision: decision - dice.pick([0, 0, 1]), entries: dice.pick([[], [1, 2]]), optional: dice.pick([undefined, ['draw']]), isSamePrompt: dice.chance(0.3) },
     dice.pick([['matchSuccess', { data: { roomId } }], ['battleReconnect', { roomId }], ['sessionOpened', { isQueued: dice.chance(0.5) }]]),
-    ['battleDetails', { roomId, players: players.map(id => ({ id })), isCorrespondence: dice.chance(0.3) }],
+    ['battleDetails', { roomId, players: players.map(id => ({ id })), isCorrespondence: dice.chance(0.3), keepsSeats: dice.chance(0.5) }],
     message('TURN_ACTION', { player: dice.pick([[ME], [OTHER]]) }),
     dice.pick([message('MOVE', {}), message('BATTLE_END', result), ['battleEvent', { type: 'BATTLE_START', data: { turn: 0 } }]]),
     ['roomClosed', { roomId, reason: dice.pick([undefined, undefined, 'vacated', 'rules_failed']) }],
-    ['privateRoomEvent', dice.pick([{ type: 'roomUpdate', data: room }, { type: 'roomClosed' }])],
+    ['privateRoomEvent', dice.pick([{ type: 'roomUpdate', data: room }, { type: 'roomClosed' }, { type: 'playerKicked', data: { playerId: ME } }])],
     dice.pick([['timerSnapshot', { snapshots: players.map(clock) }], ['opponentDisconnected', { graceTimeRemaining: 5 }], ['constructor', {}]]),
   ])
 }
@@ -90,6 +90,8 @@ test('the status and the events of the client agree after any events', () => {
       check(status.battle || (!status.view && status.players.length + status.messages.length + status.clocks.length === 0), 'parts of no battle')
       check(status.seat === undefined || status.players[status.seat].id === ME, 'the seat of another player')
       check(Boolean(status.queue) === ['joining', 'queued', 'inherited'].includes(after.search.phase), 'a queue without a search')
+      check(!status.wasKicked || !status.room, 'a room after a kick')
+      check(status.clocks.every(it => !it.isHidden || (!it.running && !it.turn)), 'a hidden clock that shows something')
       check(!status.closed || status.connection === 'closed', 'a reason to be closed while open')
       check(!events.has('end') || !after.battle.isSurrendering, 'a surrender that outlasts its battle')
       const losesResult = before.battle.phase === 'ending' && after.battle.phase !== 'ending' && !events.has('end')

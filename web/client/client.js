@@ -278,7 +278,7 @@ export class BattleClient {
    */
   async createRoom(options = {}) {
     await this.#leaveInheritedRoom()
-    await this.#session.ask('createPrivateRoom', { config: configOf(options) })
+    await this.#session.ask('createPrivateRoom', { config: { ...configOf(options), autoStart: options.autoStart } })
     return await this.#enteredRoom()
   }
 
@@ -315,7 +315,7 @@ export class BattleClient {
   }
 
   /**
-   * Gets ready for the room's next battle. The host calls `startBattle` instead.
+   * Gets ready for the room's next battle. The host calls `startBattle` or `setHostReady` instead.
    * @param {Seating<Rules>} given The team, as for `join`. Omit it if the rules have no teams.
    */
   async setReady(...given) {
@@ -327,7 +327,7 @@ export class BattleClient {
   }
 
   /**
-   * Shows the other members that the host wants the next battle. The host still calls `startBattle`.
+   * Shows the other members that the host wants the next battle. Without `autoStart`, the host still calls `startBattle`.
    * @param {Seating<Rules>} given The team, as for `setReady`.
    */
   async setHostReady(...given) {
@@ -356,14 +356,19 @@ export class BattleClient {
   }
 
   /**
-   * Seats one more of the server's bots in the room, ready for one battle. Only the host may.
+   * Seats one more of the server's bots in the room, or gets one from the last battle ready. Only the host may.
    * @param {Seating<Rules>} given The bot's team. Omit it if the rules have no teams.
    */
   async addBot(...given) {
     const { players = [], config } = this.room ?? {}
-    const hasRoom = config?.minPlayers !== undefined && players.length < config.maxPlayers
+    const hasRoom = config?.minPlayers !== undefined && players.filter(it => it.isReady || !isBot(it.playerId)).length < config.maxPlayers
     const count = hasRoom ? players.filter(it => isBot(it.playerId) && it.isReady).length + 1 : undefined
     await this.#session.ask('addPrivateRoomBot', { team: bareTeam(given[0]), count })
+  }
+
+  /** Takes a seat, counted from 0, or swaps with whoever has it. The host may move another player. @param {number} seat @param {string} [playerId] */
+  async chooseSeat(seat, playerId) {
+    await this.#session.ask('choosePrivateRoomSeat', { seat, targetPlayerId: playerId })
   }
 
   /** Gives up the seat in the room, and stays as a spectator. */
@@ -376,7 +381,7 @@ export class BattleClient {
     await this.#session.ask('updatePrivateRoomConfig', configOf(options))
   }
 
-  /** Removes a member from the room. Only the host may. @param {string} playerId */
+  /** Removes a member from the room. The host may; with `autoStart`, any player may remove one who is offline. @param {string} playerId */
   async kick(playerId) {
     await this.#session.ask('kickPlayerFromPrivateRoom', { targetPlayerId: playerId })
   }

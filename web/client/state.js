@@ -69,6 +69,7 @@ import { NONE } from './status.js'
  * @property {string} [detailsOf] The battle to which the players and the clocks belong.
  * @property {Player[]} players
  * @property {boolean} isCorrespondence
+ * @property {boolean} keepsSeats
  * @property {Clock[]} clocks
  * @property {number} clocksAt
  * @property {{ snapshot: ClockSnapshot, at: number }} [ownClock]
@@ -117,6 +118,7 @@ export const initialState = playerId => ({
     sequence: -1,
     players: NONE,
     isCorrespondence: false,
+    keepsSeats: false,
     clocks: NONE,
     clocksAt: 0,
     isStreamed: false,

@@ -10,6 +10,7 @@
  * @property {string} name
  * @property {number} [awayUntil] While they are disconnected: the end of their grace period, as a `performance.now()`.
  * @property {boolean} [hasLeft] Whether the battle goes on without them, because they have left or lost on time.
+ * @property {boolean} [isOut] Whether the rules have eliminated them. With hidden turns, only they are told.
  */
 
 /** @typedef {{ code: string } & Partial<SessionClosing>} Closed Why the client has stopped. */
@@ -24,8 +25,10 @@
  *   offers a live rematch.
  * @property {RematchOffer[]} rematchOffers The rematches that other players offer.
  * @property {PrivateRoom} [room]
+ * @property {boolean} [wasKicked] Whether `room` is absent because another member has removed the player.
  * @property {Battle} [battle] The battle that is played or watched. It stays after its end, until the next one.
  * @property {boolean} isCorrespondence Whether the players of `battle` may leave and come back at any time.
+ * @property {boolean} [keepsSeats] Whether a player who is away can lose only on time. `awayUntil` is then no deadline.
  * @property {SeatOf<Rules>} [seat] Absent for a spectator.
  * @property {Player[]} players In the order of their seats.
  * @property {ViewOf<Rules>} [view]
@@ -58,6 +61,8 @@ export const INITIAL_STATUS = {
   optional: NONE,
   isSending: false,
   isCorrespondence: false,
+  keepsSeats: false,
+  wasKicked: false,
   clocks: NONE,
   clocksAt: 0,
 }
@@ -88,18 +93,19 @@ export const clocksOf = status => clocksAt(status, performance.now())
 export const clocksAt = ({ clocks, clocksAt }, now) => clocks.map(clock => after(clock, (now - clocksAt) / 1_000))
 
 /** @param {Clock} clock @param {number} seconds @returns {Clock} */
-function after({ running, turn, total }, seconds) {
+function after({ running, turn, total, isHidden }, seconds) {
+  if (isHidden) return { running: false, isHidden }
   const left = (/** @type {number} */ time) => Math.max(time - (running ? seconds : 0), 0)
   return { running, ...(turn === undefined ? {} : { turn: left(turn) }), ...(total === undefined ? {} : { total: left(total) }) }
 }
 
 /**
  * Returns a clock as it is some seconds after a reading.
- * @param {TimerState & { hasActiveAnimations?: boolean }} reading
+ * @param {TimerState & { hasActiveAnimations?: boolean, isHidden?: boolean }} reading
  * @param {TimerConfig} limits
  * @param {number} seconds
  */
-export function clockOf({ state, hasActiveAnimations, remainingTurnTime, remainingTotalTime }, limits, seconds) {
+export function clockOf({ state, hasActiveAnimations, remainingTurnTime, remainingTotalTime, isHidden }, limits, seconds) {
   const [turn, total] = [limits.turnTimeLimit ? remainingTurnTime : undefined, limits.totalTimeLimit ? remainingTotalTime : undefined]
-  return after({ running: state === 'running' && !hasActiveAnimations, turn, total }, seconds)
+  return after({ running: state === 'running' && !hasActiveAnimations, turn, total, isHidden }, seconds)
 }
