@@ -1,6 +1,7 @@
 // The requests that the player's buttons, the address and the client's status lead to.
 
 /** @import { BattleClient } from '../web/client/client.js' */
+/** @import { PrivateRoom } from '../web/client/protocol.js' */
 /** @import { Status } from '../web/client/status.js' */
 /** @import { Game } from './game.js' */
 /** @import { Stored } from './guest.js' */
@@ -8,21 +9,20 @@
 
 import { BattleError, logIn } from '../web/client/client.js'
 import { INITIAL_STATUS } from '../web/client/status.js'
-import { ignore, isBot, pause } from '../web/client/util.js'
+import { ignore, pause } from '../web/client/util.js'
 import { takeLogin } from './address.js'
 import { at } from './dom.js'
 import { fetchGame, loadLook, look } from './game.js'
 import { Guest, refusalOf } from './guest.js'
-import { loadRatings, ruleSetOf, teamOf } from './lobby.js'
-import { joining, useSpecies } from './pack.js'
+import { loadRatings } from './lobby.js'
+import { useSpecies } from './pack.js'
 import { acceptedRematch, hasOffered } from './rematch.js'
-import { advance, reserveForBot, wantBattle, wantsBattle } from './room.js'
+import { advance, isPractice, playerIn, wantBattle, wantsBattle } from './room.js'
 import { ask, nodes, SERVER } from './server.js'
-import { shownRuleSet, stage } from './stage.js'
+import { stage } from './stage.js'
 import { linkOf, losesRoom, screenOf, targetOf } from './state.js'
 import { profile } from './storage.js'
 import { dispatch, page, redraw } from './store.js'
-import { chosenOptions, chosenSize, seatsOf } from './terms.js'
 import { language } from './words.js'
 
 /** @typedef {(client: BattleClient<any>, game: Game) => Promise<void>} Action */
@@ -45,7 +45,8 @@ let declined = []
 export const guest = new Guest(client => {
   client.subscribe(status => (staging = staging.then(() => showStatus(client, status)).catch(console.error)))
   client.on('updateState', counts => dispatch({ type: 'counts', counts }))
-  client.on('matchmakingError', ({ code, details }) => fail(new BattleError('joinMatchmaking', code, details)))
+  // The server keeps trying to start a room's battle, so the player stays.
+  client.on('matchmakingError', ({ code, details }) => (client.room ? refused : fail)(new BattleError('joinMatchmaking', code, details)))
 })
 
 nodes.connected = () => guest.client?.nodeUrl
@@ -73,12 +74,15 @@ async function showStatus(client, status) {
   if (status.connection === 'closed' && ['online', 'lost'].includes(before.status.connection)) outlastRefusal(client, status)
   followRematches(before, status)
 
-  // The room removes a guest who is away for long, for example while the phone is locked.
   const { room, connection } = before.status
-  if (room && losesRoom(before, status) && connection !== 'online' && room.config.hostPlayerId !== client.playerId) {
-    const isSpectator = room.spectators.some(({ playerId }) => playerId === client.playerId)
-    enterRoom(room.config.roomCode, isSpectator, wantsBattle(room, client.playerId))
-  }
+  if (room && losesRoom(before, status) && connection !== 'online') returnTo(room, client.playerId)
+}
+
+/** Enters the room again that has removed the player while they were away, for example with a locked phone. @param {PrivateRoom} room @param {string} me */
+function returnTo(room, me) {
+  const { roomCode, hostPlayerId, autoStart } = room.config
+  if (isPractice(room) || (hostPlayerId === me && (!autoStart || room.players.length === 1))) return
+  enterRoom(roomCode, !playerIn(room, me), { isReady: room.status === 'waiting' && wantsBattle(room, me), isReturning: true })
 }
 
 /** Says so if the server has refused a reconnect, and returns once its settings are corrected. @param {BattleClient<any>} client @param {Status<any>} status */
@@ -276,109 +280,13 @@ export async function leave(client) {
   if (client.room) await client.leaveRoom()
 }
 
-/** Looks for an opponent in the mode of the battle that is shown. @type {Action} */
-export const findAnother = (client, game) =>
-  findOpponent(
-    client,
-    game,
-    game.ruleSets.find(({ id }) => id === shownRuleSet()),
-  )
-
-/** @param {BattleClient<any>} client @param {Game} game */
-export async function findOpponent(client, game, ruleSet = ruleSetOf(game)) {
-  await leave(client)
-  const asked = joining(game, nameField.value, teamOf(game), ruleSet)
-  if (!ruleSet.isCorrespondence) return await client.join(...asked)
-  const { roomId } = await client.correspondence.request(...asked)
-  if (roomId) await openGame(roomId)
-}
-
-/** @type {Action} */
-export async function inviteFriend(client, game) {
-  const ruleSet = ruleSetOf(game)
-  if (!ruleSet.isCorrespondence) return await openRoom()(client, game)
-  const [team, options] = joining(game, nameField.value, teamOf(game), ruleSet)
-  await client.correspondence.invite(team, { ...options, seats: chosenSize(ruleSet), options: chosenOptions(game, ruleSet) })
-}
-
-/** @type {Action} */
-export async function acceptInvitation(client, game) {
-  const { roomId } = await client.correspondence.accept(page.state.address.invitation ?? '', { team: teamOf(game) })
-  dispatch({ type: 'address', address: { invitation: undefined } })
-  if (roomId) await openGame(roomId)
-}
-
-/** Opens a private room for friends, or for a battle of this size with bots in the other seats. @param {number} [size] @returns {Action} */
-const openRoom = size => async (client, game) => {
-  await leave(client)
-  if (client.status.battle && !client.status.result) return
-  const room = await client.createRoom({ ruleSetId: ruleSetOf(game).id, options: chosenOptions(game, ruleSetOf(game)) })
-  if (size) reserveForBot(room, size)
-  await advance(client, game)
-}
-
-/** @type {Action} */
-export const playBots = (client, game) => openRoom(Math.max(seatsOf(ruleSetOf(game)).min, 2))(client, game)
-
-/** @type {Action} */
-export const playAlone = (client, game) => (ruleSetOf(game).isCorrespondence ? findOpponent : openRoom(1))(client, game)
-
 /** Says why a request has failed, and leaves the player where they are. @param {unknown} error */
-export const refused = error => dispatch({ type: 'failed', code: codeOf(error), message: messageOf(error) })
+const refused = error => dispatch({ type: 'failed', code: codeOf(error), message: messageOf(error) })
 
-/** Handles a host's change to their room. @param {Action} action */
+/** Handles a member's change to their room. @param {Action} action */
 export function manageRoom(action) {
   dispatch({ type: 'notice' })
   request(action, refused)
-}
-
-/** Asks for the next battle of the player's private room. @type {Action} */
-export async function playInRoom(client, game) {
-  if (!client.room) return
-  wantBattle(client.room)
-  await advance(client, game)
-}
-
-/**
- * Offers or accepts a rematch.
- * @param {{ roomId: string, ruleSetId?: string | null, isCorrespondence: boolean }} battle
- * @returns {Action}
- */
-export const rematch =
-  ({ roomId: rematchOf, ruleSetId, isCorrespondence }) =>
-  async (client, game) => {
-    const [team, options] = joining(game, nameField.value, teamOf(game), game.ruleSets.find(it => it.id === ruleSetId) ?? ruleSetOf(game))
-    if (!isCorrespondence) {
-      await leave(client)
-      return await client.join(team, { ...options, rematchOf })
-    }
-    const { roomId } = await client.correspondence.request(team, { rematchOf })
-    if (roomId) await openGame(roomId)
-  }
-
-/** Handles "Play again". The result stays on the screen until the opponent answers. */
-export function playAgain() {
-  const { battle, room, players, isCorrespondence } = page.state.status
-  if (room && !isCorrespondence) return start(playInRoom)
-  if (players.some(({ id }) => isBot(id))) return start(openRoom(players.length))
-  if (players.length === 1) return start(playAlone)
-  if (!page.state.game?.hasRematches) return start(isCorrespondence ? inviteFriend : findOpponent)
-  dispatch({ type: 'notice' })
-  if (battle?.id) request(rematch({ roomId: battle.id, ruleSetId: shownRuleSet(), isCorrespondence }), fail, { staysOpen: true })
-}
-
-/** Withdraws the player's offer of a rematch of the battle that is shown. */
-export function withdrawRematch() {
-  const { battle, correspondence } = page.state.status
-  const ticket = correspondence?.tickets.find(({ rematchOf }) => rematchOf === battle?.id)
-  request(client => (ticket ? client.correspondence.cancel(ticket.ticketId) : client.cancel()), fail, { staysOpen: true })
-}
-
-/** Handles "Decline" below the result. */
-export function refuseRematch() {
-  const { battle, room, isCorrespondence } = page.state.status
-  if (room && !isCorrespondence) start(leave)
-  else declineRematch(battle?.id)
 }
 
 /** @param {string | undefined} roomId */
@@ -386,35 +294,46 @@ export function declineRematch(roomId) {
   if (roomId) guest.client?.declineRematch(roomId).catch(ignore)
 }
 
-/** @type {Action} */
-export async function takeSeat(client, game) {
-  // Another spectator may have been faster.
-  await client.switchToPlayer(teamOf(game)).catch(error => {
-    if (!['PLAYER_LIMIT_REACHED', 'INVALID_STATE'].includes(codeOf(error))) throw error
-  })
-  await playInRoom(client, game)
+/** @param {string} playerId */
+export const kick = playerId => manageRoom(client => client.kick(playerId))
+
+/** @param {number} seat */
+export const chooseSeat = seat => manageRoom(client => client.chooseSeat(seat))
+
+/** Changes the room's options. A press of "Start" can follow at once, so the page is not busy meanwhile. @param {Record<string, unknown>} options */
+export function configureRoom(options) {
+  guest.client?.configureRoom({ options }).then(() => dispatch({ type: 'notice' }), refused)
 }
+
+/** @param {string} battleId */
+export const watch = battleId => start(client => client.watch(battleId))
+
+/** @param {string} ticketId */
+export const cancelTicket = ticketId => request(client => client.correspondence.cancel(ticketId))
 
 /**
  * Enters a room; as a spectator if all seats are taken. If it accepts nobody during its battle, this waits for the end.
  * @param {string} code
  * @param {boolean} spectator
- * @param {boolean} [isReady] Whether the player wants the room's next battle.
+ * @param {{ isReady?: boolean, isReturning?: boolean }} [how] Whether the player wants the room's next battle, and whether
+ *   they were removed while away. Such a player waits for their seat instead of watching.
  */
-export function enterRoom(code, spectator, isReady = true) {
+export function enterRoom(code, spectator, { isReady = true, isReturning = false } = {}) {
   start(async (client, game) => {
     if (client.room?.config.roomCode !== code) await leave(client)
     try {
       const room = await client.joinRoom(code, { spectator }).catch(error => {
-        if (spectator || !['ROOM_FULL', 'INVALID_STATE'].includes(codeOf(error))) throw error
+        const watches = codeOf(error) === 'ROOM_FULL' || (codeOf(error) === 'INVALID_STATE' && !isReturning)
+        if (spectator || !watches) throw error
         return client.joinRoom(code, { spectator: true })
       })
       if (isReady) wantBattle(room)
       await advance(client, game)
     } catch (error) {
       if (codeOf(error) !== 'INVALID_STATE') throw error
-      awaitRoom(client, code).then(isOver => isOver && enterRoom(code, spectator, isReady), fail)
+      awaitRoom(client, code).then(isOver => isOver && enterRoom(code, spectator, { isReady, isReturning }), fail)
     }
+    if (isReturning && !spectator && !client.battle) dispatch({ type: 'notice', notice: { key: 'removedWhileAway' } })
   })
 }
 

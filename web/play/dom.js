@@ -3,6 +3,11 @@
 /** The element with this id. @param {string} id */
 export const at = id => /** @type {HTMLElement} */ (document.getElementById(id))
 
+/** Shows the elements with these ids whose values are truthy, and hides the others. @param {Record<string, unknown>} isShown */
+export function reveal(isShown) {
+  for (const [id, shown] of Object.entries(isShown)) at(id).hidden = !shown
+}
+
 /**
  * An element with these properties, and ARIA attributes. Texts stay texts, whatever is in them.
  * @template {keyof HTMLElementTagNameMap} Tag

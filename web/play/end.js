@@ -1,7 +1,8 @@
 // The end of a battle, in any game.
 
 /** @import { End } from '../web/client/client.js' */
-/** @import { BattleRow, Player } from './game.js' */
+/** @import { Player, Status } from '../web/client/status.js' */
+/** @import { BattleRow } from './game.js' */
 
 import { ratingHistory } from '../web/client/client.js'
 import { pause } from '../web/client/util.js'
@@ -14,21 +15,66 @@ import { words } from './words.js'
 const SILENT = ['finished', 'draw', 'rules', 'done', 'win', 'won', 'all_pet_fainted']
 /** The waits before each request for the rating, which the server writes a moment after the end. */
 const RATING_WAITS_MS = [0, 500, 1_500, 4_000, 10_000]
+/** Reasons for which a battle has no result. */
+const UNFINISHED = ['missed', 'rules_failed', 'expired', 'aborted', 'undecided']
+/** With longer names together, the winners are counted. The list of players marks them. */
+const NAMES_MAX = 70
+
+/** Returns the battle's result. A player who has left learns from their room how it went on. @param {Status<any>} status @returns {End | undefined} */
+export function finalResult({ result, room, battle }) {
+  const last = room?.lastBattleResult
+  return result?.reason === 'left' && last && last.battleRoomId === battle?.id ? last : result
+}
+
+/** Returns the best place on each side, if any players have played together. @param {End} how */
+function placesOfSides({ sides, places = [] }) {
+  if (!sides?.some(side => side.length > 1)) return undefined
+  return sides.map(side => ({ side, place: Math.min(...places.filter(it => side.includes(it.playerId)).map(({ place }) => place)) }))
+}
+
+/**
+ * Returns the place of a player or of their side, and among how many; undefined if winning or losing says it all.
+ * @param {End} how
+ * @param {string} id
+ */
+export function rankOf(how, id) {
+  const [{ places = [] }, sides] = [how, placesOfSides(how)]
+  const own = places.find(({ playerId }) => playerId === id)
+  if (!own) return undefined
+  if (sides) {
+    const isWithSide = sides.some(({ side, place }) => side.includes(id) && place === own.place)
+    return sides.length > 2 && isWithSide ? { place: sides.filter(it => it.place < own.place).length + 1, of: sides.length } : undefined
+  }
+  const isShared = places.filter(it => it.place === 1).length > 1 && new Set(places.map(it => it.place)).size <= 2
+  return places.length > 2 && !isShared ? { place: own.place, of: places.length } : undefined
+}
 
 /** Says how a battle ended for this viewer. @param {End} how @param {string} me @param {Player[]} [players] */
-export function resultOf({ winner, reason, places }, me, players = []) {
-  const say = words()
+export function resultOf(how, me, players = []) {
+  const [{ winner, reason, places, sides }, say] = [how, words()]
   if (reason === 'left') return say.youLeft
-  const own = places?.find(({ playerId }) => playerId === me)
-  if (own?.result === 'won') return say.won
-  if (own?.result === 'lost')
-    return own.place > 1 && Number(places?.length) > 2 ? say.yourPlace(own.place, Number(places?.length)) : say.beaten
+  const [own, rank] = [places?.find(({ playerId }) => playerId === me), rankOf(how, me)]
+  const side = sides?.find(it => it.includes(me) && it.length > 1)
+  // A leaver loses even if their side wins.
+  const isWithSide = side && places?.every(it => !side.includes(it.playerId) || it.result === 'lost')
+  if (own?.result === 'won') return side ? say.sideWon : say.won
+  if (own?.result === 'lost' && rank && rank.place > 1) return (side ? say.sidePlace : say.yourPlace)(rank.place, rank.of)
+  if (own?.result === 'lost') return isWithSide ? say.sideLost : say.beaten
   if (!winner && places?.some(({ result }) => result !== 'drew')) return say.over
-  if (['missed', 'rules_failed', 'expired', 'aborted', 'undecided'].includes(reason)) return say.over
+  if (UNFINISHED.includes(reason)) return say.over
   if (winner === null) return reason === 'given_up' ? say.draw : say.drawn
   const isWatching = players.length > 0 && players.every(({ id }) => id !== me)
   if (isWatching) return say.winner(players.find(({ id }) => id === winner)?.name ?? '')
   return winner === me ? say.won : say.beaten
+}
+
+/** Says how a battle ended whose players are not known, and why if it has no result. @param {End} how @param {string} me */
+export const summaryOf = (how, me) => [resultOf(how, me), ...(UNFINISHED.includes(how.reason) ? [reasonOf(how, me, [])] : [])].join(' · ')
+
+/** @param {Player[]} players */
+function namesOf(players) {
+  const names = players.map(({ name }) => name).join(', ')
+  return names.length > NAMES_MAX ? words().playerRange(players.length, players.length) : names
 }
 
 /** Says why, in a sentence. @param {End} how @param {string} me @param {Player[]} players @param {string} [detail] Replaces a reason of the game's own. */
@@ -38,6 +84,7 @@ export function reasonOf({ winner, reason, places = [] }, me, players, detail) {
   // With more players, the result does not say whose departure has ended the battle.
   const loser = players.length === 1 || (winner && players.length === 2) ? players.find(({ id }) => id !== winner) : undefined
   const tooSlow = loser && (loser.id === me ? say.youWereSlow : say.tooSlow(loser.name))
+  const leavers = players.filter(({ hasLeft }) => hasLeft)
   const reasons = new Map([
     ['surrender', loser && (loser.id === me ? say.youGaveUp : say.gaveUp(loser.name))],
     ['total_time_timeout', tooSlow],
@@ -48,12 +95,12 @@ export function reasonOf({ winner, reason, places = [] }, me, players, detail) {
     ['given_up', say.calledOff],
     ['aborted', say.calledOff],
     ['expired', say.expired],
-    ['undecided', say.undecided],
+    ['undecided', leavers.length > 0 ? say.undecidedWithout(namesOf(leavers)) : say.undecided],
     ['rules_failed', say.rulesFailed],
   ])
   const own = detail ?? (SILENT.includes(reason) ? '' : /^[a-z]\w+$/.test(reason) ? titleOf(reason).toLowerCase() : reason)
   const noWinner = places.some(({ result }) => result === 'lost') ? say.nobodyWins : say.isDrawn
-  const outcome = victors.length > 0 ? (victors.length > 1 ? say.shareWin : say.wins)(victors.map(({ name }) => name).join(', ')) : noWinner
+  const outcome = victors.length > 0 ? (victors.length > 1 ? say.shareWin : say.wins)(namesOf(victors)) : noWinner
   return reasons.get(reason) ?? say.sentence(outcome, reasons.has(reason) && players.length !== 2 ? say.tooFewLeft : own)
 }
 

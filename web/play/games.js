@@ -4,6 +4,7 @@
 /** @import { CorrespondenceBattle, CorrespondenceTicket, RematchOffer } from '../web/client/protocol.js' */
 /** @import { Game } from './game.js' */
 
+import { isBot } from '../web/client/util.js'
 import { h, show } from '../web/dom.js'
 import { linkTo } from './address.js'
 import { at, copy } from './dom.js'
@@ -73,7 +74,7 @@ export function drawGames({ correspondence, rematchOffers }, game, me, { isCurre
   }
 
   /** @param {CorrespondenceTicket} ticket */
-  const ticketRow = ({ ticketId, ruleSetId, invitation, rematchOf, missingPlayers }) => {
+  const ticketRow = ({ ticketId, ruleSetId, invitation, rematchOf, missingPlayers, accepted }) => {
     const rival = list.battles.filter(({ roomId }) => roomId === rematchOf).map(rivalsOf)[0]
     const link = invitation && linkTo('invitation', invitation)
     const onclick = async (/** @type {any} */ { target }) => {
@@ -104,6 +105,7 @@ export function drawGames({ correspondence, rematchOffers }, game, me, { isCurre
         ruleSetId,
       ),
       h('button', { type: 'button', class: 'quiet danger', onclick: () => cancel(ticketId) }, say.withdraw),
+      accepted?.length ? h('small', { class: 'accepted' }, say.accepted(accepted.map(({ name }) => name).join(', '))) : null,
       share,
     )
   }
@@ -140,7 +142,9 @@ export function drawGames({ correspondence, rematchOffers }, game, me, { isCurre
 export function waitingGuestOf({ room, battle, isCorrespondence }, me) {
   const isSeated = room?.players.some(it => it.playerId === me)
   const isElsewhere = isSeated && room?.status === 'waiting' && battle?.role === 'player' && isCorrespondence
-  return isElsewhere ? room.players.find(it => it.playerId !== me && it.isReady && it.connectionStatus !== 'offline') : undefined
+  return isElsewhere
+    ? room.players.find(it => it.playerId !== me && !isBot(it.playerId) && it.isReady && it.connectionStatus !== 'offline')
+    : undefined
 }
 
 /** Returns the offers of a rematch, except the one below the result that is shown. @param {Status<any>} status */

@@ -17,6 +17,7 @@ import { words } from './words.js'
  * @property {string} [ruleSetId]
  * @property {number} [seated]
  * @property {number} [seats]
+ * @property {Player[]} [accepted] Who has accepted an invitation.
  * @property {Record<string, unknown> | null} [options]
  * @property {(BattleRow & { canWatch: boolean, result: End | null }) | null} [battle] In a private room, the last one.
  */
@@ -31,7 +32,7 @@ export const isFull = link => (link?.seated ?? 0) >= (link?.seats ?? 2)
 /** @param {Link | undefined} link @param {boolean} isInvited @param {Game | undefined} game @param {string} me @param {(battle: string) => void} watch */
 export function drawLink(link, isInvited, game, me, watch) {
   const say = words()
-  const { host, battle, seated = 0, seats = 2, options } = link ?? {}
+  const { host, battle, seated = 0, seats = 2, options, accepted = [] } = link ?? {}
   const ruleSet = game?.ruleSets.find(({ id }) => id === (link?.ruleSetId ?? battle?.ruleSetId))
   const names = battle?.players.map(({ name }) => name).join(' – ') ?? ''
   const result = battle && describeResult(battle, me)
@@ -43,6 +44,7 @@ export function drawLink(link, isInvited, game, me, watch) {
     isInvited && battle && !result && say.arePlaying(names),
     result && (isInvited ? say.lastGame(result) : result),
     !isFull(link) && seats > 2 && say.seated(seated, seats),
+    accepted.length > 0 && say.accepted(accepted.map(({ name }) => name).join(', ')),
   ]
   show(
     at('invited'),

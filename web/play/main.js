@@ -9,8 +9,9 @@ import { hurry } from './battle.js'
 import { at, copy } from './dom.js'
 import { checkLookNode, listeners } from './game.js'
 import { changeCreatures } from './lobby.js'
-import { addBot, isBotRoom, startEarly, wantsBattle } from './room.js'
+import { addBot, isPractice, playInRoom, startEarly } from './room.js'
 import { rewrite, tick } from './stage.js'
+import * as starts from './starts.js'
 import { playsByCorrespondence, screenOf } from './state.js'
 import { claimPlayer, profile } from './storage.js'
 import { dispatch, page, redraw } from './store.js'
@@ -24,19 +25,21 @@ at('start').addEventListener('submit', event => {
   event.preventDefault()
   const { room, invitation } = page.state.address
   if (room) actions.enterRoom(room, false)
-  else start(invitation ? actions.acceptInvitation : actions.findOpponent)
+  else start(invitation ? starts.acceptInvitation : starts.findOpponent)
 })
 at('spectate').onclick = () => actions.enterRoom(page.state.address.room ?? '', true)
-at('bot').onclick = at('bot-too').onclick = () => start(actions.playBots)
-at('alone').onclick = () => start(actions.playAlone)
+at('bot').onclick = at('bot-too').onclick = () => start(starts.playBots)
+at('alone').onclick = () => start(starts.playAlone)
 at('begin').onclick = () => actions.manageRoom(startEarly)
 at('add-bot').onclick = () => actions.manageRoom(addBot)
-at('invite').onclick = () => start(actions.inviteFriend)
-at('again').onclick = actions.playAgain
-at('ready').onclick = () => start(actions.playInRoom)
-at('withdraw').onclick = actions.withdrawRematch
-at('refuse').onclick = actions.refuseRematch
-at('another').onclick = () => start(actions.findAnother)
+at('invite').onclick = () => start(starts.inviteFriend)
+at('again').onclick = starts.playAgain
+at('ready').onclick = () => start(playInRoom)
+at('unready').onclick = () => actions.manageRoom(client => client.clearReady())
+at('to-room').onclick = () => dispatch({ type: 'dismissed', closed: { result: page.state.status.result } })
+at('withdraw').onclick = starts.withdrawRematch
+at('refuse').onclick = starts.refuseRematch
+at('another').onclick = () => start(starts.findAnother)
 at('back').onclick = () => {
   if (screenOf(page.state) !== 'battle') at('games').scrollIntoView()
   else if (playsByCorrespondence(page.state.status)) actions.closeGame()
@@ -57,7 +60,7 @@ document.addEventListener('visibilitychange', redraw)
 at('home').onclick = () => (playsByCorrespondence(page.state.status) ? actions.closeGame() : start(actions.leave))
 at('leave').onclick = at('stop').onclick = at('cancel').onclick = () => start(actions.leave)
 at('decline').onclick = () => dispatch({ type: 'declined' })
-at('sit').onclick = at('sit-too').onclick = () => start(actions.takeSeat)
+at('sit').onclick = at('sit-too').onclick = () => start(starts.takeSeat)
 at('copy').onclick = async () => {
   if (await copy(/** @type {HTMLInputElement} */ (at('link')))) at('copy').textContent = words().copied
 }
@@ -78,7 +81,13 @@ at('quick').onclick = () => {
   profile.set('quick', at('quick').getAttribute('aria-pressed') === 'true' ? '' : 'yes')
   setPace()
 }
+/** The screen that was drawn last. @type {ReturnType<typeof screenOf> | undefined} */
+let drawn
 page.draw = () => {
+  const screen = screenOf(page.state)
+  if ((drawn === 'battle') !== (screen === 'battle')) scrollTo(0, 0)
+  if (screen === 'lobby' && drawn !== screen) actions.refreshRatings()
+  drawn = screen
   draw(page.state)
   noteUnseenResult()
 }
@@ -121,8 +130,7 @@ await guest.resume().catch(error => ['LOGIN_ENDED', 'GUEST_REFUSED'].includes(ac
 await actions.followAddress()
 // Nobody is waiting for a rematch against a bot.
 const { client } = guest
-if (client?.room && !client.battle && isBotRoom(client.room) && !wantsBattle(client.room, client.playerId))
-  await client.leaveRoom().catch(ignore)
+if (client?.room && !client.battle && isPractice(client.room)) await client.leaveRoom().catch(ignore)
 await showUnseenResult()
 await pause(0)
 dispatch({ type: 'phase', phase: 'ready' })

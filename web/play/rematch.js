@@ -1,11 +1,12 @@
 // A rematch: the player's own offer, and those of others. In a private room, getting ready is the offer.
 
+/** @import { PrivateRoom } from '../web/client/protocol.js' */
 /** @import { Status } from '../web/client/status.js' */
 /** @import { State } from './state.js' */
 
 import { show } from '../web/dom.js'
-import { at } from './dom.js'
-import { askingRivalOf } from './room.js'
+import { at, reveal } from './dom.js'
+import { askingRivalOf, isPractice, isTable, playerIn } from './room.js'
 import { words } from './words.js'
 
 /** Returns the offer for the battle that is shown. @param {Status<any>} status */
@@ -21,26 +22,50 @@ export function acceptedRematch(before, { correspondence, players }) {
   return correspondence?.battles.find(({ roomId, opponentId }) => !known.has(roomId) && players.some(({ id }) => id === opponentId))
 }
 
-/** Draws the line below the result, and chooses its buttons. A private room has a line of its own. @param {State} state @param {string | undefined} me */
-export function drawRematch({ status, notice }, me) {
+/** @typedef {{ line?: string | false, buttons: Partial<Record<(typeof BUTTONS)[number], unknown>> }} Next What the player can do after a battle. */
+
+const BUTTONS = /** @type {const} */ (['again', 'sit-too', 'to-room', 'withdraw', 'refuse', 'another'])
+
+/** Draws the line below the result, and chooses its buttons. @param {State} state @param {string} me */
+export function drawRematch(state, me) {
+  const { room, battle, isCorrespondence } = state.status
+  const { line, buttons } =
+    room && !(isCorrespondence && battle?.role === 'player') ? nextInRoom(room, state.status, me) : nextOutside(state, me)
+  show(at('rematch'), line)
+  reveal(Object.fromEntries(BUTTONS.map(id => [id, buttons[id]])))
+}
+
+/** @param {PrivateRoom} room @param {Status<any>} status @param {string} me @returns {Next} */
+function nextInRoom(room, { result }, me) {
+  const [say, asking, hasFreeSeat] = [words(), askingRivalOf(room, me), room.players.length < room.config.maxPlayers]
+  if (!playerIn(room, me)) return { line: !hasFreeSeat && say.watchNext, buttons: { 'sit-too': hasFreeSeat } }
+  if (result?.reason === 'left' && room.status !== 'waiting') return { line: say.playNext, buttons: {} }
+  const isAlone = room.players.length === 1 && !isTable(room) && !isPractice(room)
+  return {
+    line: asking ? say.wantsRematch(asking.playerName) : isAlone && say.rivalLeft,
+    buttons: { again: true, 'to-room': isTable(room), refuse: asking && !isTable(room) },
+  }
+}
+
+/** @param {State} state @param {string} me @returns {Next} */
+function nextOutside({ status, notice }, me) {
   const say = words()
-  const isOwn = status.battle?.role === 'player' && (status.isCorrespondence || !status.room)
-  const [offer, isWaiting] = [isOwn && offerFor(status), isOwn && hasOffered(status)]
-  const refusal = isOwn && (notice?.key === 'rematchDeclined' || notice?.key === 'noRematch') && say[notice.key]
+  const { battle, players, result, isCorrespondence } = status
+  if (notice?.key === 'removed') return { line: say.removed, buttons: {} }
+  if (battle?.role !== 'player') return { buttons: {} }
+  const [offer, isWaiting] = [offerFor(status), hasOffered(status)]
+  const rival = players.length > 2 ? say.everyone : (players.find(({ id }) => id !== me)?.name ?? '')
+  if (isWaiting) return { line: say.wait(rival), buttons: { withdraw: true } }
+  const refusal = (notice?.key === 'rematchDeclined' || notice?.key === 'noRematch') && say[notice.key]
+  const failure = notice?.key === 'gamesFull' ? say.gamesFull : result && notice?.key === 'failed' && say.failed(notice.message)
   // One who has left may be in another battle by now.
-  const isIncomplete = isOwn && !status.isCorrespondence && status.players.some(({ hasLeft }) => hasLeft)
-  const goesOn = status.result?.reason === 'left' && status.room?.status !== 'waiting'
-  at('again').hidden = isWaiting || goesOn || isIncomplete || (isOwn && notice?.key === 'rematchDeclined' && !offer)
-  at('withdraw').hidden = !isWaiting
-  at('refuse').hidden = isOwn ? !offer || isWaiting : !askingRivalOf(status.room, me ?? '')
-  at('another').hidden = !isOwn || status.players.length === 1 || status.isCorrespondence || isWaiting || Boolean(offer)
-  if (!isOwn) return
-  const rival = status.players.length > 2 ? say.everyone : (status.players.find(({ id }) => id !== me)?.name ?? '')
-  const failure = status.result && notice?.key === 'failed' && say.failed(notice.message)
-  show(
-    at('rematch'),
-    isWaiting
-      ? say.wait(rival)
-      : failure || (notice?.key === 'gamesFull' && say.gamesFull) || (offer ? say.wantsRematch(offer.playerName) : refusal),
-  )
+  const isIncomplete = result?.reason === 'left' || (!isCorrespondence && players.some(({ hasLeft }) => hasLeft))
+  return {
+    line: failure || (offer ? say.wantsRematch(offer.playerName) : refusal),
+    buttons: {
+      again: !isIncomplete && (offer || notice?.key !== 'rematchDeclined'),
+      refuse: offer,
+      another: players.length > 1 && !isCorrespondence && !offer,
+    },
+  }
 }

@@ -21,7 +21,7 @@
  * @property {number} navigations How many changes of the address are still being followed.
  */
 
-/** @typedef {{ key: (typeof FAILURES)[keyof typeof FAILURES] | 'otherPack' | 'roomClosed' | 'notYourGame' | 'gameGone' | 'notifyDenied' } | { key: 'failed', message: string } | { key: 'lastBattle', battle: NonNullable<Link['battle']> }} Notice */
+/** @typedef {{ key: (typeof FAILURES)[keyof typeof FAILURES] | 'otherPack' | 'roomClosed' | 'removedWhileAway' | 'wentOn' | 'cancelled' | 'notYourGame' | 'gameGone' | 'notifyDenied' } | { key: 'failed', message: string } | { key: 'lastBattle', battle: NonNullable<Link['battle']> }} Notice */
 /** @typedef {typeof transitions} Transitions */
 /** @typedef {{ [Type in keyof Transitions]: { type: Type } & (Parameters<Transitions[Type]> extends [any, infer Data] ? Data : unknown) }[keyof Transitions]} Event */
 
@@ -30,6 +30,8 @@ const FAILURES = /** @type {const} */ ({
   ROOM_NOT_FOUND: 'roomGone',
   INVITATION_NOT_FOUND: 'roomGone',
   OWN_INVITATION: 'ownInvitation',
+  KICKED_FROM_ROOM: 'removed',
+  SEAT_TAKEN: 'seatTaken',
   JOIN_FAILED: 'cannotWatch',
   GAMES_FULL: 'gamesFull',
   REMATCH_DECLINED: 'rematchDeclined',
@@ -92,6 +94,20 @@ function addressAfter({ address, navigations, status: before }, status) {
   return !battle && before.battle?.id === address.game ? { ...next, game: undefined } : next
 }
 
+/** Whether an invitation that waited for more players is gone, and has started no battle. @param {State} state @param {Status<any>} next */
+function losesInvitation({ status: { correspondence: before }, isBusy }, { correspondence: after }) {
+  if (!before || !after || before === after || isBusy) return false
+  const isGone = before.tickets.some(it => it.missingPlayers && after.tickets.every(({ ticketId }) => ticketId !== it.ticketId))
+  return isGone && after.battles.every(it => before.battles.some(({ roomId }) => roomId === it.roomId))
+}
+
+/** @param {State} state @param {Status<any>} status @returns {Notice | undefined} */
+function noticeAfter(state, status) {
+  if (losesRoom(state, status)) return { key: status.wasKicked ? 'removed' : 'roomClosed' }
+  if (losesInvitation(state, status)) return { key: 'cancelled' }
+  return entersBattle(state, status) ? undefined : state.notice
+}
+
 /** @satisfies {Record<string, (state: State, event: any) => State>} */
 const transitions = {
   /** @param {State} state @param {{ status: Status<any> }} event */
@@ -101,7 +117,7 @@ const transitions = {
     address: addressAfter(state, status),
     isListOpen: state.isListOpen && status.battle?.id === state.status.battle?.id,
     awaitedRoom: status.battle && !status.result ? undefined : state.awaitedRoom,
-    notice: losesRoom(state, status) ? { key: 'roomClosed' } : entersBattle(state, status) ? undefined : state.notice,
+    notice: noticeAfter(state, status),
   }),
 
   /** Another player has taken the place of the one before. @param {State} state @param {{ status: Status<any> }} event */
@@ -165,7 +181,7 @@ const transitions = {
     const known = Object.keys(FAILURES).includes(code) ? FAILURES[/** @type {keyof typeof FAILURES} */ (code)] : undefined
     const key = message === 'Failed to validate player data' ? 'otherPack' : known
     return {
-      ...(key === 'roomGone' || key === 'ownInvitation' ? declined(state) : state),
+      ...(key === 'roomGone' || key === 'removed' || key === 'ownInvitation' ? declined(state) : state),
       notice: key ? { key } : { key: 'failed', message },
     }
   },

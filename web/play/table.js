@@ -15,10 +15,11 @@ import { isObject, label, short } from '../web/game/json.js'
 import { isOptional, offersOf } from '../web/game/offers.js'
 import { tree, trees } from '../web/game/tree.js'
 import { at } from './dom.js'
-import { showEnd } from './end.js'
+import { finalResult, showEnd } from './end.js'
 import { listeners, look } from './game.js'
 import { readable, readableChoice, titleOf } from './plain.js'
-import { awaitedNames, knownClocks, newsOf } from './versus.js'
+import { removableIn } from './room.js'
+import { awaitedNames, knownClocks, newsOf, standingOf } from './versus.js'
 import { language, words } from './words.js'
 
 /** With more choices there is a field to search them. */
@@ -48,8 +49,9 @@ const fresh = () => ({
   pending: /** @type {{choice: Json, drawn: Deferred<void>} | undefined} */ (undefined),
   refusal: '',
   search: '',
-  isGivingUp: false,
-  /** Whether the player has confirmed it. The client sends it as soon as it can. */
+  /** The key of the button that waits for a second press. */
+  confirming: '',
+  /** Whether the player has confirmed giving up. The client sends it as soon as it can. */
   hasGivenUp: false,
   /** Whether the player has put the look aside, which may have stopped working without an error. */
   isPlain: false,
@@ -88,8 +90,10 @@ function settle() {
 }
 
 /** Whether the player has to choose, but the choices have not arrived yet. @param {Status<any>} next */
-function awaitsChoices({ messages, choices, result }) {
+function awaitsChoices({ messages, choices, result, clocks, seat = 0 }) {
   const last = messages[messages.length - 1]
+  // A hidden turn names every player.
+  if (last?.data?.isHidden && !clocks[seat]?.running) return false
   return choices.length === 0 && !result && last?.type === 'TURN_ACTION' && [last.data?.player].flat().includes(client.playerId)
 }
 
@@ -212,25 +216,52 @@ function buttons(choices) {
   ]
 }
 
-/** The buttons that change how the board is shown, and the one that gives up. */
-function otherButtons() {
-  const isPlaying = status.seat !== undefined && !status.result && !(status.isCorrespondence && status.players[status.seat]?.hasLeft)
-  const ask = (/** @type {boolean} */ isGivingUp) => {
-    battle.isGivingUp = isGivingUp
+/** A button that acts on its second press. @param {string} key @param {string} text @param {string} question @param {() => void} act */
+function confirmedButton(key, text, question, act) {
+  const ask = (/** @type {string} */ confirming) => {
+    battle.confirming = confirming
     rewrite()
   }
   const onclick = () => {
-    if (!battle.isGivingUp) return ask(true)
-    const own = battle
-    own.hasGivenUp = true
-    client
-      .surrender()
-      .catch(() => {})
-      .finally(() => (own.hasGivenUp = false))
-    ask(false)
+    if (battle.confirming !== key) return ask(key)
+    act()
+    ask('')
   }
   // Removing the button blurs it in the middle of a redraw.
-  const onblur = () => setTimeout(ask, 0, false)
+  const onblur = () => setTimeout(() => battle.confirming === key && ask(''))
+  return h('button', { key, type: 'button', class: 'danger quiet', onclick, onblur }, battle.confirming === key ? question : text)
+}
+
+function giveUp() {
+  const own = battle
+  own.hasGivenUp = true
+  client
+    .surrender()
+    .catch(() => {})
+    .finally(() => (own.hasGivenUp = false))
+}
+
+/** The buttons that let the battle go on without a friend who is away. */
+function removeButtons() {
+  const { room, players, connection } = latest
+  if (connection !== 'online' || room?.battleRoomId !== latest.battle?.id) return []
+  const absent = removableIn(room, client.playerId).filter(it => players.some(({ id, hasLeft }) => id === it.playerId && !hasLeft))
+  const refused = (/** @type {unknown} */ error) => {
+    battle.refusal = refusalOf(error)
+    rewrite()
+  }
+  return absent.map(({ playerId, playerName }) =>
+    confirmedButton(playerId, words().kick(playerName), words().reallyKick(playerName), () => client.kick(playerId).catch(refused)),
+  )
+}
+
+/** The buttons that change how the board is shown, remove a player, and give up. */
+function otherButtons() {
+  const isPlaying = status.seat !== undefined && !status.result && !(status.isCorrespondence && status.players[status.seat]?.hasLeft)
+  const [leave, really] = [
+    status.players.length > 2 ? words().leave : words().surrender,
+    standingOf(status) ? words().reallyLeave : words().really,
+  ]
   const toggle = () => {
     battle.isPlain = !battle.isPlain
     rewrite()
@@ -247,12 +278,7 @@ function otherButtons() {
       !look.error &&
       (!status.result || battle.isPlain) &&
       h('button', { key: 'plain', type: 'button', class: 'quiet', onclick: toggle }, battle.isPlain ? words().showLook : words().showPlain),
-    isPlaying &&
-      h(
-        'button',
-        { type: 'button', class: 'danger quiet', onclick, onblur },
-        battle.isGivingUp ? words().really : status.players.length > 2 ? words().leave : words().surrender,
-      ),
+    ...(isPlaying ? [...removeButtons(), confirmedButton('give up', leave, really, giveUp)] : []),
   ]
   return all.some(Boolean) && h('div', { key: 'others', class: 'others' }, all)
 }
@@ -315,7 +341,7 @@ export function rewrite() {
   show(at('refusal'), refusal)
   tick()
   show(at('actions'), !result && !drawn?.about?.offersOptional && optionalChoices(offers), otherButtons())
-  if (result) return showEnd(result, client.playerId, players)
+  if (result) return showEnd(finalResult(status) ?? result, client.playerId, players)
   const isOurs = !drawn || drawn.about?.offersChoices === false
   show(at('choices'), isOurs && [forms.draw(offers.forms, send, say), buttons(offers.choices)])
 }
@@ -323,8 +349,7 @@ export function rewrite() {
 /** Says whose turn it is, and gives the look the clocks. */
 export function tick() {
   const say = words()
-  const isOut = status.seat !== undefined && status.players[status.seat]?.hasLeft
-  const waiting = isOut ? say.youAreOut : status.players.length === 1 ? '' : say.wait(awaitedNames(status))
+  const waiting = standingOf(status) ?? (status.players.length === 1 ? '' : say.wait(awaitedNames(status)))
   const prompt = status.choices.length > 0 ? say.yourTurn : status.battle?.role === 'spectator' ? say.watching : waiting
   const isWaiting = status.isCorrespondence && status.seat !== undefined && status.choices.length === 0 && latest.connection === 'online'
   at('hint').hidden = !isWaiting || Boolean(status.result)

@@ -69,13 +69,11 @@ function sizeField(ruleSet) {
 
 /**
  * Draws the terms of the player's room, or of the next one that they open. Only its host can change them.
- * @param {{ game: Game, ruleSet: RuleSet, room?: PrivateRoom } | undefined} shown
+ * @param {{ game: Game, ruleSet: RuleSet, room?: PrivateRoom }} shown
  * @param {string | undefined} me
  * @param {(options: Values) => void} configure
  */
-export function drawTerms(shown, me, configure) {
-  if (!shown) return show(at('terms'))
-  const { game, ruleSet, room } = shown
+export function drawTerms({ game, ruleSet, room }, me, configure) {
   const values = room ? room.config.options : chosenOptions(game, ruleSet)
   if (room && room.config.hostPlayerId !== me) return show(at('terms'), h('p', { class: 'soft' }, describeOptions(ruleSet, values)))
   const key = `${keyOf(game, ruleSet)} ${room?.id}`

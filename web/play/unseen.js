@@ -18,7 +18,8 @@ export async function showUnseenResult() {
   if (!game || !client || client.battle || targetOf(page.state)) return
   const link = await ask('link', { game })
   if (link) profile.set('unseen', '')
-  if (!link?.battle?.result) return
+  if (!link?.battle) return
+  if (!link.battle.result) return dispatch({ type: 'notice', notice: { key: 'wentOn' } })
   // The link's screen would hide the room or the search.
   if (client.room || client.status.queue) return dispatch({ type: 'notice', notice: { key: 'lastBattle', battle: link.battle } })
   dispatch({ type: 'address', address: { game } })

@@ -1,11 +1,12 @@
 // The players of a battle with their clocks, and the news about them.
 
 /** @import { Clock } from '../web/client/client.js' */
-/** @import { Status } from '../web/client/status.js' */
+/** @import { Player, Status } from '../web/client/status.js' */
 
 import { clocksOf } from '../web/client/client.js'
 import { h, show } from '../web/dom.js'
 import { at } from './dom.js'
+import { finalResult, rankOf } from './end.js'
 import { words } from './words.js'
 
 /** With this many seconds left, a running clock is red. */
@@ -33,27 +34,43 @@ function timer({ running, turn, total }, isCorrespondence) {
 /** Returns the clocks as of now. Without a connection they are not known: the server may have paused them. @param {Status<any>} status */
 export const knownClocks = status => (status.connection === 'online' || status.result ? clocksOf(status) : [])
 
-/** @param {Status<any>} status */
+/** @param {Status<any>} status @param {Player} player */
+const isAbsent = ({ keepsSeats, result }, { awayUntil, hasLeft }) =>
+  awayUntil !== undefined && (keepsSeats || awayUntil > performance.now()) && !hasLeft && !result
+
+/** Draws the players: in the order of their seats, and a table's result by place and side. @param {Status<any>} status */
 export function drawVersus(status) {
-  const [say, clocks] = [words(), knownClocks(status)]
-  const unknown = () => h('time', { title: say.unknownTime }, '–:––')
-  at('versus').classList.toggle('many', status.players.length > 2)
-  show(
-    at('versus'),
-    status.players.map(({ name, awayUntil = 0, hasLeft }, seat) => {
-      const place = status.players.length > 2 && status.result?.places?.[seat]?.place
-      const who = h('span', null, h('b', { title: name }, name), seat === status.seat && h('small', { class: 'soft' }, say.you))
-      const time = !place && !hasLeft && status.clocks[seat] && timer(clocks[seat] ?? status.clocks[seat], status.isCorrespondence)
-      const state = [clocks[seat]?.running && 'asked', awayUntil > performance.now() && !status.result && 'away', hasLeft && 'gone']
-      return h(
-        'li',
-        { class: state.filter(Boolean).join(' ') },
-        who,
-        time && (clocks[seat] ? time : unknown()),
-        place ? h('span', { class: 'place' }, say.place(place)) : hasLeft && h('small', { class: 'soft' }, say.gone),
-      )
-    }),
-  )
+  const [say, clocks, { players, room, battle }] = [words(), knownClocks(status), status]
+  const end = players.length > 2 ? finalResult(status) : undefined
+  const sides = (room?.battleRoomId === battle?.id && players.length > 2 && room?.config.sides) || []
+  const rows = players.map((player, seat) => {
+    const { id, name, hasLeft, isOut } = player
+    const [own, rank, isAway] = [end?.places?.[seat], end && rankOf(end, id), isAbsent(status, player)]
+    const time = !own && !hasLeft && !isOut && status.clocks[seat] && timer(clocks[seat] ?? status.clocks[seat], status.isCorrespondence)
+    const side = sides.length > 1 && say.side(sides.findIndex(it => it.includes(seat)) + 1)
+    const note = !own && (hasLeft ? say.gone : isOut ? say.out : isAway && players.length > 2 ? say.absent : side)
+    const state = [clocks[seat]?.running && 'asked', isAway && 'away', hasLeft && 'gone', own?.result === 'won' && 'won']
+    const row = h(
+      'li',
+      { class: state.filter(Boolean).join(' ') },
+      h('span', null, h('b', { title: name }, name), seat === status.seat && h('small', { class: 'soft' }, say.you)),
+      note && h('small', { class: 'soft note' }, note),
+      time && (clocks[seat] ? time : h('time', { title: say.unknownTime }, '–:––')),
+      own && h('span', { class: 'place' }, rank ? say.place(rank.place) : say.outcome(own.result)),
+    )
+    return { row, place: own?.place ?? 0, side: end?.sides?.findIndex(it => it.includes(id)) ?? 0 }
+  })
+  rows.sort((one, other) => one.place - other.place || one.side - other.side)
+  at('versus').classList.toggle('many', players.length > 2)
+  show(at('versus'), ...rows.map(({ row }) => row))
+}
+
+/** Says why the player no longer takes part in the battle that they see, if so. @param {Status<any>} status */
+export function standingOf({ players, seat, messages }) {
+  const [say, own] = [words(), seat === undefined ? undefined : players[seat]]
+  if (!own?.hasLeft) return own?.isOut ? say.youAreOut : undefined
+  const reason = messages.find(({ type, data }) => type === 'PLAYER_LEFT' && data?.player === own.id)?.data.reason
+  return reason === 'surrender' ? say.youLeftAndWatch : reason?.endsWith('timeout') ? say.youAreOutOfTime : say.youAreOut
 }
 
 /** Says what matters more than whose turn it is, if anything. @param {Status<any>} status @param {boolean} isPending */
@@ -63,21 +80,24 @@ export function newsOf(status, isPending) {
   return absenceOf(status) ?? (isPending ? say.sending : undefined)
 }
 
-/** Names the players whom the battle waits for. @param {Status<any>} status */
+/** Names the players whom the battle waits for, unless the rules hide them. @param {Status<any>} status */
 export function awaitedNames({ players, seat, messages, clocks }) {
   const others = players.filter(({ hasLeft }, at) => at !== seat && !hasLeft)
+  const { player: asked, isHidden } = messages.filter(({ type }) => type === 'TURN_ACTION').pop()?.data ?? {}
+  if (isHidden || clocks.some(it => it.isHidden)) return words().everyone
   if (players.length === 2) return others[0]?.name ?? ''
-  const asked = messages.filter(({ type }) => type === 'TURN_ACTION').pop()?.data.player
   const awaited = others.filter(player =>
     clocks.some(it => it.running) ? clocks[players.indexOf(player)]?.running : asked?.includes(player.id),
   )
   return awaited.length > 0 && awaited.length < 3 ? awaited.map(({ name }) => name).join(', ') : words().everyone
 }
 
-/** Says how long an opponent has to reconnect, if they are away. @param {Status<any>} status */
-export function absenceOf({ players, result, choices }) {
-  // At a larger table, the player's own move matters more.
-  if (players.length > 2 && choices.length > 0) return undefined
-  const absent = players.find(({ awayUntil = 0, hasLeft }) => awayUntil > performance.now() && !hasLeft)
-  return absent?.awayUntil && !result ? words().away(absent.name, Math.ceil((absent.awayUntil - performance.now()) / 1000)) : undefined
+/** Says that an opponent is away, if one is, and how long they have to reconnect. @param {Status<any>} status */
+export function absenceOf(status) {
+  const { players, choices, keepsSeats } = status
+  // The player's own move matters more, unless the absence is about to end the battle.
+  if (standingOf(status) || ((players.length > 2 || keepsSeats) && choices.length > 0)) return undefined
+  const { name, awayUntil = 0 } = players.find(it => isAbsent(status, it) && !it.isOut) ?? {}
+  if (name === undefined) return undefined
+  return keepsSeats ? words().keepsSeat(name) : words().away(name, Math.ceil((awayUntil - performance.now()) / 1000))
 }

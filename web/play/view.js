@@ -5,42 +5,212 @@
 import { INITIAL_STATUS } from '../web/client/status.js'
 import { show } from '../web/dom.js'
 import { drawAccount } from './account.js'
-import {
-  become,
-  declineRematch,
-  guest,
-  manageRoom,
-  nameField,
-  needsLogin,
-  openGame,
-  refreshRatings,
-  refused,
-  rematch,
-  request,
-  start,
-  switchTo,
-} from './actions.js'
+import * as actions from './actions.js'
 import { canNotify, drawAttention, hasSound, notifies } from './attention.js'
-import { at } from './dom.js'
-import { resultOf } from './end.js'
+import { at, reveal } from './dom.js'
+import { summaryOf } from './end.js'
 import { drawBack, drawGames, offersElsewhere, waitingGuestOf } from './games.js'
 import { EARLIER_MAX, hasLogin } from './guest.js'
 import { describeResult, drawLink, isFull } from './link.js'
 import { drawLobby, ruleSetOf } from './lobby.js'
+import { drawRoom } from './members.js'
 import { drawRematch } from './rematch.js'
-import { askingRivalOf, drawRoom } from './room.js'
+import { askingRivalOf } from './room.js'
 import { tick } from './stage.js'
+import { rematch } from './starts.js'
 import { isInvited, linkOf, playsByCorrespondence, screenOf } from './state.js'
 import { PLAYER } from './storage.js'
-import { dispatch, redraw } from './store.js'
+import { redraw } from './store.js'
 import { drawTerms, seatsOf } from './terms.js'
 import { translate, words } from './words.js'
+
+const { guest, needsLogin } = actions
 
 /** Whether the server is on this computer, as with `serverv2 dev`. */
 const IS_LOCAL = ['localhost', '127.0.0.1', '[::1]'].includes(location.hostname)
 
-/** The screen that was drawn last. @type {ReturnType<typeof screenOf> | undefined} */
-let drawn
+/**
+ * Each screen's function draws it, and returns which of the page's parts it shows. All other parts are hidden.
+ * @type {Record<ReturnType<typeof screenOf>, (state: State, me: string) => Parts>}
+ */
+const SCREENS = { pause: pauseScreen, lobby: lobbyScreen, looking: lookingScreen, busy: busyScreen, room: roomScreen, battle: battleScreen }
+const PARTS = /** @type {const} */ ([
+  'pause',
+  'lobby',
+  'battle',
+  'start',
+  'looking',
+  'busy',
+  'room',
+  'invited',
+  'terms',
+  'games',
+  'back',
+  'account',
+  'earlier',
+  'others',
+  'community',
+])
+/** @typedef {Partial<Record<(typeof PARTS)[number], unknown>>} Parts */
+
+/** @param {State} state */
+export function draw(state) {
+  const [{ status, game }, screen, me] = [state, screenOf(state), guest.client?.playerId ?? '']
+  translate()
+  document.body.dataset.screen = screen
+  const parts = SCREENS[screen](state, me)
+  for (const id of PARTS) at(id).hidden = !parts[id]
+  if (!parts.terms) show(at('terms'))
+  // The header has the game's title on every screen.
+  if (game) drawLobby(game, me, { isInvited: isInvited(state), watch: actions.watch, changed: () => (redraw(), actions.refreshRatings()) })
+  drawHeader(state)
+  drawAttention(isReplaced(state) ? undefined : status, me, askingRivalOf(status.room, me))
+  tick()
+}
+
+/** @param {State} state */
+const isReplaced = ({ phase, status }) => phase === 'otherTab' || status.closed?.reason === 'replaced'
+
+/** @param {State} state */
+const hasGames = ({ status }) =>
+  status.correspondence?.battles.length || status.correspondence?.tickets.length || offersElsewhere(status).length
+
+/** @param {State} state @returns {Parts} */
+function pauseScreen(state) {
+  show(at('pause-text'), words()[isReplaced(state) ? 'otherTab' : state.phase === 'ready' ? 'connecting' : state.phase])
+  reveal({ here: isReplaced(state) })
+  return { pause: true }
+}
+
+/** @param {State} state @param {string} me @returns {Parts} */
+function lobbyScreen(state, me) {
+  const { status, address, game } = state
+  const [link, hasInvitation] = [linkOf(state), isInvited(state)]
+  const hasCorrespondence = address.game || status.correspondence?.battles.length || game?.ruleSets.some(it => it.isCorrespondence)
+  const hasTerms = game && !hasInvitation && !needsLogin()
+  drawLink(link, hasInvitation, game, guest.stored?.playerId ?? '', actions.watch)
+  drawStart(state)
+  if (hasTerms) drawTerms({ game, ruleSet: ruleSetOf(game) }, me, actions.configureRoom)
+  const { become, switchTo } = actions
+  drawAccount(guest, { canBind: status.connection === 'online' && !address.game, become, switchTo, changed: redraw })
+  return {
+    ...drawCard(state, me, !hasInvitation && !link),
+    start: !needsLogin(),
+    invited: hasInvitation || link,
+    terms: hasTerms,
+    account: hasLogin(guest.stored) || needsLogin() || hasCorrespondence,
+    earlier: guest.earlier.length > 0,
+    others: true,
+    community: !hasInvitation,
+  }
+}
+
+/** @param {State} state @param {string} me @returns {Parts} */
+function lookingScreen(state, me) {
+  const isRematch = state.status.queue?.rematchOf
+  show(at('searching'), words()[isRematch ? 'offeredRematch' : state.counts?.isBusy ? 'serversBusy' : 'looking'])
+  reveal({ 'no-opponent': !isRematch })
+  return { ...drawCard(state, me), looking: true }
+}
+
+/** @param {State} state @param {string} me @returns {Parts} */
+function busyScreen(state, me) {
+  return { ...drawCard(state, me), busy: true }
+}
+
+/** @param {State} state @param {string} me @returns {Parts} */
+function roomScreen(state, me) {
+  const [{ game }, { room }] = [state, state.status]
+  const ruleSet = game?.ruleSets.find(({ id }) => id === room?.config.ruleSetId)
+  if (room) drawRoom(room, me, actions)
+  if (game && ruleSet) drawTerms({ game, ruleSet, room }, me, actions.configureRoom)
+  return { ...drawCard(state, me), room: true, terms: ruleSet }
+}
+
+/** Draws what surrounds the board, which stage.js draws. @param {State} state @param {string} me @returns {Parts} */
+function battleScreen(state, me) {
+  const [say, waiting] = [words(), waitingGuestOf(state.status, me)]
+  for (const [id, label] of Object.entries({ versus: say.players, view: say.board })) at(id).setAttribute('aria-label', label)
+  show(at('waiting'), waiting && say.waitsInRoom(waiting.playerName))
+  reveal({ waiting })
+  drawRematch(state, me)
+  if (state.isListOpen) drawList(state, me, 'games-over')
+  return { battle: true, games: state.isListOpen, back: playsByCorrespondence(state.status) || hasGames(state) }
+}
+
+/** Draws the lobby's form, with the ways to play that the mode or the invitation has. @param {State} state */
+function drawStart(state) {
+  const { game, address } = state
+  const [ruleSet, hasInvitation, hasNoSeat] = [game && ruleSetOf(game), isInvited(state), isFull(linkOf(state))]
+  const { min, max } = seatsOf(ruleSet)
+  reveal({
+    accept: hasInvitation && !(address.room && hasNoSeat),
+    spectate: address.room,
+    find: !hasInvitation && max > 1,
+    invite: !hasInvitation && max > 1,
+    bot: !hasInvitation && max > 1 && !ruleSet?.isCorrespondence,
+    alone: !hasInvitation && min === 1 && (max === 1 || !ruleSet?.isCorrespondence),
+  })
+  at('spectate').classList.toggle('first', hasNoSeat)
+  actions.nameField.readOnly = Boolean(guest.stored?.isExternal)
+  at('start').setAttribute('aria-busy', String(state.isBusy))
+}
+
+/** Draws what the screens before a battle share. @param {State} state @param {string} me @param {boolean} [isHome] @returns {Parts} */
+function drawCard(state, me, isHome) {
+  const [{ status, game, counts }, say, notice] = [state, words(), noticeOf(state)]
+  const isRefused = status.connection === 'closed' && guest.stored && ['refused', 'loginEnded'].includes(state.notice?.key ?? '')
+  reveal({
+    notice,
+    retry: isRefused,
+    'new-guest': isRefused && game?.hasGuests !== false && guest.earlier.length < EARLIER_MAX,
+    second: IS_LOCAL && !PLAYER && !needsLogin(),
+  })
+  show(at('notice'), notice)
+  at('notice').classList.toggle('result', notice.startsWith(say.lastBattle('')))
+  show(at('counts'), status.connection === 'online' && counts && say.counts(counts.onlinePlayers, counts.matchmakingQueue))
+  const ticket = status.correspondence?.tickets.find(({ invitation }) => invitation)
+  const shared = status.room ? `&room=${status.room.config.roomCode}` : ticket ? `&invitation=${ticket.invitation}` : ''
+  at('second').setAttribute('href', `?player=2${shared}`)
+  // The list comes first, unless the player has come for something else.
+  drawList(state, me, isHome ? 'games-first' : 'games-last')
+  return { lobby: true, games: true, back: !isHome && hasGames(state) }
+}
+
+/** Draws "Your games". @param {State} state @param {string} me @param {string} place */
+function drawList({ status, game }, me, place) {
+  if (at('games').parentNode !== at(place)) at(place).append(at('games'))
+  drawGames(status, game, me, {
+    isCurrent: status.connection === 'online',
+    isLocked: Boolean(guest.client?.fighting) && !status.isCorrespondence,
+    open: actions.openGame,
+    cancel: actions.cancelTicket,
+    accept: offer => actions.start(rematch(offer)),
+    decline: actions.declineRematch,
+    changed: redraw,
+  })
+}
+
+/** @param {State} state */
+function drawHeader(state) {
+  const [{ status, notice, dismissed }, say] = [state, words()]
+  const announced = status.announcement === dismissed.announcement ? '' : status.announcement?.text
+  const announcement = notice?.key === 'notifyDenied' ? say.notifyDenied : announced
+  reveal({ announcement, notify: canNotify })
+  show(at('announced'), announcement)
+  for (const [id, isOn] of /** @type {const} */ ([
+    ['sound', hasSound()],
+    ['notify', notifies()],
+  ])) {
+    at(id).setAttribute('aria-pressed', String(isOn))
+    for (const name of ['aria-label', 'title']) at(id).setAttribute(name, say[id])
+  }
+  const connection = isReplaced(state) || status === INITIAL_STATUS ? '' : status.connection
+  show(at('connection'), connection && say[connection])
+  at('connection').dataset.state = connection
+  at('back').classList.toggle('returns', screenOf(state) === 'battle' && playsByCorrespondence(status))
+  drawBack(status)
+}
 
 /** Returns what the lobby says first. @param {State} state */
 function noticeOf({ status: { closed, result, battle }, notice, dismissed }) {
@@ -53,119 +223,5 @@ function noticeOf({ status: { closed, result, battle }, notice, dismissed }) {
   if (notice?.key === 'lastBattle') return say.lastBattle(describeResult(notice.battle, guest.client?.playerId ?? ''))
   if (notice && notice.key !== 'notifyDenied') return notice.key === 'failed' ? say.failed(notice.message) : say[notice.key]
   if (needsLogin()) return say.noGuests
-  return result && !battle && result !== dismissed.result ? say.lastBattle(resultOf(result, guest.client?.playerId ?? '')) : ''
-}
-
-/** @param {State} state */
-export function draw(state) {
-  const { phase, status, address, game, counts, dismissed } = state
-  const [screen, say, hasInvitation] = [screenOf(state), words(), isInvited(state)]
-  if ((drawn === 'battle') !== (screen === 'battle')) scrollTo(0, 0)
-  if (screen === 'lobby' && drawn !== screen) refreshRatings()
-  drawn = screen
-  const isReplaced = phase === 'otherTab' || status.closed?.reason === 'replaced'
-  at('pause-text').dataset.say = isReplaced ? 'otherTab' : phase === 'ready' ? 'connecting' : phase
-  at('searching').dataset.say = status.queue?.rematchOf ? 'offeredRematch' : counts?.isBusy ? 'serversBusy' : 'looking'
-  translate()
-  const announced = status.announcement === dismissed.announcement ? '' : status.announcement?.text
-  const announcement = state.notice?.key === 'notifyDenied' ? say.notifyDenied : announced
-  const [link, me] = [linkOf(state), guest.client?.playerId]
-  const [isHome, isOpenGame] = [screen === 'lobby' && !hasInvitation && !link, screen === 'battle' && playsByCorrespondence(status)]
-  const hasGames = Boolean(status.correspondence?.battles.length || status.correspondence?.tickets.length || offersElsewhere(status).length)
-  const isRefused = status.connection === 'closed' && guest.stored && ['refused', 'loginEnded'].includes(state.notice?.key ?? '')
-  const waiting = isOpenGame && waitingGuestOf(status, me ?? '')
-  const hasCorrespondence = address.game || status.correspondence?.battles.length || game?.ruleSets.some(it => it.isCorrespondence)
-  const ruleSet = game && ruleSetOf(game)
-  const { min, max } = seatsOf(ruleSet)
-  const isShown = {
-    pause: screen === 'pause',
-    here: isReplaced,
-    battle: screen === 'battle',
-    lobby: screen !== 'battle' && screen !== 'pause',
-    looking: screen === 'looking',
-    'no-opponent': !status.queue?.rematchOf,
-    busy: screen === 'busy',
-    room: screen === 'room',
-    start: screen === 'lobby' && !needsLogin(),
-    games: screen !== 'pause' && (screen !== 'battle' || state.isListOpen),
-    account: screen === 'lobby' && (hasLogin(guest.stored) || needsLogin() || hasCorrespondence),
-    earlier: screen === 'lobby' && guest.earlier.length > 0,
-    retry: isRefused,
-    'new-guest': isRefused && game?.hasGuests !== false && guest.earlier.length < EARLIER_MAX,
-    back: isOpenGame || (hasGames && screen !== 'pause' && !isHome),
-    notify: canNotify,
-    waiting,
-    invited: screen === 'lobby' && (hasInvitation || link),
-    accept: hasInvitation && !(address.room && isFull(link)),
-    spectate: address.room,
-    find: !hasInvitation && max > 1,
-    invite: !hasInvitation && max > 1,
-    bot: !hasInvitation && max > 1 && !ruleSet?.isCorrespondence,
-    alone: !hasInvitation && min === 1 && (max === 1 || !ruleSet?.isCorrespondence),
-    others: screen === 'lobby',
-    community: screen === 'lobby' && !hasInvitation,
-    notice: noticeOf(state),
-    announcement,
-    second: IS_LOCAL && !PLAYER && !needsLogin(),
-  }
-  for (const [id, shown] of Object.entries(isShown)) at(id).hidden = !shown
-  document.body.dataset.screen = screen
-  at('back').classList.toggle('returns', isOpenGame)
-  at('spectate').classList.toggle('first', isFull(link))
-  for (const [id, isOn] of /** @type {const} */ ([
-    ['sound', hasSound()],
-    ['notify', notifies()],
-  ])) {
-    at(id).setAttribute('aria-pressed', String(isOn))
-    for (const name of ['aria-label', 'title']) at(id).setAttribute(name, say[id])
-  }
-  for (const [id, label] of Object.entries({ versus: say.players, view: say.board })) at(id).setAttribute('aria-label', label)
-  // The list comes first, unless the player has come for something else.
-  const listPlace = at(screen === 'battle' ? 'games-over' : isHome ? 'games-first' : 'games-last')
-  if (at('games').parentNode !== listPlace) listPlace.append(at('games'))
-  show(at('waiting'), waiting && say.waitsInRoom(waiting.playerName))
-  const watch = (/** @type {string} */ id) => start(client => client.watch(id))
-  drawLink(link, hasInvitation, game, guest.stored?.playerId ?? '', watch)
-  nameField.readOnly = Boolean(guest.stored?.isExternal)
-  at('start').setAttribute('aria-busy', String(state.isBusy))
-  const connection = isReplaced || status === INITIAL_STATUS ? '' : status.connection
-  show(at('connection'), connection && say[connection])
-  at('connection').dataset.state = connection
-  show(at('counts'), status.connection === 'online' && counts && say.counts(counts.onlinePlayers, counts.matchmakingQueue))
-  show(at('notice'), isShown.notice)
-  at('notice').classList.toggle('result', isShown.notice.startsWith(say.lastBattle('')))
-  show(at('announced'), announcement)
-  const ticket = status.correspondence?.tickets.find(({ invitation }) => invitation)
-  const shared = status.room ? `&room=${status.room.config.roomCode}` : ticket ? `&invitation=${ticket.invitation}` : ''
-  at('second').setAttribute('href', `?player=2${shared}`)
-  drawRoom(status.room, me, id => manageRoom(client => client.kick(id)))
-  const room = screen === 'room' ? status.room : undefined
-  const termsOf = room ? game?.ruleSets.find(({ id }) => id === room.config.ruleSetId) : isShown.start && !hasInvitation && ruleSet
-  drawTerms(game && termsOf ? { game, ruleSet: termsOf, room } : undefined, me, options => {
-    guest.client?.configureRoom({ options }).then(() => dispatch({ type: 'notice' }), refused)
-  })
-  drawRematch(state, me)
-  if (game)
-    drawLobby(game, me, {
-      isInvited: hasInvitation,
-      watch,
-      changed: () => (redraw(), refreshRatings()),
-    })
-  const cancel = (/** @type {string} */ id) => request(client => client.correspondence.cancel(id))
-  const [isCurrent, isLocked] = [status.connection === 'online', Boolean(guest.client?.fighting) && !status.isCorrespondence]
-  if (isShown.games)
-    drawGames(status, game, me ?? '', {
-      isCurrent,
-      isLocked,
-      open: openGame,
-      cancel,
-      accept: offer => start(rematch(offer)),
-      decline: declineRematch,
-      changed: redraw,
-    })
-  if (screen === 'lobby')
-    drawAccount(guest, { canBind: status.connection === 'online' && !address.game, become, switchTo, changed: redraw })
-  drawBack(status)
-  drawAttention(isReplaced ? undefined : status, me ?? '', askingRivalOf(status.room, me ?? ''))
-  tick()
+  return result && !battle && result !== dismissed.result ? say.lastBattle(summaryOf(result, guest.client?.playerId ?? '')) : ''
 }

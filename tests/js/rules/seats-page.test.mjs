@@ -71,7 +71,7 @@ test('five browsers finish a game after one leaves and the leader is killed', as
   for (const page of pages.slice(1)) await play(page, 2)
   for (const page of pages) await play(page, 3)
   for (const page of pages) await result(page, /You have won!|You came \d\w\w of 5/)
-  assert.equal(await ann.locator('#versus li', { hasText: 'Cat' }).locator('.place').innerText(), '5th')
+  assert.match(await ann.locator('#versus li').last().innerText(), /^Cat\s+(5th|Lost)$/)
   await inspect(ann, 'seats-result')
 })
 
@@ -85,6 +85,7 @@ test('three browsers finish a game by correspondence across a stop of all nodes'
   const [bob, cat] = [await open(link, 'Bob'), await open(link, 'Cat')]
   await press(bob, 'Join the game')
   for (const page of [ann, bob]) await page.getByText('Waiting for 1 more player').waitFor()
+  for (const page of [ann, bob, cat]) await page.getByText(/Accepted: .*Bob/).waitFor()
   await press(cat, 'Join the game')
   await play(cat, 1)
   await look(cat).getByText('played').waitFor()
@@ -94,7 +95,22 @@ test('three browsers finish a game by correspondence across a stop of all nodes'
   for (const page of [ann, bob, cat]) await page.goto(link)
   for (const page of [ann, bob]) await play(page, 1)
   for (const round of [2, 3]) for (const page of [ann, bob, cat]) await play(page, round)
-  for (const page of [ann, bob, cat]) await result(page, /You have won!|You came \d\w\w of 3|Draw/)
+  for (const page of [ann, bob, cat]) await result(page, /You have won!|You came \d\w\w of 3|You have lost|Draw/)
+})
+
+test('a friend who has accepted an invitation is told that it was cancelled', async t => {
+  const { url, stop } = await startServer({ PACKS_DIR: example() })
+  t.after(stop)
+  const ann = await open(`${url}/play/`, 'Ann')
+  await ann.getByLabel('Mode').selectOption('One day per card')
+  await ann.getByText('Options for a private game').click()
+  await ann.locator('#size').selectOption('3')
+  const bob = await open(await invite(ann), 'Bob')
+  await press(bob, 'Join the game')
+  await bob.getByText('Waiting for 1 more player').waitFor()
+  await inspect(bob, 'seats-accepted')
+  await press(ann, 'Cancel')
+  await bob.getByText('An invitation was cancelled').waitFor()
 })
 
 test('a host starts right after changing an option, and one who leaves plays the next battle', async t => {

@@ -1,0 +1,96 @@
+// The screen of a private room: who sits where, whom the next battle waits for, and what the player can do.
+
+/** @import { PrivateRoom, PrivateRoomMember } from '../web/client/protocol.js' */
+
+import { isBot } from '../web/client/util.js'
+import { h, show } from '../web/dom.js'
+import { linkTo } from './address.js'
+import { at, reveal } from './dom.js'
+import { askingRivalOf, canPlay, canStart, isAway, isPractice, isTable, playerIn, removableIn, sidesOf, wantsBattle } from './room.js'
+import { words } from './words.js'
+
+/** @typedef {{ kick: (playerId: string) => void, chooseSeat: (seat: number) => void }} Handlers */
+
+/** Says what the next battle waits for. @param {PrivateRoom} room @param {string} me */
+function stateOf(room, me) {
+  const say = words()
+  const { players, config, lastBattleResult } = room
+  const others = players.filter(({ playerId }) => playerId !== me)
+  const [absent, asking, host] = [others.find(isAway), askingRivalOf(room, me), playerIn(room, config.hostPlayerId)]
+  if (isTable(room) && room.status === 'started') return say.roomBusy
+  if (!playerIn(room, me)) return players.length < config.maxPlayers ? say.waitForBattle : say.seatsTaken(config.maxPlayers)
+  if (isPractice(room)) return wantsBattle(room, me) ? say.waitForBattle : say.pressAgain
+  if (absent) return say.isAway(absent.playerName)
+  if (!isTable(room) && others.length === 0) return lastBattleResult ? say.resendLink : say.sendLink
+  if (!wantsBattle(room, me)) return sidesOf(room) ? say.chooseSide : asking ? say.wantsRematch(asking.playerName) : say.pressAgain
+  if (!isTable(room)) return say.wait(others[0].playerName)
+  const late = others.find(it => !canPlay(it)) ?? (canStart(room) && host?.playerId !== me ? host : undefined)
+  const next = late ? say.wait(late.playerName) : players.length < config.maxPlayers ? say.sendLinks : say.waitForBattle
+  return `${say.seated(players.length, config.maxPlayers)} ${next}`
+}
+
+/** @param {string} text @param {string} label @param {() => void} onclick */
+const button = (text, label, onclick) => h('button', { key: text, type: 'button', class: 'quiet', 'aria-label': label, onclick }, text)
+
+/** Draws a player's name and state, and the button that removes them. @param {PrivateRoom} room @param {PrivateRoomMember} player @param {string} me @param {Handlers} on */
+function describe(room, player, me, { kick }) {
+  const say = words()
+  const { playerId, playerName } = player
+  const isWaiting = room.status === 'waiting'
+  const mayKick = isWaiting && ((isTable(room) && room.config.hostPlayerId === me) || removableIn(room, me).includes(player))
+  const showsReady = isWaiting && (sidesOf(room) || room.lastBattleResult) && canPlay(player)
+  const state = isAway(player) ? say.absent : showsReady && say.isReady
+  return [
+    h(playerId === me ? 'b' : 'span', null, playerName),
+    state && h('small', { class: 'soft' }, state),
+    mayKick && playerId !== me && button('×', say.kick(playerName), () => kick(playerId)),
+  ]
+}
+
+/** @param {PrivateRoom} room @param {number} seat @param {string} me @param {Handlers} on */
+function seatRow(room, seat, me, on) {
+  const say = words()
+  const player = room.players.find(it => it.seat === seat)
+  const isOpen = !player?.isReady || isBot(player.playerId) || room.config.hostPlayerId === me
+  const mayTake = isOpen && room.status === 'waiting' && playerIn(room, me) && player?.playerId !== me
+  return h(
+    'li',
+    { key: seat },
+    player ? describe(room, player, me, on) : h('span', { class: 'soft' }, say.freeSeat),
+    mayTake && button(player ? say.swap : say.sitHere, player ? say.swapWith(player.playerName) : say.sitHere, () => on.chooseSeat(seat)),
+  )
+}
+
+/** @param {PrivateRoom} room @param {string} me @param {Handlers} on */
+export function drawRoom(room, me, on) {
+  const say = words()
+  const { players, spectators, config } = room
+  const [sides, own, isWaiting] = [sidesOf(room), playerIn(room, me), room.status === 'waiting']
+  const isManaged = isTable(room) && config.hostPlayerId === me && isWaiting
+  const hasFreeSeat = players.length < config.maxPlayers
+  const seated = [...players].sort((one, other) => (one.seat ?? 0) - (other.seat ?? 0))
+  show(at('room-state'), stateOf(room, me))
+  at('link').setAttribute('value', linkTo('room', config.roomCode))
+  show(
+    at('sides'),
+    sides?.map((seats, side) => {
+      const rows = seats.map(seat => seatRow(room, seat, me, on))
+      return h('section', { 'aria-label': say.side(side + 1) }, h('h2', null, say.side(side + 1)), h('ul', null, rows))
+    }),
+  )
+  show(
+    at('members'),
+    !sides && seated.map(player => h('li', { key: player.playerId }, describe(room, player, me, on))),
+    spectators.map(({ playerName }) => h('li', { class: 'soft' }, say.watcher(playerName))),
+  )
+  show(at('begin'), say.startWith(players.length))
+  show(at('ready'), sides ? say.ready : say.again)
+  reveal({
+    share: !isPractice(room),
+    begin: isManaged && !sides && wantsBattle(room, me) && canStart(room),
+    'add-bot': isManaged && hasFreeSeat,
+    sit: isWaiting && !own && hasFreeSeat,
+    ready: isWaiting && own && !wantsBattle(room, me),
+    unready: isWaiting && sides && own?.isReady,
+  })
+}
