@@ -85,13 +85,17 @@ async function getReady(client, game) {
 
 /** Takes the next step to the battle that the player wants. @param {BattleClient<any>} client @param {Game} game */
 export async function advance(client, game) {
-  const { room, playerId } = client
+  const { room, playerId, fighting } = client
   const me = room && playerIn(room, playerId)
-  if (room?.status !== 'waiting' || !me || client.fighting || isAdvancing || !wantsBattle(room, playerId)) return
+  if (room?.status !== 'waiting' || !me || isAdvancing || !wantsBattle(room, playerId)) return
+  const isHost = room.config.hostPlayerId === playerId
   const isDue = room.players.length >= (pressFor(room)?.size ?? startSizeOf(room)) && canStart(room)
   isAdvancing = true
   try {
-    if (isDue && room.config.hostPlayerId === playerId) await client.startBattle(teamOf(game))
+    if (fighting) {
+      // A friend who arrives must not interrupt the host's move in a correspondence battle.
+      if (isHost && me.isReady && client.status.isCorrespondence) await client.clearReady()
+    } else if (isDue && isHost) await client.startBattle(teamOf(game))
     else if (isPractice(room)) await addBot(client, game)
     else if (!me.isReady) await getReady(client, game)
   } catch (error) {
@@ -103,7 +107,7 @@ export async function advance(client, game) {
   } finally {
     isAdvancing = false
   }
-  if (client.room !== room) await advance(client, game)
+  if (client.room !== room || client.fighting !== fighting) await advance(client, game)
 }
 
 /** Asks for the room's next battle. @param {BattleClient<any>} client @param {Game} game @param {number} [size] As for `wantBattle`. */
