@@ -8,7 +8,7 @@ use serverv2_machine::*;
 
 use crate::world::{DAYS, LIVE, World, assign, player, rule_set};
 
-fn erase(world: &mut World, player: PlayerId) {
+pub(crate) fn erase(world: &mut World, player: PlayerId) {
     world.ok(AdvanceErasure { step: ErasureStep::Begin(player) });
     world.ok(ErasePlayer { player });
     world.ok(AdvanceErasure { step: ErasureStep::Deleted(player) });

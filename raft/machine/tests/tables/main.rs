@@ -4,6 +4,9 @@
 #![expect(clippy::unwrap_used, reason = "tests may panic on failure")]
 
 mod ends;
+mod golden;
+#[path = "../golden/hex.rs"]
+mod hex;
 mod rooms;
 mod starts;
 mod world;

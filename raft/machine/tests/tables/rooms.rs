@@ -5,9 +5,9 @@ use serverv2_machine::*;
 
 use crate::world::{LIVE, World, player, session, sides};
 
-const BY_CLOCK: Clocks = Clocks { grace: Added(Grace::Clock), ..LIVE };
+pub(crate) const BY_CLOCK: Clocks = Clocks { grace: Added(Grace::Clock), ..LIVE };
 
-fn table(seats: usize, sides: Sides) -> World {
+pub(crate) fn table(seats: usize, sides: Sides) -> World {
     let mut world = World::new();
     world.open_room(seats, sides, true).unwrap();
     for number in 1..seats {
@@ -16,7 +16,7 @@ fn table(seats: usize, sides: Sides) -> World {
     world
 }
 
-fn play(world: &mut World, clocks: Clocks) {
+pub(crate) fn play(world: &mut World, clocks: Clocks) {
     for member in world.room().players.clone().into_iter().filter(|it| !it.is_bot()) {
         assert!(!world.room().is_due());
         world.get_ready(member.session).unwrap();

@@ -12,6 +12,7 @@ pub(crate) struct World {
     pub(crate) records: MemoryRecords,
     /// The rooms that have been opened.
     pub(crate) rooms: Vec<RoomId>,
+    pub(crate) proposals: Vec<Proposal>,
     index: u64,
     now: u64,
 }
@@ -107,6 +108,7 @@ impl World {
                 self.rooms.push(*room);
             }
         }
+        self.proposals.push(proposal);
         applied.outcome
     }
 
