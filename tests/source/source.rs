@@ -7,6 +7,7 @@ mod layers;
 mod limits;
 mod manifests;
 mod manual;
+mod messages;
 mod pages;
 mod platform;
 mod tidy;

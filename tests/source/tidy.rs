@@ -98,7 +98,7 @@ fn walk(root: &Path, dir: &Path, extension: &str, found: &mut Vec<Source>) {
 }
 
 /// Asserts that there are no violations, and lists all of them otherwise.
-fn assert_no_violations(rule: &str, violations: &[String]) {
+pub(crate) fn assert_no_violations(rule: &str, violations: &[String]) {
     assert!(violations.is_empty(), "{rule}:\n  {}", violations.join("\n  "));
 }
 
@@ -318,101 +318,4 @@ fn simulation_has_the_same_dependencies() {
             "raft/sim/raft/Cargo.toml lacks: {line}"
         );
     }
-}
-
-/// Files that define the errors with which a server refuses to start or exits.
-const FATAL_ERROR_FILES: &[&str] = &[
-    "crates/stores/src/credentials/secret.rs",
-    "crates/battle/src/engines.rs",
-    "src/cli/serve.rs",
-    "src/cli/dev_cluster.rs",
-    "crates/node/src/mail.rs",
-    "crates/stores/src/accounts/postgres/migrations.rs",
-    "crates/stores/src/redis/mirror.rs",
-    "crates/node/src/server/prepare.rs",
-    "crates/node/src/server/start.rs",
-    "raft/src/types/error.rs",
-    "storage/src/error.rs",
-];
-
-/// Paths that define error codes for clients and operators.
-const ERROR_CODE_PATHS: &[&str] = &[
-    "crates/battle/src/team.rs",
-    "crates/node/src/pages/console.rs",
-    "crates/node/src/control",
-    "crates/gateway/src/socketio",
-    "crates/node/src/operator",
-    "crates/node/src/rest",
-    "raft/machine/src/applied.rs",
-    "raft/src/types/members.rs",
-];
-
-#[test]
-fn troubleshooting_page_covers_warnings_errors_and_codes() {
-    let root = root();
-    let page = fs::read_to_string(root.join("docs/troubleshooting.md")).expect("read the page");
-    // Normalise whitespace, because a message may be wrapped across lines.
-    let page = page.split_whitespace().collect::<Vec<_>>().join(" ");
-    let is_server = |path: &str| {
-        let ours = ["src/", "crates/", "raft/src/", "raft/machine/src/", "storage/src/"];
-        ours.iter().any(|dir| path.starts_with(dir)) && !path.contains("tests")
-    };
-    let sources = sources();
-    let defines_macro = |it: &Source| it.text.contains(concat!("macro_rules! ", "log_limited"));
-    assert!(sources.iter().any(defines_macro), "`log_limited!` not found: was it renamed?");
-    let (mut missing, mut seen) = (Vec::new(), 0);
-    for source in sources.iter().filter(|source| is_server(&source.path)) {
-        let is_in = |paths: &[&str]| paths.iter().any(|path| source.path.starts_with(path));
-        let text = source.text.split("mod tests {").next().unwrap_or_default();
-        let lines = text.lines().filter(|line| !line.trim_start().starts_with("//"));
-        let text = lines.collect::<Vec<_>>().join("\n");
-        let mut calls = vec!["warn!(", "error!(", "log_limited!(warn", "log_limited!(error"];
-        if is_in(FATAL_ERROR_FILES) {
-            calls.push("#[error(");
-        }
-        let texts = calls.iter().flat_map(|call| text.split(call).skip(1)).map(longest_text);
-        let parts: Vec<&str> = text.split('"').collect();
-        let is_code = |text: &str| {
-            text.contains('_')
-                && text.bytes().all(|it| matches!(it, b'A'..=b'Z' | b'0'..=b'9' | b'_'))
-        };
-        let codes = parts.windows(2).filter(|it| is_code(it[1]) && !it[0].ends_with("env!("));
-        let codes = codes.filter(|_| is_in(ERROR_CODE_PATHS)).map(|it| format!("`{}`", it[1]));
-        for text in texts.chain(codes) {
-            seen += 1;
-            if !page.contains(&text) {
-                missing.push(format!("{}: {text}", source.path));
-            }
-        }
-    }
-    assert!(seen > 200, "too few messages found: have the sources moved?");
-    assert_no_violations(
-        "docs/troubleshooting.md does not explain these messages and codes",
-        &missing,
-    );
-}
-
-/// Returns the longest placeholder-free part of the string literals in a macro call. `call` starts after the opening
-/// parenthesis.
-fn longest_text(call: &str) -> String {
-    let (mut texts, mut text, mut open) = (Vec::new(), None::<String>, 1);
-    let mut chars = call.chars().peekable();
-    while let Some(c) = chars.next() {
-        match (text.as_mut(), c) {
-            (Some(_), '"') => texts.extend(text.take()),
-            (Some(text), '\\') => match chars.next() {
-                Some('\n') => while chars.next_if(|it| it.is_whitespace()).is_some() {},
-                escaped => text.extend(escaped),
-            },
-            (Some(text), c) => text.push(c),
-            (None, '"') => text = Some(String::new()),
-            (None, '(') => open += 1,
-            (None, ')') if open == 1 => break,
-            (None, ')') => open -= 1,
-            (None, _) => {}
-        }
-    }
-    let pieces = texts.iter().flat_map(|text| text.split('{'));
-    let pieces = pieces.map(|piece| piece.rsplit_once('}').map_or(piece, |(_, rest)| rest).trim());
-    pieces.max_by_key(|piece| piece.len()).unwrap_or_default().to_owned()
 }
