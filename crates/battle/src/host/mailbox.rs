@@ -131,7 +131,7 @@ impl Mailbox {
                 if !std::mem::replace(full, true) {
                     error!(
                         work_items = work_items.len(),
-                        "a battle worker is hung; dropping its work"
+                        "a battle worker is hung; dropping its work; restart this node"
                     );
                 }
                 return None;

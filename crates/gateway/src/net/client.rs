@@ -47,7 +47,7 @@ pub fn rejection(connection: &Connection, headers: &HeaderMap) -> Option<Respons
     let proxy = connection.address();
     let why = resolve_client(proxy, headers, &connections.accept_config()?.proxies).err()?;
     if let Some(times) = REJECTING.occurred(&"unknown client") {
-        warn!(%proxy, %why, times, "rejected a request whose client address is unclear");
+        warn!(%proxy, %why, times, "rejected a request whose client address is unclear; set CLIENT_IP_HEADER to the header that your proxy writes");
     }
     let text = format!(
         "the client's address is unclear: {why}; the operator must set CLIENT_IP_HEADER to a header that the proxy \

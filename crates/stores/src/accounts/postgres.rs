@@ -143,7 +143,7 @@ impl Database {
 /// Logs the warnings about a connection string, and checks the certificate files that it names, without connecting.
 pub fn check_target(target: &PostgresTarget) -> Result<(), DatabaseError> {
     for warning in &target.warnings {
-        warn!(warning, "DATABASE_URL");
+        warn!(warning, "part of DATABASE_URL or of ~/.pgpass has no effect; correct or remove it");
     }
     tls::connector(&target.tls).map(drop).map_err(|it| DatabaseError::connect(&QueryError::Tls(it)))
 }
