@@ -52,7 +52,6 @@ async fn battles_ended_during_an_outage_are_written_afterwards() {
     surrender(&during_outage.a, &during_outage.b).await;
     for path in [
         "/battles".to_owned(),
-        format!("/battles/{id}"),
         format!("/players/{}", running.a.id),
         format!("/players/{}/battles", running.a.id),
         format!("/players/{}/stats", running.a.id),
@@ -67,6 +66,8 @@ async fn battles_ended_during_an_outage_are_written_afterwards() {
         assert!(body["error"].is_string() && body["message"].is_string(), "{body}");
     }
     until_pending(&server, 2).await;
+    let report = Http::get(&server, &format!("/api/v1/battles/{id}")).send().await.json();
+    assert_eq!(report["end_reason"], "surrender", "{report}");
     let reachable = || async {
         let health = Http::get(&server, "/health").send().await.json();
         health["cluster"]["details"]["database"]["reachable"].clone()
