@@ -92,6 +92,8 @@ impl Postgres {
         let prepared = this.create(PREPARED.to_owned(), "template1", OWNER);
         drop(prepared.configure(Options::default()).start().await);
         prepared.sql(&documented_role_sql());
+        // The next cluster need not wait for this one's heartbeat.
+        prepared.sql("delete from serverv2.requests where scope = 'epoch'");
         this.stop();
         this
     }
