@@ -72,8 +72,8 @@ export type Rating = {
 
 /** The effect of one battle on a player's rating. */
 export type RatedBattle = {
-  /** The ID of the battle's record at `/api/v1/battles/{id}`. */
-  battle_id: string
+  /** The ID of the battle's record at `/api/v1/battles/{id}`. Null for an unlisted battle, unless the request has the player's token or `BACKEND_SECRET`. */
+  battle_id: string | null
   elo_after: number
   elo_before: number
   ended_at: string

@@ -95,12 +95,17 @@ export async function ratings(url, playerId, { language } = {}) {
  * @param {string} url
  * @param {string} playerId
  * @param {string} ruleSetId
- * @param {LanguageOption & { limit?: number }} [options] `limit` is at most 100, and defaults to 20.
+ * @param {LanguageOption & { limit?: number, token?: string }} [options] `limit` is at most 100, and defaults to 20.
+ *   Without the player's `token`, an unlisted battle has no `battle_id`.
  * @returns {Promise<RatedBattle[]>}
  */
-export async function ratingHistory(url, playerId, ruleSetId, { language, limit } = {}) {
+export async function ratingHistory(url, playerId, ruleSetId, { language, limit, token } = {}) {
   const path = `elo/player/${encodeURIComponent(playerId)}/${encodeURIComponent(ruleSetId)}/history`
-  return await request(url, path, { language, query: { limit } })
+  return await request(url, path, {
+    language,
+    query: { limit },
+    init: token ? { headers: { authorization: `Bearer ${token}` } } : undefined,
+  })
 }
 
 /**

@@ -29,7 +29,11 @@ export function finalResult({ result, room, battle }) {
 /** Returns the best place on each side, if any players have played together. @param {End} how */
 function placesOfSides({ sides, places = [] }) {
   if (!sides?.some(side => side.length > 1)) return undefined
-  return sides.map(side => ({ side, place: Math.min(...places.filter(it => side.includes(it.playerId)).map(({ place }) => place)) }))
+  const loners = places.filter(it => !sides.flat().includes(it.playerId)).map(it => [it.playerId])
+  return [...sides, ...loners].map(side => ({
+    side,
+    place: Math.min(...places.filter(it => side.includes(it.playerId)).map(({ place }) => place)),
+  }))
 }
 
 /**
@@ -104,12 +108,12 @@ export function reasonOf({ winner, reason, places = [] }, me, players, detail) {
   return reasons.get(reason) ?? say.sentence(outcome, reasons.has(reason) && players.length !== 2 ? say.tooFewLeft : own)
 }
 
-/** Resolves to a player's rating before and after a battle, if it has changed them. @param {BattleRow} battle @param {string} me */
-export async function fetchRatingChange({ isRated, ruleSetId, reportId }, me) {
+/** Resolves to a player's rating before and after a battle, if it has changed them. @param {BattleRow} battle @param {{ playerId: string, token?: string }} player */
+export async function fetchRatingChange({ isRated, ruleSetId, reportId }, { playerId, token }) {
   if (!isRated || !ruleSetId) return undefined
   for (const wait of RATING_WAITS_MS) {
     await pause(wait)
-    const history = await ratingHistory(SERVER, me, ruleSetId, { limit: 100 }).catch(() => [])
+    const history = await ratingHistory(SERVER, playerId, ruleSetId, { limit: 100, token }).catch(() => [])
     const row = history.find(({ battle_id }) => battle_id === reportId)
     if (row) return { rating: row.elo_after, change: row.elo_after - row.elo_before }
   }

@@ -34,6 +34,7 @@ import { words } from './words.js'
  * @property {boolean} [hasAssets]
  * @property {RuleSet[]} ruleSets
  * @property {boolean} [hasGuests]
+ * @property {boolean} [hasBots] False if they would find no move.
  * @property {boolean} [hasRematches] False until an upgrade is complete.
  * @property {BattleRow[]} battles
  */

@@ -61,8 +61,8 @@ function seatRow(room, seat, me, on) {
   )
 }
 
-/** @param {PrivateRoom} room @param {string} me @param {Handlers} on */
-export function drawRoom(room, me, on) {
+/** @param {PrivateRoom} room @param {string} me @param {boolean} hasBots @param {Handlers} on */
+export function drawRoom(room, me, hasBots, on) {
   const say = words()
   const { players, spectators, config } = room
   const [sides, own, isWaiting] = [sidesOf(room), playerIn(room, me), room.status === 'waiting']
@@ -88,7 +88,7 @@ export function drawRoom(room, me, on) {
   reveal({
     share: !isPractice(room),
     begin: isManaged && !sides && wantsBattle(room, me) && canStart(room),
-    'add-bot': isManaged && hasFreeSeat,
+    'add-bot': hasBots && isManaged && hasFreeSeat,
     sit: isWaiting && !own && hasFreeSeat,
     ready: isWaiting && own && !wantsBattle(room, me),
     unready: isWaiting && sides && own?.isReady,

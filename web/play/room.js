@@ -60,8 +60,8 @@ export const removableIn = (room, me) =>
     ? room.players.filter(it => isAway(it) && it.playerId !== me && !isBot(it.playerId))
     : []
 
-/** A bot need not be ready on a server that keeps its seat. @param {PrivateRoomMember} player */
-export const canPlay = player => !isAway(player) && (player.isReady || (isBot(player.playerId) && player.seat !== undefined))
+/** A bot from the last battle need not be ready. @param {PrivateRoomMember} player */
+export const canPlay = player => !isAway(player) && (player.isReady || isBot(player.playerId))
 
 /** Whether the host could start the room's battle now. @param {PrivateRoom} room */
 export const canStart = ({ config, players }) =>

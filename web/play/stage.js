@@ -67,7 +67,7 @@ function update(client, battle, status) {
   battle.board.update(battle.status)
   if (!status.result || !battle.row || battle.asksForRating || status.battle?.role !== 'player') return
   battle.asksForRating = true
-  fetchRatingChange(battle.row, client.playerId).then(rated => (battle.rated = rated))
+  fetchRatingChange(battle.row, client).then(rated => (battle.rated = rated))
 }
 
 /** Asks for the game of a battle until a node answers, and then shows the battle with it. @param {BattleClient<any>} client @param {Shown} battle @param {string} id */

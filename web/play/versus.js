@@ -48,7 +48,7 @@ export function drawVersus(status) {
     const [own, rank, isAway] = [end?.places?.[seat], end && rankOf(end, id), isAbsent(status, player)]
     const time = !own && !hasLeft && !isOut && status.clocks[seat] && timer(clocks[seat] ?? status.clocks[seat], status.isCorrespondence)
     const side = sides.length > 1 && say.side(sides.findIndex(it => it.includes(seat)) + 1)
-    const note = !own && (hasLeft ? say.gone : isOut ? say.out : isAway && players.length > 2 ? say.absent : side)
+    const note = !own && (hasLeft ? say.gone : isOut ? say.out : isAway ? say.absent : side)
     const state = [clocks[seat]?.running && 'asked', isAway && 'away', hasLeft && 'gone', own?.result === 'won' && 'won']
     const row = h(
       'li',

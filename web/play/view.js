@@ -72,6 +72,9 @@ export function draw(state) {
 const isReplaced = ({ phase, status }) => phase === 'otherTab' || status.closed?.reason === 'replaced'
 
 /** @param {State} state */
+const hasBots = ({ game }) => game?.hasBots !== false
+
+/** @param {State} state */
 const hasGames = ({ status }) =>
   status.correspondence?.battles.length || status.correspondence?.tickets.length || offersElsewhere(status).length
 
@@ -109,7 +112,7 @@ function lobbyScreen(state, me) {
 function lookingScreen(state, me) {
   const isRematch = state.status.queue?.rematchOf
   show(at('searching'), words()[isRematch ? 'offeredRematch' : state.counts?.isBusy ? 'serversBusy' : 'looking'])
-  reveal({ 'no-opponent': !isRematch })
+  reveal({ 'no-opponent': !isRematch, 'bot-too': hasBots(state) })
   return { ...drawCard(state, me), looking: true }
 }
 
@@ -122,7 +125,7 @@ function busyScreen(state, me) {
 function roomScreen(state, me) {
   const [{ game }, { room }] = [state, state.status]
   const ruleSet = game?.ruleSets.find(({ id }) => id === room?.config.ruleSetId)
-  if (room) drawRoom(room, me, actions)
+  if (room) drawRoom(room, me, hasBots(state), actions)
   if (game && ruleSet) drawTerms({ game, ruleSet, room }, me, actions.configureRoom)
   return { ...drawCard(state, me), room: true, terms: ruleSet }
 }
@@ -148,7 +151,7 @@ function drawStart(state) {
     spectate: address.room,
     find: !hasInvitation && max > 1,
     invite: !hasInvitation && max > 1,
-    bot: !hasInvitation && max > 1 && !ruleSet?.isCorrespondence,
+    bot: hasBots(state) && !hasInvitation && max > 1 && !ruleSet?.isCorrespondence,
     alone: !hasInvitation && min === 1 && (max === 1 || !ruleSet?.isCorrespondence),
   })
   at('spectate').classList.toggle('first', hasNoSeat)

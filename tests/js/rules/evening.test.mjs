@@ -37,7 +37,7 @@ const WOLF = `export default {
 
 /** The first player who claims it wins for their side. Bots have no move. */
 const CLAIM = `export default {
-  start: (players, { sides }) => ({ sides, isBot: players.map(it => it.name.includes('(bot)')), claimant: null }),
+  start: (players, tell, { sides }) => ({ sides, isBot: players.map(it => it.name.includes('(bot)')), claimant: null }),
   view: () => ({ prize: 'cup' }),
   choices: ({ isBot }, seat) => (isBot[seat] ? [] : ['claim']),
   choose(state, seat) { state.claimant = seat },

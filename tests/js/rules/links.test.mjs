@@ -174,7 +174,7 @@ test('a device that wakes up leaves the seat to the one in use, until the player
   await press(phone, 'Play here')
   await phone.locator('#view').waitFor()
   await phone.close()
-  await bob.locator('#said', { hasText: 'Ann is disconnected' }).waitFor()
+  await bob.locator('#versus .away', { hasText: 'Ann' }).waitFor()
   await laptop.context().setOffline(false)
   await press(laptop, 'Play here')
   await press(laptop, 'win')

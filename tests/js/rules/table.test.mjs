@@ -96,7 +96,7 @@ test('a hidden tab says that the opponent has made an offer', async () => {
 test('the news stays in sight beside a tall look, and with eight players', async () => {
   const { ann, bob } = await pair(await serve({ 'look.js': `export default ({ h }) => h('div', { style: 'height: 900px' }, 'board')` }))
   await bob.close()
-  await ann.getByText('Bob is disconnected').waitFor()
+  await ann.locator('#versus li', { hasText: /Bob.*away/ }).waitFor()
   await inspect(ann, 'tall-look')
   await ann.setViewportSize(PHONE)
   const seats = await ann.evaluate(async check => {
