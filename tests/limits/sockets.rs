@@ -39,7 +39,7 @@ pub(super) fn rows() -> Vec<LimitRow> {
             "a team of six is 2.5 KB; newer clients also send the player's whole profile",
             "the session is closed"),
         ("One event with its arguments", bytes(EVENT_BYTES_MAX),
-            "a team of six is 2.5 KB. For `joinMatchmaking`, only the team counts: its strings, plus 32 bytes per value",
+            "a team of six is 2.5 KB. For `joinMatchmaking`, only the team counts: its strings, plus 32 bytes per value. `submitPlayerSelection` may have 1 KiB more",
             "`INVALID_PAYLOAD`, or the event's own error code ([3.3](events.md#33-acknowledgements))"),
         ("Nesting depth of one event", count(NESTED_MAX),
             "6 in a team",

@@ -33,7 +33,7 @@ pub(super) fn rows() -> Vec<LimitRow> {
         ("Skills of a pet", count(team::SKILLS_MAX), "5", "`Invalid player data: …`"),
         ("Name of a pet, or of a player in their team", characters(team::NAME_CHARS_MAX), "2 to 12", "`Invalid player data: …`"),
         ("Team, as stored for a battle", bytes(TEAM_BYTES_MAX), "2.5 KB with six pets", "`Invalid player data: …`"),
-        ("Choice", bytes(SELECTION_BYTES_MAX), "105", "`INVALID_SELECTION_DATA`; `CHOICE_REFUSED` while a form is offered"),
+        ("Choice", bytes(SELECTION_BYTES_MAX), "105", "`INVALID_SELECTION_DATA`; `CHOICE_REFUSED` while a form is offered. Rules can [allow 64 KiB](../rules.md#limits)"),
         ("`source` of an animation", bytes(ANIMATION_TEXT_MAX), "21", "no clock is paused for it (`disabled`)"),
         ("`ruleSetId`", characters(RULE_SET_ID_LEN_MAX), "26", "treated as absent, so the default rule set is used"),
         ("`requiredPackLock`, `requiredAssetLock`", bytes(PRIVATE_ROOM_LOCK_BYTES_MAX),

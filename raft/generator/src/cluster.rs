@@ -176,13 +176,13 @@ impl Draw<'_> {
         }
     }
 
-    pub(crate) fn end_with_timeouts(&self) -> Option<EndWithTimeouts> {
+    pub(crate) fn end_with_details(&self) -> Option<EndWithDetails> {
         let end = self.end_battle()?;
         let end =
             self.of([Ok(end), Ok(end), Err(AbortBattle { room: end.room, after: end.after })]);
         let reason = self.one_in(2).then(|| self.text(END_REASON_BYTES_MAX));
         let timed_out = Seat::ALL.iter().map(|_| self.one_in(3)).collect();
-        Some(EndWithTimeouts { end, reason, timed_out, sides: self.drawn_sides() })
+        Some(EndWithDetails { end, reason, timed_out, sides: self.drawn_sides() })
     }
 
     pub(crate) fn adopt_archived(&self) -> Option<AdoptArchived> {

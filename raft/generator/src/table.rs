@@ -148,7 +148,7 @@ table! { |d|
         1 AbortBattle = d.after().map(|(room, after)| AbortBattle { room, after })?;
         2 FailBattle = d.after().map(|(room, after)| FailBattle { room, after, why: d.text(FAILURE_BYTES_MAX) })?;
         3 EndBattleWithReason { end: d.end_battle()?, reason: d.text(END_REASON_BYTES_MAX) };
-        2 EndWithTimeouts = d.end_with_timeouts()?;
+        2 EndWithDetails = d.end_with_details()?;
         1 StateDigest = d.after().map(|(room, number)| {
             StateDigest { room, number, digest: Digest([1; 32]), rebuilt: d.one_in(2) }
         })?;

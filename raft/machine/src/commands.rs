@@ -193,7 +193,7 @@ table::commands! {
         BeginEpoch => Done,
         MarkArchived => Done,
         AdoptArchived => Done,
-        EndWithTimeouts => Done,
+        EndWithDetails => Done,
     }
 }
 

@@ -17,7 +17,7 @@ pub const SNAPSHOT_BYTES_MAX: usize = 8 << 30;
 pub const TEAM_BYTES_MAX: usize = 16 * 1024;
 /// Maximum size of the message that explains why a queued team was rejected. The proposer truncates a longer one.
 pub const REJECTION_BYTES_MAX: usize = 2_000;
-/// Maximum size of a selection as JSON text. A larger one is rejected.
+/// Maximum size of a selection as JSON text. A larger one is rejected, except in an owner's step, whose result it counts towards.
 pub const SELECTION_BYTES_MAX: usize = 1024;
 /// Maximum length in bytes of an animation's source (a pet or skill id). An input with a longer one is rejected.
 pub const ANIMATION_TEXT_MAX: usize = 64;

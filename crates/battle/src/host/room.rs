@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 use serverv2_machine::limits::{CHECKPOINT_BYTES_MAX, END_REASON_BYTES_MAX};
 use serverv2_machine::{
     AbortBattle, Blob, Checkpoint, Command, ConfirmStep, Digest, EPOCH_LEVEL, EndBattle,
-    EndBattleWithReason, EndWithTimeouts, FailBattle, LogTime, NodeId, ResumeBattle, RoomId,
+    EndBattleWithReason, EndWithDetails, FailBattle, LogTime, NodeId, ResumeBattle, RoomId,
     SCRIPTED_LEVEL, SaveCheckpoint, SocketId, TickBattle,
 };
 use serverv2_raft::log_limited;
@@ -162,13 +162,13 @@ impl HostedRoom {
                 let reason = reason.filter(|_| level >= SCRIPTED_LEVEL);
                 match reason.map(|it| it[..it.floor_char_boundary(END_REASON_BYTES_MAX)].into()) {
                     reason if has_timeouts || !sides.0.is_empty() => {
-                        EndWithTimeouts { end: Ok(end), reason, timed_out, sides }.into()
+                        EndWithDetails { end: Ok(end), reason, timed_out, sides }.into()
                     }
                     Some(reason) => EndBattleWithReason { end, reason }.into(),
                     None => end.into(),
                 }
             }
-            None if self.replica.is_over() && has_timeouts => EndWithTimeouts {
+            None if self.replica.is_over() && has_timeouts => EndWithDetails {
                 end: Err(AbortBattle { room, after }),
                 reason: None,
                 timed_out,

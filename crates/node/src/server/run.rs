@@ -305,7 +305,11 @@ impl RefusedConnections {
         self.since_report += 1;
         if self.reported.is_none_or(|at| at.elapsed() >= REFUSAL_LOG_INTERVAL) {
             let open = connections.count();
-            warn!(refused = self.since_report, open, "too many connections; closing new ones; add a node, or raise CONNECTIONS_MAX");
+            warn!(
+                refused = self.since_report,
+                open,
+                "too many connections; closing new ones; add a node, or raise CONNECTIONS_MAX"
+            );
             (self.since_report, self.reported) = (0, Some(Instant::now()));
         }
     }

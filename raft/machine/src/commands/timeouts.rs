@@ -17,7 +17,7 @@ use crate::state::{ApplyContext, Machine};
 
 /// The end of a battle, with details for its result.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct EndWithTimeouts {
+pub struct EndWithDetails {
     /// The underlying command.
     pub end: Result<EndBattle, AbortBattle>,
     /// The rules' own reason, as in [`EndBattleWithReason`].
@@ -28,7 +28,7 @@ pub struct EndWithTimeouts {
     pub sides: Sides,
 }
 
-impl CommandHandler for EndWithTimeouts {
+impl CommandHandler for EndWithDetails {
     const POSITION: u32 = 94;
     const KIND: u8 = 107;
     const LEVEL: u32 = EPOCH_LEVEL;
@@ -55,7 +55,7 @@ impl CommandHandler for EndWithTimeouts {
     }
 }
 
-impl fmt::Display for EndWithTimeouts {
+impl fmt::Display for EndWithDetails {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match &self.end {
             Ok(end) => end.fmt(f)?,

@@ -2,7 +2,7 @@
 
 use serverv2_machine::{
     AbortBattle, AdoptArchived, BanTarget, BattleResult, BeginEpoch, Command, EndReason,
-    EndWithTimeouts, Entry, Machine, MarkArchived, MemoryRecords, NodeUp, Outcome, Protection,
+    EndWithDetails, Entry, Machine, MarkArchived, MemoryRecords, NodeUp, Outcome, Protection,
     RaiseLevel, Rating, ResultRecord, RoomId, Seat, SeatStatus, Sides, WallTime,
 };
 
@@ -27,8 +27,8 @@ fn commands(room: RoomId) -> [(&'static str, Command); 5] {
     [
         ("first-epoch", BeginEpoch { id: [1; 16] }.into()),
         (
-            "end-with-timeouts",
-            EndWithTimeouts {
+            "end-with-details",
+            EndWithDetails {
                 end,
                 reason: None,
                 timed_out: [true, false].into(),

@@ -171,7 +171,7 @@ impl World {
             outcome: Outcome::with_standings(&standings, EndReason::Rules),
             digest: Digest([2; 32]),
         };
-        self.ok(EndWithTimeouts {
+        self.ok(EndWithDetails {
             end: Ok(end),
             timed_out: PerSeat::default(),
             reason: Some("Name 0 was the wolf".into()),
