@@ -163,6 +163,7 @@ export const IN_CHINESE = {
   youGaveUp: '你认输了。',
   stayedAway: player => `${spaced(player)}没有及时重新连接。`,
   tooSlow: player => `${spaced(player)}的时间用完了。`,
+  cannotPlayOn: player => `${spaced(player)}已无法在此服务器上游戏。`,
   log: '战况',
   begin: player => `与${spaced(player, true)}的对战开始了。`,
   turn: turn => `第 ${turn} 回合`,

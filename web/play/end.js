@@ -88,12 +88,15 @@ export function reasonOf({ winner, reason, places = [] }, me, players, detail) {
   // With more players, the result does not say whose departure has ended the battle.
   const loser = players.length === 1 || (winner && players.length === 2) ? players.find(({ id }) => id !== winner) : undefined
   const tooSlow = loser && (loser.id === me ? say.youWereSlow : say.tooSlow(loser.name))
+  const removed = loser && say.cannotPlayOn(loser.name)
   const leavers = players.filter(({ hasLeft }) => hasLeft)
   const reasons = new Map([
     ['surrender', loser && (loser.id === me ? say.youGaveUp : say.gaveUp(loser.name))],
     ['total_time_timeout', tooSlow],
     ['timeout', tooSlow],
     ['disconnect', loser && say.stayedAway(loser.name)],
+    ['banned', removed],
+    ['erased', removed],
     ['missed', say.missed],
     ['left', say.othersPlayOn],
     ['given_up', say.calledOff],

@@ -161,6 +161,7 @@ export const ENGLISH = {
   youGaveUp: 'You gave up.',
   tooSlow: (/** @type {string} */ player) => `${player} ran out of time.`,
   stayedAway: (/** @type {string} */ player) => `${player} did not reconnect in time.`,
+  cannotPlayOn: (/** @type {string} */ player) => `${player} can no longer play on this server.`,
   log: 'Battle log',
   begin: (/** @type {string} */ player) => `The battle against ${player} begins.`,
   turn: (/** @type {number} */ turn) => `Turn ${turn}`,
