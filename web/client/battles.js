@@ -20,14 +20,14 @@ import { isObject } from './util.js'
  */
 
 const NOTHING_SHOWN = { isViewCurrent: false, ...NO_MESSAGES }
-const NO_DETAILS = { players: NONE, isCorrespondence: false, clocks: NONE }
+const NO_DETAILS = { players: NONE, isCorrespondence: false, keepsSeats: false, clocks: NONE }
 
 /** @returns {End} */
 const aborted = () => ({ winner: null, reason: 'given_up' })
 
 /** Converts a result in which the server has its own word for an aborted battle. @param {End} result @returns {End} */
-export function endOf({ winner = null, reason, places }) {
-  if (places?.length) return { winner, reason, places }
+export function endOf({ winner = null, reason, places, sides }) {
+  if (places?.length) return { winner, reason, places, ...(sides && { sides }) }
   return ['aborted', 'abandoned'].includes(reason) && !winner ? aborted() : { winner, reason }
 }
 
@@ -140,6 +140,13 @@ function markLeft(state, id) {
   return id === state.playerId && state.battle.isCorrespondence ? update(marked, 'battle', { isSurrendering: false }) : marked
 }
 
+/** Notes what a clock's snapshot says about its player. @param {State} state @param {ClockSnapshot} snapshot */
+function noteStanding(state, { playerId, hasLeft, isOut = false }) {
+  const isNews = state.battle.players.some(it => it.id === playerId && Boolean(it.isOut) !== isOut)
+  const next = isNews ? updatePlayer(state, playerId, { isOut }) : state
+  return hasLeft ? markLeft(next, playerId) : next
+}
+
 export const battleTransitions = {
   /** The queue, the private room or `openBattle` has given the player a seat. @param {State} state @param {{ id?: string }} battle @returns {State} */
   seated(state, { id }) {
@@ -200,12 +207,12 @@ export const battleTransitions = {
 
 /** The transitions for the server's events about a battle. */
 export const battleEvents = {
-  /** @param {State} state @param {{ roomId: string, players: Player[], isCorrespondence?: boolean }} details */
-  battleDetails(state, { roomId, players, isCorrespondence }) {
+  /** @param {State} state @param {{ roomId: string, players: Player[], isCorrespondence?: boolean, keepsSeats?: boolean }} details */
+  battleDetails(state, { roomId, players, isCorrespondence = false, keepsSeats = false }) {
     const { battle, seat, playerId } = state
     const forgotten = battle.phase === 'ended' && { phase: /** @type {const} */ ('none'), current: undefined, result: undefined }
     const cleared = roomId !== battle.detailsOf && { ...NOTHING_SHOWN, missed: undefined, clocks: NONE, ...forgotten }
-    const detailed = update(state, 'battle', { ...cleared, detailsOf: roomId, players, isCorrespondence: Boolean(isCorrespondence) })
+    const detailed = update(state, 'battle', { ...cleared, detailsOf: roomId, players, isCorrespondence, keepsSeats })
     const next = roomId === seat.awaited ? update(detailed, 'seat', { awaited: undefined }) : detailed
     if (roomId === seat.opening) return update(next, 'seat', { opening: undefined })
     const isOwn = players.some(({ id }) => id === playerId) && !battle.toWatch
@@ -255,7 +262,7 @@ export const battleEvents = {
     const snapshot = snapshots.find(({ playerId }) => playerId === state.playerId)
     const hasAll = (snapshots.length > 1 || state.battle.players.length === 1) && state.battle.phase !== 'ended'
     const all = hasAll && { clocks: snapshots.map(it => clockOf(it, it.config, 0)), clocksAt: now }
-    const next = snapshots.reduce((state, it) => (it.hasLeft ? markLeft(state, it.playerId) : state), state)
+    const next = snapshots.reduce(noteStanding, state)
     return update(next, 'battle', { ...all, ...(snapshot && { ownClock: { snapshot, at: now } }) })
   },
 
