@@ -5,7 +5,7 @@ import { test } from 'node:test'
 
 import { Client, closeClients } from '../npm-client.mjs'
 import { PATIENT, startCluster, UNLIMITED, writePack } from '../server.mjs'
-import { until } from '../wait.mjs'
+import { until, within } from '../wait.mjs'
 
 /** Each word moves its first letter to the end of both objects. @param {string} replicate */
 const rulesFor = replicate => `export default {
@@ -19,6 +19,8 @@ const rulesFor = replicate => `export default {
 const LONGEST = 's'.repeat(65_534)
 
 const say = (client, word) => until('an accepted word', () => client.choose(word))
+/** The client itself would not send these. */
+const refusalOf = async (client, word) => (await within('a refusal', client.network.socket.emitWithAck('submitPlayerSelection', word))).details
 const sees = (client, state) => {
   const seen = () => JSON.stringify({ ...client.status.view, sequenceId: undefined })
   return until(() => `${JSON.stringify(state)}, not ${seen()}`, () => seen() === JSON.stringify({ ...state, list: [state] }))
@@ -39,13 +41,13 @@ for (const replicate of ['choices', 'state']) {
     await say(ann, 'w')
     await sees(bob, { s: 0, b: 0, w: 0 })
     await say(ann, LONGEST)
-    assert.match((await ann.network.socket.emitWithAck('submitPlayerSelection', `${LONGEST}s`)).details, /limit is 65536 bytes/)
+    assert.match(await refusalOf(ann, `${LONGEST}s`), /limit is 65536 bytes/)
     for (const node of nodes) await node.kill().then(() => node.start())
     await say(ann, 'b')
     await sees(await bob.reload(), { w: 0, s: 65_533, b: 0 })
 
     // 32 such values are a player's 2 MiB.
     for (let count = 1; count < 32; count++) await say(ann, LONGEST)
-    assert.equal((await ann.network.socket.emitWithAck('submitPlayerSelection', LONGEST)).details, 'INVALID_SELECTION')
+    assert.equal(await refusalOf(ann, LONGEST), 'INVALID_SELECTION')
   })
 }

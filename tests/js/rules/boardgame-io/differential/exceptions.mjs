@@ -61,6 +61,7 @@ export const EXCEPTIONS = {
     },
   },
   refusal: { text: 'A move that the board has shown is taken back if the server refuses it, and those made on top of it are outdated.' },
+  undo: { text: "Undo restores all of `ctx`. With its storage in memory, boardgame.io keeps a move's changes to the stages." },
   throws: { text: 'A move that throws in the browser is still sent.' },
   prediction: { text: 'A move does not show at once if it calls `Math.random`, or follows one in the same handler that does not.' },
   handler: { text: 'Moves from one handler, or from timers and effects, do not outdate each other. Those that a board makes when it first appears are never outdated.' },

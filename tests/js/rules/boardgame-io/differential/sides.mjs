@@ -64,8 +64,6 @@ export async function theirSide({ seats, minor, library, load }, names) {
   server.app._io.of('game').on('connection', socket => {
     socket.on('settle', done => setImmediate(done))
     const [update] = socket.listeners('update')
-    // The exception `leftovers`: the next entry of the log would get this metadata.
-    const tidy = () => delete state().plugins.log?.data.metadata
     // A move that throws would end the process.
     socket.removeAllListeners('update').on('update', (...args) => update(...args).then(tidy, tidy))
   })
@@ -98,6 +96,12 @@ export async function theirSide({ seats, minor, library, load }, names) {
   const connected = () => apps.filter(app => socketOf(app).connected)
   const roundTrip = () => within("boardgame.io's answer", Promise.all(connected().map(app => new Promise(done => socketOf(app).emit('settle', done)))))
   const state = () => server.db.fetch(id, { state: true }).state
+  /** The exceptions `leftovers` and `undo`: the reducer changes these in place, also in the states that it keeps for undo. */
+  function tidy() {
+    delete state().plugins.log?.data.metadata
+    server.db.setState(id, { ...state(), ctx: structuredClone(state().ctx) })
+  }
+  tidy()
   return {
     state,
     props: viewer => apps[viewer].render().props.children.props,
