@@ -305,6 +305,7 @@ export function rewrite() {
       view,
       seat,
       names: names(),
+      absent: players.flatMap(({ awayUntil, hasLeft }, at) => (hasLeft || awayUntil !== undefined ? [at] : [])),
       ...offers,
       messages,
       end,
