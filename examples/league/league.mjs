@@ -30,10 +30,10 @@ const POINTS = { won: 1, drew: 0.5, lost: 0 }
 
 const file = `${league}.json`
 /**
- * The position in the server's list of results, and each player's points by the battle's reference.
- * @type {{ cursor: string, results: Record<string, Record<string, number>> }}
+ * The position in the server's list of results, and by its reference each battle's id and its players' points.
+ * @type {{ cursor: string, rooms: Record<string, string>, results: Record<string, Record<string, number>> }}
  */
-const state = existsSync(file) ? JSON.parse(readFileSync(file, 'utf8')) : { cursor: '', results: {} }
+const state = existsSync(file) ? JSON.parse(readFileSync(file, 'utf8')) : { cursor: '', rooms: {}, results: {} }
 
 function save() {
   writeFileSync(`${file}.new`, JSON.stringify(state, null, 2), { flush: true })
@@ -67,6 +67,7 @@ async function catchUp() {
   for (;;) {
     const { data, message } = await ask(`/results?onlyFinal=true&after=${state.cursor}`)
     if (!data) throw new Error(message)
+    if (data.hasGap && state.cursor) console.error('some results have expired unread, so their battles may be played again')
     if (data.battles.length === 0) return
     for (const { reference, result } of data.battles) {
       const pairing = rounds.flat().find(it => it.reference === reference)
@@ -86,8 +87,14 @@ async function start(pairing) {
   const players = pair.map(externalId => ({ externalId }))
   const { data, code, message } = await ask('/battles', { players, ruleSetId, reference, idempotencyKey: reference })
   if (data?.isNew) console.log(`${reference}: ${pair.join(' against ')}`)
-  if (data || ['PLAYER_BUSY', 'GAMES_FULL'].includes(code)) return
+  if (data) {
+    state.rooms[reference] = data.roomId
+    return save()
+  }
+  if (['PLAYER_BUSY', 'GAMES_FULL'].includes(code)) return
   if (!['PLAYER_BANNED', 'PLAYER_NOT_FOUND'].includes(code)) throw new Error(`${reference}: ${message}`)
+  // A battle that has started has its own result, even if a player has been erased since.
+  if (state.rooms[reference] && (await ask(`/battles/${state.rooms[reference]}`)).data) return
   const absent = message.includes('players[0]') ? 0 : 1
   console.log(`${reference}: ${pair[absent]} cannot play (${code})`)
   score(pairing, seat => Number(seat !== absent))

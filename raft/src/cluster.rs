@@ -255,6 +255,11 @@ impl Cluster {
         self.0.clock.read(environment::now())
     }
 
+    /// Keeps this node from advancing log time, or lets it go on.
+    pub fn pause_log_time(&self, is_paused: bool) {
+        self.0.clock.set_paused(is_paused, environment::now());
+    }
+
     /// Returns this node's view of the cluster.
     pub fn status(&self) -> NodeStatus {
         let node = &self.0;

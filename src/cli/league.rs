@@ -216,9 +216,10 @@ fn page(BattlePage { battles, next }: &BattlePage) -> String {
     if battles.is_empty() { format!("no running battles{more}") } else { rows(battles) + &more }
 }
 
-fn results(ResultPage { battles, next, .. }: &ResultPage) -> String {
+fn results(ResultPage { battles, next, has_gap }: &ResultPage) -> String {
     let list = if battles.is_empty() { "no results".to_owned() } else { rows(battles) };
-    format!("{list}\nfor later ones, add --after {next}")
+    let gap = if *has_gap { "earlier results have expired\n" } else { "" };
+    format!("{gap}{list}\nfor later ones, add --after {next}")
 }
 
 /// Says who has won and why, and who did not play to the end.

@@ -24,6 +24,7 @@ struct LogClockState {
     /// The instant that `at` corresponds to. `None` if no leader is known.
     since: Option<Instant>,
     leading: bool,
+    is_paused: bool,
     /// When the last message from a leader was received.
     last_leader_contact: Option<Instant>,
 }
@@ -41,7 +42,7 @@ impl LogClockState {
 
     /// Returns the log time elapsed since `at`, in milliseconds.
     fn elapsed_ms(&self, now: Instant) -> u64 {
-        let Some(since) = self.since else { return 0 };
+        let Some(since) = self.since.filter(|_| !self.is_paused) else { return 0 };
         let passed = if self.leading {
             now.saturating_duration_since(since).min(TICK_ADVANCE_MAX)
         } else {
@@ -103,6 +104,16 @@ impl LogClock {
         state.last_leader_contact = Some(now);
     }
 
+    /// Stops the clock, or lets it go on.
+    pub(crate) fn set_paused(&self, is_paused: bool, now: Instant) {
+        let mut state = self.0.lock();
+        if is_paused != state.is_paused {
+            state.at = state.read(now);
+            state.since = state.since.map(|_| now);
+            state.is_paused = is_paused;
+        }
+    }
+
     /// Records whether this node is the leader.
     pub(crate) fn set_leading(&self, leading: bool, now: Instant) {
         let mut state = self.0.lock();
@@ -143,6 +154,17 @@ mod tests {
         assert_eq!(clock.read(after(9500)), LogTime(5000));
         clock.set_leading(true, after(9500));
         assert_eq!(clock.read(after(9501)), LogTime(5001));
+    }
+
+    #[test]
+    fn time_of_a_pause_does_not_count() {
+        let (start, clock) = (Instant::now(), LogClock::default());
+        let after = |ms| start + Duration::from_millis(ms);
+        clock.set_leading(true, start);
+        clock.set_paused(true, after(100));
+        clock.tick(after(300));
+        clock.set_paused(false, after(400));
+        assert_eq!(clock.read(after(450)), LogTime(150));
     }
 
     #[test]

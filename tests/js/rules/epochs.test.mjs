@@ -71,6 +71,7 @@ test('a copy beside the live cluster only rehearses', async t => {
   await (await user(await copy.start(), 'ann')).write(roomId, 'win')
   await battle(copy, roomId, it => it.result)
   assert.equal((await rest(copy, '/auth/create-guest', { json: {} })).status, 503)
+  await assert.rejects(backUp(copy), /rehearses a restore/)
   await copy.terminate()
   assert.equal(await database.sql('select 1 from serverv2.battle_results union select 1 from player_elo_ratings'), '')
   assert.deepEqual([hooks.all('battle.ended', roomId), hooks.all('cluster.restored')], [[], []])
@@ -95,6 +96,33 @@ test('a live cluster takes its database back from a copy that started during an 
   proxy.setOpen(true)
   await until('the copy to stop', () => copy.hasEnded)
   await until('the real result', async () => (await stored()) === `player_a_wins|${ann.id}`)
+})
+
+test('a cluster that returns leaves the database to a restored one on which players have played', async t => {
+  const { node, database, proxy, backUp, restore } = await startStudio(t)
+  const roomId = await start(node, await users(node, 'ann', 'bob'))
+  const file = await backUp(node)
+  const [copy, restored] = [await restore(file, database.env), await restore(file, database.env)]
+  await refuses(copy, /belongs to another cluster/)
+  proxy.setOpen(false)
+  await refuses(copy, /belongs to another cluster/)
+  await (await user(await restored.start(), 'ann')).write(roomId, 'win')
+  await battle(restored, roomId, it => it.result?.isFinal)
+  proxy.setOpen(true)
+  await until('the old cluster to stop', () => node.hasEnded)
+  assert.equal((await logIn(restored, 'cy')).status, 200)
+})
+
+test('results that the database has lost are written again', async t => {
+  const { node, database } = await startStudio(t)
+  const [ann, bob] = await users(node, 'ann', 'bob')
+  for (const count of ['1', '2']) {
+    await database.sql('delete from serverv2.battle_results')
+    const roomId = await start(node, [ann, bob])
+    await ann.write(roomId, 'win')
+    await battle(node, roomId, it => it.result?.isFinal)
+    assert.equal(await database.sql('select count(*) from serverv2.battle_results'), count)
+  }
 })
 
 test('nodes join a recovered cluster whose snapshot is from before the recovery', async t => {

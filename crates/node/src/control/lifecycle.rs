@@ -31,6 +31,11 @@ pub(super) async fn backup(
     State(app): State<Arc<App>>,
     Extension(by): Extension<Operator>,
 ) -> Result<Response, OperatorError> {
+    if app.settings.database.is_rehearsal {
+        let text =
+            "this node rehearses a restore, so its results are not real: back up the live cluster";
+        return Err(OperatorError::new("BACKUP_FAILED", text.to_owned()));
+    }
     let dir = app.settings.data_dir.clone();
     let checked = tokio::task::spawn_blocking(move || space::check_snapshot(&dir)).await;
     if let Err(error) = checked.map_err(std::io::Error::other).and_then(|checked| checked) {

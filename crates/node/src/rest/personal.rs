@@ -332,7 +332,7 @@ async fn data_without_battles(
     Ok(PersonalData {
         external_id,
         correspondence,
-        results: battles::results(&app, id),
+        results: battles::results(app, id),
         exported_at: iso_timestamp(now),
         player_id: id.to_string(),
         player_name: player.name.clone(),

@@ -106,6 +106,7 @@ async fn assemble(
         ..node_config(&settings, engines.packs())
     })
     .await?;
+    reports::restore::pause_clocks(&cluster);
     let pack_source = Arc::new(cluster.clone());
     let source = Arc::downgrade(&pack_source);
     nodejs::stop_only_for(Box::new(move |bundle| {

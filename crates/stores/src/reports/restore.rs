@@ -49,6 +49,11 @@ pub(super) fn is_reconciled(cluster: &Cluster) -> bool {
     matches!(stage(cluster), None | Some(Stage::Restore(RestoreStage::AnnounceTurns)))
 }
 
+/// Stops all clocks of a restored node until [`complete`] returns, because nobody can play while it waits for the database.
+pub fn pause_clocks(cluster: &Cluster) {
+    cluster.pause_log_time(!is_reconciled(cluster));
+}
+
 /// Waits until a restore has been reconciled, so that no battle is played twice, and does the rest in the background.
 /// Returns whether there was one.
 pub fn complete(
@@ -61,6 +66,7 @@ pub fn complete(
             was_restored |= matches!(stage, Stage::Restore(_));
             advance(&cluster, database.as_deref(), stage).await;
         }
+        cluster.pause_log_time(false);
         if let Some(database) = database.clone() {
             tokio::spawn(database.run_archive());
         }

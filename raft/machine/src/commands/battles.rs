@@ -23,6 +23,7 @@ use crate::limits::{ANIMATION_TEXT_MAX, FAILURE_BYTES_MAX, SELECTION_BYTES_MAX, 
 use crate::outcome::{EndReason, Outcome};
 use crate::rejection::Rejection;
 use crate::reports::{RULES_FAILED, ReportId, ReportReader as _, ReportsWriter};
+use crate::results::SeatStatus;
 use crate::seats::Seat;
 use crate::state::rooms::Room;
 use crate::state::{ApplyContext, Machine};
@@ -107,6 +108,7 @@ impl CommandHandler for AppendInput {
             return Err(Rejection::BattleOver);
         }
         if gives_up && room.is_aborted_without(seat) {
+            machine.note_status(ctx, (self.room, seat), SeatStatus::Surrendered);
             machine.finish(ctx, self.room, None);
             return Ok(Numbered { room: self.room, number: 0 });
         }

@@ -125,7 +125,13 @@ impl Machine {
         }
     }
 
-    fn note_status(&self, ctx: &mut ApplyContext<'_>, (id, seat): (RoomId, Seat), to: SeatStatus) {
+    /// Notes what has become of a seat, unless that is known already.
+    pub(crate) fn note_status(
+        &self,
+        ctx: &mut ApplyContext<'_>,
+        (id, seat): (RoomId, Seat),
+        to: SeatStatus,
+    ) {
         if self.level >= EPOCH_LEVEL
             && self.rooms.get(id).is_some_and(|room| !room.is_forfeited())
             && ResultsView::new(ctx.records).statuses(id)[seat].is_none()

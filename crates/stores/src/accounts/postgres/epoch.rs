@@ -4,11 +4,14 @@
 //! id, its heartbeat, and a row for each cluster that has lost the database.
 //!
 //! A new cluster takes the database from a holder that has been silent. That holder may only have been cut off, so a node
-//! of it that has run ever since takes the database back. `DATABASE_TAKEOVER` rules that out.
+//! of it that has run ever since takes the database back, unless the new cluster is in real use or has `DATABASE_TAKEOVER`.
+//! A cluster that has once found the holder running is a copy, and never takes the database by itself.
 
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
+use serverv2_base::system::random::wall_ms;
+use serverv2_machine::WallTime;
 use serverv2_raft::Cluster;
 use tokio::time::{sleep, timeout};
 use tracing::{debug, error, info, warn};
@@ -22,14 +25,18 @@ const HEARTBEAT_INTERVAL: Duration = Duration::from_secs(2);
 const WATCH_INTERVAL: Duration = Duration::from_millis(250);
 /// Time without a heartbeat, while the database is up, after which another cluster may take it.
 const SILENCE_S: f64 = 8.0;
-/// Why a cluster has lost the database.
+/// Time after which a cluster that was cut off can no longer take the database back.
+const RETURN_MS: u64 = 3_600_000;
+/// Why a cluster may not have the database.
 const SILENT: &str = "silent";
 const REPLACED: &str = "replaced";
+const COPY: &str = "copy";
 
 const READ: &str = "select holder.kind, beat.kind, own.kind, \
-        extract(epoch from clock_timestamp() - greatest(beat.at, pg_postmaster_start_time()))::float8 \
+        extract(epoch from clock_timestamp() - greatest(beat.at, pg_postmaster_start_time()))::float8, since.kind \
     from serverv2.requests holder \
     left join serverv2.requests beat on beat.scope = 'epoch' and beat.key = 'heartbeat' \
+    left join serverv2.requests since on since.scope = 'epoch' and since.key = 'since' \
     left join serverv2.requests own on own.scope = 'epoch' and own.key = $1 \
     where holder.scope = 'epoch' and holder.key = 'holder'";
 const BEAT: &str = "insert into serverv2.requests (scope, key, kind, player) \
@@ -43,6 +50,13 @@ enum Verdict {
     Wait,
     /// The cluster with this id keeps the database.
     Refused(String),
+}
+
+/// The holder from which a cluster takes the database.
+struct Predecessor {
+    id: String,
+    /// Whether it had taken the database while that cluster was silent.
+    is_interim: bool,
 }
 
 /// This node's claim to the database.
@@ -106,6 +120,7 @@ impl Claim {
         let mut tx = pool.begin().await?;
         if tx.run(BEAT, &[(&self.own).into()]).await? == 0 {
             if let Err(verdict) = self.decide(&mut tx).await? {
+                tx.commit_unchecked("end").await?;
                 return Ok(verdict);
             }
             // Waits for the commits that have passed their check.
@@ -127,27 +142,43 @@ impl Claim {
     async fn decide(
         &mut self,
         tx: &mut PgTransaction,
-    ) -> Result<Result<Option<String>, Verdict>, QueryError> {
+    ) -> Result<Result<Option<Predecessor>, Verdict>, QueryError> {
         let Some(row) = tx.row(READ, &[(&self.own).into()]).await? else { return Ok(Ok(None)) };
         let (holder, beat): (String, Option<String>) = (row.try_get(0)?, row.try_get(1)?);
         let (lost, silence_s): (Option<&str>, f64) = (row.try_get(2)?, row.try_get(3)?);
         let beat = beat.unwrap_or_default();
-        Ok(match lost {
-            _ if holder == self.own => Ok(None),
-            _ if !self.has_held && self.takeover.as_ref() == Some(&holder) => Ok(Some(holder)),
-            Some(SILENT) if self.has_held => Ok(Some(holder)),
-            Some(_) => Err(Verdict::Refused(holder)),
-            None if silence_s >= SILENCE_S => Ok(Some(holder)),
-            None if *self.seen.get_or_insert_with(|| beat.clone()) == beat => Err(Verdict::Wait),
-            None => Err(Verdict::Refused(holder)),
+        if holder == self.own {
+            return Ok(Ok(None));
+        }
+        let since = row.try_get::<_, Option<&str>>(4)?.and_then(|it| it.parse().ok()).unwrap_or(0);
+        let may_take = match lost {
+            _ if !self.has_held && self.takeover.as_ref() == Some(&holder) => true,
+            Some(SILENT) if self.has_held && wall_ms().saturating_sub(since) < RETURN_MS => {
+                !results::has_played(tx, WallTime(since)).await?
+            }
+            Some(_) => false,
+            None if silence_s >= SILENCE_S => true,
+            None if *self.seen.get_or_insert_with(|| beat.clone()) == beat => {
+                return Ok(Err(Verdict::Wait));
+            }
+            None => put(tx, &self.own, COPY).await.map(|()| false)?,
+        };
+        Ok(match may_take {
+            true => Ok(Some(Predecessor { id: holder, is_interim: lost == Some(SILENT) })),
+            false => Err(Verdict::Refused(holder)),
         })
     }
 
-    async fn take(&self, tx: &mut PgTransaction, from: Option<String>) -> Result<(), QueryError> {
+    async fn take(
+        &self,
+        tx: &mut PgTransaction,
+        from: Option<Predecessor>,
+    ) -> Result<(), QueryError> {
         put(tx, "holder", &self.own).await?;
         tx.run(BEAT, &[(&self.own).into()]).await?;
-        let Some(from) = from else { return Ok(()) };
-        if self.has_held {
+        let Some(Predecessor { id: from, is_interim }) = from else { return Ok(()) };
+        put(tx, "since", &wall_ms().to_string()).await?;
+        if is_interim {
             warn!(from, "taking the database back from a cluster that took it during an outage");
             results::undo_aborts(tx, &from).await?;
         } else {

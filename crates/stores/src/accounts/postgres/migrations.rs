@@ -54,7 +54,7 @@ pub enum DatabaseError {
     WrongDatabase,
     /// The cluster with this id holds the database.
     #[error(
-        "the database belongs to another cluster, {0}, which is running or has replaced this one. To try out a backup, \
+        "the database belongs to another cluster, {0}, which was running first or has replaced this one. To try out a backup, \
          start with --rehearsal. To stop that cluster for good and take its place, set DATABASE_TAKEOVER={0}"
     )]
     InUse(String),

@@ -84,6 +84,16 @@ async fn put(
     tx.run(&sql, &values).await.map(drop)
 }
 
+/// Returns whether the table exists and has no result of this battle.
+pub(crate) async fn lacks(pool: &Arc<PgPool>, id: ReportId) -> Result<bool, QueryError> {
+    let mut tx = pool.begin().await?;
+    let sql = "select 1 from serverv2.battle_results where battle_id = $1";
+    let lacks = has_table(&mut tx).await?
+        && tx.row(sql, &[id.to_string().as_str().into()]).await?.is_none();
+    tx.end_read_only();
+    Ok(lacks)
+}
+
 /// Returns the next page of results, oldest first.
 pub(crate) async fn page(
     pool: &Arc<PgPool>,
@@ -109,6 +119,16 @@ pub(super) async fn erase(tx: &mut PgTransaction, player: PlayerId) -> Result<()
     let mut records = decode(&tx.rows(sql, &[player.as_str().into()]).await?)?;
     records.iter_mut().for_each(|record| record.anonymise(player));
     put(tx, &records, "", "").await
+}
+
+/// Returns whether players have ended a battle since this time. Aborts and timeouts also happen in a copy without players.
+pub(super) async fn has_played(
+    tx: &mut PgTransaction,
+    since: WallTime,
+) -> Result<bool, QueryError> {
+    let sql = "select 1 from serverv2.battle_results where ended_at > to_timestamp($1 / 1000.0) \
+        and result->>'isAborted' = 'false' and result->>'reason' not in ('total_time_timeout', 'disconnect') limit 1";
+    Ok(has_table(tx).await? && tx.row(sql, &[millis(since).into()]).await?.is_some())
 }
 
 /// Reopens the battles that a copy of the cluster has given up because their players were not with it.

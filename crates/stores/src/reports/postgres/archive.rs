@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use serverv2_base::system::random::wall_ms;
 use serverv2_machine::limits::{RESTORED_MAX, RESULT_MS};
-use serverv2_machine::{MarkArchived, Protection, ResultsView, WallTime};
+use serverv2_machine::{MarkArchived, Protection, ReportId, ResultsView, WallTime};
 use tokio::time::{Instant, sleep};
 
 use super::PostgresReports;
@@ -85,6 +85,9 @@ impl PostgresReports {
         });
         let mut next = self.next_result.lock().await;
         *next = unstored.value.start.max(*next);
+        if *next < unstored.value.end {
+            *next = self.first_missing(*next).await?;
+        }
         while *next < unstored.value.end {
             let until = unstored.value.end.min(*next + RESTORED_MAX as u64);
             let batch = self.cluster.read(|_, records| {
@@ -97,6 +100,20 @@ impl PostgresReports {
             *next = until;
         }
         Ok(*next)
+    }
+
+    /// Goes back from a result's number until the database has the one before. A failover may have lost the latest rows.
+    async fn first_missing(&self, mut next: u64) -> Result<u64, StoreError> {
+        let kept_from = WallTime(wall_ms().saturating_sub(RESULT_MS));
+        loop {
+            let last = self.cluster.read(|_, it| ResultsView::new(it).at(next.checked_sub(1)?));
+            let Some(last) = last.value.filter(|it| it.ended > kept_from) else { return Ok(next) };
+            let id = ReportId::for_room(last.room);
+            if !self.database.query(|_| results::lacks(&self.database.pool, id)).await? {
+                return Ok(next);
+            }
+            next = next.saturating_sub(RESTORED_MAX as u64);
+        }
     }
 
     async fn sweep_archive(&self) -> Result<u64, StoreError> {
