@@ -18,6 +18,7 @@ pub(super) const BOUNDS: &[(&str, &str)] = &[
     ("NODE_LOSS_GRACE_MIN_MS", "a game duration"),
     ("ABSENCE_MIN_MS", "a game duration"),
     ("TABLE_ABSENCE_MS", "a game duration"),
+    ("TABLE_REMOVAL_MS", "a game duration"),
     ("GRACE_MAX_MS", "the setting has a lower maximum"),
     ("CLIENT_KEY_SCOPES_MAX", "a cache of replies that evicts the oldest"),
     ("CLIENT_KEY_MS", "a cache of replies that evicts the oldest"),

@@ -40,6 +40,12 @@ function resultInRoom(state) {
   return result && result.battleRoomId === activeBattle(state)?.id ? endOf(result) : undefined
 }
 
+/** Whether the private room is still in the battle in which the player had a seat. @param {State} state */
+function goesOnInRoom(state) {
+  const [room, battle] = [state.room.current, activeBattle(state)]
+  return room?.status === 'started' && room.players.length > 2 && battle?.role === 'player' && room.battleRoomId === battle.id
+}
+
 /** Returns the `BATTLE_END` that has arrived during the sync. @param {State} state */
 export const bufferedEnd = ({ sync }) => sync?.buffer.find(({ type }) => type === 'BATTLE_END')
 
@@ -54,7 +60,8 @@ export function missedResult(state, snapshot) {
   if (!snapshot) return resultInRoom(state) ?? { reason: 'missed' }
   const closed = state.sync?.attempt.roomClosed
   const failure = closed?.reason ? { winner: null, reason: closed.reason } : undefined
-  const unknown = closed && snapshot.view === undefined ? aborted() : { reason: 'missed' }
+  const missed = goesOnInRoom(state) ? { winner: null, reason: 'left' } : { reason: 'missed' }
+  const unknown = closed && snapshot.view === undefined ? aborted() : missed
   return bufferedEnd(state)?.data ?? state.battle.result ?? failure ?? resultInRoom(state) ?? unknown
 }
 

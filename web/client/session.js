@@ -243,7 +243,8 @@ export class Session {
       // A repeated end is followed by `roomClosed`, which supersedes this attempt.
       if (!bufferedEnd(this.state) && !sync?.attempt.roomClosed && !battle.result) await pause(REPEATED_END_MS).then(check)
       const result = missedResult(this.state, snapshot)
-      this.dispatch({ type: 'lastView', ...snapshot })
+      // A leaver gets no view, or that of the room's previous battle.
+      if (result.reason !== 'left') this.dispatch({ type: 'lastView', ...snapshot })
       this.dispatch({ type: 'ended', result })
     } else if (search.queue?.rematchOf && search.isDropped) {
       this.#endOffer('The offer was declined or has expired.')

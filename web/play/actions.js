@@ -119,6 +119,8 @@ export function fail(error) {
   const message = messageOf(error)
   if (!guest.client) showPlayer()
   dispatch({ type: 'failed', code, message })
+  // A table outlasts a failed request, such as one with options that a new pack refuses.
+  if (guest.client?.room?.config.autoStart && (code === 'INVALID_CONFIG' || guest.client.room.lastBattleResult)) return
   // Otherwise the other player would wait in the room for ever.
   if (guest.client?.status.connection === 'online' && !guest.client.fighting) request(leave, ignore, { staysOpen: true })
 }
@@ -319,11 +321,12 @@ export const cancelTicket = ticketId => request(client => client.correspondence.
  *   they were removed while away. Such a player waits for their seat instead of watching.
  */
 export function enterRoom(code, spectator, { isReady = true, isReturning = false } = {}) {
+  const hadSeat = page.state.link?.battle?.players.some(({ id }) => id === guest.stored?.playerId)
   start(async (client, game) => {
     if (client.room?.config.roomCode !== code) await leave(client)
     try {
       const room = await client.joinRoom(code, { spectator }).catch(error => {
-        const watches = codeOf(error) === 'ROOM_FULL' || (codeOf(error) === 'INVALID_STATE' && !isReturning)
+        const watches = codeOf(error) === 'ROOM_FULL' || (codeOf(error) === 'INVALID_STATE' && !isReturning && !hadSeat)
         if (spectator || !watches) throw error
         return client.joinRoom(code, { spectator: true })
       })

@@ -258,6 +258,7 @@ export const IN_CHINESE = {
   wentOn: '你已不在上一场对局中，其他玩家仍在继续。用原来的链接即可加入朋友的下一局。',
   playNext: '留在这里即可参加下一场对战。',
   keepsSeat: player => `${spaced(player)}暂时不在。`,
+  mayReturn: '对方可能马上回来。离线满一分钟后才能移出。',
   reallyKick: player => `真的移出${spaced(player, true).trimEnd()}？`,
   reallyLeave: '真的离开？',
   youAreOutOfTime: '你因超时出局，可以继续观战或离开。',

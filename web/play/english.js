@@ -256,6 +256,7 @@ export const ENGLISH = {
   wentOn: 'Your last battle goes on without you. To join your friends’ next one, use the same link.',
   playNext: 'Stay here to play the next battle.',
   keepsSeat: (/** @type {string} */ player) => `${player} is away.`,
+  mayReturn: 'They may be back in a moment. You can remove a player who has been away for a minute.',
   reallyKick: (/** @type {string} */ player) => `Really remove ${player}?`,
   reallyLeave: 'Really leave?',
   youAreOutOfTime: 'You ran out of time, and are out of this game. You can watch or leave.',

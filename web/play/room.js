@@ -54,9 +54,13 @@ export const askingRivalOf = (room, me) =>
     ? room.players.find(({ playerId, isReady }) => isReady && !isBot(playerId))
     : undefined
 
+/** @param {PrivateRoom} room */
+const hasEnoughPeople = ({ config, players }) =>
+  players.filter(it => !isAway(it) && !isBot(it.playerId)).length >= Math.max(config.minPlayers ?? config.maxPlayers, 2)
+
 /** Returns the absent players whom this player may remove without being the host. @param {PrivateRoom | undefined} room @param {string | undefined} me */
 export const removableIn = (room, me) =>
-  room?.config.autoStart && playerIn(room, me) && (room.lastBattleResult || room.status === 'started')
+  room?.config.autoStart && playerIn(room, me) && (room.lastBattleResult || room.status === 'started' || hasEnoughPeople(room))
     ? room.players.filter(it => isAway(it) && it.playerId !== me && !isBot(it.playerId))
     : []
 

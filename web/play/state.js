@@ -32,6 +32,7 @@ const FAILURES = /** @type {const} */ ({
   OWN_INVITATION: 'ownInvitation',
   KICKED_FROM_ROOM: 'removed',
   SEAT_TAKEN: 'seatTaken',
+  PLAYER_RECONNECTING: 'mayReturn',
   JOIN_FAILED: 'cannotWatch',
   GAMES_FULL: 'gamesFull',
   REMATCH_DECLINED: 'rematchDeclined',

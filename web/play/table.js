@@ -247,7 +247,7 @@ function removeButtons() {
   if (connection !== 'online' || room?.battleRoomId !== latest.battle?.id) return []
   const absent = removableIn(room, client.playerId).filter(it => players.some(({ id, hasLeft }) => id === it.playerId && !hasLeft))
   const refused = (/** @type {unknown} */ error) => {
-    battle.refusal = refusalOf(error)
+    battle.refusal = error instanceof BattleError && error.code === 'PLAYER_RECONNECTING' ? words().mayReturn : refusalOf(error)
     rewrite()
   }
   return absent.map(({ playerId, playerName }) =>

@@ -96,6 +96,8 @@ pub const ABSENCE_MIN_MS: u64 = 60_000;
 /// Time for which a battle that leaves absence to its clocks waits for a disconnected player if it has no clocks, or if all
 /// its players are disconnected. A private room that starts its own battles keeps a disconnected member for as long.
 pub const TABLE_ABSENCE_MS: u64 = 15 * 60_000;
+/// How long a member of a table must have been away before the others can go on without them.
+pub const TABLE_REMOVAL_MS: u64 = 60_000;
 /// Longest grace period that a proposal may request.
 pub const GRACE_MAX_MS: u64 = 3_600_000;
 /// Maximum number of client-chosen request ids cached per player (or per IP address). The oldest is evicted.

@@ -67,6 +67,8 @@ pub struct Member {
     pub(crate) disconnected_from: Option<Arc<str>>,
     /// The seat that a player has chosen, or has got after a battle. See [`PrivateRoom::seats`].
     pub(crate) seat: Added<Option<Seat>, TABLES_LEVEL>,
+    /// When a member of a room that starts its own battles last connected or disconnected.
+    pub(crate) connection_changed: Added<LogTime, TABLES_LEVEL>,
 }
 
 impl Member {
@@ -371,6 +373,9 @@ pub enum PrivateRoomRejection {
     /// The seat has a player who is ready.
     #[error("the seat is taken")]
     SeatTaken,
+    /// The member has only just disconnected, and cannot be removed yet.
+    #[error("the member may be reconnecting")]
+    TargetReconnecting,
 }
 
 impl PrivateRoomRejection {
@@ -399,6 +404,7 @@ impl PrivateRoomRejection {
             Self::TooManyRooms => "PARTIES_FULL",
             Self::Kicked => "KICKED",
             Self::SeatTaken => "SEAT_TAKEN",
+            Self::TargetReconnecting => "PLAYER_RECONNECTING",
         }
     }
 }

@@ -1,8 +1,11 @@
 // Friends keep one private room on /play/ for several games: with hidden roles, and with sides.
 
 import assert from 'node:assert/strict'
+import { existsSync, renameSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
 import { test } from 'node:test'
 
+import { temporary } from '../programs.mjs'
 import { startCluster, startServer, writeFiles } from '../server.mjs'
 import { until } from '../wait.mjs'
 import { friends } from './friends.mjs'
@@ -90,7 +93,14 @@ async function openPhone(url, name) {
 }
 
 test('five friends play three games in one room, through a locked phone, a leaver, an erasure and a killed node', async t => {
-  const { nodes, stop } = await startCluster({ ...STEADY, PACKS_DIR: packOf(WOLF, 'seats = [3, 5]'), PLAY_PAGE: 'true' })
+  const skip = join(temporary(), 'skip')
+  const passTwoMinutes = async () => {
+    writeFileSync(`${skip}.new`, '120000')
+    renameSync(`${skip}.new`, skip)
+    await until('the leader to advance its clock', () => !existsSync(skip))
+  }
+  const PACKS_DIR = packOf(WOLF, 'seats = [3, 5]')
+  const { nodes, stop } = await startCluster({ ...STEADY, PACKS_DIR, PLAY_PAGE: 'true', FAILPOINTS: `skip=return(${skip})` })
   t.after(stop)
   const bob = await openPhone(`${nodes[0].url}/play/`, 'Bob')
   const { search } = new URL(await invite(bob))
@@ -110,10 +120,13 @@ test('five friends play three games in one room, through a locked phone, a leave
   await bob.lock()
   await sees(dan, '#said', /^Bob is away\.$/)
   await inspect(dan, 'evening-away')
+  await passTwoMinutes()
   await press(ann, 'bite Eve')
   await sees(eve, '#said', 'You are out of this game.')
   for (const label of ['Leave', 'Really give up?']) await press(cat, label)
   await sees(cat, '#end', /You have left the game.*Stay here to play the next battle/s)
+  await cat.reload()
+  await sees(cat, '#end', 'You have left the game')
   await allPress([ann, dan], 'vote')
   await bob.unlock()
   await press(bob, 'vote')
@@ -131,6 +144,9 @@ test('five friends play three games in one room, through a locked phone, a leave
   await eve.locator('#notice').waitFor()
   await ann.locator('#versus .gone').waitFor()
   await bob.lock()
+  for (const label of ['Remove Bob', 'Really remove Bob?']) await press(cat, label)
+  await sees(cat, '#battle', 'They may be back in a moment.')
+  await passTwoMinutes()
   for (const label of ['Remove Bob', 'Really remove Bob?']) await press(cat, label)
   await sees(ann, '#versus .gone', 'Bob')
   await bob.unlock()

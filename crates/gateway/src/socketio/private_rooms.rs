@@ -335,8 +335,10 @@ impl Gateway {
         let Some(code) = self.room_code(req.payload()) else {
             return req.responder.reject(unknown());
         };
-        let found = self.cluster.read(|machine, _| {
-            (machine.private_room(&code).cloned(), machine.departure_of(session).cloned())
+        let found = self.cluster.read(|machine, records| {
+            let room = machine.private_room(&code);
+            let room = room.filter(|it| !machine.hides_private_room(records, it, session));
+            (room.cloned(), machine.departure_of(session).cloned())
         });
         // Clients treat this ack as an update, so it must not overtake earlier notifications.
         self.wait_until_delivered(found.index).await;

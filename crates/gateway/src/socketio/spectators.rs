@@ -190,7 +190,7 @@ impl Spectators {
             }
             let public = || machine.result_of(records, room).filter(|it| it.outcome.is_some());
             if let Some(result) = private.map(|it| it.to_record()).or_else(public) {
-                let reason = result.outcome.and(result.scripted_reason());
+                let reason = result.outcome.and_then(|_| result.scripted_reason());
                 socket.send_result(&result.players(), result.outcome, reason);
             }
             socket.room_closed(room);

@@ -39,7 +39,7 @@ impl From<&PrivateRoomResult> for ResultInfo {
         // Clients recognise an abort by its reason.
         let reason = record
             .outcome
-            .map_or(ABORTED, |it| record.scripted_reason().unwrap_or(it.reason.name()));
+            .map_or(ABORTED, |it| record.scripted_reason().unwrap_or_else(|| it.reason.name()));
         Self {
             winner,
             reason: reason.to_owned(),

@@ -108,7 +108,7 @@ impl CommandHandler for ChangePrivateRoom {
                 return machine.kick(ctx, session, *player).map(|()| Done);
             }
             PrivateRoomChange::Leave => {
-                return machine.leave_private_room(ctx, session, None).map(|()| Done);
+                return machine.leave_table(ctx, session, None).map(|()| Done);
             }
             PrivateRoomChange::Return if machine.private_rooms.of_session(session).is_none() => {
                 let opened = machine.sessions.get(session).ok_or(Rejection::NotConnected)?.clone();

@@ -28,9 +28,18 @@ impl PrivateRoom {
         let min = last.map_or_else(|| range.max(), |it| it.clamp(range.min(), range.queue_min()));
         *self.config.auto_start
             && self.is_waiting()
-            && (min..=range.max()).contains(&self.players.len())
+            && self.players.len() >= min
             && self.players.iter().all(|it| it.is_ready && it.is_connected())
             && !self.players.iter().all(Member::is_bot)
+    }
+
+    /// Returns whether the players may go on without one who is away. Before the first battle, enough friends must be
+    /// there, because the host may be sending the link.
+    pub(crate) fn can_go_on(&self) -> bool {
+        let present = self.players.iter().filter(|it| it.is_connected() && !it.is_bot());
+        self.last_result.is_some()
+            || !self.is_waiting()
+            || present.count() >= self.config.terms.seats.min().max(2)
     }
 
     /// Moves a player to a seat, and whoever had it to theirs.

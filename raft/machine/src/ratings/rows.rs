@@ -149,6 +149,8 @@ pub(crate) struct EndedBattle<'a> {
     /// Whether an opponent counts with the best place of their side, so that nobody gains by outlasting a leaver whose side
     /// has won.
     pub(crate) rates_against_sides: bool,
+    /// Whether each player has stayed, and so counts with that place too.
+    pub(crate) has_stayed: Seats<bool>,
     pub(crate) is_unlisted: bool,
     pub(crate) outcome: Outcome,
     pub(crate) at: WallTime,
@@ -164,7 +166,7 @@ impl EndedBattle<'_> {
         all(Score::Won) || all(Score::Lost)
     }
 
-    /// Returns the standing with which an opponent counts.
+    /// Returns the standing of a seat's side.
     fn standing_of(&self, seat: Seat, own: Standing) -> Standing {
         let side = self
             .outcome
@@ -214,8 +216,9 @@ impl RatingsWriter<'_> {
             };
             let Some((best, _)) = others().min_by_key(|(_, other)| other.place) else { continue };
             let opponents = before.map_seats(|other| ended.as_opponent(&before, seat, other));
+            let counted = if ended.has_stayed[seat] { ended.standing_of(seat, own) } else { own };
             let duels: Vec<_> = others()
-                .map(|(at, it)| (&opponents[at], own.against(ended.standing_of(at, it))))
+                .map(|(at, it)| (&opponents[at], counted.against(ended.standing_of(at, it))))
                 .collect();
             let (value, spread) =
                 calculation::after_battle(ended.system, &before[seat], &duels, ended.at);

@@ -79,7 +79,7 @@ impl Machine {
         let hosted = private_room.filter(|it| may_wait && it.host == key.player);
         let wait_ms = hosted.and_then(|it| persistent_rooms::wait_ms(ctx.records, &it.code));
         let is_table = private_room.is_some_and(|it| may_wait && *it.config.auto_start);
-        let wait_ms = wait_ms.or(is_table.then_some(TABLE_ABSENCE_MS));
+        let wait_ms = wait_ms.or_else(|| is_table.then_some(TABLE_ABSENCE_MS));
         if private_room.is_some() || keeps_watching {
             self.set_absence(key, deadline.max(ctx.now.plus_ms(wait_ms.unwrap_or(0))));
         }

@@ -24,6 +24,7 @@ use crate::private_rooms::PrivateRoomChanged;
 use crate::queues::BattleMode;
 use crate::ratings::{self, EndedBattle};
 use crate::rejection::Rejection;
+use crate::results::{ResultsView, SeatStatus};
 use crate::seats::Seat;
 use crate::steps::StepRecord;
 use crate::webhooks::WebhookEvent;
@@ -250,7 +251,10 @@ impl Machine {
         }
         if let (Some(outcome), Some(system)) = (outcome.filter(Outcome::is_decided), rating) {
             let (at, has_external_database) = (ctx.wall, self.uses_external_database());
+            let record = ResultsView::new(ctx.records).get(id);
+            let status = |seat: Seat| record.as_ref()?.seats.get(seat)?.status;
             let ended = EndedBattle {
+                has_stayed: players.map_seats(|seat| status(seat) == Some(SeatStatus::Played)),
                 room: id,
                 rule_set: &rule_set,
                 system,

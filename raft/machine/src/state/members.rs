@@ -5,13 +5,16 @@ use std::sync::Arc;
 use super::private_rooms::EditResult;
 use super::sessions::Session;
 use super::{ApplyContext, Machine};
-use crate::ids::{PlayerId, PrivateRoomCode, SessionKey};
+use crate::ids::{PlayerId, PrivateRoomCode, RoomId, SessionKey};
 use crate::input::LeaveReason;
 use crate::levels::{PRESENCE_LEVEL, TABLES_LEVEL};
+use crate::limits::TABLE_REMOVAL_MS;
+use crate::origins::Origin;
 use crate::persistent_rooms;
-use crate::private_rooms::{Member, PrivateRoomRejection, PrivateRoomStage};
+use crate::private_rooms::{Member, PrivateRoom, PrivateRoomRejection, PrivateRoomStage};
 use crate::records::Records;
 use crate::rejection::Rejection;
+use crate::seats::Seat;
 
 impl Machine {
     /// Returns whether a private room keeps its seats and bots from one battle to the next.
@@ -33,8 +36,8 @@ impl Machine {
 
     /// Removes a member at the host's request, and bars them for a while.
     ///
-    /// A room that starts its own battles must not wait for anybody. Once it has started one, any player can therefore
-    /// remove a member who is disconnected. That member leaves the running battle, and may join the room again.
+    /// A room that starts its own battles must not wait for anybody, so any player can remove a member who has been away
+    /// for [`TABLE_REMOVAL_MS`]. That member may join the room again. No other removal can cost a seat in the battle.
     pub(crate) fn kick(
         &mut self,
         ctx: &mut ApplyContext<'_>,
@@ -45,29 +48,64 @@ impl Machine {
             Arc::clone(self.private_rooms.of_session(by).ok_or(PrivateRoomRejection::NotMember)?);
         let is_absent = *room.config.auto_start
             && room.member_of(player).is_some_and(|it| !it.is_connected() && !it.is_bot());
-        let has_started = room.last_result.is_some() || !room.is_waiting();
         let may_remove =
-            is_absent && has_started && room.players.iter().any(|it| it.session == *by);
+            is_absent && room.can_go_on() && room.players.iter().any(|it| it.session == *by);
         if room.host != by.player && !may_remove {
             return Err(PrivateRoomRejection::NotHost.into());
         }
         if player == by.player {
             return Err(PrivateRoomRejection::TargetIsSelf.into());
         }
-        let target = &room.member_of(player).ok_or(PrivateRoomRejection::TargetUnknown)?.session;
+        let target = room.member_of(player).ok_or(PrivateRoomRejection::TargetUnknown)?;
+        let is_playing = self.seat_at_table(&target.session).is_some();
+        if is_playing && !is_absent {
+            return Err(PrivateRoomRejection::NotWaiting.into());
+        }
+        if (is_playing || room.host != by.player)
+            && ctx.now.ms_since(*target.connection_changed) < TABLE_REMOVAL_MS
+        {
+            return Err(PrivateRoomRejection::TargetReconnecting.into());
+        }
         // The host's next bot may have the same id.
         let may_return = is_absent || player.is_bot() && self.level >= TABLES_LEVEL;
         if self.level >= PRESENCE_LEVEL && !may_return {
             self.kicks.insert(&room.code, player, ctx.now);
         }
-        self.leave_private_room(ctx, target, Some(by.player))?;
-        if let Some((id, seat)) = self.rooms.live_seat(target)
-            && is_absent
-            && room.stage == PrivateRoomStage::Fights(id)
-        {
-            self.leave_battle(ctx, id, seat, LeaveReason::GraceExpired);
+        self.leave_table(ctx, &target.session, Some(by.player))
+    }
+
+    /// Removes a member. If the room starts its own battles, they also leave the running one, from which nobody could
+    /// remove them afterwards.
+    pub(crate) fn leave_table(
+        &mut self,
+        ctx: &mut ApplyContext<'_>,
+        session: &SessionKey,
+        kicked_by: Option<PlayerId>,
+    ) -> Result<(), Rejection> {
+        let seat = self.seat_at_table(session);
+        self.leave_private_room(ctx, session, kicked_by)?;
+        if let Some((id, seat)) = seat {
+            let reason = kicked_by.map_or(LeaveReason::Disconnected, |_| LeaveReason::GraceExpired);
+            self.leave_battle(ctx, id, seat, reason);
         }
         Ok(())
+    }
+
+    /// Returns a member's seat in the battle of their room, if that starts its own battles.
+    fn seat_at_table(&self, session: &SessionKey) -> Option<(RoomId, Seat)> {
+        let room = self.private_rooms.of_session(session).filter(|it| *it.config.auto_start)?;
+        self.rooms.live_seat(session).filter(|(id, _)| room.stage == PrivateRoomStage::Fights(*id))
+    }
+
+    /// Returns whether a private room does not exist for this session, because its host has blocked the player.
+    pub fn hides_private_room(
+        &self,
+        records: &dyn Records,
+        room: &PrivateRoom,
+        from: &SessionKey,
+    ) -> bool {
+        room.member(from).is_none()
+            && self.is_kept_out(records, Origin::PrivateRoom, from.player, room.host)
     }
 
     /// Updates a member's connection state and notifies the other members.
@@ -79,12 +117,14 @@ impl Machine {
     ) {
         let Some(private_room) = self.private_rooms.of_session(session) else { return };
         let code = private_room.code.clone();
+        let now = private_room.config.auto_start.then_some(ctx.now);
         let result = self.change_private_room(ctx, &code, None, |private_room| {
             let member = private_room.member_mut(session).ok_or(PrivateRoomRejection::NotMember)?;
             if member.disconnected_from == disconnected_from {
                 return Ok(EditResult::Unchanged);
             }
             member.disconnected_from = disconnected_from;
+            *member.connection_changed = now.unwrap_or_default();
             Ok(EditResult::Changed(Vec::new()))
         });
         debug_assert!(result.is_ok(), "the private room was looked up by this session");

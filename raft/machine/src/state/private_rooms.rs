@@ -223,6 +223,7 @@ impl Machine {
             team: None,
             disconnected_from: None,
             seat: Added(None),
+            connection_changed: Added::default(),
         }
     }
 
@@ -287,7 +288,9 @@ impl Machine {
             private_room.spectators.retain(|member| member.session != *session);
             let mut events = Vec::new();
             if private_room.host == player {
-                match private_room.players.iter().find(|it| !(is_current && it.is_bot())) {
+                let people = private_room.players.iter().filter(|it| !(is_current && it.is_bot()));
+                match people.min_by_key(|it| *private_room.config.auto_start && !it.is_connected())
+                {
                     Some(next) => {
                         let to = next.session.player;
                         events.push(PrivateRoomNotice::HostChanged {

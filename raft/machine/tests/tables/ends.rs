@@ -6,7 +6,7 @@ use serverv2_generator::mentions;
 use serverv2_machine::limits::LEFT_ROOM_LINGER_MS;
 use serverv2_machine::*;
 
-use crate::world::{DAYS, LIVE, World, assign, player, rule_set};
+use crate::world::{DAYS, LIVE, World, assign, player, rule_set, session, sides};
 
 pub(crate) fn erase(world: &mut World, player: PlayerId) {
     world.ok(AdvanceErasure { step: ErasureStep::Begin(player) });
@@ -51,6 +51,31 @@ fn others_finish_after_an_erasure_and_nothing_of_the_player_stays() {
             usize::from(clocks == DAYS)
         );
     }
+}
+
+#[test]
+fn partner_who_stays_is_rated_with_the_best_place_of_the_side() {
+    let mut world = World::new();
+    world.ok(assign(&[0, 1, 2, 3], LIVE));
+    world.all_ready();
+    world.end(&[1, 2, 3, 4], sides(&[&[0, 3], &[1, 2]]));
+    let rating = |it| RatingsView::new(&world.records).rating(player(it), &rule_set(4).rule_set);
+    assert_eq!([0, 1, 2, 3].map(|it| rating(it).unwrap().value), [1216, 1184, 1184, 1216]);
+}
+
+#[test]
+fn player_who_gives_up_before_the_start_has_not_played() {
+    let mut world = World::new();
+    world.ok(assign(&[0, 1], LIVE));
+    let room = world.battle().id;
+    for input in [Input::Ready(Seat::A), Input::Surrender(Seat::A)] {
+        world.ok(AppendInput { session: session(0), room, input });
+    }
+    let result = ResultsView::new(&world.records).get(room).unwrap();
+    assert_eq!(
+        (result.outcome, result.seats[Seat::A].status),
+        (None, Some(SeatStatus::Surrendered))
+    );
 }
 
 proptest! {

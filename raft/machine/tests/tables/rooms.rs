@@ -1,6 +1,6 @@
 //! A table of friends: its seats, its bots, and the players who are away.
 
-use serverv2_machine::limits::TABLE_ABSENCE_MS;
+use serverv2_machine::limits::{TABLE_ABSENCE_MS, TABLE_REMOVAL_MS};
 use serverv2_machine::*;
 
 use crate::world::{LIVE, World, player, session, sides};
@@ -112,9 +112,47 @@ fn any_player_removes_an_absent_host_who_may_come_back() {
     world.connect(session(0)).unwrap();
     play(&mut world, BY_CLOCK);
     assert_eq!(world.change(2, kick()), Err(PrivateRoomRejection::NotHost.into()));
+    let by_host = world.change(0, PrivateRoomChange::Kick { player: player(1) });
+    assert_eq!(by_host, Err(PrivateRoomRejection::NotWaiting.into()));
+    world.wait(1_000);
     world.disconnect(0);
+    world.wait(TABLE_REMOVAL_MS - 1);
+    assert_eq!(world.change(2, kick()), Err(PrivateRoomRejection::TargetReconnecting.into()));
+    world.wait(1);
     world.change(2, kick()).unwrap();
     assert!(world.battle().seat(Seat::A).gone && world.room().host == player(1));
     world.end(&[3, 1, 2], Sides::default());
     world.connect(session(0)).and_then(|_| world.enter(session(0))).unwrap();
+}
+
+#[test]
+fn enough_friends_begin_without_their_host() {
+    let mut world = table(5, Sides::default());
+    let PrivateRoomConfig { rule_set, mut terms, .. } = world.room().config.clone();
+    terms.seats = SeatRange::new(3, 8).unwrap();
+    world.change(0, PrivateRoomChange::SetRules { rule_set, terms }).unwrap();
+    world.disconnect(0);
+    world.disconnect(1);
+    world.wait(TABLE_REMOVAL_MS);
+    world.change(3, PrivateRoomChange::Kick { player: player(0) }).unwrap();
+    assert_eq!(world.room().host, player(2), "the first who is connected");
+}
+
+#[test]
+fn player_who_leaves_the_room_leaves_its_battle() {
+    let mut world = table(3, Sides::default());
+    play(&mut world, BY_CLOCK);
+    world.change(1, PrivateRoomChange::Leave).unwrap();
+    assert!(world.battle().seat(Seat::B).gone && world.battle().is_live());
+}
+
+#[test]
+fn room_is_hidden_from_a_blocked_player_who_is_no_member() {
+    let mut world = table(2, Sides::default());
+    for target in [player(1), player(2)] {
+        world.ok(BlockPlayer { by: player(0), target, blocked: true });
+    }
+    let is_hidden =
+        |it| world.machine.hides_private_room(&world.records, world.room(), &session(it));
+    assert_eq!([1, 2, 3].map(is_hidden), [false, true, false]);
 }

@@ -133,7 +133,14 @@ pub(super) fn event_doc(event: Event) -> EventDoc {
             Event::KickPlayerFromPrivateRoom => (
                 Some(target()),
                 status_ack("KICKED"),
-                &["NOT_IN_ROOM", "NOT_HOST", "PLAYER_NOT_FOUND", "CANNOT_KICK_SELF"],
+                &[
+                    "NOT_IN_ROOM",
+                    "NOT_HOST",
+                    "PLAYER_NOT_FOUND",
+                    "CANNOT_KICK_SELF",
+                    "PLAYER_RECONNECTING",
+                    "INVALID_STATE",
+                ],
             ),
             Event::AddPrivateRoomBot => (
                 Some(object(&[], &[("team", team()), ("count", count())])),

@@ -31,6 +31,9 @@ pub(super) fn from_rejection(event: Event, rejection: &Rejection) -> AckError {
         PrivateRoomRejection::Full => ("ROOM_FULL", "房间已满"),
         PrivateRoomRejection::Kicked => ("KICKED_FROM_ROOM", "你已被房主移出该房间，请稍后再试"),
         PrivateRoomRejection::SeatTaken => ("SEAT_TAKEN", "该座位上的玩家已准备"),
+        PrivateRoomRejection::TargetReconnecting => {
+            ("PLAYER_RECONNECTING", "该玩家离线未满一分钟，请稍后再试")
+        }
         PrivateRoomRejection::NotHost => return not_host(event),
         PrivateRoomRejection::TargetUnknown => ("PLAYER_NOT_FOUND", "目标用户不在房间中"),
         PrivateRoomRejection::TargetIsSelf if event == Event::KickPlayerFromPrivateRoom => {
@@ -59,6 +62,7 @@ fn not_waiting(event: Event) -> &'static str {
         Event::UpdatePrivateRoomRuleSet => "只能在等待状态下更改规则集",
         Event::UpdatePrivateRoomConfig => "只能在等待状态下更改房间配置",
         Event::StartPrivateRoomBattle => "无法开始战斗",
+        Event::KickPlayerFromPrivateRoom => "当前在战斗中",
         _ => "房间状态不允许加入",
     }
 }
