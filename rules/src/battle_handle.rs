@@ -79,8 +79,15 @@ pub struct BattleHandle {
     last_reply: Vec<u8>,
 }
 
+impl Pool {
+    /// Returns a handle for a new battle, which has not started yet.
+    pub fn battle_handle(self: &Arc<Self>) -> BattleHandle {
+        BattleHandle::new(self.clone(), self.next_battle_number())
+    }
+}
+
 impl BattleHandle {
-    pub(crate) fn new(pool: Arc<Pool>, battle: u64) -> Self {
+    fn new(pool: Arc<Pool>, battle: u64) -> Self {
         let (time_limit, cpu) = (Duration::from_secs(1), Duration::ZERO);
         Self {
             pool,

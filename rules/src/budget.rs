@@ -1,16 +1,15 @@
-//! The bounds on the number and the memory of the runners of all pools. There are none until [`enforce`] is called.
+//! The bounds on the number and the memory of the runners of all pools. There are none until
+//! [`crate::enforce_budget`] is called.
 //!
 //! At a bound, idle runners end first. If that is not enough, a battle that needs a new runner gets
 //! [`RulesError::RunnerLost`], which is this node's trouble and no failure of the rules.
 
-use std::sync::{Arc, Weak};
 use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
 use serverv2_platform::process::Memory;
 
 use crate::call::RulesError;
-use crate::pool::Pool;
 
 /// This fraction of each bound is reserved for calls that are repeated alone, and for the growth of running battles.
 const RESERVE_DIVISOR: u64 = 8;
@@ -22,7 +21,6 @@ const SHORTAGE_PERIOD: Duration = Duration::from_secs(2);
 static BUDGET: Mutex<Budget> = Mutex::new(Budget {
     bounds: Resources { processes: u64::MAX, bytes: u64::MAX },
     used: Resources { processes: 0, bytes: 0 },
-    pools: Vec::new(),
     killed_at: None,
     shortage: None,
 });
@@ -56,7 +54,6 @@ impl From<Shortage> for RulesError {
 struct Budget {
     bounds: Resources,
     used: Resources,
-    pools: Vec<Weak<Pool>>,
     killed_at: Option<Instant>,
     shortage: Option<(Shortage, Instant)>,
 }
@@ -96,7 +93,10 @@ impl Permit {
     }
 
     /// Like [`Self::if_free`], but ends the idle runners if necessary.
-    pub(crate) fn acquire(may_use_reserve: bool) -> Result<Self, Shortage> {
+    pub(crate) fn acquire(
+        may_use_reserve: bool,
+        end_idle_runners: fn() -> bool,
+    ) -> Result<Self, Shortage> {
         let permit = Self::if_free(may_use_reserve).or_else(|_| {
             if end_idle_runners() {
                 measure();
@@ -107,49 +107,25 @@ impl Permit {
     }
 }
 
-pub(crate) fn register(pool: &Arc<Pool>) {
-    let pools = &mut BUDGET.lock().pools;
-    pools.retain(|it| it.strong_count() > 0);
-    pools.push(Arc::downgrade(pool));
-}
-
-fn pools() -> Vec<Arc<Pool>> {
-    BUDGET.lock().pools.iter().filter_map(Weak::upgrade).collect()
-}
-
-/// Returns whether there were any.
-fn end_idle_runners() -> bool {
-    pools().iter().filter(|pool| pool.end_all_idle_runners()).count() > 0
-}
-
-fn bytes_of(process: u32) -> Option<u64> {
+pub(crate) fn bytes_of(process: u32) -> Option<u64> {
     Memory::of(process).map(|it| it.anonymous.unwrap_or(it.resident))
 }
 
-fn measure() -> Resources {
+pub(crate) fn measure() -> Resources {
     let bytes = crate::usage::process_ids().into_iter().filter_map(bytes_of).sum();
     let used = &mut BUDGET.lock().used;
     used.bytes = bytes;
     *used
 }
 
-/// Sets the bounds and measures the runners. If they have too much memory, ends the idle ones and then the largest. Call
-/// this periodically. Blocks briefly.
-pub fn enforce(bounds: Resources) {
+pub(crate) fn set_bounds(bounds: Resources) {
     BUDGET.lock().bounds = bounds;
-    let mut used = measure();
-    if (used.bytes > bounds.bytes || used.processes > bounds.processes) && end_idle_runners() {
-        used = measure();
-    }
-    while used.bytes > bounds.bytes {
-        let all = pools().into_iter().flat_map(|pool| pool.processes());
-        let Some(largest) = all.max_by_key(|it| it.id().and_then(bytes_of)) else { return };
-        let (mut budget, now) = (BUDGET.lock(), Instant::now());
-        (budget.killed_at, budget.shortage) = (Some(now), Some((Shortage::Memory, now)));
-        drop(budget);
-        largest.discard();
-        used = measure();
-    }
+}
+
+/// Notes that a runner is being ended for its memory.
+pub(crate) fn note_kill() {
+    let (mut budget, now) = (BUDGET.lock(), Instant::now());
+    (budget.killed_at, budget.shortage) = (Some(now), Some((Shortage::Memory, now)));
 }
 
 /// Returns whether the rest of the memory is needed for the growth of running battles.

@@ -6,7 +6,6 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
 
-use crate::trace::SourceMapper;
 use crate::{BUNDLE_BYTES_MAX, QUICKJS};
 
 /// Domain separator for a bundle's digest.
@@ -149,11 +148,6 @@ impl Bundle {
     pub fn mentions_forms(&self) -> bool {
         let continues_name = |next: char| next.is_alphanumeric() || matches!(next, '_' | '$');
         self.source.split("$form").skip(1).any(|rest| !rest.starts_with(continues_name))
-    }
-
-    /// Returns a resolver that maps the interpreter's stack traces to the author's source lines.
-    pub fn trace(&self) -> SourceMapper {
-        SourceMapper::new(self)
     }
 }
 

@@ -4,8 +4,6 @@
 
 use xxhash_rust::xxh3::{xxh3_64, xxh3_64_with_seed};
 
-use crate::lazy_json::source::string_end;
-
 /// Returns the hash of a sequence, given that of its earlier items.
 pub fn chain(earlier: u64, item: u64) -> u64 {
     xxh3_64_with_seed(&item.to_le_bytes(), earlier)
@@ -60,6 +58,14 @@ pub(crate) fn of_json(text: &str) -> u64 {
         }
     }
     0
+}
+
+/// Returns the offset after the closing quote of the string whose content starts at `at`.
+pub(crate) fn string_end(bytes: &[u8], mut at: usize) -> usize {
+    while let Some(byte) = bytes.get(at).filter(|byte| **byte != b'"') {
+        at += if *byte == b'\\' { 2 } else { 1 };
+    }
+    at + 1
 }
 
 #[cfg(test)]

@@ -17,7 +17,7 @@ use serde_json::value::RawValue;
 use self::source::Source;
 use crate::fingerprint;
 
-pub(crate) mod source;
+mod source;
 
 /// Maximum nesting of arrays and objects. It is that of `serde_json`'s parser.
 pub(crate) const DEPTH_MAX: usize = 127;

@@ -46,6 +46,7 @@ pub use interpreter::Limits;
 pub use lazy_json::{JsonParts, LazyJson};
 pub use local_battle::{LocalBattle, ReplayStop, StepRejection};
 pub use pool::Pool;
+pub use pool::registry::enforce_budget;
 pub use runner::{Launch, serve};
 pub use step::{ComputedStep, StepResult};
 pub use trace::{SourceMapper, SourcePosition};

@@ -1,5 +1,7 @@
 //! The pool of runners for one bundle. Each runs several battles, and a spare is started before it is needed.
 
+pub(crate) mod registry;
+
 use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::thread::{self, JoinHandle};
@@ -9,8 +11,7 @@ use parking_lot::{FairMutex, Mutex};
 use serde_json::{Value as Json, json};
 use serverv2_platform::process::Memory;
 
-use crate::battle_handle::BattleHandle;
-use crate::budget::{self, Permit, Shortage};
+use crate::budget::{Permit, Shortage};
 use crate::bundle::Bundle;
 use crate::call::{BundleInfo, RulesError};
 use crate::interpreter::Limits;
@@ -155,7 +156,7 @@ impl Pool {
             time_slice: Mutex::new(TIME_SLICE),
             deadline: OnceLock::new(),
         });
-        budget::register(&pool);
+        registry::register(&pool);
         Ok(pool)
     }
 
@@ -214,9 +215,9 @@ impl Pool {
         self.process_ids().into_iter().filter_map(|id| Memory::of(id)?.peak).max()
     }
 
-    /// Returns a handle for a new battle, which has not started yet.
-    pub fn battle_handle(self: &Arc<Self>) -> BattleHandle {
-        BattleHandle::new(self.clone(), self.battles.fetch_add(1, Ordering::Relaxed))
+    /// Returns a number that no other battle of this pool has.
+    pub(crate) fn next_battle_number(&self) -> u64 {
+        self.battles.fetch_add(1, Ordering::Relaxed)
     }
 
     /// Ends the runners that are no longer needed. Otherwise, that happens only when a battle needs a runner.
@@ -272,7 +273,8 @@ impl Pool {
         let runner = match spare.and_then(|spare| spare.join().ok()?.ok()) {
             Some(runner) => runner,
             None => {
-                let permit = Permit::acquire(is_exclusive).map_err(NoRunner::AtBound)?;
+                let permit = Permit::acquire(is_exclusive, registry::end_idle_runners)
+                    .map_err(NoRunner::AtBound)?;
                 let started = start_runner(permit, &self.launch, &self.bundle, self.limits);
                 started.map_err(NoRunner::Failed)?.0
             }

@@ -39,8 +39,15 @@ pub struct SourceMapper {
     map: Option<SourceMap>,
 }
 
+impl Bundle {
+    /// Returns a resolver that maps the interpreter's stack traces to the author's source lines.
+    pub fn trace(&self) -> SourceMapper {
+        SourceMapper::new(self)
+    }
+}
+
 impl SourceMapper {
-    pub(crate) fn new(bundle: &Bundle) -> Self {
+    fn new(bundle: &Bundle) -> Self {
         let external = bundle.map.as_ref().and_then(|map| decode_slice(map.as_bytes()).ok());
         let decoded = external.or_else(|| {
             let (_, url) = bundle.source.rsplit_once("//# sourceMappingURL=")?;

@@ -16,7 +16,7 @@ fn at_the_bound_only_battles_without_a_runner_wait() {
     let rules = counting("choose(state, seat, choice) { while (choice === 'loop'); }");
     let (busy, other) = (pool(&rules), pool(&rules));
     let mut running = vec![Battle::started(&busy)];
-    budget::enforce(Resources { processes: 3, bytes: u64::MAX });
+    serverv2_rules::enforce_budget(Resources { processes: 3, bytes: u64::MAX });
     // The other pool gives up its idle runner, and the third is reserved.
     running.extend((1..64).map(|_| Battle::started(&busy)));
     assert_eq!(budget::shortage(), None);

@@ -49,6 +49,7 @@ mod leftovers;
 mod legacy;
 mod log_cache;
 mod log_store;
+mod offline_marker;
 mod offline_operation;
 mod records;
 mod snapshot_file;
@@ -64,10 +65,11 @@ pub use header::FORMAT as DATA_DIR_FORMAT;
 pub use header::{DataDir, DataDirId};
 pub use histogram::{DurationHistogram, HistogramCounts, SizeHistogram};
 pub use history::HistoryStore;
-pub use log_store::{LogStore, PurgedPosition, Record};
+pub use log_store::{LogStore, Record};
 pub use offline_operation::OfflineOperation;
 pub use records::{
     GenerationWriter, KeyValue, RECORD_KEY_MAX, RecordBase, RecordChange, RecordStore, RecordStream,
 };
 pub use snapshot_file::{SnapshotFile, SnapshotReader};
 pub use snapshot_store::SnapshotStore;
+pub use values::PurgedPosition;

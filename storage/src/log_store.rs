@@ -17,6 +17,7 @@ use crate::header::DataDir;
 use crate::histogram::{DurationHistogram, SizeHistogram};
 use crate::legacy;
 use crate::log_cache::{CACHE_BYTES_MAX, CACHE_ENTRIES_MAX, EntryStamp, LogCache};
+use crate::values::PurgedPosition;
 use crate::wal::{self, EntryLocations, Wal, WalReader};
 
 /// A Raft log entry, which this crate only encodes and decodes.
@@ -34,15 +35,6 @@ pub trait Record: Clone + Send + Sync + Sized + 'static {
     fn overhead_bytes(&self) -> usize {
         0
     }
-}
-
-/// The position up to which the log has been purged.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct PurgedPosition {
-    /// The last purged index.
-    pub index: u64,
-    /// The caller's metadata for that entry.
-    pub meta: Vec<u8>,
 }
 
 struct LogState<R> {

@@ -1,6 +1,13 @@
 //! Binary encoding of the integers and short values in the Raft log's metadata.
 
-use crate::log_store::PurgedPosition;
+/// The position up to which the log has been purged.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct PurgedPosition {
+    /// The last purged index.
+    pub index: u64,
+    /// The caller's metadata for that entry.
+    pub meta: Vec<u8>,
+}
 
 /// The vote, the committed position and the purged position. Each is optional.
 pub(crate) type LogMetadata = (Option<Vec<u8>>, Option<Vec<u8>>, Option<PurgedPosition>);

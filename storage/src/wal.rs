@@ -23,7 +23,7 @@ use crate::files;
 use crate::header::{DataDir, DataDirId};
 use crate::high_water_mark::HighWaterMark;
 use crate::histogram::DurationHistogram;
-use crate::log_store::PurgedPosition;
+use crate::values::PurgedPosition;
 
 mod frame;
 mod index;

@@ -38,6 +38,7 @@ mod redis;
 mod reports;
 pub mod secret_files;
 mod setting;
+mod sources;
 mod table;
 mod traces;
 mod value;
@@ -46,7 +47,7 @@ mod webhooks;
 pub use announce::AnnounceSettings;
 pub use auth::{AuthSettings, Lifetime};
 pub use database::DatabaseSettings;
-pub use load::{EffectiveSetting, Sources, load, load_only, shown};
+pub use load::{EffectiveSetting, load, load_only, shown};
 pub use mail::{MailProvider, MailSettings};
 pub use misspelt::misspelt_variables;
 pub use origin::origin;
@@ -59,6 +60,7 @@ pub use reports::Retention;
 pub use secret_files::{SECRET_FILES, SecretFile};
 pub use serverv2_machine::Network;
 pub use setting::Setting;
+pub use sources::Sources;
 pub use table::SETTINGS;
 pub use traces::{Sampler, TraceSettings};
 pub use value::LogFormat;
@@ -67,9 +69,9 @@ pub use webhooks::WebhookSettings;
 pub use serverv2_base::text::secret::Secret;
 
 use constraints::check_constraints;
-use load::ValueOrigin;
 use serverv2_base::events::Event;
 use setting::InvalidValue;
+use sources::ValueOrigin;
 
 /// The mode that the server was started in. It selects the defaults and the checks.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

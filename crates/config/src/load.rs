@@ -1,26 +1,15 @@
 //! Loads settings from their sources: applies precedence, validates the values and collects warnings.
 
-use std::collections::{BTreeMap, BTreeSet};
-use std::ffi::OsString;
-use std::fmt;
-use std::path::{Path, PathBuf};
+use std::collections::BTreeSet;
+use std::path::Path;
 
 use super::file::{self, FileSettings};
 use super::setting::{InvalidValue, Setting, SettingKind};
+use super::sources::{SourcedValue, Sources, ValueOrigin};
 use super::{
     InvalidSettings, Mode, SETTINGS, Secret, SettingError, Settings, check_constraints, defaults,
     legacy, normalise, platform, secret_files,
 };
-
-/// The sources that settings are read from. Tests supply their own.
-pub struct Sources<'a> {
-    /// Command-line flags, keyed by the name of the setting or of its `_FILE` variant.
-    pub flags: BTreeMap<&'static str, String>,
-    /// Looks up an environment variable.
-    pub env: &'a dyn Fn(&str) -> Option<OsString>,
-    /// The file given by `--config`.
-    pub file: Option<PathBuf>,
-}
 
 /// Loads and validates the settings. On failure, returns all errors.
 pub fn load(mode: Mode, sources: &Sources<'_>) -> Result<Settings, InvalidSettings> {
@@ -193,9 +182,6 @@ fn set(setting: &Setting, settings: &mut Settings, value: &str) -> Result<(), In
     Ok(())
 }
 
-/// A value and its source, if the setting was given.
-pub(super) type SourcedValue = Option<(String, ValueOrigin)>;
-
 /// Returns the value from the highest-priority source that has one. An empty string is a value only in a flag or in the
 /// file, and only for settings that may be empty, such as a list of origins or a prefix.
 fn find(
@@ -266,31 +252,5 @@ fn warn_about_secret(setting: &Setting, value: &str, origin: ValueOrigin, settin
         settings
             .warnings
             .push(format!("{name} is quoted ({origin}): the quotes are part of the secret"));
-    }
-}
-
-/// The source of a value.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum ValueOrigin {
-    Flag,
-    Environment,
-    File,
-    /// A file that contains only the secret.
-    SecretFile,
-    /// A secret file supplied as a systemd credential.
-    Credential,
-    Default,
-}
-
-impl fmt::Display for ValueOrigin {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(match self {
-            Self::Flag => "from the command line",
-            Self::Environment => "from the environment",
-            Self::File => "from the file",
-            Self::SecretFile => "from a secret file",
-            Self::Credential => "from a systemd credential",
-            Self::Default => "the default",
-        })
     }
 }

@@ -9,8 +9,8 @@ use std::path::Path;
 use serverv2_base::text;
 
 use super::file::FileSettings;
-use super::load::{SourcedValue, Sources, ValueOrigin};
 use super::setting::Setting;
+use super::sources::{SourcedValue, Sources, ValueOrigin};
 use super::{SettingError, normalise};
 
 /// Maximum size of a secret file.

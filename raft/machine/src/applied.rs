@@ -76,9 +76,9 @@ impl fmt::Display for Reply {
             Self::Abandoned(Abandoned { room: Some(room) }) => write!(f, "abandoned {room}"),
             Self::Numbered(Numbered { number, .. }) => write!(f, "input #{number}"),
             Self::Ended(Ended { sessions }) => write!(f, "ended {sessions}"),
-            Self::Swept(Swept { reports, next: None }) => write!(f, "swept {reports}"),
-            Self::Swept(Swept { reports, next: Some(next) }) => {
-                write!(f, "swept {reports}, go on at {next}")
+            Self::Swept(Swept { affected, next: None }) => write!(f, "swept {affected}"),
+            Self::Swept(Swept { affected, next: Some(next) }) => {
+                write!(f, "swept {affected}, go on at {next}")
             }
             Self::Issued(Issued { player, pair }) => write!(f, "issued {pair} to {}", player.id),
             Self::InPrivateRoom(InPrivateRoom { code, battle: None }) => {
@@ -175,7 +175,7 @@ pub struct Ended {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Swept {
     /// Number of reports that were deleted or closed, or of the guests, events or battles that the command concerns.
-    pub reports: u32,
+    pub affected: u32,
     /// The position at which to continue, or `None` if there is nothing left to sweep.
     pub next: Option<u64>,
 }

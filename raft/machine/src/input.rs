@@ -10,7 +10,7 @@ use crate::codec::Added;
 use crate::ids::{NanoId, NodeId, PlayerId, SessionId};
 use crate::levels::{SEATING_LEVEL, STEPS_LEVEL, TABLES_LEVEL};
 use crate::limits::SELECTION_BYTES_MAX;
-use crate::outcome::Outcome;
+use crate::outcome::{EndReason, Outcome, Score};
 use crate::seats::{Seat, Seats};
 use crate::steps::{Fingerprint, OwnedStep, StepRecord};
 
@@ -416,5 +416,16 @@ impl Clocks {
             ClockKind::Live { animation_max_ms } => Some(animation_max_ms),
             ClockKind::Correspondence => None,
         }
+    }
+}
+
+impl Outcome {
+    /// Returns whether the battle with these inputs ended because a loser left permanently.
+    pub fn is_disconnect(self, inputs: &[NumberedInput]) -> bool {
+        let loser_left = |last: &NumberedInput| match last.input {
+            Input::Leave(seat, _) => self.score(seat) == Some(Score::Lost),
+            _ => false,
+        };
+        self.reason == EndReason::Surrender && inputs.last().is_some_and(loser_left)
     }
 }

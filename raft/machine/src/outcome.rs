@@ -8,7 +8,6 @@ use serde::de::Error as _;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
 use crate::codec;
-use crate::input::{Input, NumberedInput};
 use crate::levels::SEATS_LEVEL;
 use crate::seats::{PerSeat, Seat, Seats};
 
@@ -123,15 +122,6 @@ impl Outcome {
     /// Returns whether the released fields, which name a winner of two players or none, say all of it.
     pub fn is_duel(self) -> bool {
         self == Self::new(2, self.sole_winner(), self.reason)
-    }
-
-    /// Returns whether the battle with these inputs ended because a loser left permanently.
-    pub fn is_disconnect(self, inputs: &[NumberedInput]) -> bool {
-        let loser_left = |last: &NumberedInput| match last.input {
-            Input::Leave(seat, _) => self.score(seat) == Some(Score::Lost),
-            _ => false,
-        };
-        self.reason == EndReason::Surrender && inputs.last().is_some_and(loser_left)
     }
 }
 

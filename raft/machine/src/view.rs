@@ -2,6 +2,7 @@
 //! position.
 
 mod matchmaking;
+mod owners;
 mod players;
 
 use std::sync::Arc;

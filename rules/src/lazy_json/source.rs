@@ -7,6 +7,8 @@ use std::iter;
 use std::ops::Range;
 use std::sync::OnceLock;
 
+use crate::fingerprint::string_end;
+
 /// Valid JSON, and the places of its arrays and objects.
 pub(super) struct Source {
     pub(super) text: String,
@@ -56,12 +58,4 @@ impl Source {
             Some(start..end)
         })
     }
-}
-
-/// Returns the offset after the closing quote of the string whose content starts at `at`.
-pub(crate) fn string_end(bytes: &[u8], mut at: usize) -> usize {
-    while let Some(byte) = bytes.get(at).filter(|byte| **byte != b'"') {
-        at += if *byte == b'\\' { 2 } else { 1 };
-    }
-    at + 1
 }

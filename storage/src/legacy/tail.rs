@@ -2,8 +2,7 @@
 //! leftover.
 
 use crate::error::StorageError;
-use crate::log_store::PurgedPosition;
-use crate::values::{self, read_u32, read_u64};
+use crate::values::{self, PurgedPosition, read_u32, read_u64};
 
 /// The tail record of a format 1 log.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]

@@ -6,9 +6,10 @@ use std::path::Path;
 use super::progress::{Progress, RecordsChecksum};
 use super::*;
 use crate::keys::{piece, segment_name};
-use crate::log_store::{LogStore, PurgedPosition, Record};
+use crate::log_store::{LogStore, Record};
 use crate::records::{RecordBase, RecordStore};
 use crate::values;
+use crate::values::PurgedPosition;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 struct TestEntry(u64, Vec<u8>);

@@ -4,8 +4,7 @@ use std::collections::VecDeque;
 use std::ops::Range;
 
 use super::frame::Frame;
-use crate::log_store::PurgedPosition;
-use crate::values::{self, read_u32, read_u64};
+use crate::values::{self, PurgedPosition, read_u32, read_u64};
 
 /// The location of an entry on disk.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -133,7 +133,7 @@ async fn change_all(
     let (mut next, mut count) = (Some(from), 0);
     while let Some(from) = next.filter(|from| *from <= to) {
         let swept = propose(app, change(from, to)).await?;
-        (next, count) = (swept.next, count + swept.reports);
+        (next, count) = (swept.next, count + swept.affected);
     }
     if count == 0 && from == to {
         let text = format!("there is no failed event {from}: see `serverv2 webhook list`");

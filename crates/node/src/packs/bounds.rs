@@ -19,7 +19,8 @@ pub(crate) fn start(cluster: Cluster, settings: &Settings) {
         loop {
             // A battle without an owner cannot wait for a process, and would fail.
             if cluster.read(|machine, _| machine.level()).value >= OWNER_LEVEL {
-                let _ = tokio::task::spawn_blocking(move || budget::enforce(bounds)).await;
+                let _ = tokio::task::spawn_blocking(move || serverv2_rules::enforce_budget(bounds))
+                    .await;
             }
             if let Some(setting) = budget::shortage() {
                 log_limited!(warn, setting; %setting, "the rules processes have reached a bound");

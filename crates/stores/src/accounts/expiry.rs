@@ -228,7 +228,7 @@ impl Expiry {
             let command = ExpireGuests { step, players: players.clone() };
             let progress = self.cluster.propose(command, None).await?.reply;
             // The reply type is shared with report sweeps. Here `reports` counts guests.
-            affected += u64::from(progress.reports);
+            affected += u64::from(progress.affected);
             let Some(next) = progress.next.and_then(|next| usize::try_from(next).ok()) else {
                 break;
             };

@@ -99,7 +99,7 @@ async fn sweep(cluster: &Cluster, retention: Retention) -> Result<(), ProposeErr
     while let Some(start) = from {
         let close = CloseStaleReports { older_than_ms: retention.open_ms, from: start };
         let progress = cluster.propose(close, None).await?.reply;
-        (from, closed) = (progress.next, closed + u64::from(progress.reports));
+        (from, closed) = (progress.next, closed + u64::from(progress.affected));
         sleep(SWEEP_STEP_DELAY).await;
     }
     let mut more = has_reports;
@@ -108,7 +108,7 @@ async fn sweep(cluster: &Cluster, retention: Retention) -> Result<(), ProposeErr
         let older_than_ms = retention.reports_ms;
         let expire = ExpireReports { before, older_than_ms, at_most: REPORTS_SWEPT_MAX };
         let progress = cluster.propose(expire, None).await?.reply;
-        deleted += u64::from(progress.reports);
+        deleted += u64::from(progress.affected);
         more = progress.next.is_some();
         sleep(SWEEP_STEP_DELAY).await;
     }

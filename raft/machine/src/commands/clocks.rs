@@ -125,7 +125,7 @@ impl CommandHandler for SetHoliday {
                 battles += 1;
             }
         }
-        Ok(Swept { reports: battles, next: None })
+        Ok(Swept { affected: battles, next: None })
     }
 }
 

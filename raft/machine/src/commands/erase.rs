@@ -43,12 +43,12 @@ impl CommandHandler for ErasePlayer {
         expel(machine, ctx, player);
         machine.forfeit_correspondence(ctx, player);
         if machine.erasure_waits(ctx, player) {
-            return Ok(Swept { reports: 0, next: Some(0) });
+            return Ok(Swept { affected: 0, next: Some(0) });
         }
         let reports = ReportsWriter(ctx.records).erase_player(player, REPORTS_SWEPT_MAX);
         let has_more = !ResultsWriter(ctx.records).erase_player(player, RESULTS_ERASED_MAX);
         if reports == REPORTS_SWEPT_MAX || has_more {
-            return Ok(Swept { reports, next: Some(0) });
+            return Ok(Swept { affected: reports, next: Some(0) });
         }
         ratings::RatingsWriter(ctx.records).erase_player(player);
         CorrespondenceWriter(ctx.records).erase_player(player, machine.level >= TABLES_LEVEL);
@@ -70,7 +70,7 @@ impl CommandHandler for ErasePlayer {
         }
         ctx.records.remove_player(player);
         ctx.emit(Effect::PlayerErased { player });
-        Ok(Swept { reports, next: None })
+        Ok(Swept { affected: reports, next: None })
     }
 }
 

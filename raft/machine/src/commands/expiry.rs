@@ -116,7 +116,7 @@ impl CommandHandler for ExpireGuests {
         let (mut affected, mut work) = (0, 0_u32);
         for (at, &player) in (0_u64..).zip(&self.players) {
             if work >= EXPIRY_WORK_MAX {
-                return Ok(Swept { reports: affected, next: Some(at) });
+                return Ok(Swept { affected, next: Some(at) });
             }
             work += 1;
             let applies = match self.step {
@@ -142,7 +142,7 @@ impl CommandHandler for ExpireGuests {
                 }
             }
         }
-        Ok(Swept { reports: affected, next: None })
+        Ok(Swept { affected, next: None })
     }
 }
 

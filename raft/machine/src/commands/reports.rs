@@ -183,7 +183,10 @@ impl CommandHandler for ExpireReports {
             reports += 1;
         }
         let more = reports > 0 && reports == at_most;
-        Ok(Swept { reports, next: more.then(|| ctx.records.counter(Counter::FirstReport)) })
+        Ok(Swept {
+            affected: reports,
+            next: more.then(|| ctx.records.counter(Counter::FirstReport)),
+        })
     }
 }
 
@@ -222,7 +225,7 @@ impl CommandHandler for CloseStaleReports {
             let Some(mut row) = ctx.records.report(*report) else { continue };
             if ctx.now.ms_since(row.opened) < self.older_than_ms {
                 // All later reports are newer.
-                return Ok(Swept { reports, next: None });
+                return Ok(Swept { affected: reports, next: None });
             }
             if machine.rooms.get(row.room).is_some_and(|room| room.is_live()) {
                 continue;
@@ -239,7 +242,7 @@ impl CommandHandler for CloseStaleReports {
         }
         let full = open.len() == REPORTS_SWEPT_MAX as usize;
         let next = open.last().filter(|_| full).map(|last| last.saturating_add(1));
-        Ok(Swept { reports, next })
+        Ok(Swept { affected: reports, next })
     }
 }
 

@@ -97,7 +97,7 @@ impl CommandHandler for ChangeWebhooks {
     const LEVEL: u32 = BACKEND_LEVEL;
 
     fn apply(&self, machine: &mut Machine, ctx: &mut ApplyContext<'_>) -> Result<Swept, Rejection> {
-        let mut swept = Swept { reports: 0, next: None };
+        let mut swept = Swept { affected: 0, next: None };
         match &self.change {
             WebhookChange::HasReceiver(has_one) => {
                 let known: Vec<_> = machine.nodes().map(|node| node.id).collect();
@@ -128,7 +128,7 @@ impl CommandHandler for ChangeWebhooks {
                         let resent = Some((entry.resent.map_or(number, |it| it.0), ctx.now));
                         writer.push(&OutboxEntry { resent, failure: None, ..entry }, machine.level);
                     }
-                    swept = Swept { reports: swept.reports + 1, next: number.checked_add(1) };
+                    swept = Swept { affected: swept.affected + 1, next: number.checked_add(1) };
                 }
             }
         }

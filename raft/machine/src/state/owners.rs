@@ -13,18 +13,17 @@ use crate::input::{BattleSetup, Input, NumberedInput};
 use crate::levels::{OWNER_LEVEL, SPREAD_LEVEL};
 use crate::limits::{OUTAGE_CREDIT_MAX_MS, OWNERS_PER_STEP_MAX};
 use crate::seats::Seats;
-use crate::view::RoomView;
 
 /// A player's node is passed over as the owner once it has more battles than the least busy node by one, plus this
 /// fraction.
 const IMBALANCE_DIVISOR: usize = 8;
 
-fn is_suspended(inputs: &[NumberedInput]) -> bool {
+pub(crate) fn is_suspended(inputs: &[NumberedInput]) -> bool {
     let last = inputs.iter().rfind(|it| matches!(it.input, Input::Suspend { .. } | Input::Resume));
     last.is_some_and(|it| it.input != Input::Resume)
 }
 
-fn failures(inputs: &[NumberedInput]) -> impl Iterator<Item = (&NumberedInput, NodeId)> {
+pub(crate) fn failures(inputs: &[NumberedInput]) -> impl Iterator<Item = (&NumberedInput, NodeId)> {
     let recent = inputs.iter().rev().take_while(|it| it.owned_step().is_none());
     recent.filter_map(|it| match it.input {
         Input::Suspend { failed_on, .. } => Some((it, failed_on?)),
@@ -35,18 +34,6 @@ fn failures(inputs: &[NumberedInput]) -> impl Iterator<Item = (&NumberedInput, N
 impl Room {
     pub(crate) fn is_suspended(&self) -> bool {
         is_suspended(&self.inputs)
-    }
-}
-
-impl RoomView<'_> {
-    /// Returns whether the clocks wait for the battle's owner.
-    pub fn is_suspended(&self) -> bool {
-        is_suspended(self.inputs)
-    }
-
-    /// Returns the inputs since the last step that say that an owner could not run the rules, newest first.
-    pub fn owner_failures(&self) -> impl Iterator<Item = &NumberedInput> {
-        failures(self.inputs).map(|(input, _)| input)
     }
 }
 

@@ -78,7 +78,7 @@ async fn set_holiday(
             .await
             .map_err(refusal)?
             .reply
-            .reports;
+            .affected;
         let verb = if ms > 0 { "paused" } else { "resumed" };
         by.record(app, &format!("the correspondence clocks of player {player} were {verb}"));
     }

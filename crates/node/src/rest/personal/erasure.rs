@@ -113,11 +113,11 @@ async fn delete(app: &App, player: PlayerId, timeout: Duration) -> Result<u64, E
     let mut battles = 0;
     loop {
         let progress = app.cluster.propose(ErasePlayer { player }, None).await?.reply;
-        battles += u64::from(progress.reports);
+        battles += u64::from(progress.affected);
         if progress.next.is_none() {
             break;
         }
-        if progress.reports == 0 {
+        if progress.affected == 0 {
             if Instant::now() >= deadline {
                 return Err(ErasePlayerError::BattleRunning);
             }

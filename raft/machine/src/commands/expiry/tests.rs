@@ -63,7 +63,7 @@ impl World {
     /// Returns the number of guests to whom the step applied.
     fn step(&mut self, step: ExpiryStep, names: &[&str]) -> u32 {
         let players = names.iter().map(|name| player(name)).collect();
-        Swept::try_from(self.ok(ExpireGuests { step, players })).unwrap().reports
+        Swept::try_from(self.ok(ExpireGuests { step, players })).unwrap().affected
     }
 
     fn expire(&mut self, names: &[&str]) -> u32 {
@@ -209,6 +209,6 @@ fn work_of_one_command_is_bounded() {
     world.now += EXPIRED;
     let players = names.iter().map(|name| player(name)).collect();
     let reply = world.ok(ExpireGuests { step: ExpiryStep::Begin, players });
-    let swept = Swept { reports: EXPIRY_WORK_MAX, next: Some(EXPIRY_WORK_MAX.into()) };
+    let swept = Swept { affected: EXPIRY_WORK_MAX, next: Some(EXPIRY_WORK_MAX.into()) };
     assert_eq!((reply, world.records.player_count()), (Reply::Swept(swept), 1));
 }

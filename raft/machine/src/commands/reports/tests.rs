@@ -38,7 +38,7 @@ fn old_orphaned_report_is_closed_as_abandoned() {
     }
     let sweep = CloseStaleReports { older_than_ms: DAY_MS, from: 0 };
     let swept = sweep.apply(&mut machine, &mut ctx(&mut records, DAY_MS + 9)).unwrap();
-    assert_eq!(swept, Swept { reports: 1, next: None });
+    assert_eq!(swept, Swept { affected: 1, next: None });
     let view = ReportsView::new(&records);
     let oldest = view.newest(2, 1).remove(0);
     let end = oldest.end.unwrap();
@@ -61,8 +61,8 @@ fn sweep_resumes_where_it_stopped() {
     while let Some(start) = from {
         let sweep = CloseStaleReports { older_than_ms: 1, from: start };
         let swept = sweep.apply(&mut machine, &mut ctx(&mut records, DAY_MS)).unwrap();
-        assert!(swept.reports <= REPORTS_SWEPT_MAX);
-        (from, closed) = (swept.next, closed + swept.reports);
+        assert!(swept.affected <= REPORTS_SWEPT_MAX);
+        (from, closed) = (swept.next, closed + swept.affected);
     }
     assert_eq!(closed, all);
     assert_eq!(ReportsView::new(&records).open_count(10), 0);
@@ -88,9 +88,9 @@ fn expiring_all_reports_leaves_only_counters() {
     sweep.apply(&mut machine, &mut ctx(&mut records, 1)).unwrap();
     let expire = ExpireReports { before: WallTime(1), older_than_ms: 9, at_most: 3 };
     let swept = expire.apply(&mut machine, &mut ctx(&mut records, 1)).unwrap();
-    assert_eq!(swept, Swept { reports: 3, next: Some(3) });
+    assert_eq!(swept, Swept { affected: 3, next: Some(3) });
     let swept = expire.apply(&mut machine, &mut ctx(&mut records, 1)).unwrap();
-    assert_eq!(swept, Swept { reports: 2, next: None });
+    assert_eq!(swept, Swept { affected: 2, next: None });
     let left: Vec<_> = records.all().map(|(key, _)| key[0]).collect();
     assert_eq!(left, [b'c', b'c'], "only the two report counters remain");
 }
@@ -145,7 +145,7 @@ fn abandoned_report_stays_pending_until_database_stores_it() {
     assert_eq!(before, [ReportId::for_room(room)]);
     let sweep = CloseStaleReports { older_than_ms: DAY_MS, from: 0 };
     let swept = sweep.apply(&mut machine, &mut ctx(&mut records, DAY_MS)).unwrap();
-    assert_eq!(swept, Swept { reports: 1, next: None });
+    assert_eq!(swept, Swept { affected: 1, next: None });
     let view = ReportsView::new(&records);
     assert_eq!((view.open_count(1), view.pending_count()), (0, (1, 0)));
     let (number, pending) = view.pending_from(0, 9).remove(0);
