@@ -103,7 +103,7 @@ impl DemoPlayer {
     /// Joins the queue with a team from the starter pack.
     pub(super) async fn queue(&mut self) -> Result<(), DemoError> {
         let player = self.id.parse().map_err(|e| DemoError::failed("read the guest's id")(&e))?;
-        let team = serverv2_battle::starter::sample_team(player, self.name, self.variant);
+        let team = serverv2_battle::arcadia::starter::sample_team(player, self.name, self.variant);
         self.socket.emit_with_ack("joinMatchmaking", Some(&team)).await?;
         self.print("joinMatchmaking: QUEUED");
         Ok(())

@@ -1,7 +1,7 @@
 //! Limits on files supplied by operators and pack authors.
 
 use serverv2_base::certificates;
-use serverv2_battle::pack;
+use serverv2_battle::arcadia::pack;
 use serverv2_battle::rulesets::dir;
 use serverv2_battle::scripted::assets;
 use serverv2_config::addresses::postgres::passfile;
@@ -22,7 +22,7 @@ pub(super) fn rows() -> Vec<LimitRow> {
         ("Secret file", bytes(secret_files::SECRET_BYTES_MAX), "less than 100 bytes", NO_START),
         ("Certificate, key or CA file", bytes(certificates::FILE_BYTES_MAX), "a chain is 4 KB, a system's CA bundle 200 KB", NO_START),
         ("PostgreSQL password file", bytes(passfile::BYTES_MAX), "one line per database", "it is ignored with a warning"),
-        ("Data file of a pack", bytes(pack::FILE_BYTES_MAX), "700 bytes per species", REJECTED),
+        ("Data file of a pack", bytes(serverv2_battle::manifest::FILE_BYTES_MAX), "700 bytes per species", REJECTED),
         ("Data files of a pack", count(pack::FILES_MAX), "3 to 10, one list per kind", REJECTED),
         ("Species of a pack", count(pack::SPECIES_MAX), "a few hundred", REJECTED),
         ("Skills of a pack", count(pack::PACK_SKILLS_MAX), "a few thousand", REJECTED),

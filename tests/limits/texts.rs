@@ -1,7 +1,7 @@
 //! Limits on strings and IDs.
 
 use serverv2_base::events::CUSTOM_NAME_BYTES_MAX;
-use serverv2_battle::team;
+use serverv2_battle::arcadia::team;
 use serverv2_gateway::announce::DATA_BYTES_MAX;
 use serverv2_gateway::socketio::private_rooms::SIGNAL_BYTES_MAX;
 use serverv2_machine::limits::{

@@ -337,7 +337,7 @@ const FATAL_ERROR_FILES: &[&str] = &[
 
 /// Paths that define error codes for clients and operators.
 const ERROR_CODE_PATHS: &[&str] = &[
-    "crates/battle/src/team.rs",
+    "crates/battle/src/arcadia/team.rs",
     "crates/node/src/pages/console.rs",
     "crates/node/src/control",
     "crates/gateway/src/socketio",

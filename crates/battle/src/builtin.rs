@@ -27,16 +27,16 @@ use self::legality::{Choice, Prompt};
 use self::phases::Step;
 use self::random::RandomStream;
 use self::state::Side;
+use super::arcadia::pack::Pack;
+use super::arcadia::team;
+use super::arcadia::view::{BattleView, MarkView, Phase, Status};
 use super::clocks::Clocks;
+use super::engine::view::View;
 use super::engine::{
     ActualEnd, AnimationRequest, AnimationStart, Battle, BattleEngine, CallContext, ChoiceResult,
-    ClockSnapshot, DISCONNECT, Progress, Selection, SetupError, Sink, Viewer, Visible,
+    ClockSnapshot, DISCONNECT, Progress, Selection, SetupError, Sink, TeamFormat, Viewer, Visible,
 };
-use super::pack::Pack;
 use super::rulesets::RuleSets;
-use super::team;
-use super::team::admission::TeamFormat;
-use super::view::{BattleView, MarkView, Phase, Status, View};
 
 /// The two seats of a battle under these rules. [`BuiltinEngine::init`] accepts no other number.
 trait TwoSeats: Sized {

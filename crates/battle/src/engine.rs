@@ -7,9 +7,13 @@
 //! All values passed through these traits can be serialised as JSON, and both traits are object-safe, so engines in
 //! other languages can implement the same interface.
 
-mod timers;
-
-use std::sync::Arc;
+pub mod delta;
+pub mod forms;
+pub mod message;
+pub mod owned;
+pub mod steps;
+mod teams;
+pub mod view;
 
 use serde::{Deserialize, Serialize};
 use serde_json::Value as Json;
@@ -17,16 +21,16 @@ use serde_json::value::RawValue;
 use serverv2_machine::{
     BattleSetup, EndReason, Input, LeaveReason, LogTime, Outcome, Seat, Seats, Sides, WallTime,
 };
-use utoipa::ToSchema;
 
-pub use self::timers::{ClockSnapshot, PauseReason, TimerConfig, TimerPhase, TimerState};
-use super::forms::BattleForms;
-use super::message::Message;
-use super::owned::OwnedBattle;
+use self::forms::BattleForms;
+use self::message::Message;
+use self::owned::OwnedBattle;
+use self::steps::BattleSteps;
+pub use self::teams::{SampleFormat, TeamFormat, TeamRejection};
+use self::view::View;
+pub use super::clocks::{ClockSnapshot, PauseReason, TimerConfig, TimerPhase, TimerState};
 use super::rulesets::{RuleSet, RuleSets};
-use super::steps::BattleSteps;
-use super::team::admission::{TeamFormat, TeamRejection};
-use super::view::View;
+pub use super::selection::Selection;
 
 /// Time and input number of a call into a battle.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -38,42 +42,6 @@ pub struct CallContext {
     /// Number of the input in this battle, where `init` is 0. Together with the battle's seed, it seeds the call's
     /// random stream.
     pub input: u32,
-}
-
-/// A player's choice (docs/protocol §5.2). The player is identified separately, by seat.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(tag = "type", rename_all = "kebab-case")]
-pub enum Selection {
-    /// Use a skill, given by its instance id. The skill's own target applies, regardless of the submitted one.
-    UseSkill {
-        /// Instance id.
-        skill: String,
-        /// `self` or `opponent`, as sent.
-        target: Target,
-    },
-    /// Switch a pet in.
-    SwitchPet {
-        /// Pet id.
-        pet: String,
-    },
-    /// Pass.
-    DoNothing,
-    /// Give up.
-    Surrender,
-    /// A choice under scripted rules, as the JSON that the rules offered.
-    #[serde(skip)]
-    Own(Arc<str>),
-}
-
-/// Target of a skill.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
-#[serde(rename_all = "lowercase")]
-pub enum Target {
-    /// The user's own side.
-    #[serde(rename = "self")]
-    Own,
-    /// The other side.
-    Opponent,
 }
 
 /// Result of submitting a choice.

@@ -18,9 +18,11 @@ use serverv2_rules::{Bundle, QUICKJS, RulesError, nodejs};
 use tracing::{info, warn};
 
 use self::scripted::LoadedRules;
+use super::arcadia::pack::Pack;
 use super::builtin::BuiltinEngine;
 use super::engine::BattleEngine;
-use super::pack::{Pack, PackError, manifest};
+use super::manifest;
+use super::manifest::PackError;
 use super::scripted::describe_error;
 use super::scripted::pack::{LocalPack, read_local};
 
@@ -326,10 +328,10 @@ mod tests {
     fn every_reference_to_a_pack_resolves_to_its_engine() {
         let dir = tempfile::tempdir().unwrap();
         for (name, text) in [
-            ("pack.json", include_str!("packs/starter/pack.json")),
-            ("species.yaml", include_str!("packs/starter/species.yaml")),
-            ("skills.yaml", include_str!("packs/starter/skills.yaml")),
-            ("elements.yaml", include_str!("packs/starter/elements.yaml")),
+            ("pack.json", include_str!("arcadia/packs/starter/pack.json")),
+            ("species.yaml", include_str!("arcadia/packs/starter/species.yaml")),
+            ("skills.yaml", include_str!("arcadia/packs/starter/skills.yaml")),
+            ("elements.yaml", include_str!("arcadia/packs/starter/elements.yaml")),
         ] {
             std::fs::write(dir.path().join(name), text.replace('\n', "\r\n")).unwrap();
         }
@@ -354,11 +356,11 @@ mod tests {
         };
         for number in 0..PACKS_PER_NODE_MAX - 1 {
             let pack = dir.path().join(format!("{number:02}"));
-            let skills = include_str!("packs/starter/skills.yaml");
-            write(pack.join("pack.json"), include_str!("packs/starter/pack.json"));
-            write(pack.join("species.yaml"), include_str!("packs/starter/species.yaml"));
+            let skills = include_str!("arcadia/packs/starter/skills.yaml");
+            write(pack.join("pack.json"), include_str!("arcadia/packs/starter/pack.json"));
+            write(pack.join("species.yaml"), include_str!("arcadia/packs/starter/species.yaml"));
             write(pack.join("skills.yaml"), &format!("{skills}# {number}\n"));
-            write(pack.join("elements.yaml"), include_str!("packs/starter/elements.yaml"));
+            write(pack.join("elements.yaml"), include_str!("arcadia/packs/starter/elements.yaml"));
         }
         let engines = Engines::load(Some(dir.path())).unwrap();
         let packs = pack_dirs(dir.path()).unwrap();

@@ -1,24 +1,21 @@
-//! Battles: the engine interface, the built-in rules, and the data sent to clients.
+//! Battles: the engine interface, its two implementations, and the host that runs them.
 //!
-//! [`engine`] defines the interface: a battle is a deterministic state machine advanced by numbered inputs. [`builtin`]
-//! implements it for game data loaded by [`pack`]. [`view`], [`message`] and [`delta`] define what clients receive, and
-//! [`team`] and [`selection`] validate what they send. None of this code uses clocks, randomness or I/O, except to load
-//! a pack at startup. The caller supplies the time and the seed.
-//!
-//! * [`rulesets`] defines which players are matched, and which teams are allowed.
-//! * [`scripted`] runs scripted rules in separate processes.
+//! * [`engine`] defines the interface: a battle is a deterministic state machine advanced by numbered inputs. The caller
+//!   supplies the time and the seed.
+//! * [`scripted`] implements it by running scripted rules in separate processes.
+//! * [`builtin`] implements it for one game, whose data and formats are in [`arcadia`].
+//! * [`engines`] holds this node's engine for each pack. Nothing else in this crate names an implementation.
+//! * [`rulesets`] defines which players are matched, and [`admission`] which teams may play.
 //! * [`host`] runs this node's battles as [`replica`]s, on dedicated threads.
 
+pub mod admission;
+pub mod arcadia;
 pub mod builtin;
 pub mod clocks;
-pub mod delta;
 pub mod engine;
 pub mod engines;
-pub mod forms;
 pub mod host;
-pub mod message;
-pub mod owned;
-pub mod pack;
+pub mod manifest;
 #[cfg(test)]
 mod patch;
 pub mod places;
@@ -29,11 +26,7 @@ pub mod rulesets;
 pub mod schema;
 pub mod scripted;
 pub mod selection;
-pub mod starter;
-pub mod steps;
-pub mod team;
-pub mod view;
 
+pub use arcadia::pack::Pack;
 pub use builtin::BuiltinEngine;
 pub use engine::{Battle, BattleEngine};
-pub use pack::Pack;

@@ -1,4 +1,4 @@
-//! Client-side counterpart of [`super::delta`], for tests. Applies deltas as jsondiffpatch does.
+//! Client-side counterpart of [`crate::engine::delta`], for tests. Applies deltas as jsondiffpatch does.
 //!
 //! Like that library, it trusts the delta: old values are not compared, and `[new]` overwrites an existing key. Unlike
 //! the library, it panics on any form that the protocol does not define.

@@ -11,8 +11,8 @@ use serverv2_machine::{Digest, Machine, PackRef, Records, RoomId};
 use serverv2_rules::ViewChange;
 
 use super::engine::Viewer;
+use super::engine::view::View;
 use super::replica::Replica;
-use super::view::View;
 
 /// Key in a scripted battle's final state that holds everything needed to replay it.
 pub const RECORD_KEY: &str = "$record";

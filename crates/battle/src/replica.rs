@@ -37,12 +37,12 @@ use self::missed::Missed;
 pub use self::missed::{MissedMessage, Resumed};
 pub use self::offer::Offer;
 use self::steps::LastStep;
+use super::engine::message::WireMessage;
+use super::engine::view::View;
 use super::engine::{
     AnimationStart, Battle, BattleEngine, ChoiceResult, ClockSnapshot, Progress, Selection,
     SetupError, TimerConfig, TimerState, Viewer,
 };
-use super::message::WireMessage;
-use super::view::View;
 
 /// Maximum number of repeatable inputs (animations, ready, replaced choices) per seat and battle. The gateway rejects
 /// further ones, so that a player cannot exhaust [`serverv2_machine::limits::INPUTS_MAX`] to avoid a defeat.

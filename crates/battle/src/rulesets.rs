@@ -8,10 +8,10 @@
 mod clocks;
 pub mod dir;
 mod file;
-mod numbers;
+pub(crate) mod numbers;
 mod seats;
 mod settings;
-mod team;
+pub(crate) mod team;
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, LazyLock};
@@ -27,10 +27,8 @@ pub use self::clocks::TURN_S_MAX;
 pub use self::dir::{RULE_SETS_MAX, RuleSetFiles, paths, read};
 use self::settings::RuleSetSettings;
 use self::team::TeamRules;
-pub use self::team::TeamViolation;
 use super::clocks::ClockRules;
-use super::pack::{Pack, PackError};
-use super::team::Team;
+use super::manifest::PackError;
 
 /// Id that clients send to request the default rule set.
 const STANDARD: &str = "standard";
@@ -66,7 +64,7 @@ pub struct RuleSet {
     aborts_unplayed: bool,
     warning_s: u32,
     ready_s: u32,
-    team: TeamRules,
+    pub(crate) team: TeamRules,
     has_team_rules: bool,
     is_built_in: bool,
     settings: RuleSetSettings,
@@ -241,11 +239,6 @@ impl RuleSet {
             rules.push(format!("Battles at a time: {}", self.queue.battles_at_once));
         }
         rules
-    }
-
-    /// Returns all violations in a team of pets, in check order. Without a pack, species-specific checks are skipped.
-    pub fn violations(&self, team: &Team, pack: Option<&Pack>) -> Vec<TeamViolation> {
-        self.team.violations(team, pack)
     }
 }
 

@@ -22,9 +22,8 @@ use serverv2_rules::{
 };
 
 use self::battle::ScriptedBattle;
-use super::engine::{Battle, BattleEngine, SetupError};
+use super::engine::{Battle, BattleEngine, SampleFormat, SetupError, TeamFormat, TeamRejection};
 use super::rulesets::{self, RuleSet, RuleSets};
-use super::team::admission::{SampleFormat, TeamFormat, TeamRejection};
 
 /// Command-line argument that runs this program as a rules interpreter.
 pub const RUNNER: &str = "rules-runner";

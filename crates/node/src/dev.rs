@@ -4,7 +4,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use serverv2_battle::team::admission::TeamFormat;
+use serverv2_battle::engine::TeamFormat;
 use serverv2_machine::PackRef;
 use tokio::time::{Instant, sleep};
 use tracing::warn;

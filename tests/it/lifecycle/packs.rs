@@ -11,7 +11,8 @@ use crate::harness::{TestBattle, TestPlayer};
 
 /// Writes the pack `spring`: a copy of the starter pack with higher hit points.
 fn write_spring_pack(dir: &Path) {
-    let starter = Path::new(env!("CARGO_MANIFEST_DIR")).join("crates/battle/src/packs/starter");
+    let starter =
+        Path::new(env!("CARGO_MANIFEST_DIR")).join("crates/battle/src/arcadia/packs/starter");
     let pack = dir.join("spring");
     fs::create_dir(&pack).expect("create the pack directory");
     for item in fs::read_dir(starter).expect("list the starter pack").flatten() {

@@ -8,7 +8,7 @@ import { fileURLToPath } from 'node:url'
 import { teamOf } from '../teams.mjs'
 import { READY_MS } from './timing.mjs'
 
-const SOURCES = { builtin: '../../../crates/battle/src/packs/starter', scripted: '../../../examples/pets' }
+const SOURCES = { builtin: '../../../crates/battle/src/arcadia/packs/starter', scripted: '../../../examples/pets' }
 const PACES = { calm: { turn: 600, total: 3_600, level: 100 }, hasty: { turn: 2, total: 7, level: 99 } }
 
 export const ENGINES = Object.keys(SOURCES)

@@ -10,9 +10,10 @@ use super::random::RandomStream;
 use super::state::RAGE_MAX;
 use super::stats::RAGE_PER_TURN;
 use super::{BuiltinBattle, TwoSeats as _};
+use crate::arcadia::event::{Event, RageReason};
+use crate::arcadia::view::{Phase, Status};
+use crate::engine::message::Message;
 use crate::engine::{Sink, reason_on_wire};
-use crate::message::{Event, Message, RageReason};
-use crate::view::{Phase, Status};
 
 /// Context of one call that advances the battle: its message sink and random stream.
 pub(super) struct Step<'a> {

@@ -9,10 +9,10 @@ use super::damage::{Hit, SPREAD_MAX, SPREAD_MIN, damage};
 use super::phases::Step;
 use super::stats::{ACCURACY, CRIT_RATE, EVASION};
 use super::{BuiltinBattle, TwoSeats as _};
-use crate::engine::Target;
-use crate::message::{DamageType, Event, RageReason, SkillFailure};
-use crate::pack::Skill;
-use crate::view::{Category, Multihit, Number};
+use crate::arcadia::event::{DamageType, Event, RageReason, SkillFailure};
+use crate::arcadia::pack::Skill;
+use crate::arcadia::view::{Category, Multihit, Number};
+use crate::selection::Target;
 
 /// Rage gained for hitting, once per skill use.
 const RAGE_FOR_HITTING: u32 = 15;

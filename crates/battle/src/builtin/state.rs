@@ -9,13 +9,13 @@ use serverv2_machine::{NanoId, PlayerId};
 
 use super::random::RandomStream;
 use super::stats::{self, ACCURACY, CRIT_RATE, EVASION, RAGE_PER_TURN, Stats};
-use crate::engine::Target;
-use crate::pack::{Pack, Skill};
-use crate::team::{Pet as TeamPet, Team};
-use crate::view::{
+use crate::arcadia::pack::{Pack, Skill};
+use crate::arcadia::team::{Pet as TeamPet, Team};
+use crate::arcadia::view::{
     Category, Element, MarkView, ModifierState, Multihit, Number, PetView, PlayerView, SkillView,
     StatsView,
 };
+use crate::selection::Target;
 
 /// Initial rage.
 const RAGE_START: u32 = 20;

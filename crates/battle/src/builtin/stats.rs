@@ -1,7 +1,7 @@
 //! Calculation of a pet's stats from its base stats, individual and effort values, level and nature (docs/protocol
 //! §5.9).
 
-use crate::team::{Nature, Pet as TeamPet, StatPoints};
+use crate::arcadia::team::{Nature, Pet as TeamPet, StatPoints};
 
 /// A pet's stats. They never change during a battle, because the built-in rules have no effects.
 #[derive(Clone, Copy, Debug, PartialEq)]
@@ -96,7 +96,7 @@ mod tests {
     use serverv2_machine::NanoId;
 
     use super::*;
-    use crate::team;
+    use crate::arcadia::team;
 
     fn pet(level: u32, iv: u32, ev: u32, nature: &str) -> TeamPet {
         let mut points = json!({"hp": iv, "atk": iv, "def": iv, "spa": iv, "spd": iv, "spe": iv});

@@ -8,8 +8,8 @@ use serde_json::Value;
 use serverv2_machine::{BattleSetup, Clocks, LogTime, NanoId, PlayerId, Seat, SetupSeat, WallTime};
 
 use super::TwoSeats as _;
-use crate::starter::sample_team;
-use crate::team::normalize;
+use crate::arcadia::starter::sample_team;
+use crate::arcadia::team::normalize;
 use crate::{BuiltinEngine, Pack};
 
 pub(crate) static PACK: LazyLock<Arc<Pack>> = LazyLock::new(|| Arc::new(Pack::starter()));

@@ -2,8 +2,8 @@
 
 use serverv2_machine::{LogTime, PlayerId, Seat, Seats, WallTime};
 
+use super::timers::{ClockSnapshot, PauseReason, TimerConfig, TimerPhase};
 use super::{Clocks, SeatClock};
-use crate::engine::{ClockSnapshot, PauseReason, TimerConfig, TimerPhase};
 
 /// Allowed difference between a clock and the client's display, in seconds. Smaller differences are imperceptible.
 const DISPLAY_TOLERANCE_S: f64 = 0.1;

@@ -2,8 +2,8 @@
 
 use serverv2_machine::{PlayerId, WallTime};
 
+use super::timers::{ClockSnapshot, PauseReason};
 use super::*;
-use crate::engine::{ClockSnapshot, PauseReason};
 
 const LIMITS: Limits = Limits::live(30, 100, 20_000);
 

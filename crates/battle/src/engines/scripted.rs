@@ -10,7 +10,7 @@ use serverv2_rules::{Bundle, RulesError};
 use tracing::{info, warn};
 
 use super::{Engines, EnginesError, NamedPacks, pack_dirs, to_pack_error};
-use crate::pack::PackError;
+use crate::manifest::PackError;
 use crate::scripted::pack::{self, LocalPack, stored};
 use crate::scripted::{self, ScriptedEngine};
 

@@ -1,4 +1,4 @@
-//! Battles with an [owner](crate::owned).
+//! Battles with an [owner](crate::engine::owned).
 //!
 //! A player's node forwards their choice (`forward.rs`). The owner runs it, sends its transcript to the nodes with
 //! viewers, and proposes the step (`steps.rs`). This file then feeds the committed input to each replica. A replica that
@@ -36,7 +36,7 @@ use super::room::HostedRoom;
 use super::work::{QUERIES_MAX, ReplicaQuery, RoomWork};
 use super::worker::Worker;
 use crate::engine::Viewer;
-use crate::owned::TranscriptKey;
+use crate::engine::owned::TranscriptKey;
 use crate::replica::{REPLAY_CPU_FACTOR, Replica};
 
 /// What a worker keeps for a battle with an owner, which may be another node.

@@ -19,8 +19,8 @@ use super::mailbox::Replayed;
 use super::repair::count;
 use super::work::RoomWork;
 use super::worker::{Worker, propose};
+use crate::engine::steps::ViewEffort;
 use crate::replica::{REPLAY_CPU_FACTOR, Replica};
-use crate::steps::ViewEffort;
 
 /// Multiplier for the compute limit of scripted rules on nodes other than the coordinator.
 const NON_COORDINATOR_CPU_FACTOR: u32 = 2;

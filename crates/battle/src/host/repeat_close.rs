@@ -10,7 +10,7 @@ use tokio::runtime::Handle;
 use tokio::time::sleep;
 
 use super::BattleSubscriber;
-use crate::view::View;
+use crate::engine::view::View;
 
 /// The checks, one per [`CHECK_INTERVAL`], at which `roomClosed` is repeated. The page ignores it for 15 s after it has
 /// handled `BATTLE_END`, which a slow network or device delays.

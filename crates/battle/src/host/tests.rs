@@ -20,11 +20,11 @@ use super::{
     BattleHost, BattleSubscriber, CommittedEnd, EmitBatcher, InputCause, OpenReplica, SeatSocket,
 };
 use crate::builtin::testing::sample_setup;
+use crate::engine::message::WireMessage;
+use crate::engine::view::View;
 use crate::engine::{ChoiceResult, ClockSnapshot};
 use crate::engines::Engines;
-use crate::message::WireMessage;
 use crate::replica::InputResult;
-use crate::view::View;
 
 mod inline;
 mod offload;

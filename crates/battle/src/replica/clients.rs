@@ -7,8 +7,8 @@ use serverv2_machine::{EndReason, LogTime, Outcome, Score, Seat, Seats, SocketId
 
 use super::{AfterReady, BattleSubscriber, Replica};
 use crate::engine::Viewer;
-use crate::message::WireMessage;
-use crate::view::View;
+use crate::engine::message::WireMessage;
+use crate::engine::view::View;
 
 impl Replica {
     /// Attaches a socket to a seat, replacing the previous one. Does nothing if it is already attached. For a

@@ -18,10 +18,10 @@ use sha2::{Digest as _, Sha256};
 use super::frozen::{AfterReady, Frozen};
 use super::missed::{Missed, SavedCorrespondence, SavedHistory};
 use super::{BattleSubscriber, OnMessage};
-use crate::delta::Delta;
+use crate::engine::delta::Delta;
+use crate::engine::message::{self, AnyEvent, Message};
+use crate::engine::view::View;
 use crate::engine::{ActualEnd, ClockSnapshot, Sink, TimerPhase, Viewer, Visible};
-use crate::message::{self, AnyEvent, Message};
-use crate::view::View;
 
 /// Maximum number of stored `SKILL_USE_END` messages, one per pet. The oldest is evicted first.
 const SKILL_ENDS_MAX: usize = 12;

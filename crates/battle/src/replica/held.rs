@@ -1,8 +1,8 @@
 //! Holds back the messages of a scripted step until the step is confirmed.
 
+use crate::engine::message::Message;
+use crate::engine::view::View;
 use crate::engine::{ActualEnd, Sink, Viewer, Visible};
-use crate::message::Message;
-use crate::view::View;
 
 /// A sink that keeps each message with its recipients' views.
 pub(super) struct HeldMessages {

@@ -19,7 +19,7 @@ use utoipa::ToSchema;
 
 pub(super) use self::saved::{SavedCorrespondence, SavedHistory};
 use crate::engine::Viewer;
-use crate::message::{AnyEvent, Message};
+use crate::engine::message::{AnyEvent, Message};
 
 /// Maximum number of messages that are kept for a viewer, and of bytes in their types and data. The oldest is evicted.
 const KEPT_MAX: usize = 400;

@@ -1,10 +1,10 @@
-//! A replica's part in a battle with an [owner](crate::owned).
+//! A replica's part in a battle with an [owner](crate::engine::owned).
 
 use serverv2_machine::{Checkpoint, LogTime, NumberedInput, WallTime};
 
 use super::Replica;
+use crate::engine::owned::{CurrentViews, NodeTrouble, OwnedBattle, TranscriptKey};
 use crate::engine::{Sink as _, Viewer};
-use crate::owned::{CurrentViews, NodeTrouble, OwnedBattle, TranscriptKey};
 
 impl Replica {
     pub(crate) fn owned_mut(&mut self) -> Option<&mut dyn OwnedBattle> {

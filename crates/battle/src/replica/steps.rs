@@ -1,4 +1,4 @@
-//! A replica's part in the [steps](crate::steps) of scripted rules: it compares their fingerprints with those in the Raft
+//! A replica's part in the [steps](crate::engine::steps) of scripted rules: it compares their fingerprints with those in the Raft
 //! log.
 
 use serverv2_machine::{Fingerprint, Input, NumberedInput, Seat};
@@ -6,7 +6,7 @@ use serverv2_rules::RulesError;
 
 use super::{InputGap, Replica};
 
-use crate::steps::ViewEffort;
+use crate::engine::steps::ViewEffort;
 
 /// The last step that a replica has taken.
 #[derive(Default)]

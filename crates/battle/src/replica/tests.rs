@@ -12,11 +12,11 @@ use serverv2_machine::{
 use super::{AfterReady, BattleSubscriber, Offer, Replica, SEAT_OPTIONAL_INPUTS_MAX};
 use crate::Pack;
 use crate::builtin::testing::sample_setup;
+use crate::engine::message::WireMessage;
+use crate::engine::view::View;
 use crate::engine::{ClockSnapshot, Selection, TimerPhase, Viewer};
 use crate::engines::Engines;
-use crate::message::WireMessage;
 use crate::patch::patch;
-use crate::view::View;
 
 /// A test client. It stores its copy of the state after each message, by sequence id.
 struct Client {

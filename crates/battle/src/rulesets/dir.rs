@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use serverv2_base::text;
 
-use crate::pack::PackError;
+use crate::manifest::PackError;
 
 /// Name of the subdirectory.
 pub(super) const DIR: &str = "rulesets";

@@ -7,7 +7,7 @@ use serde::de::{Deserialize, Deserializer, Error, SeqAccess, Unexpected, Visitor
 
 /// An integer from `MIN` to `MAX`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct BoundedInt<const MIN: u32, const MAX: u32>(pub(super) u32);
+pub(crate) struct BoundedInt<const MIN: u32, const MAX: u32>(pub(crate) u32);
 
 impl<const MIN: u32, const MAX: u32> BoundedInt<MIN, MAX> {
     fn checked<E: Error>(number: i64, expected: &dyn serde::de::Expected) -> Result<Self, E> {
@@ -39,11 +39,11 @@ impl<'de, const MIN: u32, const MAX: u32> Deserialize<'de> for BoundedInt<MIN, M
 
 /// An inclusive range: `3` means exactly three, and `[1, 6]` means one to six.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct BoundedRange<const MIN: u32, const MAX: u32>(pub(super) RangeInclusive<u32>);
+pub(crate) struct BoundedRange<const MIN: u32, const MAX: u32>(pub(crate) RangeInclusive<u32>);
 
 impl<const MIN: u32, const MAX: u32> BoundedRange<MIN, MAX> {
     /// The full range.
-    pub(super) const ALL: Self = Self(MIN..=MAX);
+    pub(crate) const ALL: Self = Self(MIN..=MAX);
 }
 
 impl<const MIN: u32, const MAX: u32> fmt::Display for BoundedRange<MIN, MAX> {

@@ -6,8 +6,9 @@ use serverv2_machine::{NanoId, PlayerId, RatingSystem};
 use serverv2_testkit::fuzz::{mutate_text, text_mutations};
 
 use super::*;
-use crate::starter::sample_team_from;
-use crate::team;
+use crate::Pack;
+use crate::arcadia::starter::sample_team_from;
+use crate::arcadia::team;
 
 fn files(texts: &[(&str, &str)]) -> RuleSetFiles {
     texts.iter().map(|(name, text)| ((*name).to_owned(), (*text).into())).collect()

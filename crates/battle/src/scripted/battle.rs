@@ -44,14 +44,14 @@ use self::steps::Verification;
 use self::views::ViewCache;
 use super::call_log::CallLog;
 use crate::clocks::Clocks;
+use crate::engine::forms::BattleForms;
+use crate::engine::owned::OwnedBattle;
+use crate::engine::steps::BattleSteps;
 use crate::engine::{
     AnimationRequest, AnimationStart, Battle, CallContext, ChoiceResult, ClockSnapshot, DISCONNECT,
     Progress, Selection, SetupError, Sink, reason_on_wire,
 };
-use crate::forms::BattleForms;
-use crate::owned::OwnedBattle;
 use crate::rulesets::RuleSet;
-use crate::steps::BattleSteps;
 
 /// Selection type for surrendering, in every game.
 const SURRENDER: &str = "surrender";

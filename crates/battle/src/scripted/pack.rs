@@ -12,8 +12,7 @@ use serverv2_machine::SeatRange;
 use serverv2_rules::{BUNDLE_BYTES_MAX, Bundle, SeatCounts, nodejs};
 
 use super::assets::{self, AssetFiles};
-use crate::pack::PackError;
-use crate::pack::manifest::{self, ManifestText};
+use crate::manifest::{self, ManifestText, PackError};
 use crate::rulesets::{self, RuleSets};
 
 /// Maximum size of one file, in bytes.

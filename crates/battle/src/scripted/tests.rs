@@ -11,12 +11,12 @@ use serverv2_machine::{
 use serverv2_rules::Bundle;
 
 use super::{ScriptedEngine, pack, reference};
+use crate::engine::message::WireMessage;
+use crate::engine::view::View;
 use crate::engine::{ChoiceResult, ClockSnapshot, Viewer};
-use crate::message::WireMessage;
 use crate::patch::patch;
 use crate::replica::{BattleSubscriber, InputResult, Replica};
 use crate::rulesets::RuleSets;
-use crate::view::View;
 
 mod owned;
 mod parity;

@@ -16,7 +16,8 @@ use serde_json::value::RawValue;
 use serde_json::{Map, Number, Value as Json};
 use serverv2_base::events::Event;
 use serverv2_base::text;
-use serverv2_battle::{forms, team};
+use serverv2_battle::arcadia::team;
+use serverv2_battle::engine::forms;
 use serverv2_machine::ClientKey;
 
 /// Maximum size of an event with all its arguments, or of the retained part of a team, in bytes.

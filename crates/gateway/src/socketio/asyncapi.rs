@@ -13,9 +13,10 @@ mod texts;
 
 use serde_json::{Map, Value, json};
 use serverv2_base::events::{Event, PONG, Push};
+use serverv2_battle::arcadia::schema::{self, SelectionForm, TeamForm, WrappedForm};
+use serverv2_battle::arcadia::view::BattleView;
 use serverv2_battle::engine::{TimerConfig, TimerState};
-use serverv2_battle::schema::{self, NanoIdText, SelectionForm, TeamForm, WrappedForm};
-use serverv2_battle::view::BattleView;
+use serverv2_battle::schema::NanoIdText;
 use utoipa::ToSchema;
 
 use crate::sockets::extended::{
@@ -356,7 +357,7 @@ fn schemas() -> Value {
     collect::<RematchOffers>(&mut found);
     collect::<PrivateRoomInfo<'static>>(&mut found);
     collect::<PrivateRoomEvent<'static>>(&mut found);
-    collect::<serverv2_battle::message::Event>(&mut found);
+    collect::<serverv2_battle::arcadia::event::Event>(&mut found);
     let mut schemas: Map<String, Value> = found
         .into_iter()
         .map(|(name, schema)| (name, serde_json::to_value(schema).unwrap_or_default()))

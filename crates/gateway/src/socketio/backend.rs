@@ -4,8 +4,8 @@
 use std::time::Duration;
 
 use serde_json::Value as Json;
+use serverv2_battle::admission::{SubmittedTeam, TeamPurpose};
 use serverv2_battle::replica::Replica;
-use serverv2_battle::team::admission::{SubmittedTeam, TeamPurpose};
 use serverv2_machine::{
     AssignedSeat, Assignment, Checkpoint, LogTime, Player, RoomId, RuleSetChoice, SeatRange, Seats,
     StartBattle,

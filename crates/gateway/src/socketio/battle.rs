@@ -18,10 +18,10 @@ use std::sync::Arc;
 use serde::Deserialize;
 use serde_json::Value as Json;
 use serverv2_base::events::Event;
+use serverv2_battle::arcadia::selection;
 use serverv2_battle::engine::{AnimationStart, ChoiceResult, Selection, TimerState, Viewer};
 use serverv2_battle::host::BattleHost;
 use serverv2_battle::replica::{AfterReady, Choice, InputResult, Replica};
-use serverv2_battle::selection;
 use serverv2_machine::limits::ANIMATION_TEXT_MAX;
 use serverv2_machine::{
     AppendInput, Command, Input, Machine, Numbered, PlayerId, Rejection, Reply, RoomId, Seat,

@@ -4,7 +4,8 @@
 use serde::Deserialize as _;
 use serde_json::{Value as Json, json};
 use serverv2_base::events::Event;
-use serverv2_battle::team::admission::{SubmittedTeam, TeamPurpose, TeamRejection};
+use serverv2_battle::admission::{SubmittedTeam, TeamPurpose};
+use serverv2_battle::engine::TeamRejection;
 use serverv2_machine::limits::CORRESPONDENCE_PER_PLAYER_MAX;
 use serverv2_machine::{
     Added, Command, CorrespondenceView, LeaveCorrespondence, LeaveQueue, Machine, NanoId,

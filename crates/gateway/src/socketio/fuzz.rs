@@ -8,13 +8,14 @@ use proptest::prelude::*;
 use proptest::test_runner::TestCaseError;
 use serde_json::{Value, json};
 use serverv2_base::events::Event;
+use serverv2_battle::arcadia::selection;
+use serverv2_battle::arcadia::starter::sample_team;
+use serverv2_battle::arcadia::team::{self, Team, TeamError};
+use serverv2_battle::engine::message::Message;
 use serverv2_battle::engine::{
     AnimationRequest, Battle, BattleEngine, CallContext, Selection, Sink, Viewer, Visible,
 };
-use serverv2_battle::message::Message;
-use serverv2_battle::starter::sample_team;
-use serverv2_battle::team::{self, Team, TeamError};
-use serverv2_battle::{BuiltinEngine, Pack, selection};
+use serverv2_battle::{BuiltinEngine, Pack};
 use serverv2_machine::limits::{ANIMATION_TEXT_MAX, SELECTION_BYTES_MAX, TEAM_BYTES_MAX};
 use serverv2_machine::{BattleSetup, Clocks, LogTime, NanoId, PlayerId, Seat, SetupSeat, WallTime};
 use serverv2_testkit::fuzz::{any_json, json_mutations, mutate_json, mutate_text, text_mutations};

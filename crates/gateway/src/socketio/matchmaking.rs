@@ -7,7 +7,8 @@ use std::time::Duration;
 
 use serde_json::Value as Json;
 use serverv2_base::events::Event;
-use serverv2_battle::team::admission::{SubmittedTeam, TeamPurpose, TeamRejection};
+use serverv2_battle::admission::{SubmittedTeam, TeamPurpose};
+use serverv2_battle::engine::TeamRejection;
 use serverv2_machine::{
     AbandonBattle, Abandoned, Added, Command, Input, JoinChecked, JoinQueue, JoinRuleSetQueue,
     LeaveQueue, Machine, PrivateRoomRejection, Rejection, Rematch, RoomId, RuleSetChoice,

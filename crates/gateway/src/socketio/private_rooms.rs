@@ -30,8 +30,8 @@ use self::errors::from_rejection;
 pub use self::signals::SIGNAL_BYTES_MAX;
 pub(super) use self::teams::purpose;
 use serverv2_base::events::{Event, Push};
+use serverv2_battle::admission::TeamPurpose;
 use serverv2_battle::host::BattleSubscriber as _;
-use serverv2_battle::team::admission::TeamPurpose;
 use serverv2_stores::credentials::passwords;
 
 use super::{ACK_TIMEOUT, EventRequest, Gateway};

@@ -11,7 +11,8 @@ use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use serverv2_base::events::{Event, Push};
-use serverv2_battle::team::admission::{SubmittedTeam, TeamPurpose, TeamRejection};
+use serverv2_battle::admission::{SubmittedTeam, TeamPurpose};
+use serverv2_battle::engine::TeamRejection;
 use serverv2_machine::{
     Added, ChangePrivateRoom, Machine, Member, PrivateRoomChange, Readmission, RecheckTicket,
     Records, Rematch, RuleSetChoice, SessionKey, Terms,

@@ -6,12 +6,10 @@ use std::time::Duration;
 
 use serde_json::{Map, Value as Json};
 use serverv2_base::system::random;
-use serverv2_battle::engine::BattleEngine;
+use serverv2_battle::admission::{self, SubmittedTeam, TeamPurpose};
+use serverv2_battle::engine::{BattleEngine, TeamFormat, TeamRejection};
 use serverv2_battle::replica::NEEDS_UPGRADE;
 use serverv2_battle::rulesets::RuleSet;
-use serverv2_battle::team::admission::{
-    self, SubmittedTeam, TeamFormat, TeamPurpose, TeamRejection,
-};
 use serverv2_machine::limits::OPTIONS_BYTES_MAX;
 use serverv2_machine::{
     CORRESPONDENCE_LEVEL, Clocks, Command, Grace, PackRef, PacksView, Rematch, RoomRules,

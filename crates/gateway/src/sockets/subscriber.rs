@@ -2,10 +2,10 @@
 
 use serverv2_base::events::Push;
 use serverv2_battle::engine::ClockSnapshot;
+use serverv2_battle::engine::message::WireMessage;
+use serverv2_battle::engine::view::View;
 use serverv2_battle::host::BattleSubscriber;
-use serverv2_battle::message::WireMessage;
 use serverv2_battle::replica::{MissedMessage, Offer, Resumed};
-use serverv2_battle::view::View;
 use serverv2_machine::{Outcome, PlayerId, RecordRoundTrip, RoomId, Seat, Seats, SocketId};
 
 use super::extended::MissedMessages;

@@ -4,9 +4,10 @@
 
 use serde::{Deserialize, Serialize};
 use serverv2_base::events::Event;
+use serverv2_battle::arcadia::view::BattleView;
 use serverv2_battle::engine::ClockSnapshot;
+use serverv2_battle::engine::view::View;
 use serverv2_battle::schema::NanoIdText;
-use serverv2_battle::view::{BattleView, View};
 use serverv2_machine::{PlayerId, RoomId};
 use utoipa::ToSchema;
 

@@ -1,7 +1,7 @@
 //! The game's name in emails, if `EMAIL_FROM_NAME` does not give it.
 
+use serverv2_battle::engine::TeamFormat;
 use serverv2_battle::engines::Engines;
-use serverv2_battle::team::admission::TeamFormat;
 use serverv2_machine::PackRef;
 use serverv2_raft::Cluster;
 

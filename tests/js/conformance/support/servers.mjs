@@ -11,7 +11,7 @@ import { startRelay } from '../../services.mjs'
 import { within } from '../../wait.mjs'
 
 const PETS = fileURLToPath(new URL('../../../../examples/pets', import.meta.url))
-const STARTER = fileURLToPath(new URL('../../../../crates/battle/src/packs/starter', import.meta.url))
+const STARTER = fileURLToPath(new URL('../../../../crates/battle/src/arcadia/packs/starter', import.meta.url))
 
 const SECRETS = { JWT_SECRET: 'a secret for tokens of conformance', CLUSTER_SECRET: 'a secret between the nodes' }
 const ADMIN_EMAIL = 'boss@conformance.example'

@@ -10,11 +10,13 @@ use serde_json::{Value, json};
 use serverv2_machine::{NanoId, Seat};
 use sha2::{Digest, Sha256};
 
-use crate::delta::Delta;
-use crate::engine::{Sink, Target, Viewer, Visible};
-use crate::message::{AnyEvent, Event, Message};
+use crate::arcadia::event::Event;
+use crate::arcadia::view::{BattleView, Category, Element, Multihit, PetView, SkillView};
+use crate::engine::delta::Delta;
+use crate::engine::message::{AnyEvent, Message};
+use crate::engine::{Sink, Viewer, Visible};
 use crate::patch::patch;
-use crate::view::{BattleView, Category, Element, Multihit, PetView, SkillView};
+use crate::selection::Target;
 
 pub(super) const VIEWERS: [Viewer; 3] =
     [Viewer::Player(Seat::A), Viewer::Player(Seat::B), Viewer::Unrestricted];

@@ -7,8 +7,9 @@ use serverv2_machine::{EndReason, Outcome, Seat};
 
 use super::client::{CheckLevel, Clients};
 use super::{CLOCKS, call, player, setup};
+use crate::arcadia::event::Event;
+use crate::engine::message::AnyEvent;
 use crate::engine::{BattleEngine, Progress, Selection};
-use crate::message::{AnyEvent, Event};
 use crate::{BuiltinEngine, Pack};
 
 const MANIFEST: &str =

@@ -9,12 +9,12 @@ use serverv2_machine::{Clocks, LeaveReason, LogTime, Outcome, Seat, WallTime};
 
 use super::client::{CheckLevel, Clients};
 use super::{CLOCKS, ENGINE, PACK, animation, call, player, setup};
+use crate::arcadia::starter::sample_team_from;
+use crate::arcadia::view::Status;
 use crate::engine::{
-    AnimationStart, Battle, BattleEngine, ChoiceResult, Progress, Selection, Target, TimerPhase,
-    Viewer,
+    AnimationStart, Battle, BattleEngine, ChoiceResult, Progress, Selection, TimerPhase, Viewer,
 };
-use crate::starter::sample_team_from;
-use crate::view::Status;
+use crate::selection::Target;
 
 const BATTLES: u64 = 200;
 /// Maximum number of inputs in a battle of this test. The clocks end every battle before that.

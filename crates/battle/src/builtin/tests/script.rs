@@ -21,8 +21,9 @@ use serverv2_testkit::goldenscript::{self, Command, Context, Runner};
 use super::client::{CheckLevel, Clients, VIEWERS};
 use super::{CLOCKS, ENGINE, PACK, animation, call, player, setup};
 use crate::engine::{
-    AnimationStart, Battle, BattleEngine, CallContext, Progress, Selection, Target, Viewer,
+    AnimationStart, Battle, BattleEngine, CallContext, Progress, Selection, Viewer,
 };
+use crate::selection::Target;
 
 #[derive(Default)]
 struct Script {

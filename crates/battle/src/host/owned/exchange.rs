@@ -18,8 +18,8 @@ use super::forward::{ForwardedChoice, PendingChoices, Verdict};
 use super::prompts::PromptDelays;
 use super::transcripts::Transcripts;
 use crate::engine::Viewer;
+use crate::engine::owned::{CurrentViews, Transcript, TranscriptKey};
 use crate::host::mailbox::Mailboxes;
-use crate::owned::{CurrentViews, Transcript, TranscriptKey};
 use crate::replica::Replica;
 
 /// Time for which a node waits for a transcript or a copy. It then runs the rules itself.

@@ -12,10 +12,10 @@ use tokio::sync::oneshot;
 use tracing::debug;
 
 use super::exchange::Description;
+use crate::engine::owned::NodeTrouble;
 use crate::engines::Engines;
 use crate::host::background::{Job, start_thread};
 use crate::host::mailbox::Mailbox;
-use crate::owned::NodeTrouble;
 use crate::replica::Replica;
 
 /// What a replica is built from.

@@ -15,6 +15,7 @@ use tracing::error;
 
 use super::exchange::Exchange;
 use super::rebuild::{RebuildError, RebuildQueue, Source};
+use crate::engine::owned::{NodeTrouble, TranscriptKey};
 use crate::engines::Engines;
 use crate::host::background::{ReplayInProgress, pause_clocks};
 use crate::host::mailbox::{Mailbox, Replayed};
@@ -22,7 +23,6 @@ use crate::host::repair::{ReplicaErrorCounts, count};
 use crate::host::room::HostedRoom;
 use crate::host::work::RoomWork;
 use crate::host::worker::{Worker, propose};
-use crate::owned::{NodeTrouble, TranscriptKey};
 use crate::replica::Replica;
 
 /// Time that a recovery may take before the clocks are stopped for it.

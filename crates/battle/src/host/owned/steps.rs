@@ -14,12 +14,12 @@ use tracing::debug;
 
 use super::exchange::{Exchange, Message};
 use super::forward::{ForwardedChoice, Verdict};
+use crate::engine::owned::{Intent, NoStep, PreparedStep, TranscriptKey};
 use crate::engine::{CallContext, ChoiceResult, Selection};
 use crate::host::mailbox::Mailbox;
 use crate::host::room::HostedRoom;
 use crate::host::work::{QUERIES_MAX, RoomWork};
 use crate::host::worker::{Worker, propose};
-use crate::owned::{Intent, NoStep, PreparedStep, TranscriptKey};
 use crate::replica::{Choice, InputResult};
 
 /// Delay before a step whose outcome is unknown is proposed again.

@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 
 use serverv2_machine::RoomId;
 
-use crate::owned::TranscriptKey;
+use crate::engine::owned::TranscriptKey;
 
 /// Maximum total size. The oldest transcript is evicted, and a replica that still needs it runs the step itself.
 const BYTES_MAX: usize = 32 * 1024 * 1024;

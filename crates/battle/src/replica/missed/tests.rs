@@ -1,7 +1,7 @@
 //! Tests for the messages that are kept for viewers, and for their form in a checkpoint.
 
 use super::*;
-use crate::message::Recipients;
+use crate::engine::message::Recipients;
 
 const VIEWERS: [Viewer; 3] = [Viewer::Player(Seat::A), Viewer::Player(Seat::B), Viewer::Spectator];
 

@@ -17,8 +17,8 @@ use serverv2_rules::{
 use super::super::describe_error;
 use super::views::{BattleAtMessage, IntermediateViews, rules_viewer};
 use super::{Lifecycle, ScriptedBattle};
+use crate::engine::message::{AnyEvent, Message, Recipients};
 use crate::engine::{CallContext, Sink};
-use crate::message::{AnyEvent, Message, Recipients};
 use crate::places::Place;
 
 /// CPU limit of one call on the battle's coordinator, for each two seats. Other nodes allow a multiple of it.

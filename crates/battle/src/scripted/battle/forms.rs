@@ -18,8 +18,8 @@ use super::ScriptedBattle;
 use super::calls::call_context;
 use super::offers::{OPTIONAL_CHOICES_MAX, find};
 use crate::engine::Selection;
-use crate::forms::BattleForms;
-use crate::owned::NodeTrouble;
+use crate::engine::forms::BattleForms;
+use crate::engine::owned::NodeTrouble;
 
 /// A player's refused values may use one part in this many of a worker's time.
 const REFUSAL_SHARE: u32 = 20;

@@ -9,9 +9,9 @@ use serverv2_rules::{JsonParts, LazyJson};
 
 use super::results::SEAT_RESULTS_BYTES_MAX;
 use super::{Lifecycle, SURRENDER, ScriptedBattle};
+use crate::arcadia::selection;
+use crate::engine::view::View;
 use crate::engine::{ChoiceResult, Selection, Viewer, Visible};
-use crate::selection;
-use crate::view::View;
 
 /// Maximum number of choices per player and battle. This stops a player from exhausting the battle's inputs to avoid a
 /// defeat.

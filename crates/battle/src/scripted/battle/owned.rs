@@ -13,11 +13,11 @@ use super::super::describe_error;
 use super::calls::occasion;
 use super::views::rules_viewer;
 use super::{Lifecycle, ScriptedBattle};
-use crate::engine::{CallContext, Viewer, Visible as _};
-use crate::owned::{
+use crate::engine::owned::{
     CurrentViews, Intent, NoStep, NodeTrouble, OwnedBattle, PreparedStep, Transcript,
     TranscriptKey, ViewTexts,
 };
+use crate::engine::{CallContext, Viewer, Visible as _};
 
 /// The part of a battle that only matters with an owner.
 #[derive(Default)]

@@ -19,9 +19,9 @@ use super::forms::CANNOT_CHECK;
 use super::owned::{Given, view_texts};
 use super::results::{NoResult, StepHeader};
 use super::views::empty_view;
+use crate::engine::forms::BattleForms as _;
+use crate::engine::owned::{NoStep, NodeTrouble, PreparedStep, Transcript, TranscriptKey};
 use crate::engine::{CallContext, Selection};
-use crate::forms::BattleForms as _;
-use crate::owned::{NoStep, NodeTrouble, PreparedStep, Transcript, TranscriptKey};
 
 /// The refusal of a choice after which a player would have no view.
 const CANNOT_SHOW: &str = "The game cannot be shown after this choice. Try another one.";

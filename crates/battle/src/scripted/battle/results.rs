@@ -218,7 +218,7 @@ impl ScriptedBattle {
         }))
     }
 
-    /// See [`BattleSteps::apply_result`](crate::steps::BattleSteps::apply_result).
+    /// See [`BattleSteps::apply_result`](crate::engine::steps::BattleSteps::apply_result).
     pub(super) fn take_step(
         &mut self,
         step: &NumberedInput,

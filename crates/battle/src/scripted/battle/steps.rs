@@ -10,8 +10,8 @@ use super::ScriptedBattle;
 use super::calls::NEXT_CALL;
 use super::results::NoResult;
 use super::views::empty_view;
+use crate::engine::steps::{BattleSteps, ViewEffort};
 use crate::engine::{CallContext, ChoiceResult, Sink, Viewer, Visible as _};
-use crate::steps::{BattleSteps, ViewEffort};
 
 /// CPU time up to which a view is always cheap.
 const CHEAP_VIEW: Duration = Duration::from_millis(1);

@@ -12,9 +12,9 @@ use serverv2_rules::{
 use super::super::describe_error;
 use super::calls::call_context;
 use super::{Lifecycle, ScriptedBattle};
+use crate::engine::owned::NodeTrouble;
+use crate::engine::view::{ScriptedView, View};
 use crate::engine::{Viewer, Visible};
-use crate::owned::NodeTrouble;
-use crate::view::{ScriptedView, View};
 
 /// Number of the input that usually starts a battle: the second `ready`. The preview uses its seed.
 const START_INPUT_NUMBER: u32 = 2;

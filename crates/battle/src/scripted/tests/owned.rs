@@ -4,7 +4,7 @@ use serverv2_machine::{OWNER_LEVEL, StepRecord};
 
 use super::*;
 use crate::engine::CallContext;
-use crate::owned::{Intent, NoStep, PreparedStep};
+use crate::engine::owned::{Intent, NoStep, PreparedStep};
 
 /// The players take turns to say a word. `blind` breaks the opponent's view, and `trap` does so one move later. `calls`
 /// counts the steps that an interpreter has run, and `count` shows it.

@@ -3,8 +3,8 @@
 
 use proptest::prelude::*;
 use serde_json::{Value, json};
+use serverv2_battle::arcadia::{selection, team};
 use serverv2_battle::builtin::testing::sample_setup;
-use serverv2_battle::{selection, team};
 use serverv2_machine::{NanoId, PlayerId};
 use serverv2_testkit::Validator;
 

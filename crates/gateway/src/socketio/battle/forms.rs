@@ -3,7 +3,7 @@
 use serde_json::Value as Json;
 use serverv2_base::events::Event;
 use serverv2_battle::engine::Selection;
-use serverv2_battle::forms::too_long;
+use serverv2_battle::engine::forms::too_long;
 use serverv2_machine::limits::SELECTION_BYTES_MAX;
 use serverv2_machine::{RoomId, Seat};
 

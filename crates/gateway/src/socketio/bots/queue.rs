@@ -6,8 +6,8 @@ use std::time::Duration;
 
 use serde_json::json;
 use serverv2_base::system::random;
-use serverv2_battle::team::admission::{self, SubmittedTeam, TeamPurpose};
-use serverv2_battle::team::is_pet_list;
+use serverv2_battle::admission::{self, SubmittedTeam, TeamPurpose};
+use serverv2_battle::arcadia::team::is_pet_list;
 use serverv2_machine::{
     Machine, Records, RuleSetChoice, RuleSetId, SessionKey, TicketView, WaitReason,
 };

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use serverv2_base::events::Event;
-use serverv2_battle::team::admission::TeamPurpose;
+use serverv2_battle::admission::TeamPurpose;
 use serverv2_machine::limits::SEATS_MAX;
 use serverv2_machine::{
     ChangePrivateRoom, JoinPrivateRoom, PrivateRoom, PrivateRoomChange, PrivateRoomRejection,

@@ -3,8 +3,9 @@
 use std::sync::Arc;
 
 use serde_json::Value as Json;
+use serverv2_battle::admission::{SubmittedTeam, TeamPurpose};
+use serverv2_battle::engine::TeamRejection;
 use serverv2_battle::rulesets::RuleSets;
-use serverv2_battle::team::admission::{SubmittedTeam, TeamPurpose, TeamRejection};
 use serverv2_machine::{
     Added, CheckedTeam, Command, PrivateRoom, RuleSetChoice, RuleSetId, SEATING_LEVEL, SessionKey,
     StartCheckedPrivateRoom, StartPrivateRoom, Terms,

@@ -47,10 +47,13 @@ async fn rule_sets_are_listed_in_client_format() {
 async fn pack_without_ratings_lists_no_rated_rule_sets() {
     let pack = tempfile::tempdir().unwrap();
     for (file, text) in [
-        ("pack.json", include_str!("../../../../battle/src/packs/starter/pack.json")),
-        ("species.yaml", include_str!("../../../../battle/src/packs/starter/species.yaml")),
-        ("skills.yaml", include_str!("../../../../battle/src/packs/starter/skills.yaml")),
-        ("elements.yaml", include_str!("../../../../battle/src/packs/starter/elements.yaml")),
+        ("pack.json", include_str!("../../../../battle/src/arcadia/packs/starter/pack.json")),
+        ("species.yaml", include_str!("../../../../battle/src/arcadia/packs/starter/species.yaml")),
+        ("skills.yaml", include_str!("../../../../battle/src/arcadia/packs/starter/skills.yaml")),
+        (
+            "elements.yaml",
+            include_str!("../../../../battle/src/arcadia/packs/starter/elements.yaml"),
+        ),
         ("rulesets/ladder.toml", "id = \"competitive_ruleset\"\nrating = \"none\""),
     ] {
         let path = pack.path().join(file);

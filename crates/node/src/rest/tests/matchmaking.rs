@@ -6,7 +6,7 @@ use std::sync::Arc;
 use axum::body::Body;
 use axum::http::{Method, Request};
 use serde_json::{Value, json};
-use serverv2_battle::team::normalize;
+use serverv2_battle::arcadia::team::normalize;
 use serverv2_machine::limits::BLOCKS_MAX;
 use serverv2_machine::{
     BlockPlayer, Clocks, Digest, EndBattle, EndReason, JoinQueue, JoinRuleSetQueue, LeaveQueue,

@@ -8,9 +8,10 @@ use std::time::{Duration, Instant};
 
 use futures::{StreamExt, stream};
 use redis::cmd;
+use serverv2_battle::arcadia::view::Status;
 use serverv2_battle::engine::Viewer;
+use serverv2_battle::engine::view::View;
 use serverv2_battle::host::BattleHost;
-use serverv2_battle::view::{Status, View};
 use serverv2_machine::RoomId;
 use tokio::sync::oneshot;
 use tokio::time::{sleep, timeout};

@@ -9,7 +9,7 @@ use serde_json::value::RawValue;
 use serverv2_machine::{PerSeat, Seat};
 
 use super::{Event, Message, WireMessage};
-use crate::delta::Delta;
+use crate::engine::delta::Delta;
 use crate::engine::{ActualEnd, DISCONNECT, Viewer};
 
 /// Recipients of a message.

@@ -4,7 +4,7 @@ use serde_json::{Map, Value};
 use serverv2_machine::{NanoId, PlayerId};
 
 use super::{Gender, MAX_HP_MAX, NAME_CHARS_MAX, Nature, PETS_MAX, Pet, SKILLS_MAX, StatPoints};
-use crate::view::Number;
+use crate::arcadia::view::Number;
 
 /// Maximum number of messages in one rejection. Further ones are dropped. A six-pet team with every field invalid has
 /// fewer.

@@ -4,78 +4,16 @@
 //! built for. Views are cheap to build, store and compare, because strings and rarely changing parts are shared with
 //! the engine's state.
 //!
-//! A serialised view is exactly the reply to `getState`. [`super::delta`] compares two views.
+//! A serialised view is exactly the reply to `getState`. [`crate::engine::delta`] compares two views.
 
 use std::sync::Arc;
 
-use serde::ser::SerializeMap as _;
 use serde::{Deserialize, Serialize, Serializer};
 use serde_json::{Map, Value};
 use serverv2_machine::{NanoId, PlayerId};
-use serverv2_rules::{JsonParts, LazyJson};
 use utoipa::ToSchema;
 
-use super::schema::NanoIdText;
-
-/// One viewer's view of a battle, under either kind of rules.
-#[derive(Clone, Debug, PartialEq, Serialize)]
-#[serde(untagged)]
-#[expect(clippy::large_enum_variant, reason = "nearly all views use the large variant")]
-pub enum View {
-    /// A view in the format that the built-in game's clients expect.
-    Pets(BattleView),
-    /// A view defined by scripted rules.
-    Own(ScriptedView),
-}
-
-impl View {
-    /// Returns the sequence id of the first message that this view does not reflect.
-    pub(crate) fn next_sequence_id(&self) -> u64 {
-        let (Self::Pets(BattleView { sequence_id, .. })
-        | Self::Own(ScriptedView { sequence_id, .. })) = self;
-        sequence_id.map_or(0, |last| last + 1)
-    }
-
-    /// Lowers the sequence id by one, so that a client that is sent this view still plays the last message.
-    pub fn before_last_message(mut self) -> Self {
-        let (Self::Pets(BattleView { sequence_id, .. })
-        | Self::Own(ScriptedView { sequence_id, .. })) = &mut self;
-        *sequence_id = sequence_id.and_then(|id| id.checked_sub(1));
-        self
-    }
-
-    /// Returns the view if it belongs to a battle with the built-in rules.
-    pub fn into_pets(self) -> Option<BattleView> {
-        match self {
-            Self::Pets(view) => Some(view),
-            Self::Own(_) => None,
-        }
-    }
-}
-
-/// A view computed by scripted rules. If it is a JSON object, it is serialised with the last message's sequence id.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct ScriptedView {
-    /// The state that the rules returned.
-    pub state: LazyJson,
-    /// Sequence id of the last message reflected in this state. Never part of a delta.
-    pub sequence_id: Option<u64>,
-}
-
-impl Serialize for ScriptedView {
-    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        let (JsonParts::Object(state), Some(number)) = (self.state.parts(), self.sequence_id)
-        else {
-            return self.state.serialize(serializer);
-        };
-        let mut map = serializer.serialize_map(None)?;
-        for (key, value) in state.iter().filter(|(key, _)| key.as_ref() != "sequenceId") {
-            map.serialize_entry(key, value)?;
-        }
-        map.serialize_entry("sequenceId", &number)?;
-        map.end()
-    }
-}
+use crate::schema::NanoIdText;
 
 /// The state of a battle as one viewer may see it.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, ToSchema)]
@@ -241,7 +179,7 @@ pub struct SkillView {
     /// Priority. Higher values go first.
     pub priority: i32,
     /// Target of the skill.
-    pub target: super::engine::Target,
+    pub target: crate::selection::Target,
     /// Hits per use.
     pub multihit: Multihit,
     /// Whether the skill never misses.

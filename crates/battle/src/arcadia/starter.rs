@@ -5,8 +5,8 @@ use std::sync::LazyLock;
 use serde_json::{Value, json};
 use serverv2_machine::PlayerId;
 
-use super::pack::Pack;
-use super::team::{Gender, PETS_MAX, SKILLS_MAX};
+use crate::arcadia::pack::Pack;
+use crate::arcadia::team::{Gender, PETS_MAX, SKILLS_MAX};
 
 /// Number of pets in a sample team.
 const PETS: usize = 3;

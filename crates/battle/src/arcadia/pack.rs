@@ -9,14 +9,13 @@
 //! [`Pack::ignored`] returns the counts, which are logged at startup.
 //!
 //! Unknown keys and dangling references in `learnable_skills` are harmless and ignored. Battles accept any pet with any
-//! skill (docs/protocol §5.1). Restrictions on pets are part of the [rule set](super::rulesets).
+//! skill (docs/protocol §5.1). Restrictions on pets are part of the [rule set](crate::rulesets).
 
 mod chart;
 mod files;
 #[cfg(test)]
 mod fuzz;
 mod lenient;
-pub(super) mod manifest;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
@@ -25,16 +24,15 @@ use std::sync::Arc;
 use serverv2_machine::{Digest, PackRef};
 
 pub use self::chart::ElementChart;
-use super::engine::Target;
-use super::rulesets::{self, RuleSets};
-use super::team::{Gender, StatPoints, Team};
-use super::view::{Category, Element, Multihit};
+use crate::arcadia::team::{Gender, StatPoints, Team};
+use crate::arcadia::view::{Category, Element, Multihit};
+use crate::manifest::{PackError, read_file};
+use crate::rulesets::{self, RuleSets};
+use crate::selection::Target;
 
 /// Name and version of the built-in rules. Any change that alters an outcome needs a new version.
 pub const ENGINE: &str = "builtin/1";
 
-/// Maximum size of a pack file, in bytes.
-pub const FILE_BYTES_MAX: u64 = 8 * 1024 * 1024;
 /// Maximum number of data files in a pack.
 pub const FILES_MAX: usize = 64;
 /// Maximum number of species in a pack.
@@ -43,28 +41,6 @@ pub const SPECIES_MAX: usize = 5_000;
 pub const PACK_SKILLS_MAX: usize = 20_000;
 /// Maximum length of an id in a pack, in characters.
 pub const ID_CHARS_MAX: usize = 64;
-
-/// Error returned for an invalid pack.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct PackError {
-    /// Path of the file, relative to the pack.
-    pub file: String,
-    /// Line number, if the error is on a specific line.
-    pub line: Option<u64>,
-    /// Description of the error.
-    pub reason: String,
-}
-
-impl std::fmt::Display for PackError {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        match self.line {
-            Some(line) => write!(f, "{}:{line}: {}", self.file, self.reason),
-            None => write!(f, "{}: {}", self.file, self.reason),
-        }
-    }
-}
-
-impl std::error::Error for PackError {}
 
 /// Validated game data.
 #[derive(Clone, Debug)]
@@ -164,7 +140,7 @@ pub struct Skill {
 impl Pack {
     /// Loads the pack in a directory.
     pub fn from_dir(dir: &Path) -> Result<Self, PackError> {
-        files::load(&|path| files::read_file(&dir.join(path)), &rulesets::read(dir)?)
+        files::load(&|path| read_file(&dir.join(path)), &rulesets::read(dir)?)
     }
 
     /// Returns the small starter pack that is embedded in the binary.

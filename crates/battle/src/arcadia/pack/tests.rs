@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use sha2::{Digest as _, Sha256};
 
 use super::*;
+use crate::manifest::FILE_BYTES_MAX;
 
 const PACK: &str = r#"{"id": "p", "version": "2", "more": 1, "paths": {"dataDir": "d"},
     "data": {"species": ["species.yaml"], "skills": ["skill.yaml"], "marks": ["unread.yaml"]}}"#;

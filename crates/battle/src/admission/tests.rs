@@ -3,9 +3,10 @@
 use serverv2_rules::Bundle;
 
 use super::*;
+use crate::Pack;
+use crate::arcadia::starter::sample_team;
 use crate::builtin::BuiltinEngine;
 use crate::scripted::ScriptedEngine;
-use crate::starter::sample_team;
 
 const CASUAL: &str = "casual_standard_ruleset";
 const COMPETITIVE: &str = "competitive_ruleset";

@@ -9,49 +9,11 @@ use std::sync::Arc;
 use serde_json::{Value as Json, json};
 use serverv2_base::text;
 use serverv2_machine::limits::TEAM_BYTES_MAX;
-use serverv2_machine::{NanoId, PlayerId, RuleSetChoice, RuleSetId};
+use serverv2_machine::{NanoId, PlayerId, RuleSetChoice};
 
-use super::{Team, TeamError, UNKNOWN_DATA, normalized};
-use crate::engine::BattleEngine;
-use crate::pack::Pack;
-use crate::rulesets::{RuleSet, TeamViolation};
-
-/// Team format of an engine.
-#[derive(Clone, Copy)]
-pub enum TeamFormat<'a> {
-    /// A `PlayerSchema` with pets from this pack.
-    Builtin(&'a Pack),
-    /// Any format that the scripted rules accept.
-    Scripted {
-        /// Whether the rules have `wire: 'battle'`, which means that they use the built-in game's clients.
-        has_battle_wire: bool,
-        /// Format of the rules' sample `teams`.
-        samples: SampleFormat,
-    },
-}
-
-/// Format of the sample `teams` that scripted rules export, which implies the format of all their teams.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum SampleFormat {
-    /// The rules export no sample teams.
-    Absent,
-    /// Each sample is a list of `PetSchema`, so every team must be.
-    Pets,
-    /// The game has its own format.
-    Other,
-}
-
-impl SampleFormat {
-    /// Classifies the rules' `teams`.
-    pub fn classify(teams: &[Json]) -> Self {
-        match teams {
-            // Rules that export no teams are reported as having the single team `null`.
-            [] | [Json::Null] => Self::Absent,
-            _ if teams.iter().all(super::is_pet_list) => Self::Pets,
-            _ => Self::Other,
-        }
-    }
-}
+use crate::arcadia::team::{Team, TeamError, normalized};
+use crate::engine::{BattleEngine, SampleFormat, TeamFormat, TeamRejection};
+use crate::rulesets::RuleSet;
 
 /// A team submitted by a player, before validation.
 #[derive(Clone, Debug)]
@@ -126,29 +88,6 @@ pub struct AdmittedTeam {
     /// Whether a legacy client is using the built-in casual rule set. It may use any valid pets, and gets the clocks
     /// from the server settings.
     pub is_legacy: bool,
-}
-
-/// Reason for rejecting a team. The message is shown to players.
-#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-pub enum TeamRejection {
-    /// The team has an invalid format.
-    #[error(transparent)]
-    Format(#[from] TeamError),
-    /// The team refers to something missing from the pack.
-    #[error("{UNKNOWN_DATA}")]
-    UnknownData,
-    /// All violations of the rule set, never empty. The message shows the first.
-    #[error("TEAM_VALIDATION_FAILED: {}", .0.first().map_or("", |first| &first.message))]
-    RuleSet(Vec<TeamViolation>),
-    /// The message returned by `checkTeam`.
-    #[error("{0}")]
-    Rules(String),
-    /// This node could not run `checkTeam`.
-    #[error("The server cannot check the team now. Try again.")]
-    Unchecked,
-    /// The rule set was chosen under another pack and does not exist in this one.
-    #[error("The rule set {0} no longer exists")]
-    RuleSetGone(RuleSetId),
 }
 
 /// Validates a team and returns its text for the Raft log. `new_id` generates ids for pets without one.

@@ -1,7 +1,7 @@
 //! Checks the starter chart against the one built into clients, row by row.
 
 use super::*;
-use crate::view::Element::{self, *};
+use crate::arcadia::view::Element::{self, *};
 
 /// A skill's element, and the pet elements that it hits with multipliers 2, 0.5 and 0. All other ordinary elements take
 /// 1.

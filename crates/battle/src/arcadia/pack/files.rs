@@ -12,15 +12,15 @@ use serverv2_machine::Digest;
 use sha2::{Digest as _, Sha256};
 
 use super::lenient::LenientValue;
-use super::manifest::{self, ManifestText};
 use super::{
-    ElementChart, FILE_BYTES_MAX, FILES_MAX, ID_CHARS_MAX, IgnoredFeatures, Learnable,
-    PACK_SKILLS_MAX, Pack, PackDigests, PackError, SPECIES_MAX, Skill, Species, chart,
+    ElementChart, FILES_MAX, ID_CHARS_MAX, IgnoredFeatures, Learnable, PACK_SKILLS_MAX, Pack,
+    PackDigests, SPECIES_MAX, Skill, Species, chart,
 };
-use crate::engine::Target;
+use crate::arcadia::team::{Gender, StatPoints};
+use crate::arcadia::view::{Category, Element, Multihit};
+use crate::manifest::{self, ManifestText, PackError, ReadFile, pack_error, with_hint};
 use crate::rulesets::{RuleSetFiles, RuleSets};
-use crate::team::{Gender, StatPoints};
-use crate::view::{Category, Element, Multihit};
+use crate::selection::Target;
 
 /// Maximum base stat, which keeps damage within range.
 const BASE_STAT_MAX: u32 = 10_000;
@@ -36,14 +36,6 @@ const HITS_MAX: u32 = 20;
 const LEVEL_MAX: f64 = 100.0;
 /// Maximum number of YAML nodes in a file.
 const NODES_MAX: usize = 2_000_000;
-
-/// Returns the text of a pack file without normalising it, or an error message.
-pub(super) type ReadFile<'a> = &'a dyn Fn(&str) -> Result<String, String>;
-
-/// Reads a file from disk.
-pub(super) fn read_file(path: &Path) -> Result<String, String> {
-    text::file::decode_verbatim(&text::file::read_bytes(path, FILE_BYTES_MAX)?)
-}
 
 /// Reads a file of the embedded starter pack.
 pub(super) fn read_embedded(path: &str) -> Result<String, String> {
@@ -277,10 +269,6 @@ fn add_to_digest(hash: &mut Sha256, kind: &str, text: &str) {
     }
 }
 
-pub(super) fn pack_error(file: &str, line: Option<u64>, reason: impl Into<String>) -> PackError {
-    PackError { file: file.to_owned(), line, reason: reason.into() }
-}
-
 /// Returns the path of a data file within the pack. Paths outside the pack are rejected.
 fn data_path(data_dir: &str, name: &str) -> Result<String, PackError> {
     let path = Path::new(data_dir).join(name);
@@ -322,15 +310,6 @@ fn tab_indented_line(text: &str, line: u64) -> Option<u64> {
     let near = (1..).zip(text.lines()).filter(|(number, _)| line.abs_diff(*number) <= 1);
     let mut tabbed = near.filter(|(_, text)| text.trim_start_matches(' ').starts_with('\t'));
     tabbed.next().map(|(number, _)| number)
-}
-
-/// Appends a hint to `reason` if the line contains a lookalike character that may have caused the error.
-pub(super) fn with_hint(text: &str, line: Option<u64>, reason: String) -> String {
-    let line = line.and_then(|line| usize::try_from(line).ok());
-    match line.and_then(|line| text::file::lookalike_hint(text, line)) {
-        Some(hint) => format!("{reason}; {hint}"),
-        None => reason,
-    }
 }
 
 /// Validates that an id has the right prefix and length, and is unique.

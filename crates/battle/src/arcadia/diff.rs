@@ -1,13 +1,7 @@
-//! Deltas between two views, which clients apply to their copy of the state (docs/protocol §5.6).
+//! Compares two views of the built-in game during serialisation, for [`crate::engine::delta`].
 //!
-//! The format is that of the jsondiffpatch library. Two typed views are compared during serialisation, so no JSON tree
-//! of a state is built, and parts shared by both views are skipped. Array elements are matched by index. Strings,
-//! numbers and free-form objects are replaced whole. A viewer's first delta is relative to the empty object, so it
-//! contains the whole state.
-//!
-//! `sequenceId` is never part of a delta, because otherwise every message would need one.
-
-mod json;
+//! No JSON tree of a state is built, and parts shared by both views are skipped. Array elements are matched by index.
+//! Strings, numbers and free-form objects are replaced whole.
 
 use std::sync::Arc;
 
@@ -15,67 +9,28 @@ use serde::ser::{SerializeMap, SerializeSeq};
 use serde::{Serialize, Serializer};
 use serverv2_machine::{NanoId, PlayerId};
 
-use super::engine::Target;
-use super::view::{
+use crate::arcadia::view::{
     BattleView, Category, Element, MarkView, ModifierState, Multihit, Number, PetView, Phase,
-    PlayerView, SkillView, StatsView, Status, View,
+    PlayerView, SkillView, StatsView, Status,
 };
+use crate::selection::Target;
 
-/// The difference between two views of the same viewer. Serialises to the protocol's `stateDelta`.
-#[derive(Clone, Copy, Debug)]
-pub enum Delta<'a> {
-    /// Delta for the built-in rules.
-    Pets {
-        /// The view that the client has.
-        old: Option<&'a BattleView>,
-        /// The view that the client should have.
-        new: &'a BattleView,
-    },
-    /// Delta for scripted rules.
-    Scripted(json::JsonDelta<'a>),
-}
-
-impl<'a> Delta<'a> {
-    /// Returns the delta from `old` to `new`, or `None` if they are equal. A missing `old` stands for the empty object.
-    pub fn between(old: Option<&'a BattleView>, new: &'a BattleView) -> Option<Self> {
-        match old {
-            Some(old) if new.is_unchanged(old) => None,
-            old => Some(Self::Pets { old, new }),
-        }
-    }
-
-    /// Like `between`, but for views of either kind of rules.
-    pub fn between_views(old: Option<&'a View>, new: &'a View) -> Option<Self> {
-        match (old, new) {
-            (Some(View::Pets(old)), View::Pets(new)) => Self::between(Some(old), new),
-            (_, View::Pets(new)) => Self::between(None, new),
-            (Some(View::Own(old)), View::Own(new)) => {
-                json::JsonDelta::between(Some(&old.state), &new.state).map(Self::Scripted)
-            }
-            (_, View::Own(new)) => json::JsonDelta::between(None, &new.state).map(Self::Scripted),
-        }
-    }
-}
-
-impl Serialize for Delta<'_> {
-    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        let new = match self {
-            Self::Scripted(delta) => return delta.serialize(serializer),
-            Self::Pets { old: Some(old), new } => return new.serialize_delta(old, serializer),
-            Self::Pets { old: None, new } => new,
-        };
-        let mut map = serializer.serialize_map(Some(5))?;
-        map.serialize_entry("status", &[&new.status])?;
-        map.serialize_entry("currentPhase", &[&new.current_phase])?;
-        map.serialize_entry("currentTurn", &[&new.current_turn])?;
-        map.serialize_entry("marks", &[&new.marks])?;
-        map.serialize_entry("players", &[&new.players])?;
-        map.end()
-    }
+/// Serialises the delta from the empty object to `new`.
+pub(crate) fn serialize_first<S: Serializer>(
+    new: &BattleView,
+    serializer: S,
+) -> Result<S::Ok, S::Error> {
+    let mut map = serializer.serialize_map(Some(5))?;
+    map.serialize_entry("status", &[&new.status])?;
+    map.serialize_entry("currentPhase", &[&new.current_phase])?;
+    map.serialize_entry("currentTurn", &[&new.current_turn])?;
+    map.serialize_entry("marks", &[&new.marks])?;
+    map.serialize_entry("players", &[&new.players])?;
+    map.end()
 }
 
 /// A value that can serialise its difference from an older value.
-trait Diff {
+pub(crate) trait Diff {
     /// Whether the value is unchanged.
     fn is_unchanged(&self, old: &Self) -> bool;
     /// Serialises the delta from `old` to `self`. Only called if they differ.
@@ -271,6 +226,7 @@ mod tests {
     use serde_json::{Value, json};
 
     use super::*;
+    use crate::engine::delta::Delta;
     use crate::patch::patch;
 
     fn id(c: char) -> NanoId {

@@ -2,13 +2,12 @@
 //!
 //! A team is parsed once, before it is proposed. A valid team has only known keys and an id for every pet, and fits in
 //! the Raft log. The queue, room and battle all share that one text. An invalid team yields all the messages that
-//! clients show, in the order of the schema's fields. [`admission`] runs the remaining checks, including whether the
-//! species, skills and marks exist in the pack.
+//! clients show, in the order of the schema's fields. [`crate::admission`] runs the remaining checks, including whether
+//! the species, skills and marks exist in the pack.
 //!
 //! In addition to the protocol, names are limited to 64 characters, `maxHp` has an upper bound, and the whole text has
 //! a size limit. These are reported like any other validation error.
 
-pub mod admission;
 mod reader;
 
 use std::collections::BTreeSet;
@@ -20,7 +19,8 @@ use serverv2_machine::{NanoId, PlayerId};
 use utoipa::ToSchema;
 
 use self::reader::TeamParser;
-use super::view::Number;
+use crate::arcadia::view::Number;
+pub use crate::rulesets::team::PETS_MAX;
 
 /// All keys that a `joinMatchmaking` payload may have, at any depth. Others are dropped (docs/protocol §5.1).
 pub const KEYS: &[&str] = &[
@@ -48,8 +48,6 @@ pub const KEYS: &[&str] = &[
     "spd",
     "spe",
 ];
-/// Maximum number of pets in a team.
-pub const PETS_MAX: usize = 6;
 /// Maximum number of skills per pet.
 pub const SKILLS_MAX: usize = 5;
 /// Maximum length of a player's or pet's name in a team, in characters.
@@ -173,7 +171,7 @@ pub fn normalize(
 }
 
 /// Parses `player`'s `PlayerSchema`, and returns the team and its text for the Raft log.
-fn normalized(
+pub(crate) fn normalized(
     schema: Option<&Value>,
     player: PlayerId,
     new_id: &mut dyn FnMut() -> NanoId,

@@ -7,9 +7,9 @@ use std::collections::BTreeMap;
 
 use serde_saphyr::Spanned;
 
-use super::PackError;
-use super::files::{pack_error, parse};
-use crate::view::Element;
+use super::files::parse;
+use crate::arcadia::view::Element;
+use crate::manifest::{PackError, pack_error};
 
 /// The chart that is built into clients.
 pub(super) const STARTER: &str = include_str!("../packs/starter/elements.yaml");
