@@ -217,9 +217,11 @@ impl RuleSet {
         }
     }
 
-    /// Returns human-readable descriptions of its restrictions.
-    pub fn describe(&self) -> Vec<String> {
-        let mut rules = self.team.describe();
+    /// Returns human-readable descriptions of its restrictions. Those on pets are listed only if the game has pets,
+    /// or the pack's own `[team]` table asks for them.
+    pub fn describe(&self, game_has_pets: bool) -> Vec<String> {
+        let has_pets = game_has_pets || self.has_team_rules && !self.is_built_in;
+        let mut rules = if has_pets { self.team.describe() } else { Vec::new() };
         let Clocks { turn_s, total_s, .. } = self.clocks;
         let ClockRules { increment_s, loses_on_timeout, first_move_s, .. } = self.clock_rules;
         let times = [

@@ -182,3 +182,18 @@ fn stored_team_is_readmitted_unchanged_by_either_engine() {
         }
     }
 }
+
+#[test]
+fn restrictions_on_pets_are_listed_only_where_teams_are_pets() {
+    let lists_pets = |more: &str| {
+        let engine = scripted(more);
+        [CASUAL, COMPETITIVE, "open", "cup"].map(|id| {
+            let rules =
+                engine.rule_sets().get(id).unwrap().describe(engine.team_format().has_pets());
+            rules.iter().any(|rule| rule.starts_with("Pets: "))
+        })
+    };
+    assert_eq!(lists_pets(""), [false, false, false, true]);
+    assert_eq!(lists_pets("wire: 'battle'"), [true; 4]);
+    assert_eq!(lists_pets(&format!("teams: [{}]", pets())), [true; 4]);
+}

@@ -21,6 +21,18 @@ pub enum TeamFormat<'a> {
     },
 }
 
+impl TeamFormat<'_> {
+    /// Whether the game is known to be played with pets.
+    pub fn has_pets(self) -> bool {
+        match self {
+            Self::Builtin(_) => true,
+            Self::Scripted { has_battle_wire, samples } => {
+                has_battle_wire || samples == SampleFormat::Pets
+            }
+        }
+    }
+}
+
 /// Format of the sample `teams` that scripted rules export, which implies the format of all their teams.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum SampleFormat {

@@ -27,13 +27,13 @@ fn casual_and_competitive_rule_sets_are_built_in() {
     let built_in = RuleSets::default();
     assert_eq!(ids(&built_in), ["casual_standard_ruleset", "competitive_ruleset"]);
     let casual = built_in.get("casual_standard_ruleset").unwrap();
-    assert_eq!((casual.name.as_str(), casual.describe().len()), ("休闲规则集", 6));
+    assert_eq!((casual.name.as_str(), casual.describe(true).len()), ("休闲规则集", 6));
     assert_eq!(casual.queue(), QueueConfig::casual());
     let clocks = Clocks::live(60, 1_800, 20_000);
     assert_eq!(casual.clocks(), clocks);
 
     let competitive = built_in.get("competitive_ruleset").unwrap();
-    assert_eq!((competitive.name.as_str(), competitive.describe().len()), ("竞技规则集", 8));
+    assert_eq!((competitive.name.as_str(), competitive.describe(true).len()), ("竞技规则集", 8));
     let window = RatingWindow { initial: 100, per_second: 15, max: 400, timeout_s: 180 };
     let queue = QueueConfig {
         rule_set: "competitive_ruleset".parse().unwrap(),
@@ -80,7 +80,7 @@ fn documented_example_is_a_valid_rule_set() {
     let window = RatingWindow { initial: 100, per_second: 15, max: 400, timeout_s: 180 };
     assert_eq!(cup.window(), Some(window));
     assert_eq!((cup.queue().rating, cup.queue().battles_at_once), (Some(RatingSystem::Glicko2), 1));
-    assert_eq!(cup.describe()[..2], ["Pets: 3", "Levels: 1 to 50"]);
+    assert_eq!(cup.describe(true)[..2], ["Pets: 3", "Levels: 1 to 50"]);
 }
 
 #[test]

@@ -122,7 +122,7 @@ impl From<RatingWindow> for Reach {
 }
 
 impl<'a> Row<'a> {
-    fn summary(rule_set: &'a RuleSet) -> Self {
+    fn summary(rule_set: &'a RuleSet, engine: &dyn BattleEngine) -> Self {
         let elo_config = rule_set.window().map(Reach::from);
         let range = rule_set.seating().range;
         let strategy = if elo_config.is_some() { Strategy::Elo } else { Strategy::Fifo };
@@ -134,7 +134,7 @@ impl<'a> Row<'a> {
             author: &rule_set.author,
             tags: &rule_set.tags,
             enabled: true,
-            rule_count: rule_set.describe().len(),
+            rule_count: rule_set.describe(engine.team_format().has_pets()).len(),
             is_correspondence: rule_set.clocks().is_correspondence().then_some(true),
             seats: (range != SeatRange::default())
                 .then(|| SeatCounts { min: range.min(), max: range.max() }),
@@ -146,10 +146,14 @@ impl<'a> Row<'a> {
         }
     }
 
-    fn detailed(rule_set: &'a RuleSet) -> Self {
-        let row = Self::summary(rule_set);
+    fn detailed(rule_set: &'a RuleSet, engine: &dyn BattleEngine) -> Self {
+        let row = Self::summary(rule_set, engine);
         let is_elo_enabled = Some(row.elo_config.is_some());
-        Self { is_elo_enabled, rules: Some(rule_set.describe()), ..row }
+        Self {
+            is_elo_enabled,
+            rules: Some(rule_set.describe(engine.team_format().has_pets())),
+            ..row
+        }
     }
 }
 
@@ -179,7 +183,10 @@ fn engine(app: &App) -> Result<Arc<dyn BattleEngine>, ApiError> {
 )]
 async fn list(State(app): State<Arc<App>>) -> Result<Response, ApiError> {
     let engine = engine(&app)?;
-    Ok(Success::response(None, engine.rule_sets().iter().map(Row::summary).collect::<Vec<_>>()))
+    Ok(Success::response(
+        None,
+        engine.rule_sets().iter().map(|it| Row::summary(it, &*engine)).collect::<Vec<_>>(),
+    ))
 }
 
 /// List the rule sets that pair players by rating.
@@ -196,7 +203,7 @@ async fn list(State(app): State<Arc<App>>) -> Result<Response, ApiError> {
 async fn rated(State(app): State<Arc<App>>) -> Result<Response, ApiError> {
     let engine = engine(&app)?;
     let rated = engine.rule_sets().iter().filter(|rule_set| rule_set.window().is_some());
-    Ok(Success::response(None, rated.map(Row::summary).collect::<Vec<_>>()))
+    Ok(Success::response(None, rated.map(|it| Row::summary(it, &*engine)).collect::<Vec<_>>()))
 }
 
 /// Get one rule set.
@@ -217,7 +224,7 @@ async fn get_rule_set(
 ) -> Result<Response, ApiError> {
     let engine = engine(&app)?;
     Ok(match engine.rule_sets().get(&id) {
-        Some(rule_set) => Success::response(None, Row::detailed(rule_set)),
+        Some(rule_set) => Success::response(None, Row::detailed(rule_set, &*engine)),
         None => json(StatusCode::NOT_FOUND, &Unknown { error: "Rule set not found" }),
     })
 }
