@@ -3,20 +3,11 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
-use std::path::Path;
+use std::path::{Path, PathBuf};
+use std::process::Command;
 
 use crate::root;
 use crate::tidy::web_sources;
-
-const CRATES: [&str; 7] = [
-    "src",
-    "crates/base/src",
-    "crates/stores/src",
-    "crates/gateway/src",
-    "crates/node/src",
-    "raft/src",
-    "chaos/src",
-];
 
 /// Modules and the modules that each imports.
 type Imports = BTreeMap<String, BTreeSet<String>>;
@@ -89,15 +80,48 @@ fn cycles(mut imports: Imports) -> Imports {
     }
 }
 
+/// Returns the `src` directory of each crate in the workspace that has one.
+fn source_dirs() -> Vec<PathBuf> {
+    let mut tree = Command::new(env!("CARGO"));
+    tree.args(["tree", "--locked", "--workspace", "--depth=0", "--prefix=none"]);
+    let output = tree.current_dir(root()).output().expect("run cargo");
+    assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
+    let text = String::from_utf8_lossy(&output.stdout);
+    let dirs = text.lines().filter(|line| !line.is_empty()).map(|line| {
+        let dir = line.split_once(" (").and_then(|(_, rest)| rest.strip_suffix(')'));
+        let dir = dir.map(Path::new).filter(|dir| dir.is_dir());
+        dir.unwrap_or_else(|| panic!("no directory in `{line}`")).join("src")
+    });
+    dirs.filter(|dir| dir.is_dir()).collect()
+}
+
+fn imports_in(dir: &Path) -> Imports {
+    let mut imports = Imports::new();
+    collect(dir, dir, &mut imports);
+    imports
+}
+
 #[test]
 fn modules_have_no_import_cycles() {
-    for dir in CRATES {
-        let root = root().join(dir);
-        let mut imports = Imports::new();
-        collect(&root, &root, &mut imports);
-        assert!(imports.len() > 3, "no modules found in {dir}");
-        assert_eq!(cycles(imports), Imports::new(), "import cycle in {dir}");
+    let dirs = source_dirs();
+    assert!(dirs.len() > 10, "too few crates found");
+    for dir in dirs {
+        assert_eq!(cycles(imports_in(&dir)), Imports::new(), "import cycle in {}", dir.display());
     }
+}
+
+#[test]
+fn battle_host_sees_games_only_through_the_engine_interface() {
+    let imports = imports_in(&root().join("crates/battle/src"));
+    let importers = |names: &[&str]| -> Vec<&str> {
+        let found = imports.iter().filter(|(_, all)| names.iter().any(|it| all.contains(*it)));
+        found.map(|(module, _)| module.as_str()).collect()
+    };
+    assert_eq!(importers(&["builtin", "BuiltinEngine", "scripted"]), ["engines"]);
+    assert_eq!(
+        importers(&["arcadia", "Pack"]),
+        ["admission", "builtin", "engine", "engines", "scripted"]
+    );
 }
 
 #[test]
