@@ -29,7 +29,11 @@ export function finalResult({ result, room, battle }) {
 /** Returns the best place on each side, if any players have played together. @param {End} how */
 function placesOfSides({ sides, places = [] }) {
   if (!sides?.some(side => side.length > 1)) return undefined
-  return sides.map(side => ({ side, place: Math.min(...places.filter(it => side.includes(it.playerId)).map(({ place }) => place)) }))
+  const loners = places.filter(it => !sides.flat().includes(it.playerId)).map(it => [it.playerId])
+  return [...sides, ...loners].map(side => ({
+    side,
+    place: Math.min(...places.filter(it => side.includes(it.playerId)).map(({ place }) => place)),
+  }))
 }
 
 /**
@@ -84,12 +88,15 @@ export function reasonOf({ winner, reason, places = [] }, me, players, detail) {
   // With more players, the result does not say whose departure has ended the battle.
   const loser = players.length === 1 || (winner && players.length === 2) ? players.find(({ id }) => id !== winner) : undefined
   const tooSlow = loser && (loser.id === me ? say.youWereSlow : say.tooSlow(loser.name))
+  const removed = loser && say.cannotPlayOn(loser.name)
   const leavers = players.filter(({ hasLeft }) => hasLeft)
   const reasons = new Map([
     ['surrender', loser && (loser.id === me ? say.youGaveUp : say.gaveUp(loser.name))],
     ['total_time_timeout', tooSlow],
     ['timeout', tooSlow],
     ['disconnect', loser && say.stayedAway(loser.name)],
+    ['banned', removed],
+    ['erased', removed],
     ['missed', say.missed],
     ['left', say.othersPlayOn],
     ['given_up', say.calledOff],
@@ -104,12 +111,12 @@ export function reasonOf({ winner, reason, places = [] }, me, players, detail) {
   return reasons.get(reason) ?? say.sentence(outcome, reasons.has(reason) && players.length !== 2 ? say.tooFewLeft : own)
 }
 
-/** Resolves to a player's rating before and after a battle, if it has changed them. @param {BattleRow} battle @param {string} me */
-export async function fetchRatingChange({ isRated, ruleSetId, reportId }, me) {
+/** Resolves to a player's rating before and after a battle, if it has changed them. @param {BattleRow} battle @param {{ playerId: string, token?: string }} player */
+export async function fetchRatingChange({ isRated, ruleSetId, reportId }, { playerId, token }) {
   if (!isRated || !ruleSetId) return undefined
   for (const wait of RATING_WAITS_MS) {
     await pause(wait)
-    const history = await ratingHistory(SERVER, me, ruleSetId, { limit: 100 }).catch(() => [])
+    const history = await ratingHistory(SERVER, playerId, ruleSetId, { limit: 100, token }).catch(() => [])
     const row = history.find(({ battle_id }) => battle_id === reportId)
     if (row) return { rating: row.elo_after, change: row.elo_after - row.elo_before }
   }
