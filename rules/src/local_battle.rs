@@ -316,13 +316,6 @@ impl LocalBattle {
         .unwrap_or(Ok(None))
     }
 
-    /// Rewinds the battle to its first `steps` steps.
-    pub fn rewind(self, steps: usize) -> Result<Self, RulesError> {
-        let Self { pool, mut record, .. } = self;
-        record.steps.truncate(steps);
-        Self::replay(pool, &record).map(|(battle, _)| battle)
-    }
-
     /// Returns the CPU time that the battle's calls have taken.
     pub(crate) fn cpu(&self) -> std::time::Duration {
         self.battle_handle.cpu()

@@ -30,11 +30,6 @@ impl Network {
         Self { base: address & mask(bits), bits }
     }
 
-    /// Creates a network that contains only this address.
-    pub fn from_address(address: IpAddr) -> Self {
-        Self::new(to_ipv6_bits(address), 128)
-    }
-
     /// Returns whether the network contains this address.
     pub fn contains(&self, address: IpAddr) -> bool {
         self.contains_bits(to_ipv6_bits(address))
