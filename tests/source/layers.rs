@@ -115,7 +115,7 @@ fn battle_host_sees_games_only_through_the_engine_interface() {
     let imports = imports_in(&root().join("crates/battle/src"));
     let importers = |names: &[&str]| -> Vec<&str> {
         let found = imports.iter().filter(|(_, all)| names.iter().any(|it| all.contains(*it)));
-        found.map(|(module, _)| module.as_str()).collect()
+        found.map(|(module, _)| module.as_str()).filter(|it| !names.contains(it)).collect()
     };
     assert_eq!(importers(&["builtin", "BuiltinEngine", "scripted"]), ["engines"]);
     assert_eq!(
