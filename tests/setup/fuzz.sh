@@ -15,7 +15,7 @@ rows=(
     "rest      crates/node     serverv2_node     rest::fuzz coding::tests::corrupt_stream"
     "rest      crates/stores   serverv2_stores   tokens::tests::tampered_token tokens::tests::random_text"
     "settings  crates/config   serverv2_config   tests::fuzz"
-    "packs     crates/battle   serverv2_battle   pack::fuzz::mutated pack::fuzz::random rulesets::tests::mutated"
+    "packs     crates/battle   serverv2_battle   arcadia::pack::fuzz::mutated arcadia::pack::fuzz::random rulesets::tests::mutated"
     "redis     crates/gateway  serverv2_gateway  decoding_arbitrary_bytes decoding_corrupted_broadcast arbitrary_bytes_and_numbers"
     "redis     crates/stores   serverv2_stores   keys::tests::any_key"
     "proxies   crates/gateway  serverv2_gateway  corrupted_proxy_header entry_appended_by_proxy"
