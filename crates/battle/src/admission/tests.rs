@@ -3,9 +3,10 @@
 use serverv2_rules::Bundle;
 
 use super::*;
+use crate::Pack;
+use crate::arcadia::starter::sample_team;
 use crate::builtin::BuiltinEngine;
 use crate::scripted::ScriptedEngine;
-use crate::starter::sample_team;
 
 const CASUAL: &str = "casual_standard_ruleset";
 const COMPETITIVE: &str = "competitive_ruleset";
@@ -180,4 +181,19 @@ fn stored_team_is_readmitted_unchanged_by_either_engine() {
             assert_eq!(again, Ok(stored_team(&text)));
         }
     }
+}
+
+#[test]
+fn restrictions_on_pets_are_listed_only_where_teams_are_pets() {
+    let lists_pets = |more: &str| {
+        let engine = scripted(more);
+        [CASUAL, COMPETITIVE, "open", "cup"].map(|id| {
+            let rules =
+                engine.rule_sets().get(id).unwrap().describe(engine.team_format().has_pets());
+            rules.iter().any(|rule| rule.starts_with("Pets: "))
+        })
+    };
+    assert_eq!(lists_pets(""), [false, false, false, true]);
+    assert_eq!(lists_pets("wire: 'battle'"), [true; 4]);
+    assert_eq!(lists_pets(&format!("teams: [{}]", pets())), [true; 4]);
 }
