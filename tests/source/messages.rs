@@ -1,6 +1,6 @@
 //! Checks that an operator can act on every warning, fatal error and error code.
 //!
-//! A message either says what to do or is quoted in docs/troubleshooting.md. A code is on some page of the manual.
+//! A message either says what to do or is quoted in docs/troubleshooting.md. A code is in the manual or its API documents.
 
 use crate::read;
 use crate::tidy::{assert_no_violations, sources_in};
@@ -78,7 +78,8 @@ fn every_message_says_what_to_do_or_has_a_row() {
 
 #[test]
 fn every_code_is_in_the_manual() {
-    let pages = sources_in(&["docs"], ".md");
+    let mut pages = sources_in(&["docs"], ".md");
+    pages.extend(sources_in(&["docs/protocol"], ".json"));
     let is_code = |text: &str| {
         text.contains('_') && text.bytes().all(|it| matches!(it, b'A'..=b'Z' | b'0'..=b'9' | b'_'))
     };

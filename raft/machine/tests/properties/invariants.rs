@@ -13,8 +13,8 @@ use serverv2_machine::limits::{
     TEAM_BYTES_MAX, TICKETS_MAX, TOKEN_FAMILIES_MAX,
 };
 use serverv2_machine::{
-    Applied, BansView, CorrespondenceView, Effect, Input, Machine, MemoryRecords, PacksView,
-    Pairing, PlayerId, Records, SessionKey, Snapshot, TicketView, WaitReason, WallTime,
+    Applied, BansView, CorrespondenceView, Effect, ErasuresView, Input, Machine, MemoryRecords,
+    PacksView, Pairing, PlayerId, Records, SessionKey, Snapshot, TicketView, WaitReason, WallTime,
     WebhooksView,
 };
 
@@ -373,7 +373,11 @@ fn correspondence_battle_is_in_one_place(
         prop_assert!(room.is_some() != game.due.is_some(), "{id} is not in exactly one place");
         prop_assert!(room.is_none_or(|room| room.is_live() == game.end.is_none()));
         prop_assert!(game.due.is_none() || machine.next_deadline(records).is_some());
-        for &player in &game.players {
+        prop_assert!(game.has_room() || game.end.is_some() && game.players.count() > 2);
+        for &player in game.players.iter().filter(|it| !it.is_erased()) {
+            // The others play on, and the erasure waits for them.
+            let is_pending =
+                game.players.count() > 2 && ErasuresView::new(records).pending_of(player).is_some();
             prop_assert!(
                 lists
                     .entry(player)
@@ -382,7 +386,7 @@ fn correspondence_battle_is_in_one_place(
                     .any(|(it, _)| *it == id)
             );
             prop_assert!(
-                machine.uses_external_database() || records.player(player).is_some(),
+                machine.uses_external_database() || records.player(player).is_some() || is_pending,
                 "{id} has an erased player"
             );
         }
