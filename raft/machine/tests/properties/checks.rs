@@ -65,7 +65,7 @@ impl Checks {
         }
         self.effects.check_issued(applied)?;
         self.effects.compare(machine, records)?;
-        self.reports.observe(applied)?;
+        self.reports.observe(applied, records)?;
         self.proposals += 1;
         if self.proposals.is_multiple_of(self.interval) {
             self.reports.compare(machine, records)?;

@@ -7,8 +7,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use proptest::prelude::*;
 use serverv2_machine::limits::RATING_HISTORY_MAX;
 use serverv2_machine::{
-    Applied, BattleMode, BlocksView, Effect, Input, Machine, MemoryRecords, Outcome, PlayerId,
-    RATING_START, Rating, RatingsView, RoomId, RuleSetId, Score, Seats, SessionKey,
+    Applied, BattleMode, BlocksView, Effect, ErasuresView, Input, Machine, MemoryRecords, Outcome,
+    PlayerId, RATING_START, Rating, RatingsView, RoomId, RuleSetId, Score, Seats, SessionKey,
+    TABLES_LEVEL,
 };
 
 use crate::{CheckResult, count_records};
@@ -69,10 +70,18 @@ impl QueueModel {
                 }
                 Effect::BattleEnded { room, outcome, .. } => {
                     let Some((players, Some(mode))) = self.live.remove(room) else { continue };
+                    // The end of a battle that has outlasted an erasure removes that player's ratings.
+                    let is_erased = |it: PlayerId| {
+                        machine.level() >= TABLES_LEVEL
+                            && players.count() > 2
+                            && players.as_slice().contains(&it)
+                            && ErasuresView::new(records).pending_of(it).is_some()
+                    };
+                    self.scores.retain(|(_, it), _| !is_erased(*it));
                     let Some(outcome) = outcome.filter(|it| is_rated(it, &mode)) else {
                         continue;
                     };
-                    for (seat, &player) in players.entries() {
+                    for (seat, &player) in players.entries().filter(|(_, it)| !is_erased(**it)) {
                         let result_index = crate::reports::score_index(outcome, seat);
                         let key = (mode.rule_set.clone(), player);
                         self.scores.entry(key).or_default()[result_index] += 1;

@@ -6,8 +6,8 @@ use proptest::prelude::*;
 use serverv2_generator::DAY_MS;
 use serverv2_machine::limits::{PENDING_BYTES_MAX, PENDING_REPORTS_MAX};
 use serverv2_machine::{
-    Applied, Effect, Machine, MemoryRecords, Outcome, PlayerId, ReportId, ReportMessages,
-    ReportRow, ReportStatistics, ReportsView, RoomId, Score, Seat, Seats,
+    Applied, Effect, ErasuresView, Machine, MemoryRecords, Outcome, PlayerId, ReportId,
+    ReportMessages, ReportRow, ReportStatistics, ReportsView, RoomId, Score, Seat, Seats,
 };
 
 use crate::{CheckResult, count_records};
@@ -21,7 +21,7 @@ pub(crate) struct ReportModel {
 }
 
 impl ReportModel {
-    pub(crate) fn observe(&mut self, applied: &Applied) -> CheckResult {
+    pub(crate) fn observe(&mut self, applied: &Applied, records: &MemoryRecords) -> CheckResult {
         for effect in &applied.effects {
             match effect {
                 Effect::RoomOpened { room, setup, .. } => {
@@ -34,7 +34,12 @@ impl ReportModel {
                     let result = self.results.get(room).copied();
                     prop_assert!(result.is_some(), "a report was closed before its battle");
                     let Some(Some(outcome)) = result else { continue };
+                    let row = ReportsView::new(records).find(ReportId::for_room(*room));
                     for (seat, &player) in self.players[room].entries() {
+                        if row.as_ref().is_some_and(|it| it.players[seat].is_erased()) {
+                            prop_assert!(ErasuresView::new(records).contains(player));
+                            continue;
+                        }
                         let result_index = score_index(outcome, seat);
                         self.stats.entry(player).or_default()[result_index] += 1;
                     }
