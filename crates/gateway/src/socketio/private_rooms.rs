@@ -30,8 +30,8 @@ use self::errors::from_rejection;
 pub use self::signals::SIGNAL_BYTES_MAX;
 pub(super) use self::teams::purpose;
 use serverv2_base::events::{Event, Push};
+use serverv2_battle::admission::TeamPurpose;
 use serverv2_battle::host::BattleSubscriber as _;
-use serverv2_battle::team::admission::TeamPurpose;
 use serverv2_stores::credentials::passwords;
 
 use super::{ACK_TIMEOUT, EventRequest, Gateway};
@@ -335,8 +335,10 @@ impl Gateway {
         let Some(code) = self.room_code(req.payload()) else {
             return req.responder.reject(unknown());
         };
-        let found = self.cluster.read(|machine, _| {
-            (machine.private_room(&code).cloned(), machine.departure_of(session).cloned())
+        let found = self.cluster.read(|machine, records| {
+            let room = machine.private_room(&code);
+            let room = room.filter(|it| !machine.hides_private_room(records, it, session));
+            (room.cloned(), machine.departure_of(session).cloned())
         });
         // Clients treat this ack as an update, so it must not overtake earlier notifications.
         self.wait_until_delivered(found.index).await;
