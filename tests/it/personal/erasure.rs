@@ -110,11 +110,11 @@ async fn plant(nodes: &[Server], relay: &SmtpRelay) -> (TestBattle, TestPlayer) 
     surrender(&first.a, &first.b).await;
     let TestBattle { a: mut ann, b: bob, .. } = first;
 
-    let path = format!("/api/v1/players/{}/blocks/{}", bob.id, ann.id);
-    assert_eq!(Http::put(&nodes[1], &path).with_token_of(&bob.id).send().await.status, 200);
     let room = bob.client.ok("createPrivateRoom", &[json!({"config": {}})]).await;
     ann.client.ok("joinPrivateRoom", &[json!({"roomCode": room["roomCode"]})]).await;
     bob.client.ok("kickPlayerFromPrivateRoom", &[json!({"targetPlayerId": ann.id})]).await;
+    let path = format!("/api/v1/players/{}/blocks/{}", bob.id, ann.id);
+    assert_eq!(Http::put(&nodes[1], &path).with_token_of(&bob.id).send().await.status, 200);
 
     let builder = ClientBuilder::player(&nodes[0], &ann.id).session(&ann.session);
     ann.client = builder.token(token).open().await;

@@ -55,7 +55,7 @@ fn boundary_values(setting: &Setting) -> Vec<String> {
         ("CLUSTER_INSTANCE_HOST" | "SMTP_HOST", _) => return vec!["h".into(), "h".repeat(255)],
         ("EMAIL_FROM_NAME", _) => return vec!["x".into(), "阿".repeat(64)],
         ("REDIS_KEY_PREFIX" | "NODE_INTEROP_KEY", _) => return vec!["x".into(), "x".repeat(64)],
-        ("DATABASE_TAKEOVER", _) => return vec!["0".repeat(32), "f".repeat(32)],
+        ("DATABASE_TAKEOVER", _) => return vec!["0a".repeat(16), "f".repeat(32)],
         ("EVENT_LIMITS", _) => &["ready=1", "GETSTATE=10000,createPrivateRoom:2"],
         ("BIND_HOST", _) => &["127.0.0.1", "::1"],
         ("CLIENT_IP_HEADER", _) => &["X-Forwarded-For", "forwarded", "CF-Connecting-IP"],
