@@ -71,6 +71,10 @@ export type Clock = {
      * For the whole battle; absent if there is no limit.
      */
     total?: number;
+    /**
+     * Whether the rules hide this player's turns. The clock then has no times, and never runs.
+     */
+    isHidden?: boolean;
 };
 export type RoomOptions = {
     /**
@@ -85,6 +89,10 @@ export type RoomOptions = {
      * Values for the rule set's options. Those that it lacks have their defaults.
      */
     options?: Record<string, unknown>;
+    /**
+     * Whether the server starts each battle once all players are ready. Only `createRoom` reads it.
+     */
+    autoStart?: boolean;
 };
 export type End = {
     /**
@@ -95,6 +103,10 @@ export type End = {
      * In the order of the seats. It may be absent if `winner` says everything about two players.
      */
     places?: Place[];
+    /**
+     * The IDs of the players who have played together, if the game has sides.
+     */
+    sides?: string[][];
     /**
      * The reason from `BATTLE_END`, `rules_failed`, `expired` if nobody moved for too long,
      * `left` if the others play on without this player,
@@ -221,17 +233,20 @@ export type Offer = {
  * @property {boolean} running Whether it is counting down.
  * @property {number} [turn] For this choice; absent if there is no limit.
  * @property {number} [total] For the whole battle; absent if there is no limit.
+ * @property {boolean} [isHidden] Whether the rules hide this player's turns. The clock then has no times, and never runs.
  */
 /**
  * @typedef {object} RoomOptions The settings of a private room.
  * @property {string} [ruleSetId] Defaults to the pack's default rule set.
  * @property {string} [password] Needed to join the room, which then accepts no spectators. An empty one removes it.
  * @property {Record<string, unknown>} [options] Values for the rule set's options. Those that it lacks have their defaults.
+ * @property {boolean} [autoStart] Whether the server starts each battle once all players are ready. Only `createRoom` reads it.
  */
 /**
  * @typedef {object} End The result of a battle.
  * @property {string | null} [winner] The winner's ID; null unless one player has won alone; absent if this client missed the end.
  * @property {Place[]} [places] In the order of the seats. It may be absent if `winner` says everything about two players.
+ * @property {string[][]} [sides] The IDs of the players who have played together, if the game has sides.
  * @property {string} reason The reason from `BATTLE_END`, `rules_failed`, `expired` if nobody moved for too long,
  *   `left` if the others play on without this player,
  *   `given_up` if the server aborted the battle otherwise, or `missed` if it ended while this client was disconnected and the server no longer has the result.

@@ -18,7 +18,7 @@ export type Snapshot = {
     isStopped: boolean;
 };
 /** Converts a result in which the server has its own word for an aborted battle. @param {End} result @returns {End} */
-export declare function endOf({ winner, reason, places }: End): End;
+export declare function endOf({ winner, reason, places, sides }: End): End;
 /** Returns the `BATTLE_END` that has arrived during the sync. @param {State} state */
 export declare const bufferedEnd: ({ sync }: State) => Message | undefined;
 /** Whether the snapshot is of a running battle, or of one whose last message is still to be applied. @param {State} state @param {Snapshot} snapshot */
@@ -53,11 +53,12 @@ export declare const battleTransitions: {
 };
 /** The transitions for the server's events about a battle. */
 export declare const battleEvents: {
-    /** @param {State} state @param {{ roomId: string, players: Player[], isCorrespondence?: boolean }} details */
-    battleDetails(state: State, { roomId, players, isCorrespondence }: {
+    /** @param {State} state @param {{ roomId: string, players: Player[], isCorrespondence?: boolean, keepsSeats?: boolean }} details */
+    battleDetails(state: State, { roomId, players, isCorrespondence, keepsSeats }: {
         roomId: string;
         players: Player[];
         isCorrespondence?: boolean;
+        keepsSeats?: boolean;
     }): State;
     /** They are recorded together with the view that follows. @param {State} state @param {MissedMessages} missed */
     missedMessages(state: State, missed: MissedMessages): State;

@@ -160,12 +160,12 @@ export declare class BattleClient<Rules = BuiltIn, Messages = Record<string, any
     /** Leaves the private room, if the player is in one. */
     leaveRoom(): Promise<void>;
     /**
-     * Gets ready for the room's next battle. The host calls `startBattle` instead.
+     * Gets ready for the room's next battle. The host calls `startBattle` or `setHostReady` instead.
      * @param {Seating<Rules>} given The team, as for `join`. Omit it if the rules have no teams.
      */
     setReady(...given: Seating<Rules>): Promise<void>;
     /**
-     * Shows the other members that the host wants the next battle. The host still calls `startBattle`.
+     * Shows the other members that the host wants the next battle. Without `autoStart`, the host still calls `startBattle`.
      * @param {Seating<Rules>} given The team, as for `setReady`.
      */
     setHostReady(...given: Seating<Rules>): Promise<void>;
@@ -182,15 +182,17 @@ export declare class BattleClient<Rules = BuiltIn, Messages = Record<string, any
      */
     switchToPlayer(...given: Seating<Rules>): Promise<void>;
     /**
-     * Seats one more of the server's bots in the room, ready for one battle. Only the host may.
+     * Seats one more of the server's bots in the room, or gets one from the last battle ready. Only the host may.
      * @param {Seating<Rules>} given The bot's team. Omit it if the rules have no teams.
      */
     addBot(...given: Seating<Rules>): Promise<void>;
+    /** Takes a seat, counted from 0, or swaps with whoever has it. The host may move another player. @param {number} seat @param {string} [playerId] */
+    chooseSeat(seat: number, playerId?: string): Promise<void>;
     /** Gives up the seat in the room, and stays as a spectator. */
     switchToSpectator(): Promise<void>;
     /** Changes the given settings of the room. Only the host may. @param {RoomOptions} options */
     configureRoom(options: RoomOptions): Promise<void>;
-    /** Removes a member from the room. Only the host may. @param {string} playerId */
+    /** Removes a member from the room. The host may; with `autoStart`, any player may remove one who is offline. @param {string} playerId */
     kick(playerId: string): Promise<void>;
     /** Makes another member the host. Only the host may. @param {string} playerId */
     transferHost(playerId: string): Promise<void>;

@@ -4,6 +4,8 @@
 export type BattleDetails = {
   /** Whether players may leave and come back at any time. */
   isCorrespondence: boolean
+  /** Present if a disconnected player keeps their seat for as long as their clocks allow. */
+  keepsSeats?: boolean
   /** In the order of their seats. */
   players: Array<Opponent>
   roomId: NanoIdText
@@ -283,6 +285,10 @@ export type ClockSnapshot = {
   hasActiveAnimations: boolean
   /** Present if the player has left or lost on time, and the battle goes on without them. */
   hasLeft?: boolean
+  /** Present if the rules hide whose turn it is, and these clocks are another player's. They then have no limits and no time. */
+  isHidden?: boolean
+  /** Present if the rules have eliminated the player. */
+  isOut?: boolean
   /** The same as `timestamp`. */
   lastUpdateTime: number
   /** Reason why this player's clocks are `paused`. */
@@ -311,7 +317,7 @@ export type Correspondence = {
 
 /** A correspondence battle, for one of its players. */
 export type CorrespondenceBattle = {
-  /** When the turn times out, or a battle without clocks is closed, as an ISO 8601 time. Null after the end. */
+  /** When the turn times out, or a battle without clocks is closed, as an ISO 8601 time. Null after the end, and during the turns of others if the rules hide them. */
   deadline: string | null
   /** Whether the battle waits for this player. */
   isYourTurn: boolean
@@ -357,6 +363,8 @@ export type CorrespondenceResult = {
 
 /** A request for a correspondence battle. */
 export type CorrespondenceTicket = {
+  /** The players who have accepted that invitation so far. */
+  accepted?: Array<InvitedPlayer>
   /** The code for the friend, or null if the ticket is no invitation. */
   invitation: string | null
   /** For an invitation for more than two, or its acceptance: the number of players who have yet to accept. */
@@ -377,6 +385,12 @@ export type Element = "Normal" | "Grass" | "Water" | "Fire" | "Wind" | "Bug" | "
 
 /** Gender of a pet. The built-in rules ignore it. */
 export type Gender = "NoGender" | "Male" | "Female"
+
+/** A player who has accepted an invitation. */
+export type InvitedPlayer = {
+  id: NanoIdText
+  name: string
+}
 
 /** A mark on a pet or on the battlefield. */
 export type MarkView = {
@@ -626,6 +640,8 @@ export type PrivateRoom = {
 
 /** The configuration of a private room. */
 export type PrivateRoomConfig = {
+  /** Present if the server starts each battle. */
+  autoStart?: boolean
   /** `server`, or `p2p` if a client requested it. */
   battleMode: string
   /** Absent if the room has a password and the recipient is not a member. */
@@ -642,6 +658,8 @@ export type PrivateRoomConfig = {
   /** The code used to join: six upper-case letters and digits. */
   roomCode: string
   ruleSetId: string
+  /** The seats that play together, if the rule set has sides. */
+  sides?: Array<Array<number>>
 }
 
 /** A member of a private room. */
@@ -654,6 +672,8 @@ export type PrivateRoomMember = {
   joinedAt: number
   playerId: NanoIdText
   playerName: string
+  /** A player's seat in the next battle, from 0. Present with `autoStart` or sides, or once a player has chosen a seat. */
+  seat?: number
   /** The recipient's own session id, or an alias for another member's. */
   sessionId: string
   /** Visible only to its owner, or to all members during a peer-to-peer battle. */
@@ -1044,6 +1064,13 @@ export interface ClientEvents {
   cancelMatchmaking: { payload: undefined, data: {
     status: "CANCELED"
   } }
+  /** Choose a seat for the next battle. */
+  choosePrivateRoomSeat: { payload: {
+    seat: number
+    targetPlayerId?: NanoIdText
+  }, data: {
+    status: "SEATED"
+  } }
   /** Leave the open correspondence battle for now. */
   closeBattle: { payload: undefined, data: {
     status: "CLOSED"
@@ -1051,6 +1078,8 @@ export interface ClientEvents {
   /** Create a private room. */
   createPrivateRoom: { payload: {
     config?: {
+      /** Whether the server starts each battle. Only for a new persistent room. */
+      autoStart?: boolean
       battleMode?: "server" | "p2p"
       isPrivate?: boolean
       /** Values for the rule set's options. */
@@ -1249,6 +1278,8 @@ export interface ClientEvents {
   } }
   /** Change the room's configuration. */
   updatePrivateRoomConfig: { payload: {
+    /** Whether the server starts each battle. Only for a new persistent room. */
+    autoStart?: boolean
     battleMode?: "server" | "p2p"
     isPrivate?: boolean
     /** Values for the rule set's options. */

@@ -76,11 +76,13 @@ export declare function ratings(url: string, playerId: string, { language }?: La
  * @param {string} url
  * @param {string} playerId
  * @param {string} ruleSetId
- * @param {LanguageOption & { limit?: number }} [options] `limit` is at most 100, and defaults to 20.
+ * @param {LanguageOption & { limit?: number, token?: string }} [options] `limit` is at most 100, and defaults to 20.
+ *   Without the player's `token`, an unlisted battle has no `battle_id`.
  * @returns {Promise<RatedBattle[]>}
  */
-export declare function ratingHistory(url: string, playerId: string, ruleSetId: string, { language, limit }?: LanguageOption & {
+export declare function ratingHistory(url: string, playerId: string, ruleSetId: string, { language, limit, token }?: LanguageOption & {
     limit?: number;
+    token?: string;
 }): Promise<RatedBattle[]>;
 /**
  * Gets a page of a rule set's leaderboard.

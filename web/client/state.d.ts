@@ -141,6 +141,7 @@ export type BattleState = {
     detailsOf?: string;
     players: Player[];
     isCorrespondence: boolean;
+    keepsSeats: boolean;
     clocks: Clock[];
     clocksAt: number;
     ownClock?: {
@@ -263,6 +264,7 @@ export type CorrespondenceSeat = {
  * @property {string} [detailsOf] The battle to which the players and the clocks belong.
  * @property {Player[]} players
  * @property {boolean} isCorrespondence
+ * @property {boolean} keepsSeats
  * @property {Clock[]} clocks
  * @property {number} clocksAt
  * @property {{ snapshot: ClockSnapshot, at: number }} [ownClock]

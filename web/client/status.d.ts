@@ -13,6 +13,10 @@ export type Player = {
      * Whether the battle goes on without them, because they have left or lost on time.
      */
     hasLeft?: boolean;
+    /**
+     * Whether the rules have eliminated them. With hidden turns, only they are told.
+     */
+    isOut?: boolean;
 };
 export type Closed = {
     code: string;
@@ -37,6 +41,10 @@ export type Status<Rules = BuiltIn, Messages = Record<string, any>> = {
     rematchOffers: RematchOffer[];
     room?: PrivateRoom;
     /**
+     * Whether `room` is absent because another member has removed the player.
+     */
+    wasKicked?: boolean;
+    /**
      * The battle that is played or watched. It stays after its end, until the next one.
      */
     battle?: Battle;
@@ -44,6 +52,10 @@ export type Status<Rules = BuiltIn, Messages = Record<string, any>> = {
      * Whether the players of `battle` may leave and come back at any time.
      */
     isCorrespondence: boolean;
+    /**
+     * Whether a player who is away can lose only on time. `awayUntil` is then no deadline.
+     */
+    keepsSeats?: boolean;
     /**
      * Absent for a spectator.
      */
@@ -113,6 +125,7 @@ export type Status<Rules = BuiltIn, Messages = Record<string, any>> = {
  * @property {string} name
  * @property {number} [awayUntil] While they are disconnected: the end of their grace period, as a `performance.now()`.
  * @property {boolean} [hasLeft] Whether the battle goes on without them, because they have left or lost on time.
+ * @property {boolean} [isOut] Whether the rules have eliminated them. With hidden turns, only they are told.
  */
 /** @typedef {{ code: string } & Partial<SessionClosing>} Closed Why the client has stopped. */
 /**
@@ -125,8 +138,10 @@ export type Status<Rules = BuiltIn, Messages = Record<string, any>> = {
  *   offers a live rematch.
  * @property {RematchOffer[]} rematchOffers The rematches that other players offer.
  * @property {PrivateRoom} [room]
+ * @property {boolean} [wasKicked] Whether `room` is absent because another member has removed the player.
  * @property {Battle} [battle] The battle that is played or watched. It stays after its end, until the next one.
  * @property {boolean} isCorrespondence Whether the players of `battle` may leave and come back at any time.
+ * @property {boolean} [keepsSeats] Whether a player who is away can lose only on time. `awayUntil` is then no deadline.
  * @property {SeatOf<Rules>} [seat] Absent for a spectator.
  * @property {Player[]} players In the order of their seats.
  * @property {ViewOf<Rules>} [view]
@@ -166,10 +181,11 @@ export declare const clocksOf: (status: Pick<Status, 'clocks' | 'clocksAt'>) => 
 export declare const clocksAt: ({ clocks, clocksAt }: Pick<Status, 'clocks' | 'clocksAt'>, now: number) => Clock[];
 /**
  * Returns a clock as it is some seconds after a reading.
- * @param {TimerState & { hasActiveAnimations?: boolean }} reading
+ * @param {TimerState & { hasActiveAnimations?: boolean, isHidden?: boolean }} reading
  * @param {TimerConfig} limits
  * @param {number} seconds
  */
-export declare function clockOf({ state, hasActiveAnimations, remainingTurnTime, remainingTotalTime }: TimerState & {
+export declare function clockOf({ state, hasActiveAnimations, remainingTurnTime, remainingTotalTime, isHidden }: TimerState & {
     hasActiveAnimations?: boolean;
+    isHidden?: boolean;
 }, limits: TimerConfig, seconds: number): Clock;
