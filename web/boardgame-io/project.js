@@ -73,6 +73,8 @@ export async function readProject(root, warn) {
   if (!existsSync(join(root, 'package.json'))) throw new Error(`${root} has no package.json: correct \`project\` in build.mjs`)
   if (!findPackage('boardgame.io/core', [root])) throw new Error(`boardgame.io is not installed: install the project's packages in ${root}`)
   const vite = await viteConfigOf(root, warn)
+  if (vite?.css?.modules?.localsConvention)
+    warn('css.modules.localsConvention is ignored. In the board, write class names as the style sheets do.')
   const stored = ENV_FILES.map(name => join(root, name)).filter(existsSync)
   const { name, version, dependencies, devDependencies } = JSON.parse(readText(join(root, 'package.json')))
   const variables = Object.assign({}, ...stored.map(path => Reflect.get(util, 'parseEnv')(readText(path))))

@@ -103,7 +103,7 @@ export async function surroundingsOf(esbuild, { root, entry, sheets }, options, 
         if (importer === entry && bare.includes(path) && found.path) setups.add(found.path)
         if (!found.path && STYLE.test(path)) warn(`${importer} imports ${path}, which cannot be found and is left out`)
         const isOwn = /\.[cm]?[jt]sx?$/.test(found.path) && !found.path.includes('node_modules') && !setups.has(found.path)
-        return { path: found.path || `missing:${path}`, external: !isOwn }
+        return { path: found.path || `missing:${path}`, external: !isOwn || path.includes('?') }
       }),
   }
   const plugins = [scan, ...(options.plugins ?? [])]

@@ -7,6 +7,9 @@ import { createServer } from 'node:http'
 import { join } from 'node:path'
 import { test } from 'node:test'
 
+import * as esbuild from 'esbuild'
+
+import { surroundingsOf } from '../../../web/boardgame-io/styles.js'
 import { Client, closeClients } from '../npm-client.mjs'
 import { run } from '../programs.mjs'
 import { PATIENT, serverv2, startServer, writeFiles } from '../server.mjs'
@@ -116,6 +119,12 @@ test("a Vite project's aliases, variables and globs are built", async () => {
   await serverv2('rules', 'new', dir, '--game', join(root, 'src/game.js'))
   await run(process.execPath, [join(link(dir, { 'serverv2-boardgame-io': join(dir, 'vendor/serverv2-boardgame-io') }, []), 'build.mjs')])
   assert.deepEqual((await localBattle(dir)).battle.views[0].G, { cards: { './cards/ace.json': 1 }, size: 7, map: 'isle' })
+})
+
+test("an app's worker does not hide its styles", async () => {
+  const root = writeFiles({ 'main.js': "import Worker from './work.js?worker'\nimport './site.css'\nnew Worker()", 'work.js': 'export {}', 'site.css': '' })
+  const app = { root, entry: join(root, 'main.js'), sheets: [] }
+  assert.deepEqual(await surroundingsOf(esbuild, app, { bundle: true, write: false }, assert.fail), [join(root, 'site.css')])
 })
 
 test("styled-jsx and macros are compiled, with the project's configuration of Babel if it has one", async () => {

@@ -7,6 +7,7 @@ import { endOf, ownRankingOf, rankingOf } from '../../../web/boardgame-io/gameov
 import { logJson, partOf, record } from '../../../web/boardgame-io/log.js'
 import { Seat } from '../../../web/boardgame-io/props.js'
 import { findSecret } from '../../../web/boardgame-io/secrets.js'
+import { guess } from '../../../web/boardgame-io/waiting.js'
 import { built, localBattle, project } from './boardgame-io/projects.mjs'
 
 const start = async (source, ...more) => await localBattle(await built(project(source)), ...more)
@@ -109,6 +110,10 @@ test('the log is whole until it reaches its limit', t => {
   const kept = JSON.parse(logJson(log, null))
   assert.ok(kept.length > 1_500 && kept.length < 2_000)
   assert.deepEqual(kept, entries.slice(-kept.length))
+})
+
+test('a stage for those whose turn it is not is not awaited', () => {
+  assert.deepEqual(guess({ activePlayers: { 0: null, 1: 'notTurn' } }, { 0: ['play'], 1: ['play'] }, {}).awaited, ['0'])
 })
 
 test('a player who may only be waiting never loses on time', async () => {

@@ -94,7 +94,7 @@ impl RoomConfigUpdate {
             transport: transport.transpose()?.unwrap_or_else(current_transport),
             pack_lock: lock(self.required_pack_lock, existing.map(|it| &it.pack_lock)),
             asset_lock: lock(self.required_asset_lock, existing.map(|it| &it.asset_lock)),
-            auto_start: Added(existing.map_or(self.auto_start == Some(true), |it| *it.auto_start)),
+            auto_start: Added(existing.map(|it| *it.auto_start).or(self.auto_start) == Some(true)),
             terms: existing.map(|it| it.terms.clone()).unwrap_or_default(),
         })
     }
