@@ -90,6 +90,7 @@ test("a leaver's turn or stage is skipped where the game allows it, and otherwis
     ["turn: { activePlayers: { others: 'bid' } }", 1, [2]],
     ['turn: { minMoves: 1 }, events: { pass: false }', 0, []],
     ['turn: { order: { first: () => 0, next: () => 0 } }', 0, []],
+    ["turn: { order: { first: () => 0 }, activePlayers: { currentPlayer: { stage: null }, others: 'notTurn' } }", 0, []],
     ["turn: { activePlayers: { value: { 0: 'wait', 1: 'bid' } }, stages: { wait: { moves: {} } } }", 1, []],
   ]) {
     const { battle, call, awaited } = await start(`export default { moves: { go() {} }, ${more} }`, 3)
