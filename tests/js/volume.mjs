@@ -16,7 +16,7 @@ export const withoutVolumes = () => spawnSync('unshare', [...NAMESPACE, 'true'])
 /** Mounts 400 MiB, of which a node reserves 64. */
 export async function smallVolume() {
   const point = temporary()
-  const holder = launch(['unshare', ...NAMESPACE, 'sh', '-c', 'mount -t tmpfs -o size=400m none "$0" && echo mounted && exec cat', point])
+  const holder = launch(['unshare', ...NAMESPACE, 'sh', '-c', 'mount -t tmpfs -o size=480m none "$0" && echo mounted && exec cat', point])
   if ((await holder.line('mounted')) === undefined) throw new Error(`cannot mount a volume: ${holder.tail}`)
   const path = `/proc/${holder.pid}/root${point}`
   let files = 0

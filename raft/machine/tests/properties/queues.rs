@@ -8,7 +8,7 @@ use proptest::prelude::*;
 use serverv2_machine::limits::RATING_HISTORY_MAX;
 use serverv2_machine::{
     Applied, BattleMode, BlocksView, Effect, ErasuresView, Input, Machine, MemoryRecords, Outcome,
-    PlayerId, RATING_START, Rating, RatingsView, RoomId, RuleSetId, Score, Seats, SessionKey,
+    PlayerId, RATING_START, Rating, RatingsView, RoomId, RuleSetId, Score, Seat, Seats, SessionKey,
     TABLES_LEVEL,
 };
 
@@ -69,7 +69,10 @@ impl QueueModel {
                     self.live.insert(*room, (players, mode));
                 }
                 Effect::BattleEnded { room, outcome, .. } => {
-                    let Some((players, Some(mode))) = self.live.remove(room) else { continue };
+                    let Some((players, Some(mut mode))) = self.live.remove(room) else { continue };
+                    if let Some(last) = machine.room(*room).and_then(|view| view.mode) {
+                        mode.drawn_sides.clone_from(&last.drawn_sides);
+                    }
                     // The end of a battle that has outlasted an erasure removes that player's ratings.
                     let is_erased = |it: PlayerId| {
                         machine.level() >= TABLES_LEVEL
@@ -189,8 +192,9 @@ impl QueueModel {
 /// A battle is unrated if its players have won or lost together.
 fn is_rated(outcome: &Outcome, mode: &BattleMode) -> bool {
     let all_have = |score| outcome.standings().all(|(_, it)| it.score == score && it.place == 1);
-    let is_contest =
-        outcome.standings().count() > 1 && !all_have(Score::Won) && !all_have(Score::Lost);
+    let has_opponents =
+        outcome.standings().any(|(seat, _)| !mode.drawn_sides.are_partners(Seat::A, seat));
+    let is_contest = has_opponents && !all_have(Score::Won) && !all_have(Score::Lost);
     mode.rating.is_some() && outcome.is_decided() && is_contest
 }
 
