@@ -175,7 +175,9 @@ export class Session {
       if (this.state.search.phase === 'leaving') await ask('cancelMatchmaking').then(() => this.dispatch({ type: 'cancelled' }))
       if (!this.state.room.isFetched) await this.fetchRoom(ask)
       if (this.state.seat.awaited) await this.#reopen(this.state.seat.awaited, ask)
-      await this.#resume(await this.#fetchSnapshot(ask), ask, check)
+      const snapshot = await this.#fetchSnapshot(ask)
+      const isOpened = snapshot.view === undefined && (await this.#openRoomBattle(ask))
+      await this.#resume(isOpened ? await this.#fetchSnapshot(ask) : snapshot, ask, check)
       check()
     } catch (error) {
       if (!(error instanceof BattleError)) throw error
@@ -199,6 +201,22 @@ export class Session {
       // A new connection shows what the session is in instead.
       this.connection.reconnect(error.code)
       this.dispatch({ type: 'vacated' })
+    } finally {
+      this.dispatch({ type: 'reopen', isReopening: false })
+    }
+  }
+
+  /** Opens the private room's battle if it is by correspondence, in which a new session has no seat. @param {Ask} ask */
+  async #openRoomBattle(ask) {
+    const roomId = this.state.room.current?.battleRoomId
+    if (!roomId || !isSeated(this.state) || roomId !== this.state.battle.current?.id) return false
+    this.dispatch({ type: 'reopen', isReopening: true })
+    try {
+      await ask('openBattle', { roomId })
+      return true
+    } catch (error) {
+      if (!(error instanceof BattleError) || hasCode(error, 'LOST')) throw error
+      return false
     } finally {
       this.dispatch({ type: 'reopen', isReopening: false })
     }
