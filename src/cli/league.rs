@@ -222,7 +222,7 @@ fn results(ResultPage { battles, next, has_gap }: &ResultPage) -> String {
     format!("{gap}{list}\nfor later ones, add --after {next}")
 }
 
-/// Says who has won and why, and who did not play to the end.
+/// Says who has won and why.
 fn describe(battle: &BackendBattle, result: &BackendResult) -> String {
     let winners = battle.players.iter().zip(&result.places).filter(|(_, it)| it.has_won());
     let winners: Vec<_> = winners.map(|(it, _)| it.name.as_str()).collect();
@@ -233,12 +233,15 @@ fn describe(battle: &BackendBattle, result: &BackendResult) -> String {
         [winner] => format!("{winner} has won"),
         _ => format!("{} have won", winners.join(", ")),
     };
-    let absent = battle.players.iter().zip(&result.seats).filter(|(_, it)| it.status != "played");
-    let absent = absent.map(|(player, seat)| format!("{}: {}", player.name, seat.status));
-    std::iter::once(format!("{outcome}: {}", result.reason))
-        .chain(absent)
-        .collect::<Vec<_>>()
-        .join("; ")
+    format!("{outcome}: {}", result.reason)
+}
+
+/// Returns a further row for each player who did not play to the end.
+fn leavers(battle: &BackendBattle) -> impl Iterator<Item = [String; 6]> {
+    let seats = battle.players.iter().zip(battle.result.iter().flat_map(|it| &it.seats));
+    seats.filter(|(_, it)| it.status != "played").map(|(player, seat)| {
+        ["", "", "", &format!("{}: {}", player.name, seat.status), "", ""].map(str::to_owned)
+    })
 }
 
 fn one(battle: &BackendBattle) -> String {
@@ -270,6 +273,6 @@ fn rows(battles: &[BackendBattle]) -> String {
     };
     table(
         ["ROOM", "RULE SET", "PLAYERS", "STATE", "DEADLINE", "REFERENCE"],
-        battles.iter().map(row).collect(),
+        battles.iter().flat_map(|it| std::iter::once(row(it)).chain(leavers(it))).collect(),
     )
 }

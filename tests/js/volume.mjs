@@ -13,7 +13,7 @@ const NAMESPACE = ['--mount', ...(process.getuid() === 0 ? [] : ['--map-root-use
 /** The reason to skip a test that needs a volume, if there is one. */
 export const withoutVolumes = () => spawnSync('unshare', [...NAMESPACE, 'true']).status !== 0 && 'needs the right to create a mount namespace'
 
-/** Mounts 400 MiB, of which a node reserves 64. */
+/** Mounts 480 MiB, of which a node reserves 64. */
 export async function smallVolume() {
   const point = temporary()
   const holder = launch(['unshare', ...NAMESPACE, 'sh', '-c', 'mount -t tmpfs -o size=480m none "$0" && echo mounted && exec cat', point])

@@ -78,14 +78,16 @@ fn every_message_says_what_to_do_or_has_a_row() {
 
 #[test]
 fn every_code_is_in_the_manual() {
-    let mut pages = sources_in(&["docs"], ".md");
-    pages.extend(sources_in(&["docs/protocol"], ".json"));
+    let pages = sources_in(&["docs"], ".md");
+    let documents = ["openapi", "asyncapi"].map(|name| read(format!("docs/protocol/{name}.json")));
     let is_code = |text: &str| {
         text.contains('_') && text.bytes().all(|it| matches!(it, b'A'..=b'Z' | b'0'..=b'9' | b'_'))
     };
     let quoted: Vec<&str> = pages
         .iter()
-        .flat_map(|page| page.text.split(['`', '"']))
+        .map(|page| &page.text)
+        .chain(&documents)
+        .flat_map(|text| text.split(['`', '"']))
         .filter(|it| is_code(it))
         .collect();
     let (mut missing, mut seen) = (Vec::new(), 0);

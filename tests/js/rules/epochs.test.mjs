@@ -27,7 +27,7 @@ test('a result names those who lost on time, and is told while the database is a
   assert.deepEqual([await final(), (await backend(node, '/results?after=x')).status], [0, 400])
   proxy.setOpen(true)
   await until('a final result', final)
-  assert.match(await node.cli('battle', 'results'), /has won: total_time_timeout; .*: timed_out/)
+  assert.match(await node.cli('battle', 'results'), /has won: total_time_timeout.*(\n.*: timed_out *){2}/)
 })
 
 test('a restore keeps later bans, blocks, logouts and erasures', async t => {
