@@ -71,6 +71,12 @@ pub(crate) async fn surrender(loser: &TestPlayer, winner: &TestPlayer) {
     winner.client.event("roomClosed").await;
 }
 
+/// Waits for a player's battles, wins, losses and draws. A report has its result before a database has counted it.
+async fn wait_for_counts(server: &Server, player: &str, expected: [u64; 4]) {
+    eventually("the statistics", || stats(server, player), |it| counts(it) == expected.map(Some))
+        .await;
+}
+
 fn counts(stats: &Value) -> [Option<u64>; 4] {
     ["total_battles", "wins", "losses", "draws"].map(|key| stats[key].as_u64())
 }
@@ -129,8 +135,8 @@ async fn battle_is_reported_from_match_to_end(store: AccountStorage) {
     assert!(report["duration_seconds"].as_u64().is_some_and(|seconds| seconds >= 1));
     assert!(report["ended_at"].as_str() >= report["started_at"].as_str());
 
-    assert_eq!(counts(&stats(&server, a).await), [1, 0, 1, 0].map(Some));
-    assert_eq!(counts(&stats(&server, b).await), [1, 1, 0, 0].map(Some));
+    wait_for_counts(&server, a, [1, 0, 1, 0]).await;
+    wait_for_counts(&server, b, [1, 1, 0, 0]).await;
     let list = get(&server, "/battles").await;
     assert_eq!((&list["total"], &list["has_more"]), (&json!(1), &json!(false)));
     assert_eq!(list["data"], json!([report]), "the list has full records");

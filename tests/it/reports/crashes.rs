@@ -4,7 +4,9 @@ use std::collections::BTreeSet;
 
 use serde_json::{Value, json};
 
-use super::{assert_complete_report, counts, get, last_report, reports_of, stats, surrender};
+use super::{
+    assert_complete_report, get, last_report, reports_of, stats, surrender, wait_for_counts,
+};
 use crate::account_storage::{AccountStorage, for_each_account_storage};
 use crate::cluster::snapshot::purge_beyond;
 use crate::harness::cluster::TestCluster;
@@ -30,8 +32,8 @@ pub(super) async fn assert_reported_once(nodes: &[Server], a: &str, b: &str) {
         assert_complete_report(&report);
         assert_eq!(report["winner_id"], json!(b));
         assert_eq!(reports_of(node, a).await.len(), 1);
-        assert_eq!(counts(&stats(node, a).await), [1, 0, 1, 0].map(Some));
-        assert_eq!(counts(&stats(node, b).await), [1, 1, 0, 0].map(Some));
+        wait_for_counts(node, a, [1, 0, 1, 0]).await;
+        wait_for_counts(node, b, [1, 1, 0, 0]).await;
         let row = json!([report, stats(node, b).await, get(node, "/statistics").await]);
         distinct.insert(row.to_string());
     }

@@ -4,7 +4,9 @@
 use serde_json::{Value, json};
 
 use super::crashes::assert_reported_once;
-use super::{assert_complete_report, counts, get, last_report, only_report, stats, surrender};
+use super::{
+    assert_complete_report, get, last_report, only_report, stats, surrender, wait_for_counts,
+};
 use crate::harness::cluster::TestCluster;
 use crate::harness::postgres::{Database, Postgres};
 use crate::harness::process::Options;
@@ -91,8 +93,8 @@ async fn assert_reported(server: &Server, battle: &TestBattle) {
     assert_eq!(report["winner_id"], json!(battle.b.id));
     assert_eq!(report["metadata"], json!({"battleId": battle.room}));
     only_report(server, &battle.a.id).await;
-    assert_eq!(counts(&stats(server, &battle.a.id).await), [1, 0, 1, 0].map(Some));
-    assert_eq!(counts(&stats(server, &battle.b.id).await), [1, 1, 0, 0].map(Some));
+    wait_for_counts(server, &battle.a.id, [1, 0, 1, 0]).await;
+    wait_for_counts(server, &battle.b.id, [1, 1, 0, 0]).await;
 }
 
 #[tokio::test]
@@ -216,7 +218,7 @@ async fn rows_of_an_adopted_database_are_served_unchanged() {
     let row = of_ann["data"].as_array().expect("a list").iter().find(|row| row["id"] == REPORT_ID);
     let row = row.expect("the report is in the list");
     assert_eq!((&row["opponent_id"], &row["is_winner"]), (&json!(BOB), &json!(true)));
-    assert_eq!(counts(&stats(&server, ANN).await), [1, 1, 0, 0].map(Some));
+    wait_for_counts(&server, ANN, [1, 1, 0, 0]).await;
     assert_eq!(stats(&server, BOB).await, Value::Null);
     let found = get(&server, "/players?search=AN").await;
     let ann = json!({"id": ANN, "name": "Ann", "total_battles": 1, "wins": 1, "win_rate": 100.0});

@@ -2,7 +2,7 @@
 
 use serde_json::{Value, json};
 
-use super::{counts, get, only_report, reports_of, stats, surrender};
+use super::{get, only_report, reports_of, surrender, wait_for_counts};
 use crate::account_storage::{AccountStorage, for_each_account_storage};
 use crate::harness::{Server, TestBattle, TestPlayer, eventually};
 
@@ -58,7 +58,7 @@ async fn lists_are_paged_newest_first(store: AccountStorage) {
     assert_eq!(ids(&rest["data"]), ids(&json!(all[2..])));
     assert_eq!(rest["has_more"], json!(false));
     assert_eq!(get(&server, "/battles?offset=99").await["data"], json!([]));
-    assert_eq!(counts(&stats(&server, &b.id).await), [5, 5, 0, 0].map(Some));
+    wait_for_counts(&server, &b.id, [5, 5, 0, 0]).await;
     let statistics = get(&server, "/statistics").await;
     assert_eq!(
         (&statistics["total_battles"], &statistics["total_players"]),
@@ -77,11 +77,11 @@ async fn old_reports_are_deleted_and_statistics_are_kept(store: AccountStorage) 
     eventually("the report to be deleted", none, |reports| *reports == 0).await;
     let path = format!("/api/v1/battles/{}", id.as_str().expect("an id"));
     assert_eq!(crate::harness::Http::get(&server, &path).send().await.status, 404);
-    assert_eq!(counts(&stats(&server, &battle.b.id).await), [1, 1, 0, 0].map(Some));
+    wait_for_counts(&server, &battle.b.id, [1, 1, 0, 0]).await;
     assert_eq!(get(&server, "/battles").await["total"], 1);
     surrender(&running.a, &running.b).await;
     let total = || async { get(&server, "/battles").await["total"].clone() };
     eventually("all reports to be deleted", total, |total| *total == 0).await;
     assert_eq!(get(&server, "/statistics").await["total_battles"], 0);
-    assert_eq!(counts(&stats(&server, &running.b.id).await), [1, 1, 0, 0].map(Some));
+    wait_for_counts(&server, &running.b.id, [1, 1, 0, 0]).await;
 }
