@@ -188,16 +188,18 @@ test("a battle that outgrows its owner's memory for rules continues on another n
 })
 
 test('a surrender waits for a busy owner, and no other node runs the rules for it', async t => {
-  const nodes = await clusterNodes(settings('choices'))
+  // Load control would move the battle away from the busy owner.
+  const nodes = await clusterNodes({ ...settings('choices'), LOAD_CONTROL: 'false' })
   nodes[0].env.FAILPOINTS = 'battles=sleep(5500)'
   t.after(() => Promise.all(nodes.map(node => node.kill())))
   await Promise.all(nodes.map(node => node.start()))
   const [ann, bob] = await writers(nodes[0], nodes[1])
   await meet([ann, bob])
-  const before = await calls(nodes[1])
+  // A count of calls would include the audit that follows the end.
+  keepKillingRules(t, nodes[1])
   await ann.choose({ type: 'surrender' })
   assert.equal((await bob.hears('BATTLE_END')).data.winner, bob.id)
-  assert.equal(await calls(nodes[1]), before)
+  assert.doesNotMatch(nodes[1].log, /cannot run a battle's rules/)
 })
 
 test('a ticket is created although the check of its team outlasts the time for a commit', async t => {
