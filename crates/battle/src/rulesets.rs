@@ -331,12 +331,26 @@ impl RuleSets {
                 Err(at) => found.all.insert(at, rule_set),
             }
         }
-        if !found.default.is_built_in {
-            for built_in in found.all.iter_mut().filter(|it| it.is_built_in) {
-                *built_in = Arc::new(built_in.playing(&found.default));
+        if let Some(model) = found.model() {
+            for built_in in found.all.iter_mut().chain([&mut found.default]) {
+                if built_in.is_built_in {
+                    *built_in = Arc::new(built_in.playing(&model));
+                }
             }
         }
         Ok(found)
+    }
+
+    /// Returns what the rules may rely on: the pack's default, or else the options that all of its own rule sets have.
+    fn model(&self) -> Option<RuleSet> {
+        let mut model = RuleSet::clone(&self.default);
+        if model.is_built_in {
+            let own = || self.iter().filter(|it| !it.is_built_in);
+            model.options = own().next()?.options.clone();
+            model.options.0.retain(|name, _| own().all(|it| it.options.0.contains_key(name)));
+            model.settings = model.settings.with_defaults_of(&model.options).ok()?;
+        }
+        Some(model)
     }
 
     /// Returns the rule set with this id, or the default if the id is missing or unknown.

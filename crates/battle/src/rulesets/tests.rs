@@ -261,3 +261,14 @@ fn violation_names_pet_problem_and_allowed_values() {
     let messages: Vec<_> = violations.iter().map(|violation| violation.message.as_str()).collect();
     assert_eq!(messages, ["Rex has level 99. Allowed: 100"]);
 }
+
+#[test]
+fn built_in_default_gets_the_options_that_all_own_rule_sets_have() {
+    let option = |name| format!("{name} = {{ type = \"integer\", default = 3 }}\n");
+    let one = format!("id = \"one\"\n[options]\n{}{}", option("size"), option("jokers"));
+    let two = format!("id = \"two\"\n[options]\n{}", option("size"));
+    let found = RuleSets::from_files(&files(&[("a.toml", &one), ("b.toml", &two)])).unwrap();
+    let default = found.get_or_default(None);
+    assert_eq!(json!(default.settings.0), json!({"size": 3}));
+    assert!(default.is_built_in() && default.at_level(13).settings.0.is_empty());
+}
