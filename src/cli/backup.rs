@@ -32,7 +32,7 @@ const CHECK: &str = "CHECK";
 const LOST: &str = "Lost if newer than the backup: moves, unfinished battles, queues, private rooms, holidays, deployed rules.";
 const LOST_WITHOUT_DATABASE: &str = "Lost too, unless a database has them: players, results, ratings, reports, bans, blocks, \
     logouts, erasures.";
-const LOST_WITHOUT_EPOCHS: &str = "\nLost even with a database, because the backup is from below feature level 14: bans, blocks, \
+const LOST_WITHOUT_EPOCHS: &str = "\nLost even with a database, if it happened below feature level 14: bans, blocks, \
     logouts, and results that have no report.";
 
 pub(super) fn backup_command() -> Command {

@@ -25,6 +25,7 @@ test('a result names those who lost on time, and is told while the database is a
   assert.equal((await hooks.next('battle.ended', roomId)).isFinal, false)
   const final = async () => (await backend(node, '/results?onlyFinal=true')).data.battles.length
   assert.deepEqual([await final(), (await backend(node, '/results?after=x')).status], [0, 400])
+  assert.match(await node.freshMetrics(), /^serverv2_cluster_battle_results_pending\S* 1$/m)
   proxy.setOpen(true)
   await until('a final result', final)
   assert.match(await node.cli('battle', 'results'), /has won: total_time_timeout.*(\n.*: timed_out *){2}/)
@@ -123,6 +124,39 @@ test('results that the database has lost are written again', async t => {
     await battle(node, roomId, it => it.result?.isFinal)
     assert.equal(await database.sql('select count(*) from serverv2.battle_results'), count)
   }
+})
+
+test('results outlive a restore although their table is missing, and move there later', async t => {
+  const { node, database, backUp, restore, takeover } = await startStudio(t)
+  await database.sql('drop table serverv2.battle_results')
+  const [ann, bob] = await users(node, 'ann', 'bob')
+  const file = await backUp(node)
+  const roomId = await start(node, [ann, bob])
+  await ann.write(roomId, 'win')
+  const { result } = await battle(node, roomId, it => it.result?.isFinal)
+  await node.cli('player', 'erase', 'external:bob', '--yes')
+  assert.ok(!(await database.sql("select kind || encode(player, 'escape') from serverv2.requests")).includes(bob.id))
+
+  const restored = await (await restore(file, await takeover())).start()
+  assert.deepEqual((await battle(restored, roomId, it => it.result?.isFinal)).result.seats[0], result.seats[0])
+  assert.equal(await database.sql("select room_id from serverv2.battle_results union all select key from serverv2.requests where scope = 'result'"), roomId)
+})
+
+test('a backup from before the upgrade keeps later results and bans', async t => {
+  const { node, database, backUp, restore, takeover } = await startStudio(t, { SERVERV2_PRETEND_LEVEL: '13', NODE_GONE_AFTER_MS: '4000' })
+  const roomId = await start(node, await users(node, 'ann', 'bob'))
+  const file = await backUp(node)
+  await node.terminate()
+  node.env.SERVERV2_PRETEND_LEVEL = ''
+  await (await node.start()).cli('cluster', 'upgrade')
+  await (await user(node, 'ann')).write(roomId, 'win')
+  const { result } = await battle(node, roomId, it => it.result?.isFinal)
+  await node.cli('ban', 'player', 'external:bob', '--reason', 'engine')
+  await until('the ban', () => database.sql("select key from serverv2.requests where key like 'ban %'"))
+
+  const restored = await (await restore(file, { ...(await takeover()), SERVERV2_PRETEND_LEVEL: '' })).start()
+  assert.deepEqual((await battle(restored, roomId, it => it.result?.isFinal)).result, result)
+  assert.equal((await logIn(restored, 'bob')).status, 403)
 })
 
 test('nodes join a recovered cluster whose snapshot is from before the recovery', async t => {

@@ -5,7 +5,7 @@ use std::fmt;
 
 use serverv2_machine::{
     AssetsView, AssignmentsView, BansView, Checkpoint, CorrespondenceView, Machine, PacksView,
-    Records, ReportsView, StoredPack, WaitReason, WebhooksView, limits,
+    Records, ReportsView, ResultsView, StoredPack, WaitReason, WebhooksView, limits,
 };
 
 use super::names;
@@ -25,6 +25,7 @@ pub(super) struct StateSample {
     has_pack: bool,
     stalled_ms: u64,
     reports_pending: u64,
+    results_pending: u64,
     /// Age of the oldest undelivered webhook, and the number of dropped ones.
     webhooks: (u64, u64),
 }
@@ -39,7 +40,12 @@ impl StateSample {
     ) -> Self {
         let webhooks = WebhooksView::new(records);
         let oldest = webhooks.list(0, 1).pop().map(|(_, it)| now_ms.saturating_sub(it.times().1.0));
+        let results = ResultsView::new(records);
         Self {
+            results_pending: match machine.uses_external_database() {
+                true => results.numbers().end.saturating_sub(results.first_unstored()),
+                false => 0,
+            },
             webhooks: (oldest.unwrap_or(0), webhooks.dropped()),
             capacities: capacities(machine, records, members),
             has_pack: machine.playable_pack(records).is_some(),
@@ -57,6 +63,7 @@ impl StateSample {
         page.gauge(names::QUEUE_STALLED, self.stalled_ms as f64 / 1_000.0)?;
         page.gauge(names::WEBHOOK_DELAY, self.webhooks.0 as f64 / 1_000.0)?;
         page.counter(names::WEBHOOKS_DROPPED, self.webhooks.1)?;
+        page.gauge(names::RESULTS_PENDING, self.results_pending)?;
         page.gauge(names::REPORTS_PENDING, self.reports_pending)
     }
 }

@@ -128,6 +128,10 @@ pub(super) const REPORTS_PENDING: MetricName = (
     "serverv2_cluster_battle_reports_pending",
     "Ended battles in the cluster whose report has yet to be rendered or written to the database",
 );
+pub(super) const RESULTS_PENDING: MetricName = (
+    "serverv2_cluster_battle_results_pending",
+    "Results that are not final, because the database does not have them yet",
+);
 pub(super) const DATABASE_UNREACHABLE: MetricName = (
     "serverv2_database_away",
     "1 if this node's last query to the database of players and reports got no response",

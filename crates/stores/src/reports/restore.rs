@@ -10,8 +10,8 @@ use futures::future::BoxFuture;
 use serverv2_base::system::random::wall_ms;
 use serverv2_machine::limits::{ADOPTED_MAX, RESTORED_MAX};
 use serverv2_machine::{
-    AdoptArchived, AdvanceRestore, BeginEpoch, CorrespondenceView, EPOCH_LEVEL, Epoch, RatingsView,
-    ReportId, RestoreStage, RestoreStep, ResultsView, RoomId, WallTime, linked_player,
+    AdoptArchived, AdvanceRestore, BeginEpoch, CorrespondenceView, EPOCH_LEVEL, Epoch, RaiseLevel,
+    RatingsView, ReportId, RestoreStage, RestoreStep, ResultsView, RoomId, WallTime, linked_player,
 };
 use serverv2_raft::{Cluster, log_limited};
 use tokio::time::sleep;
@@ -124,6 +124,12 @@ async fn reconcile(
             database.archive_protections().await?;
         }
         let has_epochs = cluster.read(|machine, _| machine.level() >= EPOCH_LEVEL).value;
+        // The backup is from before an upgrade. The raise is refused until the old nodes are marked dead.
+        if !has_epochs && has_archive(database).await? {
+            cluster.propose(RaiseLevel { level: EPOCH_LEVEL }, None).await?;
+            info!(level = EPOCH_LEVEL, "raised the feature level to that of the database");
+            return Ok(());
+        }
         // First, so that the events about the results name the players by their external ids.
         let links = adopt_links(cluster, database).await?;
         let mut results = if has_epochs { adopt_results(cluster, database).await? } else { 0 };
@@ -137,6 +143,11 @@ async fn reconcile(
         );
     }
     propose(cluster, RestoreStep::Reconciled).await
+}
+
+async fn has_archive(database: &PostgresReports) -> Result<bool, StoreError> {
+    Ok(!(database.results_after(&(WallTime(0), String::new())).await?.is_empty()
+        && database.protections_after("").await?.is_empty()))
 }
 
 async fn adopt_links(cluster: &Cluster, database: &PostgresReports) -> Result<usize, StoreError> {

@@ -45,9 +45,9 @@ pub(crate) async fn page(pool: &Arc<PgPool>, after: &str) -> Result<Vec<Protecti
         .collect()
 }
 
-/// Deletes a batch of expired rows, and returns their number.
+/// Deletes a batch of expired protections and waiting results, and returns their number.
 pub(crate) async fn sweep(tx: &mut PgTransaction) -> Result<u64, QueryError> {
-    let sql = "delete from serverv2.requests where scope = 'protection' and key in (select key from serverv2.requests \
-        where scope = 'protection' and at < now() limit 1000 for update skip locked)";
+    let sql = "delete from serverv2.requests where (scope, key) in (select scope, key from serverv2.requests \
+        where scope in ('protection', 'result') and at < now() limit 1000 for update skip locked)";
     tx.run(sql, &[]).await
 }

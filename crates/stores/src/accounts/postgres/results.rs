@@ -1,9 +1,12 @@
-//! `serverv2.battle_results`: copies of the cluster's results, so that they outlive a restore. The table may be missing
-//! (`requirements.rs`).
+//! `serverv2.battle_results`: copies of the cluster's results, so that they outlive a restore.
+//!
+//! The table may be missing (`requirements.rs`). Results then wait in rows of `serverv2.requests`, where `kind` has the
+//! JSON with the epoch, `player` the record, and `at` the expiry. They are written again once the table exists.
 
 use std::sync::Arc;
 
 use serverv2_battle::results::WireResult;
+use serverv2_machine::limits::RESULT_MS;
 use serverv2_machine::{ErasedId, PlayerId, ReportId, ResultRecord, WallTime};
 use tokio_postgres::Row;
 
@@ -17,6 +20,23 @@ async fn has_table(tx: &mut PgTransaction) -> Result<bool, QueryError> {
     tx.has_table("battle_results").await
 }
 
+/// Returns a subquery with the results, wherever they are.
+async fn all(tx: &mut PgTransaction) -> Result<String, QueryError> {
+    let table = match has_table(tx).await? {
+        true => {
+            "select battle_id, ended_at, players, result, record, epoch from serverv2.battle_results union all"
+        }
+        false => "",
+    };
+    // `offset 0` keeps the planner from casting the rows of other scopes.
+    Ok(format!(
+        "({table} select key as battle_id, at - interval '{} seconds' as ended_at, \
+         string_to_array(kind::jsonb->>'players', ' ') as players, kind::jsonb as result, player as record, \
+         kind::jsonb->>'epoch' as epoch from (select * from serverv2.requests where scope = 'result' offset 0) waiting) results",
+        RESULT_MS / 1_000
+    ))
+}
+
 fn millis(at: WallTime) -> i64 {
     i64::try_from(at.0).unwrap_or(i64::MAX)
 }
@@ -27,15 +47,12 @@ fn decode(rows: &[Row]) -> Result<Vec<ResultRecord>, QueryError> {
     rows.iter().map(decode).collect()
 }
 
-/// Stores results, without the players who have been erased. Returns `false` if there is no table.
+/// Stores results, without the players who have been erased.
 pub(crate) async fn write(
     pool: &Arc<PgPool>,
     mut records: Vec<ResultRecord>,
-) -> Result<bool, QueryError> {
+) -> Result<(), QueryError> {
     let mut tx = pool.begin().await?;
-    if !has_table(&mut tx).await? {
-        return Ok(false);
-    }
     let players: Vec<_> = records.iter().flat_map(ResultRecord::players).collect();
     let hashes: Vec<_> = players.iter().map(|it| ErasedId::from(*it).to_string()).collect();
     let sql = "select key from serverv2.requests where scope = 'erased' and key = any($1)";
@@ -48,8 +65,7 @@ pub(crate) async fn write(
     // Another end is from a copy of the cluster that has held the database meanwhile.
     let replace = ", epoch = excluded.epoch where r.ended_at <> excluded.ended_at";
     put(&mut tx, &records, pool.epoch().unwrap_or_default(), replace).await?;
-    tx.commit().await?;
-    Ok(true)
+    tx.commit().await
 }
 
 async fn put(
@@ -58,14 +74,24 @@ async fn put(
     epoch: &str,
     on_conflict: &str,
 ) -> Result<(), QueryError> {
-    let sql = format!(
-        "insert into serverv2.battle_results as r (battle_id, room_id, ended_at, players, result, record, epoch) \
-         select id, room, to_timestamp(ms / 1000.0), string_to_array(players, ' '), result::jsonb, record, $7 \
-         from unnest($1::text[], $2::text[], $3::bigint[], $4::text[], $5::text[], $6::bytea[]) \
-             as b (id, room, ms, players, result, record) order by id \
-         on conflict (battle_id) do update set ended_at = excluded.ended_at, players = excluded.players, \
-         result = excluded.result, record = excluded.record{on_conflict}"
-    );
+    let rows = "unnest($1::text[], $2::text[], $3::bigint[], $4::text[], $5::text[], $6::bytea[]) \
+        as b (id, room, ms, players, result, record) order by id";
+    let sql = if has_table(tx).await? {
+        format!(
+            "with moved as (delete from serverv2.requests where scope = 'result' and key = any($1)) \
+             insert into serverv2.battle_results as r (battle_id, room_id, ended_at, players, result, record, epoch) \
+             select id, room, to_timestamp(ms / 1000.0), string_to_array(players, ' '), result::jsonb, record, $7 from {rows} \
+             on conflict (battle_id) do update set ended_at = excluded.ended_at, players = excluded.players, \
+             result = excluded.result, record = excluded.record{on_conflict}"
+        )
+    } else {
+        format!(
+            "insert into serverv2.requests (scope, key, kind, player, at) \
+             select 'result', id, (result::jsonb || jsonb_build_object('players', players, 'epoch', $7::text))::text, record, \
+             to_timestamp((ms + {RESULT_MS}) / 1000.0) from {rows} \
+             on conflict (scope, key) do update set kind = excluded.kind, player = excluded.player, at = excluded.at"
+        )
+    };
     let texts = |text: fn(&ResultRecord) -> String| records.iter().map(text).collect::<Vec<_>>();
     let values = [
         texts(|it| ReportId::for_room(it.room).to_string()).into(),
@@ -84,12 +110,14 @@ async fn put(
     tx.run(&sql, &values).await.map(drop)
 }
 
-/// Returns whether the table exists and has no result of this battle.
+/// Returns whether this battle's result is missing from where [`write`] would put it.
 pub(crate) async fn lacks(pool: &Arc<PgPool>, id: ReportId) -> Result<bool, QueryError> {
     let mut tx = pool.begin().await?;
-    let sql = "select 1 from serverv2.battle_results where battle_id = $1";
-    let lacks = has_table(&mut tx).await?
-        && tx.row(sql, &[id.to_string().as_str().into()]).await?.is_none();
+    let sql = match has_table(&mut tx).await? {
+        true => "select 1 from serverv2.battle_results where battle_id = $1",
+        false => "select 1 from serverv2.requests where scope = 'result' and key = $1",
+    };
+    let lacks = tx.row(sql, &[id.to_string().as_str().into()]).await?.is_none();
     tx.end_read_only();
     Ok(lacks)
 }
@@ -100,24 +128,27 @@ pub(crate) async fn page(
     (ended, id): &ResultPosition,
 ) -> Result<Vec<ResultRecord>, QueryError> {
     let mut tx = pool.begin().await?;
-    if !has_table(&mut tx).await? {
-        return Ok(Vec::new());
-    }
-    let sql = "select record from serverv2.battle_results \
-        where (ended_at, battle_id) > (to_timestamp($1 / 1000.0), $2) order by ended_at, battle_id limit 1000";
-    let rows = tx.rows(sql, &[millis(*ended).into(), id.into()]).await?;
+    let all = all(&mut tx).await?;
+    let sql = format!(
+        "select record from {all} \
+         where (ended_at, battle_id) > (to_timestamp($1 / 1000.0), $2) order by ended_at, battle_id limit 1000"
+    );
+    let rows = tx.rows(&sql, &[millis(*ended).into(), id.into()]).await?;
     tx.end_read_only();
     decode(&rows)
 }
 
 /// Anonymises a player in their results.
 pub(super) async fn erase(tx: &mut PgTransaction, player: PlayerId) -> Result<(), QueryError> {
-    if !has_table(tx).await? {
-        return Ok(());
-    }
-    let sql = "select record from serverv2.battle_results where players @> array[$1] order by battle_id for update";
-    let mut records = decode(&tx.rows(sql, &[player.as_str().into()]).await?)?;
+    // Two erasures at once would each write back the other's player.
+    tx.run("select pg_advisory_xact_lock(hashtext('serverv2.battle_results')) is null", &[])
+        .await?;
+    let sql = format!("select record from {} where players @> array[$1]", all(tx).await?);
+    let mut records = decode(&tx.rows(&sql, &[player.as_str().into()]).await?)?;
     records.iter_mut().for_each(|record| record.anonymise(player));
+    // A result that was written while the table was created is in both places.
+    records.sort_by_key(|it| it.room);
+    records.dedup_by_key(|it| it.room);
     put(tx, &records, "", "").await
 }
 
@@ -126,21 +157,30 @@ pub(super) async fn has_played(
     tx: &mut PgTransaction,
     since: WallTime,
 ) -> Result<bool, QueryError> {
-    let sql = "select 1 from serverv2.battle_results where ended_at > to_timestamp($1 / 1000.0) \
-        and result->>'isAborted' = 'false' and result->>'reason' not in ('total_time_timeout', 'disconnect') limit 1";
-    Ok(has_table(tx).await? && tx.row(sql, &[millis(since).into()]).await?.is_some())
+    let all = all(tx).await?;
+    let sql = format!(
+        "select 1 from {all} where ended_at > to_timestamp($1 / 1000.0) \
+         and result->>'isAborted' = 'false' and result->>'reason' not in ('total_time_timeout', 'disconnect') limit 1"
+    );
+    Ok(tx.row(&sql, &[millis(since).into()]).await?.is_some())
 }
 
 /// Reopens the battles that a copy of the cluster has given up because their players were not with it.
 pub(super) async fn undo_aborts(tx: &mut PgTransaction, epoch: &str) -> Result<(), QueryError> {
-    let sql = "with undone as (delete from serverv2.battle_results \
-            where epoch = $1 and result->>'isAborted' = 'true' \
-            and ended_at > now() - interval '1 day' returning battle_id) \
-        update battle_records set ended_at = null, duration_seconds = null where id in (select battle_id from undone)";
-    if has_table(tx).await? {
-        tx.run(sql, &[epoch.into()]).await?;
-    }
-    Ok(())
+    let all = all(tx).await?;
+    let from_table = match has_table(tx).await? {
+        true => {
+            ", stored as (delete from serverv2.battle_results where battle_id in (table undone))"
+        }
+        false => "",
+    };
+    let sql = format!(
+        "with undone as (select battle_id from {all} \
+             where epoch = $1 and result->>'isAborted' = 'true' and ended_at > now() - interval '1 day'), \
+         waiting as (delete from serverv2.requests where scope = 'result' and key in (table undone)){from_table} \
+         update battle_records set ended_at = null, duration_seconds = null where id in (table undone)"
+    );
+    tx.run(&sql, &[epoch.into()]).await.map(drop)
 }
 
 /// Deletes a batch of the results that ended before this time, and returns their number.

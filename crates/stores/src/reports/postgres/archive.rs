@@ -66,7 +66,7 @@ impl PostgresReports {
         Ok(())
     }
 
-    /// Writes the results that precede a rating or a report. Those do not wait for a missing table or privilege.
+    /// Writes the results that precede a rating or a report. Those do not wait for a missing privilege.
     pub(crate) async fn write_results_first(&self) -> Result<(), StoreError> {
         match Box::pin(self.write_results()).await {
             Ok(_) | Err(StoreError::Failed) => Ok(()),
@@ -94,9 +94,7 @@ impl PostgresReports {
                 (*next..until).filter_map(|at| ResultsView::new(records).at(at)).collect::<Vec<_>>()
             });
             let write = |_| results::write(&self.database.pool, batch.value.clone());
-            if !self.database.query(write).await? {
-                return Err(StoreError::Failed);
-            }
+            self.database.query(write).await?;
             *next = until;
         }
         Ok(*next)
