@@ -5,11 +5,12 @@ use std::fs;
 use proptest::collection::vec;
 use proptest::prelude::*;
 
-use crate::chunks::{self, JoinResult, PIECE_BYTES_MAX};
 use crate::error::StorageError;
 use crate::header::DataDir;
+use crate::released::chunks::{self, JoinResult, PIECE_BYTES_MAX};
+use crate::released::keys;
 use crate::snapshot_store::SnapshotStore;
-use crate::{files, keys};
+use crate::{files, values};
 
 /// Flips one bit. Does nothing to an empty slice.
 fn flip(bytes: &mut [u8], at: usize) {
@@ -96,7 +97,7 @@ proptest! {
     #[test]
     fn arbitrary_keys_are_parsed_or_rejected(stored in vec(any::<u8>(), 0..300)) {
         if let Some(key) = keys::parse_record(&stored) {
-            prop_assert!(stored.starts_with(&keys::record_prefix(key)));
+            prop_assert!(stored.starts_with(&values::stored_key(key)));
             prop_assert_eq!(stored.len(), key.len() + 3);
         }
         let has_bounded_name = |parsed: Option<u64>, name: fn(u64) -> String| {

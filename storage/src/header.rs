@@ -23,7 +23,7 @@ use crate::offline_operation::OfflineOperation;
 
 /// The data directory format that this code writes, and the newest that it reads.
 pub const FORMAT: u32 = 3;
-/// The first format, in which the Raft log is a sled database ([`crate::legacy`]).
+/// The first format, in which the Raft log is a sled database ([`crate::released`]).
 const LEGACY_FORMAT: u32 = 1;
 const MAGIC: &str = "serverv2-data";
 const HEADER: &str = "header";

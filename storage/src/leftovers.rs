@@ -7,7 +7,7 @@
 //! before the rename, so corruption of one of those is real.
 //!
 //! sled's other files need no cleanup. A truncated `conf` belongs to a database that was never used, and is recreated
-//! with it. Values in `blobs` are rejected anyway (`database.rs`). sled recovers the end of `db` itself.
+//! with it. Values in `blobs` are rejected anyway (`released/database.rs`). sled recovers the end of `db` itself.
 
 use std::fs;
 use std::path::Path;
@@ -65,8 +65,8 @@ mod tests {
     use std::path::PathBuf;
 
     use super::*;
-    use crate::database::Database;
-    use crate::table::DatabaseKind;
+    use crate::released::database::Database;
+    use crate::released::table::DatabaseKind;
 
     /// Opens the database, adds a key, and returns the number of keys that it had before.
     fn open_and_insert(dir: &Path) -> Result<usize, StorageError> {

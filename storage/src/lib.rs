@@ -31,10 +31,8 @@
 //! ```
 //!
 //! This is format 3. In format 2 the records were a sled database, and in format 1 so was the Raft log, in `log/`. The
-//! first start migrates them (`legacy.rs`).
+//! first start migrates them (`released.rs`).
 
-mod chunks;
-mod database;
 mod durable;
 mod error;
 mod files;
@@ -44,17 +42,15 @@ mod header;
 mod high_water_mark;
 mod histogram;
 mod history;
-mod keys;
 mod leftovers;
-mod legacy;
 mod log_cache;
 mod log_store;
 mod offline_marker;
 mod offline_operation;
 mod records;
+mod released;
 mod snapshot_file;
 mod snapshot_store;
-mod table;
 mod values;
 mod wal;
 

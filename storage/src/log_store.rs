@@ -15,8 +15,8 @@ use crate::durable::{DurableWriter, WriteBackend, WriteCallback};
 use crate::error::StorageError;
 use crate::header::DataDir;
 use crate::histogram::{DurationHistogram, SizeHistogram};
-use crate::legacy;
 use crate::log_cache::{CACHE_BYTES_MAX, CACHE_ENTRIES_MAX, EntryStamp, LogCache};
+use crate::released;
 use crate::values::PurgedPosition;
 use crate::wal::{self, EntryLocations, Wal, WalReader};
 
@@ -333,7 +333,7 @@ fn open_wal(dir: &mut DataDir) -> Result<Wal, StorageError> {
     if dir.is_new() {
         return Wal::create(dir, wal::WalState::default(), EntryLocations::default());
     }
-    legacy::migrate(dir)?;
+    released::log::migrate(dir)?;
     Wal::open(dir)
 }
 
@@ -418,4 +418,4 @@ fn decode<R: Record>(index: u64, bytes: &[u8]) -> Result<R, StorageError> {
 #[cfg(test)]
 mod damage_tests;
 #[cfg(test)]
-mod tests;
+pub(crate) mod tests;

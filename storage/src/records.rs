@@ -31,7 +31,7 @@ use self::generation::FillPermit;
 use crate::error::StorageError;
 use crate::files;
 use crate::header::{DataDir, DataDirId};
-use crate::legacy::records::{self as legacy, LegacyRecords};
+use crate::released::records::{self as released, LegacyRecords};
 
 /// Maximum length of a record's key, in bytes. The minimum is 1.
 pub const RECORD_KEY_MAX: usize = 64;
@@ -100,7 +100,7 @@ impl RecordStore {
         }
         let active = Mutex::new(opened?);
         drop(old);
-        legacy::finish_migration(dir)?;
+        released::finish_migration(dir)?;
         let store = Self { shared, active, received: Arc::default() };
         store.drop_inactive()?;
         Ok(store)

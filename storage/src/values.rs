@@ -1,4 +1,13 @@
-//! Binary encoding of the integers and short values in the Raft log's metadata.
+//! Binary encoding of the integers and short values in the Raft log's metadata, and of the records' keys.
+
+/// Maximum size of a record's value, far above the size of any entry.
+pub(crate) const VALUE_BYTES_MAX: usize = 16 * 1024 * 1024;
+
+/// Returns a record's key as it is stored. It starts with the key's length, so that no key is a prefix of another.
+pub(crate) fn stored_key(key: &[u8]) -> Vec<u8> {
+    let length = u8::try_from(key.len()).unwrap_or(u8::MAX);
+    [&[length], key].concat()
+}
 
 /// The position up to which the log has been purged.
 #[derive(Clone, Debug, PartialEq, Eq)]

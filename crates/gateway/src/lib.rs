@@ -5,5 +5,6 @@ pub mod announce;
 pub mod auth;
 pub mod health;
 pub mod net;
+mod released;
 pub mod socketio;
 pub mod sockets;

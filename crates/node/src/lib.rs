@@ -11,6 +11,7 @@ pub mod operator;
 mod outbound;
 mod packs;
 pub mod pages;
+mod released;
 pub mod rest;
 pub mod server;
 pub mod traces;

@@ -162,6 +162,11 @@ impl Redis {
         self.0.write_rejected_at.lock().is_none_or(|at| at.elapsed() >= WRITE_REJECTION_TTL)
     }
 
+    /// Returns whether this is a Redis Cluster, where each key may be in a different slot.
+    fn is_cluster(&self) -> bool {
+        self.info().is_some_and(|info| info.cluster)
+    }
+
     /// Returns the latest server information, or `None` while Redis is down.
     pub fn info(&self) -> Option<RedisServerInfo> {
         self.0.info.read().clone()

@@ -5,7 +5,7 @@
 //! an error means: a peer's frame is rejected, while a Raft log on disk is corrupt.
 //!
 //! A released struct gains a field as an [`Added`]. A value that uses such a field has the top bit of its format byte
-//! set, followed by a byte with its layout. `released.rs` converts the values that have no bytes of their own.
+//! set, followed by a byte with its layout. `released/encodings.rs` converts values without bytes of their own.
 
 mod added;
 mod blob;

@@ -19,7 +19,6 @@ use crate::outcome::{BattleResult, Outcome};
 use crate::packs::PacksWriter;
 use crate::queues::BattleMode;
 use crate::records::{self, Counter, KeyKind, Order, Records, number, read_number};
-use crate::released;
 use crate::reports::{ERASED_NAME, ReportReader as _};
 use crate::seating::Sides;
 use crate::seats::{PerSeat, Seat, Seats};
@@ -283,7 +282,7 @@ impl CorrespondenceWriter<'_> {
         let bytes = self.take_chunks(room);
         let decoded = codec::decode_room(FORMAT, &bytes);
         let mut stored: StoredRoom = decoded.unwrap_or_else(|error| self.0.unreadable(&error));
-        released::interpret_inputs(&stored.setup, &mut stored.inputs);
+        stored.setup.interpret_inputs(&mut stored.inputs);
         Some(stored)
     }
 

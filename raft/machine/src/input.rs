@@ -69,7 +69,7 @@ impl NumberedInput {
 
 /// An event that advances a battle. Append-only: variants and their fields never change.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(remote = "Self")] // `released.rs` wraps the derived functions.
+#[serde(remote = "Self")] // `released/encodings.rs` wraps the derived functions.
 pub enum Input {
     /// A player is ready to start.
     Ready(Seat),

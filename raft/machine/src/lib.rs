@@ -52,11 +52,11 @@
 //! # Module layering
 //!
 //! Each module uses only those listed before it: `limits`, `levels`, `codec`, `seats`, `ids`, `networks`, `clock`,
-//! `steps`, `input`, `outcome`, `origins`, `released`, `queues`, `records`, `checkpoints`, `bans`, `blocks`, `guests`, `external_ids`,
+//! `steps`, `input`, `outcome`, `origins`, `queues`, `records`, `checkpoints`, `bans`, `blocks`, `guests`, `external_ids`,
 //! `ratings`, `assets`, `packs`, `uploads`, `reports`, `timers`, `assignments`, `results`, `epochs`, `protections`,
 //! `webhooks`, `erasures`, `visits`, `persistent_rooms`,
 //! `correspondence`, `private_rooms`, `effect`, `rejection`, `applied`, `state`, `snapshot`, `view`, `inventory`,
-//! `commands`, `entry`, `apply`.
+//! `commands`, `entry`, `apply`, `released`. The last one adds the behaviour of lower feature levels to the others' types.
 //!
 //! # Adding a command
 //!

@@ -2,8 +2,6 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::levels::{TABLES_LEVEL, UNRATED_BOTS_LEVEL};
-
 /// How the players of a battle have met. Append-only.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Origin {
@@ -104,13 +102,6 @@ impl Policy {
             }
             Origin::Rematch => (Blocks::All, WhenBusy::Waits, Rated::Never, Audience::Listed),
         };
-        let current = Self { checks_accounts: true, blocks, when_busy, rated, audience };
-        match origin {
-            Origin::Queue if level < UNRATED_BOTS_LEVEL => Self { rated: Rated::Always, ..current },
-            Origin::PrivateRoom | Origin::Invitation if level < TABLES_LEVEL => {
-                Self { checks_accounts: false, blocks: Blocks::Ignored, ..current }
-            }
-            _ => current,
-        }
+        Self { checks_accounts: true, blocks, when_busy, rated, audience }.at_level(origin, level)
     }
 }

@@ -156,11 +156,6 @@ impl PrivateRoomResult {
             ResultRecord::released(self.room, &self.players, &told, self.at)
         })
     }
-
-    /// Returns the winner, if any.
-    pub fn winner(&self) -> Option<PlayerId> {
-        self.players.get(self.outcome?.sole_winner()?).copied()
-    }
 }
 
 impl PrivateRoom {

@@ -11,7 +11,7 @@ use super::*;
 
 /// A test entry, encoded with its index first.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct TestEntry(pub(super) u64, pub(super) Vec<u8>);
+pub(crate) struct TestEntry(pub(crate) u64, pub(crate) Vec<u8>);
 
 impl Record for TestEntry {
     fn index(&self) -> u64 {

@@ -18,9 +18,8 @@ use super::verify::Verifier;
 use super::version::Version;
 use super::view::{Scan, View};
 use super::{KeyValue, RECORD_KEY_MAX, RecordChange, Shared};
-use crate::chunks::VALUE_BYTES_MAX;
 use crate::error::StorageError;
-use crate::keys;
+use crate::values::{VALUE_BYTES_MAX, stored_key};
 
 const POSITION_KEY: &[u8] = &[0];
 /// Name of an empty file that is removed when damage is found. Without it, opening verifies all tables.
@@ -101,7 +100,7 @@ impl RecordBase {
 
     /// Returns a record's value.
     pub fn get(&self, key: &[u8]) -> Result<Option<Vec<u8>>, StorageError> {
-        let found = self.read(|| self.view().get(&keys::record_prefix(key)))?;
+        let found = self.read(|| self.view().get(&stored_key(key)))?;
         Ok(found.map(|value| value.to_vec()))
     }
 
@@ -112,7 +111,7 @@ impl RecordBase {
 
     /// Iterates over an inclusive range of keys of equal length, forwards or backwards.
     pub fn range(&self, from: &[u8], to: &[u8], backward: bool) -> RecordStream {
-        let [from, to] = [from, to].map(|key| keys::record_prefix(key).into());
+        let [from, to] = [from, to].map(|key| stored_key(key).into());
         RecordStream { base: self.clone(), scan: Some(self.view().scan(from, to, backward)) }
     }
 
@@ -352,7 +351,7 @@ pub(super) fn stored(
             "cannot store a record with a key of {key_bytes} bytes and a value of {value_bytes} bytes"
         )));
     }
-    Ok((keys::record_prefix(key).into(), value.map(Slice::from)))
+    Ok((stored_key(key).into(), value.map(Slice::from)))
 }
 
 /// Records as of the position at which the stream started. It keeps their files on disk, and ends after an error.

@@ -202,13 +202,13 @@ fn library_opens_the_tree_and_what_it_leaves_is_freed() {
 
     let tree = library_tree(&churn.dir.records_path().join("0"));
     for (key, value) in &churn.model {
-        let found = tree.get(crate::keys::record_prefix(key), SeqNo::MAX).unwrap();
+        let found = tree.get(crate::values::stored_key(key), SeqNo::MAX).unwrap();
         assert!(found.as_deref() == Some(value));
     }
     tree.compact(Arc::new(lsm_tree::compaction::Leveled::default()), SeqNo::MAX).unwrap();
     let mut tables = tree.ingestion().unwrap();
     for number in 0..580 {
-        tables.write_tombstone(crate::keys::record_prefix(&key(b'a', number))).unwrap();
+        tables.write_tombstone(crate::values::stored_key(&key(b'a', number))).unwrap();
         churn.model.remove(&key(b'a', number));
     }
     tables.finish().unwrap();

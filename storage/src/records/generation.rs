@@ -9,7 +9,7 @@ use super::tree::Batch;
 use super::{RecordBase, Shared, base};
 use crate::error::StorageError;
 use crate::files;
-use crate::legacy::records::LegacyRecords;
+use crate::released::records::LegacyRecords;
 
 /// Bytes of records to collect before they are written.
 const BATCH_BYTES: usize = 8 * 1024 * 1024;

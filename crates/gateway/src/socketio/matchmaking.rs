@@ -10,9 +10,9 @@ use serverv2_base::events::Event;
 use serverv2_battle::admission::{SubmittedTeam, TeamPurpose};
 use serverv2_battle::engine::TeamRejection;
 use serverv2_machine::{
-    AbandonBattle, Abandoned, Added, Command, Input, JoinChecked, JoinQueue, JoinRuleSetQueue,
-    LeaveQueue, Machine, PrivateRoomRejection, Rejection, Rematch, RoomId, RuleSetChoice,
-    RuleSetId, SessionKey, SocketId,
+    AbandonBattle, Abandoned, Added, Command, Input, JoinChecked, JoinQueue, LeaveQueue, Machine,
+    PrivateRoomRejection, Rejection, Rematch, RoomId, RuleSetChoice, RuleSetId, SessionKey,
+    SocketId,
 };
 use tokio::sync::oneshot;
 use tokio::time::{Instant, timeout_at};
@@ -22,6 +22,7 @@ use super::arguments::whole_team;
 use super::dispatcher::ProposalFailure;
 use super::terms::ResolvedTerms;
 use super::{EventRequest, Gateway, OnOutcome, rematches};
+use crate::released;
 use crate::sockets::socket::{LocalSocket, Responder};
 use crate::sockets::wire::{AckError, Status, unavailable_error};
 
@@ -107,10 +108,7 @@ impl Gateway {
         terms: &ResolvedTerms<'_>,
         team: Arc<str>,
     ) -> Command {
-        let checked = self.join_checked(sender, terms, team).await;
-        let JoinChecked { join, queue, known, .. } = checked.clone();
-        let join_queue = JoinRuleSetQueue { join: join.clone(), queue, known };
-        self.newest_supported([checked.into(), join_queue.into()], join.into())
+        released::join(&self.cluster, self.join_checked(sender, terms, team).await)
     }
 
     pub(super) async fn join_checked(

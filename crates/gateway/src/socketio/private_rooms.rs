@@ -36,6 +36,7 @@ use serverv2_stores::credentials::passwords;
 
 use super::{ACK_TIMEOUT, EventRequest, Gateway};
 
+use crate::released;
 use crate::sockets::private_rooms::{PrivateRoomEvent, PrivateRoomInfo, SessionInfo, battle_mode};
 use crate::sockets::socket::{LocalSocket, Responder};
 use crate::sockets::wire::{AckError, Status, unavailable_error};
@@ -110,9 +111,11 @@ impl Gateway {
             Event::CreatePrivateRoom => {
                 let config = self.requested_config(req, None).await?.0;
                 let open = OpenPrivateRoom { session, config };
-                let wait_ms = self.settings.host_wait_ms;
-                let persistent = || OpenPersistentRoom { open: open.clone(), wait_ms }.into();
-                return Ok(self.newest_supported(socket.is_extended.then(persistent), open.into()));
+                if !socket.is_extended {
+                    return Ok(open.into());
+                }
+                let persistent = OpenPersistentRoom { open, wait_ms: self.settings.host_wait_ms };
+                return Ok(released::open_room(&self.cluster, persistent));
             }
             Event::JoinPrivateRoom | Event::JoinPrivateRoomAsSpectator => {
                 return self.join_private_room(event, socket, payload).await;

@@ -12,8 +12,8 @@ use serverv2_battle::replica::NEEDS_UPGRADE;
 use serverv2_battle::rulesets::RuleSet;
 use serverv2_machine::limits::OPTIONS_BYTES_MAX;
 use serverv2_machine::{
-    CORRESPONDENCE_LEVEL, Clocks, Command, Grace, PackRef, PacksView, Rematch, RoomRules,
-    RuleSetChoice, SeatRange, TABLES_LEVEL, Terms,
+    CORRESPONDENCE_LEVEL, Clocks, Grace, PackRef, PacksView, Rematch, RoomRules, RuleSetChoice,
+    SeatRange, TABLES_LEVEL, Terms,
 };
 use tokio::task::spawn_blocking;
 use tokio::time::Instant;
@@ -220,15 +220,5 @@ impl Gateway {
         while !is_stored() && Instant::now() < until {
             tokio::time::sleep(PACK_UPLOAD_POLL_INTERVAL).await;
         }
-    }
-
-    /// Returns the first of the newer forms of a command that every node can apply, or else the oldest form.
-    pub(super) fn newest_supported(
-        &self,
-        newer: impl IntoIterator<Item = Command>,
-        oldest: Command,
-    ) -> Command {
-        let level = self.cluster.read(|machine, _| machine.level()).value;
-        newer.into_iter().find(|command| command.since_level() <= level).unwrap_or(oldest)
     }
 }

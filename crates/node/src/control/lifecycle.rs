@@ -13,14 +13,13 @@ use futures::stream;
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use serverv2_gateway::health::backups;
-use serverv2_machine::{
-    ENGINES_LEVEL, FORMS_LEVEL, PackRef, PacksView, Rejection, SEATING_LEVEL, TABLES_LEVEL,
-};
+use serverv2_machine::{PackRef, PacksView, Rejection};
 use serverv2_raft::{BackupError, ProposeError, UpgradeError};
 
 use super::space;
 use crate::operator::{Operator, OperatorError};
 use crate::packs::{self, UploadProgress};
+use crate::released;
 use crate::rest::App;
 
 /// Time for which an activation waits for the database.
@@ -136,7 +135,8 @@ pub(super) async fn activate(
 ) -> Result<Json<ActivePack>, OperatorError> {
     let pack = match find_scripted_rules(&app, &request.pack).await? {
         Some(rules) => {
-            check_level(&app, &rules).await?;
+            let checked = released::check_rules(&app.cluster, &app.engines, &rules).await;
+            checked.map_err(|text| OperatorError::new("PACK_UNUSABLE", text))?;
             let progress = Arc::new(Mutex::default());
             let report = |now| {
                 *progress.lock() = now;
@@ -166,42 +166,6 @@ async fn database_warning(app: &App) -> Option<String> {
     let advice = "the database lacks tables or privileges, so some reports or accounts cannot be stored. Run this as \
                   the owner of its tables:";
     (!missing.is_empty()).then(|| format!("{advice}\n{}", missing.join("\n")))
-}
-
-/// Rejects rules with forms, seats, options or another engine while the cluster may contain nodes that would play them differently.
-async fn check_level(app: &App, rules: &PackRef) -> Result<(), OperatorError> {
-    let level = app.cluster.read(|machine, _| machine.level()).value;
-    if level >= TABLES_LEVEL {
-        return Ok(());
-    }
-    let (engines, rules) = (app.engines.clone(), rules.clone());
-    let newest = tokio::task::spawn_blocking(move || {
-        // Loads rules that are only in the Raft log, and local ones that were unloaded after the scan.
-        let engine = engines.get(&rules).or_else(|| {
-            engines.load_rules(&engines.local(&rules)?.bundle).ok()?;
-            engines.get(&rules)
-        })?;
-        let has_options = engine.rule_sets().iter().any(|it| !it.options().is_empty());
-        Some(match engines.bundle(&rules)? {
-            _ if engine.level() == TABLES_LEVEL => Some(("`grace` or hidden turns", TABLES_LEVEL)),
-            _ if rules.needs_nodejs() => Some(("Node.js", ENGINES_LEVEL)),
-            bundle if bundle.seats.is_some() => Some(("seats", SEATING_LEVEL)),
-            _ if has_options => Some(("options", SEATING_LEVEL)),
-            bundle => bundle.mentions_forms().then_some(("forms ($form)", FORMS_LEVEL)),
-        })
-    });
-    let newest =
-        newest.await.map_err(|error| OperatorError::new("PACK_UNUSABLE", error.to_string()))?;
-    let unloaded = "these rules cannot be loaded. The node's log has the reason";
-    let newest = newest.ok_or_else(|| OperatorError::new("PACK_UNUSABLE", unloaded))?;
-    let Some((feature, needed)) = newest.filter(|(_, needed)| level < *needed) else {
-        return Ok(());
-    };
-    let text = format!(
-        "these rules use {feature}, which need feature level {needed}, but the cluster is at level {level}. \
-         Upgrade every node, then run `serverv2 cluster upgrade`"
-    );
-    Err(OperatorError::new("PACK_UNUSABLE", text))
 }
 
 /// Finds scripted rules by id or digest prefix: first by rescanning the packs directory, then among the packs stored in

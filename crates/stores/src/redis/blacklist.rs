@@ -97,7 +97,7 @@ impl Blacklist {
     /// all, and they are looked up individually only if it finds any.
     pub async fn filter_revoked(&self, page: &[TokenId]) -> Result<Vec<TokenId>, RedisError> {
         let key = |token| keys::revoked(self.redis.prefix(), token);
-        if !self.is_cluster() {
+        if !self.redis.is_cluster() {
             let mut all = cmd("EXISTS");
             for token in page {
                 all.arg(key(token));
@@ -119,11 +119,6 @@ impl Blacklist {
                 .extend(results.into_iter().filter(|(_, exists)| *exists).map(|(token, _)| token));
         }
         Ok(revoked)
-    }
-
-    /// Returns whether this is a Redis Cluster, where each key may be in a different slot.
-    fn is_cluster(&self) -> bool {
-        self.redis.info().is_some_and(|info| info.cluster)
     }
 
     fn cache_result(&self, token: TokenId, now: Instant, revoked: bool) {
@@ -190,7 +185,7 @@ impl Blacklist {
     }
 
     async fn write_all(&self, cluster: &Cluster) -> Result<usize, RedisError> {
-        let batch = if self.is_cluster() { 1 } else { WRITE_BATCH_SIZE };
+        let batch = if self.redis.is_cluster() { 1 } else { WRITE_BATCH_SIZE };
         let (mut after, mut count) = (None, 0);
         loop {
             let page =

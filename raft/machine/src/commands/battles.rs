@@ -8,7 +8,6 @@
 //! could keep the battle open, by making every `EndBattle` stale with a new input.
 
 use std::fmt;
-use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
@@ -18,11 +17,9 @@ use crate::clock::LogTime;
 use crate::effect::Effect;
 use crate::ids::{RoomId, SessionKey, SocketId};
 use crate::input::{Digest, Input, LeaveReason};
-use crate::levels::{PACKS_LEVEL, PRESENCE_LEVEL};
-use crate::limits::{ANIMATION_TEXT_MAX, FAILURE_BYTES_MAX, SELECTION_BYTES_MAX, truncated};
-use crate::outcome::{EndReason, Outcome};
+use crate::levels::PRESENCE_LEVEL;
+use crate::limits::{ANIMATION_TEXT_MAX, SELECTION_BYTES_MAX};
 use crate::rejection::Rejection;
-use crate::reports::{RULES_FAILED, ReportId, ReportReader as _, ReportsWriter};
 use crate::results::SeatStatus;
 use crate::seats::Seat;
 use crate::state::rooms::Room;
@@ -132,7 +129,7 @@ impl fmt::Display for AppendInput {
 }
 
 /// Returns the session's seat, if it may send this input.
-pub(super) fn seat_of_sender(
+pub(crate) fn seat_of_sender(
     room: &Room,
     session: &SessionKey,
     input: &Input,
@@ -197,123 +194,6 @@ impl fmt::Display for TickBattle {
     }
 }
 
-/// Ends a battle with the result that a replica computed. Applied only if `after` is still the last input. The first
-/// one wins.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct EndBattle {
-    /// The battle's room.
-    pub room: RoomId,
-    /// Number of the last input that the replica had applied.
-    pub after: u32,
-    /// The standings and the reason.
-    pub outcome: Outcome,
-    /// Digest of all events of the battle.
-    pub digest: Digest,
-}
-
-impl CommandHandler for EndBattle {
-    const POSITION: u32 = 13;
-    const KIND: u8 = 13;
-    const LEVEL: u32 = 1;
-
-    /// Older builds cannot decode the newer reasons.
-    fn required_level(&self) -> u32 {
-        match self.outcome.reason {
-            EndReason::Rules => PACKS_LEVEL,
-            EndReason::Undecided => crate::levels::RESULTS_LEVEL,
-            _ => Self::LEVEL,
-        }
-    }
-
-    fn apply(&self, machine: &mut Machine, ctx: &mut ApplyContext<'_>) -> Result<Done, Rejection> {
-        self.check(machine)?;
-        machine.finish(ctx, self.room, Some((self.outcome, self.digest)));
-        Ok(Done)
-    }
-}
-
-impl EndBattle {
-    /// Checks that the command is not stale, and that its outcome has the battle's seats.
-    pub(super) fn check(&self, machine: &Machine) -> Result<(), Rejection> {
-        let seats = battle_after(machine, self.room, self.after)?.setup.players.count();
-        if self.outcome.standings().count() == seats {
-            Ok(())
-        } else {
-            Err(Rejection::InputInvalid)
-        }
-    }
-}
-
-impl fmt::Display for EndBattle {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Self { room, after, outcome, digest } = self;
-        write!(f, "end-battle {room} after={after} {outcome} digest={digest}")
-    }
-}
-
-/// Aborts a battle because its setup or an input makes the engine fail. Applied only if `after` is still the last
-/// input.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct AbortBattle {
-    /// The battle's room.
-    pub room: RoomId,
-    /// Number of the last input that the replica had applied.
-    pub after: u32,
-}
-
-impl CommandHandler for AbortBattle {
-    const POSITION: u32 = 14;
-    const KIND: u8 = 14;
-    const LEVEL: u32 = 1;
-
-    fn apply(&self, machine: &mut Machine, ctx: &mut ApplyContext<'_>) -> Result<Done, Rejection> {
-        battle_after(machine, self.room, self.after)?;
-        machine.finish(ctx, self.room, None);
-        Ok(Done)
-    }
-}
-
-impl fmt::Display for AbortBattle {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "abort-battle {} after={}", self.room, self.after)
-    }
-}
-
-/// Like [`AbortBattle`], for an error in scripted rules. The error is stored in the battle's report, for the rules'
-/// author.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct FailBattle {
-    /// The battle's room.
-    pub room: RoomId,
-    /// Number of the last input that the replica had applied.
-    pub after: u32,
-    /// The error text. It is truncated to [`FAILURE_BYTES_MAX`], and ignored if empty.
-    pub why: Arc<str>,
-}
-
-impl CommandHandler for FailBattle {
-    const POSITION: u32 = 37;
-    const KIND: u8 = 38;
-    const LEVEL: u32 = PACKS_LEVEL;
-
-    fn apply(&self, machine: &mut Machine, ctx: &mut ApplyContext<'_>) -> Result<Done, Rejection> {
-        battle_after(machine, self.room, self.after)?;
-        machine.record_end(ctx, self.room, None, Some(RULES_FAILED.into()));
-        if let Some(report) = ctx.records.report_number(ReportId::for_room(self.room)) {
-            ReportsWriter(ctx.records)
-                .put_failure(report, &truncated(&self.why, FAILURE_BYTES_MAX));
-        }
-        Ok(Done)
-    }
-}
-
-impl fmt::Display for FailBattle {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let why = truncated(&self.why, FAILURE_BYTES_MAX);
-        write!(f, "fail-battle {} after={} {why:?}", self.room, self.after)
-    }
-}
-
 /// Publishes a replica's digest of a battle up to one input, for the other replicas to compare with their own. Changes
 /// no state, because the state machine cannot tell which replica is correct.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -355,13 +235,13 @@ impl fmt::Display for StateDigest {
     }
 }
 
-pub(super) fn live_battle(machine: &Machine, id: RoomId) -> Result<&Room, Rejection> {
+pub(crate) fn live_battle(machine: &Machine, id: RoomId) -> Result<&Room, Rejection> {
     let room = machine.rooms.get(id).ok_or(Rejection::RoomUnknown)?;
     if room.is_live() { Ok(room) } else { Err(Rejection::BattleOver) }
 }
 
 /// Returns the battle, if `after` is still its last input.
-pub(super) fn battle_after(machine: &Machine, id: RoomId, after: u32) -> Result<&Room, Rejection> {
+pub(crate) fn battle_after(machine: &Machine, id: RoomId, after: u32) -> Result<&Room, Rejection> {
     let room = live_battle(machine, id)?;
     if room.last_number() == after { Ok(room) } else { Err(Rejection::StaleInput) }
 }

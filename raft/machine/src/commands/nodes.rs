@@ -22,7 +22,7 @@ use crate::codec::Added;
 use crate::effect::Effect;
 use crate::ids::{Incarnation, NodeId, RequestId, SessionId, SessionKey};
 use crate::input::PackRef;
-use crate::levels::{ENGINES_LEVEL, PRESENCE_LEVEL};
+use crate::levels::ENGINES_LEVEL;
 use crate::limits::{
     GRACE_MAX_MS, NODE_LOSS_GRACE_MIN_MS, PACK_ENGINE_LEN_MAX, PACKS_PER_NODE_MAX,
 };
@@ -276,16 +276,7 @@ impl CommandHandler for RaiseLevel {
         if machine.nodes.live().any(|(_, node)| node.level < self.level) {
             return Err(Rejection::UnsupportedByNode);
         }
-        let had_queues = machine.has_rule_set_queues();
-        let had_absences = machine.level >= PRESENCE_LEVEL;
-        machine.forget_past_restore(self.level);
-        machine.level = machine.level.max(self.level);
-        if machine.has_rule_set_queues() && !had_queues {
-            machine.migrate_to_rule_set_queues();
-        }
-        if machine.level >= PRESENCE_LEVEL && !had_absences {
-            machine.migrate_to_absences(ctx.now);
-        }
+        machine.raise_level(self.level, ctx.now);
         Ok(Done)
     }
 }

@@ -6,13 +6,15 @@ use std::fmt;
 use serde::{Deserialize, Serialize};
 
 use super::CommandHandler;
-use super::battles::live_battle;
-use super::steps::{inputs_since, store_step};
+use super::battles::{extension_after_restore, live_battle};
 use crate::applied::{Done, Numbered};
+use crate::codec::Blob;
 use crate::ids::{Incarnation, NodeId, RoomId, SessionKey};
 use crate::input::{Input, NumberedInput};
 use crate::levels::OWNER_LEVEL;
-use crate::limits::OUTAGE_CREDIT_MAX_MS;
+use crate::limits::{
+    OUTAGE_CREDIT_MAX_MS, STEP_RESULT_BYTES_MAX, STEP_RESULTS_BYTES_MAX, for_seats,
+};
 use crate::rejection::Rejection;
 use crate::state::rooms::Room;
 use crate::state::{ApplyContext, Machine};
@@ -74,6 +76,49 @@ impl CommandHandler for CommitStep {
         }
         store_step(machine, ctx, (*id, input), &step.result, StepRecord::Owned(step.clone()))
     }
+}
+
+/// Checks that a battle can take a step with this result. Returns the inputs that the step has not seen.
+pub(crate) fn inputs_since<'a>(
+    room: &'a Room,
+    after: u32,
+    result: &Blob,
+) -> Result<&'a [NumberedInput], Rejection> {
+    if room.is_forfeited() {
+        return Err(Rejection::BattleOver);
+    }
+    let is_valid =
+        room.setup.pack.is_scripted() && (1..=STEP_RESULT_BYTES_MAX).contains(&result.0.len());
+    room.inputs.get(after as usize..).filter(|_| is_valid).ok_or(Rejection::InputInvalid)
+}
+
+/// Appends a step with the record that holds its result, unless the battle's results would get too large.
+pub(crate) fn store_step(
+    machine: &mut Machine,
+    ctx: &mut ApplyContext<'_>,
+    (id, input): (RoomId, &Input),
+    result: &Blob,
+    record: StepRecord,
+) -> Result<Numbered, Rejection> {
+    let room = live_battle(machine, id)?;
+    let bytes = input.step_bytes(&result.0);
+    if bytes > STEP_RESULT_BYTES_MAX {
+        return Err(Rejection::InputInvalid);
+    }
+    let stored = room.inputs.iter().filter_map(|it| Some(it.input.step_bytes(it.result()?)));
+    if stored.sum::<usize>() + bytes > for_seats(STEP_RESULTS_BYTES_MAX, room.seats.count()) {
+        return Err(Rejection::InputsFull);
+    }
+    let extension =
+        extension_after_restore(machine, room, ctx.now).filter(|_| *input == Input::Tick);
+    if let (Some(room), Input::Select(seat, _)) = (machine.rooms.edit(id), input) {
+        room.seat_mut(*seat).bound = false;
+    }
+    let number = match extension {
+        Some(extension) => machine.append(ctx, id, extension)?,
+        None => machine.append_step(ctx, id, input.clone(), Some(record))?,
+    };
+    Ok(Numbered { room: id, number })
 }
 
 impl fmt::Display for CommitStep {

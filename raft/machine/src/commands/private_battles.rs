@@ -4,14 +4,15 @@ use std::fmt;
 use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
+use sha2::{Digest as _, Sha256};
 
 use super::CommandHandler;
 use super::private_changes::{check_host, check_waiting};
 use crate::applied::InPrivateRoom;
 use crate::codec::Added;
 use crate::ids::{PlayerId, RoomId, RuleSetId, SessionKey};
-use crate::input::Clocks;
-use crate::levels::{QUEUES_LEVEL, SEATING_LEVEL, TABLES_LEVEL};
+use crate::input::{Clocks, Digest, PackRef};
+use crate::levels::{CHECKS_LEVEL, SEATING_LEVEL, TABLES_LEVEL};
 use crate::limits::TEAM_BYTES_MAX;
 use crate::origins::{Audience, Origin};
 use crate::persistent_rooms;
@@ -26,7 +27,75 @@ use crate::state::private_rooms::EditResult;
 use crate::state::start::{BattlePlan, PlannedSeat};
 use crate::state::{ApplyContext, Machine};
 
-/// Starts a private room's battle.
+/// Starts a private room's battle, unless the pack or a team has changed since the teams were validated.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct StartCheckedPrivateRoom {
+    /// The host, their team, and the rule set.
+    pub start: StartPrivateRoom,
+    /// The pack against which all teams were validated.
+    pub pack: PackRef,
+    /// The teams of the players other than the host.
+    pub others: Vec<CheckedTeam>,
+}
+
+/// The validated team of a member of a private room.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct CheckedTeam {
+    player: PlayerId,
+    /// Digest of the team text that the private room stored for this player.
+    stored: Digest,
+    /// The same team, in the form that the pack's engine accepts.
+    team: Arc<str>,
+}
+
+impl CheckedTeam {
+    /// Records that validating `stored` produced `team`.
+    pub fn new(player: PlayerId, stored: &str, team: Arc<str>) -> Self {
+        Self { player, stored: digest(stored), team }
+    }
+}
+
+fn digest(team: &str) -> Digest {
+    Digest(Sha256::digest(team).into())
+}
+
+impl CommandHandler for StartCheckedPrivateRoom {
+    const POSITION: u32 = 53;
+    const KIND: u8 = 54;
+    const LEVEL: u32 = CHECKS_LEVEL;
+    const IS_LARGE: bool = true;
+
+    fn required_level(&self) -> u32 {
+        self.start.layout().max(Self::LEVEL)
+    }
+
+    fn apply(
+        &self,
+        machine: &mut Machine,
+        ctx: &mut ApplyContext<'_>,
+    ) -> Result<InPrivateRoom, Rejection> {
+        if self.others.iter().any(|other| other.team.len() > TEAM_BYTES_MAX) {
+            return Err(Rejection::TeamTooLarge);
+        }
+        if machine.active_pack() != Some(&self.pack) {
+            return Err(PrivateRoomRejection::RulesChanged.into());
+        }
+        self.start.start(machine, ctx, |member: &Member, stored| {
+            let is_match = |it: &&CheckedTeam| {
+                it.player == member.session.player && it.stored == digest(stored)
+            };
+            self.others.iter().find(is_match).map(|checked| Arc::clone(&checked.team))
+        })
+    }
+}
+
+impl fmt::Display for StartCheckedPrivateRoom {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{} for={}", self.start, self.pack)
+    }
+}
+
+/// The host's part of a [`StartCheckedPrivateRoom`]. Below feature level 7, it is a command by itself.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct StartPrivateRoom {
     /// The host's session.
@@ -52,28 +121,15 @@ pub struct RoomRules {
     pub lists_report: bool,
 }
 
-impl CommandHandler for StartPrivateRoom {
-    const POSITION: u32 = 44;
-    const KIND: u8 = 45;
-    const LEVEL: u32 = QUEUES_LEVEL;
-
-    fn required_level(&self) -> u32 {
-        self.terms.level().max(self.rules.layout()).max(self.clocks.grace.layout()).max(Self::LEVEL)
-    }
-
-    fn apply(
-        &self,
-        machine: &mut Machine,
-        ctx: &mut ApplyContext<'_>,
-    ) -> Result<InPrivateRoom, Rejection> {
-        self.start(machine, ctx, |_, stored| Some(Arc::clone(stored)))
-    }
-}
-
 impl StartPrivateRoom {
+    /// Returns the feature level that its values need.
+    pub(crate) fn layout(&self) -> u32 {
+        self.terms.level().max(self.rules.layout()).max(self.clocks.grace.layout())
+    }
+
     /// Starts the battle. `validated_team` maps a member's stored team to the team to use in the battle, or to `None`
     /// if that team was not validated.
-    pub(super) fn start(
+    pub(crate) fn start(
         &self,
         machine: &mut Machine,
         ctx: &mut ApplyContext<'_>,
@@ -159,7 +215,7 @@ impl StartPrivateRoom {
         machine.admit(ctx, origin, (&rule_set, clocks), sessions.as_slice())?;
         let is_persistent = persistent_rooms::wait_ms(ctx.records, &room.code).is_some();
         let seats = match room.last_result.as_ref().filter(|_| is_persistent) {
-            Some(last) if machine.level < TABLES_LEVEL => next_seats(seats, &last.players),
+            Some(last) if machine.level < TABLES_LEVEL => seats.rotated_after(&last.players),
             _ => {
                 let mut seated: Vec<_> = room.seats().into_iter().zip(seats).collect();
                 seated.sort_by_key(|(seat, _)| *seat);
@@ -172,18 +228,6 @@ impl StartPrivateRoom {
         let options = self.terms.options.clone();
         Ok(machine
             .start(ctx, BattlePlan { origin, pack, rule_set, clocks, options, audience, seats }))
-    }
-}
-
-/// Returns the seats of a rematch below [`TABLES_LEVEL`]. The same players each move up one seat. Otherwise they sit in the
-/// order of joining, moved up by one if that would give anybody their last seat again.
-fn next_seats(sides: &Seats<PlannedSeat>, last: &Seats<PlayerId>) -> Seats<PlannedSeat> {
-    let of = |player: &PlayerId| sides.iter().find(|side| side.session.player == *player).cloned();
-    let as_before = last.iter().map(of).collect::<Option<_>>().and_then(Seats::new);
-    let sides = as_before.filter(|it| it.count() == sides.count()).unwrap_or_else(|| sides.clone());
-    match sides.iter().zip(last).any(|(side, player)| side.session.player == *player) {
-        true => sides.map_seats(|seat| sides[sides.after(seat)].clone()),
-        false => sides,
     }
 }
 

@@ -11,13 +11,14 @@ use crate::applied::{Done, Queued};
 use crate::blocks::{self, BlocksView};
 use crate::codec::Added;
 use crate::effect::Effect;
-use crate::ids::{PlayerId, SessionKey, SocketId};
-use crate::input::Clocks;
-use crate::levels::{PRESENCE_LEVEL, QUEUES_LEVEL};
+use crate::ids::{PlayerId, RoomId, SessionKey, SocketId};
+use crate::input::{Clocks, PackRef};
+use crate::levels::{CHECKS_LEVEL, PRESENCE_LEVEL, QUEUES_LEVEL, REMATCH_LEVEL};
 use crate::limits::{BLOCKS_MAX, TEAM_BYTES_MAX, TICKETS_MAX};
+use crate::origins::Origin;
 use crate::private_rooms::PrivateRoomRejection;
 use crate::protections::Protection;
-use crate::queues::QueueConfig;
+use crate::queues::{QueueConfig, RuleSetChoice};
 use crate::ratings::{self, Rating};
 use crate::records::Records;
 use crate::rejection::Rejection;
@@ -25,8 +26,83 @@ use crate::state::queue::Ticket;
 use crate::state::rematches::Rematch;
 use crate::state::{ApplyContext, Machine};
 
-/// Adds a session to the queue. Joining again moves the ticket to the end, except that a ticket from before a
-/// disconnect keeps its position. A ticket is not paired while its session still has a seat.
+/// Adds a session to a queue. If another pack has been activated since its team was validated, the ticket is put on
+/// hold.
+///
+/// Joining again moves the ticket to the end, except that a ticket from before a disconnect keeps its position. A ticket
+/// is not paired while its session still has a seat.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct JoinChecked {
+    /// The session and its team.
+    pub join: JoinQueue,
+    /// The queue to join.
+    pub queue: QueueConfig,
+    /// The player's rating from the external database, used if the cluster has none for the player.
+    pub known: Option<Rating>,
+    /// The pack against which the team was validated, and which defines the queue.
+    pub pack: PackRef,
+    /// The rule set that the client requested.
+    pub choice: RuleSetChoice,
+    /// The ended battle whose rematch the ticket offers or accepts.
+    pub rematch_of: Added<Option<RoomId>, REMATCH_LEVEL>,
+}
+
+impl JoinChecked {
+    /// Returns the rematch that the ticket asks for, if it does.
+    pub(super) fn rematch(
+        &self,
+        machine: &Machine,
+        ctx: &ApplyContext<'_>,
+    ) -> Result<Option<Rematch>, Rejection> {
+        let Some(of) = *self.rematch_of else { return Ok(None) };
+        let fits = |it: &Rematch| {
+            let players = it.players.each_ref().map(|it| SessionKey::away(*it));
+            let rules = (&self.queue, self.join.clocks);
+            it.rule_set == self.queue.rule_set
+                && self.queue.seating.range.contains(it.players.count())
+                && it.is_correspondence == self.join.clocks.is_correspondence()
+                && machine.admit(ctx, Origin::Rematch, rules, players.as_slice()).is_ok()
+        };
+        let rematch = machine.rematch(ctx.records, self.join.session.player, of).filter(fits);
+        rematch.map(Some).ok_or(Rejection::RematchUnavailable)
+    }
+}
+
+impl CommandHandler for JoinChecked {
+    const POSITION: u32 = 51;
+    const KIND: u8 = 52;
+    const LEVEL: u32 = CHECKS_LEVEL;
+
+    fn required_level(&self) -> u32 {
+        let added = self.rematch_of.layout().max(self.queue.seating.layout());
+        added.max(self.join.clocks.grace.layout()).max(Self::LEVEL)
+    }
+
+    fn apply(
+        &self,
+        machine: &mut Machine,
+        ctx: &mut ApplyContext<'_>,
+    ) -> Result<Queued, Rejection> {
+        let (known, rematch) = (self.known.as_ref(), self.rematch(machine, ctx)?);
+        let queued = self.join.add_to_queue(machine, ctx, &self.queue, known, rematch)?;
+        let session = &self.join.session;
+        if let Some(position) = machine.queue.get(session).map(|ticket| ticket.position) {
+            let is_held = machine.active_pack() != Some(&self.pack);
+            machine.queue.checks.put(session, position, self.choice.clone(), is_held);
+            machine.refresh_ticket(session);
+        }
+        Ok(queued)
+    }
+}
+
+impl fmt::Display for JoinChecked {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{} queue={} for={}", self.join, self.queue.rule_set, self.pack)?;
+        self.rematch_of.iter().try_for_each(|of| write!(f, " rematch={of}"))
+    }
+}
+
+/// The session and team of a [`JoinChecked`]. Below feature level 5, it is a command by itself.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct JoinQueue {
     /// The joining session.
@@ -39,49 +115,15 @@ pub struct JoinQueue {
     pub clocks: Clocks,
 }
 
-impl CommandHandler for JoinQueue {
-    const POSITION: u32 = 8;
-    const KIND: u8 = 8;
-    const LEVEL: u32 = 1;
-
-    fn required_level(&self) -> u32 {
-        self.clocks.grace.layout().max(Self::LEVEL)
-    }
-
-    fn apply(
-        &self,
-        machine: &mut Machine,
-        ctx: &mut ApplyContext<'_>,
-    ) -> Result<Queued, Rejection> {
-        self.add_ticket(machine, ctx, None, |_| QueueConfig::casual())
-    }
-}
-
 impl JoinQueue {
-    /// Adds the ticket to the queue of a rule set. See [`JoinRuleSetQueue`].
-    pub(super) fn add_to_queue(
+    /// Adds the ticket to the queue of a rule set.
+    pub(crate) fn add_to_queue(
         &self,
         machine: &mut Machine,
         ctx: &mut ApplyContext<'_>,
         queue: &QueueConfig,
         known: Option<&Rating>,
         rematch: Option<Rematch>,
-    ) -> Result<Queued, Rejection> {
-        let known = known.filter(|_| machine.uses_external_database());
-        self.add_ticket(machine, ctx, rematch, |records| {
-            import_rating(records, self.session.player, queue, known);
-            queue.clone()
-        })
-    }
-
-    /// Adds the ticket. If the feature level supports per-rule-set queues, `queue` selects the queue; it is only called
-    /// once all checks have passed.
-    fn add_ticket(
-        &self,
-        machine: &mut Machine,
-        ctx: &mut ApplyContext<'_>,
-        rematch: Option<Rematch>,
-        queue: impl FnOnce(&mut dyn Records) -> QueueConfig,
     ) -> Result<Queued, Rejection> {
         // Any socket of the session may join, because older ones stay connected alongside the newest (docs/protocol
         // §3.8).
@@ -119,10 +161,11 @@ impl JoinQueue {
             Ticket { position, at, wall, team, clocks, key, suspended, rematch, invitation };
         machine.queue.put(&self.session, ticket);
         machine.departures.remove(&self.session);
+        let known = known.filter(|_| machine.uses_external_database());
+        import_rating(ctx.records, self.session.player, queue, known);
         if machine.has_rule_set_queues() {
-            let queue = queue(ctx.records);
-            let rating = machine.rating_in(ctx.records, self.session.player, &queue);
-            machine.enqueue(&self.session, queue, rating);
+            let rating = machine.rating_in(ctx.records, self.session.player, queue);
+            machine.enqueue(&self.session, queue.clone(), rating);
         } else {
             machine.refresh_ticket(&self.session);
         }
@@ -161,35 +204,6 @@ impl fmt::Display for LeaveQueue {
     }
 }
 
-/// Adds a session to the queue of a rule set. A session in another queue moves to the end of this one.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct JoinRuleSetQueue {
-    /// The session and its team.
-    pub join: JoinQueue,
-    /// The queue to join. If two tickets describe it differently, the older ticket's description applies.
-    pub queue: QueueConfig,
-    /// The player's rating from the external database, used if the cluster has none for the player.
-    pub known: Option<Rating>,
-}
-
-impl CommandHandler for JoinRuleSetQueue {
-    const POSITION: u32 = 38;
-    const KIND: u8 = 39;
-    const LEVEL: u32 = QUEUES_LEVEL;
-
-    fn required_level(&self) -> u32 {
-        self.queue.seating.layout().max(self.join.required_level()).max(Self::LEVEL)
-    }
-
-    fn apply(
-        &self,
-        machine: &mut Machine,
-        ctx: &mut ApplyContext<'_>,
-    ) -> Result<Queued, Rejection> {
-        self.join.add_to_queue(machine, ctx, &self.queue, self.known.as_ref(), None)
-    }
-}
-
 /// Imports a player's rating for a queue's rule set from the external database.
 pub(super) fn import_rating(
     records: &mut dyn Records,
@@ -199,12 +213,6 @@ pub(super) fn import_rating(
 ) {
     if let Some(known) = known {
         ratings::RatingsWriter(records).import(player, &queue.rule_set, known);
-    }
-}
-
-impl fmt::Display for JoinRuleSetQueue {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{} queue={}", self.join, self.queue.rule_set)
     }
 }
 

@@ -1,61 +1,20 @@
-//! Commands that only battles with scripted rules need: checkpoints, clock pauses during a rebuild, and the rules' own
-//! end reason.
+//! Commands that only battles with scripted rules need: checkpoints, and clock pauses during a rebuild.
 
 use std::fmt;
-use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
 use super::CommandHandler;
-use super::battles::{EndBattle, live_battle};
+use super::battles::live_battle;
 use crate::applied::Done;
 use crate::checkpoints;
 use crate::codec::Blob;
 use crate::ids::RoomId;
 use crate::levels::SCRIPTED_LEVEL;
-use crate::limits::{CHECKPOINT_BYTES_MAX, END_REASON_BYTES_MAX, truncated};
+use crate::limits::CHECKPOINT_BYTES_MAX;
 use crate::rejection::Rejection;
 use crate::seats::Seat;
 use crate::state::{ApplyContext, Machine};
-
-/// [`EndBattle`] with the reason that the rules gave. The battle's report keeps it.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct EndBattleWithReason {
-    /// The underlying command.
-    pub end: EndBattle,
-    /// The reason, truncated to [`END_REASON_BYTES_MAX`].
-    pub reason: Arc<str>,
-}
-
-impl CommandHandler for EndBattleWithReason {
-    const POSITION: u32 = 48;
-    const KIND: u8 = 49;
-    const LEVEL: u32 = SCRIPTED_LEVEL;
-
-    fn apply(&self, machine: &mut Machine, ctx: &mut ApplyContext<'_>) -> Result<Done, Rejection> {
-        let EndBattle { room, outcome, digest, .. } = self.end;
-        self.end.check(machine)?;
-        let names_nobody = machine
-            .rooms
-            .get(room)
-            .is_none_or(|it| machine.erased_in(ctx.records, &it.setup).is_empty());
-        // The reason is free text, which may have the name of an erased player.
-        let reason = if names_nobody {
-            truncated(&self.reason, END_REASON_BYTES_MAX)
-        } else {
-            "finished".into()
-        };
-        machine.record_end(ctx, room, Some((outcome, digest)), Some(Arc::clone(&reason)));
-        Machine::set_report_reason(ctx, room, reason);
-        Ok(Done)
-    }
-}
-
-impl fmt::Display for EndBattleWithReason {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{} because {:?}", self.end, truncated(&self.reason, END_REASON_BYTES_MAX))
-    }
-}
 
 /// Stores a [`Checkpoint`](crate::Checkpoint) of a live battle, replacing the previous one.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

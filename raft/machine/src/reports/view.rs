@@ -9,7 +9,6 @@ use crate::codec;
 use crate::ids::{PlayerId, RoomId};
 use crate::input::{BattleSetup, NumberedInput};
 use crate::records::{Counter, KeyKind, KeyValue, Order, Player, Records, read_number};
-use crate::released;
 
 /// Read-only view of the reports in the records.
 #[derive(Clone, Copy)]
@@ -212,9 +211,9 @@ impl<'a> ReportsView<'a> {
         }
         let number = self.0.report_number(ReportId::for_room(pending.room))?;
         let bytes = self.0.chunks(KeyKind::PENDING_CHUNK, number, pending.bytes);
-        match codec::decode_pending::<(_, Vec<_>)>(store::PENDING_FORMAT, &bytes) {
+        match codec::decode_pending::<(BattleSetup, Vec<_>)>(store::PENDING_FORMAT, &bytes) {
             Ok((setup, mut inputs)) => {
-                released::interpret_inputs(&setup, &mut inputs);
+                setup.interpret_inputs(&mut inputs);
                 Some((setup, inputs))
             }
             Err(error) => self.0.unreadable(&error),

@@ -109,18 +109,7 @@ impl Machine {
         let _ = self.leave_private_room(ctx, key, None);
     }
 
-    /// Starts the timeout of the members who disconnected below [`PRESENCE_LEVEL`]. Tickets that were suspended then
-    /// may predate the active pack, so they are held.
-    pub(crate) fn migrate_to_absences(&mut self, now: LogTime) {
-        self.hold_tickets(|ticket| ticket.suspended.is_some());
-        let members = self.private_rooms.iter().flat_map(|private_room| private_room.members());
-        let absent = members.filter(|member| !member.is_connected());
-        for key in absent.map(|member| member.session.clone()).collect::<Vec<_>>() {
-            self.set_absence(&key, now.plus_ms(ABSENCE_MIN_MS));
-        }
-    }
-
-    fn set_absence(&mut self, key: &SessionKey, deadline: LogTime) {
+    pub(crate) fn set_absence(&mut self, key: &SessionKey, deadline: LogTime) {
         self.cancel_absence(key);
         self.absences.0.insert(key.clone(), deadline);
         self.due.add(deadline, Due::Absence(key.clone()));

@@ -72,7 +72,7 @@ impl Machine {
     }
 
     /// Excludes the matching tickets from pairing until they are validated again.
-    pub(super) fn hold_tickets(&mut self, matches: impl Fn(&Ticket) -> bool) {
+    pub(crate) fn hold_tickets(&mut self, matches: impl Fn(&Ticket) -> bool) {
         let waiting = self.queue.iter().filter(|(_, ticket)| matches(ticket));
         let tickets: Vec<_> = waiting.map(|(session, it)| (session.clone(), it.position)).collect();
         for (session, position) in tickets {

@@ -1,14 +1,11 @@
-//! The matchmaking queue.
+//! The tickets of all matchmaking queues. `state/rule_set_queues.rs` pairs them.
 //!
-//! Pairing is strictly first come, first served: the oldest pairable ticket is paired with the next oldest of another
-//! player. A ticket is pairable while its session is connected and has no seat in a live room, and it is neither
-//! suspended nor held (`state/checks.rs`). Pairing runs after every proposal, so pairable tickets have their own index.
-//! This avoids scanning up to 100,000 tickets: pairing skips at most one player's tickets before it finds the second.
-//!
-//! From feature level 5 on, there is one queue per rule set instead; see `state/rule_set_queues.rs`.
+//! A ticket is pairable while its session is connected and has no seat in a live room, and it is neither suspended nor
+//! held (`state/checks.rs`). Pairing runs after every proposal, so pairable tickets have their own index. This avoids
+//! scanning up to 100,000 tickets.
 //!
 //! The ticket of a session that may reconnect is suspended, and keeps its position (`state/absences.rs`). Reconnecting
-//! resumes it. Below feature level 8, only the loss of a node suspends a ticket, and the session must join again.
+//! resumes it.
 //! The ticket of an away session is always suspended, and yet pairable (`state/correspondence.rs`).
 
 use std::ops::Bound;
@@ -30,8 +27,6 @@ use crate::effect::Effect;
 use crate::ids::{PlayerId, SessionKey};
 use crate::input::Clocks;
 use crate::levels::{PRESENCE_LEVEL, REMATCH_LEVEL, SEATING_LEVEL};
-use crate::limits::ROOMS_MAX;
-use crate::origins::Origin;
 use crate::queues::QueueConfig;
 
 /// All tickets.
@@ -48,7 +43,7 @@ pub(crate) struct Queue {
     suspended: usize,
     /// The pairable subset of `order`, below feature level 5.
     #[serde(skip)]
-    pairable: OrdMap<u64, SessionKey>,
+    pub(crate) pairable: OrdMap<u64, SessionKey>,
     /// Replaces `pairable` from feature level 5 on. Serialized separately in snapshots.
     #[serde(skip)]
     pub(crate) by_rule_set: RuleSetQueues,
@@ -163,11 +158,6 @@ impl Queue {
         self.joins
     }
 
-    /// Returns the oldest pairable ticket and the next oldest of another player.
-    fn next_pair(&self) -> Option<(SessionKey, SessionKey)> {
-        first_pair(self.pairable.values())
-    }
-
     pub(crate) fn reindex(&mut self) {
         self.order =
             self.tickets.iter().map(|(key, ticket)| (ticket.position, key.clone())).collect();
@@ -185,27 +175,14 @@ impl Queue {
     }
 }
 
-fn first_pair<'a>(
-    mut waiting: impl Iterator<Item = &'a SessionKey>,
-) -> Option<(SessionKey, SessionKey)> {
-    let first = waiting.next()?;
-    let second = waiting.find(|other| other.player != first.player)?;
-    Some((first.clone(), second.clone()))
-}
-
 impl Machine {
     /// Creates rooms until no pair is left or the room limit is reached.
     pub(crate) fn pair(&mut self, ctx: &mut ApplyContext<'_>) {
-        if self.has_rule_set_queues() {
-            self.open_rematches(ctx);
-            return self.pair_by_rule_set(ctx);
+        if !self.has_rule_set_queues() {
+            return self.pair_single_queue(ctx);
         }
-        while self.rooms.len() < ROOMS_MAX
-            && let Some((first, second)) = self.queue.next_pair()
-            && let Some(pack) = self.playable_pack(ctx.records).cloned()
-        {
-            self.start_tickets(ctx, Origin::Queue, pack, vec![first, second]);
-        }
+        self.open_rematches(ctx);
+        self.pair_by_rule_set(ctx);
     }
 
     /// Removes the ticket of a disconnected session. A retry of the join with the same client-chosen id must then count
@@ -251,21 +228,6 @@ impl Machine {
         }
     }
 
-    /// Suspends a ticket below feature level 8. This discards its validation, because only a new join can resume it.
-    fn suspend_until_next_join(&mut self, drop_at: LogTime, session: &SessionKey) {
-        self.remove_join_key(session);
-        let entry =
-            self.queue.by_rule_set.get(session).map(|entry| (entry.config.clone(), entry.rating));
-        if let Some(ticket) = self.take_ticket(session) {
-            let drop_at = ticket.suspended.unwrap_or(drop_at);
-            self.due.add(drop_at, Due::TicketDrop(session.clone()));
-            self.queue.put(session, Ticket { suspended: Some(drop_at), ..ticket });
-            if let Some((config, rating)) = entry {
-                self.queue.by_rule_set.put(session, config, rating);
-            }
-        }
-    }
-
     /// Updates whether a ticket is pairable. Call this whenever one of the conditions changes.
     pub(crate) fn refresh_ticket(&mut self, session: &SessionKey) {
         self.index_ticket(session, true);
@@ -294,10 +256,8 @@ impl Machine {
         let is_free = is_present && !self.queue.checks.is_held(position);
         if self.has_rule_set_queues() {
             self.refresh_pairable(session, is_free, search_now);
-        } else if is_free {
-            self.queue.pairable.insert(position, session.clone());
         } else {
-            self.queue.pairable.remove(&position);
+            self.index_in_single_queue(session, position, is_free);
         }
     }
 
@@ -307,12 +267,7 @@ impl Machine {
         self.refresh_ticket(session);
     }
 
-    /// Clears the pairing index that is used below feature level 5.
-    pub(crate) fn clear_legacy_index(&mut self) {
-        self.queue.pairable = OrdMap::new();
-    }
-
-    fn remove_join_key(&mut self, session: &SessionKey) {
+    pub(crate) fn remove_join_key(&mut self, session: &SessionKey) {
         if let Some(key) = self.queue.get(session).and_then(|ticket| ticket.key.as_ref()) {
             self.keys.remove(key);
         }

@@ -20,7 +20,6 @@ use crate::ids::{NanoId, NodeId, PlayerId, RoomId, SessionId, SessionKey};
 use crate::input::{BattleSetup, Digest, NumberedInput};
 use crate::outcome::Outcome;
 use crate::queues::BattleMode;
-use crate::released;
 use crate::seats::{Seat, Seats};
 
 /// All rooms.
@@ -267,7 +266,7 @@ impl Rooms {
         let ids: Vec<RoomId> = self.by_id.keys().copied().collect();
         for id in ids {
             if let Some(room) = self.edit(id) {
-                released::interpret_inputs(&room.setup, &mut room.inputs);
+                room.setup.interpret_inputs(&mut room.inputs);
             }
             self.index(id);
         }

@@ -149,16 +149,6 @@ impl RuleSetQueues {
 }
 
 impl Machine {
-    /// Migrates all tickets to per-rule-set queues.
-    pub(crate) fn migrate_to_rule_set_queues(&mut self) {
-        self.clear_legacy_index();
-        let tickets: Vec<SessionKey> = self.queue.iter().map(|(key, _)| key.clone()).collect();
-        for session in tickets {
-            self.queue.by_rule_set.put(&session, QueueConfig::casual(), RATING_START);
-            self.refresh_ticket(&session);
-        }
-    }
-
     /// Updates whether a ticket can be paired: it must be free and below its queue's limit on concurrent battles. If
     /// `search_now` is set, a ticket that becomes pairable searches immediately.
     pub(super) fn refresh_pairable(

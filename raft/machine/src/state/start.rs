@@ -24,8 +24,6 @@ use crate::private_rooms::PrivateRoomRejection;
 use crate::queues::{BattleMode, QueueConfig};
 use crate::records::Records;
 use crate::rejection::Rejection;
-use crate::released;
-use crate::seating::Sides;
 use crate::seats::Seats;
 use crate::visits::VisitsView;
 use crate::webhooks::WebhookEvent;
@@ -183,44 +181,32 @@ impl Machine {
         let mode = self.rooms.modes.get(&id);
         let view = CorrespondenceView::new(records);
         let stored = mode.map_or_else(|| *view.get(id)?.audience, |it| *it.audience);
-        stored.or_else(|| {
-            let setup = self.rooms.get(id).map(|it| Arc::clone(&it.setup));
-            let setup = setup.or_else(|| view.idle_setup(id).map(Arc::new))?;
-            let is_in_room = mode.is_some_and(|it| it.private_room.is_some());
-            let is_hidden = AssignmentsView::new(records).get(id).is_some_and(|it| !it.is_listed);
-            Some(released::audience(&setup, is_in_room, is_hidden))
-        })
+        stored.or_else(|| self.released_audience(records, id))
     }
 
     fn mode_of(&self, plan: &BattlePlan) -> BattleMode {
-        let (policy, is_current) =
-            (Policy::of(plan.origin, self.level), self.level >= TABLES_LEVEL);
+        let policy = Policy::of(plan.origin, self.level);
         let is_rated = match policy.rated {
             Rated::Always => true,
             Rated::WithoutBots => !plan.seats.iter().any(|it| it.session.player.is_bot()),
             Rated::Never => false,
         };
         let member = plan.seats.iter().next().filter(|_| plan.origin == Origin::PrivateRoom);
-        let has_sides = is_current || plan.origin != Origin::Rematch;
         BattleMode {
             rule_set: plan.rule_set.rule_set.clone(),
             rating: plan.rule_set.rating.filter(|_| is_rated),
             private_room: member
                 .and_then(|it| Some(self.private_rooms.of_session(&it.session)?.code.clone())),
-            sides: Added(if has_sides {
-                plan.rule_set.seating.sides.clone()
-            } else {
-                Sides::default()
-            }),
+            sides: Added(plan.rule_set.seating.sides.clone()),
             drawn_sides: Added::default(),
-            origin: Added(is_current.then_some(plan.origin)),
-            audience: Added(is_current.then(|| plan.audience.unwrap_or(policy.audience))),
+            origin: Added(Some(plan.origin)),
+            audience: Added(Some(plan.audience.unwrap_or(policy.audience))),
         }
     }
 
     /// Opens the room of a battle that has been admitted, and notifies its players.
     pub(crate) fn start(&mut self, ctx: &mut ApplyContext<'_>, plan: BattlePlan) -> RoomId {
-        let mode = self.has_rule_set_queues().then(|| self.mode_of(&plan));
+        let mode = self.mode_of(&plan).at_level(self.level);
         let BattlePlan { origin, pack, clocks, options, seats, .. } = plan;
         let own_room = mode.as_ref().and_then(|it| it.private_room.as_ref());
         for seat in seats.iter().filter(|it| !it.session.is_away()) {

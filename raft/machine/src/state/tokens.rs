@@ -13,15 +13,14 @@
 //! still in memory. Each one is in exactly one of the two places.
 
 mod ended;
-mod in_memory;
 mod stored;
 
 use std::fmt;
 use std::ops::Bound;
 
+use imbl::{OrdMap, OrdSet};
 use serde::{Deserialize, Serialize};
 
-pub(crate) use self::in_memory::Tokens;
 use super::dedup::ScopedKey;
 use super::due::Due;
 use super::{ApplyContext, Machine};
@@ -32,7 +31,6 @@ use crate::ids::{FamilyId, NanoId, PlayerId, TokenId};
 use crate::levels::STORED_LOGINS_LEVEL;
 use crate::limits::{
     LOGINS_PER_PLAYER_MAX, LOGINS_SWEPT_MAX, LOGINS_TICK_MAX, REFRESH_REPEAT_MS, REVOCATIONS_MAX,
-    TOKEN_FAMILIES_MAX,
 };
 use crate::protections::Protection;
 use crate::records::{Player, Records};
@@ -73,18 +71,33 @@ pub(crate) struct TokenFamily {
     /// The refresh token that was exchanged for the pair; `None` if the pair came from a login.
     previous: Option<TokenId>,
     /// Time at which the pair was issued.
-    refreshed: LogTime,
+    pub(crate) refreshed: LogTime,
     /// Time at which all of its tokens have expired.
     pub(crate) end: LogTime,
 }
 
+/// The families and revocations of lower feature levels, which are in memory (`released/logins.rs`).
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Tokens {
+    #[serde(with = "crate::ord_map")]
+    pub(crate) families: OrdMap<FamilyId, TokenFamily>,
+    #[serde(with = "crate::ord_map")]
+    pub(crate) revoked: OrdMap<FamilyId, Revocation>,
+    /// Index of families by last refresh. The first is evicted next.
+    #[serde(skip)]
+    pub(crate) by_refresh: OrdSet<(LogTime, FamilyId)>,
+    /// The same index per player.
+    #[serde(skip)]
+    pub(crate) by_player: OrdMap<PlayerId, OrdSet<(LogTime, FamilyId)>>,
+}
+
 /// A revoked token family.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-struct Revocation {
+pub(crate) struct Revocation {
     /// The token that was presented.
     token: TokenId,
     /// Time at which all of its tokens have expired.
-    end: LogTime,
+    pub(crate) end: LogTime,
 }
 
 impl Machine {
@@ -178,7 +191,7 @@ impl Machine {
         self.tokens.revoked.get(&id).copied().or_else(|| stored::revocation(records, id))
     }
 
-    fn stores_logins(&self) -> bool {
+    pub(crate) fn stores_logins(&self) -> bool {
         self.level >= STORED_LOGINS_LEVEL
     }
 }
@@ -290,30 +303,13 @@ impl Machine {
         }
     }
 
-    /// Returns whether families or revocations wait to be moved to the records.
-    pub(crate) fn has_logins_to_move(&self) -> bool {
-        self.stores_logins() && !(self.tokens.families.is_empty() && self.tokens.revoked.is_empty())
-    }
-
     /// Moves some families and revocations to the records, and removes some that have expired.
     pub(crate) fn maintain_logins(&mut self, ctx: &mut ApplyContext<'_>) {
         if !self.stores_logins() {
             return;
         }
         stored::remove_expired(ctx.records, ctx.now, LOGINS_TICK_MAX);
-        for _ in 0..LOGINS_TICK_MAX {
-            // Newest first, so that every stored family is newer than those in memory.
-            if let Some((_, id)) = self.tokens.by_refresh.get_max().copied()
-                && let Some(family) = self.remove_family(ctx.records, id)
-            {
-                self.insert_family(ctx, id, family);
-                self.evict_logins(ctx.records, family.player);
-            } else if let Some(&(id, revocation)) = self.tokens.revoked.get_min() {
-                self.put_revocation(ctx, id, revocation);
-            } else {
-                break;
-            }
-        }
+        self.move_logins(ctx);
     }
 
     /// Evicts a player's least recently refreshed families above the limit. Call it after adding one of theirs.
@@ -326,23 +322,26 @@ impl Machine {
         }
     }
 
-    /// Adds a family that does not exist yet. Below [`STORED_LOGINS_LEVEL`], the cluster's limit evicts the oldest.
-    fn insert_family(&mut self, ctx: &mut ApplyContext<'_>, id: FamilyId, family: TokenFamily) {
+    /// Adds a family that does not exist yet.
+    pub(crate) fn insert_family(
+        &mut self,
+        ctx: &mut ApplyContext<'_>,
+        id: FamilyId,
+        family: TokenFamily,
+    ) {
         if self.stores_logins() {
             stored::remove_expired(ctx.records, ctx.now, LOGINS_SWEPT_MAX);
             stored::insert_family(ctx.records, id, &family);
-            return;
+        } else {
+            self.insert_family_in_memory(ctx, id, family);
         }
-        while self.tokens.families.len() >= TOKEN_FAMILIES_MAX
-            && let Some((_, oldest)) = self.tokens.by_refresh.get_min().copied()
-        {
-            self.remove_family(ctx.records, oldest);
-        }
-        self.tokens.insert(id, family);
-        self.due.add(family.end, Due::FamilyEnd(id));
     }
 
-    fn remove_family(&mut self, records: &mut dyn Records, id: FamilyId) -> Option<TokenFamily> {
+    pub(crate) fn remove_family(
+        &mut self,
+        records: &mut dyn Records,
+        id: FamilyId,
+    ) -> Option<TokenFamily> {
         let Some(family) = self.tokens.remove(id) else {
             return stored::remove_family(records, id);
         };
@@ -351,7 +350,12 @@ impl Machine {
     }
 
     /// Adds or replaces a revocation.
-    fn put_revocation(&mut self, ctx: &mut ApplyContext<'_>, id: FamilyId, revocation: Revocation) {
+    pub(crate) fn put_revocation(
+        &mut self,
+        ctx: &mut ApplyContext<'_>,
+        id: FamilyId,
+        revocation: Revocation,
+    ) {
         if let Some(before) = self.tokens.revoked.remove(&id) {
             self.due.cancel(before.end, Due::RevocationEnd(id));
         }

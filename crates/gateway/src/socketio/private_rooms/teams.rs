@@ -12,6 +12,7 @@ use serverv2_machine::{
 };
 
 use super::errors;
+use crate::released;
 use crate::socketio::Gateway;
 use crate::socketio::terms::{ActivePack, ResolvedTerms};
 use crate::sockets::socket::LocalSocket;
@@ -123,9 +124,8 @@ impl Gateway {
             terms: Added(terms),
             rules: Added(rules),
         };
-        let checked =
-            StartCheckedPrivateRoom { start: start.clone(), pack: active.pack.clone(), others };
-        Ok(self.newest_supported([checked.into()], start.into()))
+        let checked = StartCheckedPrivateRoom { start, pack: active.pack.clone(), others };
+        Ok(released::start_room(&self.cluster, checked))
     }
 
     /// Returns a function that resolves a room's optional rule set ID to the rule set that applies.

@@ -1,7 +1,4 @@
 //! Explains a queue ticket: numbers, a machine-readable reason, and human-readable sentences.
-//!
-//! The state machine reports why a ticket is not paired. Below feature level 5 it has a single queue and pairs the two
-//! oldest tickets; this module derives the reason for that case itself.
 
 use serde::{Deserialize, Serialize};
 use serverv2_base::language::Language;
@@ -9,10 +6,8 @@ use serverv2_machine::{LogTime, Machine, Pairing, Records, TicketView, WaitReaso
 use serverv2_raft::{Cluster, QUORUM_SILENCE_MAX};
 use utoipa::ToSchema;
 
+use crate::released;
 use crate::rest::language;
-
-/// Maximum number of tickets examined in the single queue.
-const SCAN_MAX: usize = 200;
 
 /// A ticket in the queue, and the reason why it has no match yet.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
@@ -110,7 +105,7 @@ impl Waiting {
         let wait = machine.wait_status(records, ticket.session);
         let (reason, others) = match &wait {
             Some(WaitStatus { reason, others, .. }) => (*reason, *others),
-            None => explain_single_queue(machine, ticket),
+            None => released::explain_single_queue(machine, ticket),
         };
         let reason = has_majority.then_some(reason);
         let waited_ms = now.ms_since(ticket.at);
@@ -271,28 +266,6 @@ fn chinese(why: Option<WaitReason>, now: LogTime) -> String {
 /// Returns the seconds from `now` to `until`, rounded up.
 fn seconds(until: LogTime, now: LogTime) -> u64 {
     until.ms_since(now).div_ceil(1_000)
-}
-
-/// For the single queue, returns the reason and the number of other tickets that can be paired.
-fn explain_single_queue(machine: &Machine, ticket: &TicketView<'_>) -> (WaitReason, usize) {
-    let live_seat = |ticket: &TicketView<'_>| machine.live_seat_of(ticket.session);
-    let others = machine.queue().take(SCAN_MAX).filter(|other| other.session != ticket.session);
-    let others: Vec<_> = others
-        .filter(|other| !other.suspended && live_seat(other).is_none())
-        .map(|other| other.session.player)
-        .collect();
-    let why = if ticket.suspended {
-        WaitReason::Suspended
-    } else if let Some((room, _)) = live_seat(ticket) {
-        WaitReason::InBattle(room)
-    } else if others.is_empty() {
-        WaitReason::Alone
-    } else if others.iter().all(|player| *player == ticket.session.player) {
-        WaitReason::NoEligibleOpponent
-    } else {
-        WaitReason::OpponentFound
-    };
-    (why, others.len())
 }
 
 #[cfg(test)]

@@ -9,10 +9,9 @@ pub(crate) mod tasks;
 
 use std::time::Duration;
 
-use serverv2_gateway::auth::bans::{self, BanError, BanRequest};
 use serverv2_machine::{
-    AdvanceErasure, BanTarget, COMPLETE_ERASURE_LEVEL, ErasePlayer, ErasureStep, PlayerId,
-    Rejection, ReportsView,
+    AdvanceErasure, COMPLETE_ERASURE_LEVEL, ErasePlayer, ErasureStep, PlayerId, Rejection,
+    ReportsView,
 };
 use serverv2_raft::ProposeError;
 use serverv2_stores::accounts::StoreError;
@@ -20,11 +19,8 @@ use serverv2_stores::reports::Listing;
 use tokio::time::{Instant, sleep};
 
 use super::App;
+use crate::released;
 
-/// Duration of the ban that locks a player out below [`COMPLETE_ERASURE_LEVEL`].
-const ERASURE_BAN: Duration = Duration::from_secs(600);
-/// Recorded as the issuer of that ban, for operators.
-const ERASURE_BAN_ISSUER: &str = "the erasing of this player's data";
 /// Timeout for the player's last battle to end and its report to be written.
 const BATTLE_END_TIMEOUT: Duration = Duration::from_secs(20);
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
@@ -61,7 +57,8 @@ impl From<ProposeError> for ErasePlayerError {
 /// Erases a player and returns the number of their battles.
 pub(super) async fn erase(app: &App, player: PlayerId) -> Result<u64, ErasePlayerError> {
     if !is_replicated(app) {
-        return erase_under_ban(app, player).await;
+        let delete = Box::pin(delete(app, player, BATTLE_END_TIMEOUT));
+        return released::erase_under_ban(&app.cluster, player, delete).await;
     }
     propose(app, ErasureStep::Begin(player)).await?;
     // Count first, because the leader may take over some of the work.
@@ -85,25 +82,6 @@ fn is_replicated(app: &App) -> bool {
 pub(crate) async fn propose(app: &App, step: ErasureStep) -> Result<(), ErasePlayerError> {
     app.cluster.propose(AdvanceErasure { step }, None).await?;
     Ok(())
-}
-
-/// Deletes a player's own data while a temporary ban locks them out. If this is interrupted, it must be repeated.
-async fn erase_under_ban(app: &App, player: PlayerId) -> Result<u64, ErasePlayerError> {
-    let is_banned = bans::find(&app.cluster, Some(player), None).is_some();
-    let target = BanTarget::Player(player);
-    if !is_banned {
-        let (duration, by) = (Some(ERASURE_BAN), ERASURE_BAN_ISSUER.to_owned());
-        let ban_request = BanRequest { target, duration, reason: String::new(), by };
-        bans::put(&app.cluster, ban_request).await.map_err(|error| match error {
-            BanError::Proposal(error) => error.into(),
-            _ => ErasePlayerError::Store(StoreError::Failed),
-        })?;
-    }
-    let battles = delete(app, player, BATTLE_END_TIMEOUT).await?;
-    if !is_banned && let Err(error) = bans::lift(&app.cluster, target).await {
-        tracing::debug!(%error, "failed to lift the ban for an erasure; it will expire");
-    }
-    Ok(battles)
 }
 
 /// Deletes a player's own data from the state machine and the database, and returns the number of their battles.

@@ -168,7 +168,7 @@ impl MirrorWriter<'_> {
     }
 
     fn call(&self, script: &'static LuaScript, mut keys: Vec<String>, index: u64) -> ScriptCall {
-        if !self.is_cluster() {
+        if !self.redis.is_cluster() {
             keys.push(self.applied_key());
         }
         let (cluster, term) = (self.cluster.to_owned(), self.term.to_string());
@@ -183,13 +183,10 @@ impl MirrorWriter<'_> {
         keys::mirror(self.redis.prefix())
     }
 
-    fn is_cluster(&self) -> bool {
-        self.redis.info().is_some_and(|info| info.cluster)
-    }
-
     async fn execute(&self, calls: Vec<ScriptCall>) -> Result<(), MirrorStop> {
-        let codes =
-            run_all(self.redis, &calls, self.is_cluster()).await.map_err(MirrorStop::Redis)?;
+        let codes = run_all(self.redis, &calls, self.redis.is_cluster())
+            .await
+            .map_err(MirrorStop::Redis)?;
         let mut stop = Ok(());
         for (code, call) in codes.into_iter().zip(&calls) {
             match ScriptOutcome::from_code(code) {

@@ -1,8 +1,11 @@
 //! Tests that packs with embedded assets keep the digest and the encoding that version 0.4.0 gave them.
 
 use std::cell::Cell;
+use std::collections::BTreeMap;
+use std::ops::Range;
 
 use base64::Engine as _;
+use base64::prelude::BASE64_STANDARD;
 use rand_chacha::ChaCha8Rng;
 use rand_chacha::rand_core::{RngCore as _, SeedableRng as _};
 use sha2::{Digest as _, Sha256};

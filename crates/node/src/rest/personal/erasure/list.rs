@@ -9,9 +9,8 @@ use std::time::Duration;
 use serverv2_machine::{ErasedId, ErasureStep, ErasuresView, MentionKind, PlayerId};
 use serverv2_stores::accounts::StoreError;
 
-use super::{
-    BATTLE_END_TIMEOUT, ErasePlayerError, delete, erase_under_ban, is_replicated, propose,
-};
+use super::{BATTLE_END_TIMEOUT, ErasePlayerError, delete, is_replicated, propose};
+use crate::released;
 use crate::rest::App;
 
 /// File in the data directory with the list that a restored node has yet to apply.
@@ -164,7 +163,8 @@ pub(super) async fn remove_mentions(
 
 async fn begin(app: &App, player: PlayerId) -> Result<(), ErasePlayerError> {
     if !is_replicated(app) {
-        return Box::pin(erase_under_ban(app, player)).await.map(drop);
+        let delete = Box::pin(delete(app, player, BATTLE_END_TIMEOUT));
+        return Box::pin(released::erase_under_ban(&app.cluster, player, delete)).await.map(drop);
     }
     propose(app, ErasureStep::Begin(player)).await?;
     if let Err(error) = delete(app, player, Duration::ZERO).await {

@@ -1,6 +1,6 @@
-//! The keys and table names of the sled databases in formats 1 and 2. Format 3 uses only [`record_prefix`].
+//! The keys and table names of the sled databases in formats 1 and 2.
 //!
-//! The Raft log's keys are those of format 1 ([`crate::legacy`]), which has one table per [`SEGMENT_ENTRIES`] indexes.
+//! The Raft log's keys are those of format 1, which has one table per [`SEGMENT_ENTRIES`] indexes.
 
 /// Number of indexes per table of the Raft log.
 pub(crate) const SEGMENT_ENTRIES: u64 = 8192;
@@ -51,18 +51,11 @@ pub(crate) fn generation_position(generation: u64) -> String {
     format!("position/{generation}")
 }
 
-/// Returns the prefix of all pieces of a record. It starts with the key's length, so that no key is a prefix of
-/// another.
-pub(crate) fn record_prefix(key: &[u8]) -> Vec<u8> {
-    let length = u8::try_from(key.len()).unwrap_or(u8::MAX);
-    [&[length], key].concat()
-}
-
 /// Returns the key of one piece of a record.
 #[cfg(test)]
 pub(crate) fn record_piece(key: &[u8], number: usize) -> Vec<u8> {
     let number = u16::try_from(number).expect("values are bounded");
-    [&record_prefix(key)[..], &number.to_be_bytes()].concat()
+    [&crate::values::stored_key(key)[..], &number.to_be_bytes()].concat()
 }
 
 /// Returns the key of the record to which a piece belongs.

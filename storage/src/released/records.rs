@@ -10,13 +10,14 @@ use std::fs;
 use std::time::Instant;
 
 use super::PROGRESS_INTERVAL;
+use super::chunks::{self, JoinResult};
+use super::database::Database;
+use super::keys;
 use super::progress::{Progress, RecordsChecksum};
-use crate::chunks::{self, JoinResult};
-use crate::database::Database;
+use super::table::{DatabaseKind, Table};
 use crate::error::StorageError;
+use crate::files;
 use crate::header::{DataDir, FORMAT};
-use crate::table::{DatabaseKind, Table};
-use crate::{files, keys};
 
 /// One generation in a sled database.
 pub(crate) struct LegacyRecords {

@@ -8,30 +8,24 @@
 //! chained to the previous one. All other metadata is in one value, the [`Tail`].
 
 use std::collections::BTreeMap;
-use std::time::{Duration, Instant};
+use std::time::Instant;
 
-use crate::chunks::{self, JoinResult};
-use crate::database::Database;
+use super::PROGRESS_INTERVAL;
+use super::chunks::{self, JoinResult};
+use super::database::Database;
+use super::keys;
+use super::table::{self, DatabaseKind, Table};
+use super::tail::Tail;
 use crate::error::StorageError;
 use crate::files;
 use crate::header::DataDir;
 use crate::high_water_mark::HighWaterMark;
-use crate::keys;
-use crate::table::{self, DatabaseKind, Table};
 use crate::wal::{EntryLocations, Wal, WalState};
-
-mod progress;
-pub(crate) mod records;
-mod tail;
-
-use self::tail::Tail;
 
 /// The first format in which the Raft log is not a sled database.
 const WAL_FORMAT: u32 = 2;
 /// Bytes of entries to copy between syncs.
 const SYNC_BYTES: usize = 4 * 1024 * 1024;
-/// Interval between progress log lines.
-const PROGRESS_INTERVAL: Duration = Duration::from_secs(2);
 
 /// Migrates a data directory's Raft log, if necessary.
 pub(crate) fn migrate(dir: &DataDir) -> Result<(), StorageError> {
@@ -49,7 +43,7 @@ pub(crate) fn migrate(dir: &DataDir) -> Result<(), StorageError> {
 }
 
 /// Copies the old log into a new WAL and returns the number of entries.
-fn copy(dir: &DataDir) -> Result<u64, StorageError> {
+pub(super) fn copy(dir: &DataDir) -> Result<u64, StorageError> {
     let legacy = LegacyLog::open(dir)?;
     let Tail { number, boots, start, end, base, crc, vote, committed, purged } = legacy.tail;
     let state = WalState { number, boots, vote, committed, purged };
@@ -130,6 +124,3 @@ fn entry(
 fn missing(index: u64) -> StorageError {
     StorageError::Corrupt(format!("entry {index} is missing"))
 }
-
-#[cfg(test)]
-mod tests;

@@ -7,13 +7,14 @@
 //! corrupt one. The checksum can be chained to the previous value's checksum, which also detects a value
 //! that is out of sequence.
 
+use crate::values::VALUE_BYTES_MAX;
+
 /// Maximum size of a stored piece, including its header.
 pub(crate) const PIECE_BYTES_MAX: usize = 4096;
-/// Maximum size of a value. It fits a two-byte piece number, and is far above the size of any entry.
-pub(crate) const VALUE_BYTES_MAX: usize = 16 * 1024 * 1024;
 
 const HEADER_BYTES: usize = 8;
 
+// The number of a piece has two bytes.
 const _: () = assert!(VALUE_BYTES_MAX / PIECE_BYTES_MAX < u16::MAX as usize);
 
 /// Result of joining a value's pieces.

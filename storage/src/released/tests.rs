@@ -3,31 +3,19 @@
 use std::fs;
 use std::path::Path;
 
+use super::database::Database;
+use super::keys::{piece, segment_name};
+use super::log::copy;
 use super::progress::{Progress, RecordsChecksum};
-use super::*;
-use crate::keys::{piece, segment_name};
-use crate::log_store::{LogStore, Record};
+use super::table::DatabaseKind;
+use super::{chunks, keys};
+use crate::header::DataDir;
+use crate::high_water_mark::HighWaterMark;
+use crate::log_store::tests::TestEntry;
+use crate::log_store::{LogStore, Record as _};
 use crate::records::{RecordBase, RecordStore};
 use crate::values;
 use crate::values::PurgedPosition;
-
-#[derive(Clone, Debug, PartialEq, Eq)]
-struct TestEntry(u64, Vec<u8>);
-
-impl Record for TestEntry {
-    fn index(&self) -> u64 {
-        self.0
-    }
-
-    fn encode(&self) -> Result<Vec<u8>, String> {
-        Ok([&self.0.to_be_bytes()[..], &self.1].concat())
-    }
-
-    fn decode(bytes: &[u8]) -> Result<Self, String> {
-        let (index, rest) = bytes.split_first_chunk().ok_or("too short")?;
-        Ok(Self(u64::from_be_bytes(*index), rest.to_vec()))
-    }
-}
 
 /// Returns a test entry. Most are small. Every third spans several of the 4 KiB pieces in which format 1 stores an
 /// entry (`chunks.rs`).

@@ -1,28 +1,53 @@
-//! Token families and revocations in memory and in snapshots. They are kept here below
+//! Token families and revocations in memory and in snapshots. They are kept there below
 //! [`STORED_LOGINS_LEVEL`](crate::levels::STORED_LOGINS_LEVEL), and until they have been moved to the records.
 
 use std::ops::Bound;
 
-use imbl::{OrdMap, OrdSet};
-use serde::{Deserialize, Serialize};
-
-use super::{Revocation, TokenFamily};
 use crate::clock::LogTime;
 use crate::ids::{FamilyId, PlayerId};
+use crate::limits::{LOGINS_TICK_MAX, TOKEN_FAMILIES_MAX};
+use crate::state::due::Due;
+use crate::state::tokens::{TokenFamily, Tokens};
+use crate::state::{ApplyContext, Machine};
 
-/// The families and revocations that are in memory.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Tokens {
-    #[serde(with = "crate::ord_map")]
-    pub(super) families: OrdMap<FamilyId, TokenFamily>,
-    #[serde(with = "crate::ord_map")]
-    pub(super) revoked: OrdMap<FamilyId, Revocation>,
-    /// Index of families by last refresh. The first is evicted next.
-    #[serde(skip)]
-    pub(super) by_refresh: OrdSet<(LogTime, FamilyId)>,
-    /// The same index per player.
-    #[serde(skip)]
-    by_player: OrdMap<PlayerId, OrdSet<(LogTime, FamilyId)>>,
+impl Machine {
+    /// Returns whether families or revocations wait to be moved to the records.
+    pub(crate) fn has_logins_to_move(&self) -> bool {
+        self.stores_logins() && !(self.tokens.families.is_empty() && self.tokens.revoked.is_empty())
+    }
+
+    /// Moves some families and revocations to the records.
+    pub(crate) fn move_logins(&mut self, ctx: &mut ApplyContext<'_>) {
+        for _ in 0..LOGINS_TICK_MAX {
+            // Newest first, so that every stored family is newer than those in memory.
+            if let Some((_, id)) = self.tokens.by_refresh.get_max().copied()
+                && let Some(family) = self.remove_family(ctx.records, id)
+            {
+                self.insert_family(ctx, id, family);
+                self.evict_logins(ctx.records, family.player);
+            } else if let Some(&(id, revocation)) = self.tokens.revoked.get_min() {
+                self.put_revocation(ctx, id, revocation);
+            } else {
+                break;
+            }
+        }
+    }
+
+    /// Adds a family that does not exist yet. The cluster's limit evicts the oldest.
+    pub(crate) fn insert_family_in_memory(
+        &mut self,
+        ctx: &mut ApplyContext<'_>,
+        id: FamilyId,
+        family: TokenFamily,
+    ) {
+        while self.tokens.families.len() >= TOKEN_FAMILIES_MAX
+            && let Some((_, oldest)) = self.tokens.by_refresh.get_min().copied()
+        {
+            self.remove_family(ctx.records, oldest);
+        }
+        self.tokens.insert(id, family);
+        self.due.add(family.end, Due::FamilyEnd(id));
+    }
 }
 
 impl Tokens {
@@ -46,14 +71,14 @@ impl Tokens {
         Some(family)
     }
 
-    pub(super) fn insert(&mut self, id: FamilyId, family: TokenFamily) {
+    fn insert(&mut self, id: FamilyId, family: TokenFamily) {
         self.by_refresh.insert((family.refreshed, id));
         self.by_player.entry(family.player).or_default().insert((family.refreshed, id));
         self.families.insert(id, family);
     }
 
     /// Returns a player's families, most recently refreshed first.
-    pub(super) fn families_of(
+    pub(crate) fn families_of(
         &self,
         player: PlayerId,
     ) -> impl Iterator<Item = (FamilyId, TokenFamily)> {

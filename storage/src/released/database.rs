@@ -1,4 +1,4 @@
-//! A sled database of an older format, which is opened only to migrate it (`legacy.rs`).
+//! A sled database of an older format, which is opened only to migrate it.
 //!
 //! sled stores large values in separate files, which it never syncs. Writers therefore split values into pieces
 //! (`chunks.rs`), and any such file is an error.
@@ -10,9 +10,9 @@ use std::time::Instant;
 
 use sled::Db;
 
+use super::table::{self, DatabaseKind, Table};
 use crate::error::StorageError;
 use crate::header::{LOCK_RETRY_DELAY, LOCK_TIMEOUT};
-use crate::table::{self, DatabaseKind, Table};
 use crate::{files, leftovers};
 
 /// Size of each database's page cache. sled counts a page's size on disk, and a page of small records takes about twice
@@ -98,7 +98,7 @@ impl Database {
     }
 }
 
-/// Opens sled. A panic is treated as corruption, as for reads in [`crate::table`].
+/// Opens sled. A panic is treated as corruption, as for reads in [`super::table`].
 fn open_sled(path: &Path) -> Result<Db, StorageError> {
     let open =
         || sled::Config::new().path(path).flush_every_ms(None).cache_capacity(CACHE_BYTES).open();
