@@ -77,6 +77,15 @@ test('a node that drains gets nobody new and keeps whom it has, until it is back
   assert.ok((await balancer.servers())['node-1'].total > total, 'it gets clients again')
 })
 
+test('a request whose cookie names a dead node goes to another without waiting for a retry', async () => {
+  // This balancer does not check /ready, as if the next check were still to come.
+  await cluster.nodes[1].kill()
+  const answer = await fetch(`${balancer.url}/socket.io/?EIO=4&transport=polling`, { headers: { cookie: 'NODE=node-2' } })
+  const { retried, redispatched } = (await balancer.servers())['node-2']
+  await cluster.nodes[1].start()
+  assert.deepEqual({ status: answer.status, retried, redispatched }, { status: 200, retried: 0, redispatched: 1 })
+})
+
 test('a dead node gets nobody', async () => {
   await balancer.stop()
   balancer = await startBalancer(cluster.nodes)

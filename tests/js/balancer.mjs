@@ -47,9 +47,9 @@ async function servers(path) {
   const named = rows.map(row => Object.fromEntries(head.map((name, at) => [name, row[at]])))
   const nodes = named.filter(row => row.pxname === 'nodes' && row.svname !== 'BACKEND')
   return Object.fromEntries(
-    nodes.map(({ svname, status, weight, scur, stot, agent_status: agent }) => [
+    nodes.map(({ svname, status, weight, scur, stot, wretr, wredis, agent_status: agent }) => [
       svname,
-      { status, weight: Number(weight), current: Number(scur), total: Number(stot), agent },
+      { status, weight: Number(weight), current: Number(scur), total: Number(stot), retried: Number(wretr), redispatched: Number(wredis), agent },
     ]),
   )
 }
