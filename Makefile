@@ -134,7 +134,7 @@ bench: ## Compare the server and the rules interpreter with Node, or with the bu
 	$(if $(AGAINST),,$(WITH_RELEASE) node tests/bench/boardgame-io.mjs)
 	$(if $(AGAINST),,cargo bench --locked -p serverv2-rules --bench rounds)
 
-scaling: ## Measure the capacity of 1, 3 and 9 nodes, the cost of a move, and failover. SCALING="light pack" selects parts.
+scaling: ## Measure the capacity of 1, 3 and 9 nodes, the cost of a move, and failover. SCALING="light availability" selects parts.
 	@bash tests/setup/node.sh
 	$(WITH_RELEASE) node tests/bench/scaling.mjs $(SCALING)
 

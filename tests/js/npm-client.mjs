@@ -19,15 +19,16 @@ export class Client extends BattleClient {
   exits = []
 
   /**
-   * Connects a new guest, or the player that the options name. `tap` gets each socket before it connects.
+   * Connects a new guest, or the player that the options name. `tap` gets each socket before it connects, and
+   * each socket sends the current `headers`.
    * @param {string | string[]} url
-   * @param {Partial<ConstructorParameters<typeof BattleClient>[1]> & { tap?: (socket: import('socket.io-client').Socket) => void }} [options]
+   * @param {Partial<ConstructorParameters<typeof BattleClient>[1]> & { tap?: (socket: import('socket.io-client').Socket) => void, headers?: Record<string, string> }} [options]
    */
-  static async create(url, { tap, ...options } = {}) {
+  static async create(url, { tap, headers, ...options } = {}) {
     const { playerId, token } = options.playerId ? options : await createGuest([url].flat()[0])
     const network = { isUp: true }
     const connect = (origin, more) => {
-      network.socket = io(origin, { ...more, autoConnect: network.isUp })
+      network.socket = io(origin, { ...more, extraHeaders: headers, autoConnect: network.isUp })
       tap?.(network.socket)
       return network.socket
     }

@@ -43,7 +43,7 @@ export async function saturate(nodes, battles, seconds) {
   return { rate: (1_000 * (to.moves - from.moves)) / (to.at - from.at), cores: coresOf('all'), rules: coresOf('rules'), runsPerMove: runs(nodes) / moves }
 }
 
-/** @param {import('./options.mjs').Options} options */
+/** @param {import('./options.mjs').Options} options @returns {Promise<import('./plot.mjs').Series[]>} */
 export async function capacity(options) {
   const { modes = ['choices', 'state'], seats = [2, 8], nodes: sizes = [1, 3, 9], battles = 12, seconds = 30, step = 30, allowance = 0.1 } = options
   const groups = range(sum(sizes)).map(() => createAllowance(allowance, options.cgroup))
@@ -51,6 +51,7 @@ export async function capacity(options) {
   const row = table(`Capacity with ${allowance} cores per node and steps of ${step} ms`, [
     'Mode', 'Seats', 'Nodes', 'Moves/s', `Against ${sizes[0]}`, 'Allowance used, mean / most, %', 'CPU per move, ms', 'Rules, ms', 'Runs',
   ])
+  const series = []
   let isSaturated = true
   for (const mode of modes) {
     const env = { ...PATIENT, ...SLOW_TIMERS, ...LOG_RUNS, PACKS_DIR: pilePack(mode, loops) }
@@ -60,6 +61,7 @@ export async function capacity(options) {
         for (const [at, node] of clusters.flat().entries()) confine(node, groups[at])
         return await Promise.all(clusters.map((nodes, at) => saturate(nodes, started[at], seconds)))
       })
+      series.push({ name: `${mode}, ${count} seats`, points: results.map((it, at) => [sizes[at], it.rate / results[0].rate]) })
       for (const { rate, cores, rules, runsPerMove } of results) {
         const [mean, most] = [sum(cores) / cores.length / allowance, Math.max(...cores) / allowance]
         const costs = fixed(1, (1_000 * sum(cores)) / rate, (1_000 * sum(rules)) / rate)
@@ -69,4 +71,5 @@ export async function capacity(options) {
     }
   }
   if (!isSaturated) console.log(`Discard the rows in which no node used ${100 * SATURATED} % of its allowance. The host may be too busy.`)
+  return series
 }

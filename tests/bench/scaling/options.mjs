@@ -19,6 +19,8 @@ import { parseArgs } from 'node:util'
  * @property {number} [rate] Moves per second.
  * @property {number[]} [times] Loads, as multiples of the capacity.
  * @property {string} [against] Another build of the server.
+ * @property {number} [interval] Seconds between faults.
+ * @property {string} [plot] The SVG file to write.
  */
 
 /** @param {string} text */
@@ -52,14 +54,16 @@ const PARSERS = {
   rate: positive,
   times: listOf(positive),
   against: String,
+  interval: positive,
+  plot: String,
 }
 
-/** Returns the selected parts, or else all. @param {string[]} all @returns {{ parts: string[], options: Options }} */
-export function commandLine(all) {
+/** Returns the selected parts, or else the usual ones. @param {string[]} all @param {string[]} usual @returns {{ parts: string[], options: Options }} */
+export function commandLine(all, usual) {
   const options = Object.fromEntries(Object.keys(PARSERS).map(name => [name, { type: 'string' }]))
   const { values, positionals } = parseArgs({ options, allowPositionals: true })
   return {
-    parts: positionals.length > 0 ? positionals.map(oneOf(...all)) : all,
+    parts: positionals.length > 0 ? positionals.map(oneOf(...all)) : usual,
     options: Object.fromEntries(Object.entries(values).map(([name, text]) => [name, PARSERS[name](text)])),
   }
 }

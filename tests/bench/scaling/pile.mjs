@@ -1,4 +1,4 @@
-// A card game without an end, whose steps can be made as costly as a large engine's. Players take turns to lay a card,
+// A card game whose steps can be made as costly as a large engine's. Players take turns to lay a card,
 // and each sees their own hand and the pile.
 
 import { PATIENT, writeFiles } from '../../js/server.mjs'
@@ -13,14 +13,21 @@ const VIEWS_PER_STEP = 20
 const [TRIALS, TRIAL_LOOPS, TRIAL_MOVES] = [7, 600_000, 10]
 const RUN_LINE = 'a step ran'
 
+export const END_REASON = 'low_card'
+const END = `({ pile, moves }) => (moves >= 60 || (moves >= 10 && pile[0] < 3) ? { winner: moves % 2, reason: '${END_REASON}' } : null)`
+
 /** The setting with which `runs` works. */
 export const LOG_RUNS = { LOG_LEVEL: 'info,serverv2_battle::scripted=debug' }
 
 /** Returns how often the nodes have run a step that has loops. @param {import('./clusters.mjs').Node[]} nodes */
 export const runs = nodes => sum(nodes.map(node => node.lines(RUN_LINE).length))
 
-/** Writes the pack, with the rule sets `of_2` to `of_8`, and returns its directory. @param {Mode} mode @param {number} [loops] Per step. */
-export const pilePack = (mode, loops = 0) => writeFiles({
+/**
+ * Writes the pack, with the rule sets `of_2` to `of_8`, and returns its directory.
+ * @param {Mode} mode @param {number} [loops] Per step.
+ * @param {{ ends?: boolean }} [game] Whether a battle ends after 10 to 60 moves. By default, it never does.
+ */
+export const pilePack = (mode, loops = 0, { ends = false } = {}) => writeFiles({
   'pack.json': JSON.stringify({ id: 'pile', version: '1', rules: 'rules.js', seats: { min: 2, max: 8 } }),
   ...Object.fromEntries(range(9).slice(2).map(seats => [`rulesets/of_${seats}.toml`, `id = "of_${seats}"\nseats = ${seats}\n`])),
   'rules.js': `const draw = () => Math.floor(Math.random() * 52)
@@ -40,7 +47,7 @@ export default {
     state.moves += 1
     tell('all', 'laid', { seat, card })
   },
-  end: () => null,
+  end: ${ends ? END : '() => null'},
   view({ hands, pile, moves }, viewer) {
     work(${Math.round(loops / VIEWS_PER_STEP)})
     return { hand: hands[viewer] ?? [], pile, moves }

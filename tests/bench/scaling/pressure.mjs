@@ -89,7 +89,7 @@ class Crowd {
 /** @param {Viewer} player */
 const leave = player => player.ask('cancelMatchmaking').then(() => player.ask('submitPlayerSelection', { type: 'surrender' }))
 
-/** @param {import('./options.mjs').Options} options */
+/** @param {import('./options.mjs').Options} options @returns {Promise<import('./plot.mjs').Series[]>} */
 export async function pressure(options) {
   const { modes = ['choices', 'state'], times = [3, 10], seconds = 20, step = 30, allowance = 0.25 } = options
   const loops = await loopsFor(step)
@@ -113,7 +113,9 @@ export async function pressure(options) {
     const regulars = await Crowd.arrive(USUAL_LOAD * full, () => crowd.match())
     await sleep(SETTLE_MS)
     const replacing = Crowd.arrive(ARRIVAL_MS / 1_000, () => crowd.match().finally(() => leave(regulars.shift().player)))
-    await report('60 %', await crowd.measure(ARRIVAL_MS / 1_000), (await replacing).filter(it => it.ms > PROMPT_MATCH_MS).length)
+    const usual = await crowd.measure(ARRIVAL_MS / 1_000)
+    const points = [[USUAL_LOAD, usual[0] / capacity]]
+    await report('60 %', usual, (await replacing).filter(it => it.ms > PROMPT_MATCH_MS).length)
     for (const factor of times) {
       const newcomers = (await Crowd.arrive((factor - USUAL_LOAD) * full, () => crowd.enter())).flat()
       await sleep(SETTLE_MS)
@@ -124,14 +126,18 @@ export async function pressure(options) {
       await crowd.match()
       while (!((await crowd.measure(1))[1] < 1_000));
       await report(`${factor} times`, measured, waiting.length / 2, performance.now() - left)
+      points.push([factor, measured[0] / capacity])
     }
     const leader = await nodes[0].leader()
     confine(nodes[options.kill === 'follower' ? leader % 3 : leader - 1], createAllowance(allowance * SLOW_SHARE, options.cgroup))
     await report('a slow node', await crowd.measure(2 * seconds))
+    return { name: mode, points }
   }
+  const series = []
   // One cluster runs at a time, so that the players have the CPU time to be prompt.
   for (const mode of modes) {
     const env = { PACKS_DIR: writeFiles({ 'rulesets/blitz.toml': BLITZ }, pilePack(mode, loops)) }
-    await withClusters([{ env }], ([nodes]) => run(mode, nodes))
+    series.push(await withClusters([{ env }], ([nodes]) => run(mode, nodes)))
   }
+  return series
 }
