@@ -89,7 +89,8 @@ const meets = ({ at, wait }, { from, to }) => at <= to && at + (wait === Infinit
  */
 async function causeFaults(nodes, balancer, players, count, interval) {
   const row = table(`Three nodes behind HAProxy, with a fault every ${interval} s`, [
-    'Minute', 'Fault'.padEnd(16), 'Sockets before', 'Moves', 'Late', 'Clicked, s after the fault', 'Longest wait, ms', 'Games lost', 'Memory per node, MiB', 'Data per node, MiB',
+    'Minute', 'Fault'.padEnd(16), 'Sockets before', 'Moves', 'Late', 'Clicked, s after the fault', 'Longest wait in fault / interval, ms',
+    'Games lost', 'Memory per node, MiB', 'Data per node, MiB',
   ])
   /** @type {Fault[]} */
   const faults = []
@@ -109,7 +110,8 @@ async function causeFaults(nodes, balancer, players, count, interval) {
     const clicks = fixed(1, ...late(moves).map(it => (it.at - from) / 1_000))
     row(
       ...fixed(1, (performance.now() - began) / 60_000), name, sockets.join(' / '),
-      moves.length, clicks.length, clicks.length > 0 ? `${clicks[0]} to ${clicks.at(-1)}` : '-', ...waits(moves, 100), players.lost.size - lost,
+      moves.length, clicks.length, clicks.length > 0 ? `${clicks[0]} to ${clicks.at(-1)}` : '-',
+      [moves.filter(it => meets(it, faults[at])), moves].flatMap(it => waits(it, 100)).join(' / '), players.lost.size - lost,
       fixed(0, ...nodes.map(memoryOf)).join(' / '), fixed(1, ...nodes.map(diskOf)).join(' / '),
     )
     ;[counted, lost] = [counted + moves.length, players.lost.size]
