@@ -26,7 +26,7 @@ const ENTRIES_KEPT = 200
 /** Enumerated moves that a timeout tries. */
 const TRIES_MAX = 32
 /** Skips in a row after which the game is taken to return to its leavers for ever. */
-const SKIPS_MAX = 32
+const SKIPS_MAX = 64
 /** Every view has the chat, so a message gets less room than a move. */
 const CHAT_CHARS_MAX = 1024
 const CHAT_FORM = { $form: { type: 'object', properties: { chat: { type: 'string', title: 'Message', minLength: 1 } } } }
@@ -122,11 +122,10 @@ export function toRules(game, options = {}) {
     },
 
     /** @param {State} state @param {number} seat */
-    choices: ({ waiting }, seat) => (waiting.awaited.includes(String(seat)) ? [form] : []),
+    choices: (state, seat) => (isPrompted(state, String(seat)) ? [form] : []),
 
     /** @param {State} state @param {number} seat */
-    optional: ({ active, waiting }, seat) =>
-      active.includes(String(seat)) && !waiting.awaited.includes(String(seat)) ? [form, ...chatForms] : chatForms,
+    optional: (state, seat) => (state.active.includes(String(seat)) && !isPrompted(state, String(seat)) ? [form, ...chatForms] : chatForms),
 
     /** @param {State} state @param {number} seat @param {Action | Chat} choice */
     validate(state, seat, choice) {
@@ -162,10 +161,10 @@ export function toRules(game, options = {}) {
     /** @param {State} state @param {number} seat */
     timeout(state, seat) {
       if (orElse(() => sample(state.match, seat), []).some(choice => apply(state, seat, choice))) return
-      const [playerID, { likely, isCertain }] = [String(seat), state.waiting]
+      const [playerID, { isCertain }] = [String(seat), state.waiting]
       if (state.left.includes(playerID)) {
         if (skip(state, seat)) return
-        if (isCertain || (likely.length > 0 && likely.every(it => state.left.includes(it)))) return stopFor(state, playerID)
+        if (isCertain || !referee.mayGoOn(state.match, playerID, state.left)) return stopFor(state, playerID)
       }
       if (isCertain) {
         state.result = referee.ignoredEnd(state.match) ?? referee.lossOnTime(state, playerID)
@@ -210,6 +209,12 @@ export function toRules(game, options = {}) {
   // The build defines this function, to inspect the game.
   Reflect.get(globalThis, 'serverv2Inspect')?.({ game, options, engine, rules, styles: stylesOf(game) })
   return /** @type {any} */ (rules)
+}
+
+/** Without clocks, nothing would correct a guess that overlooks a leaver. @param {State} state @param {string} playerID */
+function isPrompted({ waiting: { awaited, isCertain, able, stalled }, left, active, current }, playerID) {
+  const mayBlock = (playerID === current ? active : able).includes(playerID)
+  return awaited.includes(playerID) || (!isCertain && mayBlock && left.includes(playerID) && !stalled.includes(playerID))
 }
 
 /** Ends a game that cannot go on without a player who has left. @param {State} state @param {string} playerID */

@@ -10,7 +10,7 @@ import { TAKES_CONTEXT } from './version.js'
 import { certainly, guess, situationOf } from './waiting.js'
 
 /** @typedef {{ count: number, isCooperative: boolean }} Table */
-/** @typedef {{ active: string[], out: string[], waiting: Waiting, result: object | null, number: number }} Turn `result` is for the rules' `end`. */
+/** @typedef {{ active: string[], out: string[], waiting: Waiting, result: object | null, number: number, current: string }} Turn `result` is for the rules' `end`. */
 
 const QUOTED_CHARS_MAX = 200
 
@@ -55,17 +55,26 @@ export class Referee {
       throw new Error(`the game waits for the players ${wanted}, but the battle has ${JSON.stringify(playersOf(ctx))}`)
     }
     const out = playersOf(ctx).filter(playerID => this.options.isOut?.({ G, ctx, playerID }))
-    return { active, out, waiting: this.#waitingOf(match, position, active, rested), result, number: ctx.turn }
+    return { active, out, waiting: this.#waitingOf(match, position, active, rested), result, number: ctx.turn, current: ctx.currentPlayer }
   }
 
   /** Returns the events that may end the turn or the stage of a player who has left. @param {Match} match @param {string} playerID */
   skipsOf(match, playerID) {
     const ctx = /** @type {any} */ (positionOf(match).ctx)
-    // With a limit on everybody's moves, the others still have theirs to make.
-    const isShared = Object.keys(ctx.activePlayers ?? {}).length > 1 && (ctx._activePlayersMaxMoves ?? ctx._activePlayersMoveLimit)
+    // With a limit on everybody's moves in one stage, the others still have theirs to make.
+    const limits = ctx._activePlayersMaxMoves ?? ctx._activePlayersMoveLimit
+    const active = Object.entries(ctx.activePlayers ?? {})
+    const isShared = active.length > 1 && active.every(([id, stage]) => limits?.[id] && stage === ctx.activePlayers[playerID])
     if (ctx.currentPlayer !== playerID || isShared) return ['events.endStage']
     // `pass` overrides `minMoves`, so the game has to offer it.
     return ['events.endTurn', ...this.engine.actions.filter(it => it === 'events.pass')]
+  }
+
+  /** Whether somebody else may still end the stage of a leaver who cannot be skipped. @param {Match} match @param {string} playerID @param {string[]} left */
+  mayGoOn(match, playerID, left) {
+    const stages = positionOf(match).ctx.activePlayers ?? {}
+    const hasCompany = Object.keys(stages).some(other => !left.includes(other) && stages[other] === stages[playerID])
+    return hasCompany && this.skipsOf(match, playerID).includes('events.endStage')
   }
 
   /** Whether the game has moved on from this player's turn or stage. @param {Match} before @param {Match} after @param {string} playerID */

@@ -83,14 +83,18 @@ test('a player who stalls does not win because another has left', async () => {
 })
 
 test("a leaver's turn or stage is skipped where the game allows it, and otherwise nobody wins", async () => {
-  for (const [more, leaver, expected] of [
+  for (const [more, leaver, expected, current] of [
     ['events: { endTurn: false, pass: false }', 0, [1]],
     ['turn: { minMoves: 1 }', 0, [1]],
     ["turn: { activePlayers: { all: 'bid', maxMoves: 1 } }", 0, [1, 2]],
     ["turn: { activePlayers: { others: 'bid' } }", 1, [2]],
     ['turn: { minMoves: 1 }, events: { pass: false }', 0, []],
     ['turn: { order: { first: () => 0, next: () => 0 } }', 0, []],
-    ["turn: { order: { first: () => 0 }, activePlayers: { currentPlayer: { stage: null }, others: 'notTurn' } }", 0, []],
+    ["turn: { order: { first: () => 0 }, activePlayers: { currentPlayer: { stage: null }, others: 'audience' } }", 0, []],
+    ["turn: { activePlayers: { currentPlayer: { stage: 'act', maxMoves: 1 }, others: 'audience' } }", 0, [1, 2], '1'],
+    ["turn: { activePlayers: { currentPlayer: 'waitForDice', others: 'audience' } }", 0, [2], '1'],
+    ["turn: { activePlayers: { currentPlayer: 'act', others: 'audience' }, stages: { act: { moves: {} } } }", 0, [2], '1'],
+    ["turn: { activePlayers: { value: { 0: 'audience', 1: { stage: 'waitForCard', minMoves: 1 } } } }", 1, []],
     ["turn: { activePlayers: { value: { 0: 'wait', 1: 'bid' } }, stages: { wait: { moves: {} } } }", 1, []],
   ]) {
     const { battle, call, awaited } = await start(`export default { moves: { go() {} }, ${more} }`, 3)
@@ -98,7 +102,20 @@ test("a leaver's turn or stage is skipped where the game allows it, and otherwis
     for (let steps = 0; steps < 99 && awaited().includes(leaver); steps++) await call('timeout', { seat: leaver })
     const end = expected.length > 0 ? [undefined, undefined] : ['undecided', String(leaver)]
     assert.deepEqual([awaited(), battle.end?.reason, battle.views[2].stoppedBy], [expected, ...end], more)
+    if (current) assert.equal(battle.views[2].ctx.currentPlayer, current, more)
   }
+})
+
+test('a leaver who owes a move stops the game once nobody shares their stage', async () => {
+  const activePlayers = "{ currentPlayer: 'audience', others: { stage: 'bid', minMoves: 1, maxMoves: 1 } }"
+  const { battle, call, send, awaited } = await start(`export default { moves: { go() {} }, turn: { activePlayers: ${activePlayers} } }`, 3)
+  await call('leave', { seat: 1, reason: 'surrender' })
+  await call('timeout', { seat: 1 })
+  assert.deepEqual(awaited(), [0, 2])
+  await send(2, 'moves.go')
+  assert.deepEqual(awaited(), [0, 1])
+  await call('timeout', { seat: 1 })
+  assert.deepEqual([battle.end.reason, battle.views[0].stoppedBy], ['undecided', '1'])
 })
 
 test('the log is whole until it reaches its limit', t => {
