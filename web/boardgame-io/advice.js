@@ -7,6 +7,8 @@
 /** @typedef {{ min: number, max: number }} Seats */
 
 const SEATS_MAX = 8
+const SEATS_GIVEN = /\b(?:num|min|max)_?Players\s*[:=][\s{]*(\d)\b/gi
+const SEATS_COMPARED = /\bnumPlayers\s*(?:===?|[<>]=)\s*(\d)\b/g
 /** The events that clients may call unless the game turns them off. */
 const EVENTS = ['endTurn', 'pass', 'endPhase', 'setPhase', 'endStage', 'setStage', 'setActivePlayers']
 const REQUESTS =
@@ -29,23 +31,47 @@ function listOf(names) {
 }
 
 /**
- * Returns the seats that the pack should get, if it needs others. Throws if the game cannot play with those that it has.
+ * Guesses from the numbers of players with which a game starts. Many start with any, so those that the sources name come first.
+ * @param {string} source
+ * @param {(count: number) => boolean} starts
+ * @returns {Seats}
+ */
+export function guessSeats(source, starts) {
+  const all = Array.from({ length: SEATS_MAX - 1 }, (_, at) => at + 2)
+  const working = all.filter(starts)
+  if (working.length === 0 && starts(1)) return { min: 1, max: 1 }
+  const [given, compared] = [SEATS_GIVEN, SEATS_COMPARED].map(pattern => Array.from(source.matchAll(pattern), it => Number(it[1])))
+  const usual = working.length < all.length ? working : [2]
+  const named = [...(given.some(it => working.includes(it)) ? given : usual), ...compared].filter(it => working.includes(it))
+  const min = named.length > 0 ? Math.min(...named) : 2
+  let max = min
+  while (max < Math.max(...named) && working.includes(max + 1)) max++
+  return { min, max }
+}
+
+/**
+ * Returns the seats for a pack that declares none. Throws if the game cannot play with those that it has.
  * @param {Inspected} inspected
  * @param {Seats | undefined} declared
- * @param {boolean} mayWrite
+ * @param {(() => Seats) | undefined} guess Absent if the build may not write seats.
  * @param {(text: string) => void} warn
  * @returns {Seats | undefined}
  */
-export function seatsFor({ game: { minPlayers, maxPlayers } }, declared, mayWrite, warn) {
+export function seatsFor({ game: { minPlayers, maxPlayers } }, declared, guess, warn) {
   if (minPlayers > SEATS_MAX) throw new Error(`the game needs at least ${minPlayers} players, but a battle has at most ${SEATS_MAX}`)
-  const max = Math.min(maxPlayers ?? Math.max(minPlayers ?? 2, 2), SEATS_MAX)
-  const own = { min: Math.max(minPlayers ?? Math.min(2, max), 1), max }
+  const guessed = guess && !declared && !maxPlayers ? guess() : { min: 2, max: 2 }
+  const max = Math.min(maxPlayers ?? Math.max(minPlayers ?? 1, guessed.max), SEATS_MAX)
+  const own = { min: Math.max(minPlayers ?? Math.min(guessed.min, max), 1), max }
   if (!declared && !maxPlayers) {
-    warn(`the game has no maxPlayers, so it gets ${max} seats. Set "seats" in pack.json, such as {"min": ${own.min}, "max": ${SEATS_MAX}}.`)
-  } else if (!declared && maxPlayers > (mayWrite ? max : 2)) {
-    warn(`the game allows ${maxPlayers} players, but gets ${mayWrite ? max : 2} seats. "seats" in pack.json can allow up to ${SEATS_MAX}.`)
+    const range = own.min < max ? `${own.min} to ${max}` : max
+    warn(
+      `the game has no maxPlayers, so it gets ${range} seats as a guess. If that is wrong, set "seats": {"min": …, "max": …} in pack.json.`,
+    )
+  } else if (!declared && maxPlayers > (guess ? max : 2)) {
+    const advice = guess ? 'A battle cannot have more' : `Set "seats": ${JSON.stringify(own)} in pack.json`
+    warn(`the game allows ${maxPlayers} players, but gets ${guess ? max : 2} seats. ${advice}.`)
   }
-  if (!declared && mayWrite) return own.min === 2 && own.max === 2 ? undefined : own
+  if (!declared && guess) return own
   const { min: least, max: most } = declared ?? { min: 2, max: 2 }
   const advice = `set "seats": ${JSON.stringify(own)} in pack.json`
   if (least < minPlayers) throw new Error(`the game needs at least ${minPlayers} players: ${advice}`)

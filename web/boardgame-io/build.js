@@ -8,10 +8,19 @@ import { existsSync, readFileSync } from 'node:fs'
 import { dirname, join, posix, resolve } from 'node:path'
 import { fileURLToPath } from 'node:url'
 
-import { adviceFor, boardAdviceFor, droppedAdviceFor, remoteAdviceFor, seatAdviceFor, seatsFor, variableAdviceFor } from './advice.js'
+import {
+  adviceFor,
+  boardAdviceFor,
+  droppedAdviceFor,
+  guessSeats,
+  remoteAdviceFor,
+  seatAdviceFor,
+  seatsFor,
+  variableAdviceFor,
+} from './advice.js'
 import { NEXT_ID } from './ids.js'
 import { bundlerImports, filesIn, globalsOf, MEDIA, nodeModules, nonStrictPackages } from './imports.js'
-import { inspectRules, replace, resetAssets, writeLook, writeRules } from './output.js'
+import { inspectRules, replace, resetAssets, startsWith, writeLook, writeRules } from './output.js'
 import { findPackage, importPackage, readProject, readText } from './project.js'
 import { styles, surroundingsOf } from './styles.js'
 
@@ -23,6 +32,10 @@ const PROJECT_PAGE = '@layer blank{body{background:#fff;color:#000}}'
 const BUILT = 'built'
 /** The public files that a look has no use for. */
 const UNUSED = /\.(html?|m?js|map|webmanifest|psd|xcf)$|^(robots\.txt|manifest\.json)$|(^|\/)[^.]*$/i
+/** Finds a rule set that may supply `setupData`. */
+const HAS_SETTINGS = /^[\s["']*(settings|options)\b/m
+/** Finds a rule set that needs `seats` in pack.json, even for two. */
+const NEEDS_SEATS = /^[\s"']*(seats|sides|cooperative|fill_after)\b/m
 const OWN_DIR = dirname(fileURLToPath(import.meta.url))
 
 /** @param {BuildOptions} [options] */
@@ -72,6 +85,7 @@ async function buildPack(root, project, { watch = false, seats: writesSeats = fa
       .map(readText)
       .join('\n')
 
+  const appSource = project ? textIn(join(project.root, 'src'), /(?<!\.test|\.spec)\.[jt]sx?$/).replace(/^[ \t]*\/\/.*/gm, '') : ''
   let usesChat = false
   let boardSource = ''
   /** @type {Awaited<ReturnType<typeof bundle>> | undefined} */
@@ -89,14 +103,15 @@ async function buildPack(root, project, { watch = false, seats: writesSeats = fa
   /** @param {BuildResult} result */
   function finishRules(result) {
     const inspected = inspectRules(result, join(root, pack.rules))
-    const seats = inspected && seatsFor(inspected, readPack().seats, writesSeats, warn)
-    if (seats) {
+    const [source, ruleSets] = [sourceOf(result), textIn(join(root, 'rulesets'), /./)]
+    const guess = () => guessSeats(`${source}\n${appSource}`, count => startsWith(result, join(root, pack.rules), count))
+    const seats = inspected && seatsFor(inspected, readPack().seats, writesSeats ? guess : undefined, warn)
+    if (seats && (seats.min !== 2 || seats.max !== 2 || NEEDS_SEATS.test(ruleSets))) {
       replace(join(root, 'pack.json'), `${JSON.stringify({ ...readPack(), seats }, null, 2)}\n`)
       console.log(`pack.json now has the game's ${seats.min} to ${seats.max} seats`)
     }
     const declared = readPack().seats ?? { min: 2, max: 2 }
-    const source = sourceOf(result)
-    if (inspected) adviceFor(inspected, { source, boardSource }, declared, hasSettings(join(root, 'rulesets'))).forEach(warn)
+    if (inspected) adviceFor(inspected, { source, boardSource }, declared, HAS_SETTINGS.test(ruleSets)).forEach(warn)
     variableAdviceFor(`${source}\n${boardSource}`, common.define ?? {}).forEach(warn)
     if (project && boardSource) seatAdviceFor(boardSource, declared).forEach(warn)
     writeRules(result, join(root, pack.rules), assets)
@@ -126,8 +141,8 @@ async function buildPack(root, project, { watch = false, seats: writesSeats = fa
   return isBuilt && rules.isBuilt
 }
 
-/** Whether a rule set in this directory may supply `setupData`. @param {string} dir */
-const hasSettings = dir => existsSync(dir) && filesIn(dir).some(file => /^[\s["']*(settings|options)\b/m.test(readText(join(dir, file))))
+/** Returns the text of some files below a directory. @param {string} dir @param {RegExp} names */
+const textIn = (dir, names) => filesIn(dir).reduce((text, file) => (names.test(file) ? `${text}\n${readText(join(dir, file))}` : text), '')
 
 /** Returns the files outside packages, and all that relative imports lead to from there. @param {import('esbuild').Metafile['inputs']} inputs */
 function ownFilesOf(inputs) {

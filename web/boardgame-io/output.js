@@ -8,6 +8,7 @@ import { basename, dirname, join } from 'node:path'
 import { runInNewContext } from 'node:vm'
 
 const LOOK_BYTES_MAX = 4 << 20
+const START_MS_MAX = 2_000
 
 /** The server reloads a file as soon as it changes, so it must never see half of one. @param {string} path @param {string | Uint8Array} contents */
 export function replace(path, contents) {
@@ -37,6 +38,17 @@ export function inspectRules({ outputFiles = [] }, path) {
   }
   if (typeof module.exports.default?.start !== 'function') throw new Error('src/rules must have `export default toRules(game)`')
   return inspected
+}
+
+/** Whether the game starts. With too many players, its setup may never return. @param {BuildResult} result @param {string} path @param {number} count */
+export function startsWith(result, path, count) {
+  // A setup may use up a variable of its module, such as a deck.
+  const globals = { rules: inspectRules(result, path)?.rules, players: Array(count).fill({}) }
+  try {
+    return Boolean(runInNewContext('rules.start(players, () => {}, { settings: {} })', globals, { timeout: START_MS_MAX }))
+  } catch {
+    return false
+  }
 }
 
 /** Writes the rules, and the pictures that they name. @param {BuildResult} result @param {string} path @param {string | undefined} assets */

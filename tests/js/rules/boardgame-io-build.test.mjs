@@ -154,6 +154,24 @@ test('the build names what it drops or guesses', async t => {
   for (const name of ['help.html', 'global styles', 'fonts.example/icons', "WebSocket('/live')", 'REACT_APP_ART', 'gets 2 seats', 'calls endGame']) assert.ok(warnings.includes(name), name)
 })
 
+test('the seats are guessed from the setup and the sources, and written where the pack needs them', async t => {
+  const warn = t.mock.method(console, 'warn', () => {})
+  for (const [game, files, seats] of [
+    ['', {}, undefined],
+    ['', { 'rulesets/team.toml': 'cooperative = true' }, { min: 2, max: 2 }],
+    ['', { 'src/App.js': 'Client({ numPlayers: 4 })' }, { min: 4, max: 4 }],
+    ['endIf: ({ ctx }) => ctx.numPlayers === 5 && ctx.turn > 9', {}, { min: 2, max: 5 }],
+    ['setup: ({ ctx }) => ({ 3: [], 4: [], 6: [] })[ctx.numPlayers].slice()', {}, { min: 3, max: 4 }],
+    ['setup({ ctx }) { while (ctx.numPlayers > 7); }', {}, { min: 2, max: 7 }],
+  ]) {
+    const dir = project(`export default { moves: {}, ${game} }`, { 'package.json': '{}', ...files })
+    assert.ok(await build({ dir, project: '.', seats: true }))
+    assert.deepEqual(JSON.parse(readFileSync(join(dir, 'pack.json'), 'utf8')).seats, seats, game)
+  }
+  await built(project('export default { maxPlayers: 4, moves: {} }'))
+  assert.match(warn.mock.calls.map(call => call.arguments[0]).join(), /2 to 5 seats as a guess.*"max":4/)
+})
+
 test('references in .env files are expanded, and one without a value is named', () => {
   const stored = parseEnv(`ART=/art\nHOST=file\nVITE_A=\${ART}/$HOST\nVITE_B=\${NONE:-\${VITE_A}} \\$ART $5\nVITE_C=$VITE_C!`)
   const warnings = []
