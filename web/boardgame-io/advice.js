@@ -3,6 +3,8 @@
 /** @import { Options } from './index.js' */
 /** @import { Engine } from './match.js' */
 
+import { extname } from 'node:path'
+
 /** @typedef {{ game: any, options: Options, engine: Engine, rules: any, styles: { foreign: string[] } }} Inspected */
 /** @typedef {{ min: number, max: number }} Seats */
 
@@ -17,7 +19,10 @@ const REMOTE_PICTURE = /https?:\/\/[^"'`\s()]{1,300}\.(?:png|svg|jpe?g|webp|gif)
 const VARIABLE = /\b(process\.env|import\.meta\.env)\.([A-Z][A-Z\d_]*)/g
 /** The public files that only a site of its own needs. */
 const SITE_FILE = /^(index\.html|robots\.txt|manifest\.json)$|\.(webmanifest|map)$/
-const PICTURE_URL = /["'`]\/([\w-]+\/)[^"'`\n]*\.(?:png|svg|jpe?g|webp|gif)["'`]/g
+const PICTURE_URL = /["'`]\/([\w-]+\/)([\w/-]*)(?:\$\{[^}\n]*\}|[^"'`\n$])*\.(?:png|svg|jpe?g|webp|gif)["'`]/g
+const MULTIPLAYER = /\bmultiplayer\s*[:,}](?!\s*false)|<Lobby\b|boardgame\.io\/server/
+/** The prop, as opposed to a parameter of the same name or a move's context. */
+const OWN_SEAT = /props\??\.playerID\b|\{(?=[\w\s,]*\bmoves\b)[\w\s,]*\bplayerID\b|\bplayerID\b[\w\s,]*\}\s*=\s*(this\.)?props/
 const REMOTE_FILE = /https?:\/\/[^"'`\s()]{1,300}\.(?:woff2?|ttf|otf|mp3|wav|ogg|glb|gltf|hdr)\b/g
 const NAMES_SHOWN = 10
 /** Turning the event off is no use of it. */
@@ -132,7 +137,9 @@ export function boardAdviceFor(source, files) {
     warnings.push(`the board seems to send requests: ${requests}. A look can fetch only its own assets, so those to a server fail.`)
   const pictures = listOf(source.match(REMOTE_PICTURE))
   if (pictures) warnings.push(`the board may show ${pictures}. A look cannot load from another site: import a copy instead.`)
-  const missing = [...source.matchAll(PICTURE_URL)].find(([, dir]) => !files.some(file => file.startsWith(dir)))
+  const missing = [...source.matchAll(PICTURE_URL)].find(
+    ([, dir, rest]) => !files.some(file => file.startsWith(dir) || (rest && file.startsWith(rest))),
+  )
   if (missing) warnings.push(`the public directory has nothing at /${missing[1]}. Pass \`public: { dir, url }\` in build.mjs.`)
   return warnings
 }
@@ -143,16 +150,19 @@ export function remoteAdviceFor(code) {
   return named ? [`the board or one of its packages may need ${named}. A look cannot load from another site: import a copy instead.`] : []
 }
 
-/** Returns the warning about a board that cannot tell which of several players it serves. @param {string} source The board's own files. @param {Seats} seats */
-export const seatAdviceFor = (source, { max }) =>
-  max > 1 && !/\b(playerID|isActive)\b/.test(source)
-    ? ['the board never reads playerID or isActive. If it was made for one shared screen, it may move for the wrong player.']
+/** Returns the warning about a board for one shared screen. @param {string} source The board's own files. @param {string} appSource @param {Seats} seats */
+export const seatAdviceFor = (source, appSource, { max }) =>
+  max > 1 && !MULTIPLAYER.test(appSource) && !OWN_SEAT.test(source)
+    ? ['the app seems made for one shared screen: it has no `multiplayer`, and its board ignores playerID. Check each seat in /rules/.']
     : []
 
 /** Returns the warning about the public files that are left out. @param {string[]} files @param {boolean} hasAssets */
 export function droppedAdviceFor(files, hasAssets) {
-  const named = listOf(files.filter(file => !SITE_FILE.test(file)))
-  const advice = hasAssets ? 'If the board needs one, import it in src/look' : 'Add "assets": "assets" to pack.json'
+  const dropped = files.filter(file => !SITE_FILE.test(file))
+  const named = listOf(dropped)
+  const advice = hasAssets
+    ? `The server does not serve ${listOf(dropped.map(file => extname(file) || file))}. If the board needs one, import it in src/look`
+    : 'Add "assets": "assets" to pack.json'
   return named ? [`these public files are left out: ${named}. ${advice}.`] : []
 }
 

@@ -20,7 +20,7 @@ import {
 } from './advice.js'
 import { NEXT_ID } from './ids.js'
 import { bundlerImports, filesIn, globalsOf, MEDIA, nodeModules, nonStrictPackages } from './imports.js'
-import { inspectRules, replace, resetAssets, startsWith, writeLook, writeRules } from './output.js'
+import { inspectRules, isServed, replace, resetAssets, startsWith, writeLook, writeRules } from './output.js'
 import { findPackage, importPackage, readProject, readText } from './project.js'
 import { styles, surroundingsOf } from './styles.js'
 
@@ -30,8 +30,6 @@ const BLANK_PAGE =
 const PROJECT_PAGE = '@layer blank{body{background:#fff;color:#000}}'
 /** The part of the pack's assets that each build replaces. */
 const BUILT = 'built'
-/** The public files that a look has no use for. */
-const UNUSED = /\.(html?|m?js|map|webmanifest|psd|xcf)$|^(robots\.txt|manifest\.json)$|(^|\/)[^.]*$/i
 /** Finds a rule set that may supply `setupData`. */
 const HAS_SETTINGS = /^[\s["']*(settings|options)\b/m
 /** Finds a rule set that needs `seats` in pack.json, even for two. */
@@ -68,7 +66,7 @@ async function buildPack(root, project, { watch = false, seats: writesSeats = fa
   const publicDir = served ? resolve(root, served.dir) : project?.publicDir
   if (served && !existsSync(String(publicDir))) throw new Error(`${publicDir} does not exist: correct \`public\` in build.mjs`)
   const offered = publicDir ? filesIn(publicDir) : []
-  const isStored = (/** @type {string} */ file) => assets && !UNUSED.test(file)
+  const isStored = (/** @type {string} */ file) => assets && isServed(file)
   const stored = offered.filter(isStored)
   if (pack.look)
     droppedAdviceFor(
@@ -113,7 +111,7 @@ async function buildPack(root, project, { watch = false, seats: writesSeats = fa
     const declared = readPack().seats ?? { min: 2, max: 2 }
     if (inspected) adviceFor(inspected, { source, boardSource }, declared, HAS_SETTINGS.test(ruleSets)).forEach(warn)
     variableAdviceFor(`${source}\n${boardSource}`, common.define ?? {}).forEach(warn)
-    if (project && boardSource) seatAdviceFor(boardSource, declared).forEach(warn)
+    if (project && boardSource) seatAdviceFor(boardSource, appSource, declared).forEach(warn)
     writeRules(result, join(root, pack.rules), assets)
   }
 

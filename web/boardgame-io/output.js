@@ -4,11 +4,19 @@
 /** @import { Inspected } from './advice.js' */
 
 import { cpSync, mkdirSync, renameSync, rmSync, writeFileSync } from 'node:fs'
-import { basename, dirname, join } from 'node:path'
+import { basename, dirname, extname, join } from 'node:path'
 import { runInNewContext } from 'node:vm'
+
+import { MEDIA } from './imports.js'
 
 const LOOK_BYTES_MAX = 4 << 20
 const START_MS_MAX = 2_000
+/** The types of assets that the server serves. */
+export const SERVED = `${MEDIA.join(' ')} ktx ktx2 basis dds hdr fnt oga weba mid midi m4v mov ogv vtt json xml txt
+  csv tsv md yaml yml css plist glsl vert frag wgsl atlas tmx tmj tsj ldtk gltf obj mtl skel riv lottie bin dat wasm`.split(/\s+/)
+
+/** Whether a public file becomes an asset. @param {string} file */
+export const isServed = file => SERVED.includes(extname(file).slice(1).toLowerCase()) && !['robots.txt', 'manifest.json'].includes(file)
 
 /** The server reloads a file as soon as it changes, so it must never see half of one. @param {string} path @param {string | Uint8Array} contents */
 export function replace(path, contents) {

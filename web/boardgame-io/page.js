@@ -22,7 +22,9 @@ function redirect(files, base) {
   const known = new Set(files.map(file => new URL(`/${file}`, 'http://site').pathname))
   const locate = (/** @type {unknown} */ url) => {
     const path = typeof url === 'string' && !/^([a-z]+:|\/\/)/i.test(url) && new URL(url, 'http://site').pathname
-    return path && known.has(path) ? base + path : url
+    // A site may serve its public directory below a name, such as /static.
+    const found = path && [path, path.replace(/^\/[^/]+/, '')].find(it => known.has(it))
+    return found ? base + found : url
   }
   const inCss = (/** @type {unknown} */ css) =>
     String(css).replace(/url\(\s*(["']?)(.*?)\1\s*\)/g, (whole, _, url) => (locate(url) === url ? whole : `url("${locate(url)}")`))

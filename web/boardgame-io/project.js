@@ -18,6 +18,7 @@ import { publicVariables } from './env.js'
  * @property {Record<string, unknown>} env
  * @property {Record<string, string>} define
  * @property {{ find: string | RegExp, replacement: string }[]} aliases
+ * @property {unknown} localsConvention How Vite renames the classes of CSS modules.
  * @property {boolean} hasMediaModules Whether `require` of a picture returns `{ default }`, as with react-scripts 4.
  */
 
@@ -73,8 +74,8 @@ export async function readProject(root, warn) {
   if (!existsSync(join(root, 'package.json'))) throw new Error(`${root} has no package.json: correct \`project\` in build.mjs`)
   if (!findPackage('boardgame.io/core', [root])) throw new Error(`boardgame.io is not installed: install the project's packages in ${root}`)
   const vite = await viteConfigOf(root, warn)
-  if (vite?.css?.modules?.localsConvention)
-    warn('css.modules.localsConvention is ignored. In the board, write class names as the style sheets do.')
+  const localsConvention = vite?.css?.modules?.localsConvention
+  if (typeof localsConvention === 'function') warn('css.modules.localsConvention is a function, and is taken to be camelCase.')
   const stored = ENV_FILES.map(name => join(root, name)).filter(existsSync)
   const { name, version, dependencies, devDependencies } = JSON.parse(readText(join(root, 'package.json')))
   const variables = Object.assign({}, ...stored.map(path => Reflect.get(util, 'parseEnv')(readText(path))))
@@ -82,7 +83,7 @@ export async function readProject(root, warn) {
   /** @type {Project['env']} */
   const env = { ...vite?.env, ...publicVariables(variables, given, warn), PUBLIC_URL: '' }
 
-  const publicDir = [vite?.publicDir || join(root, 'public'), join(root, 'static')].find(existsSync)
+  const publicDir = [vite?.publicDir || join(root, 'public'), join(root, 'static'), join(root, 'src/public')].find(existsSync)
   const file = [vite?.root ?? root, join(root, 'public'), join(root, 'src')].map(dir => join(dir, 'index.html')).find(existsSync)
   let html = (file ? readText(file) : '')
     .replace(/<!--[\s\S]*?-->/g, '')
@@ -113,7 +114,7 @@ export async function readProject(root, warn) {
     typeof value === 'string' ? value : JSON.stringify(value),
   ])
   return {
-    ...{ root, html, entry, publicDir, env },
+    ...{ root, html, entry, publicDir, env, localsConvention },
     sheets: links.flatMap(local),
     define: Object.fromEntries(define.filter(([, value]) => value !== undefined)),
     aliases: vite?.resolve.alias ?? [],

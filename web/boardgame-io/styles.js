@@ -12,6 +12,14 @@ import { findPackage, importPackage, readText } from './project.js'
 const STYLE = /\.(css|s[ac]ss)$/
 const MODULE = /\.module\.\w+$/
 
+/** Its source goes into the look. @param {string} name */
+const withoutDashes = name => name.replace(/-+(\w)/g, (_, letter) => letter.toUpperCase())
+/** Its source goes into the look. @param {string} name */
+const camelCase = name =>
+  name.replace(/[-_]*([A-Z]?[a-z]+|[A-Z]+(?![a-z])|\d+)/g, (_, word, at) =>
+    at ? word[0].toUpperCase() + word.slice(1).toLowerCase() : word.toLowerCase(),
+  )
+
 /** Returns the PostCSS plugins that the project's bundler would use. @param {string[]} dirs The pack, and then the project. @param {string} css @returns {Promise<any[]>} */
 async function postcssPluginsOf(dirs, css) {
   const root = dirs[dirs.length - 1]
@@ -43,6 +51,18 @@ export const styles = (dirs, project, warn) => ({
       const dir = url.startsWith('~') && loadPaths.find(it => existsSync(join(it, url.slice(1).split('/')[0])))
       return dir ? pathToFileURL(join(dir, url.slice(1))) : null
     }
+
+    build.onResolve({ filter: /\.module\.(css|s[ac]ss)$/ }, async ({ path, kind, resolveDir, importer, namespace, pluginData }) => {
+      if (!project?.localsConvention || kind !== 'import-statement' || namespace === 'classes' || pluginData?.isNested) return undefined
+      const found = await build.resolve(path, { kind, resolveDir, importer, pluginData: { isNested: true } })
+      return found.path ? { path: found.path, namespace: 'classes' } : found
+    })
+    build.onLoad({ filter: /./, namespace: 'classes' }, ({ path }) => ({
+      contents: `import classes from ${JSON.stringify(path)}
+        const rename = ${/^dashes/.test(String(project?.localsConvention)) ? withoutDashes : camelCase}
+        for (const name in classes) exports[name] = exports[rename(name)] = classes[name]`,
+      resolveDir: dirname(path),
+    }))
 
     build.onLoad({ filter: STYLE }, async ({ path }) => {
       let [contents, watchFiles] = [readText(path), [path]]

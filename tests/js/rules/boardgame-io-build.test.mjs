@@ -9,8 +9,10 @@ import { parseEnv } from 'node:util'
 
 import { Runtime } from '../../../rules/node.mjs'
 
+import { seatAdviceFor } from '../../../web/boardgame-io/advice.js'
 import { build } from '../../../web/boardgame-io/build.js'
 import { publicVariables } from '../../../web/boardgame-io/env.js'
+import { SERVED } from '../../../web/boardgame-io/output.js'
 import { pack, unpack } from '../../../web/boardgame-io/pack.js'
 import { run, temporary } from '../programs.mjs'
 import { serverv2, writeFiles } from '../server.mjs'
@@ -138,6 +140,22 @@ test('the build warns of what a board would lack, and takes pictures from anothe
   assert.match(await warnings(), /send requests.*nothing at \/static\/.*may need https:\/\/fonts.example\/a.woff\..*one shared screen/)
   assert.doesNotMatch(await warnings({ public: { dir: 'art', url: 'static/' } }), /nothing at/)
   assert.equal(readFileSync(join(dir, 'assets/built/public/static/cards/ace.png'), 'utf8'), 'ace')
+  writeFiles({ 'src/public/cards/ace.png': 'ace' }, dir)
+  assert.doesNotMatch(await warnings(), /nothing at/)
+})
+
+test('the build keeps the types of assets that the manual lists', () => {
+  const [table] = /\| Kind \| Extensions .*?\n\n/s.exec(readFileSync(pathOf('docs/rules.md'), 'utf8'))
+  assert.deepEqual(new Set(SERVED), new Set(table.match(/\w+(?=`)/g)))
+})
+
+test('a board is for one shared screen unless it reads its seat or its app is for several', () => {
+  for (const [board, app, warnings] of [
+    ['carry(playerID) { this.props.moves.carry(playerID) }', 'Client({ game })', 1],
+    ['({ G, moves }) => null', 'Client({ game, multiplayer: SocketIO() })', 0],
+    ['({ playerID, moves }) => null', '', 0],
+    ['this.props.playerID', '', 0],
+  ]) assert.equal(seatAdviceFor(board, app, { max: 2 }).length, warnings, board)
 })
 
 test('the build names what it drops or guesses', async t => {
@@ -148,10 +166,11 @@ test('the build names what it drops or guesses', async t => {
     'src/look.js': "import './board.css'; export default ({ events }) => [new WebSocket('/live'), process.env.REACT_APP_ART, events.endGame()]",
     'src/board.css': '@import "https://fonts.example/icons";',
     'public/help.html': '',
+    'public/rules.pdf': '',
   })
   assert.ok(await build({ dir, project: '.' }))
   const warnings = warn.mock.calls.map(call => call.arguments[0]).join('\n')
-  for (const name of ['help.html', 'global styles', 'fonts.example/icons', "WebSocket('/live')", 'REACT_APP_ART', 'gets 2 seats', 'calls endGame']) assert.ok(warnings.includes(name), name)
+  for (const name of ['help.html', 'serve .html, .pdf', 'global styles', 'fonts.example/icons', "WebSocket('/live')", 'REACT_APP_ART', 'gets 2 seats', 'calls endGame']) assert.ok(warnings.includes(name), name)
 })
 
 test('the seats are guessed from the setup and the sources, and written where the pack needs them', async t => {

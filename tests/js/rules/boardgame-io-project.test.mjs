@@ -9,6 +9,7 @@ import { test } from 'node:test'
 
 import * as esbuild from 'esbuild'
 
+import { build } from '../../../web/boardgame-io/build.js'
 import { surroundingsOf } from '../../../web/boardgame-io/styles.js'
 import { Client, closeClients } from '../npm-client.mjs'
 import { run } from '../programs.mjs'
@@ -59,7 +60,7 @@ const RELAY = {
       useEffect(() => void moves.join(), [moves, gameMetadata])
       return <div className={styles.lane}>
         <p>{process.env.REACT_APP_GREETING} {window.cheer} {G.runners.length} of {gameMetadata.length} at {G.metres} {baton.id}</p>
-        <img src={'/art/' + 'baton.svg'} /><img src={medals(medals.keys()[0])} /><Flag />
+        <img src={'/static/art/' + 'baton.svg'} /><img src={medals(medals.keys()[0])} /><Flag />
         <button onClick={() => moves.run()}>Run</button><button onClick={() => sendChatMessage({ text: 'Go' })}>Shout</button>
         <output>{chatMessages.map(it => it.sender + it.payload.text)}</output>
       </div>
@@ -121,6 +122,22 @@ test("a Vite project's aliases, variables and globs are built", async () => {
   assert.deepEqual((await localBattle(dir)).battle.views[0].G, { cards: { './cards/ace.json': 1 }, size: 7, map: 'isle' })
 })
 
+test("the classes of CSS modules have the names that Vite's localsConvention gives them", async () => {
+  for (const [convention, name] of [['camelCaseOnly', 'topRowCell'], ['dashes', 'topRow_cell']]) {
+    const dir = project('export default { moves: {} }', {
+      'package.json': '{"type": "module"}',
+      'pack.json': JSON.stringify({ id: 'game', version: '1.0.0', rules: 'rules.js', look: 'look.js' }),
+      'vite.config.js': `export default { resolve: { alias: { '@': import.meta.dirname + '/src' } }, css: { modules: { localsConvention: '${convention}' } } }`,
+      'src/a.module.css': '.top-row_cell { color: red }',
+      'src/look.js': `import all from './a.module.css'\nimport { ${name} } from '@/a.module.css'\nexport default [all.${name}, ${name}]`,
+    }, packages('vite'))
+    // This plugin leaves out the page, which needs a browser.
+    assert.ok(await build({ dir, project: '.', esbuild: { plugins: [{ name: 'no-page', setup: it => it.onLoad({ filter: /^look:page$/ }, () => ({ contents: '' })) }] } }))
+    const { default: classes, css } = await import(join(dir, 'look.js'))
+    assert.deepEqual(classes, Array(2).fill(/\.(\w+)\{color:red/.exec(css)[1]))
+  }
+})
+
 test("an app's worker does not hide its styles", async () => {
   const root = writeFiles({ 'main.js': "import Worker from './work.js?worker'\nimport './site.css'\nnew Worker()", 'work.js': 'export {}', 'site.css': '' })
   const app = { root, entry: join(root, 'main.js'), sheets: [] }
@@ -139,18 +156,18 @@ test("styled-jsx and macros are compiled, with the project's configuration of Ba
     'brand.js': "module.exports = css => css.replace('brand', 'teal')",
     'babel.config.js': "module.exports = { plugins: [['styled-jsx/babel', { plugins: [__dirname + '/brand.js'] }]] }",
   }
-  async function build(files, names) {
+  async function make(files, names) {
     const root = link(writeFiles(files), packages(...names))
     const dir = join(root, 'pack')
     await serverv2('rules', 'new', dir, '--game', join(root, 'src/game.ts'), '--board', join(root, 'src/board.jsx'))
     await run(process.execPath, [join(link(dir, { 'serverv2-boardgame-io': join(dir, 'vendor/serverv2-boardgame-io') }, []), 'build.mjs')])
     return { dir, look: readFileSync(join(dir, 'look.js'), 'utf8') }
   }
-  const plain = await build(files, ['@babel', 'styled-jsx', 'babel-plugin-macros'])
+  const plain = await make(files, ['@babel', 'styled-jsx', 'babel-plugin-macros'])
   assert.match(plain.look, /p\.jsx-\w+\{color:brand/)
   assert.deepEqual((await localBattle(plain.dir)).battle.views[0].G, { year: 1887 })
-  assert.match((await build({ ...files, ...configured }, ['@babel', 'styled-jsx'])).look, /p\.jsx-\w+\{color:teal/)
-  await assert.rejects(build(files, []), ({ stderr }) => /board.jsx needs the package @babel\/core/.test(stderr))
+  assert.match((await make({ ...files, ...configured }, ['@babel', 'styled-jsx'])).look, /p\.jsx-\w+\{color:teal/)
+  await assert.rejects(make(files, []), ({ stderr }) => /board.jsx needs the package @babel\/core/.test(stderr))
 })
 
 test("the React app of the docs builds with Vite's defaults, and keeps its seat across a reload", async t => {
