@@ -9,6 +9,8 @@ import { EXCEPTIONS } from './boardgame-io/differential/exceptions.mjs'
 import { installOthers, pathOf, project, sourceOf } from './boardgame-io/projects.mjs'
 
 process.env.NODE_ENV = 'production'
+const PACKAGES = { 39: { 'boardgame.io': (await installOthers())('boardgame.io-0.39') }, 50: {} }
+const SEATS = { 'bazaar.js': 2, 'market.js': 3 }
 
 test('the manual lists exactly the exceptions', () => {
   const [, section] = /### Differences\n([\s\S]*?)\n#/.exec(readFileSync(pathOf('docs/boardgame-io.md'), 'utf8'))
@@ -16,16 +18,25 @@ test('the manual lists exactly the exceptions', () => {
   assert.deepEqual(listed, Object.values(EXCEPTIONS).map(({ text }) => text))
 })
 
-for (const minor of [39, 50]) {
-  test(`every board gets the props that version 0.${minor} gives it`, async t => {
-    for (const name of ['error', 'warn', 'log']) t.mock.method(console, name, () => {})
-    const packages = minor === 50 ? {} : { 'boardgame.io': (await installOthers())(`boardgame.io-0.${minor}`) }
-    const counts = {}
-    for (const [name, seats] of [['bazaar.js', 2], ['market.js', 3]]) {
-      const dir = project(sourceOf(name), { 'src/market.js': sourceOf('market.js') }, packages)
-      Object.assign(counts, await compare(dir, { seats, seed: minor, steps: 200 }))
-    }
-    const wanted = ['succession', 'refused succession', 'refusal', 'stage', 'undo', 'moves.sketch', 'disconnect', 'reload', 'after the end', ...(minor === 50 ? ['chat'] : [])]
-    assert.deepEqual(wanted.filter(kind => !counts[kind]), [])
-  })
+/** Returns the kinds of steps that were compared. @param {import('node:test').TestContext} t @param {number} minor @param {string} name @param {number} steps */
+async function play(t, minor, name, steps) {
+  for (const level of ['error', 'warn', 'log']) t.mock.method(console, level, () => {})
+  const dir = project(sourceOf(name), { 'src/market.js': sourceOf('market.js') }, PACKAGES[minor])
+  return Object.keys(await compare(dir, { seats: SEATS[name], seed: minor, steps }).finally(() => t.mock.reset()))
 }
+
+for (const minor of [39, 50]) {
+  for (const name of Object.keys(SEATS)) {
+    test(`the boards of ${name} get the props that version 0.${minor} gives them`, async t => {
+      assert.match(String(await play(t, minor, name, 20)), /moves\./)
+    })
+  }
+}
+
+test('the props are equal throughout whole games, with every kind of step', async t => {
+  for (const minor of [39, 50]) {
+    const kinds = [...(await play(t, minor, 'bazaar.js', 200)), ...(await play(t, minor, 'market.js', 200))]
+    const wanted = ['succession', 'refused succession', 'refusal', 'stage', 'undo', 'moves.sketch', 'disconnect', 'reload', 'after the end', ...(minor === 50 ? ['chat'] : [])]
+    assert.deepEqual(wanted.filter(kind => !kinds.includes(kind)), [])
+  }
+})

@@ -62,7 +62,7 @@ export async function pair(url, ruleSetId) {
 
 const PACKAGES = pathOf('tests/js/rules/boardgame-io/packages')
 
-/** Installs the packages that only slow tests need, once. Returns a function that gives the directory of one. */
+/** Installs the packages that only these tests need, once. Returns a function that gives the directory of one. */
 export async function installOthers() {
   const script = 'cmp -s package-lock.json node_modules/.lock || { npm ci --ignore-scripts --legacy-peer-deps --no-audit --no-fund && cp package-lock.json node_modules/.lock; }'
   await run('flock', ['package.json', 'sh', '-c', script], { cwd: PACKAGES, timeout: 600_000 })
