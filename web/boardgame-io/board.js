@@ -1,3 +1,4 @@
-// What the rules know of the board. The build replaces this file.
+// What the rules know of the sources. The build replaces this file.
 
 export const usesChat = false
+export const usesStages = true

@@ -34,6 +34,8 @@ const BUILT = 'built'
 const HAS_SETTINGS = /^[\s["']*(settings|options)\b/m
 /** Finds a rule set that needs `seats` in pack.json, even for two. */
 const NEEDS_SEATS = /^[\s"']*(seats|sides|cooperative|fill_after)\b/m
+/** Finds what can make several players active. */
+const STAGES = /(activePlayers|setStage)(?!["']?\s*:\s*false)/i
 const OWN_DIR = dirname(fileURLToPath(import.meta.url))
 
 /** @param {BuildOptions} [options] */
@@ -112,7 +114,10 @@ async function buildPack(root, project, { watch = false, seats: writesSeats = fa
     if (inspected) adviceFor(inspected, { source, boardSource }, declared, HAS_SETTINGS.test(ruleSets)).forEach(warn)
     variableAdviceFor(`${source}\n${boardSource}`, common.define ?? {}).forEach(warn)
     if (project && boardSource) seatAdviceFor(boardSource, appSource, declared).forEach(warn)
-    writeRules(result, join(root, pack.rules), assets)
+    const inputs = Object.keys(result.metafile?.inputs ?? {}).map(file => resolve(root, file))
+    const others = inputs.filter(file => dirname(file) !== OWN_DIR && !/<define:|node_modules.boardgame\.io[\\/]/.test(file))
+    const usesStages = others.some(file => !existsSync(file) || STAGES.test(readText(file)))
+    writeRules(result, join(root, pack.rules), assets, usesStages)
   }
 
   let isBuilt = true
@@ -257,7 +262,7 @@ const rulesModules = usesChat => ({
   name: 'rules-modules',
   setup({ onLoad }) {
     onLoad({ filter: /board\.js$/ }, ({ path }) =>
-      dirname(path) === OWN_DIR ? { contents: `export const usesChat = ${usesChat()}` } : undefined,
+      dirname(path) === OWN_DIR ? { contents: `export const usesChat = ${usesChat()}, usesStages = true` } : undefined,
     )
     onLoad(
       { filter: /node_modules.(lodash|underscore).*(uniqueId|lodash|core|uniqueid.index|underscore[\w-]*)(\.min)?\.[cm]?js$/ },

@@ -74,7 +74,8 @@ export interface Options<G = any> {
 export interface GameRules<G = any> {
   start(players: unknown[], tell: unknown, ruleSet: { settings: Record<string, unknown> }): object
   choices(state: object, seat: number): { $form: object }[]
-  optional(state: object, seat: number): { $form: object }[]
+  /** Absent if the game has neither stages nor chat. */
+  optional?(state: object, seat: number): { $form: object }[]
   choose(state: object, seat: number, choice: Action | Chat): void
   end(state: object): { winner?: number | null; reason?: string } | null
   view(state: object, viewer: number | 'spectator' | 'report'): View<G>

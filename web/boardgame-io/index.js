@@ -9,7 +9,7 @@
 /** @import { Match } from './match.js' */
 /** @import { Table, Turn } from './referee.js' */
 
-import { usesChat } from './board.js'
+import { usesChat, usesStages } from './board.js'
 import { checkGame, stylesOf } from './check.js'
 import { logJson, partOf, record } from './log.js'
 import { Engine, positionOf, Refusal } from './match.js'
@@ -206,6 +206,9 @@ export function toRules(game, options = {}) {
     save: (/** @type {State} */ state) => state,
     load: (/** @type {State} */ saved) => saved,
   }
+  // With `optional`, every client asks for its choices after every move.
+  const mayShareTurn = usesStages || actions.includes('events.setActivePlayers')
+  if (!mayShareTurn && chatForms.length === 0) Reflect.deleteProperty(rules, 'optional')
   // The build defines this function, to inspect the game.
   Reflect.get(globalThis, 'serverv2Inspect')?.({ game, options, engine, rules, styles: stylesOf(game) })
   return /** @type {any} */ (rules)

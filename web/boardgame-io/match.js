@@ -15,7 +15,7 @@ import { findSecret } from './secrets.js'
 import { TAKES_CONTEXT } from './version.js'
 
 /** @typedef {{ G: any, ctx: Ctx, plugins: Record<string, { data: any }> }} Position */
-/** @typedef {{ position: string, playerID?: string, moveType?: string }} Undo */
+/** @typedef {{ position: string, playerID?: string, moveType?: string }} Undo An empty position is the match's own. */
 /** @typedef {{ position: string, lastId: number, _stateID: number, _undo: Undo[], _redo: Undo[] }} Match The positions are packed. */
 
 /** Moves that can be undone in a row. Each keeps a copy of G. */
@@ -114,7 +114,10 @@ export class Engine {
     const payload = { type: name, args: name === null ? null : argumentsOf(args), playerID }
     // The reducer reads only the position that it restores.
     const restored = kind === 'undo' ? match._undo.at(-2) : kind === 'redo' && match._redo[0]
-    const opened = (/** @type {Undo} */ entry) => (entry === restored ? { ...entry, ...positionOf(entry) } : entry)
+    const opened = (/** @type {Undo} */ entry) => {
+      const whole = { ...entry, position: entry.position || match.position }
+      return entry === restored ? { ...whole, ...positionOf(whole) } : whole
+    }
     const state = { ...position, _stateID: match._stateID, _undo: match._undo.map(opened), _redo: match._redo.map(opened) }
     const [next, lastId] = withIds(match.lastId, () =>
       this.reduce(/** @type {any} */ (state), /** @type {any} */ ({ type: TYPES[kind], payload })),
@@ -176,7 +179,7 @@ export class Engine {
     const isCurrent = (/** @type {Partial<Position>} */ { G, ctx }) => G === state.G && ctx === state.ctx
     const kept = (/** @type {Partial<Undo & Position>} */ entry) => ({
       // Version 0.39 adds a turn's first position before the events of its `onBegin` have run.
-      position: entry.position ?? (isCurrent(entry) ? position : packed({ ...state, ...entry })),
+      position: entry.position ?? (isCurrent(entry) ? '' : packed({ ...state, ...entry })),
       playerID: entry.playerID,
       moveType: entry.moveType,
     })

@@ -59,10 +59,12 @@ export function startsWith(result, path, count) {
   }
 }
 
-/** Writes the rules, and the pictures that they name. @param {BuildResult} result @param {string} path @param {string | undefined} assets */
-export function writeRules({ outputFiles = [] }, path, assets) {
+/** Writes the rules, and the pictures that they name. @param {BuildResult} result @param {string} path @param {string | undefined} assets @param {boolean} usesStages */
+export function writeRules({ outputFiles = [] }, path, assets, usesStages) {
   for (const file of outputFiles) {
-    replace(assets && !file.path.startsWith(path) ? join(assets, basename(file.path)) : file.path, file.contents)
+    // The value in board.js is known only once the sources have been bundled.
+    if (file.path === path) replace(path, file.text.replace('var usesStages = true', `var usesStages = ${usesStages}`))
+    else replace(assets && !file.path.startsWith(path) ? join(assets, basename(file.path)) : file.path, file.contents)
   }
 }
 

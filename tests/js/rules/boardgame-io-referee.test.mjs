@@ -1,6 +1,7 @@
 // What the adapter decides beyond boardgame.io's reducer: results, clocks, spectators, outdated moves and chat.
 
 import assert from 'node:assert/strict'
+import { createRequire } from 'node:module'
 import { test } from 'node:test'
 
 import { endOf, ownRankingOf, rankingOf } from '../../../web/boardgame-io/gameover.js'
@@ -116,6 +117,19 @@ test('a leaver who owes a move stops the game once nobody shares their stage', a
   assert.deepEqual(awaited(), [0, 1])
   await call('timeout', { seat: 1 })
   assert.deepEqual([battle.end.reason, battle.views[0].stoppedBy], ['undecided', '1'])
+})
+
+test('only a game in which a player can act out of turn has optional choices', async () => {
+  const closed = 'events: { setActivePlayers: false }'
+  for (const [source, expected] of [
+    [`{ moves: {}, ${closed} }`, false],
+    ['{ moves: {} }', true],
+    [`{ moves: {}, ${closed} }\nexport const options = { chat: true }`, true],
+    [`{ moves: { ask: ({ events }) => events.setActivePlayers({ all: 'any' }) }, ${closed} }`, true],
+  ]) {
+    const rules = createRequire(import.meta.url)(`${await built(project(`export default ${source}`))}/rules.js`).default
+    assert.equal('optional' in rules, expected, source)
+  }
 })
 
 test('the log is whole until it reaches its limit', t => {
