@@ -423,7 +423,7 @@ impl Gateway {
 }
 
 /// Makes the web page leave a room that it still shows.
-fn push_not_a_member(socket: &LocalSocket) {
+pub(super) fn push_not_a_member(socket: &LocalSocket) {
     let reason = socket.language.text("你已不在该房间中");
     socket.push(Push::PrivateRoomEvent, &PrivateRoomEvent::RoomClosed { reason });
 }

@@ -5,9 +5,12 @@ use std::sync::{Arc, Weak};
 
 use parking_lot::Mutex;
 use serverv2_base::events::Push;
-use serverv2_machine::{NanoId, PrivateRoom, PrivateRoomChanged, PrivateRoomNotice, SessionKey};
+use serverv2_machine::{
+    NanoId, PrivateRoom, PrivateRoomChanged, PrivateRoomNotice, PrivateRoomStage, SessionKey,
+};
 
 use super::Dispatcher;
+use crate::socketio::private_rooms::push_not_a_member;
 use crate::sockets::private_rooms::events_for;
 use crate::sockets::sessions::LocalSessions;
 
@@ -60,6 +63,23 @@ impl Dispatcher {
         let all = members().chain(changed.former_member.iter().filter(|_| is_kick));
         all.for_each(|session| notify_session(&self.sessions, changed, session));
         members().for_each(|session| self.update_spectator(session));
+        // A seat in another battle has taken this member out, possibly right after they were sent the room.
+        if let Some(session) = changed.former_member.as_ref().filter(|_| !is_kick)
+            && let Some(local) = self.sessions.current(session).filter(|it| it.is_extended)
+            && let Some((battle, _)) = self.sessions.room(session)
+            && changed.private_room.stage != PrivateRoomStage::Fights(battle)
+            && self
+                .cluster
+                .read(|machine, _| {
+                    machine.room(battle).is_some_and(|it| {
+                        it.is_live()
+                            && it.seats.iter().any(|seat| seat.session == session && !seat.gone)
+                    })
+                })
+                .value
+        {
+            push_not_a_member(&local);
+        }
     }
 
     /// Returns a callback that notifies the members with the given role later, after the battle's last message. It
