@@ -71,6 +71,12 @@ impl Machine {
         if self.level >= PRESENCE_LEVEL && !may_return {
             self.kicks.insert(&room.code, player, ctx.now);
         }
+        // One player alone must not turn the other's locked phone into a win.
+        if let Some((id, _)) = self.seat_at_table(&target.session)
+            && self.rooms.get(id).is_some_and(|it| it.seats.count() == 2 && !it.is_forfeited())
+        {
+            self.finish(ctx, id, None);
+        }
         self.leave_table(ctx, &target.session, Some(by.player))
     }
 
@@ -91,10 +97,12 @@ impl Machine {
         Ok(())
     }
 
-    /// Returns a member's seat in the battle of their room, if that starts its own battles.
+    /// Returns a member's seat in the live battle of their room, if that starts its own battles.
     fn seat_at_table(&self, session: &SessionKey) -> Option<(RoomId, Seat)> {
         let room = self.private_rooms.of_session(session).filter(|it| *it.config.auto_start)?;
-        self.rooms.live_seat(session).filter(|(id, _)| room.stage == PrivateRoomStage::Fights(*id))
+        let (id, seat) = self.rooms.live_seat(session)?;
+        (room.stage == PrivateRoomStage::Fights(id) && !self.rooms.get(id)?.is_correspondence())
+            .then_some((id, seat))
     }
 
     /// Returns whether a private room does not exist for this session, because its host has blocked the player.

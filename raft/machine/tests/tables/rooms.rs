@@ -3,7 +3,7 @@
 use serverv2_machine::limits::{TABLE_ABSENCE_MS, TABLE_REMOVAL_MS};
 use serverv2_machine::*;
 
-use crate::world::{LIVE, World, player, session, sides};
+use crate::world::{DAYS, LIVE, World, player, session, sides};
 
 pub(crate) const BY_CLOCK: Clocks = Clocks { grace: Added(Grace::Clock), ..LIVE };
 
@@ -144,6 +144,30 @@ fn player_who_leaves_the_room_leaves_its_battle() {
     play(&mut world, BY_CLOCK);
     world.change(1, PrivateRoomChange::Leave).unwrap();
     assert!(world.battle().seat(Seat::B).gone && world.battle().is_live());
+}
+
+#[test]
+fn player_who_leaves_the_room_keeps_a_correspondence_battle() {
+    let mut world = table(3, Sides::default());
+    for number in 0..3 {
+        world.get_ready(session(number)).unwrap();
+    }
+    world.start_room(DAYS).unwrap();
+    world.change(1, PrivateRoomChange::Leave).unwrap();
+    assert!(!world.battle().inputs.iter().any(|it| matches!(it.input, Input::Leave(..))));
+}
+
+#[test]
+fn removal_of_the_only_opponent_is_no_win() {
+    let mut world = table(2, Sides::default());
+    play(&mut world, BY_CLOCK);
+    world.disconnect(1);
+    world.wait(TABLE_REMOVAL_MS);
+    world.change(0, PrivateRoomChange::Kick { player: player(1) }).unwrap();
+    assert_eq!(
+        (world.battle().end.map(|it| it.result), world.room().players.len()),
+        (Some(None), 1)
+    );
 }
 
 #[test]
