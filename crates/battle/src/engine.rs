@@ -19,7 +19,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value as Json;
 use serde_json::value::RawValue;
 use serverv2_machine::{
-    BattleSetup, EndReason, Input, LeaveReason, LogTime, Outcome, Seat, Seats, Sides, WallTime,
+    BattleSetup, EndReason, EndSides, Input, LeaveReason, LogTime, Outcome, Seat, Seats, WallTime,
 };
 
 use self::forms::BattleForms;
@@ -328,8 +328,8 @@ pub trait Battle: Visible + Send {
     }
 
     /// Returns the sides that the rules have named or implied at the end.
-    fn drawn_sides(&self) -> Sides {
-        Sides::default()
+    fn end_sides(&self) -> EndSides {
+        EndSides::default()
     }
 
     /// Returns a checkpoint of the battle, if one can be taken now and enough has been computed since the previous one.

@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 use serverv2_base::text::time::iso_timestamp;
-use serverv2_machine::{Outcome, PlayerId, ResultRecord, ResultSeat};
+use serverv2_machine::{Outcome, PlayerId, ResultRecord, ResultSeat, Seat};
 use utoipa::ToSchema;
 
 use crate::places::Place;
@@ -26,6 +26,10 @@ pub struct WireResult {
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schema(required = false)]
     pub places: Vec<Place>,
+    /// The ids of the players on each side, if the rules or the rule set have named sides.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schema(required = false)]
+    pub sides: Vec<Vec<String>>,
     /// What became of each seat. Absent if the battle has no result record.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schema(required = false)]
@@ -65,6 +69,9 @@ impl From<&ResultRecord> for WireResult {
                     .map(|(before, it)| RatingChange { before: *before, after: it.value }),
             })
         };
+        let ids = |side: &Vec<Seat>| {
+            side.iter().filter_map(|it| players.get(*it)).map(PlayerId::to_string).collect()
+        };
         let winner = record.outcome.and_then(Outcome::sole_winner);
         Self {
             winner_id: winner.and_then(|seat| players.get(seat).copied()),
@@ -72,6 +79,7 @@ impl From<&ResultRecord> for WireResult {
             is_aborted: record.outcome.is_none(),
             ended_at: iso_timestamp(record.ended),
             places: Place::unless_duel(&players, record.outcome),
+            sides: record.sides.0.iter().map(ids).collect(),
             seats: record.seats.iter().filter_map(seat).collect(),
         }
     }

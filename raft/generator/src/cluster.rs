@@ -182,7 +182,9 @@ impl Draw<'_> {
             self.of([Ok(end), Ok(end), Err(AbortBattle { room: end.room, after: end.after })]);
         let reason = self.one_in(2).then(|| self.text(END_REASON_BYTES_MAX));
         let timed_out = Seat::ALL.iter().map(|_| self.one_in(3)).collect();
-        Some(EndWithDetails { end, reason, timed_out, sides: self.drawn_sides() })
+        let excused = Seat::ALL.into_iter().filter(|_| self.one_in(4)).collect();
+        let sides = EndSides { drawn: self.drawn_sides(), are_named: self.one_in(2), excused };
+        Some(EndWithDetails { end, reason, timed_out, sides })
     }
 
     pub(crate) fn adopt_archived(&self) -> Option<AdoptArchived> {

@@ -178,7 +178,7 @@ pub use reports::{
     ReportId, ReportMessages, ReportResult, ReportRow, ReportStatistics, ReportsView,
 };
 pub use results::{ResultRecord, ResultSeat, ResultsView, SeatStatus};
-pub use seating::{SeatRange, Seating, Sides, Terms};
+pub use seating::{EndSides, SeatRange, Seating, Sides, Terms};
 pub use seats::{PerSeat, Seat, Seats};
 pub use snapshot::Snapshot;
 pub use state::accounts::AccountsLocation;

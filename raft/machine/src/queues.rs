@@ -22,7 +22,7 @@ use crate::ids::{PlayerId, PrivateRoomCode, RuleSetId};
 use crate::levels::{SEATING_LEVEL, TABLES_LEVEL};
 use crate::limits::BLOCKS_MAX;
 use crate::origins::{Audience, Origin};
-use crate::seating::{Seating, Sides};
+use crate::seating::{EndSides, Seating, Sides};
 
 /// Maximum number of players that one search examines. Blocks and rematch delays alone cannot leave this many players
 /// unpaired, so only a rating-based queue reaches it.
@@ -83,7 +83,7 @@ pub struct BattleMode {
     /// The seats that are not rated against each other.
     pub sides: Added<Sides, SEATING_LEVEL>,
     /// The sides that the rules have named at the end, if they have.
-    pub drawn_sides: Added<Sides, TABLES_LEVEL>,
+    pub end_sides: Added<EndSides, TABLES_LEVEL>,
     /// How the players have met.
     pub origin: Added<Option<Origin>, TABLES_LEVEL>,
     /// Read it with [`Machine::audience`](crate::Machine::audience), which also knows that of an older battle.

@@ -16,6 +16,7 @@ use crate::limits::{END_REASON_BYTES_MAX, RESULT_BYTES_MAX};
 use crate::outcome::{ABORTED, BattleResult, EXPIRED, EndReason, Outcome};
 use crate::ratings::Rating;
 use crate::reports::{ERASED_NAME, ReportDetails, ReportMessages, ReportResult, ReportRow};
+use crate::seating::Sides;
 use crate::seats::{PerSeat, Seats};
 
 /// Format version of a result, in the records and in an external database.
@@ -48,6 +49,8 @@ pub struct ResultRecord {
     pub reason: Arc<str>,
     /// The players.
     pub seats: Seats<ResultSeat>,
+    /// The sides that the rules or the rule set have named.
+    pub sides: Sides,
     /// The key and the reference of a battle that a backend has started.
     pub assignment: Option<Assignment>,
 }
@@ -122,6 +125,7 @@ impl ResultRecord {
             outcome: *outcome,
             reason: reason.clone().unwrap_or_else(fallback),
             seats: players.clone().map(seat),
+            sides: Sides::default(),
             assignment: None,
         }
     }
@@ -184,6 +188,7 @@ impl ResultRecord {
     /// Returns whether a result from outside can be stored.
     pub(crate) fn is_valid(&self) -> bool {
         self.outcome.is_none_or(|it| it.standings().count() == self.seats.count())
+            && self.sides.fit()
             && self.reason.len() <= END_REASON_BYTES_MAX
             && self.encode().len() <= RESULT_BYTES_MAX
     }

@@ -104,6 +104,23 @@ impl Sides {
     }
 }
 
+/// What only the rules know about the sides of a battle that ends.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct EndSides {
+    /// The sides that the rules have drawn, if any. They replace those of the rule set in the ratings.
+    pub drawn: Sides,
+    /// Whether the rules have named them. Otherwise they are the winners and the rest, and no result shows them.
+    pub are_named: bool,
+    /// The seats that are rated with their side even if they have left, as an eliminated player may.
+    pub excused: Vec<Seat>,
+}
+
+impl From<Sides> for EndSides {
+    fn from(drawn: Sides) -> Self {
+        Self { are_named: !drawn.0.is_empty(), drawn, excused: Vec::new() }
+    }
+}
+
 /// How a rule set fills its battles.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Seating {

@@ -116,6 +116,18 @@ test('hidden turns look the same for every seat, and the end has the sides', asy
   const ids = clients.map(it => it.playerId)
   const data = type => clients[2].status.messages.find(it => it.type === type).data
   assert.deepEqual([data('TURN_ACTION').player, data('BATTLE_END').sides], [ids, [ids.slice(0, 2), ids.slice(2)]])
+  assert.deepEqual((await clients[2].correspondence.list()).battles[0].result.sides, data('BATTLE_END').sides)
+})
+
+test('a member who returns to a battle of the backend learns that they have left their room', async () => {
+  const [host, guest, ...others] = await connect(undefined, 4)
+  await guest.joinRoom((await host.createRoom({ autoStart: true })).config.roomCode)
+  guest.close()
+  await sees(host, it => it.room.players[1]?.connectionStatus === 'offline')
+  await WAYS.backend([...others, guest])
+  const back = new Client({ url: server.node.url, playerId: guest.playerId, token: guest.token })
+  await back.connect()
+  await sees(back, it => it.view && !it.room)
 })
 
 test('the wolves are rated as a side', async () => {

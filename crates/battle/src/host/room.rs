@@ -154,14 +154,14 @@ impl HostedRoom {
         }
         let timed_out = self.replica.timed_out;
         let has_timeouts = level >= EPOCH_LEVEL && timed_out.iter().any(|it| *it);
-        let sides = self.replica.battle().drawn_sides();
+        let sides = self.replica.battle().end_sides();
         Some(match self.replica.end() {
             Some((outcome, digest)) => {
                 let end = EndBattle { room, after, outcome, digest };
                 let reason = self.replica.battle().scripted_end_reason();
                 let reason = reason.filter(|_| level >= SCRIPTED_LEVEL);
                 match reason.map(|it| it[..it.floor_char_boundary(END_REASON_BYTES_MAX)].into()) {
-                    reason if has_timeouts || !sides.0.is_empty() => {
+                    reason if has_timeouts || sides != Default::default() => {
                         EndWithDetails { end: Ok(end), reason, timed_out, sides }.into()
                     }
                     Some(reason) => EndBattleWithReason { end, reason }.into(),

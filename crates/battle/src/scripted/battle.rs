@@ -424,8 +424,8 @@ impl Battle for ScriptedBattle {
         self.end_reason.as_deref().filter(|_| is_rules_end)
     }
 
-    fn drawn_sides(&self) -> Sides {
-        self.ending.drawn_sides.clone()
+    fn end_sides(&self) -> serverv2_machine::EndSides {
+        self.sides_at_end()
     }
 
     fn save_if_due(&mut self) -> Option<Box<RawValue>> {

@@ -25,6 +25,10 @@ pub(crate) struct ResultInfo {
     #[serde(skip_serializing_if = "Vec::is_empty")]
     #[schema(required = false)]
     places: Vec<Place>,
+    /// The ids of the players on each side, if the rules or the rule set have named sides.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    #[schema(required = false)]
+    sides: Vec<Vec<String>>,
     /// What became of each seat of a scripted battle. Absent if it has no result record.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     #[schema(required = false)]
@@ -34,7 +38,7 @@ pub(crate) struct ResultInfo {
 impl From<&PrivateRoomResult> for ResultInfo {
     fn from(result: &PrivateRoomResult) -> Self {
         let record = result.to_record();
-        let WireResult { winner_id: winner, places, seats, .. } = (&record).into();
+        let WireResult { winner_id: winner, places, sides, seats, .. } = (&record).into();
         let seats = if record.is_scripted { seats } else { Vec::new() };
         // Clients recognise an abort by its reason.
         let reason = record
@@ -46,6 +50,7 @@ impl From<&PrivateRoomResult> for ResultInfo {
             ended_at: record.ended.0,
             battle_room_id: record.room,
             places,
+            sides,
             seats,
         }
     }

@@ -85,6 +85,10 @@ struct EndData {
     #[serde(skip_serializing_if = "Vec::is_empty")]
     #[schema(required = false)]
     places: Vec<Place>,
+    /// The ids of the players on each side, if the rules or the rule set have named sides.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    #[schema(required = false)]
+    sides: Vec<Vec<String>>,
     reason: String,
     is_aborted: bool,
     report_id: String,
@@ -184,11 +188,13 @@ fn battle_data(
         WebhookEvent::Ended(told) => {
             let record = record
                 .unwrap_or_else(|| ResultRecord::released(room, &players, told, webhook.wall));
-            let WireResult { winner_id, places, reason, is_aborted, seats, .. } = (&record).into();
+            let WireResult { winner_id, places, sides, reason, is_aborted, seats, .. } =
+                (&record).into();
             let data = EndData {
                 battle,
                 winner: winner_id.map(player),
                 places,
+                sides,
                 reason,
                 is_aborted,
                 report_id: ReportId::for_room(room).to_string(),

@@ -17,7 +17,7 @@ use crate::outcome::{EndReason, Outcome};
 use crate::rejection::Rejection;
 use crate::reports::{RULES_FAILED, ReportId, ReportReader as _, ReportsWriter};
 use crate::results::{ResultsWriter, SeatStatus};
-use crate::seating::Sides;
+use crate::seating::EndSides;
 use crate::seats::PerSeat;
 use crate::state::{ApplyContext, Machine};
 
@@ -186,8 +186,8 @@ pub struct EndWithDetails {
     pub reason: Option<Arc<str>>,
     /// For each seat, whether its player has lost on time.
     pub timed_out: PerSeat<bool>,
-    /// The sides that the rules have drawn, which replace those of the rule set in the ratings.
-    pub sides: Sides,
+    /// The sides.
+    pub sides: EndSides,
 }
 
 impl CommandHandler for EndWithDetails {
@@ -200,11 +200,11 @@ impl CommandHandler for EndWithDetails {
             Ok(it) => it.check(machine).map(|()| it.room)?,
             Err(it) => battle_after(machine, it.room, it.after).map(|_| it.room)?,
         };
-        if !self.sides.fit() {
+        if !self.sides.drawn.fit() || self.sides.excused.len() > crate::limits::SEATS_MAX {
             return Err(Rejection::InputInvalid);
         }
         if let Some(mode) = machine.rooms.modes.get_mut(&room) {
-            mode.drawn_sides.0.clone_from(&self.sides);
+            mode.end_sides.0.clone_from(&self.sides);
         }
         for (seat, _) in self.timed_out.entries().filter(|(_, it)| **it) {
             ResultsWriter(ctx.records).set_status(room, seat, SeatStatus::TimedOut);

@@ -231,7 +231,7 @@ impl Machine {
         id: RoomId,
         outcome: Option<Outcome>,
     ) -> Option<PrivateRoomChanged> {
-        let BattleMode { rule_set, rating, private_room, sides, drawn_sides, audience, .. } =
+        let BattleMode { rule_set, rating, private_room, sides, end_sides, audience, .. } =
             self.rooms.modes.get(&id).cloned()?;
         if let Some(code) = private_room {
             return self.end_private_battle(ctx, &code, id, outcome);
@@ -254,12 +254,14 @@ impl Machine {
             let record = ResultsView::new(ctx.records).get(id);
             let status = |seat: Seat| record.as_ref()?.seats.get(seat)?.status;
             let ended = EndedBattle {
-                has_stayed: players.map_seats(|seat| status(seat) == Some(SeatStatus::Played)),
+                has_stayed: players.map_seats(|seat| {
+                    status(seat) == Some(SeatStatus::Played) || end_sides.excused.contains(&seat)
+                }),
                 room: id,
                 rule_set: &rule_set,
                 system,
                 players,
-                sides: if drawn_sides.layout() > 0 { &drawn_sides } else { &sides },
+                sides: if end_sides.drawn.0.is_empty() { &sides } else { &end_sides.drawn },
                 is_unlisted: audience.is_some_and(|it| !it.lists_report()),
                 rates_against_sides: self.level >= TABLES_LEVEL,
                 outcome,

@@ -153,6 +153,10 @@ impl Machine {
             return None;
         }
         let mut record = self.result_in(ctx.records, (id, room), told, ctx.wall);
+        if let Some(mode) = self.rooms.modes.get(&id) {
+            let sides = if mode.end_sides.are_named { &mode.end_sides.drawn } else { &mode.sides };
+            record.sides.clone_from(sides);
+        }
         // A result that was adopted from a report says nothing about the seats.
         for seat in room.seats.seats().filter(|_| !room.has_final_result()) {
             record.seats[seat].status = Some(status_of(ctx, (room, seat), &record, noted[seat]));

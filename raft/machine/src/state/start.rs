@@ -198,7 +198,7 @@ impl Machine {
             private_room: member
                 .and_then(|it| Some(self.private_rooms.of_session(&it.session)?.code.clone())),
             sides: Added(plan.rule_set.seating.sides.clone()),
-            drawn_sides: Added::default(),
+            end_sides: Added::default(),
             origin: Added(Some(plan.origin)),
             audience: Added(Some(plan.audience.unwrap_or(policy.audience))),
         }

@@ -32,7 +32,7 @@ fn commands(room: RoomId) -> [(&'static str, Command); 5] {
                 end,
                 reason: None,
                 timed_out: [true, false].into(),
-                sides: Sides(vec![vec![Seat::B]]),
+                sides: Sides(vec![vec![Seat::B]]).into(),
             }
             .into(),
         ),

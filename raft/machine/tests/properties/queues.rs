@@ -71,7 +71,7 @@ impl QueueModel {
                 Effect::BattleEnded { room, outcome, .. } => {
                     let Some((players, Some(mut mode))) = self.live.remove(room) else { continue };
                     if let Some(last) = machine.room(*room).and_then(|view| view.mode) {
-                        mode.drawn_sides.clone_from(&last.drawn_sides);
+                        mode.end_sides.clone_from(&last.end_sides);
                     }
                     // The end of a battle that has outlasted an erasure removes that player's ratings.
                     let is_erased = |it: PlayerId| {
@@ -193,7 +193,7 @@ impl QueueModel {
 fn is_rated(outcome: &Outcome, mode: &BattleMode) -> bool {
     let all_have = |score| outcome.standings().all(|(_, it)| it.score == score && it.place == 1);
     let has_opponents =
-        outcome.standings().any(|(seat, _)| !mode.drawn_sides.are_partners(Seat::A, seat));
+        outcome.standings().any(|(seat, _)| !mode.end_sides.drawn.are_partners(Seat::A, seat));
     let is_contest = has_opponents && !all_have(Score::Won) && !all_have(Score::Lost);
     mode.rating.is_some() && outcome.is_decided() && is_contest
 }

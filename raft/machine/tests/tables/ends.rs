@@ -64,6 +64,21 @@ fn partner_who_stays_is_rated_with_the_best_place_of_the_side() {
 }
 
 #[test]
+fn partner_who_leaves_is_rated_with_the_side_only_if_excused() {
+    for (excused, value) in [(vec![Seat::D], 1216), (vec![], 1184)] {
+        let mut world = World::new();
+        world.ok(assign(&[0, 1, 2, 3], LIVE));
+        world.all_ready();
+        let (room, drawn) = (world.battle().id, sides(&[&[0, 3], &[1, 2]]));
+        world.ok(AppendInput { session: session(3), room, input: Input::Surrender(Seat::D) });
+        world.end(&[1, 2, 3, 4], EndSides { excused, ..drawn.clone().into() });
+        let result = ResultsView::new(&world.records).get(room).unwrap();
+        assert_eq!(result.seats[Seat::D].rating.as_ref().unwrap().1.value, value);
+        assert_eq!(result.sides, drawn);
+    }
+}
+
+#[test]
 fn player_who_gives_up_before_the_start_has_not_played() {
     let mut world = World::new();
     world.ok(assign(&[0, 1], LIVE));

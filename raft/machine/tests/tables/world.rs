@@ -160,7 +160,7 @@ impl World {
     }
 
     /// Ends the newest battle with these places, of which 1 wins.
-    pub(crate) fn end(&mut self, places: &[u8], sides: Sides) {
+    pub(crate) fn end(&mut self, places: &[u8], sides: impl Into<EndSides>) {
         let standing =
             |&place| Standing { place, score: if place == 1 { Score::Won } else { Score::Lost } };
         let standings = Seats::new(places.iter().map(standing).collect()).unwrap();
@@ -175,7 +175,7 @@ impl World {
             end: Ok(end),
             timed_out: PerSeat::default(),
             reason: Some("Name 0 was the wolf".into()),
-            sides,
+            sides: sides.into(),
         });
     }
 

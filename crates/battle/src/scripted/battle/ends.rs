@@ -3,7 +3,7 @@
 use serde::{Deserialize, Serialize};
 use serde_json::value::to_raw_value;
 use serverv2_machine::{
-    BattleSetup, EndReason, Outcome, PerSeat, RESULTS_LEVEL, Seat, Sides, TABLES_LEVEL,
+    BattleSetup, EndReason, EndSides, Outcome, PerSeat, RESULTS_LEVEL, Seat, Sides, TABLES_LEVEL,
 };
 use serverv2_rules::{BattleResult, RulesCommand};
 
@@ -78,6 +78,18 @@ impl ScriptedBattle {
             if end.sides.is_some() {
                 self.sides.clone_from(&self.ending.drawn_sides);
             }
+        }
+    }
+
+    pub(super) fn sides_at_end(&self) -> EndSides {
+        let drawn = self.ending.drawn_sides.clone();
+        // Leaving is free only once the rules have eliminated somebody.
+        let has_excuses =
+            self.ending.has_tables && self.players.count() > 2 && !self.departures.out.is_empty();
+        EndSides {
+            are_named: !drawn.0.is_empty() && drawn == self.sides,
+            drawn,
+            excused: self.remaining().filter(|_| has_excuses).collect(),
         }
     }
 

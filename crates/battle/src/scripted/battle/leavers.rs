@@ -30,7 +30,7 @@ pub(super) struct Departures {
 
 impl ScriptedBattle {
     /// Returns the seats whose places are up to the rules. An eliminated player may have finished first.
-    fn remaining(&self) -> impl Iterator<Item = Seat> {
+    pub(super) fn remaining(&self) -> impl Iterator<Item = Seat> {
         self.players.seats().filter(|seat| !self.departures.leavers.contains(seat))
     }
 

@@ -89,6 +89,10 @@ pub struct BackendResult {
     pub winner: Option<BackendPlayer>,
     /// In the order of the seats. Empty if the battle was aborted.
     pub places: Vec<Place>,
+    /// The ids of the players on each side, if the rules or the rule set have named sides.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schema(required = false)]
+    pub sides: Vec<Vec<String>>,
     /// As in `BATTLE_END`, or `banned` or `erased`. An aborted battle has `aborted`, `expired` or `rules_failed`.
     pub reason: String,
     /// Whether the battle ended without a result.
@@ -199,7 +203,7 @@ impl BackendBattle {
     pub(super) fn ended(machine: &Machine, records: &dyn Records, record: &ResultRecord) -> Self {
         let players = record.seats.iter().map(|it| (it.player.as_str(), &*it.name));
         let battle = Self::new(records, (record.room, record.started), players);
-        let WireResult { reason, is_aborted, ended_at, seats, .. } = record.into();
+        let WireResult { reason, is_aborted, ended_at, sides, seats, .. } = record.into();
         let winner = record.outcome.and_then(|it| battle.players.get(it.sole_winner()?.index()));
         let result = BackendResult {
             winner: winner.cloned(),
@@ -207,6 +211,7 @@ impl BackendBattle {
             reason,
             is_aborted,
             ended_at,
+            sides,
             seats,
             is_final: machine.is_result_final(records, record.room),
         };
