@@ -179,6 +179,13 @@
     call.hasToldEnd ||= type === 'BATTLE_END';
   }
 
+  /** Like `join`, which would copy large views at each level of an answer. @param {string[]} parts */
+  function joined(parts) {
+    let text = parts[0] ?? '';
+    for (let at = 1; at < parts.length; at += 1) text += `,${parts[at]}`;
+    return text;
+  }
+
   /** @param {Message} message */
   function messageJson({ head, views, changes }) {
     const member = (/** @type {string} */ name, /** @type {string[]} */ parts) => (parts.length > 0 ? `,"${name}":{${parts.join()}}` : '');
@@ -376,7 +383,7 @@
         viewerFailed(error);
       }
     }
-    return `"views":{${seen.join()}}`;
+    return `"views":{${joined(seen)}}`;
   }
 
   /** What is wrong with a state by the author's own word, and what each seat must not learn. @returns {Steps} */
@@ -568,7 +575,7 @@
       members = yield* play(request);
     }
     members.push(outputJson());
-    return wellFormed(`{${members.join()}}`);
+    return wellFormed(`{${joined(members)}}`);
   }
 
   /** Replaces unpaired surrogates, which UTF-8 can't hold, with U+FFFD. @param {string} text Made by `JSON.stringify`. */

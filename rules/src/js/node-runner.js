@@ -38,15 +38,19 @@ function read() {
   return input.toString('utf8', start - length, start);
 }
 
+/** Reused for the replies that are sure to fit, which saves measuring them. */
+const output = Buffer.allocUnsafe(1 << 20);
+
 /** @param {string[]} frames */
 function write(...frames) {
-  const bytes = Buffer.allocUnsafe(frames.reduce((sum, text) => sum + 4 + Buffer.byteLength(text), 0));
+  const fits = frames.reduce((sum, text) => sum + 4 + 3 * text.length, 0) <= output.length;
+  const bytes = fits ? output : Buffer.allocUnsafe(frames.reduce((sum, text) => sum + 4 + Buffer.byteLength(text), 0));
   let at = 0;
   for (const text of frames) {
     const length = bytes.write(text, at + 4);
     at = bytes.writeUInt32LE(length, at) + length;
   }
-  for (let written = 0; written < at; ) written += writeSync(1, bytes, written);
+  for (let written = 0; written < at; ) written += writeSync(1, bytes, written, at - written);
 }
 
 // Contextified globals are slower. The context has its own promise jobs, which run whenever a script in it ends.
