@@ -197,9 +197,13 @@ impl Nodejs {
             "--max-semi-space-size=16",
             &format!("--max-old-space-size={}", limits.memory >> 20),
             &format!("--stack-size={STACK_KIB}"),
-            "--eval",
-            RUNNER,
         ]);
+        // In this version, the optimising compiler takes a third of a large engine's CPU time for hundreds of moves.
+        // Later versions have other tiers and flags.
+        if self.numbers.0 == 20 {
+            command.args(["--interrupt-budget=300000", "--max-inlined-bytecode-size-cumulative=200"]);
+        }
+        command.args(["--eval", RUNNER]);
         command
     }
 
