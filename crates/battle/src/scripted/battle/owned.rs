@@ -342,6 +342,9 @@ impl OwnedBattle for ScriptedBattle {
     }
 
     fn current_views(&self, viewers: &[Viewer]) -> CurrentViews {
+        if self.status == Lifecycle::On && self.last != (0, 0) && self.error.is_none() {
+            self.fetch_views(&self.audience(&[]));
+        }
         let computed = self.seats_and(viewers).into_iter().filter_map(|viewer| {
             self.view(viewer);
             Some((rules_viewer(viewer).name().to_owned(), self.cached_view(viewer)?))

@@ -141,18 +141,14 @@ impl ScriptedBattle {
     }
 
     /// Fetches these viewers' missing views in one call. If that fails, each is fetched on demand.
-    pub(super) fn fetch_views(&mut self, viewers: &[RulesViewer]) {
-        let current = &self.views.get_mut().current;
-        let missing = viewers
-            .iter()
-            .copied()
-            .filter(|rules_viewer| !current.contains_key(rules_viewer.name()));
-        let missing: Vec<RulesViewer> = missing.collect();
+    pub(super) fn fetch_views(&self, viewers: &[RulesViewer]) {
+        let is_missing = |it: &RulesViewer| !self.views.lock().current.contains_key(it.name());
+        let missing: Vec<RulesViewer> = viewers.iter().copied().filter(is_missing).collect();
         if missing.len() > 1
             && self.can_call_rules()
             && let Ok(reply) = self.call_rules(&RulesCommand::View, &missing)
         {
-            self.views.get_mut().current.extend(reply.views);
+            self.views.lock().current.extend(reply.views);
         }
     }
 
