@@ -34,11 +34,8 @@ pub(crate) fn read(mut from: impl Read) -> io::Result<Option<Vec<u8>>> {
     if length > BYTES_MAX {
         return Err(io::Error::new(io::ErrorKind::InvalidData, "frame too large"));
     }
-    let mut payload = Vec::new();
-    from.take(length.into()).read_to_end(&mut payload)?;
-    if payload.len() < length as usize {
-        return Err(io::ErrorKind::UnexpectedEof.into());
-    }
+    let mut payload = vec![0; length as usize];
+    from.read_exact(&mut payload)?;
     Ok(Some(payload))
 }
 

@@ -85,7 +85,12 @@ impl LazyJson {
             b'{' => {
                 let mut members = IndexMap::new();
                 while let Some((key, value)) = values.next().zip(values.next()) {
-                    members.insert(serde_json::from_str(&source.text[key]).ok()?, part(value));
+                    let quoted = &source.text[key];
+                    let key = match quoted.contains('\\') {
+                        true => serde_json::from_str(quoted).ok()?,
+                        false => quoted.get(1..quoted.len() - 1)?.into(),
+                    };
+                    members.insert(key, part(value));
                 }
                 JsonParts::Object(members)
             }
