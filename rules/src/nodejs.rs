@@ -201,8 +201,7 @@ impl Nodejs {
         // In this version, the optimising compiler takes a third of a large engine's CPU time for hundreds of moves.
         // Later versions have other tiers and flags.
         if self.numbers.0 == 20 {
-            command
-                .args(["--interrupt-budget=300000", "--max-inlined-bytecode-size-cumulative=200"]);
+            command.arg("--max-inlined-bytecode-size-cumulative=200");
         }
         command.args(["--eval", RUNNER]);
         command
