@@ -20,7 +20,7 @@ use crate::clocks::Clocks;
 
 /// Minimum CPU time that the rules use between two checkpoints. A rebuild repeats less work than this, because it
 /// computes no views.
-const INTERVAL: Duration = Duration::from_millis(15);
+const INTERVAL: Duration = Duration::from_millis(5);
 /// The interval is at least this multiple of the cost of the last `save`, so that saving adds at most 5 %.
 const INTERVAL_PER_SAVE: u32 = 20;
 
