@@ -62,7 +62,7 @@ function score({ reference, pair }, points) {
   state.results[reference] = Object.fromEntries(pair.map((user, seat) => [user, points(seat)]))
 }
 
-/** Reads the new results. One that is listed again after a restore replaces itself. */
+/** Reads the new results. The first of a pairing counts, even if a restore without a database ends its battle again. */
 async function catchUp() {
   for (;;) {
     const { data, message } = await ask(`/results?onlyFinal=true&after=${state.cursor}`)
@@ -72,7 +72,7 @@ async function catchUp() {
     for (const { reference, result } of data.battles) {
       const pairing = rounds.flat().find(it => it.reference === reference)
       const stayed = (/** @type {number} */ seat) => result.seats[seat]?.status === 'played'
-      if (!pairing) continue
+      if (!pairing || state.results[reference]) continue
       if (result.isAborted) score(pairing, seat => Number(stayed(seat) && !stayed(1 - seat)))
       else score(pairing, seat => POINTS[result.places[seat]?.result ?? 'drew'])
     }

@@ -1,7 +1,7 @@
 // `examples/league` on three nodes.
 
 import assert from 'node:assert/strict'
-import { cpSync, symlinkSync } from 'node:fs'
+import { cpSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'node:test'
 import { fileURLToPath } from 'node:url'
@@ -82,6 +82,11 @@ test('a league ends although its players stay away, are banned or are erased', a
   await node.cli('ban', 'player', 'external:cy', '--reason', 'engine')
   await node.cli('player', 'erase', 'external:dee', '--yes')
   assert.deepEqual(await play('ann', 'bob'), ['1\tbob', '0\tann'])
+  // A restore without a database lists another end of a battle that has been counted.
+  const state = JSON.parse(readFileSync(join(cwd, 'ann-bob.json'), 'utf8'))
+  const results = { [Object.keys(state.results)[0]]: { ann: 1, bob: 0 } }
+  writeFileSync(join(cwd, 'ann-bob.json'), JSON.stringify({ ...state, cursor: '', results }))
+  assert.deepEqual(await play('ann', 'bob'), ['1\tann', '0\tbob'])
   assert.deepEqual(await play('cy', 'bob'), ['1\tbob', '0\tcy'])
   assert.deepEqual(await play('bob', 'dee'), ['1\tbob', '0\tdee'])
 })
