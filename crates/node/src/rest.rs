@@ -32,6 +32,7 @@ mod docs;
 mod email;
 mod error;
 mod external_login;
+mod first_use;
 #[cfg(test)]
 mod fuzz;
 mod guard;
@@ -62,6 +63,7 @@ use normalise::PathNormaliser;
 pub(crate) use actor::Operator;
 pub use app::{App, Components};
 pub use body::BodyBudget;
+pub(crate) use first_use::with_first_use;
 pub use matchmaking::{ExplainContext, Explained, Waiting, explain_player};
 pub(crate) use personal::erasure;
 pub use personal::erasure::list::{apply_erasures_at_start, parse_erasures};

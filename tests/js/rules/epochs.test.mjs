@@ -1,10 +1,12 @@
 // What outlives a restore or a recovery, and which cluster may write to the database.
 
 import assert from 'node:assert/strict'
+import { cpSync } from 'node:fs'
 import { test } from 'node:test'
 
 import { backend, battle, logIn, start, user } from '../backend.mjs'
-import { serverv2 } from '../server.mjs'
+import { temporary } from '../programs.mjs'
+import { Node, serverv2 } from '../server.mjs'
 import { until } from '../wait.mjs'
 import { rest } from './letters.mjs'
 import { startStudio } from './studio.mjs'
@@ -85,30 +87,43 @@ test('a copy beside the live cluster only rehearses', async t => {
 })
 
 test('a live cluster takes its database back from a copy that started during an outage', async t => {
-  const { node, database, proxy, backUp, restore } = await startStudio(t)
+  const { node, database, hooks, backUp, restore } = await startStudio(t)
   const [ann, bob] = await users(node, 'ann', 'bob')
-  const roomId = await start(node, [ann, bob])
-  const copy = await restore(await backUp(node), database.env)
-  proxy.setOpen(false)
-  await backend(await copy.start(), `/battles/${roomId}/abort`, {})
-  const stored = () => database.sql("select battle_result, result->>'winnerId' from battle_records, serverv2.battle_results")
-  await until("the copy's abort", stored)
-  await ann.write(roomId, 'win')
-  proxy.setOpen(true)
+  const roomId = await start(node, [ann, bob], 'brief')
+  const file = await backUp(node)
+  await node.kill()
+  const copy = await (await restore(file)).start()
+  const beats = new Set()
+  await until('heartbeats for longer than the time to get ready', async () => beats.add(await database.sql("select kind from serverv2.requests where key = 'heartbeat'")).size > 7)
+  assert.deepEqual([(await backend(copy, `/battles/${roomId}`)).data.result, hooks.all('battle.ended', roomId)], [null, []])
+  await node.start()
   await until('the copy to stop', () => copy.hasEnded)
-  await until('the real result', async () => (await stored()) === `player_a_wins|${ann.id}`)
+  await battle(node, roomId, it => it.result?.isFinal)
+  await refuses(copy, /belongs to another cluster/)
 })
 
-test('a cluster that returns leaves the database to a restored one on which players have played', async t => {
+test('a copy of a data directory stops beside its original', async t => {
+  const { node } = await startStudio(t)
+  const copy = new Node(['run', '--port', '0', '--data-dir', temporary()], { ...node.env, PEER_BIND: '127.0.0.1:0' })
+  t.after(() => copy.kill())
+  await node.terminate()
+  cpSync(node.dir, copy.dir, { recursive: true })
+  await node.start()
+  await (await copy.start()).logged(/is a copy of a node that is running/)
+  await until('the copy to stop', () => copy.hasEnded)
+  assert.equal((await logIn(node, 'ann')).status, 200)
+})
+
+test('a cluster that returns leaves the database to a restored one that has been used', async t => {
   const { node, database, proxy, backUp, restore } = await startStudio(t)
-  const roomId = await start(node, await users(node, 'ann', 'bob'))
+  await users(node, 'ann')
   const file = await backUp(node)
   const [copy, restored] = [await restore(file, database.env), await restore(file, database.env)]
   await refuses(copy, /belongs to another cluster/)
   proxy.setOpen(false)
   await refuses(copy, /belongs to another cluster/)
-  await (await user(await restored.start(), 'ann')).write(roomId, 'win')
-  await battle(restored, roomId, it => it.result?.isFinal)
+  await (await restored.start()).cli('ban', 'player', 'external:ann', '--reason', 'engine')
+  await until('the ban', () => database.sql("select key from serverv2.requests where key like 'ban %'"))
   proxy.setOpen(true)
   await until('the old cluster to stop', () => node.hasEnded)
   assert.equal((await logIn(restored, 'cy')).status, 200)

@@ -123,11 +123,9 @@ test('a member who returns to a battle of the backend learns that they have left
   const [host, guest, ...others] = await connect(undefined, 4)
   await guest.joinRoom((await host.createRoom({ autoStart: true })).config.roomCode)
   guest.close()
-  await sees(host, it => it.room.players[1]?.connectionStatus === 'offline')
+  await sees(host, it => it.room.players.some(({ connectionStatus }) => connectionStatus !== 'online'))
   await WAYS.backend([...others, guest])
-  const back = new Client({ url: server.node.url, playerId: guest.playerId, token: guest.token })
-  await back.connect()
-  await sees(back, it => it.view && !it.room)
+  await sees(await guest.reload(), it => it.view && !it.room)
 })
 
 test('the wolves are rated as a side', async () => {

@@ -32,7 +32,7 @@ async function startProxy(target) {
 export async function startStudio(t, settings) {
   const [database, hooks] = [await startPostgres(), await startReceiver()]
   const proxy = await startProxy(database.env.DATABASE_URL)
-  const PACKS_DIR = lettersPack({ ruleSets: { quick: `abort_unplayed = false\n${byMail('turn = 1\ntimeout = "lose"')}` } })
+  const PACKS_DIR = lettersPack({ ruleSets: { brief: '[clocks]\nready = 10', quick: `abort_unplayed = false\n${byMail('turn = 1\ntimeout = "lose"')}` } })
   writeFiles({ 'pack.json': JSON.stringify({ id: 'letters', rules: 'rules.js', seats: { min: 2, max: 4 } }) }, PACKS_DIR)
   /** @type {Node[]} */
   const all = []

@@ -48,6 +48,7 @@ pub fn router(context: OperatorState, drain: CancellationToken) -> Router {
         .merge(operator::webhook_routes(context.clone()))
         .merge(operator::action_routes(context))
         .merge(crate::rest::backend::routes().split_for_parts().0.with_state(app.clone()));
+    let operator_routes = crate::rest::with_first_use(operator_routes, &app);
     let lifecycle_routes = Router::new()
         .route("/v1/backup", get(lifecycle::backup))
         .route("/v1/engines", post(super::engines::page))

@@ -42,8 +42,10 @@ struct ConsoleUser {
 
 /// Returns the routes of the page and its API.
 pub fn router(context: &OperatorState) -> Router {
+    let actions =
+        crate::rest::with_first_use(operator::action_routes(context.clone()), &context.app);
     let api = operator::query_routes(context.clone())
-        .merge(operator::action_routes(context.clone()).layer(from_fn(require_operator)))
+        .merge(actions.layer(from_fn(require_operator)))
         .route("/v1/me", get(me).with_state(context.clone()))
         .route("/v1/logout", post(log_out).with_state(context.clone()))
         // A fallback would not work here: the route for the page's files would take precedence.

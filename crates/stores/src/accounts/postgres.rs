@@ -52,6 +52,7 @@ pub(crate) mod results;
 mod tls;
 pub mod value;
 
+pub use epoch::Takeover;
 pub use migrations::DatabaseError;
 
 use auth_cache::AuthCache;
@@ -86,6 +87,7 @@ pub struct Database {
     /// Limits the number of concurrent report reads.
     pub(crate) readers: Semaphore,
     reachability: Reachability,
+    pub(crate) takeover: Takeover,
 }
 
 impl Database {

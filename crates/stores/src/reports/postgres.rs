@@ -30,7 +30,7 @@ use super::{
 };
 use crate::accounts::postgres::error::QueryError;
 use crate::accounts::postgres::pool::CONNECTION_TIMEOUT;
-use crate::accounts::postgres::{erase, requirements};
+use crate::accounts::postgres::{Takeover, erase, requirements};
 use crate::accounts::{Database, StoreError, StoreFuture};
 
 mod archive;
@@ -58,6 +58,11 @@ pub struct PostgresReports {
 impl PostgresReports {
     pub(super) fn new(cluster: Cluster, database: Arc<Database>) -> Self {
         Self { cluster, database, next_result: 0.into() }
+    }
+
+    /// Returns whether this cluster has the database for good.
+    pub fn takeover(&self) -> &Takeover {
+        &self.database.takeover
     }
 
     /// Returns whether the last query got no response.

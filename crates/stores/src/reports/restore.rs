@@ -66,8 +66,9 @@ pub fn complete(
             was_restored |= matches!(stage, Stage::Restore(_));
             advance(&cluster, database.as_deref(), stage).await;
         }
-        cluster.pause_log_time(false);
+        cluster.pause_log_time(database.as_ref().is_some_and(|it| it.takeover().awaits_use()));
         if let Some(database) = database.clone() {
+            tokio::spawn(resume_clocks_on_use(cluster.clone(), Arc::clone(&database)));
             tokio::spawn(database.run_archive());
         }
         tokio::spawn(async move {
@@ -80,6 +81,14 @@ pub fn complete(
         });
         was_restored
     })
+}
+
+/// A copy to which no player comes would otherwise end the live cluster's battles, and tell the backend so.
+async fn resume_clocks_on_use(cluster: Cluster, database: Arc<PostgresReports>) {
+    while database.takeover().awaits_use() {
+        sleep(INTERVAL / 10).await;
+    }
+    cluster.pause_log_time(false);
 }
 
 async fn advance(cluster: &Cluster, database: Option<&PostgresReports>, stage: Stage) {

@@ -239,7 +239,9 @@ impl BackendBattle {
 /// Finds out whose turn it is in the live ones of these running battles.
 async fn add_live_turns(app: &App, battles: &mut [BackendBattle]) {
     let until = Instant::now() + STATUS_BUDGET;
-    for battle in battles.iter_mut().filter(|it| it.is_correspondence == Some(false)) {
+    for battle in
+        battles.iter_mut().filter(|it| it.is_correspondence == Some(false) && it.result.is_none())
+    {
         match timeout_at(until, app.gateway.battle_status(battle.room_id)).await {
             Ok(status) => status.iter().for_each(|it| battle.set_turn(app, it.seats.as_slice())),
             Err(_) => return,

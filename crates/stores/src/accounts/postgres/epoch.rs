@@ -3,40 +3,42 @@
 //! The state is in rows of `serverv2.requests`, which released nodes ignore and every node's role can write: the holder's
 //! id, its heartbeat, and a row for each cluster that has lost the database.
 //!
-//! A new cluster takes the database from a holder that has been silent. That holder may only have been cut off, so a node
-//! of it that has run ever since takes the database back, unless the new cluster is in real use or has `DATABASE_TAKEOVER`.
-//! A cluster that has once found the holder running is a copy, and never takes the database by itself.
+//! A new cluster takes the database from a holder that has been silent. That holder may only have been cut off or
+//! stopped, so the takeover is *provisional* until somebody uses the new cluster. Its clocks stand still meanwhile
+//! (`reports/restore.rs`), so nothing is lost if the old holder returns and takes the database back. A cluster that has
+//! once found the holder running is a copy, and never takes the database by itself.
 
-use std::sync::{Arc, Weak};
+use std::sync::Weak;
+use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::time::Duration;
 
 use serverv2_base::system::random::wall_ms;
-use serverv2_machine::WallTime;
+use serverv2_machine::NodeId;
 use serverv2_raft::Cluster;
+use tokio::sync::Notify;
 use tokio::time::{sleep, timeout};
 use tracing::{debug, error, info, warn};
 
 use super::error::QueryError;
-use super::pool::{EPOCH_LOCK, PgPool, PgTransaction};
-use super::{Database, DatabaseError, QUERY_TIMEOUT, results};
+use super::pool::{EPOCH_LOCK, PgTransaction};
+use super::{Database, DatabaseError, QUERY_TIMEOUT};
 
 /// Interval between a node's heartbeats, and between looks at another cluster's.
 const HEARTBEAT_INTERVAL: Duration = Duration::from_secs(2);
 const WATCH_INTERVAL: Duration = Duration::from_millis(250);
 /// Time without a heartbeat, while the database is up, after which another cluster may take it.
 const SILENCE_S: f64 = 8.0;
-/// Time after which a cluster that was cut off can no longer take the database back.
-const RETURN_MS: u64 = 3_600_000;
-/// Why a cluster may not have the database.
+/// Number of heartbeats of an older process after which this one is a copy of it. A failover can bring back a single one.
+const TWIN_BEATS_MAX: u32 = 2;
+/// Why a cluster does not have the database. At most one is `SILENT`, and it may return.
 const SILENT: &str = "silent";
 const REPLACED: &str = "replaced";
 const COPY: &str = "copy";
 
 const READ: &str = "select holder.kind, beat.kind, own.kind, \
-        extract(epoch from clock_timestamp() - greatest(beat.at, pg_postmaster_start_time()))::float8, since.kind \
+        extract(epoch from clock_timestamp() - greatest(beat.at, pg_postmaster_start_time()))::float8 \
     from serverv2.requests holder \
     left join serverv2.requests beat on beat.scope = 'epoch' and beat.key = 'heartbeat' \
-    left join serverv2.requests since on since.scope = 'epoch' and since.key = 'since' \
     left join serverv2.requests own on own.scope = 'epoch' and own.key = $1 \
     where holder.scope = 'epoch' and holder.key = 'holder'";
 const BEAT: &str = "insert into serverv2.requests (scope, key, kind, player) \
@@ -44,12 +46,45 @@ const BEAT: &str = "insert into serverv2.requests (scope, key, kind, player) \
     where scope = 'epoch' and key = 'holder' and kind = $1 \
     on conflict (scope, key) do update set kind = excluded.kind, at = now()";
 
+/// Stores when this node's process has started, and selects the previous value.
+const SWAP_START: &str = "with new as (insert into serverv2.requests (scope, key, kind, player) values ('epoch', $1, $2, '') \
+        on conflict (scope, key) do update set kind = excluded.kind, at = now()) \
+    select kind from serverv2.requests where scope = 'epoch' and key = $1";
+const CONFIRM: &str = "update serverv2.requests set kind = 'replaced' where scope = 'epoch' and kind = 'silent' \
+    and exists (select from serverv2.requests where scope = 'epoch' and key = 'holder' and kind = $1)";
+
+/// Whether this cluster has the database for good.
+#[derive(Default)]
+pub struct Takeover {
+    is_provisional: AtomicBool,
+    is_used: AtomicBool,
+    first_use: Notify,
+}
+
+impl Takeover {
+    /// Notes that a player, the backend or an operator has used this node.
+    pub fn note_use(&self) {
+        if !self.is_used.swap(true, Relaxed) {
+            self.first_use.notify_one();
+        }
+    }
+
+    /// Returns whether the takeover is provisional, and nobody has used this node.
+    pub(crate) fn awaits_use(&self) -> bool {
+        self.is_provisional.load(Relaxed) && !self.is_used.load(Relaxed)
+    }
+
+    /// Returns whether this node is in use, although the previous holder can still return.
+    pub(crate) fn awaits_confirmation(&self) -> bool {
+        self.is_provisional.load(Relaxed) && self.is_used.load(Relaxed)
+    }
+}
+
 enum Verdict {
     Held,
     /// The holder may still be running.
     Wait,
-    /// The cluster with this id keeps the database.
-    Refused(String),
+    Refused(DatabaseError),
 }
 
 /// The holder from which a cluster takes the database.
@@ -67,6 +102,10 @@ pub(super) struct Claim {
     has_held: bool,
     /// The first heartbeat of another cluster that this process has seen.
     seen: Option<String>,
+    node: NodeId,
+    /// The start of this process, as text that sorts by time.
+    started: String,
+    twin_beats: u32,
 }
 
 /// Returns a cluster's id as the database and operators get it.
@@ -75,24 +114,25 @@ pub(super) fn name(id: u128) -> String {
 }
 
 impl Claim {
-    pub(super) fn new(own: String, takeover: Option<u128>) -> Self {
-        Self { own, takeover: takeover.map(name), has_held: false, seen: None }
+    pub(super) fn new(own: String, node: NodeId, takeover: Option<u128>) -> Self {
+        let (takeover, started) = (takeover.map(name), format!("{:020}", wall_ms()));
+        Self { own, takeover, has_held: false, seen: None, node, started, twin_beats: 0 }
     }
 
     /// Sends a heartbeat, or waits until it is decided who holds the database. An outage leaves that to the next call.
-    pub(super) async fn renew(&mut self, pool: &Arc<PgPool>) -> Result<(), DatabaseError> {
+    pub(super) async fn renew(&mut self, database: &Database) -> Result<(), DatabaseError> {
         loop {
-            let verdict = timeout(QUERY_TIMEOUT, Box::pin(self.attempt(pool))).await;
+            let verdict = timeout(QUERY_TIMEOUT, Box::pin(self.attempt(database))).await;
             match verdict.unwrap_or(Err(QueryError::Timeout)) {
                 Ok(Verdict::Held) => self.has_held = true,
                 Ok(Verdict::Wait) => {
                     sleep(WATCH_INTERVAL).await;
                     continue;
                 }
-                Ok(Verdict::Refused(holder)) => return Err(DatabaseError::InUse(holder)),
+                Ok(Verdict::Refused(error)) => return Err(error),
                 Err(error) => {
                     if error.is_connection_error() {
-                        pool.invalidate_connections();
+                        database.pool.invalidate_connections();
                     }
                     debug!(error = error.describe(), "cannot renew the claim to the database");
                 }
@@ -104,11 +144,11 @@ impl Claim {
     /// Renews the claim until the node stops, and stops the node if another cluster has taken the database.
     pub(super) async fn keep(mut self, cluster: Cluster, database: Weak<Database>) {
         loop {
-            sleep(HEARTBEAT_INTERVAL).await;
             let Some(database) = database.upgrade() else { return };
+            _ = timeout(HEARTBEAT_INTERVAL, database.takeover.first_use.notified()).await;
             if database.id.get().is_some()
                 && cluster.has_quorum()
-                && let Err(error) = self.renew(&database.pool).await
+                && let Err(error) = self.renew(&database).await
             {
                 error!(%error, "stopping, because another cluster holds the database");
                 return cluster.shutdown().await;
@@ -116,8 +156,14 @@ impl Claim {
         }
     }
 
-    async fn attempt(&mut self, pool: &Arc<PgPool>) -> Result<Verdict, QueryError> {
-        let mut tx = pool.begin().await?;
+    async fn attempt(&mut self, database: &Database) -> Result<Verdict, QueryError> {
+        if database.takeover.awaits_confirmation() {
+            let mut tx = database.pool.begin().await?;
+            tx.run(&format!("select pg_advisory_xact_lock_shared({EPOCH_LOCK})"), &[]).await?;
+            tx.run(CONFIRM, &[(&self.own).into()]).await?;
+            tx.commit_unchecked("end").await?;
+        }
+        let mut tx = database.pool.begin().await?;
         if tx.run(BEAT, &[(&self.own).into()]).await? == 0 {
             if let Err(verdict) = self.decide(&mut tx).await? {
                 tx.commit_unchecked("end").await?;
@@ -134,8 +180,23 @@ impl Claim {
         {
             put(&mut tx, other, REPLACED).await?;
         }
+        if self.has_older_twin(&mut tx).await? {
+            return Ok(Verdict::Refused(DatabaseError::CopiedDirectory));
+        }
+        // Before the commit, from which a restore can complete.
+        database.takeover.is_provisional.store(is_provisional(&mut tx).await?, Relaxed);
         tx.commit_unchecked("end").await?;
         Ok(Verdict::Held)
+    }
+
+    /// Returns whether the same node of the same cluster runs in an older process, as it does beside a disk snapshot.
+    async fn has_older_twin(&mut self, tx: &mut PgTransaction) -> Result<bool, QueryError> {
+        let key = format!("{} {}", self.own, self.node);
+        let last = tx.row(SWAP_START, &[(&key).into(), (&self.started).into()]).await?;
+        let last: Option<String> = last.map(|it| it.try_get(0)).transpose()?;
+        let is_older = self.has_held && last.is_some_and(|it| it < self.started);
+        self.twin_beats = if is_older { self.twin_beats + 1 } else { 0 };
+        Ok(self.twin_beats > TWIN_BEATS_MAX)
     }
 
     /// Returns the holder, if any, from which this cluster may take the database now.
@@ -150,13 +211,9 @@ impl Claim {
         if holder == self.own {
             return Ok(Ok(None));
         }
-        let since = row.try_get::<_, Option<&str>>(4)?.and_then(|it| it.parse().ok()).unwrap_or(0);
         let may_take = match lost {
             _ if !self.has_held && self.takeover.as_ref() == Some(&holder) => true,
-            Some(SILENT) if self.has_held && wall_ms().saturating_sub(since) < RETURN_MS => {
-                !results::has_played(tx, WallTime(since)).await?
-            }
-            Some(_) => false,
+            Some(why) => why == SILENT,
             None if silence_s >= SILENCE_S => true,
             None if *self.seen.get_or_insert_with(|| beat.clone()) == beat => {
                 return Ok(Err(Verdict::Wait));
@@ -165,7 +222,7 @@ impl Claim {
         };
         Ok(match may_take {
             true => Ok(Some(Predecessor { id: holder, is_interim: lost == Some(SILENT) })),
-            false => Err(Verdict::Refused(holder)),
+            false => Err(Verdict::Refused(DatabaseError::InUse(holder))),
         })
     }
 
@@ -177,15 +234,20 @@ impl Claim {
         put(tx, "holder", &self.own).await?;
         tx.run(BEAT, &[(&self.own).into()]).await?;
         let Some(Predecessor { id: from, is_interim }) = from else { return Ok(()) };
-        put(tx, "since", &wall_ms().to_string()).await?;
+        let may_return = !is_provisional(tx).await?;
         if is_interim {
             warn!(from, "taking the database back from a cluster that took it during an outage");
-            results::undo_aborts(tx, &from).await?;
+            tx.run(CONFIRM, &[(&self.own).into()]).await?;
         } else {
             info!(from, "taking over the database from another cluster");
         }
-        put(tx, &from, if self.has_held { REPLACED } else { SILENT }).await
+        put(tx, &from, if may_return { SILENT } else { REPLACED }).await
     }
+}
+
+async fn is_provisional(tx: &mut PgTransaction) -> Result<bool, QueryError> {
+    let sql = "select from serverv2.requests where scope = 'epoch' and kind = $1";
+    Ok(!tx.rows(sql, &[SILENT.into()]).await?.is_empty())
 }
 
 async fn put(tx: &mut PgTransaction, key: &str, value: &str) -> Result<(), QueryError> {

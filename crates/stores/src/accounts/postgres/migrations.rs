@@ -58,6 +58,11 @@ pub enum DatabaseError {
          start with --rehearsal. To stop that cluster for good and take its place, set DATABASE_TAKEOVER={0}"
     )]
     InUse(String),
+    /// An older process of this node uses the database.
+    #[error(
+        "this data directory is a copy of a node that is running. To try out its data, take a backup and start that with --rehearsal"
+    )]
+    CopiedDirectory,
     /// The tables cannot be created or adopted.
     #[error("cannot create the tables in the database: {message}{}", advice_suffix(.advice))]
     Tables {
@@ -79,7 +84,7 @@ impl DatabaseError {
     /// Returns whether a later retry may succeed.
     pub fn is_transient(&self) -> bool {
         match self {
-            Self::WrongDatabase | Self::InUse(_) => false,
+            Self::WrongDatabase | Self::InUse(_) | Self::CopiedDirectory => false,
             Self::Connect { advice, .. } | Self::Tables { advice, .. } => advice.is_none(),
         }
     }

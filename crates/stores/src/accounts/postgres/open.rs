@@ -36,20 +36,21 @@ impl PostgresAccounts {
     ) -> Result<Self, DatabaseError> {
         let DatabaseSettings { connections_max, takeover, is_rehearsal, .. } = *settings;
         let epoch = (!is_rehearsal).then(|| epoch::name(cluster.id().unwrap_or_default()));
-        let mut claim = epoch.clone().map(|own| Claim::new(own, takeover));
+        let mut claim = epoch.clone().map(|own| Claim::new(own, cluster.node(), takeover));
         let database = Arc::new(Database {
             pool: PgPool::new(PgConnector::new(target), connections_max, epoch),
             id: OnceLock::new(),
             query_permits: Semaphore::new(QUERIES_WAITING_MAX),
             readers: Semaphore::new((connections_max as usize / 2).max(1)),
             reachability: Reachability::default(),
+            takeover: epoch::Takeover::default(),
         });
         let started = Instant::now();
         loop {
             match prepare(&database.pool, expected).await {
                 Ok(id) => {
                     if let Some(claim) = &mut claim {
-                        claim.renew(&database.pool).await?;
+                        claim.renew(&database).await?;
                     }
                     requirements::complete(&database.pool).await;
                     let _ = database.id.set(id);

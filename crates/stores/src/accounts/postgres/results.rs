@@ -1,7 +1,7 @@
 //! `serverv2.battle_results`: copies of the cluster's results, so that they outlive a restore.
 //!
 //! The table may be missing (`requirements.rs`). Results then wait in rows of `serverv2.requests`, where `kind` has the
-//! JSON with the epoch, `player` the record, and `at` the expiry. They are written again once the table exists.
+//! players, `player` the record, and `at` the expiry. They are written again once the table exists.
 
 use std::sync::Arc;
 
@@ -24,15 +24,13 @@ async fn has_table(tx: &mut PgTransaction) -> Result<bool, QueryError> {
 async fn all(tx: &mut PgTransaction) -> Result<String, QueryError> {
     let table = match has_table(tx).await? {
         true => {
-            "select battle_id, ended_at, players, result, record, epoch from serverv2.battle_results union all"
+            "select battle_id, ended_at, players, record from serverv2.battle_results union all"
         }
         false => "",
     };
-    // `offset 0` keeps the planner from casting the rows of other scopes.
     Ok(format!(
         "({table} select key as battle_id, at - interval '{} seconds' as ended_at, \
-         string_to_array(kind::jsonb->>'players', ' ') as players, kind::jsonb as result, player as record, \
-         kind::jsonb->>'epoch' as epoch from (select * from serverv2.requests where scope = 'result' offset 0) waiting) results",
+         string_to_array(kind, ' ') as players, player as record from serverv2.requests where scope = 'result') results",
         RESULT_MS / 1_000
     ))
 }
@@ -62,8 +60,8 @@ pub(crate) async fn write(
             records.iter_mut().for_each(|record| record.anonymise(*player));
         }
     }
-    // Another end is from a copy of the cluster that has held the database meanwhile.
-    let replace = ", epoch = excluded.epoch where r.ended_at <> excluded.ended_at";
+    // Another end is from a cluster that has held the database meanwhile.
+    let replace = ", epoch = excluded.epoch where r.ended_at <> excluded.ended_at and r.epoch <> excluded.epoch";
     put(&mut tx, &records, pool.epoch().unwrap_or_default(), replace).await?;
     tx.commit().await
 }
@@ -76,7 +74,8 @@ async fn put(
 ) -> Result<(), QueryError> {
     let rows = "unnest($1::text[], $2::text[], $3::bigint[], $4::text[], $5::text[], $6::bytea[]) \
         as b (id, room, ms, players, result, record) order by id";
-    let sql = if has_table(tx).await? {
+    let has_table = has_table(tx).await?;
+    let sql = if has_table {
         format!(
             "with moved as (delete from serverv2.requests where scope = 'result' and key = any($1)) \
              insert into serverv2.battle_results as r (battle_id, room_id, ended_at, players, result, record, epoch) \
@@ -87,7 +86,7 @@ async fn put(
     } else {
         format!(
             "insert into serverv2.requests (scope, key, kind, player, at) \
-             select 'result', id, (result::jsonb || jsonb_build_object('players', players, 'epoch', $7::text))::text, record, \
+             select 'result', id, players, record, \
              to_timestamp((ms + {RESULT_MS}) / 1000.0) from {rows} \
              on conflict (scope, key) do update set kind = excluded.kind, player = excluded.player, at = excluded.at"
         )
@@ -107,7 +106,7 @@ async fn put(
         records.iter().map(ResultRecord::encode).collect::<Vec<_>>().into(),
         epoch.into(),
     ];
-    tx.run(&sql, &values).await.map(drop)
+    tx.run(&sql, if has_table { &values } else { &values[..6] }).await.map(drop)
 }
 
 /// Returns whether this battle's result is missing from where [`write`] would put it.
@@ -150,37 +149,6 @@ pub(super) async fn erase(tx: &mut PgTransaction, player: PlayerId) -> Result<()
     records.sort_by_key(|it| it.room);
     records.dedup_by_key(|it| it.room);
     put(tx, &records, "", "").await
-}
-
-/// Returns whether players have ended a battle since this time. Aborts and timeouts also happen in a copy without players.
-pub(super) async fn has_played(
-    tx: &mut PgTransaction,
-    since: WallTime,
-) -> Result<bool, QueryError> {
-    let all = all(tx).await?;
-    let sql = format!(
-        "select 1 from {all} where ended_at > to_timestamp($1 / 1000.0) \
-         and result->>'isAborted' = 'false' and result->>'reason' not in ('total_time_timeout', 'disconnect') limit 1"
-    );
-    Ok(tx.row(&sql, &[millis(since).into()]).await?.is_some())
-}
-
-/// Reopens the battles that a copy of the cluster has given up because their players were not with it.
-pub(super) async fn undo_aborts(tx: &mut PgTransaction, epoch: &str) -> Result<(), QueryError> {
-    let all = all(tx).await?;
-    let from_table = match has_table(tx).await? {
-        true => {
-            ", stored as (delete from serverv2.battle_results where battle_id in (table undone))"
-        }
-        false => "",
-    };
-    let sql = format!(
-        "with undone as (select battle_id from {all} \
-             where epoch = $1 and result->>'isAborted' = 'true' and ended_at > now() - interval '1 day'), \
-         waiting as (delete from serverv2.requests where scope = 'result' and key in (table undone)){from_table} \
-         update battle_records set ended_at = null, duration_seconds = null where id in (table undone)"
-    );
-    tx.run(&sql, &[epoch.into()]).await.map(drop)
 }
 
 /// Deletes a batch of the results that ended before this time, and returns their number.

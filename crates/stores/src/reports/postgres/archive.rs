@@ -27,7 +27,8 @@ impl PostgresReports {
         let mut sweep_at = Instant::now() + SWEEP_INTERVAL;
         while !self.is_read_only() {
             sleep(CHECK_INTERVAL).await;
-            if !self.cluster.status().is_leader {
+            // No result is final while another cluster can take the database back.
+            if !self.cluster.status().is_leader || self.takeover().awaits_confirmation() {
                 continue;
             }
             // Failures are logged with the query.
