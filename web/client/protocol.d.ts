@@ -358,6 +358,8 @@ export type CorrespondenceResult = {
   reason: string
   /** What became of each seat. Absent if the battle has no result record. */
   seats?: Array<SeatResult>
+  /** The ids of the players on each side, if the rules or the rule set have named sides. */
+  sides?: Array<Array<string>>
   winnerId: NanoIdText | null
 }
 
@@ -616,6 +618,8 @@ export type PrivateBattleResult = {
   reason: string
   /** What became of each seat of a scripted battle. Absent if it has no result record. */
   seats?: Array<SeatResult>
+  /** The ids of the players on each side, if the rules or the rule set have named sides. */
+  sides?: Array<Array<string>>
   winner?: NanoIdText | null
 }
 
