@@ -152,7 +152,8 @@ test('results outlive a restore although their table is missing, and move there 
   await node.cli('player', 'erase', 'external:bob', '--yes')
   assert.ok(!(await database.sql("select kind || encode(player, 'escape') from serverv2.requests")).includes(bob.id))
 
-  const restored = await (await restore(file, await takeover())).start()
+  const asOwner = { DATABASE_URL: database.env.DATABASE_URL.replace('game@', 'owner@') }
+  const restored = await (await restore(file, { ...(await takeover()), ...asOwner })).start()
   assert.deepEqual((await battle(restored, roomId, it => it.result?.isFinal)).result.seats[0], result.seats[0])
   assert.equal(await database.sql("select room_id from serverv2.battle_results union all select key from serverv2.requests where scope = 'result'"), roomId)
 })
