@@ -15,7 +15,8 @@ const SEATS_COMPARED = /\bnumPlayers\s*(?:===?|[<>]=)\s*(\d)\b/g
 const EVENTS = ['endTurn', 'pass', 'endPhase', 'setPhase', 'endStage', 'setStage', 'setActivePlayers']
 const REQUESTS =
   /\b(?:fetch|new (?:WebSocket|EventSource|XMLHttpRequest|LobbyClient))\([^\n(),]{0,80}|\bfrom\s*["'](?:axios|superagent|ky|socket\.io-client)["']/g
-const REMOTE_PICTURE = /https?:\/\/[^"'`\s()]{1,300}\.(?:png|svg|jpe?g|webp|gif)\b/g
+const REMOTE_PICTURE = /https?:\/\/[^"'`\s()]{1,300}\.(?:png|svg|jpe?g|webp|gif)\b|(?<=\bsrc=\{?["'`])https?:\/\/[^"'`\s?$]{1,300}/g
+const DEVICES = /\bgetUserMedia\b|\bnavigator\.geolocation\b/g
 const VARIABLE = /\b(process\.env|import\.meta\.env)\.([A-Z][A-Z\d_]*)/g
 /** The public files that only a site of its own needs. */
 const SITE_FILE = /^(index\.html|robots\.txt|manifest\.json)$|\.(webmanifest|map)$/
@@ -125,6 +126,28 @@ export function adviceFor({ game, options, engine, rules, styles }, { source, bo
   return [...new Set(warnings)]
 }
 
+/** Returns the warning about a game that accepts none of the first moves that it enumerates. @param {Inspected} inspected @param {Seats} seats */
+export function botAdviceFor({ engine, rules }, { min }) {
+  /** @type {unknown} */
+  let failure
+  try {
+    const state = rules.start(Array(min).fill({}), () => {}, { settings: {} })
+    for (const playerID of state.active) {
+      for (const choice of rules.suggest(state, Number(playerID))) {
+        try {
+          engine.play(state.match, playerID, choice)
+          return []
+        } catch (error) {
+          failure = error
+        }
+      }
+    }
+  } catch {
+    // The game may need a rule set's setupData.
+  }
+  return failure ? [`bots are off, because every first move from \`enumerate\` fails (${failure}). Check their arguments.`] : []
+}
+
 /**
  * Returns the warnings about a board.
  * @param {string} source The board's own files.
@@ -144,10 +167,13 @@ export function boardAdviceFor(source, files) {
   return warnings
 }
 
-/** Returns the warnings about fonts, sounds and models on other sites, without which a board may stay blank. @param {string} code The built look, with its packages. */
+/** Returns the warnings about devices, and about fonts, sounds and models on other sites, without which a board may stay blank. @param {string} code The built look, with its packages. */
 export function remoteAdviceFor(code) {
-  const named = listOf(code.match(REMOTE_FILE))
-  return named ? [`the board or one of its packages may need ${named}. A look cannot load from another site: import a copy instead.`] : []
+  const [named, devices] = [REMOTE_FILE, DEVICES].map(pattern => listOf(code.match(pattern)))
+  return [
+    named && `the board or one of its packages may need ${named}. A look cannot load from another site: import a copy instead.`,
+    devices && `the board or one of its packages may use ${devices}. A look has no camera, microphone or location.`,
+  ].filter(Boolean)
 }
 
 /** Returns the warning about a board for one shared screen. @param {string} source The board's own files. @param {string} appSource @param {Seats} seats */

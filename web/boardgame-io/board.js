@@ -2,3 +2,4 @@
 
 export const usesChat = false
 export const usesStages = true
+export const botsCanMove = true

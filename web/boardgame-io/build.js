@@ -11,6 +11,7 @@ import { fileURLToPath } from 'node:url'
 import {
   adviceFor,
   boardAdviceFor,
+  botAdviceFor,
   droppedAdviceFor,
   guessSeats,
   remoteAdviceFor,
@@ -117,7 +118,9 @@ async function buildPack(root, project, { watch = false, seats: writesSeats = fa
     const inputs = Object.keys(result.metafile?.inputs ?? {}).map(file => resolve(root, file))
     const others = inputs.filter(file => dirname(file) !== OWN_DIR && !/<define:|node_modules.boardgame\.io[\\/]/.test(file))
     const usesStages = others.some(file => !existsSync(file) || STAGES.test(readText(file)))
-    writeRules(result, join(root, pack.rules), assets, usesStages)
+    const botAdvice = inspected ? botAdviceFor(inspected, declared) : []
+    botAdvice.forEach(warn)
+    writeRules(result, join(root, pack.rules), assets, { usesStages, botsCanMove: botAdvice.length === 0 })
   }
 
   let isBuilt = true
@@ -262,7 +265,7 @@ const rulesModules = usesChat => ({
   name: 'rules-modules',
   setup({ onLoad }) {
     onLoad({ filter: /board\.js$/ }, ({ path }) =>
-      dirname(path) === OWN_DIR ? { contents: `export const usesChat = ${usesChat()}, usesStages = true` } : undefined,
+      dirname(path) === OWN_DIR ? { contents: `export const usesChat = ${usesChat()}, usesStages = true, botsCanMove = true` } : undefined,
     )
     onLoad(
       { filter: /node_modules.(lodash|underscore).*(uniqueId|lodash|core|uniqueid.index|underscore[\w-]*)(\.min)?\.[cm]?js$/ },

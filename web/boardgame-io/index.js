@@ -9,7 +9,7 @@
 /** @import { Match } from './match.js' */
 /** @import { Table, Turn } from './referee.js' */
 
-import { usesChat, usesStages } from './board.js'
+import { botsCanMove, usesChat, usesStages } from './board.js'
 import { checkGame, stylesOf } from './check.js'
 import { logJson, partOf, record } from './log.js'
 import { Engine, positionOf, Refusal } from './match.js'
@@ -110,7 +110,7 @@ export function toRules(game, options = {}) {
     // boardgame.io's own server stores states, so its games may depend on anything, such as a counter for ids.
     replicate: 'state',
     valueBytes: 65_536,
-    hasBots: Boolean(referee.enumerate),
+    hasBots: botsCanMove && Boolean(referee.enumerate),
 
     /** @param {unknown[]} players @param {unknown} _tell @param {{ settings: Record<string, unknown>, sides?: number[][] }} ruleSet @returns {State} */
     start(players, _tell, { settings, sides }) {

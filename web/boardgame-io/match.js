@@ -183,7 +183,9 @@ export class Engine {
       playerID: entry.playerID,
       moveType: entry.moveType,
     })
-    return { position, lastId, _stateID: state._stateID, _undo: state._undo.slice(-UNDO_MAX - 1).map(kept), _redo: state._redo.map(kept) }
+    // No undo leads back beyond a position with several active players.
+    const depth = this.game.disableUndo || Object.keys(state.ctx.activePlayers ?? {}).length > 1 ? 0 : UNDO_MAX
+    return { position, lastId, _stateID: state._stateID, _undo: state._undo.slice(-depth - 1).map(kept), _redo: state._redo.map(kept) }
   }
 }
 

@@ -59,11 +59,15 @@ export function startsWith(result, path, count) {
   }
 }
 
-/** Writes the rules, and the pictures that they name. @param {BuildResult} result @param {string} path @param {string | undefined} assets @param {boolean} usesStages */
-export function writeRules({ outputFiles = [] }, path, assets, usesStages) {
+/** Writes the rules, and the pictures that they name. @param {BuildResult} result @param {string} path @param {string | undefined} assets @param {Record<string, boolean>} facts */
+export function writeRules({ outputFiles = [] }, path, assets, facts) {
   for (const file of outputFiles) {
-    // The value in board.js is known only once the sources have been bundled.
-    if (file.path === path) replace(path, file.text.replace('var usesStages = true', `var usesStages = ${usesStages}`))
+    // The values in board.js are known only once the sources have been bundled.
+    if (file.path === path)
+      replace(
+        path,
+        file.text.replace(/var (usesStages|botsCanMove) = true/g, (_, name) => `var ${name} = ${facts[name]}`),
+      )
     else replace(assets && !file.path.startsWith(path) ? join(assets, basename(file.path)) : file.path, file.contents)
   }
 }

@@ -106,6 +106,7 @@ export async function readProject(root, warn) {
       html = html.replaceAll(url, `data:image/${extname(copy).slice(1).replace('svg', 'svg+xml')};base64,${readFileSync(copy, 'base64')}`)
     else missing.push(url)
   }
+  missing.push(...(html.match(/(?<=(?:url\(|@import)\s*["']?)https?:[^"')\s]+/g) ?? []))
   if (missing.length > 0)
     warn(`a look cannot load these parts of index.html. If the board needs one, import a copy in src/look: ${missing.join(' ')}`)
 

@@ -83,10 +83,11 @@ export class Referee {
     return earlier !== later
   }
 
-  /** Whether the players are in stages, in which none of them has a move. @param {Match} match @param {string[]} active */
+  /** Whether no player has a move, unless the game offers events to one who is in no stage. @param {Match} match @param {string[]} active */
   isStuck(match, active) {
     const position = positionOf(match)
-    return Boolean(position.ctx.activePlayers) && active.every(playerID => this.engine.movesOf(position, playerID).length === 0)
+    const mayCallEvent = !position.ctx.activePlayers && Object.values(this.engine.game.events ?? {}).includes(true)
+    return !mayCallEvent && active.every(playerID => this.engine.movesOf(position, playerID).length === 0)
   }
 
   /** boardgame.io ignores a 0 from `endIf`, which may mean that player 0 has won. @param {Match} match */

@@ -163,14 +163,15 @@ test('the build names what it drops or guesses', async t => {
   const dir = project('export default { moves: {} }', {
     'package.json': '{}',
     'pack.json': JSON.stringify({ id: 'game', version: '1.0.0', rules: 'rules.js', look: 'look.js', assets: 'assets' }),
-    'src/look.js': "import './board.css'; export default ({ events }) => [new WebSocket('/live'), process.env.REACT_APP_ART, events.endGame()]",
+    'src/look.js': "import './board.css'; export default ({ events }) => [new WebSocket('/live'), process.env.REACT_APP_ART, events.endGame(), navigator.mediaDevices.getUserMedia(), `<img src='https://faces.example/svg?seed=1'>`]",
+    'public/index.html': '<style>@import url("https://fonts.example/inline");</style>',
     'src/board.css': '@import "https://fonts.example/icons";',
     'public/help.html': '',
     'public/rules.pdf': '',
   })
   assert.ok(await build({ dir, project: '.' }))
   const warnings = warn.mock.calls.map(call => call.arguments[0]).join('\n')
-  for (const name of ['help.html', 'serve .html, .pdf', 'global styles', 'fonts.example/icons', "WebSocket('/live')", 'REACT_APP_ART', 'gets 2 seats', 'calls endGame']) assert.ok(warnings.includes(name), name)
+  for (const name of ['help.html', 'serve .html, .pdf', 'global styles', 'fonts.example/icons', "WebSocket('/live')", 'REACT_APP_ART', 'gets 2 seats', 'calls endGame', 'getUserMedia', 'faces.example/svg', 'fonts.example/inline']) assert.ok(warnings.includes(name), name)
 })
 
 test('the seats are guessed from the setup and the sources, and written where the pack needs them', async t => {

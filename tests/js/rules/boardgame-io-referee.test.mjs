@@ -119,6 +119,32 @@ test('a leaver who owes a move stops the game once nobody shares their stage', a
   assert.deepEqual([battle.end.reason, battle.views[0].stoppedBy], ['undecided', '1'])
 })
 
+test('a game whose stage ends without a leaver, and leaves nobody a move, is undecided', async () => {
+  const turn = "{ activePlayers: { all: 'draw', maxMoves: 1 }, stages: { draw: { moves: { go() {} } } } }"
+  const { battle, call, send } = await start(`export default { turn: ${turn} }`, 3)
+  await call('leave', { seat: 1, reason: 'surrender' })
+  await call('timeout', { seat: 1 })
+  for (const seat of [0, 2]) await send(seat, 'moves.go')
+  assert.deepEqual([battle.end.reason, battle.views[0].stoppedBy], ['undecided', '1'])
+})
+
+/** @param {string} source */
+const rulesOf = async source => createRequire(import.meta.url)(`${await built(project(`export default ${source}`))}/rules.js`).default
+
+test('moves that nobody can undo keep no copy of the position', async () => {
+  const rules = await rulesOf("{ moves: { go() {} }, turn: { activePlayers: { all: 'draw' } } }")
+  const state = rules.start([{}, {}], () => {}, { settings: {} })
+  for (const seat of [0, 1, 0]) rules.choose(state, seat, { action: 'moves.go', args: '[]' })
+  assert.equal(state.match._undo.length, 1)
+})
+
+test('a game whose enumerated moves all fail has no bots', async () => {
+  for (const [args, hasBots] of [['[]', false], ['[{}]', true]]) {
+    const rules = await rulesOf(`{ moves: { go: ({ G }, to) => void (G.x = to.x ?? 0) }, ai: { enumerate: () => [{ move: 'go', args: ${args} }] } }`)
+    assert.equal(rules.hasBots, hasBots)
+  }
+})
+
 test('only a game in which a player can act out of turn has optional choices', async () => {
   const closed = 'events: { setActivePlayers: false }'
   for (const [source, expected] of [
@@ -127,8 +153,7 @@ test('only a game in which a player can act out of turn has optional choices', a
     [`{ moves: {}, ${closed} }\nexport const options = { chat: true }`, true],
     [`{ moves: { ask: ({ events }) => events.setActivePlayers({ all: 'any' }) }, ${closed} }`, true],
   ]) {
-    const rules = createRequire(import.meta.url)(`${await built(project(`export default ${source}`))}/rules.js`).default
-    assert.equal('optional' in rules, expected, source)
+    assert.equal('optional' in (await rulesOf(source)), expected, source)
   }
 })
 
