@@ -132,7 +132,7 @@ test('five friends play three games in one room, through a locked phone, a leave
   await press(bob, 'vote')
   for (const page of [bob, dan, eve]) await result(page, 'Your side has won!')
   await result(ann, 'You have lost')
-  await result(cat, 'You came 5th of 5')
+  await result(cat, 'You have lost')
   assert.deepEqual(await dan.locator('#versus .place').allInnerTexts(), ['Won', 'Won', 'Won', 'Lost', 'Lost'])
   await inspect(dan, 'evening-result')
 
