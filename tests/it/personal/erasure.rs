@@ -230,6 +230,8 @@ async fn restored_cluster_does_not_write_an_erased_player_back() {
     // Any later write of the player fails, so their battle's report could never be stored.
     database.sql(&format!("alter table players add check (id <> '{ann}')"));
     let server = restore(&backup, &[], database.configure(Options::default())).await;
+    // Log time, in which the battle's room is removed, runs from the first use.
+    guest(&server).await;
     wait_until_complete(&server, 1).await;
     assert_eq!(tables_with(&database, ann), Vec::<String>::new());
     assert_eq!(files_with(server.dir(), ann), Vec::<PathBuf>::new());
