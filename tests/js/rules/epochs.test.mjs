@@ -1,8 +1,11 @@
 // What outlives a restore or a recovery, and which cluster may write to the database.
 
 import assert from 'node:assert/strict'
+import { once } from 'node:events'
 import { cpSync } from 'node:fs'
 import { test } from 'node:test'
+
+import { io } from 'socket.io-client'
 
 import { backend, battle, logIn, start, user } from '../backend.mjs'
 import { temporary } from '../programs.mjs'
@@ -100,6 +103,18 @@ test('a live cluster takes its database back from a copy that started during an 
   await until('the copy to stop', () => copy.hasEnded)
   await battle(node, roomId, it => it.result?.isFinal)
   await refuses(copy, /belongs to another cluster/)
+})
+
+test('an unused copy does not keep the database from a cluster that had not claimed it', async t => {
+  const { node, database, backUp, restore } = await startStudio(t)
+  const file = await backUp(node)
+  await node.kill()
+  // Nodes of 0.5.0 write none of these rows.
+  await database.sql("delete from serverv2.requests where scope = 'epoch'")
+  const copy = await (await restore(file)).start()
+  await once(io(copy.url, { transports: ['websocket'], reconnection: false }), 'connect_error')
+  await node.start()
+  await until('the copy to stop', () => copy.hasEnded)
 })
 
 test('a copy of a data directory stops beside its original', async t => {

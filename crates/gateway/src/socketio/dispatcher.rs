@@ -189,6 +189,7 @@ impl Dispatcher {
                     }
                 }
                 if let Some(local) = self.sessions.opened(session, socket) {
+                    self.reports.database.iter().for_each(|it| it.takeover().note_use());
                     self.subscribe(&local, Attachment::Returned);
                 }
             }

@@ -68,9 +68,9 @@ pub fn service(app: &Arc<App>) -> Router {
 
 /// Builds the routes, merges `extra_routes` into them, and adds the layers, outermost last.
 fn service_with(app: &Arc<App>, extra_routes: Router) -> Router {
-    let routes =
-        app.gateway.wrap_routes(rest::router(app.clone(), play::routes(app)).merge(extra_routes));
-    let routes = rest::with_exclusion(rest::with_first_use(routes, app), app.readiness.clone());
+    let routes = rest::with_first_use(rest::router(app.clone(), play::routes(app)), app);
+    let routes = app.gateway.wrap_routes(routes.merge(extra_routes));
+    let routes = rest::with_exclusion(routes, app.readiness.clone());
     let service = rest::with_cors(rest::with_metrics(routes, app), &app.settings);
     rest::with_path_normalisation(service, app, &play::ROUTES)
 }

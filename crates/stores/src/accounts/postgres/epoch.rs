@@ -13,7 +13,7 @@ use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::time::Duration;
 
 use serverv2_base::system::random::wall_ms;
-use serverv2_machine::NodeId;
+use serverv2_machine::{NodeId, RestoreStage};
 use serverv2_raft::Cluster;
 use tokio::sync::Notify;
 use tokio::time::{sleep, timeout};
@@ -34,12 +34,15 @@ const TWIN_BEATS_MAX: u32 = 2;
 const SILENT: &str = "silent";
 const REPLACED: &str = "replaced";
 const COPY: &str = "copy";
+/// Stands for the id of a cluster of released nodes, which record neither that nor a heartbeat.
+const RELEASED: &str = "released";
 
-const READ: &str = "select holder.kind, beat.kind, own.kind, \
+const READ: &str = "select holder.kind, beat.kind, coalesce(own.kind, unnamed.kind), \
         extract(epoch from clock_timestamp() - greatest(beat.at, pg_postmaster_start_time()))::float8 \
     from serverv2.requests holder \
     left join serverv2.requests beat on beat.scope = 'epoch' and beat.key = 'heartbeat' \
     left join serverv2.requests own on own.scope = 'epoch' and own.key = $1 \
+    left join serverv2.requests unnamed on unnamed.scope = 'epoch' and unnamed.key = $2 and unnamed.kind = 'silent' \
     where holder.scope = 'epoch' and holder.key = 'holder'";
 const BEAT: &str = "insert into serverv2.requests (scope, key, kind, player) \
     select 'epoch', 'heartbeat', clock_timestamp()::text, '' from serverv2.requests \
@@ -94,6 +97,15 @@ struct Predecessor {
     is_interim: bool,
 }
 
+/// How a cluster has come to the database.
+#[derive(PartialEq)]
+enum Origin {
+    New,
+    /// It has used the database before.
+    Bound,
+    Restored,
+}
+
 /// This node's claim to the database.
 pub(super) struct Claim {
     own: String,
@@ -102,6 +114,7 @@ pub(super) struct Claim {
     has_held: bool,
     /// The first heartbeat of another cluster that this process has seen.
     seen: Option<String>,
+    origin: Origin,
     node: NodeId,
     /// The start of this process, as text that sorts by time.
     started: String,
@@ -114,9 +127,15 @@ pub(super) fn name(id: u128) -> String {
 }
 
 impl Claim {
-    pub(super) fn new(own: String, node: NodeId, takeover: Option<u128>) -> Self {
+    pub(super) fn new(own: String, cluster: &Cluster, takeover: Option<u128>) -> Self {
+        let origin = cluster.read(|machine, records| match machine.restore_stage(records) {
+            Some(RestoreStage::Reconcile) => Origin::Restored,
+            _ if machine.uses_external_database() => Origin::Bound,
+            _ => Origin::New,
+        });
+        let (origin, node) = (origin.value, cluster.node());
         let (takeover, started) = (takeover.map(name), format!("{:020}", wall_ms()));
-        Self { own, takeover, has_held: false, seen: None, node, started, twin_beats: 0 }
+        Self { own, takeover, has_held: false, seen: None, origin, node, started, twin_beats: 0 }
     }
 
     /// Sends a heartbeat, or waits until it is decided who holds the database. An outage leaves that to the next call.
@@ -204,7 +223,11 @@ impl Claim {
         &mut self,
         tx: &mut PgTransaction,
     ) -> Result<Result<Option<Predecessor>, Verdict>, QueryError> {
-        let Some(row) = tx.row(READ, &[(&self.own).into()]).await? else { return Ok(Ok(None)) };
+        let alias = if self.origin == Origin::Bound { RELEASED } else { "" };
+        let Some(row) = tx.row(READ, &[(&self.own).into(), alias.into()]).await? else {
+            let original = Predecessor { id: RELEASED.to_owned(), is_interim: false };
+            return Ok(Ok((self.origin == Origin::Restored).then_some(original)));
+        };
         let (holder, beat): (String, Option<String>) = (row.try_get(0)?, row.try_get(1)?);
         let (lost, silence_s): (Option<&str>, f64) = (row.try_get(2)?, row.try_get(3)?);
         let beat = beat.unwrap_or_default();

@@ -36,7 +36,7 @@ impl PostgresAccounts {
     ) -> Result<Self, DatabaseError> {
         let DatabaseSettings { connections_max, takeover, is_rehearsal, .. } = *settings;
         let epoch = (!is_rehearsal).then(|| epoch::name(cluster.id().unwrap_or_default()));
-        let mut claim = epoch.clone().map(|own| Claim::new(own, cluster.node(), takeover));
+        let mut claim = epoch.clone().map(|own| Claim::new(own, &cluster, takeover));
         let database = Arc::new(Database {
             pool: PgPool::new(PgConnector::new(target), connections_max, epoch),
             id: OnceLock::new(),
