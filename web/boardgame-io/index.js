@@ -17,7 +17,7 @@ import { orElse, Referee } from './referee.js'
 import { without } from './waiting.js'
 
 /** @typedef {{ answering: string[], continues: boolean }} Progress The awaited players whose opponent has acted since they did, and whether the last action earns no time. */
-/** @typedef {{ left: string[], skipped?: { playerID: string, turn: number, inRow: number }, stoppedBy?: string }} Leavers `skipped` is the last skip. */
+/** @typedef {{ left: string[], skipped?: { playerID: string, turn: number, inRow: number }, idleMoves?: number, stoppedBy?: string }} Leavers `skipped` is the last skip, and `idleMoves` counts the leavers' moves in a row that have ended no turn or stage. */
 /** @typedef {Turn & Progress & Leavers & { id: string, table: Table, match: Match, log: Log, chat: ChatMessage[] }} State */
 /** @typedef {{ match: Match, entries: Log, turn: Turn }} Attempt */
 
@@ -106,6 +106,25 @@ export function toRules(game, options = {}) {
     return Array.from({ length: Math.min(left.length, TRIES_MAX) }, () => left.splice(Math.floor(Math.random() * left.length), 1)[0])
   }
 
+  /** Plays an enumerated move, unless a leaver's lead nowhere, as sorting their hand would. @param {State} state @param {number} seat */
+  function playAtRandom(state, seat) {
+    const [playerID, { match }] = [String(seat), state]
+    const choices = orElse(() => sample(match, seat), [])
+    if (!state.left.includes(playerID)) return choices.some(choice => apply(state, seat, choice))
+    const mayStay = (state.waiting.isCertain || state.current === playerID) && (state.idleMoves ?? 0) < SKIPS_MAX
+    for (const choice of choices) {
+      const next = orElse(() => attempt(state, seat, choice), null)
+      const movesOn = next && (next.turn.result || referee.hasMovedOn(match, next.match, playerID))
+      // One such move may be what the others wait for.
+      if (!next || !(movesOn || mayStay || !state.idleMoves)) continue
+      state.idleMoves = movesOn ? 0 : (state.idleMoves ?? 0) + 1
+      validated.set(choice, next)
+      return apply(state, seat, choice)
+    }
+    state.idleMoves = 0
+    return false
+  }
+
   const rules = {
     // boardgame.io's own server stores states, so its games may depend on anything, such as a counter for ids.
     replicate: 'state',
@@ -146,7 +165,9 @@ export function toRules(game, options = {}) {
       if ('chat' in choice) {
         const id = String(Number(state.chat.at(-1)?.id ?? 0) + 1)
         state.chat = appended(state.chat, [{ id, sender: String(seat), payload: payloadOf(choice.chat) }])
-      } else if (!apply(state, seat, choice)) {
+      } else if (apply(state, seat, choice)) {
+        delete state.idleMoves
+      } else {
         // The move has been acknowledged, so the battle must not go on without it.
         throw new Error(`the game refuses ${choice.action}, which it had accepted`)
       }
@@ -160,8 +181,8 @@ export function toRules(game, options = {}) {
 
     /** @param {State} state @param {number} seat */
     timeout(state, seat) {
-      if (orElse(() => sample(state.match, seat), []).some(choice => apply(state, seat, choice))) return
       const [playerID, { isCertain }] = [String(seat), state.waiting]
+      if (playAtRandom(state, seat)) return
       if (state.left.includes(playerID)) {
         if (skip(state, seat)) return
         if (isCertain || !referee.mayGoOn(state.match, playerID, state.left)) return stopFor(state, playerID)

@@ -12,6 +12,8 @@ import { certainly, guess, situationOf } from './waiting.js'
 /** @typedef {{ count: number, isCooperative: boolean }} Table */
 /** @typedef {{ active: string[], out: string[], waiting: Waiting, result: object | null, number: number, current: string }} Turn `result` is for the rules' `end`. */
 
+/** A game's own move for passing also keeps its books, which `endTurn` does not. */
+const PASSES = /^moves\.(pass|skip)(_?turn)?$/i
 const QUOTED_CHARS_MAX = 200
 
 /** Calls the game's code, whose failure must not end the battle. @template T @param {() => T} call @param {T} fallback */
@@ -58,7 +60,7 @@ export class Referee {
     return { active, out, waiting: this.#waitingOf(match, position, active, rested), result, number: ctx.turn, current: ctx.currentPlayer }
   }
 
-  /** Returns the events that may end the turn or the stage of a player who has left. @param {Match} match @param {string} playerID */
+  /** Returns the actions that may end the turn or the stage of a player who has left. @param {Match} match @param {string} playerID */
   skipsOf(match, playerID) {
     const ctx = /** @type {any} */ (positionOf(match).ctx)
     // With a limit on everybody's moves in one stage, the others still have theirs to make.
@@ -67,7 +69,11 @@ export class Referee {
     const isShared = active.length > 1 && active.every(([id, stage]) => limits?.[id] && stage === ctx.activePlayers[playerID])
     if (ctx.currentPlayer !== playerID || isShared) return ['events.endStage']
     // `pass` overrides `minMoves`, so the game has to offer it.
-    return ['events.endTurn', ...this.engine.actions.filter(it => it === 'events.pass')]
+    return [
+      ...this.engine.actions.filter(it => PASSES.test(it)),
+      'events.endTurn',
+      ...this.engine.actions.filter(it => it === 'events.pass'),
+    ]
   }
 
   /** Whether somebody else may still end the stage of a leaver who cannot be skipped. @param {Match} match @param {string} playerID @param {string[]} left */

@@ -18,7 +18,8 @@ const WAITING = /^(idle|wait|watch|spectat|observ|inactive|chat|done|finished|(n
  */
 
 /** @param {Ctx} ctx @param {string} playerID */
-export const situationOf = ({ turn, phase, activePlayers }, playerID) => JSON.stringify([turn, phase, activePlayers?.[playerID]])
+export const situationOf = ({ turn, phase, activePlayers }, playerID) =>
+  JSON.stringify([turn, phase, activePlayers?.[playerID], playerID in (activePlayers ?? {})])
 
 /** @param {Omit<Waiting, 'awaited'>} waiting @returns {Waiting} */
 function withAwaited(waiting) {

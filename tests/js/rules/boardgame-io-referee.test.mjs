@@ -87,6 +87,9 @@ test("a leaver's turn or stage is skipped where the game allows it, and otherwis
   for (const [more, leaver, expected, current] of [
     ['events: { endTurn: false, pass: false }', 0, [1]],
     ['turn: { minMoves: 1 }', 0, [1]],
+    ["phases: { play: { start: true, moves: { Pass: ({ events }) => events.endTurn({ next: '2' }) } } }", 0, [2], '2'],
+    ['turn: { activePlayers: { all: null, maxMoves: 1 } }', 2, [0, 1]],
+    ["playerView: ({ G }) => G, ai: { enumerate: () => [{ move: 'go' }] }, turn: { activePlayers: { currentPlayer: 'act', others: 'wait' } }", 2, [0], '0'],
     ["turn: { activePlayers: { all: 'bid', maxMoves: 1 } }", 0, [1, 2]],
     ["turn: { activePlayers: { others: 'bid' } }", 1, [2]],
     ['turn: { minMoves: 1 }, events: { pass: false }', 0, []],

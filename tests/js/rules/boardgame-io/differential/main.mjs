@@ -19,4 +19,9 @@ process.env.NODE_ENV = 'production'
 const { log, error } = console
 console.log = () => {}
 console.error = text => String(text).startsWith('cannot build') && error(text)
-log('no difference:', JSON.stringify(await compare(resolve(positionals[0]), { seats, seed, steps, deadlineMs: 15_000 })))
+const counts = await compare(resolve(positionals[0]), { seats, seed, steps, deadlineMs: 15_000 })
+if (!Object.keys(counts).some(kind => kind.startsWith('moves.'))) {
+  error('the game accepted no move: pass `enumerate` to toRules(), or try more steps')
+  process.exit(1)
+}
+log('no difference:', JSON.stringify(counts))

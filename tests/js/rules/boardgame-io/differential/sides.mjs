@@ -58,7 +58,15 @@ export async function ourSide({ dir, seats, adapter: { Seat, connectionOf, predi
 /** @param {FixedPack} pack @param {string[]} names @returns {Promise<Side & { state: () => any }>} */
 export async function theirSide({ seats, minor, library, load }, names) {
   const { game, options } = load()
-  const server = library('server').Server({ games: [game], origins: true })
+  /** The exception `spectators`: a view that throws would end the process. A player's shows as a difference. */
+  function playerView(...args) {
+    try {
+      return game.playerView(...args)
+    } catch {
+      return {}
+    }
+  }
+  const server = library('server').Server({ games: [game.playerView ? { ...game, playerView } : game], origins: true })
   const listen = server.app.listen.bind(server.app)
   server.app.listen = (port, done) => listen(port, '127.0.0.1', done)
   server.app._io.of('game').on('connection', socket => {
