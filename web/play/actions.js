@@ -119,6 +119,9 @@ export function fail(error) {
   const message = messageOf(error)
   if (!guest.client) showPlayer()
   dispatch({ type: 'failed', code, message })
+  // The room's screen shows the reason, and offers other teams.
+  if (code === 'TEAM_VALIDATION_FAILED' && guest.client?.room?.config.autoStart && !isPractice(guest.client.room))
+    return dispatch({ type: 'dismissed', closed: { result: page.state.status.result } })
   // A table outlasts a failed request, such as one with options that a new pack refuses.
   if (guest.client?.room?.config.autoStart && (code === 'INVALID_CONFIG' || guest.client.room.lastBattleResult)) return
   // Otherwise the other player would wait in the room for ever.
@@ -298,6 +301,8 @@ export function declineRematch(roomId) {
 
 /** @param {string} playerId */
 export const kick = playerId => manageRoom(client => client.kick(playerId))
+
+export const changeTeam = () => manageRoom(advance)
 
 /** @param {number} seat */
 export const chooseSeat = seat => manageRoom(client => client.chooseSeat(seat))

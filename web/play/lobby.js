@@ -98,6 +98,16 @@ function select(id, title, options, changed) {
   )
 }
 
+/** @param {Game} game @param {() => void} changed */
+export function teamPicker(game, changed) {
+  const teams = game.teams.map((team, value) => ({
+    value,
+    text: look?.about?.teams[value] || (team === null ? '–' : short(label(team), 60)),
+    selected: value === teamIndex(game),
+  }))
+  return select('teamIndex', words().team, teams, changed)
+}
+
 /** Shows a game's title and icon in the header and in the browser's tab. @param {string} title @param {string} icon A URL. */
 function setBrand(title, icon) {
   Object.assign(brand, { title, icon })
@@ -120,9 +130,9 @@ function initialIcon(letter) {
 /**
  * @param {Game} game
  * @param {string | undefined} me
- * @param {{isInvited: boolean, watch: (battle: string) => void, changed: () => void}} page
+ * @param {{isInvited: boolean, isInRoom: boolean, watch: (battle: string) => void, changed: () => void}} page
  */
-export function drawLobby(game, me, { isInvited, watch, changed }) {
+export function drawLobby(game, me, { isInvited, isInRoom, watch, changed }) {
   const say = words()
   const hasCreatures = usesCreatures(game)
   const about = look?.about
@@ -152,16 +162,11 @@ export function drawLobby(game, me, { isInvited, watch, changed }) {
     show(at('about'), about?.about || (min === 2 && max === 2 ? say.anyGame : say.forPlayers(min, max)))
     show(at('cover'), about?.cover ? h('img', { alt: '', src: imageUrl(about.cover) }) : h('span', { 'aria-hidden': true }, [...title][0]))
   }
-  const teams = game.teams.map((team, value) => ({
-    value,
-    text: about?.teams[value] || (team === null ? '–' : short(label(team), 60)),
-    selected: value === teamIndex(game),
-  }))
   const ruleSets = ruleSetsOf(game).map(it => ({ value: it.id, text: modeOf(it), selected: it.id === ruleSetOf(game).id }))
   // The host of a room has chosen its mode.
   show(
     at('options'),
-    select('teamIndex', say.team, teams, changed),
+    !isInRoom && teamPicker(game, changed),
     !isInvited && [
       select('ruleSet', say.mode, ruleSets, changed),
       ruleSets.length > 1 &&

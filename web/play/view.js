@@ -12,10 +12,10 @@ import { summaryOf } from './end.js'
 import { drawBack, drawGames, offersElsewhere, waitingGuestOf } from './games.js'
 import { EARLIER_MAX, hasLogin } from './guest.js'
 import { describeResult, drawLink, isFull } from './link.js'
-import { drawLobby, ruleSetOf } from './lobby.js'
+import { drawLobby, ruleSetOf, teamPicker } from './lobby.js'
 import { drawRoom } from './members.js'
 import { drawRematch } from './rematch.js'
-import { askingRivalOf } from './room.js'
+import { askingRivalOf, playerIn } from './room.js'
 import { tick } from './stage.js'
 import { rematch } from './starts.js'
 import { isInvited, linkOf, playsByCorrespondence, screenOf } from './state.js'
@@ -61,8 +61,10 @@ export function draw(state) {
   const parts = SCREENS[screen](state, me)
   for (const id of PARTS) at(id).hidden = !parts[id]
   if (!parts.terms) show(at('terms'))
+  if (!parts.room) show(at('room-team'))
   // The header has the game's title on every screen.
-  if (game) drawLobby(game, me, { isInvited: isInvited(state), watch: actions.watch, changed: () => (redraw(), actions.refreshRatings()) })
+  const changed = () => (redraw(), actions.refreshRatings())
+  if (game) drawLobby(game, me, { isInvited: isInvited(state), isInRoom: screen === 'room', watch: actions.watch, changed })
   drawHeader(state)
   drawAttention(isReplaced(state) ? undefined : status, me, askingRivalOf(status.room, me))
   tick()
@@ -126,6 +128,7 @@ function roomScreen(state, me) {
   const [{ game }, { room }] = [state, state.status]
   const ruleSet = game?.ruleSets.find(({ id }) => id === room?.config.ruleSetId)
   if (room) drawRoom(room, me, hasBots(state), actions)
+  show(at('room-team'), game && room && playerIn(room, me)?.isReady === false && teamPicker(game, actions.changeTeam))
   if (game && ruleSet) drawTerms({ game, ruleSet, room }, me, actions.configureRoom)
   return { ...drawCard(state, me), room: true, terms: ruleSet }
 }

@@ -201,3 +201,18 @@ test('two friends choose one side, keep it and their bots after a reload, and se
   await press(ann, `Remove ${robert}`)
   await sees(bob, '#notice', 'The host has removed you from the room.')
 })
+
+test('a player whose team the options refuse stays in the room, and chooses another', async t => {
+  const teams = "teams: [9, 1], checkTeam: (cost, { settings }) => (cost > settings.budget ? 'over the budget' : undefined),"
+  const budget = 'seats = 3\noptions.budget = { type = "integer", minimum = 1, maximum = 50, default = 10 }'
+  const { url, stop } = await startServer({ ...STEADY, PACKS_DIR: packOf(WOLF.replace('{', `{ ${teams}`), budget) })
+  t.after(stop)
+  const ann = await open(`${url}/play/`, 'Ann')
+  await invite(ann)
+  await ann.getByLabel(/budget/i).fill('3')
+  await ann.keyboard.press('Tab')
+  await sees(ann, '#notice', 'over the budget')
+  await ann.locator('#room-team select').selectOption({ index: 1 })
+  await ann.locator('#room-team select').waitFor({ state: 'detached' })
+  await sees(ann, '#members', 'Ann')
+})

@@ -128,6 +128,15 @@ test('a member who returns to a battle of the backend learns that they have left
   await sees(await guest.reload(), it => it.view && !it.room)
 })
 
+test("a bot whose team new options refuse plays with the host's", async () => {
+  const [host] = await connect(undefined, 1)
+  await host.createRoom({ autoStart: true })
+  for (const _ of [1, 2]) await host.addBot(9)
+  await host.configureRoom({ options: { budget: 3 } })
+  await host.setHostReady(1)
+  await sees(host, it => it.view?.budget === '3')
+})
+
 test('the wolves are rated as a side', async () => {
   const clients = await connect()
   await WAYS.backend(clients)

@@ -26,6 +26,7 @@ use tokio::sync::{oneshot, watch};
 use tokio::time::{sleep, timeout};
 use tracing::debug;
 
+pub(super) use self::queue::team_like;
 pub use self::strategy::strongest_choice;
 use super::Gateway;
 use super::battle::queries::worker_deadline;

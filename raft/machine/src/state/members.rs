@@ -71,13 +71,26 @@ impl Machine {
         if self.level >= PRESENCE_LEVEL && !may_return {
             self.kicks.insert(&room.code, player, ctx.now);
         }
-        // One player alone must not turn the other's locked phone into a win.
-        if let Some((id, _)) = self.seat_at_table(&target.session)
-            && self.rooms.get(id).is_some_and(|it| it.seats.count() == 2 && !it.is_forfeited())
+        // One side alone must not turn the other's locked phone into a win.
+        if let Some((id, seat)) = self.seat_at_table(&target.session)
+            && self.is_last_opponent(id, seat, &room.config.terms.sides)
         {
             self.finish(ctx, id, None);
         }
         self.leave_table(ctx, &target.session, Some(by.player))
+    }
+
+    /// Returns whether all others who are still in a battle are on one side, and this seat is not.
+    fn is_last_opponent(&self, id: RoomId, seat: Seat, sides: &crate::Sides) -> bool {
+        self.rooms.get(id).filter(|it| !it.is_forfeited() && !it.has_left(seat)).is_some_and(
+            |room| {
+                let mut others = room.seats.others(seat).filter(|it| !room.has_left(*it));
+                others.next().is_some_and(|first| {
+                    !sides.are_partners(first, seat)
+                        && others.all(|it| sides.are_partners(first, it))
+                })
+            },
+        )
     }
 
     /// Removes a member. If the room starts its own battles, they also leave the running one, from which nobody could

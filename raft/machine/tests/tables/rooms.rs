@@ -159,8 +159,9 @@ fn player_who_leaves_the_room_keeps_a_correspondence_battle() {
 
 #[test]
 fn removal_of_the_only_opponent_is_no_win() {
-    let mut world = table(2, Sides::default());
+    let mut world = table(3, Sides::default());
     play(&mut world, BY_CLOCK);
+    world.change(2, PrivateRoomChange::Leave).unwrap();
     world.disconnect(1);
     world.wait(TABLE_REMOVAL_MS);
     world.change(0, PrivateRoomChange::Kick { player: player(1) }).unwrap();

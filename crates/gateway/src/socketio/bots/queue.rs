@@ -107,15 +107,20 @@ fn lone_player(gateway: &Gateway, machine: &Machine, records: &dyn Records) -> O
     Some(Example { choice: machine.rule_set_choice(ticket.session), team: ticket.team.clone() })
 }
 
-async fn queue_bot(gateway: &Arc<Gateway>, Example { choice, team }: Example) -> Option<Bot> {
-    let (active, bot) = (gateway.active_pack().await?, gateway.hire_bot().await?);
-    let mut team = admission::stored_team(&team);
+/// Returns a copy of a player's stored team for a bot.
+pub(in crate::socketio) fn team_like(stored: &str) -> serde_json::Value {
+    let mut team = admission::stored_team(stored);
     if is_pet_list(&team) {
         let ids = team.as_array_mut().into_iter().flatten().filter_map(|pet| pet.get_mut("id"));
         ids.for_each(|id| *id = json!(random::nano_id()));
     }
+    team
+}
+
+async fn queue_bot(gateway: &Arc<Gateway>, Example { choice, team }: Example) -> Option<Bot> {
+    let (active, bot) = (gateway.active_pack().await?, gateway.hire_bot().await?);
     let name = gateway.cluster.read(|it, records| it.display_name(records, &bot.session)).value;
-    let candidate = SubmittedTeam::named(bot.session.player, &name, team);
+    let candidate = SubmittedTeam::named(bot.session.player, &name, team_like(&team));
     let terms = active.resolve(choice).ok()?;
     let team = terms.admit(candidate, TeamPurpose::Battle).await.ok()?;
     let sender = (bot.session.clone(), socket_id());

@@ -14,6 +14,7 @@ use serverv2_machine::{
 use super::errors;
 use crate::released;
 use crate::socketio::Gateway;
+use crate::socketio::bots::team_like;
 use crate::socketio::terms::{ActivePack, ResolvedTerms};
 use crate::sockets::socket::LocalSocket;
 use crate::sockets::wire::AckError;
@@ -104,8 +105,18 @@ impl Gateway {
                 let Some(stored) = &member.team else { continue };
                 let player = member.session.player;
                 let candidate = SubmittedTeam::stored(player, &member.name, stored);
-                let admitted = admit(&resolved, candidate, purpose).await?;
-                others.push(CheckedTeam::new(player, stored, admitted));
+                let mut admitted = admit(&resolved, candidate, purpose).await;
+                // A bot cannot choose another team after a change of the options.
+                let mut people = private_room.players.iter().filter(|it| !it.is_bot());
+                if admitted.is_err()
+                    && member.is_bot()
+                    && let Some(example) =
+                        team.as_ref().or_else(|| people.find_map(|it| it.team.as_ref()))
+                {
+                    let copy = SubmittedTeam::named(player, &member.name, team_like(example));
+                    admitted = admit(&resolved, copy, purpose).await;
+                }
+                others.push(CheckedTeam::new(player, stored, admitted?));
             }
         }
         let rule_set = private_room.config.rule_set.clone();
