@@ -55,10 +55,8 @@ export async function ourSide({ dir, seats, adapter: { Seat, connectionOf, predi
   }
 }
 
-/** @param {FixedPack} pack @param {string[]} names @returns {Promise<Side & { state: () => any }>} */
-export async function theirSide({ seats, minor, library, load }, names) {
-  const { game, options } = load()
-  /** The exception `spectators`: a view that throws would end the process. A player's shows as a difference. */
+/** The exception `spectators`: a view that throws would end the process. A player's shows as a difference. @param {any} game */
+function withSafeView(game) {
   function playerView(...args) {
     try {
       return game.playerView(...args)
@@ -66,7 +64,13 @@ export async function theirSide({ seats, minor, library, load }, names) {
       return {}
     }
   }
-  const server = library('server').Server({ games: [game.playerView ? { ...game, playerView } : game], origins: true })
+  return game.playerView ? { ...game, playerView } : game
+}
+
+/** @param {FixedPack} pack @param {string[]} names @returns {Promise<Side & { state: () => any }>} */
+export async function theirSide({ seats, minor, library, load }, names) {
+  const { game, options } = load()
+  const server = library('server').Server({ games: [withSafeView(game)], origins: true })
   const listen = server.app.listen.bind(server.app)
   server.app.listen = (port, done) => listen(port, '127.0.0.1', done)
   server.app._io.of('game').on('connection', socket => {
@@ -90,7 +94,7 @@ export async function theirSide({ seats, minor, library, load }, names) {
     identities.push({ playerID, credentials: (await post(`${id}/join`, { playerID, playerName })).playerCredentials })
   }
   const multiplayer = library('multiplayer').SocketIO({ server: url, socketOpts: { transports: ['websocket'], forceNew: true } })
-  const App = library('react').Client({ game: load().game, board: () => null, multiplayer, numPlayers: seats, debug: false })
+  const App = library('react').Client({ game: withSafeView(load().game), board: () => null, multiplayer, numPlayers: seats, debug: false })
   /** Mounts the component as React would. @param {number} viewer */
   async function mount(viewer) {
     const app = Object.assign(new App({ ...App.defaultProps, ...match, ...identities[viewer] }), { forceUpdate() {} })
