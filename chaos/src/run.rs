@@ -328,6 +328,9 @@ async fn inject_sequence(
     let last = steps.last().map(|(number, _)| *number);
     for (number, step) in steps {
         tokio::time::sleep_until(started_at + step.at).await;
+        if let Some(operator) = &mut operator {
+            operator.wait_for_battle().await;
+        }
         // Switch games during each fault, so that the next fault hits battles of a different game.
         let changing = async {
             if let Some(operator) = operator.as_mut().filter(|_| Some(number) != last) {

@@ -31,8 +31,12 @@ impl Cluster {
         self.ids.lock().iter().position(|known| *known == id)
     }
 
-    /// Runs a CLI command such as `cluster remove 2` against the node at an index.
-    pub(crate) async fn command(&self, index: usize, args: &[&str]) -> Result<(), HarnessError> {
+    /// Runs a CLI command such as `cluster remove 2` against the node at an index, and returns its output.
+    pub(crate) async fn command(
+        &self,
+        index: usize,
+        args: &[&str],
+    ) -> Result<Vec<u8>, HarnessError> {
         let dir = self.node(index).await.dir().to_owned();
         let mut command = tokio::process::Command::new(&self.spec.binary);
         command.args(args).args(["--timeout", COMMAND_SECONDS, "--data-dir"]).arg(dir);
@@ -41,7 +45,7 @@ impl Cluster {
         let output = tokio::time::timeout(COMMAND_TIMEOUT, command.output()).await;
         let output = output.context(&operation)?.context(&operation)?;
         if output.status.success() {
-            return Ok(());
+            return Ok(output.stdout);
         }
         let message = String::from_utf8_lossy(&output.stderr).trim().to_owned();
         Err(HarnessError::new(operation, message))
