@@ -72,8 +72,9 @@ export const FAULTS = [
   {
     name: 'leaders-hang',
     fires: ['LeadersChangeOften'],
-    // Each new leader is stopped at once, so a scrape rarely finds one. It stays stopped for as long as an election takes.
-    mayFire: ['ClusterHasNoLeader', 'NodeIsGone'],
+    // Each new leader is stopped at once, so a scrape rarely finds one, and a follower may not get ready in between. It
+    // stays stopped for as long as an election takes.
+    mayFire: ['ClusterHasNoLeader', 'NodeIsGone', 'NodeIsNotReady'],
     async run(cluster) {
       const { nodes, prometheus } = await cluster.form({ voters: 3, speed: 5 })
       const leaderAt = async node => (await (await fetch(`${node.url}/cluster/status`)).json()).raft.leader
