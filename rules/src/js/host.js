@@ -53,6 +53,8 @@
   /** The call under way. @type {Call | null} */
   let call = null;
   let tentativeSteps = 0;
+  /** The last form that `choices` has offered. Most rules offer the same one at every step. */
+  let lastForm = { text: '', schema: {}, offer: '' };
 
   /** @param {any} value */
   const isPromise = (value) => typeof value?.then === 'function';
@@ -214,12 +216,24 @@
     return andThen(rules[name](state, ...given), (result) => contract.checkMutation(result, state, name));
   }
 
-  /** Checks a form among the result of `choices`. @param {unknown} entry @param {number} [seat] Who is offered it next. */
-  function readForm(entry, seat) {
+  /** @param {unknown} entry */
+  function formJson(entry) {
     if (loaded.misspeltValidate) contract.warn(`the rules have \`${loaded.misspeltValidate}\` but no \`validate\`: is it misspelt?`);
-    const form = forms.read(json(entry, 'a form', 'returned'));
-    call.schemas[seat]?.push(form.$form);
-    return form;
+    return json(entry, 'a form', 'returned');
+  }
+
+  /** Checks a form, and returns a copy. @param {unknown} entry */
+  const readForm = (entry) => forms.read(formJson(entry));
+
+  /** Checks a form among the result of `choices`, and returns its JSON as an offer. @param {unknown} entry @param {number} seat */
+  function offerForm(entry, seat) {
+    const text = formJson(entry);
+    if (text !== lastForm.text) {
+      const form = forms.read(text);
+      lastForm = { text, schema: form.$form, offer: stringify(form) };
+    }
+    call.schemas[seat].push(lastForm.schema);
+    return lastForm.offer;
   }
 
   /** Whether a choice is one of `optional`, which are wrapped outside the rules. @param {any} choice */
@@ -359,7 +373,7 @@
     const offers = [];
     for (const at of call.schemas.keys()) {
       const choices = contract.readList(yield* query('choices', state, at), 'choices');
-      const texts = choices.map((choice) => (forms.isForm(choice) ? stringify(readForm(choice, at)) : json(choice, 'a choice', 'returned')));
+      const texts = choices.map((choice) => (forms.isForm(choice) ? offerForm(choice, at) : json(choice, 'a choice', 'returned')));
       const optional = loaded.about.optional ? contract.readList(yield* query('optional', state, at), 'optional') : [];
       offers.push(texts.concat(optional.map(optionalJson)));
     }
