@@ -205,6 +205,24 @@ test("the operator's grace period comes first, then the rule set's, and friends 
   }
 })
 
+test('the players on all nodes learn once why their room waits, and it starts when the cause has gone', async t => {
+  const { nodes, stop } = await startCluster({ ...ENV, ...STEADY, PACKS_DIR: pack(RULES, 'battles_at_once = 1') })
+  t.after(stop)
+  const [host, ...guests] = await connect(nodes)
+  const elsewhere = [await Client.create(host.url, { playerId: host.playerId, token: host.token, takeOver: false }), ...(await connect(nodes, 2))]
+  await queue(elsewhere)
+  await runningId(elsewhere[0])
+  const told = []
+  for (const client of [host, ...guests]) client.on('matchmakingError', () => told.push(client.playerId))
+  const { roomCode } = (await host.createRoom({ autoStart: true })).config
+  for (const guest of guests) await guest.joinRoom(roomCode).then(() => guest.setReady(1))
+  await host.setHostReady(1)
+  await until('the reason for everybody', () => new Set(told).size === 3)
+  await finish(elsewhere)
+  await Promise.all([host, ...guests].map(runningId))
+  assert.equal(told.length, 3)
+})
+
 test('a room keeps its bots and starts by itself, also after the loss of their node', async t => {
   const { nodes, stop } = await startCluster({ ...ENV, ...STEADY, PACKS_DIR: pack() })
   t.after(stop)

@@ -4,8 +4,8 @@
 //! they were emitted. A full queue means that the client reads too slowly, and its transport is closed. It then
 //! reconnects and requests the state.
 
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Weak};
 
 use parking_lot::Mutex;
 use serde::Serialize;
@@ -15,7 +15,7 @@ use serverv2_base::traces::EventSpan;
 use serverv2_battle::engine::Selection;
 use serverv2_battle::host::BattleSubscriber as _;
 use serverv2_battle::replica::Offer;
-use serverv2_machine::{RecordRoundTrip, RoomId, Seat, SessionKey, SocketId, TokenId};
+use serverv2_machine::{PrivateRoom, RecordRoundTrip, RoomId, Seat, SessionKey, SocketId, TokenId};
 use socketioxide::extract::{AckSender, SocketRef};
 use tokio::sync::oneshot;
 use tokio_util::sync::CancellationToken;
@@ -100,6 +100,8 @@ pub(crate) struct LocalSocket {
     was_matched: AtomicBool,
     /// Whether the last list of offered rematches that the client got had any.
     has_offers: AtomicBool,
+    /// The state of the private room about which the client was last told that it cannot start.
+    refused_start: Mutex<Weak<PrivateRoom>>,
     /// The seat whose battle credits the round trip time, with the time that was last recorded.
     pub(crate) credited: Mutex<Option<RecordRoundTrip>>,
     /// The choices that the battle's replica last offered.
@@ -148,6 +150,7 @@ impl LocalSocket {
             knows_departure: AtomicBool::new(false),
             was_matched: AtomicBool::new(false),
             has_offers: AtomicBool::new(false),
+            refused_start: Mutex::default(),
             offer: Mutex::new(None),
             send_queue,
         }
@@ -162,6 +165,12 @@ impl LocalSocket {
     /// before.
     pub(crate) fn record_departure_notice(&self) -> bool {
         self.knows_departure.swap(true, Ordering::AcqRel)
+    }
+
+    /// Records that the client is told why its room cannot start, and returns whether it was told before.
+    pub(crate) fn record_refused_start(&self, room: &Arc<PrivateRoom>) -> bool {
+        let before = std::mem::replace(&mut *self.refused_start.lock(), Arc::downgrade(room));
+        before.as_ptr() == Arc::as_ptr(room)
     }
 
     /// Records that a battle was created for the session while this socket was connected.
