@@ -110,6 +110,7 @@ describe('an idle battle', { concurrency: true }, () => {
     const data = await rest(node, `/players/${ann.id}/data`, ann)
     const { battles, tickets } = (data.data ?? data).correspondence
     assert.deepEqual([battles.map(it => it.roomId), tickets.length], [[running, ended], 1])
+    assert.deepEqual((data.data ?? data).results.map(it => it.roomId), [ended])
 
     await node.cli('player', 'erase', ann.id, '--id', '--yes')
     await node.cli('erasure', 'scrub')

@@ -19,7 +19,6 @@ use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
 use serverv2_base::system::random;
 use serverv2_base::text::time::iso_timestamp;
-use serverv2_battle::results::WireResult;
 use serverv2_gateway::auth::bans::BanRow;
 use serverv2_gateway::sockets::correspondence::Correspondence;
 use serverv2_machine::limits::RATING_HISTORY_MAX;
@@ -60,7 +59,7 @@ struct PersonalData {
     external_id: Option<Arc<str>>,
     correspondence: Correspondence,
     /// The results that are kept, oldest first, whether or not their battles have reports.
-    results: Vec<WireResult>,
+    results: Vec<battles::OwnResult>,
     created_at: String,
     last_login_at: String,
     /// The metadata in the account's row, if it is stored in a database.

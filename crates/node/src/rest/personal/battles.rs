@@ -4,23 +4,35 @@ use std::collections::{HashSet, VecDeque};
 use std::sync::Arc;
 
 use axum::body::Bytes;
+use serde::Serialize;
 use serde_json::value::RawValue;
 use serverv2_base::text::time::iso_timestamp;
 use serverv2_battle::results::WireResult;
 use serverv2_machine::{PlayerId, ResultsView};
 use serverv2_stores::accounts::StoreError;
 use serverv2_stores::reports::{Listing, Report};
+use utoipa::ToSchema;
 
 use super::{App, OwnBattle};
 
 /// Number of battles read per page.
 const BATTLES_PAGE: usize = 20;
 
+/// The result of one of a player's battles.
+#[derive(Serialize, ToSchema)]
+#[serde(rename_all = "camelCase")]
+pub(super) struct OwnResult {
+    room_id: String,
+    #[serde(flatten)]
+    result: WireResult,
+}
+
 /// Returns a player's results. Each is read by itself, so that the state is never locked for long.
-pub(super) fn results(app: &App, player: PlayerId) -> Vec<WireResult> {
+pub(super) fn results(app: &App, player: PlayerId) -> Vec<OwnResult> {
     let own = app.cluster.read(|_, it| ResultsView::new(it).of_player(player).collect::<Vec<_>>());
     let read = |at| app.cluster.read(|_, records| ResultsView::new(records).at(at)).value;
-    own.value.into_iter().filter_map(read).map(|record| (&record).into()).collect()
+    let records = own.value.into_iter().filter_map(read);
+    records.map(|it| OwnResult { room_id: it.room.to_string(), result: (&it).into() }).collect()
 }
 
 /// The state of an export, which reads a player's battles as it streams them.
