@@ -108,7 +108,7 @@ export type End = {
      */
     sides?: string[][];
     /**
-     * The reason from `BATTLE_END`, `rules_failed`, `expired` if nobody moved for too long,
+     * The reason from `BATTLE_END`, `banned`, `erased`, `rules_failed`, `expired` if nobody moved for too long,
      * `left` if the others play on without this player,
      * `given_up` if the server aborted the battle otherwise, or `missed` if it ended while this client was disconnected and the server no longer has the result.
      */
@@ -247,7 +247,7 @@ export type Offer = {
  * @property {string | null} [winner] The winner's ID; null unless one player has won alone; absent if this client missed the end.
  * @property {Place[]} [places] In the order of the seats. It may be absent if `winner` says everything about two players.
  * @property {string[][]} [sides] The IDs of the players who have played together, if the game has sides.
- * @property {string} reason The reason from `BATTLE_END`, `rules_failed`, `expired` if nobody moved for too long,
+ * @property {string} reason The reason from `BATTLE_END`, `banned`, `erased`, `rules_failed`, `expired` if nobody moved for too long,
  *   `left` if the others play on without this player,
  *   `given_up` if the server aborted the battle otherwise, or `missed` if it ended while this client was disconnected and the server no longer has the result.
  */

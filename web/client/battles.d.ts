@@ -70,10 +70,13 @@ export declare const battleEvents: {
     battleEvent(state: State, message: Omit<Message, 'sequenceId'> & {
         sequenceId?: number;
     }): State;
-    /** @param {State} state @param {{ roomId: string, reason?: string }} closed @param {number} now */
+    /** @param {State} state @param {{ roomId: string, reason?: string, result?: { reason: string } }} closed @param {number} now */
     roomClosed(state: State, closed: {
         roomId: string;
         reason?: string;
+        result?: {
+            reason: string;
+        };
     }, now: number): State;
     /** @param {State} state @param {{ snapshots: ClockSnapshot[] }} timers @param {number} now */
     timerSnapshot(state: State, { snapshots }: {

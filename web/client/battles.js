@@ -55,6 +55,9 @@ export function isRunning(state, { view, sequence, isStopped }) {
   return view !== undefined && (!isStopped || (last !== undefined && !(last.sequenceId <= sequence)))
 }
 
+/** Names a ban or an erasure, for which `BATTLE_END` has `disconnect`. @param {End} end @param {{ result?: { reason: string } }} [closed] @returns {End} */
+const withRemoval = (end, closed) => (end.reason === 'disconnect' && closed?.result ? { ...end, reason: closed.result.reason } : end)
+
 /** Returns the result of a battle that a sync has found to be over. @param {State} state @param {Snapshot} [snapshot] @returns {End} */
 export function missedResult(state, snapshot) {
   if (!snapshot) return resultInRoom(state) ?? { reason: 'missed' }
@@ -62,7 +65,7 @@ export function missedResult(state, snapshot) {
   const failure = closed?.reason ? { winner: null, reason: closed.reason } : undefined
   const missed = goesOnInRoom(state) ? { winner: null, reason: 'left' } : { reason: 'missed' }
   const unknown = closed && snapshot.view === undefined ? aborted() : missed
-  return bufferedEnd(state)?.data ?? state.battle.result ?? failure ?? resultInRoom(state) ?? unknown
+  return withRemoval(bufferedEnd(state)?.data ?? state.battle.result ?? failure ?? resultInRoom(state) ?? unknown, closed)
 }
 
 /** Makes this the current battle. @param {State} state @param {Battle} battle @param {BattleState['phase']} phase */
@@ -252,12 +255,12 @@ export const battleEvents = {
     return endedEarlier ? update(next, 'battle', { phase: 'ended', result: data }) : next
   },
 
-  /** @param {State} state @param {{ roomId: string, reason?: string }} closed @param {number} now */
+  /** @param {State} state @param {{ roomId: string, reason?: string, result?: { reason: string } }} closed @param {number} now */
   roomClosed(state, closed, now) {
     const [{ roomId, reason }, { phase, result }, id] = [closed, state.battle, activeBattle(state)?.id]
     const end = (/** @type {End} */ result) => battleTransitions.ended(state, { result }, now)
     if (id && id !== roomId) return state
-    if (phase === 'ending' && result) return end(result)
+    if (phase === 'ending' && result) return end(withRemoval(result, closed))
     if (reason === 'vacated') return isFighting(state) ? battleTransitions.vacated(state) : state
     if (reason && (!state.sync || isWatching(state))) return end({ winner: null, reason })
     if (state.sync && !isWatching(state)) return resync(state, { roomClosed: closed })

@@ -840,6 +840,8 @@ export type RematchOffers = {
 export type RoomClosed = {
   /** `rules_failed` if an error in the scripted rules aborted the battle. `vacated` if this session has left a correspondence battle, which goes on. `left` if the player has given up a live battle of more than two. */
   reason?: string
+  /** In the extended protocol, once the battle has ended. */
+  result?: CorrespondenceResult
   roomId: NanoIdText
 }
 
@@ -870,7 +872,7 @@ export type ServerState = {
 export type SessionClosing = {
   /** The operator's text for the player. */
   message?: string
-  reason: "replaced" | "kicked" | "banned"
+  reason: "replaced" | "kicked" | "banned" | "erased"
   /** The end of a ban, as an ISO 8601 time. Absent if it lasts until it is lifted. */
   until?: string
 }

@@ -41,6 +41,9 @@ export type Sync = {
     attempt: {
         roomClosed?: {
             reason?: string;
+            result?: {
+                reason: string;
+            };
         };
     };
     /**
@@ -225,7 +228,7 @@ export type CorrespondenceSeat = {
  */
 /**
  * @typedef {object} Sync
- * @property {{ roomClosed?: { reason?: string } }} attempt Replacing it restarts the fetch.
+ * @property {{ roomClosed?: { reason?: string, result?: { reason: string } } }} attempt Replacing it restarts the fetch.
  * @property {Message[]} buffer The battle messages that have arrived meanwhile.
  */
 /**

@@ -27,7 +27,7 @@ import { NONE } from './status.js'
 
 /**
  * @typedef {object} Sync
- * @property {{ roomClosed?: { reason?: string } }} attempt Replacing it restarts the fetch.
+ * @property {{ roomClosed?: { reason?: string, result?: { reason: string } } }} attempt Replacing it restarts the fetch.
  * @property {Message[]} buffer The battle messages that have arrived meanwhile.
  */
 

@@ -112,6 +112,7 @@ export const IN_CHINESE = {
   lost: '连接中断，正在寻找服务器…',
   closed: '未连接',
   ended: '服务器断开了你的连接。你可以重新连接。',
+  erased: '你的账号已注销，你已退出所有对局。',
   banned: until => (until ? `你已被封禁至 ${until}。` : '你已被封禁。'),
   because: reason => `原因：${reason}`,
   isAway: player => `${spaced(player)}暂时不在。所有人都在线时对战开始。`,

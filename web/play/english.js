@@ -109,6 +109,7 @@ export const ENGLISH = {
   lost: 'Connection lost, reconnecting…',
   closed: 'Not connected',
   ended: 'The server has disconnected you. You can connect again.',
+  erased: 'Your account has been deleted, and you have left your games.',
   banned: (/** @type {string | undefined} */ until) => (until ? `You are banned until ${until}.` : 'You are banned.'),
   because: (/** @type {string} */ reason) => `Reason: ${reason}`,
   isAway: (/** @type {string} */ player) => `${player} is away. The battle starts when everyone is here.`,

@@ -225,6 +225,7 @@ function noticeOf({ status: { closed, result, battle }, notice, dismissed }) {
     closed?.until && new Date(closed.until).toLocaleString(document.documentElement.lang, { dateStyle: 'medium', timeStyle: 'short' })
   const reason = closed?.message ? ` ${say.because(closed.message)}` : ''
   if (closed?.reason === 'banned' || closed?.code === 'BANNED') return say.banned(until) + reason
+  if (closed?.reason === 'erased') return say.erased
   if (closed?.code === 'DISCONNECTED') return say.ended + reason
   if (notice?.key === 'lastBattle') return say.lastBattle(describeResult(notice.battle, guest.client?.playerId ?? ''))
   if (notice && notice.key !== 'notifyDenied') return notice.key === 'failed' ? say.failed(notice.message) : say[notice.key]

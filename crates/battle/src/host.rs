@@ -51,7 +51,7 @@ pub use self::owned::{EndedBattle, ForwardedChoice, SpectatorFeed, Verdict};
 pub use self::repeat_close::is_queued_or_in_battle;
 pub use self::room::PeerDigest;
 pub use self::work::{CommittedEnd, InputCause, OpenReplica, SeatSocket};
-pub use super::replica::BattleSubscriber;
+pub use super::replica::{BattleSubscriber, Closing};
 
 /// Runs a closure that emits several messages to sockets, and flushes them as one batch.
 pub type EmitBatcher = Arc<dyn Fn(&mut dyn FnMut()) + Send + Sync>;
@@ -215,7 +215,8 @@ impl BattleHost {
                 return;
             }
             replica.iter().for_each(|replica| replica.send_missed(seat, client.as_ref()));
-            let reason = replica.as_ref().and_then(|replica| replica.abort_reason());
+            let closing = cluster.read(|it, records| Closing::read(it, records, room));
+            let closing = closing.value.or_failure_of(replica.as_deref());
             if replica.is_some_and(|replica| replica.resend_end(seat, client.as_ref())) {
                 repeat_close::schedule_room_closed(&cluster, &runtime, (room, seat), &client, None);
             } else {
@@ -228,7 +229,7 @@ impl BattleHost {
                 });
                 ended.value.iter().for_each(|it| it.send_result(client.as_ref()));
             }
-            client.room_closed_for(room, reason);
+            client.room_closed_for(room, &closing);
         });
     }
 

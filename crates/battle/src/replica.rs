@@ -8,6 +8,7 @@
 mod checkpoint;
 mod choices;
 mod clients;
+mod closing;
 mod fanout;
 mod frozen;
 mod held;
@@ -24,11 +25,11 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 use serverv2_machine::{
     Added, BACKEND_LEVEL, BattleSetup, Clocks, Digest, LogTime, Outcome, PerSeat, PlayerId,
-    RULES_FAILED, RecordTurn, Records, ReportId, ReportsView, RoomId, RuleSetId, Seat, Seats,
-    SocketId, TABLES_LEVEL, Turn, WallTime,
+    RecordTurn, RoomId, RuleSetId, Seat, Seats, SocketId, TABLES_LEVEL, Turn, WallTime,
 };
 
 pub use self::choices::{Choice, NEEDS_UPGRADE};
+pub use self::closing::Closing;
 use self::fanout::Fanout;
 pub use self::frozen::AfterReady;
 use self::inputs::Computed;
@@ -69,8 +70,8 @@ pub trait BattleSubscriber: Send + Sync {
     fn battle_event(&self, message: &WireMessage<'_>);
     /// Sends notice that the room is closed.
     fn room_closed(&self, room: RoomId);
-    /// Like `room_closed`, with the reason from [`Replica::abort_reason`].
-    fn room_closed_for(&self, room: RoomId, _reason: Option<&'static str>) {
+    /// Like `room_closed`, with the reason and the result.
+    fn room_closed_for(&self, room: RoomId, _closing: &Closing) {
         self.room_closed(room);
     }
     /// Sends the current clocks, from which the client counts down.
@@ -153,10 +154,6 @@ pub struct Replica {
     broken: bool,
     /// Whether the node has met trouble in the middle of an input.
     is_incomplete: bool,
-    /// Whether the coordinator has recorded that the rules failed.
-    has_recorded_failure: bool,
-    /// The reason in the battle's result, if that was committed before this replica reached the end.
-    pub(crate) recorded_reason: Option<Arc<str>>,
 }
 
 impl Replica {
@@ -197,8 +194,6 @@ impl Replica {
             last_step: LastStep::default(),
             broken: false,
             is_incomplete: false,
-            has_recorded_failure: false,
-            recorded_reason: None,
         })
     }
 
@@ -364,21 +359,6 @@ impl Replica {
     /// Returns the error that stopped the battle, if its scripted rules have failed.
     pub fn error(&self) -> Option<&str> {
         self.battle.error()
-    }
-
-    /// Looks up whether the rules of this aborted battle have failed. They may have met their time limit on this node.
-    pub fn read_failure(&mut self, records: &dyn Records) {
-        self.has_recorded_failure = Self::is_recorded_as_failed(records, self.room);
-    }
-
-    pub(crate) fn is_recorded_as_failed(records: &dyn Records, room: RoomId) -> bool {
-        ReportsView::new(records).failure(ReportId::for_room(room)).is_some()
-    }
-
-    /// Returns the reason to give clients if the room closes without a result.
-    pub fn abort_reason(&self) -> Option<&'static str> {
-        (self.has_recorded_failure || self.error().is_some() && !self.is_over())
-            .then_some(RULES_FAILED)
     }
 
     /// Sets the multiplier for the compute limit of scripted rules.

@@ -141,7 +141,7 @@ test('five friends play three games in one room, through a locked phone, a leave
   await press(ann, 'bite Dan')
   await sees(eve, '#said', 'Your turn')
   await nodes[0].cli('player', 'erase', await eve.evaluate(() => JSON.parse(localStorage.getItem('play.player')).playerId), '--id', '--yes')
-  await eve.locator('#notice').waitFor()
+  await sees(eve, '#notice', 'Your account has been deleted')
   await ann.locator('#versus .gone').waitFor()
   await bob.lock()
   for (const label of ['Remove Bob', 'Really remove Bob?']) await press(cat, label)

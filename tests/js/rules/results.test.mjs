@@ -113,6 +113,17 @@ test('a draw that leave declares is a draw everywhere', async () => {
   assert.deepEqual([await recorded(roomId), await ratings(ann), await ratings(bob)], [[null, 'truce'], [1200], [1200]])
 })
 
+test('the opponent of a banned player gets the recorded result with the end', async () => {
+  const [ann, bob] = [await Client.create(node.url), await Client.create(node.url)]
+  const closed = new Promise(resolve => ann.network.socket.once('roomClosed', resolve))
+  const roomId = await start(node, [{ id: ann.playerId }, { id: bob.playerId }], 'blitz')
+  await until('the first prompt', () => ann.status.choices.length > 0)
+  await node.cli('ban', 'player', bob.playerId, '--id')
+  assert.deepEqual(await until('the end', () => ann.ends[0]), { winner: ann.playerId, reason: 'banned' })
+  const { seats } = await hooks.next('battle.ended', roomId)
+  assert.deepEqual([(await closed).result.seats, seats.map(it => it.status)], [seats, ['played', 'banned']])
+})
+
 test('a battle that ends before each player has moved is aborted and unrated', async () => {
   const [ann, bob] = await writers(node, node)
   const [surrendered, agreed] = [await start(node, [ann, bob]), await start(node, [ann, bob])]

@@ -6,8 +6,8 @@ use std::sync::mpsc::Sender;
 use std::time::Instant;
 
 use serverv2_machine::{
-    BattleSetup, Command, Digest, Machine, NodeId, NumberedInput, Outcome, RULES_FAILED, Records,
-    RoomId, Seat, WallTime,
+    BattleSetup, Command, Digest, Machine, NodeId, NumberedInput, Outcome, Records, RoomId, Seat,
+    WallTime,
 };
 use serverv2_raft::Cluster;
 use tracing::{debug, error, info, warn};
@@ -21,7 +21,7 @@ use super::work::{CommittedEnd, PendingSeatSocket, RoomWork, SeatSocket};
 use super::{EmitBatcher, repeat_close};
 use crate::engines::Engines;
 use crate::recording::{LIVE_BYTES_MAX, Recorder, Recordings};
-use crate::replica::Replica;
+use crate::replica::Closing;
 
 pub(super) struct Worker {
     pub(super) cluster: Cluster,
@@ -282,7 +282,9 @@ impl Worker {
                 }
                 // The end was found in the state machine before it arrived through the effect feed.
                 Some(room) if !room.notified.contains(subscriber.id()) => {
-                    subscriber.room_closed_for(id, room.replica.abort_reason());
+                    let closing = self.cluster.read(|it, records| Closing::read(it, records, id));
+                    subscriber
+                        .room_closed_for(id, &closing.value.or_failure_of(Some(&room.replica)));
                     room.notified.push(subscriber.id().clone());
                 }
                 _ => {}
@@ -293,17 +295,13 @@ impl Worker {
     fn end(&mut self, id: RoomId, end: CommittedEnd) {
         let CommittedEnd { outcome, digest, audience, before } = end;
         let run_before = || before.into_iter().for_each(|callback| callback());
+        if audience.is_empty() && !self.rooms.contains_key(&id) {
+            return run_before();
+        }
+        let closing = self.cluster.read(|it, records| Closing::read(it, records, id)).value;
         let Some(room) = self.rooms.get_mut(&id) else {
             run_before();
-            let has_failed = digest.is_none()
-                && !audience.is_empty()
-                && self
-                    .cluster
-                    .read(|_, records| Replica::is_recorded_as_failed(records, id))
-                    .value;
-            audience
-                .iter()
-                .for_each(|socket| socket.room_closed_for(id, has_failed.then_some(RULES_FAILED)));
+            audience.iter().for_each(|socket| socket.room_closed_for(id, &closing));
             return;
         };
         room.replica.discard();
@@ -311,11 +309,7 @@ impl Worker {
             return run_before();
         }
         if let Some(outcome) = outcome.filter(|_| room.has_owner) {
-            if room.replica.end().is_none() {
-                let result = self.cluster.read(|machine, records| machine.result_of(records, id));
-                room.replica.recorded_reason = result.value.map(|it| it.reason);
-            }
-            room.replica.send_unreached_end(outcome);
+            room.replica.send_unreached_end(outcome, closing.result.as_ref().map(|it| &*it.reason));
         }
         run_before();
         if let (Some(recorded), Some((_, own))) = (digest, room.replica.end())
@@ -336,17 +330,14 @@ impl Worker {
                 );
             }
         }
-        if digest.is_none() {
-            self.cluster.read(|_, records| room.replica.read_failure(records));
-        }
         room.update_recorder(self.cluster.node(), &self.recordings);
-        room.notified = room.replica.close();
+        room.notified = room.replica.close(closing);
     }
 
     fn remove(&mut self, id: RoomId) {
         self.exchange.prompts.remove(id);
         if let Some(mut room) = self.rooms.remove(&id) {
-            room.replica.close();
+            room.replica.close(Closing::default());
         }
     }
 

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use serverv2_machine::{EndReason, LogTime, Outcome, Score, Seat, Seats, SocketId, WallTime};
 
-use super::{AfterReady, BattleSubscriber, Replica};
+use super::{AfterReady, BattleSubscriber, Closing, Replica};
 use crate::engine::Viewer;
 use crate::engine::message::WireMessage;
 use crate::engine::view::View;
@@ -111,17 +111,11 @@ impl Replica {
     }
 
     /// Sends the sockets the committed result, if this replica has not reached the end.
-    pub(crate) fn send_unreached_end(&self, outcome: Outcome) {
+    pub(crate) fn send_unreached_end(&self, outcome: Outcome, reason: Option<&str>) {
         for (seat, client) in self.fanout.subscribers().filter(|_| self.fanout.battle_end.is_none())
         {
             let next = self.fanout.next_sequence(seat);
-            client.result(
-                self.room,
-                &self.setup.player_ids(),
-                outcome,
-                self.recorded_reason.as_deref(),
-                next,
-            );
+            client.result(self.room, &self.setup.player_ids(), outcome, reason, next);
         }
     }
 
@@ -166,8 +160,9 @@ impl Replica {
     }
 
     /// Notifies all attached sockets that the room is closed, and returns their ids. A second call notifies none.
-    pub fn close(&mut self) -> Vec<SocketId> {
-        let notified = self.fanout.close(self.room, self.abort_reason());
+    pub fn close(&mut self, closing: Closing) -> Vec<SocketId> {
+        let closing = closing.or_failure_of(Some(self));
+        let notified = self.fanout.close(self.room, &closing);
         for waiter in std::mem::take(&mut self.waiting).into_values().flatten() {
             waiter(None);
         }

@@ -17,7 +17,7 @@ use sha2::{Digest as _, Sha256};
 
 use super::frozen::{AfterReady, Frozen};
 use super::missed::{Missed, SavedCorrespondence, SavedHistory};
-use super::{BattleSubscriber, OnMessage};
+use super::{BattleSubscriber, Closing, OnMessage};
 use crate::engine::delta::Delta;
 use crate::engine::message::{self, AnyEvent, Message};
 use crate::engine::view::View;
@@ -337,10 +337,10 @@ impl Fanout {
     }
 
     /// Notifies all sockets that the room is closed, and returns their ids.
-    pub(super) fn close(&mut self, room: RoomId, reason: Option<&'static str>) -> Vec<SocketId> {
+    pub(super) fn close(&mut self, room: RoomId, closing: &Closing) -> Vec<SocketId> {
         let subscriptions = self.subscriptions.iter_mut().filter_map(Option::take);
         let notified = subscriptions.map(|subscription| {
-            subscription.subscriber.room_closed_for(room, reason);
+            subscription.subscriber.room_closed_for(room, closing);
             subscription.subscriber.id().clone()
         });
         notified.collect()

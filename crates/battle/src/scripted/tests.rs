@@ -301,7 +301,7 @@ fn replica_that_has_not_reached_the_end_sends_the_result_after_its_messages() {
     let mut game = TestBattle::started(COUNTING);
     let outcome = Outcome::lost_by(2, Seat::B, EndReason::Surrender);
     game.choose(Seat::A, &json!({"add": 1, "of": "a"}));
-    game.replica.send_unreached_end(outcome);
+    game.replica.send_unreached_end(outcome, None);
     for client in &game.clients {
         let mut received = client.received.lock();
         let result = received.pop().unwrap();
@@ -311,7 +311,7 @@ fn replica_that_has_not_reached_the_end_sends_the_result_after_its_messages() {
         );
     }
     game.input(Input::Surrender(Seat::B));
-    game.replica.send_unreached_end(outcome);
+    game.replica.send_unreached_end(outcome, None);
     assert_eq!(game.clients[0].types().last().unwrap(), "BATTLE_END");
 }
 

@@ -22,9 +22,9 @@ use serverv2_battle::host::{
     BattleHost, BattleSubscriber, CommittedEnd, InputCause, OpenReplica, PeerDigest, SeatSocket,
 };
 use serverv2_machine::{
-    AppliedEntry, Digest, Effect, Input, LeaveReason, NodeId, Outcome, PerSeat, PlayerId,
-    PrivateRoomChanged, Rejection, Reply, RequestId, RoomId, Seat, Seats, SessionKey, SocketId,
-    TokenId,
+    AppliedEntry, Digest, Effect, ErasuresView, Input, LeaveReason, NodeId, Outcome, PerSeat,
+    PlayerId, PrivateRoomChanged, Rejection, Reply, RequestId, RoomId, Seat, Seats, SessionKey,
+    SocketId, TokenId,
 };
 use serverv2_raft::{Cluster, EffectFeed, FeedItem};
 use serverv2_stores::accounts::Accounts;
@@ -298,6 +298,12 @@ impl Dispatcher {
                     let (player, address) = (local.session.player, local.address.parse().ok());
                     if let Some(ban) = bans::find(&self.cluster, Some(player), address) {
                         local.push_extended(Push::SessionClosing, &SessionClosing::banned(&ban));
+                    } else if self
+                        .cluster
+                        .read(|_, it| ErasuresView::new(it).contains(player))
+                        .value
+                    {
+                        local.push_extended(Push::SessionClosing, &SessionClosing::ERASED);
                     }
                     local.dismiss(DisconnectReason::Ended);
                 }

@@ -22,7 +22,9 @@ use serverv2_base::system::random::wall_ms;
 use serverv2_battle::engine::Viewer;
 use serverv2_battle::engine::delta::Delta;
 use serverv2_battle::engine::view::View;
-use serverv2_battle::host::{BattleHost, BattleSubscriber as _, EndedBattle, SpectatorFeed};
+use serverv2_battle::host::{
+    BattleHost, BattleSubscriber as _, Closing, EndedBattle, SpectatorFeed,
+};
 use serverv2_machine::{LogTime, RoomId, WallTime};
 use serverv2_raft::Cluster;
 use tokio::sync::oneshot;
@@ -171,8 +173,8 @@ impl SpectatorWorker {
             self.replicas.retain(|room, replica| {
                 let is_running = catch_panic(|| replica.advance(cluster, *room)) == Some(true);
                 if !is_running {
-                    cluster.read(|_, records| replica.feed.replica.read_failure(records));
-                    replica.close(*room);
+                    let closing = cluster.read(|it, records| Closing::read(it, records, *room));
+                    replica.close(*room, closing.value);
                 }
                 is_running
             });
@@ -377,20 +379,20 @@ impl SpectatorReplica {
         !(self.over && self.feed.is_drained() && self.waiting.is_empty() || self.feed.has_failed())
     }
 
-    fn close(&mut self, room: RoomId) {
+    fn close(&mut self, room: RoomId, closing: Closing) {
         let waiting = self.waiting.drain(..).map(|(socket, _)| socket);
         let sockets: Vec<_> = self.spectators.drain(..).chain(waiting).collect();
-        let reason = self.feed.replica.abort_reason();
+        let closing = closing.or_failure_of(Some(&self.feed.replica));
         // The web page ignores `roomClosed` while it watches, so it needs an end even if the battle was aborted.
         if self.view.is_private && self.over && self.feed.replica.end().is_none() {
             let players = self.feed.replica.setup().player_ids();
             for socket in &sockets {
-                socket.while_watching(room, || socket.send_result(&players, None, reason));
+                socket.while_watching(room, || socket.send_result(&players, None, closing.reason));
             }
         }
         self.on_end.take().into_iter().for_each(|callback| callback());
         sockets.iter().for_each(|socket| {
-            socket.finish_watching(room, || socket.room_closed_for(room, reason));
+            socket.finish_watching(room, || socket.room_closed_for(room, &closing));
         });
         self.state_requests.drain(..).for_each(|responder| responder.error("BATTLE_NOT_FOUND"));
     }

@@ -14,7 +14,7 @@ use parking_lot::Mutex;
 use serde::Deserialize as _;
 use serverv2_base::system::random::wall_ms;
 use serverv2_battle::engine::Viewer;
-use serverv2_battle::host::{BattleSubscriber as _, is_queued_or_in_battle};
+use serverv2_battle::host::{BattleSubscriber as _, Closing, is_queued_or_in_battle};
 use serverv2_machine::limits::ABSENCE_MIN_MS;
 use serverv2_machine::{
     Machine, PRESENCE_LEVEL, PrivateRoomResult, PrivateRoomStage, RoomId, SessionKey, Spectate,
@@ -193,7 +193,7 @@ impl Spectators {
                 let reason = result.outcome.and_then(|_| result.scripted_reason());
                 socket.send_result(&result.players(), result.outcome, reason);
             }
-            socket.room_closed(room);
+            socket.room_closed_for(room, &Closing::read(machine, records, room));
         });
     }
 

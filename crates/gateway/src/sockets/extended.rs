@@ -109,12 +109,17 @@ enum ClosingReason {
     Replaced,
     Kicked,
     Banned,
+    Erased,
 }
 
 impl SessionClosing {
     /// A newer socket has taken over the session.
     pub(crate) const REPLACED: Self =
         Self { reason: ClosingReason::Replaced, message: None, until: None };
+
+    /// The player's account is being erased.
+    pub(crate) const ERASED: Self =
+        Self { reason: ClosingReason::Erased, message: None, until: None };
 
     /// An operator disconnects the player. `message` may be empty.
     pub fn kicked(message: &str) -> Self {

@@ -5,7 +5,7 @@ use serverv2_battle::engine::ClockSnapshot;
 use serverv2_battle::engine::message::WireMessage;
 use serverv2_battle::engine::view::View;
 use serverv2_battle::host::BattleSubscriber;
-use serverv2_battle::replica::{MissedMessage, Offer, Resumed};
+use serverv2_battle::replica::{Closing, MissedMessage, Offer, Resumed};
 use serverv2_machine::{Outcome, PlayerId, RecordRoundTrip, RoomId, Seat, Seats, SocketId};
 
 use super::extended::MissedMessages;
@@ -26,11 +26,12 @@ impl BattleSubscriber for LocalSocket {
     }
 
     fn room_closed(&self, room: RoomId) {
-        self.room_closed_for(room, None);
+        self.room_closed_for(room, &Closing::default());
     }
 
-    fn room_closed_for(&self, room: RoomId, reason: Option<&'static str>) {
-        self.push(Push::RoomClosed, &RoomClosed { room_id: room, reason });
+    fn room_closed_for(&self, room: RoomId, closing: &Closing) {
+        let result = closing.result.as_deref().filter(|_| self.is_extended).map(Into::into);
+        self.push(Push::RoomClosed, &RoomClosed { room_id: room, reason: closing.reason, result });
     }
 
     fn result(

@@ -7,6 +7,7 @@ use serverv2_base::events::Event;
 use serverv2_battle::arcadia::view::BattleView;
 use serverv2_battle::engine::ClockSnapshot;
 use serverv2_battle::engine::view::View;
+use serverv2_battle::results::WireResult;
 use serverv2_battle::schema::NanoIdText;
 use serverv2_machine::{PlayerId, RoomId};
 use utoipa::ToSchema;
@@ -145,6 +146,10 @@ pub(crate) struct RoomClosed {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub(crate) reason: Option<&'static str>,
+    /// In the extended protocol, once the battle has ended.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub(crate) result: Option<WireResult>,
 }
 
 /// The current state of the clocks.

@@ -3,13 +3,13 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use serverv2_machine::{BattleSetup, Machine, Records, ResultRecord, RoomView, Seat, SessionKey};
+use serverv2_machine::{BattleSetup, Machine, Records, RoomView, Seat, SessionKey};
 use tokio::sync::Semaphore;
 use tokio::task::spawn_blocking;
 use tokio::time::timeout;
 
 use super::rebuild::Source;
-use crate::host::{BattleHost, BattleSubscriber, is_queued_or_in_battle};
+use crate::host::{BattleHost, BattleSubscriber, Closing, is_queued_or_in_battle};
 
 /// Time for which a player waits for a replay before they get only the result. The npm client waits for 2 s.
 const REPLAY_TIMEOUT: Duration = Duration::from_millis(1_500);
@@ -19,7 +19,7 @@ static REPLAYS: Semaphore = Semaphore::const_new(2);
 /// All that is needed to show a battle after its room has been removed.
 pub struct EndedBattle {
     pub(super) source: Source,
-    result: Option<ResultRecord>,
+    closing: Closing,
 }
 
 impl EndedBattle {
@@ -32,7 +32,7 @@ impl EndedBattle {
             inputs: room.inputs.to_vec(),
             checkpoint: None,
         };
-        Self { source, result: machine.result_of(records, room.id) }
+        Self { source, closing: Closing::read(machine, records, room.id) }
     }
 
     /// Returns the battle's setup.
@@ -53,7 +53,7 @@ impl EndedBattle {
 
     /// Sends a player the committed result, unless the battle was aborted.
     pub(in crate::host) fn send_result(&self, client: &dyn BattleSubscriber) {
-        if let Some(result) = &self.result
+        if let Some(result) = &self.closing.result
             && let Some(outcome) = result.outcome
         {
             let reason = result.scripted_reason();
@@ -92,8 +92,8 @@ impl BattleHost {
                 if !replica.as_ref().is_some_and(|it| it.resend_end(seat, client.as_ref())) {
                     battle.send_result(client.as_ref());
                 }
-                client
-                    .room_closed_for(battle.source.room, replica.and_then(|it| it.abort_reason()));
+                let closing = battle.closing.clone().or_failure_of(replica.as_ref());
+                client.room_closed_for(battle.source.room, &closing);
             });
         });
     }

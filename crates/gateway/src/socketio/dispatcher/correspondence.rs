@@ -2,7 +2,7 @@
 
 use serde_json::Map;
 use serverv2_base::events::Push;
-use serverv2_battle::host::BattleSubscriber as _;
+use serverv2_battle::host::{BattleSubscriber as _, Closing};
 use serverv2_machine::{PlayerId, SessionKey};
 
 use super::Dispatcher;
@@ -29,7 +29,8 @@ impl Dispatcher {
         let Some(local) = self.sessions.current(session) else { return };
         if let Some((room, seat)) = self.sessions.unseat(session) {
             self.host.detach(room, seat, local.id.clone());
-            self.host.after(room, move || local.room_closed_for(room, Some(reason)));
+            let closing = Closing { reason: Some(reason), result: None };
+            self.host.after(room, move || local.room_closed_for(room, &closing));
         }
     }
 

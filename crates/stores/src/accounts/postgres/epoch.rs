@@ -4,7 +4,7 @@
 //! id, its heartbeat, and a row for each cluster that has lost the database.
 //!
 //! A new cluster takes the database from a holder that has been silent. That holder may only have been cut off or
-//! stopped, so the takeover is *provisional* until somebody uses the new cluster. Its clocks stand still meanwhile
+//! stopped, so the takeover is *provisional* until somebody uses the new cluster. Its clocks are stopped meanwhile
 //! (`reports/restore.rs`), so nothing is lost if the old holder returns and takes the database back. A cluster that has
 //! once found the holder running is a copy, and never takes the database by itself.
 
