@@ -102,7 +102,7 @@ async function buildPack(root, project, { watch = false, seats: writesSeats = fa
     rules?.again()
   }
   /** @param {BuildResult} result */
-  function finishRules(result) {
+  async function finishRules(result) {
     const inspected = inspectRules(result, join(root, pack.rules))
     const [source, ruleSets] = [sourceOf(result), textIn(join(root, 'rulesets'), /./)]
     const guess = () => guessSeats(`${source}\n${appSource}`, count => startsWith(result, join(root, pack.rules), count))
@@ -120,7 +120,7 @@ async function buildPack(root, project, { watch = false, seats: writesSeats = fa
     const usesStages = others.some(file => !existsSync(file) || STAGES.test(readText(file)))
     const botAdvice = inspected ? botAdviceFor(inspected, declared) : []
     botAdvice.forEach(warn)
-    writeRules(result, join(root, pack.rules), assets, { usesStages, botsCanMove: botAdvice.length === 0 })
+    await writeRules(esbuild, result, join(root, pack.rules), assets, { usesStages, botsCanMove: botAdvice.length === 0 })
   }
 
   let isBuilt = true
@@ -142,6 +142,8 @@ async function buildPack(root, project, { watch = false, seats: writesSeats = fa
   /** @type {EsbuildOptions} */
   const options = { ...common, entryPoints: ['./src/rules'], format: 'cjs', target: 'es2022', sourcemap: true, ...own, ...mergedOf(common) }
   options.loader = { '.css': 'empty', '.module.css': 'empty', '.scss': 'empty', '.sass': 'empty', ...options.loader }
+  // QuickJS spreads a string as if it were empty, and Node.js 20 is slow to add a key to the result of a spread.
+  options.supported = { 'object-rest-spread': false, ...options.supported }
   options.plugins = [rulesModules(() => usesChat), ...(common.plugins ?? [])]
   rules = await bundle(esbuild, pack.rules, options, watch, finishRules)
   return isBuilt && rules.isBuilt
@@ -207,7 +209,7 @@ function commonOptions(dirs, project, hasAssets, own) {
  * @param {string} name
  * @param {EsbuildOptions} options
  * @param {boolean} watch
- * @param {(result: BuildResult) => void} write Throws if the server could not use the result.
+ * @param {(result: BuildResult) => void | Promise<void>} write Throws if the server could not use the result.
  */
 async function bundle(esbuild, name, options, watch, write) {
   const outfile = join(String(options.absWorkingDir), name)
@@ -216,12 +218,12 @@ async function bundle(esbuild, name, options, watch, write) {
   /** @type {Promise<boolean>} */
   const first = new Promise(resolve => (settle = resolve))
   /** @param {BuildResult} result */
-  function finish(result) {
+  async function finish(result) {
     const [error] = result.errors
     const place = error?.location ? `${error.location.file}:${error.location.line}: ` : ''
     try {
       if (error) throw new Error((error.detail instanceof Error ? '' : place) + error.text)
-      write(result)
+      await write(result)
       console.log(`built ${name}`)
       return true
     } catch (thrown) {
@@ -233,7 +235,7 @@ async function bundle(esbuild, name, options, watch, write) {
     }
   }
   /** @type {Plugin} */
-  const writer = { name: 'write', setup: ({ onEnd }) => onEnd(result => settle(finish(result))) }
+  const writer = { name: 'write', setup: ({ onEnd }) => onEnd(result => finish(result).then(settle)) }
   const bundler = await esbuild.context({ ...options, outfile, plugins: [...(options.plugins ?? []), writer] })
   const again = () => bundler.rebuild().catch(() => {})
   await (watch ? bundler.watch() : again().finally(() => bundler.dispose()))

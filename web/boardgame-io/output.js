@@ -59,16 +59,37 @@ export function startsWith(result, path, count) {
   }
 }
 
-/** Writes the rules, and the pictures that they name. @param {BuildResult} result @param {string} path @param {string | undefined} assets @param {Record<string, boolean>} facts */
-export function writeRules({ outputFiles = [] }, path, assets, facts) {
+/**
+ * Makes esbuild's helpers for object spread call `Object.assign`, which is much faster. It would give other results with
+ * the key `__proto__`, and with a getter or setter in an object literal. No line moves, so the source map still fits.
+ * @param {typeof import('esbuild')} esbuild
+ * @param {string} code
+ */
+async function withFastSpread(esbuild, code) {
+  try {
+    if (/\b[gs]et .*\{$/m.test(code)) await esbuild.transform(code, { supported: { 'object-accessors': false }, logLevel: 'silent' })
+  } catch {
+    return code
+  }
+  const fast = '(to, from) => from && Object.hasOwn(from, "__proto__") ? $1Exactly(to, from) : Object.assign(to, from)'
+  return code.replace(/^var (__spreadValues|__spreadProps) =/gm, `var $1 = ${fast}, $1Exactly =`)
+}
+
+/**
+ * Writes the rules, and the pictures that they name.
+ * @param {typeof import('esbuild')} esbuild
+ * @param {BuildResult} result
+ * @param {string} path
+ * @param {string | undefined} assets
+ * @param {Record<string, boolean>} facts
+ */
+export async function writeRules(esbuild, { outputFiles = [] }, path, assets, facts) {
   for (const file of outputFiles) {
-    // The values in board.js are known only once the sources have been bundled.
-    if (file.path === path)
-      replace(
-        path,
-        file.text.replace(/var (usesStages|botsCanMove) = true/g, (_, name) => `var ${name} = ${facts[name]}`),
-      )
-    else replace(assets && !file.path.startsWith(path) ? join(assets, basename(file.path)) : file.path, file.contents)
+    if (file.path === path) {
+      // The values in board.js are known only once the sources have been bundled.
+      const code = file.text.replace(/var (usesStages|botsCanMove) = true/g, (_, name) => `var ${name} = ${facts[name]}`)
+      replace(path, await withFastSpread(esbuild, code))
+    } else replace(assets && !file.path.startsWith(path) ? join(assets, basename(file.path)) : file.path, file.contents)
   }
 }
 

@@ -5,6 +5,7 @@ import { createRequire } from 'node:module'
 import { join } from 'node:path'
 import { after, afterEach, before, test } from 'node:test'
 import { isDeepStrictEqual } from 'node:util'
+import { runInNewContext } from 'node:vm'
 
 import { buildSync } from 'esbuild'
 
@@ -177,6 +178,18 @@ test('a gameover without a winner ends the battle unrated, with a whole report t
   await node.cli('player', 'erase', bob.playerId, '--id', '--yes')
   await until('no chat', async () => !/psst/.test(await exported()))
 })
+
+for (const [subject, values] of [
+  ['a string', `[{ ...'abc' }, { z: 1, ...'ab', 0: 'c' }, { ...null, ...undefined, ...5, ...[1] }, Object.keys({ ...JSON.parse('{"__proto__":{}}') })]`],
+  ['a string beside a getter', "[{ ...'ab', get first() { return this[0] } }, { get 0() { return 1 }, ...'ab' }]"],
+]) {
+  test(`QuickJS spreads ${subject} into an object as Node does`, async t => {
+    const { url, stop } = await startServer({ ...PATIENT_NODE, PACKS_DIR: await built(project(`export default { moves: {}, setup: () => ({ values: ${values} }) }`)) })
+    t.after(stop)
+    const [ann] = await pair(url)
+    assert.equal(JSON.stringify(ann.status.view.G.values), JSON.stringify(runInNewContext(values)))
+  })
+}
 
 test('a bot plays enumerated moves', async () => {
   const player = await Client.create(trail.url)
