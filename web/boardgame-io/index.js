@@ -7,17 +7,17 @@
 /** @import { Action, Chat, ChatMessage, GameRules, Options } from './index.js' */
 /** @import { Log } from './log.js' */
 /** @import { Match } from './match.js' */
-/** @import { Table, Turn } from './referee.js' */
+/** @import { Absence, Debt, Table, Turn } from './referee.js' */
 
 import { botsCanMove, usesChat, usesStages } from './board.js'
 import { checkGame, stylesOf } from './check.js'
 import { logJson, partOf, record } from './log.js'
-import { Engine, positionOf, Refusal } from './match.js'
-import { orElse, Referee } from './referee.js'
+import { Engine, playersOf, positionOf, Refusal } from './match.js'
+import { differs, orElse, Referee, startsPhase } from './referee.js'
 import { without } from './waiting.js'
 
 /** @typedef {{ answering: string[], continues: boolean }} Progress The awaited players whose opponent has acted since they did, and whether the last action earns no time. */
-/** @typedef {{ left: string[], skipped?: { playerID: string, turn: number, inRow: number }, idleMoves?: number, stoppedBy?: string }} Leavers `skipped` is the last skip, and `idleMoves` counts the leavers' moves in a row that have ended no turn or stage. */
+/** @typedef {Absence & { skipped?: { playerID: string, turn: number, inRow: number }, idleMoves?: number, stoppedBy?: string }} Leavers `skipped` is the last skip, and `idleMoves` counts the leavers' moves in a row that have ended no turn or stage. */
 /** @typedef {Turn & Progress & Leavers & { id: string, table: Table, match: Match, log: Log, chat: ChatMessage[] }} State */
 /** @typedef {{ match: Match, entries: Log, turn: Turn }} Attempt */
 
@@ -46,8 +46,12 @@ export function toRules(game, options = {}) {
   const chatForms = (options.chat ?? usesChat) ? [CHAT_FORM] : []
 
   /** Plays an action, and throws now if its result would make a later call throw. @param {State} state @param {number} seat @param {Action} choice @param {string[]} [allowed] @returns {Attempt} */
-  function attempt({ match, table, waiting }, seat, choice, allowed) {
-    const next = engine.play(match, String(seat), choice, allowed)
+  function attempt(state, seat, choice, allowed) {
+    return checked(state, seat, engine.play(state.match, String(seat), choice, allowed))
+  }
+
+  /** @param {State} state @param {number} seat @param {ReturnType<Engine['play']>} next @returns {Attempt} */
+  function checked({ table, waiting }, seat, next) {
     for (let at = 0; hasSecrets && at < table.count; at++) engine.viewJson(next.match, String(at))
     const { [seat]: _, ...rested } = waiting.rested
     return { match: next.match, entries: next.entries.map(partOf), turn: referee.turnOf(next.match, table, rested) }
@@ -62,26 +66,65 @@ export function toRules(game, options = {}) {
     if (next === null) return false
     advance(state, seat, choice, next)
     if (state.skipped) state.skipped.inRow = 0
+    unblock(state)
     return true
   }
 
   /** @param {State} state @param {number} seat @param {Action} choice @param {Attempt} next */
   function advance(state, seat, choice, { match, turn, entries }) {
+    const others = state.excused && playersOf({ numPlayers: state.table.count }).filter(playerID => playerID !== String(seat))
+    if (others && differs(state.match, match, others)) delete state.excused
     Object.assign(state, progressOf(state, String(seat), choice, turn), turn, { match })
     record(state.log, entries)
-    const { skipped, result, number, active } = state
-    if (skipped?.turn === number && !result && referee.isStuck(match, active)) stopFor(state, skipped.playerID)
+  }
+
+  /** Completes a round that still waits for a leaver whose stage has been ended, or else ends the battle. @param {State} state */
+  function unblock(state) {
+    const { skipped, result, number, active, excused, match } = state
+    if (skipped?.turn !== number || result || awaitsLeaver(state)) return
+    const debt = excused && debtOf(state)
+    if (debt ? !settle(state, debt) : referee.isStuck(match, active)) stopFor(state, (debt ?? skipped).playerID)
+  }
+
+  /** @param {State} state */
+  const debtOf = state => orElse(() => referee.rounds.debtOf(state), undefined)
+
+  /** Makes the leavers' moves if they involve no choice. Returns whether it has. @param {State} state @param {Debt} debt */
+  function settle(state, { playerID, match, entries }) {
+    const next = entries && orElse(() => checked(state, Number(playerID), { match, entries }), null)
+    if (!next) return false
+    delete state.excused
+    advance(state, Number(playerID), { action: `moves.${entries[0].action.payload.type}`, args: '[]' }, next)
+    if (!state.result && !awaitsLeaver(state) && referee.isStuck(match, state.active)) stopFor(state, playerID)
+    return true
   }
 
   /** Ends the turn or the stage of a player who has left. Returns whether the game has allowed that. @param {State} state @param {number} seat */
   function skip(state, seat) {
-    const [playerID, inRow] = [String(seat), (state.skipped?.inRow ?? 0) + 1]
-    for (const action of inRow > SKIPS_MAX ? [] : referee.skipsOf(state.match, playerID)) {
+    const { match, number, excused } = state
+    const playerID = String(seat)
+    const skipped = { playerID, turn: number, inRow: (state.skipped?.inRow ?? 0) + 1 }
+    if (skipped.inRow > SKIPS_MAX) return false
+    const debt = debtOf(state)
+    if (debt && settle(state, debt)) {
+      state.skipped = skipped
+      return true
+    }
+    const stage = positionOf(match).ctx.activePlayers?.[playerID]
+    for (const action of referee.skipsOf(state, playerID)) {
       const choice = { action, args: '[]' }
       const next = orElse(() => attempt(state, seat, choice, [action]), null)
-      if (!next || !(next.turn.result || referee.hasMovedOn(state.match, next.match, playerID))) continue
-      state.skipped = { playerID, turn: state.number, inRow }
+      if (!next || !(next.turn.result || referee.hasMovedOn(match, next.match, playerID))) continue
+      state.skipped = skipped
+      if (stage !== undefined) state.excused = { [playerID]: stage, ...excused }
       advance(state, seat, choice, next)
+      if (state.number !== number && !state.result) {
+        state.endedTurn = number
+        const phaseWaits = debt && startsPhase(match, debt.match) && !startsPhase(match, next.match)
+        // A further turn cannot help, unless it is a leaver's or the game has noted the pass.
+        if (phaseWaits && action.startsWith('events.') && !state.left.includes(state.current)) stopFor(state, playerID)
+      }
+      unblock(state)
       return true
     }
     return false
@@ -185,14 +228,15 @@ export function toRules(game, options = {}) {
       if (playAtRandom(state, seat)) return
       if (state.left.includes(playerID)) {
         if (skip(state, seat)) return
-        if (isCertain || !referee.mayGoOn(state.match, playerID, state.left)) return stopFor(state, playerID)
+        if (isCertain || !referee.mayGoOn(state, playerID)) return stopFor(state, playerID)
       }
       if (isCertain) {
         state.result = referee.ignoredEnd(state.match) ?? referee.lossOnTime(state, playerID)
         return
       }
       state.waiting = without(state.waiting, positionOf(state.match).ctx, playerID)
-      if (state.waiting.awaited.length === 0) state.result = referee.stalledEnd(state.match, state.active)
+      if (state.left.includes(playerID)) unblock(state)
+      if (state.waiting.awaited.length === 0) state.result ??= referee.stalledEnd(state.match, state.active)
     },
 
     /** @param {State} state @param {number} seat @param {unknown} _tell @param {string} reason */
@@ -240,6 +284,9 @@ function isPrompted({ waiting: { awaited, isCertain, able, stalled }, left, acti
   const mayBlock = (playerID === current ? active : able).includes(playerID)
   return awaited.includes(playerID) || (!isCertain && mayBlock && left.includes(playerID) && !stalled.includes(playerID))
 }
+
+/** @param {State} state */
+const awaitsLeaver = state => state.left.some(playerID => isPrompted(state, playerID))
 
 /** Ends a game that cannot go on without a player who has left. @param {State} state @param {string} playerID */
 function stopFor(state, playerID) {

@@ -3,11 +3,13 @@
 /** @import { LogEntry } from 'boardgame.io' */
 
 /** @typedef {{ text: string, owner?: string, redacted?: string }[]} Log Each part is a run of public entries, or one redacted entry. */
+/** @typedef {{ type: string, args: unknown[], playerID: string }} Move */
 
 /** A longer log loses its older half. Cutting it rarely keeps the views' deltas small. */
 const CHARS_MAX = 512 * 1024
 /** A run that is this long takes no further entry. */
 const RUN_CHARS = 16 * 1024
+const MOVES_READ_MAX = 200
 
 /** @param {LogEntry} entry @returns {Log[number]} */
 export function partOf(entry) {
@@ -29,6 +31,18 @@ export function record(log, parts) {
   if (chars <= CHARS_MAX) return
   console.warn(`the log has more than ${CHARS_MAX} characters, and loses its older half`)
   while (chars > CHARS_MAX / 2) chars -= log.shift()?.text.length ?? chars
+}
+
+/** Returns the moves from this turn on, the latest first. @param {Log} log @param {number} first @returns {Move[]} */
+export function movesSince(log, first) {
+  const moves = []
+  for (let at = log.length - 1; at >= 0; at--) {
+    for (const { action, turn } of JSON.parse(`[${log[at].text}]`).reverse()) {
+      if (turn < first || moves.length === MOVES_READ_MAX) return moves
+      if (action.type === 'MAKE_MOVE') moves.push(action.payload)
+    }
+  }
+  return moves
 }
 
 /** Returns the log without the arguments of other players' redacted moves. @param {Log} log @param {string | null} playerID */

@@ -39,6 +39,13 @@ const copyOf = G => unpack(pack({ G })).G
 /** Returns a copy of a position. @param {{ position: string }} match @returns {Position} */
 export const positionOf = ({ position }) => unpack(position)
 
+/** Returns a match with a changed position. @param {Match} match @param {(position: Position) => void} change @returns {Match} */
+export function edited(match, change) {
+  const position = positionOf(match)
+  change(position)
+  return { ...match, position: packed(position) }
+}
+
 /** @param {{ numPlayers: number }} ctx */
 export const playersOf = ({ numPlayers }) => Array.from({ length: numPlayers }, (_, seat) => String(seat))
 

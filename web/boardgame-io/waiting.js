@@ -5,7 +5,7 @@
 /** @import { Ctx } from 'boardgame.io' */
 
 /** The names of stages in which a player probably only waits. */
-const WAITING = /^(idle|wait|watch|spectat|observ|inactive|chat|done|finished|(not|off).*turn)/i
+export const WAITING = /^(idle|wait|watch|spectat|observ|inactive|chat|done|finished|(not|off).*turn)/i
 
 /**
  * @typedef {object} Waiting
