@@ -284,7 +284,8 @@ class Rounds {
 
   /** Lets these players copy a move, until the turn ends. @param {Match} start @param {string[]} players @param {Move} move */
   #tried(start, players, { type, args, playerID }, kind = 'moves') {
-    const [action, entries] = [`${kind}.${type}`, []]
+    const action = `${kind}.${type}`
+    const entries = []
     let match = start
     for (const id of players) {
       if (match !== start && differs(start, match, [])) break
@@ -337,7 +338,8 @@ const isBlank = value => (isObject(value) ? Object.keys(value).length === 0 : !v
 
 /** In each table by player, gives the leavers what all remaining players have. @param {unknown} part Of G. @param {string[]} remaining @param {string[]} left */
 function fillBlanks(part, remaining, left) {
-  if (!isObject(part) || (Array.isArray(part) && part.length !== remaining.length + left.length)) return
+  const isOtherList = Array.isArray(part) && part.length !== remaining.length + left.length
+  if (isOtherList || !isObject(part)) return
   /** @param {any} own @param {any[]} others */
   function filled(own, others) {
     if (others.some(isBlank)) return own
