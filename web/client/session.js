@@ -176,7 +176,7 @@ export class Session {
       if (!this.state.room.isFetched) await this.fetchRoom(ask)
       if (this.state.seat.awaited) await this.#reopen(this.state.seat.awaited, ask)
       const snapshot = await this.#fetchSnapshot(ask)
-      const isOpened = snapshot.view === undefined && (await this.#openRoomBattle(ask))
+      const isOpened = await this.#openRoomBattle(snapshot, ask)
       await this.#resume(isOpened ? await this.#fetchSnapshot(ask) : snapshot, ask, check)
       check()
     } catch (error) {
@@ -206,10 +206,13 @@ export class Session {
     }
   }
 
-  /** Opens the private room's battle if it is by correspondence, in which a new session has no seat. @param {Ask} ask */
-  async #openRoomBattle(ask) {
-    const roomId = this.state.room.current?.battleRoomId
-    if (!roomId || !isSeated(this.state) || roomId !== this.state.battle.current?.id) return false
+  /** Opens the private room's battle if it is by correspondence, in which a new session has no seat. @param {Snapshot} snapshot @param {Ask} ask */
+  async #openRoomBattle({ view }, ask) {
+    const { room, battle } = this.state
+    const roomId = room.current?.battleRoomId
+    // For a few seconds after its end, the server sends the room's previous battle instead.
+    const hasView = view !== undefined && (battle.detailsOf ?? roomId) === roomId
+    if (hasView || !roomId || !isSeated(this.state) || roomId !== battle.current?.id) return false
     this.dispatch({ type: 'reopen', isReopening: true })
     try {
       await ask('openBattle', { roomId })

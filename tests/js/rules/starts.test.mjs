@@ -128,6 +128,20 @@ test('a member who returns to a battle of the backend learns that they have left
   await sees(await guest.reload(), it => it.view && !it.room)
 })
 
+test("a reload shows the room's next correspondence battle, although the last one has only just ended", async () => {
+  const [host, ...guests] = await connect()
+  const { roomCode } = (await host.createRoom({ ruleSetId: 'days', autoStart: true })).config
+  for (const guest of guests) await guest.joinRoom(roomCode)
+  const getReady = () => Promise.all([host.setHostReady(1), ...guests.map(it => it.setReady(1))])
+  await getReady()
+  await finish([host, ...guests])
+  await getReady()
+  const next = await runningId(guests[0])
+  guests[0].close()
+  await sees(host, it => it.room.players.some(({ connectionStatus }) => connectionStatus !== 'online'))
+  assert.equal(await runningId(await guests[0].reload()), next)
+})
+
 test("a bot whose team new options refuse plays with the host's", async () => {
   const [host] = await connect(undefined, 1)
   await host.createRoom({ autoStart: true })
