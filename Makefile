@@ -237,6 +237,9 @@ bugs: ## Check that chaos detects each planted bug. BUGS="--only a,b" or "--rota
 machine-bugs: ## Check that the state machine's random logs detect each bug that is planted in it.
 	bash raft/machine/tests/bugs/run.sh
 
+properties: ## Try all cases of the state machine's random properties, in an optimised build.
+	cargo test --locked --workspace --config profile.dev.package.serverv2-machine.opt-level=2 --test properties -- random_logs damage::
+
 pin: ## At a release, store generated logs with the results that this version gives.
 	cargo test --locked --workspace --test properties -- --ignored pin_this_version
 

@@ -78,6 +78,7 @@ function commands(seed, isShare) {
     make('slow', 'test-damage'),
     make('slow', `sim SEEDS=${seed}..${seed + 100} SEED=`, { compiles: true, weight: 3 }),
     make('release', 'machine-bugs', { compiles: true }),
+    make('release', 'properties', { compiles: true }),
     make('release', 'mixed', { compiles: true }),
     make('release', 'valkey-test', { compiles: true, weight: 3 }),
     make('release', 'compose-test', { compiles: true, needsRoot: true, env: { COMPOSE_TEST: 'processes' } }),
@@ -173,10 +174,10 @@ export function allSuites(seed, isShare) {
   const suites = withSlow([...commands(seed, isShare), ...found], readFileSync(`${ROOT}tests/slow.txt`, 'utf8'))
   const inNode = found.filter(it => IN_BOTH_ENGINES.test(it.name))
   suites.push(...inNode.map(it => ({ ...it, name: `${it.name}-nodejs`, group: 'slow', env: { TEST_ENGINE: 'nodejs' } })))
-  // The state machine's properties take minutes each, so only `make test-all` tries all of their cases.
+  // The state machine's properties take minutes each, so only `make properties` tries all of their cases.
   const changes = {
     'rust/machine/properties': { skip: ['pinned::other_logs_of_0_5_0_give_the_same_results'], env: { PROPTEST_CASES: '4' } },
-    'rust/machine/properties-slow': isShare ? { env: { PROPTEST_CASES: '32' } } : {},
+    'rust/machine/properties-slow': { env: { PROPTEST_CASES: '32' } },
   }
   return suites.map(it => ({ ...it, ...changes[it.name] }))
 }
