@@ -37,7 +37,7 @@ fn same_seed_gives_same_run_despite_crashes_and_partitions() {
 fn standard_seeds_accept_every_command() {
     // No node leaves a simulated cluster, and none is restored from a backup.
     let exceptions = ["ForgetNode", "AdvanceRestore"];
-    let output = simulate(&["--seeds", "24"]);
+    let output = simulate(&["--seeds", "26"]);
     let text = String::from_utf8_lossy(&output.stdout);
     assert!(output.status.success(), "{text}");
     let missing = text.lines().find_map(|line| line.strip_prefix("never accepted: "));
