@@ -7,13 +7,15 @@
 /** @import { Action, Chat, ChatMessage, GameRules, Options } from './index.js' */
 /** @import { Log } from './log.js' */
 /** @import { Match } from './match.js' */
-/** @import { Absence, Debt, Table, Turn } from './referee.js' */
+/** @import { Table, Turn } from './referee.js' */
+/** @import { Absence, Debt } from './rounds.js' */
 
 import { botsCanMove, usesChat, usesStages } from './board.js'
 import { checkGame, stylesOf } from './check.js'
 import { logJson, partOf, record } from './log.js'
 import { Engine, playersOf, positionOf, Refusal } from './match.js'
-import { differs, orElse, Referee, startsPhase } from './referee.js'
+import { orElse, Referee } from './referee.js'
+import { differs, startsPhase } from './rounds.js'
 import { without } from './waiting.js'
 
 /** @typedef {{ answering: string[], continues: boolean }} Progress The awaited players whose opponent has acted since they did, and whether the last action earns no time. */

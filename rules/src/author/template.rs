@@ -88,6 +88,7 @@ pub(super) const ADAPTER: Files = files![
     "react.d.ts",
     "react.js",
     "referee.js",
+    "rounds.js",
     "secrets.js",
     "sender.js",
     "styles.js",
