@@ -174,7 +174,8 @@ test('failed rules and an operator end a battle without a winner', async () => {
   assert.deepEqual([await bob.result(failed), await bob.result(closed)], [[null, 'rules_failed'], [null, 'aborted']])
   const from = bob.events.length
   await bob.ok('openBattle', { roomId: failed })
-  assert.deepEqual(await bob.hears('roomClosed', from), { roomId: failed, reason: 'rules_failed' })
+  const { roomId, reason, result } = await bob.hears('roomClosed', from)
+  assert.deepEqual([roomId, reason, result.reason], [failed, 'rules_failed', 'rules_failed'])
 })
 
 test('a permanent ban forfeits, and a temporary one does not', async () => {
