@@ -43,6 +43,17 @@ impl PrivateRoomModel {
                 _ => {}
             }
         }
+        // A room that waits for its host restarts its idle timeout without telling the members.
+        for (code, room) in &mut self.private_rooms {
+            if let Some(actual) = machine.private_room(code)
+                && room.member_of(room.host).is_some_and(|host| !host.is_connected())
+                && room.members().eq(actual.members())
+                && (room.host, room.stage, &room.config, &room.last_result)
+                    == (actual.host, actual.stage, &actual.config, &actual.last_result)
+            {
+                room.clone_from(actual);
+            }
+        }
         if let Ok(Reply::InPrivateRoom(InPrivateRoom { code, .. })) = &applied.outcome
             && self.known.insert(code.clone())
         {
@@ -86,7 +97,7 @@ fn model_matches_state(
     modelled: &BTreeMap<PrivateRoomCode, Arc<PrivateRoom>>,
     machine: &Machine,
 ) -> CheckResult {
-    prop_assert!(modelled.values().eq(machine.private_rooms()), "{modelled:?}");
+    prop_assert_eq!(Vec::from_iter(modelled.values()), Vec::from_iter(machine.private_rooms()));
     prop_assert!(
         modelled
             .iter()
