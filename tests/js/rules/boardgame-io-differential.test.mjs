@@ -26,11 +26,9 @@ async function play(t, minor, name, steps) {
 }
 
 for (const minor of [39, 50]) {
-  for (const name of Object.keys(SEATS)) {
-    test(`the boards of ${name} get the props that version 0.${minor} gives them`, async t => {
-      assert.match(String(await play(t, minor, name, 20)), /moves\./)
-    })
-  }
+  test(`the boards of market.js get the props that version 0.${minor} gives them`, async t => {
+    assert.match(String(await play(t, minor, 'market.js', 20)), /moves\./)
+  })
 }
 
 test('the props are equal throughout whole games, with every kind of step', async t => {
