@@ -192,10 +192,15 @@ impl FuzzPolicy {
         optional.or_else(|| self.step_among(battle, false))
     }
 
-    /// Like [`Self::step`], for a player who gives up or runs out of time only if they find no move.
+    /// Like [`Self::step`], for a player who gives up or runs out of time only if they find no move. The first move is
+    /// not an optional one if that can be avoided, because it might end the battle.
     pub(super) fn patient_step(&mut self, battle: &mut LocalBattle) -> Option<Step> {
         let is_move = |step: &Step| matches!(&step.action, StepAction::Choose(it) if !gives_up(it));
-        let found = (0..PATIENT_TRIES).filter_map(|_| self.step(battle)).find(is_move);
+        let required_tries = if battle.record().steps.is_empty() { PATIENT_TRIES } else { 0 };
+        let found =
+            (0..required_tries).filter_map(|_| self.step_among(battle, false)).find(is_move);
+        let found =
+            found.or_else(|| (0..PATIENT_TRIES).filter_map(|_| self.step(battle)).find(is_move));
         found.or_else(|| self.step_among(battle, false))
     }
 

@@ -200,7 +200,7 @@ fn complete(
         (coverage.has_moved, coverage.has_finished)
     };
     if problem.is_none()
-        && !progress().1
+        && progress() != (true, true)
         && let Some(failed) = jobs.patient_battle(pool)
     {
         failures.add(0, failed, printer)?;

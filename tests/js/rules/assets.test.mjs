@@ -64,7 +64,7 @@ test('nothing but assets is served', async () => {
 })
 
 test('rules test names what is left out', async () => {
-  const warnings = async dir => (await serverv2('rules', 'test', dir, '--battles', '1')).stderr
+  const warnings = async dir => (await serverv2('rules', 'test', dir, '--battles', '1', '--seed', '1')).stderr
   assert.match(await warnings(withAssets({ 'art/page.html': '', 'art/sheet.json': '{}' })), /^warning: the asset "page.html" is left out[^\n]*\n(?!warning)/)
   assert.match(await warnings(withAssets({ 'art/notes.txt': Buffer.alloc(25 * MIB) })), /"notes.txt" is left out: the assets would be too large/)
   const manifest = '{"id": "letters", "rules": "rules.js", "look": "look.js", "asset": "art"}'
@@ -72,7 +72,7 @@ test('rules test names what is left out', async () => {
 })
 
 test('assets outside the pack, or too many bytes of them, are rejected', async () => {
-  const rejects = (dir, advice) => assert.rejects(serverv2('rules', 'test', dir, '--battles', '1'), ({ stdout, stderr }) => advice.test(stdout + stderr))
+  const rejects = (dir, advice) => assert.rejects(serverv2('rules', 'test', dir, '--battles', '1', '--seed', '1'), ({ stdout, stderr }) => advice.test(stdout + stderr))
   await rejects(withAssets({}, lettersPack(), '../art'), /inside the pack directory/)
   await rejects(withAssets({ 'art/big.png': Buffer.alloc(25 * MIB) }), /25 MiB of assets, but the limit is 24 MiB/)
 })

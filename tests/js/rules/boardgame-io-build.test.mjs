@@ -110,7 +110,7 @@ test('rules test says why a game cannot run', async () => {
     ["validateSetupData: () => 'no map', moves: {}", /rejects its setupData: no map/],
     [`moves: { go: ({ events }) => events.endTurn({ next: '2' }) }, ${ai}`, /moves.go of player 0 fails .* waits for\s+the players \["2"\]/],
     [`moves: { go: ({ events }) => events.endGame('white') }, ${ai}`, /cannot tell who won from the gameover\s+"white"/],
-  ]) assert.match(await failure(serverv2('rules', 'test', await built(project(`export default { ${game} }`)), '--battles', '1', '--jobs', '1')), message)
+  ]) assert.match(await failure(serverv2('rules', 'test', await built(project(`export default { ${game} }`)), '--battles', '1', '--seed', '1', '--jobs', '1')), message)
 })
 
 test("a board's pictures become the pack's assets", async () => {

@@ -79,7 +79,7 @@ test('an old project for three is built where it is, and played with its own pag
   for (const warning of [/fonts.example/, /pass `isAwaited`/]) assert.match(stderr, warning)
   assert.deepEqual(JSON.parse(readFileSync(join(dir, 'pack.json'), 'utf8')).seats, { min: 3, max: 4 })
   assert.doesNotMatch(readFileSync(join(dir, 'look.js'), 'utf8'), /hunter2/)
-  await assert.rejects(serverv2('rules', 'test', dir, '--battles', '1'), ({ stdout }) => /No move was made[\s\S]*Save as test/.test(stdout))
+  await assert.rejects(serverv2('rules', 'test', dir, '--battles', '1', '--seed', '1'), ({ stdout }) => /No move was made[\s\S]*Save as test/.test(stdout))
 
   const { url, stop } = await startServer({ ...PATIENT, PACKS_DIR: dir })
   t.after(stop)
@@ -101,7 +101,7 @@ test('an old project for three is built where it is, and played with its own pag
   await author.locator('#where', { hasText: 'Ann, Cy have won' }).waitFor()
   await press(author, 'Save as test')
   await author.getByText('Saved to recorded-battles/battle-1.json').waitFor()
-  assert.match((await serverv2('rules', 'test', dir, '--battles', '1')).stdout, /Replayed 1 recorded battle[\s\S]*Random players made no move[\s\S]*never chosen:\s+events.endTurn/)
+  assert.match((await serverv2('rules', 'test', dir, '--battles', '1', '--seed', '1')).stdout, /Replayed 1 recorded battle[\s\S]*Random players made no move[\s\S]*never chosen:\s+events.endTurn/)
 })
 
 test("a Vite project's aliases, variables and globs are built", async () => {

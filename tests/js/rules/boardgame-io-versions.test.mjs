@@ -71,7 +71,7 @@ test('an event in a hook works in the version that allowed it, and rules test na
     },
     ai: { enumerate: (G, ctx) => [{ move: ctx.phase === 'climb' ? 'step' : 'cheer' }] },
   }`
-  const tested = async minor => serverv2('rules', 'test', await built(project(game, {}, { 'boardgame.io': packageOf(`boardgame.io-0.${minor}`) })), '--battles', '1')
+  const tested = async minor => serverv2('rules', 'test', await built(project(game, {}, { 'boardgame.io': packageOf(`boardgame.io-0.${minor}`) })), '--battles', '1', '--seed', '1')
   assert.match((await tested(43)).stdout, /No problems found/)
   await assert.rejects(tested(49), ({ stdout }) => /setActivePlayers[\s\S]*own\s+version/.test(stdout))
 })

@@ -201,5 +201,5 @@ test('a bot plays enumerated moves', async () => {
 })
 
 test('rules test plays enumerated moves, also across checkpoints', async () => {
-  assert.match((await serverv2('rules', 'test', trail.dir, '--battles', '1', '--jobs', '1')).stdout, /No problems found/)
+  assert.match((await serverv2('rules', 'test', trail.dir, '--battles', '1', '--seed', '1', '--jobs', '1')).stdout, /No problems found/)
 })

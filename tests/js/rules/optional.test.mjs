@@ -124,3 +124,7 @@ describe('with one server', { concurrency: true }, () => {
     }
   })
 })
+
+test('rules test makes a move although an optional choice has ended its only battle at once', async () => {
+  assert.match((await serverv2('rules', 'test', lettersPack(), '--battles', '1', '--seed', '460873')).stdout, /No problems found/)
+})

@@ -49,11 +49,11 @@ test('the demo runs', () => serverv2('demo'))
 test('a new game passes rules test', async () => {
   const dir = join(temporary(), 'game')
   await serverv2('rules', 'new', dir)
-  await serverv2('rules', 'test', dir, '--battles', '2', '--compare-engines')
+  await serverv2('rules', 'test', dir, '--battles', '2', '--seed', '1', '--compare-engines')
 })
 
 test('rules test reports an endless loop and a lack of memory', async () => {
-  const fails = (pack, stdout) => assert.rejects(serverv2('rules', 'test', pack, '--battles', '1'), { code: 1, stdout })
+  const fails = (pack, stdout) => assert.rejects(serverv2('rules', 'test', pack, '--battles', '1', '--seed', '1'), { code: 1, stdout })
   for (const engine of [undefined, OWN_ENGINE]) await fails(packWith('for (;;);', engine), /more than \d+ ms/)
   await fails(packWith('new ArrayBuffer(600 << 20)'), /out of memory/)
 })

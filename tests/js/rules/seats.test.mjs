@@ -354,7 +354,7 @@ test('a pack with seats or options is not activated below their feature level', 
 })
 
 test('rules test finds a secret that leaks to any one seat', async () => {
-  const check = rules => serverv2('rules', 'test', pack(rules), '--battles', '40')
+  const check = rules => serverv2('rules', 'test', pack(rules), '--battles', '40', '--seed', '1')
   await check(RULES)
   await assert.rejects(check(RULES.replace('own: typeof', 'leak: stake === 9 && secretOf(1), own: typeof')), { code: 1 })
   for (const seat of [0, 1, 2, 7]) {

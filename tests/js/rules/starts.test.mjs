@@ -97,7 +97,7 @@ test("a built-in rule set has the seats and options of the pack's default, and r
   const clients = await connect()
   await queue(clients, 'competitive_ruleset')
   await sees(clients[0], it => it.view?.budget === '10')
-  assert.match(JSON.stringify(await serverv2('rules', 'test', pack(OPEN_RULES), '--battles', '12')), /sees whose turn it is/)
+  assert.match(JSON.stringify(await serverv2('rules', 'test', pack(OPEN_RULES), '--battles', '12', '--seed', '1')), /sees whose turn it is/)
 })
 
 test('hidden turns look the same for every seat, and the end has the sides', async () => {
