@@ -4,7 +4,9 @@
 //! stored as a format byte and a Zstandard frame whose prefix is the document of the step before. A result therefore takes about as
 //! many bytes as the step has changed, and still restores the exact text, including the order of keys.
 
-use zstd_safe::{CCtx, CParameter, DCtx};
+use std::cell::RefCell;
+
+use zstd_safe::{CCtx, CLEVEL_DEFAULT, CParameter, DCtx};
 
 const FORMAT: u8 = 1;
 /// The window covers two documents of the maximum size.
@@ -15,6 +17,14 @@ pub const DOCUMENT_BYTES_MAX: usize = 1 << (WINDOW_LOG - 1);
 pub const RESULT_BYTES_MAX: usize = 248 * 1024;
 /// Size from which a document has more positions than the compressor's usual table can index.
 const LONG_BYTES: usize = 128 * 1024;
+
+thread_local! {
+    /// Creating a context takes longer than coding a short document. Together they keep at most about 1.5 MiB.
+    ///
+    /// They take the prefix as a dictionary, which is the same for text: a real dictionary's magic number is not UTF-8.
+    static COMPRESSOR: RefCell<CCtx<'static>> = RefCell::default();
+    static DECOMPRESSOR: RefCell<DCtx<'static>> = RefCell::default();
+}
 
 /// Returns the reason for refusing a step that [`encode`] cannot store.
 pub fn too_large() -> String {
@@ -27,14 +37,26 @@ pub fn too_large() -> String {
 
 /// Returns `None` if the document or the result is too large.
 pub fn encode(previous: &str, document: &str) -> Option<Vec<u8>> {
-    let mut context = CCtx::try_create().filter(|_| document.len() <= DOCUMENT_BYTES_MAX)?;
-    context.set_parameter(CParameter::WindowLog(WINDOW_LOG)).ok()?;
-    context
-        .set_parameter(CParameter::EnableLongDistanceMatching(previous.len() > LONG_BYTES))
-        .ok()?;
-    context.ref_prefix(previous.as_bytes()).ok()?;
+    if document.len() > DOCUMENT_BYTES_MAX {
+        return None;
+    }
+    let (previous, document) = (previous.as_bytes(), document.as_bytes());
     let mut frame = Vec::with_capacity(zstd_safe::compress_bound(document.len()));
-    context.compress2(&mut frame, document.as_bytes()).ok()?;
+    if previous.len() + document.len() <= LONG_BYTES {
+        COMPRESSOR
+            .with_borrow_mut(|it| {
+                it.compress_using_dict(&mut frame, document, previous, CLEVEL_DEFAULT)
+            })
+            .ok()?;
+    } else {
+        let mut context = CCtx::try_create()?;
+        context.set_parameter(CParameter::WindowLog(WINDOW_LOG)).ok()?;
+        context
+            .set_parameter(CParameter::EnableLongDistanceMatching(previous.len() > LONG_BYTES))
+            .ok()?;
+        context.ref_prefix(previous).ok()?;
+        context.compress2(&mut frame, document).ok()?;
+    }
     (frame.len() < RESULT_BYTES_MAX).then(|| [&[FORMAT], &frame[..]].concat())
 }
 
@@ -42,10 +64,10 @@ pub fn encode(previous: &str, document: &str) -> Option<Vec<u8>> {
 pub fn decode(previous: &str, result: &[u8]) -> Option<String> {
     let frame = result.strip_prefix(&[FORMAT])?;
     let size = usize::try_from(zstd_safe::get_frame_content_size(frame).ok()??).ok()?;
-    let mut context = DCtx::try_create().filter(|_| size <= DOCUMENT_BYTES_MAX)?;
-    context.ref_prefix(previous.as_bytes()).ok()?;
-    let mut document = Vec::with_capacity(size);
-    context.decompress(&mut document, frame).ok()?;
+    let mut document = (size <= DOCUMENT_BYTES_MAX).then(|| Vec::with_capacity(size))?;
+    DECOMPRESSOR
+        .with_borrow_mut(|it| it.decompress_using_dict(&mut document, frame, previous.as_bytes()))
+        .ok()?;
     String::from_utf8(document).ok()
 }
 
