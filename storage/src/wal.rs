@@ -304,12 +304,11 @@ impl Wal {
 
     fn write(&mut self) -> Result<(), StorageError> {
         let end = self.at + self.buffer.len() as u64;
+        let mut written = self.file.write_all_at(&self.buffer, self.at);
         if end > self.length {
             self.length = end.next_multiple_of(GROWTH_BYTES);
-            let padded_length = usize::try_from(self.length - self.at).expect("files are bounded");
-            self.buffer.resize(padded_length, 0);
+            written = written.and_then(|()| write_zeros(&self.file, end..self.length));
         }
-        let written = self.file.write_all_at(&self.buffer, self.at);
         written.map_err(StorageError::io("write", &self.reader.segments.path(self.segment)))?;
         self.at = end;
         self.buffer.clear();
@@ -325,3 +324,14 @@ impl Wal {
 
 #[cfg(test)]
 mod tests;
+
+/// Writes in small pieces. Linux caches a large write as one unit, and then visits all its blocks at every later append.
+fn write_zeros(file: &File, mut range: std::ops::Range<u64>) -> std::io::Result<()> {
+    static ZEROS: [u8; 32 * 1024] = [0; _];
+    while !range.is_empty() {
+        let end = (range.start + 1).next_multiple_of(ZEROS.len() as u64).min(range.end);
+        file.write_all_at(&ZEROS[..(end - range.start) as usize], range.start)?;
+        range.start = end;
+    }
+    Ok(())
+}
