@@ -8,10 +8,10 @@ mod upload;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use serverv2_base::system::polling::next_poll;
 use serverv2_battle::engines::Engines;
 use serverv2_machine::{PackRef, PacksView, StoredPack};
 use serverv2_raft::Cluster;
-use tokio::time::sleep;
 use tracing::warn;
 
 pub use self::upload::UploadProgress;
@@ -104,6 +104,6 @@ pub(crate) async fn run(cluster: Cluster, engines: Engines, data_dir: PathBuf) {
         }
         load(&cluster, &engines, &mut tried).await;
         polls = (polls + 1).min(FAST_POLLS + 1);
-        sleep(if polls < FAST_POLLS { FAST_POLL_INTERVAL } else { SLOW_POLL_INTERVAL }).await;
+        next_poll(if polls < FAST_POLLS { FAST_POLL_INTERVAL } else { SLOW_POLL_INTERVAL }).await;
     }
 }

@@ -12,6 +12,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use hyper::StatusCode;
+use serverv2_base::system::polling::next_poll;
 use serverv2_config::WebhookSettings;
 use serverv2_machine::limits::{WEBHOOK_TEXT_BYTES_MAX, WEBHOOKS_MAX, WEBHOOKS_REMOVED_MAX};
 use serverv2_machine::{
@@ -64,7 +65,7 @@ pub(crate) async fn run(cluster: Cluster, settings: WebhookSettings, history: Ar
         }
         sender.gone = gone;
         if sending != Some(status.node) || !is_enabled && pending == 0 {
-            sleep(IDLE_INTERVAL).await;
+            next_poll(IDLE_INTERVAL).await;
             continue;
         }
         if pending >= WEBHOOKS_MAX {

@@ -32,7 +32,7 @@ use crate::transport::handshake::NodeIdentity;
 use crate::types::error::StopReason;
 use crate::types::{TypeConfig, Vote};
 
-/// Number of timer ticks per heartbeat interval, and the maximum time between ticks.
+/// Number of timer ticks per heartbeat interval, and the maximum time between ticks, except for a follower with a leader.
 const TICKS_PER_HEARTBEAT: u32 = 4;
 const TICK_PERIOD_MAX: Duration = Duration::from_millis(25);
 /// Number of leader heartbeats that may be missed.
@@ -116,6 +116,8 @@ struct TimerState {
     vote: Option<Vote>,
     released_vote: Option<Vote>,
     has_seen_leader: bool,
+    /// Time after the last tick for which a follower is sure that its leader has not timed out.
+    leader_valid_for: Duration,
 }
 
 impl ConsensusTimer {
@@ -129,11 +131,15 @@ impl ConsensusTimer {
             vote: None,
             released_vote: None,
             has_seen_leader: false,
+            leader_valid_for: Duration::ZERO,
         };
         let period = (self.heartbeat / TICKS_PER_HEARTBEAT).min(TICK_PERIOD_MAX);
         loop {
+            // A follower still ticks once per heartbeat, because it may be handed the leadership.
+            let delay = std::mem::take(&mut state.leader_valid_for)
+                .clamp(period, period * TICKS_PER_HEARTBEAT);
             tokio::select! {
-                () = sleep(period) => {}
+                () = sleep(delay) => {}
                 _ = stop.wait_for(Option::is_some) => return,
             }
             if let Err(fatal) = self.tick(&mut state).await {
@@ -180,7 +186,8 @@ impl ConsensusTimer {
         if let Some(leader) = leader.filter(|leader| *leader != self.own.node) {
             let silence = self.contacts.silence(leader, now);
             state.has_seen_leader |= silence.is_some();
-            if silence.is_some_and(|silence| silence <= self.leader_timeout(leader)) {
+            if let Some(left) = silence.and_then(|it| self.leader_timeout(leader).checked_sub(it)) {
+                state.leader_valid_for = left;
                 state.election_at = None;
                 return Ok(());
             }

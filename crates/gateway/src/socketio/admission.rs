@@ -11,6 +11,7 @@ use std::time::Duration;
 
 use axum::extract::Query;
 use serde::Deserialize;
+use serverv2_base::system::polling::next_poll;
 use serverv2_base::system::random;
 use serverv2_machine::{Machine, Player, PlayerId, Records, SessionKey, external_id};
 use serverv2_raft::Cluster;
@@ -237,7 +238,7 @@ pub(super) async fn watch_isolation(
     delivered: watch::Receiver<u64>,
 ) {
     while delivered.has_changed().is_ok() {
-        tokio::time::sleep(CHECK_INTERVAL).await;
+        next_poll(CHECK_INTERVAL).await;
         if cluster.staleness().is_none_or(|age| age <= ISOLATION_TIMEOUT) {
             continue;
         }

@@ -12,6 +12,7 @@ use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use parking_lot::Mutex;
+use serverv2_base::system::polling::next_poll;
 use serverv2_base::system::random;
 use serverv2_battle::host::{ForwardedChoice, Verdict};
 use serverv2_battle::replica::Choice;
@@ -103,7 +104,7 @@ pub(super) async fn run(gateway: Weak<Gateway>, mut delivered: watch::Receiver<u
 
 /// Waits until the state may have changed. Returns `false` once the dispatcher has exited.
 async fn next_change(delivered: &mut watch::Receiver<u64>) -> bool {
-    sleep(MIN_INTERVAL).await;
+    next_poll(MIN_INTERVAL).await;
     !matches!(timeout(RETRY_INTERVAL, delivered.changed()).await, Ok(Err(_)))
 }
 

@@ -11,6 +11,7 @@ use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use serverv2_base::events::{Event, Push};
+use serverv2_base::system::polling::next_poll;
 use serverv2_battle::admission::{SubmittedTeam, TeamPurpose};
 use serverv2_battle::engine::TeamRejection;
 use serverv2_machine::{
@@ -45,7 +46,7 @@ pub(super) async fn run(gateway: Weak<Gateway>, mut delivered: watch::Receiver<u
             gateway.recheck_rooms().await;
         }
         drop(gateway);
-        tokio::time::sleep(MIN_INTERVAL).await;
+        next_poll(MIN_INTERVAL).await;
         if let Ok(Err(_)) = tokio::time::timeout(RETRY_INTERVAL, delivered.changed()).await {
             return;
         }

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use serverv2_base::system::polling::next_poll;
 use serverv2_config::Settings;
 use serverv2_machine::OWNER_LEVEL;
 use serverv2_platform::memory;
@@ -25,7 +26,7 @@ pub(crate) fn start(cluster: Cluster, settings: &Settings) {
             if let Some(setting) = budget::shortage() {
                 log_limited!(warn, setting; %setting, "the rules processes have reached a bound");
             }
-            tokio::time::sleep(INTERVAL).await;
+            next_poll(INTERVAL).await;
         }
     });
 }

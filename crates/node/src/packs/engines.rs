@@ -4,6 +4,7 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
+use serverv2_base::system::polling::next_poll;
 use serverv2_machine::{ENGINES_LEVEL, PackRef, SetEngines};
 use serverv2_raft::Cluster;
 use serverv2_rules::nodejs::{self, Nodejs};
@@ -15,7 +16,7 @@ const INTERVAL: Duration = Duration::from_millis(500);
 pub(crate) async fn watch(cluster: Cluster) {
     let usable = if nodejs::is_in_use() { &nodejs::installed().usable[..] } else { &[] };
     while !usable.is_empty() {
-        tokio::time::sleep(INTERVAL).await;
+        next_poll(INTERVAL).await;
         let reader = cluster.clone();
         if let Ok(Some(change)) = tokio::task::spawn_blocking(move || change(&reader, usable)).await
         {

@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures::future::BoxFuture;
+use serverv2_base::system::polling::next_poll;
 use serverv2_config::{MailProvider, Mode, Settings};
 use serverv2_gateway::announce::Announcer;
 use serverv2_gateway::health::{
@@ -376,7 +377,7 @@ async fn watch_readiness(app: Arc<App>) {
             tokio::spawn(hand_over_clients(app.clone()));
         }
         app.readiness.set_ready(!is_leaving && can_serve(&app.cluster));
-        sleep(READINESS_CHECK_INTERVAL).await;
+        next_poll(READINESS_CHECK_INTERVAL).await;
     }
 }
 

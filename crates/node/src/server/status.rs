@@ -3,9 +3,9 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use serverv2_base::system::polling::next_poll;
 use serverv2_base::system::service::{self, ServiceStatus};
 use serverv2_gateway::health::{LocalReadiness, ReadinessState};
-use tokio::time::sleep;
 
 /// Interval between checks. The reasons for not being ready change without an event, so they are polled.
 const CHECK_INTERVAL: Duration = Duration::from_millis(100);
@@ -22,7 +22,7 @@ pub async fn follow_readiness(node: u64, readiness: Arc<LocalReadiness>) {
             service::notify(&status);
             reported = status;
         }
-        sleep(CHECK_INTERVAL).await;
+        next_poll(CHECK_INTERVAL).await;
     }
 }
 

@@ -5,6 +5,7 @@ use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use serverv2_base::events::{Event, Push};
+use serverv2_base::system::polling::next_poll;
 use serverv2_machine::{PrivateRoom, PrivateRoomCode};
 use serverv2_raft::ProposeError;
 
@@ -22,7 +23,7 @@ const BATCH: usize = 32;
 pub(in crate::socketio) async fn start_due_rooms(gateway: Weak<Gateway>) {
     let mut after = None::<PrivateRoomCode>;
     loop {
-        tokio::time::sleep(INTERVAL).await;
+        next_poll(INTERVAL).await;
         let Some(gateway) = gateway.upgrade() else { return };
         let due = gateway.cluster.read(|machine, _| {
             let due =

@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
+use serverv2_base::system::polling::next_poll;
 use serverv2_gateway::health::ReadinessState;
 use serverv2_machine::{
     ErasedId, ErasureStep, ErasuresView, MentionKind, PendingErasure, PlayerId,
@@ -52,7 +53,8 @@ pub(crate) async fn start(app: &Arc<App>, was_restored: bool) {
 
 /// Waits, and returns the node unless it is stopping.
 async fn sleep_unless_stopping(delay: Duration, app: &Weak<App>) -> Option<Arc<App>> {
-    sleep(delay).await;
+    let timer = if delay == CHECK_INTERVAL { next_poll(delay) } else { sleep(delay) };
+    timer.await;
     app.upgrade().filter(|app| app.readiness.now().0 != ReadinessState::Draining)
 }
 
