@@ -28,6 +28,7 @@ use crate::state::metrics::ConsensusMetrics;
 use crate::state::requests::RequestGuard;
 use crate::transport::message::RelayMessage;
 use crate::transport::notices::NoticeHandler;
+use crate::transport::other_cluster::ClusterContact;
 use crate::transport::relay::RelayHandler;
 use crate::types::error::{ProposeError, StartError, StopReason};
 use crate::types::members::{ChangeApplied, ChangeError, MembersView, MembershipChange};
@@ -248,6 +249,22 @@ impl Cluster {
         let members = roster.members.membership().nodes();
         let mut ids = members.map(|(_, member)| u128::from_be_bytes(member.cluster));
         ids.find(|id| *id != 0)
+    }
+
+    /// Returns where other clusters can reach this one, unless it does not listen for peers.
+    pub fn contact(&self) -> Option<ClusterContact> {
+        let own = &self.0.peers.as_ref()?.own;
+        let voters = self.local_members().members.into_iter().filter(|it| it.is_voter);
+        let voters = voters.map(|it| it.address).collect();
+        Some(ClusterContact { id: own.cluster()?, name: own.cluster_name.clone(), voters })
+    }
+
+    /// Returns whether this node reaches a majority of another cluster's voters.
+    pub fn reaches<'a>(&'a self, other: &'a ClusterContact) -> BoxFuture<'a, bool> {
+        Box::pin(other.has_running_majority(match &self.0.peers {
+            Some(peers) => &*peers.own.net,
+            None => &environment::Tcp,
+        }))
     }
 
     /// Returns this node's estimate of the current log time.

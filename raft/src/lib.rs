@@ -87,6 +87,7 @@ pub use state::feed::{EffectFeed, FeedItem};
 pub use state::metrics::{ConsensusMetrics, ProposalCounts};
 pub use state::requests::RequestGuard;
 pub use transport::notices::{NOTICE_BYTES_MAX, NoticeHandler};
+pub use transport::other_cluster::ClusterContact;
 pub use transport::relay::{RELAY_BYTES_MAX, RelayHandler};
 pub use transport::sent::peer_messages_sent;
 pub use transport::tls::PeerEncryption;

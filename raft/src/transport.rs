@@ -20,6 +20,7 @@ pub(crate) mod handshake;
 pub(crate) mod keep_alive;
 pub(crate) mod message;
 pub(crate) mod notices;
+pub(crate) mod other_cluster;
 pub(crate) mod peers;
 mod pipeline;
 pub(crate) mod probe;

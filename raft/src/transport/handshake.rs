@@ -177,6 +177,27 @@ pub(crate) async fn is_self_connection(
     Ok(own.self_probe_nonce.lock().take().is_none())
 }
 
+/// Begins a handshake as an unknown node of this cluster, and returns the cluster id in the answer. No secret is needed
+/// up to that point, and neither side is authenticated.
+pub(crate) async fn cluster_of_peer(
+    stream: &mut Stream,
+    id: [u8; 16],
+    name: &str,
+) -> Option<[u8; 16]> {
+    let hello = Hello {
+        version: VERSION,
+        cluster_name: name.to_owned(),
+        cluster: Some(id),
+        node: u64::MAX,
+        dir: [0; 16],
+        listed: BTreeSet::new(),
+        nonce: rand::random(),
+    };
+    frame::write(stream, FrameKind::Hello, &codec::encode(&hello)).await.ok()?;
+    let (welcome, _) = wanted(receive(stream, FrameKind::Welcome).await.ok()?).ok()?;
+    decode(&welcome).ok()?.cluster
+}
+
 /// Runs the server side of the handshake.
 pub(crate) async fn accept(
     stream: &mut Stream,

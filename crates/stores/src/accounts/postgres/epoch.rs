@@ -1,19 +1,19 @@
 //! Lets one cluster at a time write to a database: its *holder*. Every commit checks that (`pool.rs`).
 //!
 //! The state is in rows of `serverv2.requests`, which released nodes ignore and every node's role can write: the holder's
-//! id, its heartbeat, and a row for each cluster that has lost the database.
+//! id, its heartbeat with its voters' addresses, and a row for each cluster that has lost the database.
 //!
-//! A new cluster takes the database from a holder that has been silent. That holder may only have been cut off or
-//! stopped, so the takeover is *provisional* until somebody uses the new cluster. Its clocks are stopped meanwhile
-//! (`reports/restore.rs`), so nothing is lost if the old holder returns and takes the database back. A cluster that has
-//! once found the holder running is a copy, and never takes the database by itself.
+//! A new cluster takes the database from a holder that has been silent, and whose voters do not answer either. That holder
+//! may only have been stopped or cut off from both, so the takeover is *provisional* until somebody uses the new cluster.
+//! Its clocks are stopped meanwhile (`reports/restore.rs`), so nothing is lost if the old holder returns and takes the
+//! database back. A cluster that has once found the holder running is a copy, and never takes the database by itself.
 
 use std::sync::Weak;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::time::Duration;
 
 use serverv2_base::system::random::wall_ms;
-use serverv2_machine::{NodeId, RestoreStage};
+use serverv2_machine::RestoreStage;
 use serverv2_raft::Cluster;
 use tokio::sync::Notify;
 use tokio::time::{sleep, timeout};
@@ -38,16 +38,16 @@ const COPY: &str = "copy";
 const RELEASED: &str = "released";
 
 const READ: &str = "select holder.kind, beat.kind, coalesce(own.kind, unnamed.kind), \
-        extract(epoch from clock_timestamp() - greatest(beat.at, pg_postmaster_start_time()))::float8 \
+        extract(epoch from clock_timestamp() - greatest(beat.at, pg_postmaster_start_time()))::float8, beat.player \
     from serverv2.requests holder \
     left join serverv2.requests beat on beat.scope = 'epoch' and beat.key = 'heartbeat' \
     left join serverv2.requests own on own.scope = 'epoch' and own.key = $1 \
     left join serverv2.requests unnamed on unnamed.scope = 'epoch' and unnamed.key = $2 and unnamed.kind = 'silent' \
     where holder.scope = 'epoch' and holder.key = 'holder'";
 const BEAT: &str = "insert into serverv2.requests (scope, key, kind, player) \
-    select 'epoch', 'heartbeat', clock_timestamp()::text, '' from serverv2.requests \
+    select 'epoch', 'heartbeat', clock_timestamp()::text, $2 from serverv2.requests \
     where scope = 'epoch' and key = 'holder' and kind = $1 \
-    on conflict (scope, key) do update set kind = excluded.kind, at = now()";
+    on conflict (scope, key) do update set kind = excluded.kind, player = excluded.player, at = now()";
 
 /// Stores when this node's process has started, and selects the previous value.
 const SWAP_START: &str = "with new as (insert into serverv2.requests (scope, key, kind, player) values ('epoch', $1, $2, '') \
@@ -114,8 +114,10 @@ pub(super) struct Claim {
     has_held: bool,
     /// The first heartbeat of another cluster that this process has seen.
     seen: Option<String>,
+    /// The heartbeat after which that cluster's voters have not answered.
+    unanswered: Option<String>,
     origin: Origin,
-    node: NodeId,
+    cluster: Cluster,
     /// The start of this process, as text that sorts by time.
     started: String,
     twin_beats: u32,
@@ -133,9 +135,19 @@ impl Claim {
             _ if machine.uses_external_database() => Origin::Bound,
             _ => Origin::New,
         });
-        let (origin, node) = (origin.value, cluster.node());
+        let (origin, cluster) = (origin.value, cluster.clone());
         let (takeover, started) = (takeover.map(name), format!("{:020}", wall_ms()));
-        Self { own, takeover, has_held: false, seen: None, origin, node, started, twin_beats: 0 }
+        Self {
+            own,
+            takeover,
+            has_held: false,
+            seen: None,
+            unanswered: None,
+            origin,
+            cluster,
+            started,
+            twin_beats: 0,
+        }
     }
 
     /// Sends a heartbeat, or waits until it is decided who holds the database. An outage leaves that to the next call.
@@ -161,16 +173,16 @@ impl Claim {
     }
 
     /// Renews the claim until the node stops, and stops the node if another cluster has taken the database.
-    pub(super) async fn keep(mut self, cluster: Cluster, database: Weak<Database>) {
+    pub(super) async fn keep(mut self, database: Weak<Database>) {
         loop {
             let Some(database) = database.upgrade() else { return };
             _ = timeout(HEARTBEAT_INTERVAL, database.takeover.first_use.notified()).await;
             if database.id.get().is_some()
-                && cluster.has_quorum()
+                && self.cluster.has_quorum()
                 && let Err(error) = self.renew(&database).await
             {
                 error!(%error, "stopping, because another cluster holds the database");
-                return cluster.shutdown().await;
+                return self.cluster.shutdown().await;
             }
         }
     }
@@ -183,7 +195,7 @@ impl Claim {
             tx.commit_unchecked("end").await?;
         }
         let mut tx = database.pool.begin().await?;
-        if tx.run(BEAT, &[(&self.own).into()]).await? == 0 {
+        if !self.beat(&mut tx).await? {
             if let Err(verdict) = self.decide(&mut tx).await? {
                 tx.commit_unchecked("end").await?;
                 return Ok(verdict);
@@ -208,9 +220,27 @@ impl Claim {
         Ok(Verdict::Held)
     }
 
+    /// Writes a heartbeat if this cluster is the holder, and returns whether it is.
+    async fn beat(&self, tx: &mut PgTransaction) -> Result<bool, QueryError> {
+        let contact = serde_json::to_vec(&self.cluster.contact()).unwrap_or_default();
+        Ok(tx.run(BEAT, &[(&self.own).into(), contact.into()]).await? > 0)
+    }
+
+    /// Returns whether the holder answers at the addresses in its last heartbeat. It is asked once per heartbeat.
+    async fn finds_running(&mut self, beat: &str, contact: Option<&[u8]>) -> bool {
+        if self.unanswered.as_deref() != Some(beat)
+            && let Some(Ok(holder)) = contact.map(serde_json::from_slice)
+            && self.cluster.reaches(&holder).await
+        {
+            return true;
+        }
+        self.unanswered = Some(beat.to_owned());
+        false
+    }
+
     /// Returns whether the same node of the same cluster runs in an older process, as it does beside a disk snapshot.
     async fn has_older_twin(&mut self, tx: &mut PgTransaction) -> Result<bool, QueryError> {
-        let key = format!("{} {}", self.own, self.node);
+        let key = format!("{} {}", self.own, self.cluster.node());
         let last = tx.row(SWAP_START, &[(&key).into(), (&self.started).into()]).await?;
         let last: Option<String> = last.map(|it| it.try_get(0)).transpose()?;
         let is_older = self.has_held && last.is_some_and(|it| it < self.started);
@@ -237,8 +267,12 @@ impl Claim {
         let may_take = match lost {
             _ if !self.has_held && self.takeover.as_ref() == Some(&holder) => true,
             Some(why) => why == SILENT,
-            None if silence_s >= SILENCE_S => true,
-            None if *self.seen.get_or_insert_with(|| beat.clone()) == beat => {
+            None if silence_s >= SILENCE_S && !self.finds_running(&beat, row.try_get(4)?).await => {
+                true
+            }
+            None if silence_s < SILENCE_S
+                && *self.seen.get_or_insert_with(|| beat.clone()) == beat =>
+            {
                 return Ok(Err(Verdict::Wait));
             }
             None => put(tx, &self.own, COPY).await.map(|()| false)?,
@@ -255,7 +289,7 @@ impl Claim {
         from: Option<Predecessor>,
     ) -> Result<(), QueryError> {
         put(tx, "holder", &self.own).await?;
-        tx.run(BEAT, &[(&self.own).into()]).await?;
+        self.beat(tx).await?;
         let Some(Predecessor { id: from, is_interim }) = from else { return Ok(()) };
         let may_return = !is_provisional(tx).await?;
         if is_interim {

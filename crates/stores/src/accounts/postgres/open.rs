@@ -77,7 +77,7 @@ impl PostgresAccounts {
             }
         }
         if let Some(claim) = claim {
-            tokio::spawn(claim.keep(cluster.clone(), Arc::downgrade(&database)));
+            tokio::spawn(claim.keep(Arc::downgrade(&database)));
         }
         Ok(Self { cluster, database, codes, auth_cache: AuthCache::default() })
     }
