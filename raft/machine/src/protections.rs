@@ -59,6 +59,11 @@ impl Protection {
         codec::decode_record(FORMAT, bytes)
     }
 
+    /// Returns the versions of the last change that no longer waits, and of the last one of all.
+    pub fn versions(records: &dyn Records) -> (u64, u64) {
+        (records.counter(Counter::StoredProtection), records.counter(Counter::LastProtection))
+    }
+
     /// Returns the oldest changes that the database may lack, each with its version. Versions rise, also across epochs.
     pub fn waiting(records: &dyn Records, limit: usize) -> Vec<(u64, Self)> {
         if records.counter(Counter::WaitingProtections) == 0 {

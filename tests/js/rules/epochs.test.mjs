@@ -129,6 +129,16 @@ test('a copy of a data directory stops beside its original', async t => {
   assert.equal((await logIn(node, 'ann')).status, 200)
 })
 
+test('a copy refuses to serve while the live cluster is cut off from the database', async t => {
+  const { node, database, proxy, hooks, backUp, restore } = await startStudio(t)
+  const copy = await restore(await backUp(node), database.env)
+  proxy.setOpen(false)
+  await refuses(copy, /belongs to another cluster/)
+  proxy.setOpen(true)
+  await until('a login', async () => (await logIn(node, 'ann')).status === 200)
+  assert.deepEqual(hooks.all('cluster.restored'), [])
+})
+
 test('a cluster that returns leaves the database to a restored one that has been used', async t => {
   const { node, database, proxy, backUp, restore } = await startStudio(t)
   await users(node, 'ann')
@@ -136,10 +146,12 @@ test('a cluster that returns leaves the database to a restored one that has been
   const [copy, restored] = [await restore(file, database.env), await restore(file, database.env)]
   await refuses(copy, /belongs to another cluster/)
   proxy.setOpen(false)
+  process.kill(node.pid, 'SIGSTOP')
   await refuses(copy, /belongs to another cluster/)
   await (await restored.start()).cli('ban', 'player', 'external:ann', '--reason', 'engine')
   await until('the ban', () => database.sql("select key from serverv2.requests where key like 'ban %'"))
   proxy.setOpen(true)
+  process.kill(node.pid, 'SIGCONT')
   await until('the old cluster to stop', () => node.hasEnded)
   assert.equal((await logIn(restored, 'cy')).status, 200)
 })
@@ -154,6 +166,23 @@ test('results that the database has lost are written again', async t => {
     await battle(node, roomId, it => it.result?.isFinal)
     assert.equal(await database.sql('select count(*) from serverv2.battle_results'), count)
   }
+})
+
+test('protections that the database has lost are written again', async t => {
+  const { node, database } = await startStudio(t)
+  await until('the first check', () => database.sql("select key from serverv2.requests where key = 'complete'"))
+  const [ann, bob] = await users(node, 'ann', 'bob', 'cy')
+  await node.cli('ban', 'player', 'external:cy', '--reason', 'engine')
+  await node.cli('player', 'block', 'external:bob', 'external:ann')
+  await rest(node, '/auth/logout', { token: ann.token, json: {} })
+  await rest(node, '/auth/create-guest', { json: { token: true } })
+  await backend(node, '/players/logout', { players: [{ id: bob.id }] })
+  const stored = () => database.sql("select key from serverv2.requests where scope = 'protection' order by key")
+  await until('the last change', async () => (await stored()).includes(`logins ${bob.id}`))
+  const before = await stored()
+  assert.deepEqual([...new Set(before.match(/^\w+/gm))], ['ban', 'block', 'guest', 'logins', 'logout'])
+  await database.sql("delete from serverv2.requests where scope = 'protection'; update serverv2.requests set kind = repeat('0', 20) where key = 'complete'")
+  await until('all of them', () => stored().then(now => before.split('\n').every(it => now.includes(it))))
 })
 
 test('results outlive a restore although their table is missing, and move there later', async t => {
@@ -177,17 +206,19 @@ test('a backup from before the upgrade keeps later results and bans', async t =>
   const { node, database, backUp, restore, takeover } = await startStudio(t, { SERVERV2_PRETEND_LEVEL: '13', NODE_GONE_AFTER_MS: '4000' })
   const roomId = await start(node, await users(node, 'ann', 'bob'))
   const file = await backUp(node)
+  await user(node, 'cy')
+  await node.cli('ban', 'player', 'external:cy', '--reason', 'before the upgrade')
   await node.terminate()
   node.env.SERVERV2_PRETEND_LEVEL = ''
   await (await node.start()).cli('cluster', 'upgrade')
   await (await user(node, 'ann')).write(roomId, 'win')
   const { result } = await battle(node, roomId, it => it.result?.isFinal)
   await node.cli('ban', 'player', 'external:bob', '--reason', 'engine')
-  await until('the ban', () => database.sql("select key from serverv2.requests where key like 'ban %'"))
+  await until('the bans', async () => (await database.sql("select count(*) from serverv2.requests where key like 'ban %'")) === '2')
 
   const restored = await (await restore(file, { ...(await takeover()), SERVERV2_PRETEND_LEVEL: '' })).start()
   assert.deepEqual((await battle(restored, roomId, it => it.result?.isFinal)).result, result)
-  assert.equal((await logIn(restored, 'bob')).status, 403)
+  assert.deepEqual([(await logIn(restored, 'bob')).status, (await logIn(restored, 'cy')).status], [403, 403])
 })
 
 test('nodes join a recovered cluster whose snapshot is from before the recovery', async t => {

@@ -5,10 +5,13 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use serverv2_base::system::polling::next_poll;
 use serverv2_base::system::random::wall_ms;
 use serverv2_machine::limits::{RESTORED_MAX, RESULT_MS};
-use serverv2_machine::{MarkArchived, Protection, ReportId, ResultsView, WallTime};
-use tokio::time::{Instant, sleep};
+use serverv2_machine::{
+    EPOCH_LEVEL, ErasuresView, MarkArchived, Protection, ReportId, ResultsView, WallTime,
+};
+use tokio::time::{Instant, sleep, timeout};
 
 use super::PostgresReports;
 use crate::accounts::StoreError;
@@ -20,19 +23,33 @@ const CHECK_INTERVAL: Duration = Duration::from_millis(100);
 const RETRY_DELAY: Duration = Duration::from_secs(1);
 /// Interval between deletions of expired rows.
 const SWEEP_INTERVAL: Duration = Duration::from_secs(600);
+/// Interval between checks whether the database has all protections.
+const BACKFILL_INTERVAL: Duration = Duration::from_secs(2);
+
+/// The progress of copying all protections that are in force.
+struct Backfill {
+    due: Instant,
+    /// The last one that has been copied, while it is under way.
+    last: Option<Protection>,
+}
 
 impl PostgresReports {
     /// Runs until the node stops.
     pub(crate) async fn run_archive(self: Arc<Self>) {
         let mut sweep_at = Instant::now() + SWEEP_INTERVAL;
+        let mut backfill = Backfill { due: Instant::now(), last: None };
         while !self.is_read_only() {
-            sleep(CHECK_INTERVAL).await;
+            next_poll(CHECK_INTERVAL).await;
             // No result is final while another cluster can take the database back.
             if !self.cluster.status().is_leader || self.takeover().awaits_confirmation() {
+                backfill.last = None;
                 continue;
             }
             // Failures are logged with the query.
-            if self.archive_protections().await.and(self.archive_results().await).is_err() {
+            if self.archive_protections().await.and(self.archive_results().await).is_err()
+                || Box::pin(self.backfill(&mut backfill)).await.is_err()
+            {
+                backfill.last = None;
                 sleep(RETRY_DELAY).await;
             }
             if Instant::now() >= sweep_at && self.sweep_archive().await.unwrap_or(0) == 0 {
@@ -49,13 +66,54 @@ impl PostgresReports {
     /// Writes all protections that wait.
     pub(crate) async fn archive_protections(&self) -> Result<(), StoreError> {
         loop {
-            let waiting = self.cluster.read(|_, it| Protection::waiting(it, RESTORED_MAX)).value;
+            let (waiting, (stored, _)) = self
+                .cluster
+                .read(|_, it| (Protection::waiting(it, RESTORED_MAX), Protection::versions(it)))
+                .value;
             let Some(&(last, _)) = waiting.last() else { return Ok(()) };
-            self.database.query(|_| protections::write(&self.database.pool, &waiting)).await?;
+            self.database
+                .query(|_| protections::write(&self.database.pool, &waiting, Some(stored)))
+                .await?;
             self.cluster.propose(MarkArchived { results: 0, protections: last }, None).await?;
             if waiting.len() < RESTORED_MAX {
                 return Ok(());
             }
+        }
+    }
+
+    /// Copies one page of the protections if the database may lack some: those from below [`EPOCH_LEVEL`], those that did
+    /// not fit in the queue, or those that its failover has lost.
+    async fn backfill(&self, progress: &mut Backfill) -> Result<(), StoreError> {
+        let pool = &self.database.pool;
+        let (level, (stored, _)) =
+            self.cluster.read(|machine, it| (machine.level(), Protection::versions(it))).value;
+        if progress.last.is_none() {
+            if level < EPOCH_LEVEL || Instant::now() < progress.due || self.takeover().awaits_use()
+            {
+                return Ok(());
+            }
+            progress.due = Instant::now() + BACKFILL_INTERVAL;
+            // Like a heartbeat, an idle node's check is not a request whose failure is reported.
+            let check = timeout(RETRY_DELAY, protections::is_complete(pool, stored));
+            if !matches!(check.await, Ok(Ok(false))) {
+                return Ok(());
+            }
+        }
+        let now = (self.cluster.log_time(), WallTime(wall_ms()));
+        let page = self.cluster.read(|machine, records| {
+            let mut page =
+                machine.protections_after(records, progress.last.as_ref(), RESTORED_MAX, now);
+            progress.last = page.last().cloned();
+            page.retain(|it| {
+                !it.players().into_iter().any(|it| ErasuresView::new(records).contains(it))
+            });
+            // They include every change so far, and later changes get higher versions.
+            let (_, version) = Protection::versions(records);
+            page.into_iter().map(|it| (version, it)).collect::<Vec<_>>()
+        });
+        match progress.last {
+            Some(_) => self.database.query(|_| protections::write(pool, &page.value, None)).await,
+            None => self.database.query(|_| protections::mark_complete(pool, stored)).await,
         }
     }
 
