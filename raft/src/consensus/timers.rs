@@ -32,9 +32,11 @@ use crate::transport::handshake::NodeIdentity;
 use crate::types::error::StopReason;
 use crate::types::{TypeConfig, Vote};
 
-/// Number of timer ticks per heartbeat interval, and the maximum time between ticks, except for a follower with a leader.
+/// Number of timer ticks per heartbeat interval, and the maximum time between ticks, while no leader is known.
 const TICKS_PER_HEARTBEAT: u32 = 4;
 const TICK_PERIOD_MAX: Duration = Duration::from_millis(25);
+/// Maximum time between ticks while nothing is due. It has to stay well below [`PAUSE_THRESHOLD`].
+const IDLE_PERIOD_MAX: Duration = Duration::from_millis(150);
 /// Number of leader heartbeats that may be missed.
 const MISSED_HEARTBEATS_MAX: u32 = 3;
 /// A longer gap between ticks means that this process was paused and cannot judge whether the leader was silent.
@@ -116,8 +118,8 @@ struct TimerState {
     vote: Option<Vote>,
     released_vote: Option<Vote>,
     has_seen_leader: bool,
-    /// Time after the last tick for which a follower is sure that its leader has not timed out.
-    leader_valid_for: Duration,
+    /// Time from the last tick until the next heartbeat is due, or until a follower's leader can time out.
+    idle_for: Option<Duration>,
 }
 
 impl ConsensusTimer {
@@ -131,15 +133,16 @@ impl ConsensusTimer {
             vote: None,
             released_vote: None,
             has_seen_leader: false,
-            leader_valid_for: Duration::ZERO,
+            idle_for: None,
         };
-        let period = (self.heartbeat / TICKS_PER_HEARTBEAT).min(TICK_PERIOD_MAX);
+        let period = self.period();
+        let mut role = self.raft.server_metrics();
         loop {
-            // A follower still ticks once per heartbeat, because it may be handed the leadership.
-            let delay = std::mem::take(&mut state.leader_valid_for)
-                .clamp(period, period * TICKS_PER_HEARTBEAT);
+            let delay = state.idle_for.take().map_or(period, |it| it.min(IDLE_PERIOD_MAX));
             tokio::select! {
                 () = sleep(delay) => {}
+                // A follower may be handed the leadership at any time.
+                Ok(()) = role.changed() => {}
                 _ = stop.wait_for(Option::is_some) => return,
             }
             if let Err(fatal) = self.tick(&mut state).await {
@@ -172,10 +175,16 @@ impl ConsensusTimer {
             if has_quorum {
                 self.clock.tick(now);
             }
+            // An append or a read index does the work of a heartbeat.
+            if let Some(age) = self.oldest_ack_age() {
+                let due = now + self.heartbeat.saturating_sub(age);
+                state.next_heartbeat = state.next_heartbeat.max(due);
+            }
             if now >= state.next_heartbeat {
                 state.next_heartbeat = now + self.heartbeat;
                 self.raft.trigger().heartbeat().await?;
             }
+            state.idle_for = Some(state.next_heartbeat - now);
             return Ok(());
         }
         if !voters.contains(&self.own.node) {
@@ -187,7 +196,7 @@ impl ConsensusTimer {
             let silence = self.contacts.silence(leader, now);
             state.has_seen_leader |= silence.is_some();
             if let Some(left) = silence.and_then(|it| self.leader_timeout(leader).checked_sub(it)) {
-                state.leader_valid_for = left;
+                state.idle_for = Some(left.max(self.period()));
                 state.election_at = None;
                 return Ok(());
             }
@@ -213,6 +222,18 @@ impl ConsensusTimer {
             self.raft.trigger().elect(!is_sole).await?;
         }
         Ok(())
+    }
+
+    fn period(&self) -> Duration {
+        (self.heartbeat / TICKS_PER_HEARTBEAT).min(TICK_PERIOD_MAX)
+    }
+
+    /// Returns the time within which this leader has sent every other member a message that it has acknowledged.
+    fn oldest_ack_age(&self) -> Option<Duration> {
+        let metrics = self.raft.metrics();
+        let metrics = metrics.borrow_watched();
+        let others = metrics.heartbeat.as_ref()?.iter().filter(|(id, _)| **id != self.own.node);
+        others.map(|(_, sent)| sent.as_ref().map_or(Duration::MAX, |at| at.elapsed())).max()
     }
 
     /// Returns how long this leader may be silent. A leader waits for each heartbeat's reply before it sends the next.
