@@ -293,8 +293,10 @@ impl BattleHandle {
         if !self.pool.info().saves || self.history.is_empty() {
             return Ok(None);
         }
+        let before = self.cpu;
         let Saved { saved } = self.call_with_retries(&self.request(&Checkpoint::Save, context)?)?;
         if let Some(saved) = &saved {
+            self.pool.note_save_cost(self.cpu.saturating_sub(before));
             self.history.compact(self.request_for_replay(&Checkpoint::Load { saved }, context)?);
         }
         Ok(saved)

@@ -108,6 +108,7 @@ pub struct Pool {
     starting: Mutex<()>,
     battles: AtomicU64,
     time_slice: Mutex<Duration>,
+    lowest_save_cost: Mutex<Option<Duration>>,
     deadline: OnceLock<Instant>,
 }
 
@@ -154,6 +155,7 @@ impl Pool {
             starting,
             battles,
             time_slice: Mutex::new(TIME_SLICE),
+            lowest_save_cost: Mutex::default(),
             deadline: OnceLock::new(),
         });
         registry::register(&pool);
@@ -173,6 +175,16 @@ impl Pool {
 
     pub(crate) fn is_past_deadline(&self) -> bool {
         self.deadline.get().is_some_and(|deadline| *deadline <= Instant::now())
+    }
+
+    /// Returns the CPU time of the cheapest checkpoint of any battle, or zero before the first.
+    pub fn lowest_save_cost(&self) -> Duration {
+        self.lowest_save_cost.lock().unwrap_or_default()
+    }
+
+    pub(crate) fn note_save_cost(&self, cost: Duration) {
+        let mut lowest = self.lowest_save_cost.lock();
+        *lowest = Some(lowest.map_or(cost, |it| it.min(cost)));
     }
 
     /// Returns the information that the bundle reported when it was loaded.

@@ -21,7 +21,8 @@ use crate::clocks::Clocks;
 /// Minimum CPU time that the rules use between two checkpoints. A rebuild repeats less work than this, because it
 /// computes no views.
 const INTERVAL: Duration = Duration::from_millis(5);
-/// The interval is at least this multiple of the cost of the last `save`, so that saving adds at most 5 %.
+/// The interval is at least this multiple of the cost of the last `save`, so that saving adds at most 5 %. A battle
+/// that has not been saved yet goes by the other battles of its rules.
 const INTERVAL_PER_SAVE: u32 = 20;
 
 /// All state of a running battle that inputs change.
@@ -70,7 +71,9 @@ impl ScriptedBattle {
         // A correspondence battle is rebuilt for almost every move, which costs more than saving it.
         let interval = match self.clocks.is_correspondence() {
             true => self.save_cost,
-            false => INTERVAL.max(self.save_cost * INTERVAL_PER_SAVE),
+            false => {
+                INTERVAL.max(self.save_cost.max(self.pool.lowest_save_cost()) * INTERVAL_PER_SAVE)
+            }
         };
         if !is_running || !self.pool.info().saves || before < self.saved_at + interval {
             return None;

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use parking_lot::Mutex;
 use serde_json::{Value, json};
-use serverv2_machine::{Checkpoint, EndReason, Input, LeaveReason, LogTime, Seat};
+use serverv2_machine::{Checkpoint, EndReason, Input, LeaveReason, LogTime, STEPS_LEVEL, Seat};
 
 use super::{COUNTING, TestBattle, bundle};
 use crate::engine::{ChoiceResult, Selection, Viewer};
@@ -210,6 +210,24 @@ fn battle_resumed_from_checkpoint_matches_the_original() {
         (battle.record(), battle.view(Viewer::Player(Seat::B)))
     };
     assert_eq!(observable(&resumed), observable(&original));
+}
+
+#[test]
+fn first_checkpoint_waits_if_another_battle_was_slow_to_save() {
+    let second_is_saved = (18..32).find_map(|power| {
+        let work = format!("for (let at = 0; at < {}; at += 1);", 1_u64 << power);
+        let source = HITTING
+            .replace("tell('all', 'BATTLE_START'", &format!("{work} tell('all', 'BATTLE_START'"))
+            .replace("save: (state) => state", &format!("save(state) {{ {work} return state; }}"));
+        let engine = ScriptedEngine::new(bundle(&source)).unwrap();
+        let is_saved = || {
+            let mut game = TestBattle::on(&engine, STEPS_LEVEL);
+            game.start();
+            game.replica.checkpoint_if_due().is_some()
+        };
+        is_saved().then(is_saved)
+    });
+    assert_eq!(second_is_saved, Some(false));
 }
 
 #[test]
