@@ -70,8 +70,8 @@ const memoryOf = node => sum([node, ...children(node.pid)].map(({ pid }) => {
   }
 }))
 
-/** The allocated size of its data directory, in MiB. @param {Node} node */
-const diskOf = ({ dir }) => sum(readdirSync(dir, { recursive: true }).map(name => statSync(join(dir, name), { throwIfNoEntry: false })?.blocks ?? 0)) / 2_048
+/** The allocated size of a directory, in MiB. @param {string} dir */
+const diskOf = dir => sum(readdirSync(dir, { recursive: true }).map(name => statSync(join(dir, name), { throwIfNoEntry: false })?.blocks ?? 0)) / 2_048
 
 /** @param {Move[]} moves */
 const late = moves => moves.filter(it => it.wait > LATE_MS)
@@ -90,7 +90,7 @@ const meets = ({ at, wait }, { from, to }) => at <= to && at + (wait === Infinit
 async function causeFaults(nodes, balancer, players, count, interval) {
   const row = table(`Three nodes behind HAProxy, with a fault every ${interval} s`, [
     'Minute', 'Fault'.padEnd(16), 'Sockets before', 'Moves', 'Late', 'Clicked, s after the fault', 'Longest wait in fault / interval, ms',
-    'Games lost', 'Memory per node, MiB', 'Data per node, MiB',
+    'Games lost', 'Memory per node, MiB', 'Data per node, MiB', 'Of that, the Raft log',
   ])
   /** @type {Fault[]} */
   const faults = []
@@ -112,7 +112,8 @@ async function causeFaults(nodes, balancer, players, count, interval) {
       ...fixed(1, (performance.now() - began) / 60_000), name, sockets.join(' / '),
       moves.length, clicks.length, clicks.length > 0 ? `${clicks[0]} to ${clicks.at(-1)}` : '-',
       [moves.filter(it => meets(it, faults[at])), moves].flatMap(it => waits(it, 100)).join(' / '), players.lost.size - lost,
-      fixed(0, ...nodes.map(memoryOf)).join(' / '), fixed(1, ...nodes.map(diskOf)).join(' / '),
+      fixed(0, ...nodes.map(memoryOf)).join(' / '),
+      ...['', 'wal'].map(part => fixed(1, ...nodes.map(it => diskOf(join(it.dir, part)))).join(' / ')),
     )
     ;[counted, lost] = [counted + moves.length, players.lost.size]
   }
