@@ -15,6 +15,10 @@ use serverv2_platform::net;
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::{TcpListener, TcpStream};
 
+pub use self::polling::next_poll;
+
+mod polling;
+
 /// An ordered, bidirectional byte stream to a peer.
 pub trait Duplex: AsyncRead + AsyncWrite + Send + Sync + Unpin {}
 

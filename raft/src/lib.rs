@@ -72,7 +72,7 @@ pub use backup::{Backup, BackupError, BackupMetadata, CheckedBackup};
 pub use cluster::Cluster;
 pub use consensus::reads::{QUORUM_SILENCE_MAX, STALENESS_MAX};
 pub use disk::space::{DiskSpace, SpaceConfig};
-pub use environment::{Duplex, Stream};
+pub use environment::{Duplex, Stream, next_poll};
 pub use log_limit::OngoingCondition;
 pub use node::upgrade::{FeatureLevels, UpgradeError};
 pub use node::waiting::WaitStatus;

@@ -8,10 +8,9 @@ mod upload;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use serverv2_base::system::polling::next_poll;
 use serverv2_battle::engines::Engines;
 use serverv2_machine::{PackRef, PacksView, StoredPack};
-use serverv2_raft::Cluster;
+use serverv2_raft::{Cluster, next_poll};
 use tracing::warn;
 
 pub use self::upload::UploadProgress;

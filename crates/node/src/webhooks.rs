@@ -12,14 +12,13 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use hyper::StatusCode;
-use serverv2_base::system::polling::next_poll;
 use serverv2_config::WebhookSettings;
 use serverv2_machine::limits::{WEBHOOK_TEXT_BYTES_MAX, WEBHOOKS_MAX, WEBHOOKS_REMOVED_MAX};
 use serverv2_machine::{
     BACKEND_LEVEL, ChangeWebhooks, Digest, RemoveWebhooks, WebhookChange, WebhookEvent,
     WebhooksView,
 };
-use serverv2_raft::{Cluster, log_limited};
+use serverv2_raft::{Cluster, log_limited, next_poll};
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep, timeout};
 

@@ -14,10 +14,11 @@ use parking_lot::Mutex;
 use serverv2_machine::NodeId;
 use tokio::sync::watch;
 use tokio::task::JoinSet;
-use tokio::time::{Instant, MissedTickBehavior, interval, timeout, timeout_at};
+use tokio::time::{Instant, timeout, timeout_at};
 
 use super::Raft;
 use super::forward::{self, Forwarder};
+use crate::environment::next_poll;
 use crate::state::SharedState;
 use crate::state::liveness::STALE_AFTER;
 use crate::transport::message::{PeerRequest, PeerResponse};
@@ -148,11 +149,11 @@ impl ReadFreshness {
 /// Runs periodic freshness checks until the node is dropped or consensus stops.
 pub(crate) async fn keep_fresh(freshness: Weak<ReadFreshness>) {
     let mut checks = JoinSet::new();
-    let mut ticks = interval(PERIOD);
-    ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
+    let mut tick = std::pin::pin!(tokio::time::sleep(Duration::ZERO));
     loop {
         tokio::select! {
-            _ = ticks.tick() => {
+            () = &mut tick => {
+                tick.set(next_poll(PERIOD));
                 let Some(freshness) = freshness.upgrade() else { return };
                 if checks.len() < CHECKS_IN_FLIGHT_MAX {
                     // A reply after `STALENESS_MAX` is already stale, but waiting longer keeps the connection to a

@@ -13,6 +13,7 @@ use tokio::time::sleep;
 
 use super::Raft;
 use crate::disk::stores::Stores;
+use crate::environment::next_poll;
 use crate::log_limit::OngoingCondition;
 use crate::types::TypeConfig;
 use crate::types::error::StopReason;
@@ -51,7 +52,7 @@ pub(crate) async fn run(
             }
             None => {}
         }
-        sleep(CHECK_INTERVAL).await;
+        next_poll(CHECK_INTERVAL).await;
     }
 }
 

@@ -16,7 +16,7 @@ use openraft::async_runtime::WatchReceiver;
 use parking_lot::Mutex;
 use serverv2_machine::LogTime;
 use tokio::sync::{Notify, watch};
-use tokio::time::{sleep, timeout};
+use tokio::time::sleep;
 
 use super::Raft;
 use super::purges::PurgeDelay;
@@ -28,9 +28,8 @@ use crate::state::records::SMALL_LAYER_BYTES;
 use crate::types::LogId;
 use crate::types::error::StopReason;
 
-/// Minimum and maximum interval between checks for a due snapshot.
-const CHECK_INTERVAL: Duration = Duration::from_millis(50);
-const IDLE_CHECK_INTERVAL: Duration = Duration::from_secs(1);
+/// Interval between checks for a due snapshot.
+const CHECK_INTERVAL: Duration = Duration::from_millis(100);
 /// Longest time that a shutdown waits for its snapshot.
 const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(2);
 /// Maximum time for which a snapshot is postponed while a node is receiving one.
@@ -136,7 +135,7 @@ pub(crate) async fn snapshot_before_shutdown(raft: &Raft, wanted: Option<LogId>)
     let is_taken = || raft.metrics().borrow_watched().snapshot >= wanted;
     // The trigger is ignored while a snapshot is being built, so it is repeated.
     while !is_taken() && environment::now() < deadline && raft.trigger().snapshot().await.is_ok() {
-        sleep(CHECK_INTERVAL).await;
+        sleep(CHECK_INTERVAL / 2).await;
     }
 }
 
@@ -158,7 +157,7 @@ pub(crate) struct SnapshotScheduler {
 impl SnapshotScheduler {
     /// Triggers snapshots until the node stops.
     pub(crate) async fn run(self, mut stop: watch::Receiver<Option<StopReason>>) {
-        let mut metrics = self.raft.metrics();
+        let metrics = self.raft.metrics();
         // Index of the newest snapshot at the time of the last trigger.
         let mut requested_at = None;
         let mut triggered_at = environment::now();
@@ -203,19 +202,8 @@ impl SnapshotScheduler {
                     return;
                 }
             }
-            // Rate-limit the checks: the metrics change with every entry, and snapshots are thousands of entries apart.
-            let changed = async {
-                sleep(CHECK_INTERVAL).await;
-                if due.is_some() {
-                    return Ok(());
-                }
-                timeout(IDLE_CHECK_INTERVAL, metrics.changed()).await.unwrap_or(Ok(()))
-            };
             let is_requested = tokio::select! {
-                changed = changed => match changed {
-                    Ok(()) => false,
-                    Err(_) => return,
-                },
+                () = environment::next_poll(CHECK_INTERVAL) => false,
                 () = self.requested.notified() => true,
                 _ = stop.wait_for(Option::is_some) => return,
             };

@@ -12,6 +12,7 @@ use serde::{Deserialize, Serialize};
 use serverv2_storage::free_and_total_bytes;
 
 use super::stores::Stores;
+use crate::environment::next_poll;
 
 const MIB: u64 = 1024 * 1024;
 const MEASURE_INTERVAL: Duration = Duration::from_millis(500);
@@ -89,7 +90,7 @@ impl SpaceMonitor {
         if monitor.update(&stores, config).await {
             tokio::spawn(async move {
                 while monitor.update(&stores, config).await {
-                    tokio::time::sleep(MEASURE_INTERVAL).await;
+                    next_poll(MEASURE_INTERVAL).await;
                 }
             });
         }

@@ -9,10 +9,11 @@ use std::time::Duration;
 use openraft::Instant as _;
 use openraft::async_runtime::WatchReceiver as _;
 use serverv2_machine::{Incarnation, NodeGone, NodeId, ReassignBattles};
-use tokio::time::{Instant, sleep};
+use tokio::time::Instant;
 
 use super::{NodeConfig, RaftNode};
 use crate::consensus::failover::is_port_closed;
+use crate::environment::next_poll;
 use crate::types::error::ProposeError;
 
 /// Interval between the leader's liveness checks.
@@ -28,7 +29,7 @@ pub(crate) async fn monitor_liveness(node: Weak<RaftNode>, config: NodeConfig) {
     let mut last_seen: BTreeMap<(u64, Incarnation), Instant> = BTreeMap::new();
     loop {
         let slept = Instant::now();
-        sleep(CHECK_INTERVAL).await;
+        next_poll(CHECK_INTERVAL).await;
         if slept.elapsed() > PAUSE_THRESHOLD {
             // This process was paused, so it could not have received any acknowledgements.
             last_seen.clear();

@@ -20,6 +20,7 @@ use serverv2_machine::{ActivatePack, ForgetNode, NodeId, PackRef, RaiseLevel};
 use tokio::time::sleep;
 
 use super::RaftNode;
+use crate::environment::next_poll;
 use crate::types::error::ProposeError;
 use crate::types::versions::max_supported_level;
 
@@ -177,7 +178,7 @@ pub(crate) async fn run_maintenance(node: Weak<RaftNode>) {
     // The available level, and the number of checks for which it has been available.
     let mut seen = (0, 0);
     loop {
-        sleep(CHECK_INTERVAL).await;
+        next_poll(CHECK_INTERVAL).await;
         let Some(node) = node.upgrade() else { return };
         let is_leader = node.raft.metrics().borrow_watched().state == ServerState::Leader;
         let levels = node.levels();

@@ -8,10 +8,9 @@
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use tokio::time::sleep;
-
 use super::handshake::NodeIdentity;
 use super::peers::Peers;
+use crate::environment::next_poll;
 
 /// Interval between checks.
 const CHECK_INTERVAL: Duration = Duration::from_millis(200);
@@ -67,7 +66,7 @@ pub(crate) async fn wait_until_removed(peers: &Peers) {
         if own.is_self_removed() {
             return;
         }
-        sleep(CHECK_INTERVAL).await;
+        next_poll(CHECK_INTERVAL).await;
         if check % CHECKS_PER_PROBE == 0 {
             let others: Vec<u64> = {
                 let roster = own.shared_state.roster();

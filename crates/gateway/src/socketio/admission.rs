@@ -11,10 +11,9 @@ use std::time::Duration;
 
 use axum::extract::Query;
 use serde::Deserialize;
-use serverv2_base::system::polling::next_poll;
 use serverv2_base::system::random;
 use serverv2_machine::{Machine, Player, PlayerId, Records, SessionKey, external_id};
-use serverv2_raft::Cluster;
+use serverv2_raft::{Cluster, next_poll};
 use serverv2_stores::accounts::StoreError;
 use socketioxide::extract::SocketRef;
 use tokio::sync::watch;

@@ -12,7 +12,6 @@ use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use parking_lot::Mutex;
-use serverv2_base::system::polling::next_poll;
 use serverv2_base::system::random;
 use serverv2_battle::host::{ForwardedChoice, Verdict};
 use serverv2_battle::replica::Choice;
@@ -22,7 +21,7 @@ use serverv2_machine::{
     LeaveQueue, Machine, NodeId, OpenSession, PlayerId, PrivateRoom, PrivateRoomChange,
     ProtectGuest, Records, RoomId, Seat, SessionKey, SocketId, WallTime, is_protected,
 };
-use serverv2_raft::Cluster;
+use serverv2_raft::{Cluster, next_poll};
 use tokio::sync::{oneshot, watch};
 use tokio::time::{sleep, timeout};
 use tracing::debug;

@@ -11,13 +11,13 @@ use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use serverv2_base::events::{Event, Push};
-use serverv2_base::system::polling::next_poll;
 use serverv2_battle::admission::{SubmittedTeam, TeamPurpose};
 use serverv2_battle::engine::TeamRejection;
 use serverv2_machine::{
     Added, ChangePrivateRoom, Machine, Member, PrivateRoomChange, Readmission, RecheckTicket,
     Records, Rematch, RuleSetChoice, SessionKey, Terms,
 };
+use serverv2_raft::next_poll;
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tracing::debug;
@@ -29,7 +29,7 @@ use crate::sockets::socket::LocalSocket;
 use crate::sockets::wire::{AckError, Envelope, unavailable_error};
 
 /// Minimum interval between checks of the state.
-const MIN_INTERVAL: Duration = Duration::from_millis(50);
+const MIN_INTERVAL: Duration = Duration::from_millis(100);
 /// Maximum interval between checks, after which an uncommitted result is proposed again.
 const RETRY_INTERVAL: Duration = Duration::from_secs(1);
 /// Number of results proposed together. The remaining tickets wait for the next batch.

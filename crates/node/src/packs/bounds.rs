@@ -2,11 +2,10 @@
 
 use std::time::Duration;
 
-use serverv2_base::system::polling::next_poll;
 use serverv2_config::Settings;
 use serverv2_machine::OWNER_LEVEL;
 use serverv2_platform::memory;
-use serverv2_raft::{Cluster, log_limited};
+use serverv2_raft::{Cluster, log_limited, next_poll};
 use serverv2_rules::budget::{self, Resources};
 
 /// Interval between measurements of the processes' memory.

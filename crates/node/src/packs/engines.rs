@@ -4,9 +4,8 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use serverv2_base::system::polling::next_poll;
 use serverv2_machine::{ENGINES_LEVEL, PackRef, SetEngines};
-use serverv2_raft::Cluster;
+use serverv2_raft::{Cluster, next_poll};
 use serverv2_rules::nodejs::{self, Nodejs};
 use tracing::{info, warn};
 

@@ -4,7 +4,6 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures::future::BoxFuture;
-use serverv2_base::system::polling::next_poll;
 use serverv2_config::{MailProvider, Mode, Settings};
 use serverv2_gateway::announce::Announcer;
 use serverv2_gateway::health::{
@@ -15,7 +14,7 @@ use serverv2_gateway::socketio::{
     COMMIT_TIMEOUT, ClockSettings, EventRate, Gateway, GatewayAuth, GatewaySettings,
 };
 use serverv2_machine::{Clocks, ErasuresView, NodeId, PackRef};
-use serverv2_raft::{Cluster, ClusterSecret, NodeConfig, PeerEncryption, SpaceConfig};
+use serverv2_raft::{Cluster, ClusterSecret, NodeConfig, PeerEncryption, SpaceConfig, next_poll};
 use serverv2_rules::nodejs;
 use serverv2_stores::accounts::{self, OpenAccountsError};
 use serverv2_stores::credentials::{CodeKey, SecretError, TokenKeys, signing_secret};

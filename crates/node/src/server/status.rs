@@ -3,9 +3,9 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use serverv2_base::system::polling::next_poll;
 use serverv2_base::system::service::{self, ServiceStatus};
 use serverv2_gateway::health::{LocalReadiness, ReadinessState};
+use serverv2_raft::next_poll;
 
 /// Interval between checks. The reasons for not being ready change without an event, so they are polled.
 const CHECK_INTERVAL: Duration = Duration::from_millis(100);

@@ -5,9 +5,8 @@ use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use serverv2_base::events::{Event, Push};
-use serverv2_base::system::polling::next_poll;
 use serverv2_machine::{PrivateRoom, PrivateRoomCode};
-use serverv2_raft::ProposeError;
+use serverv2_raft::{ProposeError, next_poll};
 
 use super::errors::from_rejection;
 use crate::socketio::Gateway;

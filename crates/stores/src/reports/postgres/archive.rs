@@ -5,12 +5,12 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use serverv2_base::system::polling::next_poll;
 use serverv2_base::system::random::wall_ms;
 use serverv2_machine::limits::{RESTORED_MAX, RESULT_MS};
 use serverv2_machine::{
     EPOCH_LEVEL, ErasuresView, MarkArchived, Protection, ReportId, ResultsView, WallTime,
 };
+use serverv2_raft::next_poll;
 use tokio::time::{Instant, sleep, timeout};
 
 use super::PostgresReports;

@@ -4,12 +4,11 @@ use std::collections::BTreeSet;
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
-use serverv2_base::system::polling::next_poll;
 use serverv2_gateway::health::ReadinessState;
 use serverv2_machine::{
     ErasedId, ErasureStep, ErasuresView, MentionKind, PendingErasure, PlayerId,
 };
-use serverv2_raft::log_limited;
+use serverv2_raft::{log_limited, next_poll};
 use tokio::time::{Instant, sleep};
 
 use super::files::{check_free_space, remove_from_local_files};

@@ -10,7 +10,9 @@ static ORIGIN: LazyLock<Instant> = LazyLock::new(Instant::now);
 
 /// Sleeps until the next multiple of the interval, which is at most that far away.
 pub fn next_poll(interval: Duration) -> Sleep {
-    let (origin, now) = (*ORIGIN, Instant::now());
+    let now = Instant::now();
+    // Simulated nodes have clocks of their own, and a run must not depend on those before it.
+    let origin = if cfg!(feature = "simulation") { now } else { *ORIGIN };
     let passed = (now - origin).as_nanos().checked_rem(interval.as_nanos()).unwrap_or(0);
     sleep_until(now + interval - Duration::from_nanos_u128(passed))
 }
