@@ -134,7 +134,7 @@ function summarise({ moves, completed, lost, errors }, faults) {
 }
 
 /** @param {import('./options.mjs').Options} options */
-export async function availability({ modes = ['choices'], seconds = 3_600, interval = 300, battles = 10, step }) {
+export async function availability({ modes = ['choices'], seconds = 3_600, interval = 300, battles = 30, step }) {
   const loops = step ? await loopsFor(step) : 0
   for (const mode of modes) {
     const env = { ...DEFAULT_LIMITS, TRUST_PROXY: '127.0.0.1', PACKS_DIR: pilePack(mode, loops, { ends: true }) }
