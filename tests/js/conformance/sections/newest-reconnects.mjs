@@ -123,10 +123,11 @@ export function tests() {
 
   test('3.10 but not if its player has queued again: another battle would be closed (row 34)', async () => {
     const { a, b, close } = await frozen(brief)
-    await turn([a, b])
-    await a.connection.push('roomClosed')
     const rival = await Page.create()
+    // The wait for the queue comes first, because it can outlast the delay of the repeated event.
     const { roomId } = await alone(a.among, async () => {
+      await turn([a, b])
+      await a.connection.push('roomClosed')
       await a.join()
       await rival.join()
       return await a.matched()
