@@ -141,7 +141,10 @@ impl Relay {
                 for (message, _) in
                     lost.into_iter().chain(std::iter::from_fn(|| queue.try_recv().ok()))
                 {
-                    if let Some(detour) = self.detour(&peers, &message) {
+                    // A message that is already on its detour would return to this queue for ever.
+                    if message.to == peer
+                        && let Some(detour) = self.detour(&peers, &message)
+                    {
                         detour.send(message);
                     }
                 }

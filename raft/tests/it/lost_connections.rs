@@ -1,5 +1,6 @@
 //! Connections that are silently dropped, as when a firewall loses their state. Pending requests must be retried.
 
+use std::sync::mpsc;
 use std::time::Duration;
 
 use serverv2_machine::NodeId;
@@ -47,6 +48,23 @@ async fn all_nodes_recover_after_all_connections_are_lost() {
         .await;
     }
     cluster.converged().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn relay_recovers_after_its_detour_through_the_leader_is_lost() {
+    let (cluster, links) = start_with_proxied_links(|_| ()).await;
+    let leader = cluster.leader().await;
+    let [from, to] = [(leader + 1) % 3, (leader + 2) % 3];
+    let (received_tx, received) = mpsc::channel();
+    cluster.node(to).listen_to_relay(Box::new(move |_, body| _ = received_tx.send(body[0])));
+    let arrives = |number: u8| {
+        cluster.node(from).relay(cluster.node(to).node(), [number].into());
+        received.try_iter().find(|it| *it == number)
+    };
+    links.between(from, to).state.send_modify(|state| state.is_partitioned = true);
+    eventually("a message through the leader", || arrives(1)).await;
+    links.between(from, leader).blackhole_all();
+    eventually("a message through a new connection", || arrives(2)).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]

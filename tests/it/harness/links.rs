@@ -23,9 +23,14 @@ impl Links {
         Self(proxies)
     }
 
+    /// Returns the proxy of the connections that node `from` opens to node `to`.
+    pub(crate) fn between(&self, from: usize, to: usize) -> &FaultProxy {
+        &self.0[&(from, to)]
+    }
+
     /// Returns the address at which node `from` reaches node `to`.
     pub(crate) fn address(&self, from: usize, to: usize) -> &str {
-        &self.0[&(from, to)].address
+        &self.between(from, to).address
     }
 
     /// Sets the range of the one-way latency between nodes, in milliseconds.
