@@ -139,8 +139,8 @@ export function tests() {
         const message = await b.message('turn or end', ({ type }) => ['TURN_ACTION', 'BATTLE_END'].includes(type), seen)
         seen = message.sequenceId
         if (message.type === 'BATTLE_END') return message
-        // The turn may time out, or the battle end, before the choice arrives.
-        await b.choose().catch(error => assert.match(error.message, /INVALID_SELECTION/))
+        // The turn may time out, or the battle end, before the query or the choice arrives.
+        await b.choose().catch(error => assert.match(error.message, /INVALID_SELECTION|there is only \[\]/))
       }
     })()
     const { value: end, took, lag } = await timed(quickNodes, () => a.type('BATTLE_END'))
