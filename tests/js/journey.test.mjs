@@ -42,6 +42,14 @@ test('tables start in every way, with two to eight seats in both replication mod
   assert.deepEqual(tables.expected.filter(it => !happened.includes(it)), [])
 })
 
+test('a spectator who opens an ended battle of their own gets its result', { skip }, async t => {
+  const tables = await startTables()
+  t.after(tables.stop)
+  const script = ['invite bob 2 5', 'accept fay bob', 'resign bob', 'assign days 5 rated eve dee', 'watch fay eve', 'review fay']
+  const { finding, battles } = await tables.travel(parse(script.join('\n')))
+  assert.deepEqual([finding, battles], [undefined, 2])
+})
+
 test('a seed determines a script, which survives being printed', () => {
   assert.deepEqual(parse(`# a comment\n${format(generate(1))}`), generate(1))
   assert.notDeepEqual(generate(1), generate(3))

@@ -10,14 +10,14 @@ import type { Correspondence as List } from './protocol.js';
 export declare class Correspondence<Rules = BuiltIn> {
     #private;
     /**
-     * @param {Pick<BattleClient<any>, 'ask' | 'battle' | 'on' | 'status' | 'subscribe'>} client
+     * @param {Pick<BattleClient<any>, 'ask' | 'battle' | 'on' | 'status' | 'stopWatching' | 'subscribe'>} client
      * @param {object} host
      * @param {() => boolean} host.isOpening Whether the server has yet to announce the battle of `setOpening`.
      * @param {(roomId?: string) => void} host.setOpening
      * @param {(list: List) => void} host.listed
      * @param {() => void} host.leave
      */
-    constructor(client: Pick<BattleClient<any>, 'ask' | 'battle' | 'on' | 'status' | 'subscribe'>, host: {
+    constructor(client: Pick<BattleClient<any>, 'ask' | 'battle' | 'on' | 'status' | 'stopWatching' | 'subscribe'>, host: {
         isOpening: () => boolean;
         setOpening: (roomId?: string) => void;
         listed: (list: List) => void;

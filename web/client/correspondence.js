@@ -26,7 +26,7 @@ export class Correspondence {
   #moving = Promise.resolve()
 
   /**
-   * @param {Pick<BattleClient<any>, 'ask' | 'battle' | 'on' | 'status' | 'subscribe'>} client
+   * @param {Pick<BattleClient<any>, 'ask' | 'battle' | 'on' | 'status' | 'stopWatching' | 'subscribe'>} client
    * @param {object} host
    * @param {() => boolean} host.isOpening Whether the server has yet to announce the battle of `setOpening`.
    * @param {(roomId?: string) => void} host.setOpening
@@ -96,6 +96,9 @@ export class Correspondence {
     const [client, host] = [this.#client, this.#host]
     await this.#inTurn(async () => {
       if (client.battle?.id === roomId && client.battle.role === 'player') return
+      // An ended battle has no seat to take, so the server would go on showing the one that is being watched.
+      const hasEnded = async () => (await this.list()).battles.some(it => it.roomId === roomId && it.result)
+      if (client.battle?.role === 'spectator' && !client.status.room && (await hasEnded())) await client.stopWatching()
       host.setOpening(roomId)
       try {
         for (let attempt = 1; host.isOpening(); attempt += 1) {
