@@ -83,9 +83,13 @@ impl Load {
                 if ratio > LOAD_OF_BATTLES { ratio / self.battles.max(1.0) } else { 0.0 };
             (LOAD_TARGET - ratio) / measured.max(step / MOVE_INTERVAL)
         };
-        // One busy second may be the start of a rise, so it stops a crowd, but not the usual arrivals.
-        let by_load = free_at(self.ratio.max(self.long_ratio))
-            .min(free_at(self.last.load).max(BUSY_SECOND_CAPACITY));
+        let average = self.ratio.max(self.long_ratio);
+        let mut by_load = free_at(average);
+        // One busy second may be the start of a rise, so it stops a crowd, but not the usual arrivals. On a quiet node
+        // without new battles it is only a long step, and each change of the limit costs an entry.
+        if average > LOAD_OF_BATTLES || self.last.battles > self.battles + BUSY_SECOND_CAPACITY {
+            by_load = by_load.min(free_at(self.last.load).max(BUSY_SECOND_CAPACITY));
+        }
         let by_wait = ((WAIT_TARGET - (self.latency - cost / self.last.cores.min(1.0)).max(0.0))
             / step)
             .ceil();
@@ -167,7 +171,9 @@ mod tests {
     #[test]
     fn slow_commits_do_not_hold_back_a_few_built_in_battles() {
         let mut load = Load::default();
-        load.add(Sample { load: 0.9, latency: 3.0, battles: 2.0, cores: 1.0, ..Sample::default() });
+        let slow =
+            Sample { load: 0.9, latency: 3.0, battles: 2.0, cores: 1.0, ..Sample::default() };
+        (0..10).for_each(|_| load.add(slow));
         assert_eq!(load.next_limit(None), Some(50));
     }
 
@@ -185,6 +191,19 @@ mod tests {
         (0..200).for_each(|_| load.add(usual));
         load.add(Sample { load: 1.0, ..usual });
         assert_eq!(load.next_limit(None), Some(52));
+    }
+
+    #[test]
+    fn long_step_on_a_quiet_node_changes_its_limit_only_during_a_crowd() {
+        let mut load = Load::default();
+        let usual =
+            Sample { load: 0.1, battles: 8.0, cores: 1.0, is_scripted: true, ..Sample::default() };
+        (0..200).for_each(|_| load.add(usual));
+        let limit = load.next_limit(None);
+        load.add(Sample { load: 0.5, ..usual });
+        assert_eq!(load.next_limit(limit), limit);
+        load.add(Sample { load: 0.5, battles: 40.0, ..usual });
+        assert!(load.next_limit(limit).is_some_and(|it| it <= 40));
     }
 
     #[test]
