@@ -151,7 +151,8 @@ fn node_with_address(address: IpAddr) -> Option<Endpoint> {
     (source(end) == Some(address)).then_some(end)
 }
 
-/// Proxies connections on one port. If `from` is `None`, the source address identifies the client.
+/// Proxies connections on one port. The source address identifies the client, or else `from` does. After a membership
+/// change, all nodes use the ports that one of them was given.
 async fn proxy(
     listen_port: u16,
     target: u16,
@@ -178,8 +179,7 @@ async fn proxy(
             let Ok((caller, address)) = accepted else { continue };
             let net = net.clone();
             // An unidentified client uses the endpoint's link to itself, which never has faults.
-            let link =
-                Link { from: from.or_else(|| node_with_address(address.ip())).unwrap_or(to), to };
+            let link = Link { from: node_with_address(address.ip()).or(from).unwrap_or(to), to };
             connections.spawn(async move {
                 // Ignore errors: the connection just breaks, as it would without the proxy.
                 let _ = proxy_connection(caller, target, link, &net).await;
@@ -317,32 +317,33 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn shared_address_identifies_clients_by_source_address() {
+    async fn source_address_identifies_a_client_on_any_port() {
         let (links, _stream, _port) = echo().await;
-        links.set(
-            &[Link { from: A, to: B }],
-            LinkCondition { blocked: true, ..LinkCondition::default() },
-        );
-        let shared = links
-            .shared_address(B)
-            .expect("the shared address exists")
-            .parse()
-            .expect("an address");
-        let call = async |from: Ipv4Addr| {
-            let socket = TcpSocket::new_v4().expect("a socket");
-            socket.bind((from, 0).into()).expect("all of 127.0.0.0/8 is local");
-            let mut stream = socket.connect(shared).await.expect("the proxy listens");
-            stream.write_all(b"1").await.expect("sent");
-            stream
-        };
-        let mut from_a = call(source(A).expect("nodes have a source address")).await;
-        assert!(
-            is_echoed(&mut call(Ipv4Addr::LOCALHOST).await, TIMEOUT).await,
-            "other sources are unaffected"
-        );
-        assert!(!is_echoed(&mut from_a, Duration::from_millis(150)).await, "the link is blocked");
-        links.heal_all().expect("healed");
-        assert!(is_echoed(&mut from_a, TIMEOUT).await);
+        for address in [links.shared_address(B), links.address(B, B)] {
+            links.set(
+                &[Link { from: A, to: B }],
+                LinkCondition { blocked: true, ..LinkCondition::default() },
+            );
+            let address = address.expect("the port exists").parse().expect("an address");
+            let call = async |from: Ipv4Addr| {
+                let socket = TcpSocket::new_v4().expect("a socket");
+                socket.bind((from, 0).into()).expect("all of 127.0.0.0/8 is local");
+                let mut stream = socket.connect(address).await.expect("the proxy listens");
+                stream.write_all(b"1").await.expect("sent");
+                stream
+            };
+            let mut from_a = call(source(A).expect("nodes have a source address")).await;
+            assert!(
+                is_echoed(&mut call(Ipv4Addr::LOCALHOST).await, TIMEOUT).await,
+                "other sources are unaffected"
+            );
+            assert!(
+                !is_echoed(&mut from_a, Duration::from_millis(150)).await,
+                "the link is blocked"
+            );
+            links.heal_all().expect("healed");
+            assert!(is_echoed(&mut from_a, TIMEOUT).await);
+        }
     }
 
     #[tokio::test]
