@@ -69,10 +69,7 @@ impl QueueModel {
                     self.live.insert(*room, (players, mode));
                 }
                 Effect::BattleEnded { room, outcome, .. } => {
-                    let Some((players, Some(mut mode))) = self.live.remove(room) else { continue };
-                    if let Some(last) = machine.room(*room).and_then(|view| view.mode) {
-                        mode.end_sides.clone_from(&last.end_sides);
-                    }
+                    let Some((players, mode)) = self.live.remove(room) else { continue };
                     // The end of a battle that has outlasted an erasure removes that player's ratings.
                     let is_erased = |it: PlayerId| {
                         machine.level() >= TABLES_LEVEL
@@ -81,6 +78,10 @@ impl QueueModel {
                             && ErasuresView::new(records).pending_of(it).is_some()
                     };
                     self.scores.retain(|(_, it), _| !is_erased(*it));
+                    let Some(mut mode) = mode else { continue };
+                    if let Some(last) = machine.room(*room).and_then(|view| view.mode) {
+                        mode.end_sides.clone_from(&last.end_sides);
+                    }
                     let Some(outcome) = outcome.filter(|it| is_rated(it, &mode)) else {
                         continue;
                     };
