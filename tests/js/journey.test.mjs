@@ -31,6 +31,11 @@ for (const seed of SEEDS) {
   })
 }
 
+test('a player who is erased before the start loses as one who leaves', { skip }, async () => {
+  const { finding, battles } = await journeys.travel(parse('queue cy; queue lou; erase lou'))
+  assert.deepEqual([finding, battles], [undefined, 1])
+})
+
 test('tables start in every way, with two to eight seats in both replication modes', { skip }, async t => {
   const [tables, happened] = [await startTables(), []]
   t.after(tables.stop)

@@ -80,7 +80,7 @@ function judgeResult(record) {
   const { players, since, readySent, readyAcked, surrendered, desertedAt } = record
   const { winner, reason } = record.end
   const unfair = (kind, text) => wrong(kind, `${winner?.name ?? 'nobody'} wins ${record} by ${reason}, but ${text}`)
-  if (!winner || !['surrender', 'disconnect'].includes(reason)) {
+  if (!winner || !['surrender', 'disconnect', 'banned', 'erased'].includes(reason)) {
     if (readySent.size < 2) throw unfair('unplayed', 'it never started')
     return
   }
