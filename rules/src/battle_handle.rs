@@ -69,6 +69,7 @@ pub struct BattleHandle {
     time_limit: Duration,
     cpu: Duration,
     query_cpu: Duration,
+    save_cost: Duration,
     /// The warnings of the last query about forms that had any.
     pub(crate) query_warnings: Vec<String>,
     /// Bytes by which its calls have grown the current runner's heap: an estimate of the battle's size.
@@ -99,6 +100,7 @@ impl BattleHandle {
             time_limit,
             cpu,
             query_cpu: cpu,
+            save_cost: cpu,
             query_warnings: Vec::new(),
             heap: 0,
             needs_fresh_runner: false,
@@ -127,6 +129,11 @@ impl BattleHandle {
     /// checkpoints.
     pub fn query_cpu(&self) -> Duration {
         self.query_cpu
+    }
+
+    /// CPU time of the last [`Self::save`] that the rules did not decline.
+    pub fn save_cost(&self) -> Duration {
+        self.save_cost
     }
 
     pub(crate) fn time_limit(&self) -> Duration {
@@ -282,6 +289,8 @@ impl BattleHandle {
 
     /// Takes a checkpoint, which this handle uses for recovery from now on. Returns `None` if the rules have no `save`
     /// or it declines. The battle can continue after an error.
+    ///
+    /// On a server, it never replays the battle, because other battles wait for it and no clock is stopped.
     pub fn save(
         &mut self,
         context: &RulesContext<'_>,
@@ -293,13 +302,18 @@ impl BattleHandle {
         if !self.pool.info().saves || self.history.is_empty() {
             return Ok(None);
         }
-        let before = self.cpu;
-        let Saved { saved } = self.call_with_retries(&self.request(&Checkpoint::Save, context)?)?;
-        if let Some(saved) = &saved {
-            self.pool.note_save_cost(self.cpu.saturating_sub(before));
-            self.history.compact(self.request_for_replay(&Checkpoint::Load { saved }, context)?);
-        }
-        Ok(saved)
+        let (request, before) = (self.request(&Checkpoint::Save, context)?, self.cpu);
+        let reply: Result<Option<Saved>, _> = match context.lazy {
+            true => self.call_without_replay(&request),
+            false => self.call_with_retries(&request).map(Some),
+        };
+        let Some(saved) = reply.map(|it| it?.saved).transpose() else { return Ok(None) };
+        self.save_cost = self.cpu.saturating_sub(before);
+        let saved = saved?;
+        self.pool.note_save_cost(self.save_cost);
+        self.history
+            .compact(self.request_for_replay(&Checkpoint::Load { saved: &saved }, context)?);
+        Ok(Some(saved))
     }
 
     /// Continues a battle from a checkpoint, in place of [`RulesCommand::Start`]. The reply has no messages.

@@ -161,6 +161,18 @@ fn a_lost_battle_is_rebuilt_from_its_last_checkpoint() {
 }
 
 #[test]
+fn lost_battle_is_not_replayed_for_a_checkpoint() {
+    let (_pool, [mut lost, _other], process) = battles_sharing_runner();
+    stop(process);
+    send(process, Signal::KILL);
+    // The first call may be the one that notices the loss.
+    assert!(!matches!(lost.with_context(BattleHandle::save), Ok(Some(_))));
+    assert!(matches!(lost.with_context(BattleHandle::save), Ok(None)));
+    assert!(lost.battle_handle.is_cold());
+    assert_eq!(count(&mut lost, "go"), 2);
+}
+
+#[test]
 fn lost_battle_that_replays_differently_does_not_continue() {
     let (_pool, [mut first, mut second], process) = battles_sharing_runner();
     assert_eq!((count(&mut first, "id"), count(&mut second, "id")), (2, 2));

@@ -31,6 +31,24 @@ impl BattleHandle {
         })
     }
 
+    /// Calls the runner that has the battle's state. Returns `None` if there is none.
+    pub(super) fn call_without_replay<A: DeserializeOwned>(
+        &mut self,
+        request: &str,
+    ) -> Result<Option<A>, RulesError> {
+        let Some(slot) = self.slot.clone().filter(|it| !self.is_stale && !it.is_gone()) else {
+            return Ok(None);
+        };
+        match self.call(&slot, request, self.time_limit) {
+            Ok(reply) => reply.map(Some),
+            Err(RunnerLoss::BeforeCall | RunnerLoss::Evicted) => Ok(None),
+            Err(RunnerLoss::DuringCall(error) | RunnerLoss::OutOfMemory(error)) => {
+                self.isolate();
+                Err(error)
+            }
+        }
+    }
+
     /// Like `call_with_retries`, but a slow call is interrupted, and repeated in a runner in which no other battle waits.
     pub(super) fn call_in_time_slice<A: DeserializeOwned>(
         &mut self,

@@ -107,9 +107,8 @@ pub(super) struct ScriptedBattle {
     /// Input number and time of the last call that advanced the rules. Computing a view changes neither.
     last: (u32, u64),
     views: Mutex<ViewCache>,
-    /// The rules' total CPU time at the last checkpoint, and the time that the checkpoint itself took.
+    /// The rules' total CPU time at the last checkpoint.
     saved_at: Duration,
-    save_cost: Duration,
     /// The calls so far, for replay by the rules' authors.
     call_log: CallLog,
     /// Log time and wall time at the start. The rules' clock follows log time, offset so that it shows real dates.
@@ -165,7 +164,6 @@ impl ScriptedBattle {
             last: (0, 0),
             views: Mutex::default(),
             saved_at: Duration::ZERO,
-            save_cost: Duration::ZERO,
             call_log: CallLog::default(),
             started_at: (setup.at, setup.wall),
             verification: Verification::default(),

@@ -67,13 +67,11 @@ impl ScriptedBattle {
         }
         let is_running = self.is_savable() && self.can_call_rules();
         let battle_handle = self.battle_handle.get_mut();
-        let before = battle_handle.cpu();
+        let (before, save_cost) = (battle_handle.cpu(), battle_handle.save_cost());
         // A correspondence battle is rebuilt for almost every move, which costs more than saving it.
         let interval = match self.clocks.is_correspondence() {
-            true => self.save_cost,
-            false => {
-                INTERVAL.max(self.save_cost.max(self.pool.lowest_save_cost()) * INTERVAL_PER_SAVE)
-            }
+            true => save_cost,
+            false => INTERVAL.max(save_cost.max(self.pool.lowest_save_cost()) * INTERVAL_PER_SAVE),
         };
         if !is_running || !self.pool.info().saves || before < self.saved_at + interval {
             return None;
@@ -86,7 +84,6 @@ impl ScriptedBattle {
         // `Ok(None)` means that the rules cannot save now. They are called again after the next input.
         let saved = saved.transpose()?;
         self.saved_at = battle_handle.cpu();
-        self.save_cost = self.saved_at.saturating_sub(before);
         let rules = saved.inspect_err(|error| {
             let error = describe_error(error, self.pool.bundle());
             log_limited!(warn, ""; fault = error, "the rules' save() failed");
