@@ -384,6 +384,11 @@ impl Cluster {
         *self.0.space.peers.lock() = disks;
     }
 
+    /// Sets the minimum time between entries while this node leads, up to 150 ms. Fewer entries take less CPU time.
+    pub fn set_entry_interval(&self, interval: Duration) {
+        self.0.sequencer.set_interval(interval);
+    }
+
     /// Returns whether any live node has raised the space alarm. New battles, accounts and uploads must then be refused.
     /// Does no I/O, and does not read the state.
     pub fn is_space_low(&self) -> bool {

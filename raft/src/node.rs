@@ -88,6 +88,7 @@ const SHUTDOWN_DEADLINE: Duration = Duration::from_secs(10);
 /// A running node. Dropping it stops it without a graceful shutdown.
 pub(crate) struct RaftNode {
     pub(crate) raft: Raft,
+    pub(crate) sequencer: Sequencer,
     pub(crate) leadership: Receiver<Leadership>,
     pub(crate) requests: Arc<RequestTracker>,
     pub(crate) shared_state: SharedState,
@@ -387,7 +388,7 @@ async fn build(
         shared_state: shared_state.clone(),
         raft: raft.clone(),
         requests: Arc::clone(&requests),
-        sequencer,
+        sequencer: sequencer.clone(),
         stop: stop.clone(),
     };
     tokio::spawn(batcher.run(proposals));
@@ -395,6 +396,7 @@ async fn build(
     unless_stopped(&stop, find_leader(&raft, id, peers.as_ref(), member)).await?;
     let node = RaftNode {
         raft,
+        sequencer,
         leadership,
         requests,
         shared_state,

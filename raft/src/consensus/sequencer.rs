@@ -3,7 +3,7 @@
 //! An entry costs every node a sync and several messages, however few proposals it holds. A batch that finds no entry in
 //! flight is written at once. Otherwise it waits for the entries in flight, but at most [`WAIT_MAX`], and shares the next
 //! entry with all batches that arrive meanwhile. While batches overlap like this, entries are also at least
-//! [`BUSY_INTERVAL`] apart.
+//! [`BUSY_INTERVAL`] apart. A cluster that is short of CPU time can ask for a longer interval.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -14,7 +14,7 @@ use futures::stream::{FuturesUnordered, StreamExt as _};
 use openraft::errors::{ClientWriteError, RaftError};
 use serverv2_machine::limits::{ENTRY_BYTES_MAX, ENTRY_PROPOSALS_MAX};
 use serverv2_machine::{Entry, LogTime, WallTime, encoded_len};
-use tokio::sync::{mpsc, oneshot};
+use tokio::sync::{mpsc, oneshot, watch};
 use tokio::time::{Instant, sleep_until};
 
 use super::Raft;
@@ -26,6 +26,8 @@ use crate::types::Batch;
 const WAIT_MAX: Duration = Duration::from_millis(4);
 /// Minimum time between entries under load.
 const BUSY_INTERVAL: Duration = Duration::from_millis(2);
+/// Maximum interval that can be asked for.
+const INTERVAL_MAX: Duration = Duration::from_millis(150);
 /// Number of recent entries, of the last eight, that must have waited or been shared for the cluster to count as busy.
 const BUSY_ENTRIES: u32 = 4;
 /// Maximum number of entries in flight. Further batches wait for one of them.
@@ -58,14 +60,30 @@ struct Submission {
 
 /// Handle to the sequencer's task, which ends when all handles are dropped.
 #[derive(Clone)]
-pub(crate) struct Sequencer(mpsc::Sender<Submission>);
+pub(crate) struct Sequencer {
+    queue: mpsc::Sender<Submission>,
+    interval: watch::Sender<Duration>,
+}
 
 impl Sequencer {
     /// Starts the task on the current runtime.
     pub(crate) fn start(raft: Raft, clock: Arc<LogClock>) -> Self {
-        let (sender, queue) = mpsc::channel(WAITING_MAX);
-        tokio::spawn(async move { run(queue, |entry| write(&raft, &clock, entry)).await });
-        Self(sender)
+        Self::with_writer(move |entry| write(raft.clone(), clock.clone(), entry))
+    }
+
+    fn with_writer<F>(write: impl Fn(Entry) -> F + Send + 'static) -> Self
+    where
+        F: Future<Output = WriteOutcome> + Send + 'static,
+    {
+        let (queue, submissions) = mpsc::channel(WAITING_MAX);
+        let interval = watch::Sender::default();
+        tokio::spawn(run(submissions, interval.subscribe(), write));
+        Self { queue, interval }
+    }
+
+    /// Sets the minimum time between entries, up to [`INTERVAL_MAX`].
+    pub(crate) fn set_interval(&self, interval: Duration) {
+        self.interval.send_replace(interval.min(INTERVAL_MAX));
     }
 
     /// Writes a batch as part of an entry, and waits until this node has applied it. Batches keep their order.
@@ -76,15 +94,18 @@ impl Sequencer {
             bytes += encoded_len(proposal);
         }
         let (done, outcome) = oneshot::channel();
-        if self.0.send(Submission { batch, bytes, done }).await.is_err() {
+        if self.queue.send(Submission { batch, bytes, done }).await.is_err() {
             return WriteOutcome::Rejected;
         }
         outcome.await.unwrap_or(WriteOutcome::Unknown)
     }
 }
 
-async fn run<F>(mut queue: mpsc::Receiver<Submission>, write: impl Fn(Entry) -> F)
-where
+async fn run<F>(
+    mut queue: mpsc::Receiver<Submission>,
+    least_interval: watch::Receiver<Duration>,
+    write: impl Fn(Entry) -> F,
+) where
     F: Future<Output = WriteOutcome>,
 {
     let (mut in_flight, mut waiting) = (FuturesUnordered::new(), VecDeque::new());
@@ -97,7 +118,7 @@ where
             0 => BUSY_INTERVAL,
             _ => WAIT_MAX,
         };
-        let due = written_at + interval;
+        let due = written_at + interval.max(*least_interval.borrow());
         let can_write = !waiting.is_empty() && in_flight.len() < IN_FLIGHT_MAX;
         if can_write && due <= Instant::now() {
             let (entry, waiters) = merge(&mut waiting);
@@ -162,7 +183,7 @@ fn merge(waiting: &mut VecDeque<Submission>) -> (Entry, Vec<oneshot::Sender<Writ
 
 /// Stamps the proposals with log time, wall time for display, and a random seed, which is the state machine's only
 /// source of randomness. Then appends the entry and waits until it is applied.
-async fn write(raft: &Raft, clock: &LogClock, mut entry: Entry) -> WriteOutcome {
+async fn write(raft: Raft, clock: Arc<LogClock>, mut entry: Entry) -> WriteOutcome {
     let (at, wall) = (clock.read(environment::now()), environment::wall());
     for proposal in &mut entry.proposals {
         (proposal.at, proposal.wall, proposal.seed) = (at, wall, rand::random());

@@ -48,7 +48,7 @@ pub(super) struct Load {
     pub(super) latency: f64,
     battles: f64,
     choice_cost: Option<f64>,
-    last: Sample,
+    pub(super) last: Sample,
 }
 
 fn approach(average: &mut f64, value: f64, weight: f64) {

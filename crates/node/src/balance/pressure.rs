@@ -1,5 +1,5 @@
-//! Measures this node's load once a second, and responds to it: commits the battle limit, and gives battles and the
-//! leadership to a node with less load.
+//! Measures this node's load once a second, and responds to it: commits the battle limit, merges more commands into an
+//! entry, and gives battles and the leadership to a node with less load.
 
 use std::sync::{Arc, Weak};
 use std::time::Duration;
@@ -23,6 +23,9 @@ const IMBALANCE_SAMPLES: u32 = 5;
 const SATURATED: f64 = 0.9;
 /// The latency from which a saturated node counts as slow, and hands over at a smaller difference, in seconds.
 const SLOW_LATENCY: f64 = 0.8;
+/// The load from which entries are further apart, and their interval as a share of the time that choices wait anyway.
+const MERGE_LOAD: f64 = 0.8;
+const INTERVAL_PER_WAIT: f64 = 0.25;
 /// Maximum number of battles that wait for their rebuild on the new owner.
 const MOVES_MAX: f64 = 8.0;
 /// Minimum interval between two transfers of the leadership, and the timeout of one.
@@ -68,6 +71,14 @@ fn battles_to_move([owned, theirs]: [f64; 2], [own, load]: [f64; 2], is_slow: bo
     (excess / 4.0).ceil().clamp(least, MOVES_MAX)
 }
 
+/// Returns the minimum time between entries. It is zero unless all nodes are busy, so that one node delays no other.
+fn entry_interval(own: &Load, mut loads: impl Iterator<Item = f64>) -> Duration {
+    match own.ratio >= MERGE_LOAD && loads.all(|it| own.ratio - it < IMBALANCE) {
+        true => Duration::try_from_secs_f64(own.latency * INTERVAL_PER_WAIT).unwrap_or_default(),
+        false => Duration::ZERO,
+    }
+}
+
 impl Pressure {
     pub(super) fn new(cluster: &Cluster, is_enabled: bool) -> Self {
         Self {
@@ -93,6 +104,7 @@ impl Pressure {
             if self.cluster.read(|machine, _| machine.level() >= OWNER_LEVEL).value {
                 self.limit_battles(host.stalls());
                 if self.is_enabled {
+                    self.pace_entries(&balance);
                     self.hand_over(&balance);
                 }
             }
@@ -171,6 +183,13 @@ impl Pressure {
         }
     }
 
+    /// Moves of the built-in game need no pacing: at such a load, they arrive faster than entries are written.
+    fn pace_entries(&self, balance: &Balance) {
+        let loads = balance.conditions().into_values().map(|it| it.condition.load / 100.0);
+        let interval = self.load.last.is_scripted.then(|| entry_interval(&self.load, loads));
+        self.cluster.set_entry_interval(interval.unwrap_or_default());
+    }
+
     fn hand_over(&mut self, balance: &Arc<Balance>) {
         let (me, own) = (self.cluster.node(), self.load.ratio);
         let healthy = balance
@@ -244,6 +263,19 @@ impl Pressure {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn entries_are_paced_only_while_all_nodes_are_busy() {
+        let interval_ms = |load, other| {
+            let mut own = Load::default();
+            (own.ratio, own.latency) = (load, 0.4);
+            entry_interval(&own, [load, other].into_iter()).as_millis()
+        };
+        assert_eq!(
+            [interval_ms(1.0, 0.9), interval_ms(1.0, 0.5), interval_ms(0.7, 1.0)],
+            [100, 0, 0]
+        );
+    }
 
     #[test]
     fn slow_node_hands_over_its_last_battles() {

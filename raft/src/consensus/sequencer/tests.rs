@@ -16,10 +16,9 @@ type Written = Arc<Mutex<Vec<(Instant, Entry)>>>;
 
 /// Starts a sequencer whose entries take `commit` to be applied.
 fn start(commit: Duration) -> (Sequencer, Written) {
-    let (sender, queue) = mpsc::channel(WAITING_MAX);
     let written = Written::default();
     let log = written.clone();
-    tokio::spawn(run(queue, move |entry| {
+    let sequencer = Sequencer::with_writer(move |entry| {
         encode_entry(&entry).unwrap();
         log.lock().push((Instant::now(), entry));
         let index = log.lock().len() as u64;
@@ -27,8 +26,8 @@ fn start(commit: Duration) -> (Sequencer, Written) {
             sleep(commit).await;
             WriteOutcome::Committed(index)
         }
-    }));
-    (Sequencer(sender), written)
+    });
+    (sequencer, written)
 }
 
 fn batch(node: u64, command: &Command, count: usize) -> Entry {
@@ -100,4 +99,21 @@ async fn merged_entries_respect_the_entry_limits() {
     join_all(batches.map(|batch| sequencer.submit(batch))).await;
     let sizes = Vec::from_iter(written.lock().iter().map(|(_, entry)| entry.proposals.len()));
     assert_eq!(sizes, [1, ENTRY_PROPOSALS_MAX / 2 + 1, ENTRY_PROPOSALS_MAX / 2 + 1]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn requested_interval_is_bounded_and_can_be_withdrawn() {
+    let (sequencer, written) = start(Duration::ZERO);
+    let started = Instant::now();
+    sequencer.set_interval(Duration::MAX);
+    tokio::join!(sequencer.submit(tick(1)), async {
+        sleep(50 * MS).await;
+        sequencer.submit(tick(2)).await
+    });
+    sequencer.set_interval(Duration::ZERO);
+    sequencer.submit(tick(3)).await;
+    let written = written.lock();
+    let entries =
+        Vec::from_iter(written.iter().map(|(at, it)| (*at - started, it.proposals.len())));
+    assert_eq!(entries, [(INTERVAL_MAX, 2), (INTERVAL_MAX, 1)]);
 }
