@@ -187,8 +187,9 @@ const CORE: &[Setting] = &[
          nor PEER_BIND gives the node's address."),
     row("LOAD_CONTROL", "load-control", CLUSTER, Always("true"),
         SettingKind::Switch { store: |s, v| s.load_control = v },
-        "Whether this node takes new battles only while it has capacity, and hands battles and the leadership to \
-         nodes with less load. Turn it off on all nodes to measure a cluster beyond its capacity."),
+        "Whether this node takes new battles only while it has capacity, hands battles and the leadership to \
+         nodes with less load, and batches more commands per Raft entry while all nodes are busy. Turn it off on all \
+         nodes to measure a cluster beyond its capacity."),
     row("AGENT_BIND", "agent-bind", CLUSTER, Unset("none: disabled"),
         text("an IP address and a port, like 0.0.0.0:9102", |s, v| {
             v.parse().ok().map(|v| s.agent_bind = Some(v))
