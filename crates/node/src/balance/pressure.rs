@@ -1,13 +1,14 @@
 //! Measures this node's load once a second, and responds to it: commits the battle limit, merges more commands into an
 //! entry, and gives battles and the leadership to a node with less load.
 
+use std::collections::BTreeMap;
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use serverv2_base::system::cpu;
 use serverv2_battle::host::{Activity, BattleHost};
 use serverv2_gateway::health::Health;
-use serverv2_machine::{Command, LimitBattles, MoveBattles, OWNER_LEVEL, PackRef};
+use serverv2_machine::{Command, LimitBattles, MoveBattles, NodeId, OWNER_LEVEL, PackRef};
 use serverv2_raft::{Cluster, log_limited};
 use tokio::time::{Instant, sleep_until};
 use tracing::debug;
@@ -42,6 +43,7 @@ pub(super) struct Pressure {
     /// The value of `LOAD_CONTROL`.
     is_enabled: bool,
     load: Load,
+    peer_loads: PeerLoads,
     /// The time of the last sample, and the CPU time of this process and of the rules until then.
     sampled: (Instant, Duration, Duration),
     /// The number of proposals until then, and their total latency in microseconds.
@@ -71,11 +73,24 @@ fn battles_to_move([owned, theirs]: [f64; 2], [own, load]: [f64; 2], is_slow: bo
     (excess / 4.0).ceil().clamp(least, MOVES_MAX)
 }
 
-/// Returns the minimum time between entries. It is zero unless all nodes are busy, so that one node delays no other.
-fn entry_interval(own: &Load, mut loads: impl Iterator<Item = f64>) -> Duration {
-    match own.ratio >= MERGE_LOAD && loads.all(|it| own.ratio - it < IMBALANCE) {
-        true => Duration::try_from_secs_f64(own.latency * INTERVAL_PER_WAIT).unwrap_or_default(),
-        false => Duration::ZERO,
+/// The last known load of each other live node. A slow node's polls time out, so a missing reply changes nothing.
+#[derive(Default)]
+struct PeerLoads(BTreeMap<NodeId, f64>);
+
+impl PeerLoads {
+    fn update(&mut self, live: &[NodeId], reported: impl Fn(NodeId) -> Option<f64>) {
+        let load = |id: NodeId| reported(id).or(self.0.get(&id).copied()).unwrap_or_default();
+        self.0 = live.iter().map(|id| (*id, load(*id))).collect();
+    }
+
+    /// Returns the minimum time between entries. It is zero unless all nodes are busy, so that one node delays no other.
+    fn entry_interval(&self, own: &Load) -> Duration {
+        match own.ratio >= MERGE_LOAD && self.0.values().all(|it| own.ratio - it < IMBALANCE) {
+            true => {
+                Duration::try_from_secs_f64(own.latency * INTERVAL_PER_WAIT).unwrap_or_default()
+            }
+            false => Duration::ZERO,
+        }
     }
 }
 
@@ -85,6 +100,7 @@ impl Pressure {
             cluster: cluster.clone(),
             is_enabled,
             load: Load::default(),
+            peer_loads: PeerLoads::default(),
             sampled: cpu_times(),
             memory_limit: None,
             imbalanced_samples: 0,
@@ -184,9 +200,11 @@ impl Pressure {
     }
 
     /// Moves of the built-in game need no pacing: at such a load, they arrive faster than entries are written.
-    fn pace_entries(&self, balance: &Balance) {
-        let loads = balance.conditions().into_values().map(|it| it.condition.load / 100.0);
-        let interval = self.load.last.is_scripted.then(|| entry_interval(&self.load, loads));
+    fn pace_entries(&mut self, balance: &Balance) {
+        let (live, reports) = (self.cluster.other_live_nodes(), balance.conditions());
+        self.peer_loads.update(&live, |id| reports.get(&id).map(|it| it.condition.load / 100.0));
+        let interval =
+            self.load.last.is_scripted.then(|| self.peer_loads.entry_interval(&self.load));
         self.cluster.set_entry_interval(interval.unwrap_or_default());
     }
 
@@ -266,15 +284,21 @@ mod tests {
 
     #[test]
     fn entries_are_paced_only_while_all_nodes_are_busy() {
-        let interval_ms = |load, other| {
+        let mut peers = PeerLoads::default();
+        let mut interval_ms = |load: f64, live: &[NodeId], reply: Option<f64>| {
             let mut own = Load::default();
             (own.ratio, own.latency) = (load, 0.4);
-            entry_interval(&own, [load, other].into_iter()).as_millis()
+            peers.update(live, |_| reply);
+            peers.entry_interval(&own).as_millis()
         };
-        assert_eq!(
-            [interval_ms(1.0, 0.9), interval_ms(1.0, 0.5), interval_ms(0.7, 1.0)],
-            [100, 0, 0]
-        );
+        let other = [NodeId(2)];
+        assert_eq!(interval_ms(1.0, &other, None), 0, "the other node has never replied");
+        assert_eq!(interval_ms(0.7, &other, Some(1.0)), 0);
+        assert_eq!(interval_ms(1.0, &other, Some(0.9)), 100);
+        assert_eq!(interval_ms(1.0, &other, None), 100, "it was busy at its last reply");
+        assert_eq!(interval_ms(1.0, &other, Some(0.5)), 0);
+        assert_eq!(interval_ms(1.0, &other, None), 0, "it had capacity at its last reply");
+        assert_eq!(interval_ms(1.0, &[], None), 100, "it is no longer live");
     }
 
     #[test]
