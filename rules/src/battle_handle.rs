@@ -6,11 +6,10 @@ mod retries;
 use std::sync::Arc;
 use std::time::Duration;
 
-use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
 
-use crate::call::{RulesCommand, RulesError, RulesReply, Viewer};
+use crate::call::{Reply, RulesCommand, RulesError, RulesReply, Viewer};
 use crate::history::{Expected, History};
 use crate::pool::{Pool, WorkerSlot};
 
@@ -147,7 +146,7 @@ impl BattleHandle {
 
     /// Sends a request that must not change the battle, and is therefore never replayed. If it fails, or its reply
     /// shows that the rules `changed` the state, the state is rebuilt without it.
-    pub(crate) fn query<A: DeserializeOwned>(
+    pub(crate) fn query<A: Reply>(
         &mut self,
         query: &impl Serialize,
         context: &RulesContext<'_>,
@@ -197,7 +196,7 @@ impl BattleHandle {
         }
     }
 
-    fn send<A: DeserializeOwned>(
+    fn send<A: Reply>(
         &mut self,
         command: &impl Serialize,
         may_load: bool,
@@ -227,7 +226,7 @@ impl BattleHandle {
     }
 
     /// Sends a command whose changes to the state are undone before the next call.
-    pub(crate) fn send_tentatively<A: DeserializeOwned>(
+    pub(crate) fn send_tentatively<A: Reply>(
         &mut self,
         command: &impl Serialize,
         may_load: bool,
@@ -299,6 +298,7 @@ impl BattleHandle {
         struct Saved {
             saved: Option<Box<RawValue>>,
         }
+        impl Reply for Saved {}
         if !self.pool.info().saves || self.history.is_empty() {
             return Ok(None);
         }

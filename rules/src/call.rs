@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use serde::de::{DeserializeOwned, IgnoredAny};
 use serde::{Deserialize, Deserializer, Serialize};
 use serde_json::Value as Json;
 use serde_json::value::RawValue;
@@ -140,6 +141,27 @@ pub struct RulesReply {
     /// The results of the author's checks, if requested.
     #[serde(default)]
     pub broken: Option<StateChecks>,
+}
+
+/// The type of a runner's reply.
+pub trait Reply: DeserializeOwned {
+    /// Parses the reply's JSON.
+    fn parse(text: &[u8]) -> serde_json::Result<Self> {
+        serde_json::from_slice(text)
+    }
+}
+
+impl Reply for BundleInfo {}
+impl Reply for IgnoredAny {}
+
+impl Reply for RulesReply {
+    /// The views are most of a large game's reply, and `serde_json` would read them twice before they are indexed.
+    fn parse(text: &[u8]) -> serde_json::Result<Self> {
+        match str::from_utf8(text).ok().and_then(|it| LazyJson::take_members(it, "views")) {
+            Some((rest, views)) => Ok(Self { views, ..serde_json::from_str(&rest)? }),
+            None => serde_json::from_slice(text),
+        }
+    }
 }
 
 impl RulesReply {

@@ -4,6 +4,8 @@
 
 use xxhash_rust::xxh3::{xxh3_64, xxh3_64_with_seed};
 
+use crate::json_scanner::string_end;
+
 /// Returns the hash of a sequence, given that of its earlier items.
 pub fn chain(earlier: u64, item: u64) -> u64 {
     xxh3_64_with_seed(&item.to_le_bytes(), earlier)
@@ -44,7 +46,7 @@ pub(crate) fn of_json(text: &str) -> u64 {
             _ => {
                 let is_end = |byte: &&u8| b",]} \t\r\n".contains(byte);
                 at = match byte {
-                    b'"' => string_end(bytes, at).min(bytes.len()),
+                    b'"' => string_end(bytes, at),
                     _ => at + bytes[at..].iter().take_while(|byte| !is_end(byte)).count(),
                 };
                 xxh3_64(&bytes[start..at])
@@ -60,47 +62,11 @@ pub(crate) fn of_json(text: &str) -> u64 {
     0
 }
 
-/// Returns the offset after the closing quote of the string whose content starts at `at`.
-pub(crate) fn string_end(bytes: &[u8], mut at: usize) -> usize {
-    while let Some(word) = bytes.get(at..).and_then(<[u8]>::first_chunk) {
-        let word = u64::from_le_bytes(*word);
-        let found = first_match(word, b'"') | first_match(word, b'\\');
-        at += found.trailing_zeros() as usize / 8;
-        match found {
-            0 => {}
-            _ if bytes[at] == b'"' => return at + 1,
-            _ => at += 2,
-        }
-    }
-    while let Some(byte) = bytes.get(at).filter(|byte| **byte != b'"') {
-        at += if *byte == b'\\' { 2 } else { 1 };
-    }
-    at + 1
-}
-
-/// Returns a word whose lowest set bit is in the lowest byte that equals `byte`, or 0 if there is none.
-fn first_match(word: u64, byte: u8) -> u64 {
-    const ONES: u64 = u64::from_le_bytes([1; 8]);
-    let differences = word ^ (ONES * u64::from(byte));
-    differences.wrapping_sub(ONES) & !differences & (ONES << 7)
-}
-
 #[cfg(test)]
 mod tests {
     use std::collections::BTreeSet;
 
     use super::*;
-
-    #[test]
-    fn string_ends_at_its_first_unescaped_quote_at_any_offset() {
-        for (before, after) in (0..20).flat_map(|before| (0..10).map(move |it| (before, it))) {
-            for middle in ["", r"\\", r#"\""#, r#"\\\"]"#, "¢ܢ"] {
-                let content = "a".repeat(before) + middle;
-                let text = content.clone() + &"\"".repeat(1 + after);
-                assert_eq!(string_end(text.as_bytes(), 0), content.len() + 1, "{text}");
-            }
-        }
-    }
 
     #[test]
     fn only_the_order_of_members_is_ignored() {

@@ -8,7 +8,7 @@ use serde_json::Value as Json;
 use serde_json::value::RawValue;
 
 use crate::battle_handle::{BattleHandle, RulesContext};
-use crate::call::RulesError;
+use crate::call::{Reply, RulesError};
 
 /// Maximum size of a form's value, in bytes of JSON, that the rules' `valueBytes` can allow.
 pub const VALUE_BYTES_MAX: usize = 64 * 1024;
@@ -77,6 +77,8 @@ struct FormReply {
     log: Vec<String>,
     warnings: Vec<String>,
 }
+
+impl Reply for FormReply {}
 
 impl BattleHandle {
     fn query_forms(

@@ -3,6 +3,7 @@
 //! A view can have tens of kilobytes, of which a turn changes little. Equal parts of two views are recognised by their
 //! text, and an edit copies only the values on its path.
 
+use std::collections::BTreeMap;
 use std::fmt;
 use std::ops::Range;
 use std::sync::{Arc, OnceLock};
@@ -47,7 +48,25 @@ pub enum JsonParts {
 impl LazyJson {
     /// Returns `None` if the value is nested too deeply.
     pub(crate) fn new(raw: &RawValue) -> Option<Self> {
-        Some(Source::new(raw.get().into())).filter(|it| it.depth <= DEPTH_MAX).map(Self::whole)
+        Self::unless_too_deep(Source::new(raw.get().into())?)
+    }
+
+    /// Takes the members out of the object under `key`, in one pass over the text. Returns the text without them, and those
+    /// that are not nested too deeply. Returns `None` if the text is not JSON, or has no such object.
+    pub(crate) fn take_members(text: &str, key: &str) -> Option<(String, BTreeMap<String, Self>)> {
+        let whole = Self::whole(Source::new(text.into())?);
+        let object = whole.member(key)?;
+        let JsonParts::Object(members) = object.parts() else { return None };
+        let members = members.iter().filter_map(|(name, value)| {
+            let (source, range) = value.0.text.as_ref()?;
+            Some((name.to_string(), Self::unless_too_deep(source.copy(range.clone()))?))
+        });
+        let (_, place) = object.0.text.as_ref()?;
+        Some(([&text[..place.start], "{}", &text[place.end..]].concat(), members.collect()))
+    }
+
+    fn unless_too_deep(source: Source) -> Option<Self> {
+        (source.depth() <= DEPTH_MAX).then(|| Self::whole(source))
     }
 
     fn whole(source: Source) -> Self {
@@ -150,7 +169,7 @@ impl LazyJson {
 
 impl From<&Json> for LazyJson {
     fn from(value: &Json) -> Self {
-        Self::whole(Source::new(value.to_string()))
+        Self::whole(Source::new(value.to_string()).unwrap_or_default())
     }
 }
 
@@ -254,6 +273,27 @@ mod tests {
             let text = format!(r#"{}"\\","\"[{{"{}"#, "[".repeat(levels), "]".repeat(levels));
             let (lazy, parsed) = (serde_json::from_str::<LazyJson>, serde_json::from_str::<Json>);
             assert_eq!([lazy(&text).is_ok(), parsed(&text).is_ok()], [levels == DEPTH_MAX; 2]);
+        }
+    }
+
+    #[test]
+    fn members_are_taken_out_unless_they_are_nested_too_deeply() {
+        let [deep, too_deep] =
+            [DEPTH_MAX, DEPTH_MAX + 1].map(|it| "[".repeat(it) + &"]".repeat(it));
+        let small = r#"{"a":[[],{"b":"é]"}],"c":[2]}"#;
+        let views = format!(r#"{{"0":{deep},"1":{too_deep},"2":{small},"3":7}}"#);
+        let text = format!(r#"{{"data":{{"views":[]}},"views":{views},"log":[[]]}}"#);
+        let (rest, members) = LazyJson::take_members(&text, "views").unwrap();
+        assert_eq!(rest, r#"{"data":{"views":[]},"views":{},"log":[[]]}"#);
+        assert!(members.keys().eq(["0", "2", "3"]));
+        for (taken, text) in members.values().zip([&deep, small, "7"]) {
+            assert_eq!(
+                (taken.parts(), taken.fingerprint()),
+                (lazy(text).parts(), lazy(text).fingerprint())
+            );
+        }
+        for text in [r#"{"views":[]}"#, r#"{"views":{"0":[1,]}}"#, "{}", "[]"] {
+            assert!(LazyJson::take_members(text, "views").is_none(), "{text}");
         }
     }
 }

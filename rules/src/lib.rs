@@ -19,6 +19,7 @@ pub mod form;
 mod frames;
 mod history;
 mod interpreter;
+mod json_scanner;
 mod lazy_json;
 mod local_battle;
 mod memory;
@@ -38,7 +39,7 @@ pub mod workbench;
 pub use battle_handle::{BattleHandle, RulesContext};
 pub use bundle::{Bundle, BundleError, SeatCounts};
 pub use call::{
-    BattleResult, BundleInfo, Offers, RulesCommand, RulesError, RulesMessage, RulesReply,
+    BattleResult, BundleInfo, Offers, Reply, RulesCommand, RulesError, RulesMessage, RulesReply,
     TimedOutCall, Viewer, Views,
 };
 pub use change::ViewChange;

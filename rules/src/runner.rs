@@ -17,12 +17,12 @@ use std::time::Duration;
 
 use rustix::process::Signal;
 use rustix::time::ClockId;
-use serde::de::{DeserializeOwned, IgnoredAny};
+use serde::de::IgnoredAny;
 use serde::{Deserialize, Serialize};
 use serverv2_platform::process::{Memory, OrphanGuard, disable_core_dump};
 
 use crate::bundle::Bundle;
-use crate::call::{BundleInfo, RulesError, TimedOutCall};
+use crate::call::{BundleInfo, Reply, RulesError, TimedOutCall};
 use crate::interpreter::{self, Exception, Limits, read_clock};
 use crate::memory::MemoryMeter;
 use crate::nodejs::{self, Nodejs};
@@ -192,7 +192,7 @@ pub(crate) struct RawReply {
 }
 
 impl RawReply {
-    pub(crate) fn parse_reply<A: DeserializeOwned>(&self) -> Result<A, RulesError> {
+    pub(crate) fn parse_reply<A: Reply>(&self) -> Result<A, RulesError> {
         parse_reply(&self.payload, self.ms)
     }
 
@@ -433,7 +433,7 @@ fn milliseconds(time: Duration) -> u64 {
 }
 
 /// Parses a reply from the host. Anything that is not a JSON object is the stack trace of a call that timed out.
-fn parse_reply<T: DeserializeOwned>(payload: &[u8], ms: u64) -> Result<T, RulesError> {
+fn parse_reply<T: Reply>(payload: &[u8], ms: u64) -> Result<T, RulesError> {
     if !payload.starts_with(b"{") {
         let stack = String::from_utf8_lossy(payload).into_owned();
         return Err(RulesError::TimedOut(TimedOutCall { ms, stack }));
@@ -443,6 +443,6 @@ fn parse_reply<T: DeserializeOwned>(payload: &[u8], ms: u64) -> Result<T, RulesE
             .map_err(|error| RulesError::RunnerLost(error.to_string()))?;
         return Err(RulesError::Thrown { message, stack, log });
     }
-    serde_json::from_slice(payload)
+    T::parse(payload)
         .map_err(|error| RulesError::thrown(format!("the rules sent an invalid reply: {error}")))
 }

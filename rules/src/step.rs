@@ -5,7 +5,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
 
 use crate::battle_handle::{BattleHandle, RulesContext};
-use crate::call::{RulesCommand, RulesError, RulesReply, Viewer};
+use crate::call::{Reply, RulesCommand, RulesError, RulesReply, Viewer};
 use crate::form::Forms;
 
 #[derive(Serialize)]
@@ -32,6 +32,8 @@ pub struct ComputedStep {
     /// Probable mistakes in what the rules returned.
     pub warnings: Vec<String>,
 }
+
+impl Reply for ComputedStep {}
 
 /// All that other nodes need to know of a step.
 #[derive(Debug, Deserialize)]

@@ -16,6 +16,7 @@ rows=(
     "rest      crates/stores   serverv2_stores   tokens::tests::tampered_token tokens::tests::random_text"
     "settings  crates/config   serverv2_config   tests::fuzz"
     "packs     crates/battle   serverv2_battle   arcadia::pack::fuzz::mutated arcadia::pack::fuzz::random rulesets::tests::mutated"
+    "packs     rules           serverv2_rules    json_scanner::tests::agrees_with_the_parser_on_random"
     "redis     crates/gateway  serverv2_gateway  decoding_arbitrary_bytes decoding_corrupted_broadcast arbitrary_bytes_and_numbers"
     "redis     crates/stores   serverv2_stores   keys::tests::any_key"
     "proxies   crates/gateway  serverv2_gateway  corrupted_proxy_header entry_appended_by_proxy"

@@ -4,10 +4,8 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use serde::de::DeserializeOwned;
-
 use super::BattleHandle;
-use crate::call::RulesError;
+use crate::call::{Reply, RulesError};
 use crate::pool::{NoRunner, WorkerSlot};
 use crate::runner::RunnerLoss;
 
@@ -22,17 +20,14 @@ const LOSSES_MAX: u32 = 12;
 const LARGE_DIVISOR: usize = 4;
 
 impl BattleHandle {
-    pub(super) fn call_with_retries<A: DeserializeOwned>(
-        &mut self,
-        request: &str,
-    ) -> Result<A, RulesError> {
+    pub(super) fn call_with_retries<A: Reply>(&mut self, request: &str) -> Result<A, RulesError> {
         self.with_retries(|battle_handle, slot| {
             battle_handle.call(slot, request, battle_handle.time_limit)
         })
     }
 
     /// Calls the runner that has the battle's state. Returns `None` if there is none.
-    pub(super) fn call_without_replay<A: DeserializeOwned>(
+    pub(super) fn call_without_replay<A: Reply>(
         &mut self,
         request: &str,
     ) -> Result<Option<A>, RulesError> {
@@ -50,10 +45,7 @@ impl BattleHandle {
     }
 
     /// Like `call_with_retries`, but a slow call is interrupted, and repeated in a runner in which no other battle waits.
-    pub(super) fn call_in_time_slice<A: DeserializeOwned>(
-        &mut self,
-        request: &str,
-    ) -> Result<A, RulesError> {
+    pub(super) fn call_in_time_slice<A: Reply>(&mut self, request: &str) -> Result<A, RulesError> {
         let (mut evicted_from, mut cpu) = (None, Duration::ZERO);
         let reply = self.with_retries(|handle, slot| {
             let (limit, before) = (handle.time_limit.min(handle.pool.time_slice(slot)), handle.cpu);
@@ -165,7 +157,7 @@ impl BattleHandle {
         failure.map(|result| result.map(|()| slot))
     }
 
-    fn call<A: DeserializeOwned>(
+    fn call<A: Reply>(
         &mut self,
         slot: &WorkerSlot,
         request: &str,

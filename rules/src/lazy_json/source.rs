@@ -1,4 +1,4 @@
-//! Finds the values in a text that is known to be valid JSON.
+//! Finds the values in a JSON text.
 //!
 //! With `serde_json`, each level of a view would be another pass over nearly all of its text. Here, one pass finds the
 //! end of every array and object.
@@ -7,13 +7,12 @@ use std::iter;
 use std::ops::Range;
 use std::sync::OnceLock;
 
-use crate::fingerprint::string_end;
+use crate::json_scanner::{containers, string_end};
 
 /// Valid JSON, and the places of its arrays and objects.
+#[derive(Default)]
 pub(super) struct Source {
     pub(super) text: String,
-    /// The deepest nesting.
-    pub(super) depth: usize,
     /// In order of their starts.
     containers: Vec<Range<usize>>,
     /// The fingerprint of the whole text.
@@ -21,23 +20,32 @@ pub(super) struct Source {
 }
 
 impl Source {
-    pub(super) fn new(text: String) -> Self {
-        let (mut containers, mut open) = (Vec::new(), Vec::new());
-        let (mut at, mut depth) = (0, 0);
-        while let Some(byte) = text.as_bytes().get(at) {
-            at += 1;
-            match byte {
-                b'"' => at = string_end(text.as_bytes(), at),
-                b'[' | b'{' => {
-                    open.push(containers.len());
-                    containers.push(at - 1..at);
-                    depth = depth.max(open.len());
-                }
-                b']' | b'}' => open.pop().into_iter().for_each(|last| containers[last].end = at),
-                _ => {}
-            }
-        }
-        Self { text, depth, containers, fingerprint: OnceLock::new() }
+    /// Returns `None` if the text is not JSON.
+    pub(super) fn new(text: String) -> Option<Self> {
+        Some(Self { containers: containers(&text)?, text, fingerprint: OnceLock::new() })
+    }
+
+    /// Copies the value at this place.
+    pub(super) fn copy(&self, Range { start, end }: Range<usize>) -> Self {
+        let inner = &self.containers[self.first_from(start)..self.first_from(end)];
+        let containers = inner.iter().map(|it| it.start - start..it.end - start).collect();
+        Self { text: self.text[start..end].into(), containers, fingerprint: OnceLock::new() }
+    }
+
+    /// Returns the deepest nesting.
+    pub(super) fn depth(&self) -> usize {
+        let mut ends = Vec::new();
+        let depths = self.containers.iter().map(|container| {
+            while ends.pop_if(|end| *end <= container.start).is_some() {}
+            ends.push(container.end);
+            ends.len()
+        });
+        depths.max().unwrap_or(0)
+    }
+
+    /// Returns the index of the first container that does not start before this offset.
+    fn first_from(&self, start: usize) -> usize {
+        self.containers.partition_point(|it| it.start < start)
     }
 
     /// Returns the items of the array, or the keys and values of the object, that starts at this offset.
@@ -50,9 +58,7 @@ impl Source {
             end = match bytes[start] {
                 b']' | b'}' => return None,
                 b'"' => string_end(bytes, start + 1),
-                b'[' | b'{' => {
-                    self.containers[self.containers.partition_point(|it| it.start < start)].end
-                }
+                b'[' | b'{' => self.containers[self.first_from(start)].end,
                 _ => start + bytes[start..].iter().position(is_scalar_end)?,
             };
             Some(start..end)

@@ -7,7 +7,9 @@ use std::sync::OnceLock;
 use serde_json::value::RawValue;
 use serverv2_machine::{BattleSetup, Blob, Input, LeaveReason, NumberedInput, OWNER_LEVEL, Seat};
 use serverv2_rules::record::StepTime;
-use serverv2_rules::{RulesCommand, RulesError, RulesReply, Viewer as RulesViewer, Views};
+use serverv2_rules::{
+    Reply as _, RulesCommand, RulesError, RulesReply, Viewer as RulesViewer, Views,
+};
 
 use super::super::describe_error;
 use super::calls::occasion;
@@ -284,7 +286,7 @@ impl OwnedBattle for ScriptedBattle {
             Ok(text) => Some(Ok(RulesReply {
                 log: Vec::new(),
                 warnings: Vec::new(),
-                ..serde_json::from_slice(&text.0).ok()?
+                ..RulesReply::parse(&text.0).ok()?
             })),
             Err(error) => Some(Err(error.clone())),
         });
