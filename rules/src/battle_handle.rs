@@ -11,6 +11,7 @@ use serde_json::value::RawValue;
 
 use crate::call::{Reply, RulesCommand, RulesError, RulesReply, Viewer};
 use crate::history::{Expected, History};
+use crate::lazy_json::DEPTH_MAX;
 use crate::pool::{Pool, WorkerSlot};
 
 /// The context of a call, and the options for its reply.
@@ -188,7 +189,10 @@ impl BattleHandle {
             && (!context.lazy || matches!(command, RulesCommand::View));
         match context.views.iter().find(|viewer| !reply.views.contains_key(viewer.name())) {
             Some(viewer) if needs_views => Err(RulesError::Thrown {
-                message: format!("the result of view() for {} is nested too deeply", viewer.name()),
+                message: format!(
+                    "the result of view() for {} is nested too deeply: the limit is {DEPTH_MAX} levels",
+                    viewer.name()
+                ),
                 stack: String::new(),
                 log: reply.log,
             }),

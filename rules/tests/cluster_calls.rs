@@ -110,7 +110,8 @@ fn failing_view_fails_only_explicit_view_requests() {
         for views in [&answer.views, &answer.messages[0].views] {
             assert_eq!(views.keys().collect::<Vec<_>>(), ["0", "report", "spectator"], "{failing}");
         }
-        battle.execute(&RulesCommand::View).unwrap_err();
+        let error = battle.execute(&RulesCommand::View).unwrap_err().to_string();
+        assert_eq!(error.ends_with("the limit is 127 levels"), failing == deep, "{error}");
         battle.choose("go").unwrap();
     }
     let answer = started("changes() { throw new Error('no'); }").choose("go").unwrap();
