@@ -79,7 +79,8 @@ struct PeerLoads(BTreeMap<NodeId, f64>);
 
 impl PeerLoads {
     fn update(&mut self, live: &[NodeId], reported: impl Fn(NodeId) -> Option<f64>) {
-        let load = |id: NodeId| reported(id).or(self.0.get(&id).copied()).unwrap_or_default();
+        let load =
+            |id: NodeId| reported(id).or_else(|| self.0.get(&id).copied()).unwrap_or_default();
         self.0 = live.iter().map(|id| (*id, load(*id))).collect();
     }
 
