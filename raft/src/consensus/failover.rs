@@ -67,6 +67,8 @@ pub(crate) async fn transfer_leadership(
                     tracing::info!(to, "transferring leadership");
                     raft.trigger().transfer_leader(to).await.ok()?;
                 }
+                // The election that an earlier attempt has caused is still under way.
+                (None, _) if time > TRANSFER_ATTEMPT_TIMEOUT => {}
                 // There is no suitable voter or no leader, so there is nothing to transfer.
                 _ => return None,
             }
