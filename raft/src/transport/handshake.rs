@@ -133,7 +133,7 @@ pub(crate) async fn connect(
     let sent_at = Instant::now();
     frame::write(stream, FrameKind::Hello, &hello).await?;
     let received = receive(stream, FrameKind::Welcome).await?;
-    own.rtts.record(expected, sent_at.elapsed());
+    own.rtts.record_handshake(expected, sent_at.elapsed());
     let (welcome, rest) = match received {
         HandshakeFrame::Expected(welcome, rest) => (welcome, rest),
         HandshakeFrame::Removed(proof) => {

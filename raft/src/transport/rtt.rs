@@ -8,6 +8,9 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 
+/// Longest handshake from which a first estimate is taken. It is well above the RTT between continents.
+const FIRST_SAMPLE_MAX: Duration = Duration::from_millis(500);
+
 /// RTT estimates by peer. Bounded by the number of nodes that were ever members.
 #[derive(Default)]
 pub(crate) struct PeerRtts(Mutex<BTreeMap<u64, RttEstimate>>);
@@ -19,12 +22,29 @@ struct RttEstimate {
     deviation: Duration,
 }
 
+impl RttEstimate {
+    fn first(sample: Duration) -> Self {
+        Self { mean: sample, deviation: sample / 2 }
+    }
+}
+
 impl PeerRtts {
-    /// Records an RTT sample for a peer.
+    /// Records the duration of a handshake. That includes any pause of either process, so it only provides a first
+    /// estimate or lowers it. Otherwise, the failover from a leader that has paused before would take several such pauses.
+    pub(crate) fn record_handshake(&self, peer: u64, duration: Duration) {
+        let mut estimates = self.0.lock();
+        let first = RttEstimate::first(duration.min(FIRST_SAMPLE_MAX));
+        let estimate = estimates.entry(peer).or_insert(first);
+        if duration < estimate.mean {
+            estimate.mean = duration;
+            estimate.deviation = estimate.deviation.min(duration / 2);
+        }
+    }
+
+    /// Records a sample from which pauses have been filtered out (`probe.rs`).
     pub(crate) fn record(&self, peer: u64, sample: Duration) {
         let mut estimates = self.0.lock();
-        let first = RttEstimate { mean: sample, deviation: sample / 2 };
-        let estimate = estimates.entry(peer).or_insert(first);
+        let estimate = estimates.entry(peer).or_insert_with(|| RttEstimate::first(sample));
         estimate.deviation = (estimate.deviation * 3 + estimate.mean.abs_diff(sample)) / 4;
         estimate.mean = (estimate.mean * 7 + sample) / 8;
     }
@@ -67,5 +87,20 @@ mod tests {
             rtts.record(3, ms(2));
         }
         assert!(rtts.rtt(3) < ms(10));
+    }
+
+    #[test]
+    fn pause_during_a_handshake_does_not_raise_the_estimate() {
+        let rtts = PeerRtts::default();
+        let ms = Duration::from_millis;
+        rtts.record_handshake(2, ms(60_000));
+        assert_eq!(rtts.rtt(2), 3 * FIRST_SAMPLE_MAX);
+        rtts.record_handshake(2, ms(2));
+        assert_eq!(rtts.rtt(2), ms(6));
+        // Several connections wait for the same pause.
+        for _ in 0..5 {
+            rtts.record_handshake(2, ms(1_900));
+        }
+        assert_eq!(rtts.rtt(2), ms(6));
     }
 }
