@@ -50,7 +50,7 @@ pub(crate) async fn transfer_leadership(
     max_wait: Duration,
 ) -> Option<u64> {
     let attempts = async {
-        let mut time = TRANSFER_ATTEMPT_TIMEOUT;
+        let (mut time, mut has_transferred) = (TRANSFER_ATTEMPT_TIMEOUT, false);
         loop {
             let mut metrics = raft.metrics();
             let (leader, best_follower) = {
@@ -66,9 +66,10 @@ pub(crate) async fn transfer_leadership(
                 (Some(_), Some(to)) => {
                     tracing::info!(to, "transferring leadership");
                     raft.trigger().transfer_leader(to).await.ok()?;
+                    has_transferred = true;
                 }
                 // The election that an earlier attempt has caused is still under way.
-                (None, _) if time > TRANSFER_ATTEMPT_TIMEOUT => {}
+                (None, _) if has_transferred => {}
                 // There is no suitable voter or no leader, so there is nothing to transfer.
                 _ => return None,
             }
