@@ -7,6 +7,8 @@ import { CAPACITY, ROOT } from './suites.mjs'
 
 /** A suite that takes longer is assumed to hang. */
 const TIMEOUT_MS = 30 * 60_000
+/** Compiling gets only the CPU time that the suites leave, so it can last as long as all of them. */
+const COMPILE_TIMEOUT_MS = 4 * 60 * 60_000
 
 /** @typedef {import('./suites.mjs').Suite} Suite */
 /**
@@ -53,18 +55,22 @@ class Slots {
  * Runs a command with its output in a file.
  * @param {Pick<Suite, 'name' | 'command' | 'cwd' | 'env'>} suite
  * @param {string} logs The directory for that file.
+ * @param {number} [timeoutMs]
  * @returns {Promise<Outcome>}
  */
-async function run({ name, command: [program, ...args], cwd = '.', env }, logs) {
+async function run({ name, command: [program, ...args], cwd = '.', env }, logs, timeoutMs = TIMEOUT_MS) {
   const [log, start] = [`${logs}/${name.replaceAll('/', '-')}.log`, performance.now()]
   const file = openSync(log, 'w')
   const options = { cwd: new URL(cwd, `file://${ROOT}`), env: { ...process.env, ...env } }
   const child = spawn(program, args, { ...options, stdio: ['ignore', file, file] })
   closeSync(file)
-  const timeout = setTimeout(() => child.kill(), TIMEOUT_MS)
+  const timeout = setTimeout(() => child.kill(), timeoutMs)
   const failure = await new Promise(resolve => {
     child.once('error', error => resolve(`error: ${error.message}`))
-    child.once('exit', (code, signal) => resolve(code === 0 ? '' : `error: ${program} ended with ${signal ?? `code ${code}`}`))
+    child.once('exit', (code, signal) => {
+      if (child.killed) resolve(`error: ${program} timed out after ${timeoutMs / 60_000} minutes`)
+      else resolve(code === 0 ? '' : `error: ${program} ended with ${signal ?? `code ${code}`}`)
+    })
   })
   clearTimeout(timeout)
   const seconds = (performance.now() - start) / 1_000
@@ -82,7 +88,7 @@ async function compile(name, suites, logs) {
   const idle = spawnSync('chrt', ['--idle', '0', 'true']).status === 0 ? ['chrt', '--idle', '0'] : ['nice', '-n', '19']
   const cargo = ['cargo', 'test', '--locked', '--workspace', '--exclude=serverv2-raft-simulated', '--no-run']
   const flags = ['--message-format=json-render-diagnostics', ...new Set(suites.map(suite => suite.rust.flag))]
-  const outcome = await run({ name, command: [...idle, ...cargo, ...flags] }, logs)
+  const outcome = await run({ name, command: [...idle, ...cargo, ...flags] }, logs, COMPILE_TIMEOUT_MS)
   const lines = outcome.output.split('\n')
   const isMessage = line => line.startsWith('{"reason":')
   const messages = lines.filter(isMessage).map(line => JSON.parse(line))
