@@ -155,7 +155,7 @@ test('keys choose, look back without changing anything, and play on from there',
 test('a battle played to its end can be looked at step by step, and begins anew with the same seed', async () => {
   const [view, seed] = [await page.locator('.view').first().textContent(), await page.inputValue('[name=seed]')]
   await page.getByRole('button', { name: 'Play to end' }).click()
-  await page.locator('#where', { hasText: /has won|a draw/ }).waitFor()
+  await page.locator('#where', { hasText: /has won|A draw/ }).waitFor()
   assert.equal(await page.locator(OFFERS).count(), 0)
   for (const key of ['r', 'e']) await page.keyboard.press(key)
   await page.locator('#steps button').nth(1).click()
