@@ -133,7 +133,9 @@ pub(crate) async fn connect(
     let sent_at = Instant::now();
     frame::write(stream, FrameKind::Hello, &hello).await?;
     let received = receive(stream, FrameKind::Welcome).await?;
-    own.rtts.record_handshake(expected, sent_at.elapsed());
+    let is_voter =
+        own.shared_state.roster().members.membership().voter_ids().any(|id| id == expected);
+    own.rtts.record_handshake(expected, sent_at.elapsed(), is_voter);
     let (welcome, rest) = match received {
         HandshakeFrame::Expected(welcome, rest) => (welcome, rest),
         HandshakeFrame::Removed(proof) => {

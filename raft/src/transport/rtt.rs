@@ -8,8 +8,8 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 
-/// Longest handshake from which a first estimate is taken. It is well above the RTT between continents.
-const FIRST_SAMPLE_MAX: Duration = Duration::from_millis(500);
+/// Upper limit of a sample that a handshake provides. It is well above the RTT between continents.
+const HANDSHAKE_SAMPLE_MAX: Duration = Duration::from_millis(500);
 
 /// RTT estimates by peer. Bounded by the number of nodes that were ever members.
 #[derive(Default)]
@@ -29,11 +29,17 @@ impl RttEstimate {
 }
 
 impl PeerRtts {
-    /// Records the duration of a handshake. That includes any pause of either process, so it only provides a first
-    /// estimate or lowers it. Otherwise, the failover from a leader that has paused before would take several such pauses.
-    pub(crate) fn record_handshake(&self, peer: u64, duration: Duration) {
+    /// Records the duration of a handshake, which includes any pause of either process.
+    ///
+    /// For a voter, it only provides a first estimate or lowers it. Otherwise, the failover from a leader that has paused
+    /// before would take several such pauses. Other peers are not probed, so their handshakes are their only samples.
+    pub(crate) fn record_handshake(&self, peer: u64, duration: Duration, is_voter: bool) {
+        let sample = duration.min(HANDSHAKE_SAMPLE_MAX);
+        if !is_voter {
+            self.record(peer, sample);
+        }
         let mut estimates = self.0.lock();
-        let first = RttEstimate::first(duration.min(FIRST_SAMPLE_MAX));
+        let first = RttEstimate::first(sample);
         let estimate = estimates.entry(peer).or_insert(first);
         if duration < estimate.mean {
             estimate.mean = duration;
@@ -41,7 +47,7 @@ impl PeerRtts {
         }
     }
 
-    /// Records a sample from which pauses have been filtered out (`probe.rs`).
+    /// Records a sample, which can raise the estimate.
     pub(crate) fn record(&self, peer: u64, sample: Duration) {
         let mut estimates = self.0.lock();
         let estimate = estimates.entry(peer).or_insert_with(|| RttEstimate::first(sample));
@@ -93,14 +99,27 @@ mod tests {
     fn pause_during_a_handshake_does_not_raise_the_estimate() {
         let rtts = PeerRtts::default();
         let ms = Duration::from_millis;
-        rtts.record_handshake(2, ms(60_000));
-        assert_eq!(rtts.rtt(2), 3 * FIRST_SAMPLE_MAX);
-        rtts.record_handshake(2, ms(2));
+        rtts.record_handshake(2, ms(60_000), true);
+        assert_eq!(rtts.rtt(2), 3 * HANDSHAKE_SAMPLE_MAX);
+        rtts.record_handshake(2, ms(2), true);
         assert_eq!(rtts.rtt(2), ms(6));
         // Several connections wait for the same pause.
         for _ in 0..5 {
-            rtts.record_handshake(2, ms(1_900));
+            rtts.record_handshake(2, ms(1_900), true);
         }
         assert_eq!(rtts.rtt(2), ms(6));
+    }
+
+    #[test]
+    fn handshakes_follow_the_link_to_a_learner() {
+        let rtts = PeerRtts::default();
+        let ms = Duration::from_millis;
+        rtts.record_handshake(4, ms(1), false);
+        rtts.record_handshake(4, ms(200), false);
+        assert!(rtts.rtt(4) >= ms(200));
+        rtts.record_handshake(4, ms(60_000), false);
+        assert!(rtts.rtt(4) <= 3 * HANDSHAKE_SAMPLE_MAX);
+        rtts.record_handshake(4, ms(1), false);
+        assert_eq!(rtts.rtt(4), ms(3));
     }
 }
