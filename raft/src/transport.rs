@@ -29,4 +29,6 @@ pub(crate) mod removal;
 pub(crate) mod responses;
 pub(crate) mod rtt;
 pub(crate) mod sent;
+#[cfg(test)]
+pub(crate) mod testing;
 pub(crate) mod tls;

@@ -36,6 +36,8 @@ use crate::types::codec;
 /// Version of the handshake itself, which never changes. The peer protocol version is negotiated after the handshake
 /// (`types/versions.rs`).
 const VERSION: u32 = 1;
+/// The node id with which another cluster asks whether this one is running ([`cluster_of_peer`]).
+const PROBE_NODE: u64 = u64::MAX;
 /// Nodes recognise rejections by these texts, including those from other builds. Do not change them.
 pub(crate) const NOT_A_MEMBER: &str = "is no member of the cluster";
 pub(crate) const WRONG_SECRET: &str = "the secret does not match";
@@ -190,7 +192,7 @@ pub(crate) async fn cluster_of_peer(
         version: VERSION,
         cluster_name: name.to_owned(),
         cluster: Some(id),
-        node: u64::MAX,
+        node: PROBE_NODE,
         dir: [0; 16],
         listed: BTreeSet::new(),
         nonce: rand::random(),
@@ -213,7 +215,12 @@ pub(crate) async fn accept(
     {
         return Err(io::Error::other("this node connected to itself").into());
     }
+    let is_probe = peer_hello.as_ref().is_ok_and(|it| it.node == PROBE_NODE);
     let checked = peer_hello.map_err(RejectReason::from).and_then(check);
+    if is_probe && checked.is_err() {
+        // A restored node that has the address of an old voter receives its own probe.
+        return Err(io::Error::other("a probe looked for another cluster").into());
+    }
     let peer = reject_on_error(stream, own, &hello, checked).await?;
     let welcome = codec::encode(&own.new_hello());
     let mut body = Vec::with_capacity(welcome.len() + 36);

@@ -33,3 +33,24 @@ impl ClusterContact {
         answers.iter().filter(|it| **it == Ok(Some(self.id))).count() > self.voters.len() / 2
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::environment::Stream;
+    use crate::state::SharedState;
+    use crate::transport::handshake::HandshakeError;
+    use crate::transport::testing::test_identity;
+
+    #[tokio::test]
+    async fn probe_for_another_cluster_is_not_reported_as_a_rejected_peer() {
+        let (near, far) = tokio::io::duplex(4096);
+        let (mut near, mut far): (Stream, Stream) = (Box::new(near), Box::new(far));
+        let own = test_identity(1, SharedState::default());
+        let accepting = async move { handshake::accept(&mut far, &own).await };
+        let (answer, accepted) =
+            tokio::join!(handshake::cluster_of_peer(&mut near, [7; 16], "other"), accepting);
+        assert_eq!(answer, None);
+        assert!(matches!(accepted, Err(HandshakeError::Io(_))), "{accepted:?}");
+    }
+}

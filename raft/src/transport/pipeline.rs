@@ -88,31 +88,15 @@ impl PeerClient {
 
 #[cfg(test)]
 mod tests {
-    use std::collections::BTreeSet;
-
     use super::super::client::PeerTarget;
-    use super::super::handshake::NodeIdentity;
-    use super::super::removal::RemovalFlag;
-    use super::super::rtt::PeerRtts;
+    use super::super::testing::test_identity;
     use super::*;
-    use crate::environment::Tcp;
     use crate::state::SharedState;
 
     /// Returns a client to a closed port.
     fn client_to_closed_port() -> PeerClient {
         let address = std::net::TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap();
-        let own = NodeIdentity {
-            node: 1,
-            dir: [0; 16],
-            cluster_name: "game".to_owned(),
-            secret: b"a secret of two nodes".to_vec(),
-            listed: BTreeSet::new(),
-            shared_state: SharedState::default(),
-            removal: RemovalFlag::default(),
-            net: Arc::new(Tcp),
-            rtts: PeerRtts::default(),
-            self_probe_nonce: Mutex::default(),
-        };
+        let own = test_identity(1, SharedState::default());
         PeerClient::new(Arc::new(own), 2, PeerTarget::Fixed(address.to_string()))
     }
 

@@ -16,11 +16,10 @@ use super::*;
 use crate::consensus::network::Network;
 use crate::disk::conformance::{at, open};
 use crate::disk::log::LogAdapter;
-use crate::environment::Tcp;
 use crate::node::NodeConfig;
 use crate::state::SharedState;
-use crate::transport::handshake::NodeIdentity;
 use crate::transport::peers::Peers;
+use crate::transport::testing::test_identity;
 use crate::types::LogEntry;
 
 #[tokio::test]
@@ -46,18 +45,7 @@ async fn snapshot(dir: &TempDir, last: u64) -> BuiltSnapshot {
 
 async fn follower(dir: &TempDir) -> (Raft, SharedState) {
     let (stores, shared_state, machine) = open(dir);
-    let own = NodeIdentity {
-        node: 3,
-        dir: [3; 16],
-        cluster_name: String::new(),
-        secret: Vec::new(),
-        listed: Default::default(),
-        shared_state: shared_state.clone(),
-        removal: Default::default(),
-        net: Arc::new(Tcp),
-        rtts: Default::default(),
-        self_probe_nonce: Default::default(),
-    };
+    let own = test_identity(3, shared_state.clone());
     let network = Network::new(Peers::new(Arc::new(own), BTreeMap::new()), Arc::downgrade(&stores));
     let config = NodeConfig::new(NodeId(3), dir.path().to_owned()).openraft().unwrap();
     let log = LogAdapter::new(stores, shared_state.clone());
