@@ -128,6 +128,21 @@ test('the newest session takes the seat, and a spectator follows the battle', as
   assert.deepEqual(bob.heard('opponentDisconnected'), [])
 })
 
+test('a spectator who opens an ended battle of their own stops watching', async () => {
+  const [ann, bob, cy, dee] = await writers(one, two, three, three)
+  const [ended, watched] = [await invite(cy, ann), await invite(ann, bob)]
+  await cy.write(ended, 'win')
+  await cy.result(ended)
+  const tab = await Writer.at(three, cy.account)
+  for (const spectator of [tab, dee]) await spectator.ok('joinSpectateBattle', { battleRoomId: watched })
+  await tab.ok('openBattle', { roomId: ended })
+  await tab.hears('BATTLE_END')
+  await ann.write(watched, 'unseen')
+  await dee.sees('unseen')
+  const state = await tab.ask('getState')
+  assert.doesNotMatch(JSON.stringify([tab.events, state]), /unseen/)
+})
+
 test('a node that lags admits a spectator to a battle that it has not heard of yet', async () => {
   const leader = await one.leader()
   const [follower, other] = cluster.nodes.filter((_, at) => at + 1 !== leader)

@@ -164,9 +164,7 @@ impl Dispatcher {
     pub(super) fn take_seats(&self, room: RoomId, setup: &BattleSetup) -> SeatSockets {
         let take_seat = |(seat, player): (Seat, &SetupSeat)| {
             let session = SessionKey { player: player.player, session: player.session.clone() };
-            for socket in self.sessions.of_session(&session) {
-                *socket.spectating.lock() = Spectating::No;
-            }
+            self.stop_watching(&session);
             let local = self.sessions.current(&session).filter(|it| can_show(it, setup))?;
             self.sessions.seated(&local, room, seat);
             local.record_match();
@@ -174,6 +172,13 @@ impl Dispatcher {
             Some(SeatSocket { subscriber: local, returned: false })
         };
         setup.players.entries().map(take_seat).collect()
+    }
+
+    /// Unsubscribes the sockets of a session that has taken a seat from the battle that they watch.
+    pub(super) fn stop_watching(&self, session: &SessionKey) {
+        for socket in self.sessions.of_session(session) {
+            *socket.spectating.lock() = Spectating::No;
+        }
     }
 
     /// Starts or stops sending a battle to a session's sockets, according to what it may watch now.
