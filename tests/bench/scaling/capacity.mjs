@@ -45,7 +45,7 @@ export async function saturate(nodes, battles, seconds) {
 
 /** @param {import('./options.mjs').Options} options @returns {Promise<import('./plot.mjs').Series[]>} */
 export async function capacity(options) {
-  const { modes = ['choices', 'state'], seats = [2, 8], nodes: sizes = [1, 3, 9], battles = 12, seconds = 30, step = 30, allowance = 0.1 } = options
+  const { modes = ['choices', 'state'], seats = [2, 8], nodes: sizes = [1, 3, 9], battles = 12, seconds = 90, step = 30, allowance = 0.1 } = options
   const groups = range(sum(sizes)).map(() => createAllowance(allowance, options.cgroup))
   const loops = await loopsFor(step)
   const row = table(`Capacity with ${allowance} cores per node and steps of ${step} ms`, [
