@@ -67,10 +67,12 @@ async function surrendered() {
   return { a, b, room }
 }
 
+/** Waits until every node has closed a battle's report, because each reads its own copy. */
 const reported = async ({ a, room }) => {
   const options = { among: a.among }
   const isClosed = ({ body }) => body.data?.some(({ ended_at }) => ended_at)
-  const { data } = await eventually('closed report', `/players/${a.id}/battles`, isClosed, options)
+  const closedAt = node => eventually('closed report', `/players/${a.id}/battles`, isClosed, { node })
+  const [{ data }] = await Promise.all(a.among.map(closedAt))
   const { body } = await get(`/battles/${data[0].id}`, options)
   assert.equal(body.metadata.battleId, room)
   return body
