@@ -48,7 +48,7 @@ fn help(command: &str) -> Option<String> {
 fn every_released_name_is_still_offered() {
     let openapi: Value = serde_json::from_str(&read("docs/protocol/openapi.json")).expect("JSON");
     let [asyncapi, metrics, rules] =
-        ["docs/protocol/asyncapi.json", "docs/monitoring.md", "rules/rules.d.ts"].map(read);
+        ["docs/protocol/asyncapi.json", "docs/metrics.md", "rules/rules.d.ts"].map(read);
     let [client, adapter] = ["web/client", "web/boardgame-io"].map(declarations);
     let mut helps = BTreeMap::new();
     let mut help_has = |command: &str, word: &str| {

@@ -40,7 +40,7 @@ function metricsIn(expr) {
 
 /** All that the server says: a test of its own compares that page with its code. */
 async function exported() {
-  const rows = (await read('docs/monitoring.md')).matchAll(/^\| `(\w+)` \| (gauge|counter|histogram) \|/gm)
+  const rows = (await read('docs/metrics.md')).matchAll(/^\| `(\w+)` \| (gauge|counter|histogram) \|/gm)
   const names = [...rows].flatMap(([, name, kind]) =>
     kind === 'histogram' ? ['_bucket', '_sum', '_count'].map(end => name + end) : [name],
   )
@@ -50,7 +50,7 @@ async function exported() {
 
 test('Prometheus takes its configuration and the rules', () => promtool('check', 'config', 'docs/watch/prometheus.yml'))
 
-test('no metric repeats the suffix that a counter gets', async () => assert.doesNotMatch(await read('docs/monitoring.md'), /_total_total/))
+test('no metric repeats the suffix that a counter gets', async () => assert.doesNotMatch(await read('docs/metrics.md'), /_total_total/))
 
 test('alerts fire when they should', () => promtool('test', 'rules', ...TRIALS))
 

@@ -1,4 +1,4 @@
-//! Checks the metric tables in docs/monitoring.md against the metrics that a node exports. tests/js/watch.test.mjs
+//! Checks the metric tables in docs/metrics.md against the metrics that a node exports. tests/js/watch.test.mjs
 //! checks that the alerts use no others.
 
 use std::net::TcpListener;
@@ -42,7 +42,7 @@ async fn metrics_page_is_up_to_date() {
         ("process", table(&is_standard)),
         ("existing names", table(&|name| !is_ours(name) && !is_standard(name))),
     ];
-    docs::check("monitoring.md", &parts);
+    docs::check("metrics.md", &parts);
 }
 
 /// Returns the metrics page of a node that has Redis, a database and certificates, and has served a request.
