@@ -153,11 +153,15 @@ export async function followAddress() {
     else if (client.fighting && !client.status.isCorrespondence) dispatch({ type: 'address', address: { game: undefined } })
     else {
       if (client.status.queue) await client.cancel()
-      if (client.watching) await client.stopWatching()
+      // A room's spectator goes on watching if the server refuses.
+      if (client.watching && !client.room) await client.stopWatching()
       await client.correspondence.open(id)
     }
   } catch (error) {
-    if (codeOf(error) !== 'ROOM_NOT_FOUND') fail(error)
+    if (codeOf(error) === 'INVALID_STATE' && guest.client?.room) {
+      dispatch({ type: 'address', address: { game: undefined } })
+      dispatch({ type: 'notice', notice: { key: 'roomPlays' } })
+    } else if (codeOf(error) !== 'ROOM_NOT_FOUND') fail(error)
     else {
       await refreshLink()
       const { link, address } = page.state

@@ -200,6 +200,7 @@ export const IN_CHINESE = {
   waitsInRoom: player => `${spaced(player)}正在等你`,
   sound: '轮到你时播放提示音',
   notify: '轮到你时发送通知',
+  roomPlays: '要查看已结束的对局，请先离开房间，或等房间里的对局结束。',
   notifyDenied: '浏览器禁止了本站的通知，可以在浏览器设置中允许。',
   finishFirst: '这场对战结束后即可打开。',
   refused: '服务器暂时不接受你的玩家身份。浏览器会保留你的对局，你可以稍后再试。',

@@ -198,6 +198,7 @@ export const ENGLISH = {
   waitsInRoom: (/** @type {string} */ player) => `${player} is waiting for you`,
   sound: 'Sound when a move is due',
   notify: 'Notification when a move is due',
+  roomPlays: 'To see a finished game, leave this room or wait until its game is over.',
   notifyDenied: 'Your browser blocks notifications for this site. You can allow them in its settings.',
   finishFirst: 'You can open them after this battle.',
   refused: 'The server does not accept your player at the moment. This browser keeps your games, so you can try again later.',

@@ -12,7 +12,7 @@ import { changeCreatures } from './lobby.js'
 import { addBot, isPractice, playInRoom, startEarly } from './room.js'
 import { rewrite, tick } from './stage.js'
 import * as starts from './starts.js'
-import { playsByCorrespondence, screenOf } from './state.js'
+import { headerKeyOf, playsByCorrespondence, screenOf } from './state.js'
 import { claimPlayer, profile } from './storage.js'
 import { dispatch, page, redraw } from './store.js'
 import { noteUnseenResult, showUnseenResult } from './unseen.js'
@@ -69,7 +69,7 @@ at('others').onclick = () => {
   redraw()
 }
 at('dismiss').onclick = () => {
-  if (page.state.notice?.key === 'notifyDenied') dispatch({ type: 'notice' })
+  if (headerKeyOf(page.state.notice)) dispatch({ type: 'notice' })
   else dispatch({ type: 'dismissed', closed: { announcement: page.state.status.announcement } })
 }
 at('here').onclick = () => location.reload()

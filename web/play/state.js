@@ -21,7 +21,7 @@
  * @property {number} navigations How many changes of the address are still being followed.
  */
 
-/** @typedef {{ key: (typeof FAILURES)[keyof typeof FAILURES] | 'otherPack' | 'roomClosed' | 'removedWhileAway' | 'wentOn' | 'cancelled' | 'notYourGame' | 'gameGone' | 'notifyDenied' } | { key: 'failed', message: string } | { key: 'lastBattle', battle: NonNullable<Link['battle']> }} Notice */
+/** @typedef {{ key: (typeof FAILURES)[keyof typeof FAILURES] | 'otherPack' | 'roomClosed' | 'removedWhileAway' | 'wentOn' | 'cancelled' | 'notYourGame' | 'gameGone' | 'notifyDenied' | 'roomPlays' } | { key: 'failed', message: string } | { key: 'lastBattle', battle: NonNullable<Link['battle']> }} Notice */
 /** @typedef {typeof transitions} Transitions */
 /** @typedef {{ [Type in keyof Transitions]: { type: Type } & (Parameters<Transitions[Type]> extends [any, infer Data] ? Data : unknown) }[keyof Transitions]} Event */
 
@@ -106,8 +106,12 @@ function losesInvitation({ status: { correspondence: before }, isBusy }, { corre
 function noticeAfter(state, status) {
   if (losesRoom(state, status)) return { key: status.wasKicked ? 'removed' : 'roomClosed' }
   if (losesInvitation(state, status)) return { key: 'cancelled' }
+  if (state.notice?.key === 'roomPlays') return status.room?.status === 'started' ? state.notice : undefined
   return entersBattle(state, status) ? undefined : state.notice
 }
+
+/** Returns the key of a notice that belongs in the header, which every screen has. @param {Notice} [notice] */
+export const headerKeyOf = notice => (notice?.key === 'notifyDenied' || notice?.key === 'roomPlays' ? notice.key : undefined)
 
 /** @satisfies {Record<string, (state: State, event: any) => State>} */
 const transitions = {

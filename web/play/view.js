@@ -18,7 +18,7 @@ import { drawRematch } from './rematch.js'
 import { askingRivalOf, playerIn } from './room.js'
 import { tick } from './stage.js'
 import { rematch } from './starts.js'
-import { isInvited, linkOf, playsByCorrespondence, screenOf } from './state.js'
+import { headerKeyOf, isInvited, linkOf, playsByCorrespondence, screenOf } from './state.js'
 import { PLAYER } from './storage.js'
 import { redraw } from './store.js'
 import { drawTerms, seatsOf } from './terms.js'
@@ -201,7 +201,8 @@ function drawList({ status, game }, me, place) {
 function drawHeader(state) {
   const [{ status, notice, dismissed }, say] = [state, words()]
   const announced = status.announcement === dismissed.announcement ? '' : status.announcement?.text
-  const announcement = notice?.key === 'notifyDenied' ? say.notifyDenied : announced
+  const key = headerKeyOf(notice)
+  const announcement = key ? say[key] : announced
   reveal({ announcement, notify: canNotify })
   show(at('announced'), announcement)
   for (const [id, isOn] of /** @type {const} */ ([
@@ -228,7 +229,7 @@ function noticeOf({ status: { closed, result, battle }, notice, dismissed }) {
   if (closed?.reason === 'erased') return say.erased
   if (closed?.code === 'DISCONNECTED') return say.ended + reason
   if (notice?.key === 'lastBattle') return say.lastBattle(describeResult(notice.battle, guest.client?.playerId ?? ''))
-  if (notice && notice.key !== 'notifyDenied') return notice.key === 'failed' ? say.failed(notice.message) : say[notice.key]
+  if (notice && !headerKeyOf(notice)) return notice.key === 'failed' ? say.failed(notice.message) : say[notice.key]
   if (needsLogin()) return say.noGuests
   return result && !battle && result !== dismissed.result ? say.lastBattle(summaryOf(result, guest.client?.playerId ?? '')) : ''
 }

@@ -143,6 +143,26 @@ test('a spectator who opens an ended battle of their own stops watching', async 
   assert.doesNotMatch(JSON.stringify([tab.events, state]), /unseen/)
 })
 
+test('a member of a private room cannot open an ended battle until the battle of the room has ended', async () => {
+  const [ann, bob, cy] = await writers(one, two, three)
+  const roomId = await invite(cy, ann)
+  await cy.write(roomId, 'win')
+  await cy.result(roomId)
+  const tab = await Writer.at(three, cy.account)
+  const { roomCode } = await ann.ok('createPrivateRoom', { config: { ruleSetId: 'days' } })
+  await bob.ok('joinPrivateRoom', { roomCode })
+  await tab.ok('joinPrivateRoomAsSpectator', { roomCode })
+  await bob.ok('togglePrivateRoomReady', { ready: true })
+  await ann.ok('startPrivateRoomBattle', {})
+  await Promise.all([ann.sees(), tab.sees()])
+  assert.equal(await refusal(tab, 'openBattle', { roomId }), 'INVALID_STATE')
+  await ann.choose('win')
+  await tab.hears('roomClosed')
+  const from = tab.events.length
+  await tab.ok('openBattle', { roomId })
+  assert.equal((await tab.hears('BATTLE_END', from)).data.winner, cy.id)
+})
+
 test('a node that lags admits a spectator to a battle that it has not heard of yet', async () => {
   const leader = await one.leader()
   const [follower, other] = cluster.nodes.filter((_, at) => at + 1 !== leader)

@@ -68,6 +68,24 @@ test("a room's spectator is not told that a player waits for them", async () => 
   assert.ok(await cy.locator('#waiting').isHidden())
 })
 
+test("a room's spectator who follows a link to their ended game is told why it does not open, and watches on", async () => {
+  const node = await serve()
+  const { ann: cy, link: invitation } = await pair(node, { mode: 'Slow', ann: await open(`${node.url}/play/`, 'Cy') })
+  await cy.goto(invitation)
+  await press(cy, 'win')
+  await result(cy, 'You have won!')
+  const ended = cy.url()
+  const { ann, link } = await pair(node)
+  await cy.goto(link)
+  await press(cy, 'Watch')
+  await cy.locator('#view').waitFor()
+  await cy.goto(ended)
+  await cy.locator('#announcement', { hasText: 'To see a finished game' }).waitFor()
+  await press(ann, 'win')
+  await result(cy, 'Ann has won')
+  await cy.locator('#announcement').waitFor({ state: 'hidden' })
+})
+
 test("a closed room's link shows its last result", async () => {
   const { ann, bob, link } = await pair(await serve())
   await press(ann, 'win')

@@ -152,8 +152,18 @@ impl Gateway {
         let room = RoomId::deserialize(&req.payload()["roomId"]);
         let room =
             room.map_err(|_| refusal(event, &ProposeError::Rejected(Rejection::RoomUnknown)))?;
-        let row = self.cluster.read(|_, records| CorrespondenceView::new(records).get(room)).value;
+        let read = self.cluster.read(|machine, records| {
+            let is_room_playing =
+                machine.private_room_of(session).is_some_and(|it| !it.is_waiting());
+            (CorrespondenceView::new(records).get(room), is_room_playing)
+        });
+        let (row, is_room_playing) = read.value;
         let own = row.filter(|it| it.players.as_slice().contains(&session.player));
+        // Without a live seat, a member follows their room's battle, and would take this end for that battle's.
+        if is_room_playing && own.as_ref().is_some_and(|it| it.end.is_some()) {
+            let details = "Leave your private room first, or wait until its battle has ended.";
+            return Err(AckError::new("INVALID_STATE", details));
+        }
         let checked = own.iter().try_for_each(|it| req.socket.check_seats(it.players.count()));
         checked.map_err(|text| AckError::new("INVALID_STATE", text))?;
         self.close_battle(session).await.map_err(|error| refusal(event, &error))?;

@@ -18,10 +18,7 @@ impl Dispatcher {
     pub(super) fn take_game_seat(&self, session: &SessionKey) {
         let Some(local) = self.sessions.current(session) else { return };
         self.sessions.unseat(session);
-        // The members of a private room watch its battle for as long as they have no seat in a live one.
-        if self.cluster.read(|machine, _| machine.private_room_of(session).is_none()).value {
-            self.stop_watching(session);
-        }
+        self.stop_watching(session);
         self.update_spectator(session);
         if let Some(info) = self.cluster.read(|machine, _| seat_info(machine, session)).value {
             self.attach_to_seat(&local, &info, Attachment::Returned);
