@@ -330,6 +330,22 @@ impl Server {
         self.start_again();
     }
 
+    /// Returns a copy of the data directory. The server must be dead.
+    pub(crate) fn copy_dir(&self) -> tempfile::TempDir {
+        assert!(!self.is_running(), "the server is still using its directory");
+        let copy = tempfile::tempdir().expect("create a temporary directory");
+        let mut cp = Command::new("cp");
+        cp.arg("-a").arg(self.dir.path().join(".")).arg(copy.path());
+        assert!(cp.status().expect("run cp").success(), "the data directory is copied");
+        copy
+    }
+
+    /// Uses another data directory from the next start on, and returns the former one. The server must be dead.
+    pub(crate) fn replace_dir(&mut self, dir: tempfile::TempDir) -> tempfile::TempDir {
+        assert!(!self.is_running(), "the server is still using its directory");
+        std::mem::replace(&mut self.dir, dir)
+    }
+
     /// Swaps the data directories of two servers. Both must be dead.
     pub(crate) fn swap_dirs(&mut self, other: &mut Self) {
         assert!(!self.is_running() && !other.is_running(), "a server is still using its directory");

@@ -7,6 +7,8 @@
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
+use tempfile::TempDir;
+
 use crate::control::{failure_output, run_cli, success_output};
 use crate::harness::cluster::TestCluster;
 use crate::harness::process::Options;
@@ -41,9 +43,11 @@ async fn upgrade_one_by_one(old: impl Fn(Options) -> Options, lacks_level: bool)
         assert!(text.contains(", not 14: upgrade it first"), "{text}");
     }
 
+    let mut old_dirs = Vec::new();
     for at in 0..2 {
         let elsewhere = 1 - at;
         assert!(cluster.nodes[at].terminate().await.success());
+        old_dirs.push(cluster.nodes[at].copy_dir());
         cluster.nodes[at].set_env(PRETEND, "");
         cluster.nodes[at].upgrade();
         cluster.nodes[at].restart().await;
@@ -67,7 +71,7 @@ async fn upgrade_one_by_one(old: impl Fn(Options) -> Options, lacks_level: bool)
     let (end, same) = battle.play(3, prompt, true).await;
     assert_eq!(end.data, same.data);
     if lacks_level {
-        raise_level_and_reject_old_node(&mut cluster).await;
+        raise_level_and_reject_old_node(&mut cluster, old_dirs.remove(1)).await;
     }
 }
 
@@ -79,16 +83,18 @@ fn feature_levels(binary: &Path) -> Option<String> {
 }
 
 /// Raises the feature level, then checks that an old node is rejected and the others keep working without it.
-async fn raise_level_and_reject_old_node(cluster: &mut TestCluster) {
+///
+/// `old_dir` is the second node's data directory from before its upgrade. Its current one gets commands of the new level
+/// at once, and an old build that finds those in its own Raft log stops without contacting the others.
+async fn raise_level_and_reject_old_node(cluster: &mut TestCluster, old_dir: TempDir) {
     let text = success_output(&run_cli(&cluster.nodes[0], &["cluster", "upgrade"]).await);
     assert!(text.contains("raised the feature level") && text.contains(" to 14:"), "{text}");
     // A node that supports less than its own data directory needs would stop without contacting the others.
     let former =
         text.split(' ').find_map(|word| word.parse::<u32>().ok()).expect("the former level");
     let supported = former.max(2).to_string();
-    // Kill the node: a graceful shutdown would write a command that the older build cannot decode from its own Raft
-    // log.
     cluster.nodes[1].kill9();
+    let current_dir = cluster.nodes[1].replace_dir(old_dir);
     cluster.nodes[1].set_env(PRETEND, &supported);
     cluster.nodes[1].start_again();
     let rejection = format!("it supports feature level {supported}");
@@ -98,6 +104,7 @@ async fn raise_level_and_reject_old_node(cluster: &mut TestCluster) {
     assert!(cluster.nodes[1].log().find(|line| line.starts_with("READY")).is_none());
     TestBattle::paired(&cluster.nodes[0]).await.ready().await;
     cluster.nodes[1].kill9();
+    cluster.nodes[1].replace_dir(current_dir);
     cluster.nodes[1].set_env(PRETEND, "");
     cluster.nodes[1].restart().await;
     TestBattle::paired(&cluster.nodes[1]).await.ready().await;
