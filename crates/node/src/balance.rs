@@ -11,6 +11,7 @@
 
 pub mod agent;
 mod choice;
+mod handover;
 mod load;
 mod pressure;
 pub mod registry;

@@ -2,33 +2,25 @@
 //! entry, and gives battles and the leadership to a node with less load.
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, Weak};
+use std::sync::Weak;
 use std::time::Duration;
 
 use serverv2_base::system::cpu;
 use serverv2_battle::host::{Activity, BattleHost};
 use serverv2_gateway::health::Health;
-use serverv2_machine::{Command, LimitBattles, MoveBattles, NodeId, OWNER_LEVEL, PackRef};
+use serverv2_machine::{Command, LimitBattles, NodeId, OWNER_LEVEL, PackRef};
 use serverv2_raft::{Cluster, log_limited};
 use tokio::time::{Instant, sleep_until};
 use tracing::debug;
 
 use super::Balance;
+use super::handover::{Handover, IMBALANCE, Peer, Situation};
 use super::load::{Load, Sample};
 
 const SAMPLE_INTERVAL: Duration = Duration::from_secs(1);
-/// The difference between two nodes' loads from which battles move, and the samples in a row that must show it.
-const IMBALANCE: f64 = 0.3;
-const IMBALANCE_SAMPLES: u32 = 5;
-/// The load at which a node is saturated.
-const SATURATED: f64 = 0.9;
-/// The latency from which a saturated node counts as slow, and hands over at a smaller difference, in seconds.
-const SLOW_LATENCY: f64 = 0.8;
 /// The load from which entries are further apart, and their interval as a share of the time that choices wait anyway.
 const MERGE_LOAD: f64 = 0.8;
 const INTERVAL_PER_WAIT: f64 = 0.25;
-/// Maximum number of battles that wait for their rebuild on the new owner.
-const MOVES_MAX: f64 = 8.0;
 /// Minimum interval between two transfers of the leadership, and the timeout of one.
 const TRANSFER_INTERVAL: Duration = Duration::from_secs(60);
 const TRANSFER_TIMEOUT: Duration = Duration::from_secs(3);
@@ -52,7 +44,7 @@ pub(super) struct Pressure {
     stalls: (u64, Instant),
     /// The number of battles at which the rules' memory became scarce, and the time until which that counts.
     memory_limit: Option<(u32, Instant)>,
-    imbalanced_samples: u32,
+    handover: Handover,
     next_transfer: Instant,
 }
 
@@ -63,14 +55,6 @@ fn cpu_times() -> (Instant, Duration, Duration) {
 fn proposals(cluster: &Cluster) -> (u64, u64) {
     let latency = cluster.metrics().proposal_latency;
     (latency.above + latency.buckets.iter().map(|(_, count)| count).sum::<u64>(), latency.sum)
-}
-
-/// Takes the battles and the load of this node and of the other. Loads lag, so each sample moves only a part of the excess.
-fn battles_to_move([owned, theirs]: [f64; 2], [own, load]: [f64; 2], is_slow: bool) -> f64 {
-    let excess = (owned * (own - load).max(IMBALANCE) / own / 2.0).floor();
-    // A single battle may be slow on any node, so it moves only to one that runs more with less load.
-    let least = if is_slow && owned.max(theirs) > 1.0 { owned.min(1.0) } else { 0.0 };
-    (excess / 4.0).ceil().clamp(least, MOVES_MAX)
 }
 
 /// The last known load of each other live node. A slow node's polls time out, so a missing reply changes nothing.
@@ -104,7 +88,7 @@ impl Pressure {
             peer_loads: PeerLoads::default(),
             sampled: cpu_times(),
             memory_limit: None,
-            imbalanced_samples: 0,
+            handover: Handover::default(),
             stalls: (0, Instant::now()),
             proposed: proposals(cluster),
             next_transfer: Instant::now(),
@@ -209,59 +193,33 @@ impl Pressure {
         self.cluster.set_entry_interval(interval.unwrap_or_default());
     }
 
-    fn hand_over(&mut self, balance: &Arc<Balance>) {
-        let (me, own) = (self.cluster.node(), self.load.ratio);
-        let healthy = balance
-            .conditions()
-            .into_iter()
-            .filter(|(id, it)| *id != me && it.condition.health == Health::Healthy);
-        let others: Vec<_> = healthy.map(|(id, it)| (id, it.condition.load / 100.0)).collect();
-        let is_slow = own >= SATURATED && self.load.latency >= SLOW_LATENCY;
-        // A node that takes few battles although it has little load is in other trouble.
-        let has_room = |id| {
-            self.cluster
-                .read(|machine, _| {
-                    machine
-                        .battle_limit(id)
-                        .is_none_or(|it| it > machine.battles_at(id) as u32 + STALLED_CAPACITY)
-                })
-                .value
-        };
-        let idlest = others
-            .iter()
-            .filter(|(id, load)| *load > IMBALANCE || has_room(*id))
-            .min_by(|a, b| a.1.total_cmp(&b.1));
-        let target = idlest
-            .filter(|(_, load)| own - load >= if is_slow { IMBALANCE * 0.6 } else { IMBALANCE });
-        self.imbalanced_samples = target.map_or(0, |_| self.imbalanced_samples.saturating_add(1));
-        let Some(&(to, load)) = target.filter(|_| self.imbalanced_samples >= IMBALANCE_SAMPLES)
-        else {
-            return;
-        };
-        let (counts, rebuilding) = self
-            .cluster
-            .read(|machine, _| {
-                let suspended = machine
-                    .battles_owned_by(to)
-                    .filter(|id| machine.room(*id).is_some_and(|it| it.is_suspended()));
-                (
-                    [me, to].map(|it| machine.battles_owned_by(it).count() as f64),
-                    suspended.count() as f64,
-                )
+    fn hand_over(&mut self, balance: &Balance) {
+        let (me, reports) = (self.cluster.node(), balance.conditions());
+        let is_leader = self.cluster.status().is_leader;
+        let read = self.cluster.read(|machine, _| {
+            let healthy = (reports.iter())
+                .filter(|(id, it)| **id != me && it.condition.health == Health::Healthy);
+            let peers = healthy.map(|(&id, it)| Peer {
+                id,
+                load: it.condition.load / 100.0,
+                has_room: (machine.battle_limit(id))
+                    .is_none_or(|it| it > machine.battles_at(id) as u32 + STALLED_CAPACITY),
+            });
+            let is_suspended = |id: &_| machine.room(*id).is_some_and(|it| it.is_suspended());
+            self.handover.decide(&Situation {
+                me,
+                own: &self.load,
+                is_leader,
+                peers: &peers.collect::<Vec<_>>(),
+                owned: &|id| machine.battles_owned_by(id).count(),
+                rebuilding: &|id| machine.battles_owned_by(id).filter(is_suspended).count(),
             })
-            .value;
-        let count = (battles_to_move(counts, [own, load], is_slow) - rebuilding) as u8;
-        if count > 0 {
-            log_limited!(info, ""; %to, count, load = own, "moving battles to a node with less load");
-            self.propose(MoveBattles { to, count }.into());
+        });
+        if let Some(it) = read.value.battles {
+            log_limited!(info, ""; to = %it.to, count = it.count, load = self.load.ratio, "moving battles to a node with less load");
+            self.propose(it.into());
         }
-        // A leader has more load than the others anyway, and so would the next one.
-        let is_alone = |below| own >= SATURATED && others.iter().all(|(_, load)| *load < below);
-        if is_alone(if is_slow { SATURATED } else { IMBALANCE })
-            && self.load.latency >= SLOW_LATENCY / 4.0
-            && Instant::now() >= self.next_transfer
-            && self.cluster.status().is_leader
-        {
+        if read.value.transfers_leadership && Instant::now() >= self.next_transfer {
             self.next_transfer = Instant::now() + TRANSFER_INTERVAL;
             let cluster = self.cluster.clone();
             tokio::spawn(async move { cluster.transfer_leadership(TRANSFER_TIMEOUT).await });
@@ -300,13 +258,5 @@ mod tests {
         assert_eq!(interval_ms(1.0, &other, Some(0.5)), 0);
         assert_eq!(interval_ms(1.0, &other, None), 0, "it had capacity at its last reply");
         assert_eq!(interval_ms(1.0, &[], None), 100, "it is no longer live");
-    }
-
-    #[test]
-    fn slow_node_hands_over_its_last_battles() {
-        let moved = |counts, is_slow| battles_to_move(counts, [0.95, 0.45], is_slow) as u8;
-        let counts = [[100.0, 50.0], [2.0, 3.0], [1.0, 3.0], [1.0, 0.0], [0.0, 3.0]];
-        assert_eq!(counts.map(|it| moved(it, true)), [7, 1, 1, 0, 0]);
-        assert_eq!(counts.map(|it| moved(it, false)), [7, 0, 0, 0, 0]);
     }
 }
