@@ -20,8 +20,8 @@ use std::hash::{DefaultHasher, Hasher as _};
 use serverv2_machine::limits::CLIENT_KEY_MS;
 use serverv2_machine::{
     Applied, Command, CorrespondenceView, Digest, Effect, Entry, Input, Issued, JoinChecked,
-    JoinRuleSetQueue, LogTime, NodeId, Outcome, PlayerId, Proposal, Rejection, Reply, RoomId,
-    ScopedKey, SessionKey, encode_entry,
+    JoinRuleSetQueue, LogTime, NodeId, Outcome, PlayerId, Proposal, Rejection, Reply, RequestId,
+    RoomId, ScopedKey, SessionKey, encode_entry,
 };
 use serverv2_raft_simulated::simulation::ObservedEntry;
 use serverv2_raft_simulated::{CommandOutcome, SavedVote};
@@ -70,6 +70,7 @@ struct FirstApplied {
 /// A reply produced by an entry in the Raft log.
 struct LoggedReply {
     index: u64,
+    request: RequestId,
     at: LogTime,
     outcome: Result<Reply, Rejection>,
     /// The joining session, if the command joins a queue.
@@ -220,7 +221,10 @@ impl Checker {
         };
         let mut violation = None;
         if let Some(first) = first.filter(|first| !undone(first)) {
-            let same = first.outcome == applied.outcome && applied.effects.is_empty();
+            // A node's retry gets its own first reply, which may be a rejection from before another node's success.
+            let own = logged.iter().find(|it| it.request == proposal.request);
+            let same = [Some(first), own].iter().flatten().any(|it| it.outcome == applied.outcome)
+                && applied.effects.is_empty();
             // Rejected before deduplication by client key.
             let rejected = matches!(
                 applied.outcome,
@@ -238,6 +242,7 @@ impl Checker {
         }
         logged.push(LoggedReply {
             index,
+            request: proposal.request,
             at: proposal.at,
             outcome: applied.outcome.clone(),
             join_of,

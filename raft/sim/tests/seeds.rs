@@ -49,6 +49,12 @@ fn standard_seeds_accept_every_command() {
 }
 
 #[test]
+fn rejection_that_is_repeated_after_another_nodes_success_is_valid() {
+    let output = simulate(&["--seed", "942548"]);
+    assert!(output.status.success(), "{:#?}", runs(&output));
+}
+
+#[test]
 fn invalid_seed_ranges_exit_with_code_2() {
     for seeds in ["5..5", "all", "3..x"] {
         assert_eq!(simulate(&["--seeds", seeds]).status.code(), Some(2), "{seeds}");
