@@ -6,10 +6,9 @@ import { join } from 'node:path'
 import { temporary } from '../programs.mjs'
 import { PATIENT, startCluster } from '../server.mjs'
 import { DEADLINE_MS } from '../wait.mjs'
-import { GRACE_MS, outlasting } from './timing.mjs'
+import { outlasting } from './timing.mjs'
 
 const SETTINGS = {
-  DISCONNECT_GRACE_PERIOD_TTL: String(GRACE_MS / 1_000),
   DRAIN_NOTICE: '0',
   DRAIN_PERIOD: '0',
   // A busy host must cause no election.

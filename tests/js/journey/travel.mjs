@@ -9,7 +9,7 @@ import { wrongPicture } from './invariants/picture.mjs'
 import { Ratings } from './invariants/ratings.mjs'
 import { writePacks } from './packs.mjs'
 import { Site } from './site.mjs'
-import { outlasting, PATIENCE_MS } from './timing.mjs'
+import { GRACE_MS, outlasting, PATIENCE_MS } from './timing.mjs'
 import { World } from './world.mjs'
 
 /** @typedef {import('./script.mjs').Step} Step */
@@ -24,7 +24,7 @@ import { World } from './world.mjs'
 
 /** Starts the journeys of the existing game's two client generations. @returns {Promise<import('./report.mjs').Journeys>} */
 export async function startClients() {
-  const site = await Site.start(writePacks)
+  const site = await Site.start(writePacks, { DISCONNECT_GRACE_PERIOD_TTL: String(GRACE_MS / 1_000) })
   return { actions: [...Object.keys(ACTIONS), 'finish'], generate, travel: (steps, options) => travel(site, steps, options), stop: () => site.stop() }
 }
 
