@@ -165,8 +165,8 @@ async fn battle_without_messages_is_reported(store: AccountStorage) {
     let ended = || async { only_report(&server, &b).await };
     let seen = eventually("a closed report", ended, |seen| !seen["ended_at"].is_null()).await;
     assert_eq!(seen["opponent_id"], json!(a));
-    let [one, other] = [stats(&server, &a).await, stats(&server, &b).await];
-    assert_eq!(counts(&one)[0], counts(&other)[0], "it counts for both players or neither");
+    wait_for_counts(&server, &a, [1, 0, 1, 0]).await;
+    wait_for_counts(&server, &b, [1, 1, 0, 0]).await;
 }
 
 async fn reports_can_be_disabled(store: AccountStorage) {
