@@ -7,9 +7,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use proptest::prelude::*;
 use serverv2_machine::limits::RATING_HISTORY_MAX;
 use serverv2_machine::{
-    Applied, BattleMode, BlocksView, Effect, ErasuresView, Input, Machine, MemoryRecords, Outcome,
-    PlayerId, RATING_START, Rating, RatingsView, RoomId, RuleSetId, Score, Seat, Seats, SessionKey,
-    TABLES_LEVEL,
+    Applied, BattleMode, BlocksView, Effect, ErasuresView, Input, LogTime, Machine, MemoryRecords,
+    Outcome, PlayerId, RATING_START, Rating, RatingsView, RoomId, RuleSetId, Score, Seat, Seats,
+    SessionKey, TABLES_LEVEL,
 };
 
 use crate::{CheckResult, count_records};
@@ -30,6 +30,10 @@ pub(crate) struct QueueModel {
     held: BTreeSet<SessionKey>,
     /// Whether a rematch was on offer before the proposal.
     had_offers: bool,
+    /// Players whose erasure was pending before the proposal.
+    erasing: BTreeSet<PlayerId>,
+    /// The time of the next scheduled action before the proposal.
+    deadline: Option<LogTime>,
 }
 
 impl QueueModel {
@@ -39,6 +43,8 @@ impl QueueModel {
         machine: &Machine,
         records: &MemoryRecords,
     ) -> CheckResult {
+        let erasures = ErasuresView::new(records);
+        let ran_due_actions = self.deadline.is_some_and(|at| at <= machine.last_at());
         for effect in &applied.effects {
             match effect {
                 Effect::RoomOpened { room, setup, .. } => {
@@ -70,12 +76,19 @@ impl QueueModel {
                 }
                 Effect::BattleEnded { room, outcome, .. } => {
                     let Some((players, mode)) = self.live.remove(room) else { continue };
+                    // Due actions run before the command, so they can end a battle just before an erasure begins.
+                    let ended_first = |it: PlayerId| {
+                        ran_due_actions
+                            && !self.erasing.contains(&it)
+                            && !RatingsView::new(records).for_player(it).is_empty()
+                    };
                     // The end of a battle that has outlasted an erasure removes that player's ratings.
                     let is_erased = |it: PlayerId| {
                         machine.level() >= TABLES_LEVEL
                             && players.count() > 2
                             && players.as_slice().contains(&it)
-                            && ErasuresView::new(records).pending_of(it).is_some()
+                            && erasures.pending_of(it).is_some()
+                            && !ended_first(it)
                     };
                     self.scores.retain(|(_, it), _| !is_erased(*it));
                     let Some(mut mode) = mode else { continue };
@@ -113,6 +126,8 @@ impl QueueModel {
                 _ => {}
             }
         }
+        self.erasing = erasures.pending(None, usize::MAX).into_iter().map(|(it, _)| it).collect();
+        self.deadline = machine.next_deadline(records);
         self.had_offers = machine.all_tickets().any(|ticket| ticket.rematch.is_some());
         self.held = machine.held_tickets().map(|ticket| ticket.session.clone()).collect();
         let list =
