@@ -116,22 +116,30 @@ fn a_process_that_stops_while_loading_is_replaced() {
 #[test]
 fn call_is_retried_when_its_process_is_killed() {
     for signal in [engine::either(Signal::TERM, Signal::INT), Signal::KILL] {
-        let (_pool, [mut calling, mut other], process) = battles_sharing_runner();
-        let (restarts, stat) = (usage().restarts, format!("/proc/{process}/stat"));
-        let ticks = || {
-            let stat = fs::read_to_string(&stat).unwrap();
-            stat.rsplit_once(')').unwrap().1.split_whitespace().nth(11).unwrap().to_owned()
-        };
-        let idle = ticks();
-        thread::scope(|scope| {
-            let call = scope.spawn(|| count(&mut calling, "slow"));
-            wait_until(|| ticks() != idle || call.is_finished());
-            send(process, signal);
-            assert_eq!(call.join().unwrap(), 2);
-        });
-        assert_eq!(count(&mut other, "go"), 2);
-        assert!(usage().restarts > restarts);
+        // The call can end before the signal arrives, and Node.js ignores SIGINT between calls.
+        assert!((0..20).any(|_| signal_slow_call(signal)), "{signal:?} never ended a process");
     }
+}
+
+/// Sends a signal once a slow call has begun, and checks that both battles go on. Returns whether the process was replaced.
+fn signal_slow_call(signal: Signal) -> bool {
+    let (pool, [mut calling, mut other], process) = battles_sharing_runner();
+    let (restarts, stat) = (usage().restarts, format!("/proc/{process}/stat"));
+    let ticks = || {
+        let stat = fs::read_to_string(&stat).unwrap();
+        stat.rsplit_once(')').unwrap().1.split_whitespace().nth(11).unwrap().to_owned()
+    };
+    let idle = ticks();
+    thread::scope(|scope| {
+        let call = scope.spawn(|| count(&mut calling, "slow"));
+        wait_until(|| ticks() != idle || call.is_finished());
+        send(process, signal);
+        assert_eq!(call.join().unwrap(), 2);
+    });
+    assert_eq!(count(&mut other, "go"), 2);
+    let is_replaced = !pool.process_ids().contains(&process);
+    assert!(!is_replaced || usage().restarts > restarts);
+    is_replaced
 }
 
 #[test]
