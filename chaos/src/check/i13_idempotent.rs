@@ -7,7 +7,10 @@ use super::Findings;
 use super::witness::LogPositions;
 use crate::evidence::model::Choice;
 use crate::evidence::{Evidence, Op};
-use crate::record::{Call, OutcomeClass};
+use crate::record::{Call, Nanos, OutcomeClass};
+
+/// How long the cluster remembers a request id. A later repetition is a new request.
+const REQUEST_ID_LIFETIME: Nanos = 600_000_000_000;
 
 pub(super) fn examine(evidence: &Evidence) -> Findings {
     let mut findings = Findings::default();
@@ -25,7 +28,9 @@ pub(super) fn examine(evidence: &Evidence) -> Findings {
             findings.count_item();
         }
         if let [first, rest @ ..] = succeeded.as_slice() {
-            for other in rest.iter().filter(|other| other.out != first.out) {
+            let forgotten_at = first.invoked + REQUEST_ID_LIFETIME;
+            for other in rest.iter().filter(|it| it.returned < forgotten_at && it.out != first.out)
+            {
                 let what = format!(
                     "{} returned {}, but {} returned {}",
                     first.describe(),
@@ -110,5 +115,7 @@ mod tests {
         assert_eq!(count_violations(&[guest(1, "r", "p"), guest(2, "r", "p")]), 0);
         assert_eq!(count_violations(&[guest(1, "r", "p"), guest(2, "s", "q")]), 0);
         assert_eq!(count_violations(&[guest(1, "r", "p"), guest(2, "r", "q")]), 1);
+        let after = |time| count_violations(&[guest(0, "r", "p"), guest(time, "r", "q")]);
+        assert_eq!([REQUEST_ID_LIFETIME - 1, REQUEST_ID_LIFETIME].map(after), [1, 0]);
     }
 }
