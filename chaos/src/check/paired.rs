@@ -10,7 +10,7 @@ use super::games::seats_max;
 use super::sessions::rule_sets;
 use crate::evidence::Evidence;
 use crate::evidence::applied_log::AppliedLog;
-use crate::record::COMPETITIVE;
+use crate::record::{COMPETITIVE, Call};
 
 /// Tickets that are known to be matchable, and the room in which each session is seated.
 #[derive(Default)]
@@ -30,7 +30,16 @@ pub(super) fn check_immediate_matching(evidence: &Evidence, findings: &mut Findi
     rule_sets.retain(|_, rule_set| *rule_set == COMPETITIVE);
     let rechecked = last_rechecks(applied_log);
     let mut queue = QueueReplay::default();
+    let activations: Vec<_> =
+        evidence.ops.iter().filter(|op| matches!(op.call, Call::Activate { .. })).collect();
+    let mut previous_at = 0;
     for (index, effects) in &applied_log.merged {
+        let at = applied_log.first_logged_at.get(index).copied();
+        // An activation logs no effect, and holds the waiting tickets. They may be dropped before they are checked again.
+        let since = std::mem::replace(&mut previous_at, at.unwrap_or_default());
+        if activations.iter().any(|op| Some(op.invoked) <= at && since <= op.returned) {
+            queue.waiting.clear();
+        }
         if applied_log.gaps.contains(index) {
             queue = QueueReplay { is_after_gap: true, ..QueueReplay::default() };
         }
@@ -43,7 +52,6 @@ pub(super) fn check_immediate_matching(evidence: &Evidence, findings: &mut Findi
         let player = |session: &&'_ str| session.split(':').next().unwrap_or_default().to_owned();
         let players: BTreeSet<String> = queue.waiting.iter().map(player).collect();
         if players.len() >= seats_max(evidence) {
-            let at = applied_log.first_logged_at.get(index).copied();
             let what = format!(
                 "after the entry at {index}, {:?} are still waiting unmatched",
                 std::mem::take(&mut queue.waiting)
@@ -113,6 +121,8 @@ impl<'a> QueueReplay<'a> {
 
 #[cfg(test)]
 mod tests {
+    use serde_json::json;
+
     use super::*;
     use crate::evidence::applied_log::tests::line;
 
@@ -156,6 +166,27 @@ mod tests {
         let again: &[&str] = &["ticket-added cid:1", "ticket-added ann:1"];
         assert_eq!(violations(&[ann, MATCHED, again, later]), 0, "Ann is still in a battle");
     }
+
+    #[test]
+    fn ticket_may_be_held_since_an_activation() {
+        let count_with_activation = |at: u64| {
+            let history = [
+                json!({"ev": "invoke", "t": at, "op": 1, "actor": 1, "node": 0, "f": "activate", "pack": "p"}),
+                json!({"ev": "return", "t": at + 1, "op": 1, "class": "ok", "out": {}}),
+            ];
+            let mut evidence =
+                Evidence::from_lines(history.map(|it| serde_json::from_value(it).unwrap()).into());
+            let texts = ["input x #1 tick", "ticket-added ann:1", ADDED[0], "input x #2 tick"];
+            evidence.logs =
+                vec![(1..).zip(texts).map(|(it, text)| line(1, it * 10, text)).collect()];
+            evidence.analyse_logs();
+            let mut findings = Findings::default();
+            check_immediate_matching(&evidence, &mut findings);
+            findings.violations.len()
+        };
+        assert_eq!([15, 25, 35].map(count_with_activation), [1, 0, 1]);
+    }
+
     #[test]
     fn seat_is_unknown_after_a_gap_until_the_session_reconnects() {
         let count_after_gap = |later: &[&str]| {
