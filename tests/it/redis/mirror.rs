@@ -233,6 +233,36 @@ async fn sweep_removes_orphaned_keys_and_restores_lost_ones() {
     assert_eq!(seen.connections.keys().collect::<Vec<_>>(), [&waiting.id]);
 }
 
+#[tokio::test]
+async fn mirror_advances_between_the_pages_of_a_sweep() {
+    let redis = Redis::start().await;
+    let others: Vec<_> = (0..2_000).map(|key| (format!("other:{key}"), key)).collect();
+    let () = redis.query(redis::cmd("MSET").arg(&others));
+    let options = Options::default().env("REDIS_URL", redis.url()).env("MIRROR_SWEEP", "1s");
+    let server = options.start().await;
+    let waiting = TestPlayer::new(&server, 0).await;
+    waiting.join().await;
+    wait_for_mirror(&redis, &[&waiting], &[]).await;
+    let status = || async { mirror_status(&redis) };
+    eventually("the first projection", status, |it| it.contains_key("index")).await;
+
+    let mut monitor = redis::Client::open(redis.url()).unwrap().get_connection().unwrap();
+    monitor.set_read_timeout(Some(Duration::from_secs(30))).unwrap();
+    let () = redis::cmd("MONITOR").query(&mut monitor).unwrap();
+    let is_scan = |line: &String| line.contains(r#""SCAN""#) && line.contains("arcadia:session:*");
+    let between_pages = tokio::task::spawn_blocking(move || {
+        std::iter::repeat_with(|| {
+            redis::from_redis_value(monitor.recv_response().unwrap()).unwrap()
+        })
+        .skip_while(|line: &String| !(is_scan(line) && line.contains(r#""SCAN" "0""#)))
+        .skip(1)
+        .take_while(|line| !is_scan(line))
+        .collect::<Vec<_>>()
+    });
+    let commands = between_pages.await.unwrap();
+    assert!(commands.iter().any(|it| it.contains(r#"mirror:applied" "index""#)), "{commands:#?}");
+}
+
 async fn wait_until_string_key_is_swept(redis: &Redis) {
     let kind = || async { redis.query::<String>(redis::cmd("TYPE").arg("arcadia:room:text")) };
     eventually("the string key to be replaced by a fence", kind, |kind| kind == "hash").await;

@@ -94,7 +94,7 @@ pub(super) enum MirrorKey {
     Invalid,
 }
 
-/// Returns one pattern for each kind of key that only the mirror writes.
+/// Returns one pattern for each kind of key that only the mirror writes. That of logins is last.
 pub(crate) fn mirror_patterns(prefix: &str) -> [String; 4] {
     ["room:*", "player:connections:*", "matchmaking:player:*", "session:*"]
         .map(|kind| format!("{prefix}{kind}"))

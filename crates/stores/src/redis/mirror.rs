@@ -235,7 +235,7 @@ impl Mirror {
     ) -> MirrorStop {
         let result = async {
             writer.claim().await?;
-            self.project_all(writer, delivered).await?;
+            self.project_all(writer, delivered, false).await?;
             let mut sweep_at = Instant::now() + FIRST_SWEEP_DELAY.min(self.settings.sweep);
             loop {
                 tokio::select! {
@@ -251,7 +251,7 @@ impl Mirror {
                 }
                 self.write_dirty(writer, delivered).await?;
                 if Instant::now() >= sweep_at {
-                    self.project_all(writer, delivered).await?;
+                    self.project_all(writer, delivered, true).await?;
                     sweep_at = Instant::now() + self.settings.sweep;
                 }
                 sleep(BATCH_WINDOW).await;
