@@ -44,7 +44,7 @@ use self::thread::{INLINE_STEPS_MAX, WorkerThread};
 use self::worker::Worker;
 use super::engines::Engines;
 use super::recording::Recordings;
-use super::replica::{OnInput, Replica};
+use super::replica::{OnInput, Recipient, Replica};
 
 pub use self::meter::Activity;
 pub use self::owned::{EndedBattle, ForwardedChoice, SpectatorFeed, Verdict};
@@ -85,7 +85,7 @@ impl BattleHost {
                 .map(|_| Arc::new(Mailbox::new(WORK_ITEMS_MAX)))
                 .collect(),
         );
-        let exchange = Exchange::start(cluster, mailboxes.clone());
+        let exchange = Exchange::start(cluster, engines, mailboxes.clone());
         let workers = mailboxes
             .0
             .iter()
@@ -208,26 +208,26 @@ impl BattleHost {
         session: SessionKey,
         client: Arc<dyn BattleSubscriber>,
     ) {
-        let (cluster, runtime) = (self.cluster.clone(), self.runtime.clone());
+        let (exchange, runtime) = (self.exchange.clone(), self.runtime.clone());
+        // The room may be gone by the time that the replica has been rebuilt.
+        let ended = exchange.ended_battle(room).filter(|it| it.has_outcome());
         self.with_replica(room, move |replica| {
+            let cluster = &exchange.cluster;
             // The battle may have taken a while to rebuild, and clients apply an end to whatever they are doing.
             if cluster.read(|machine, _| is_queued_or_in_battle(machine, &session)).value {
                 return;
+            }
+            if !replica.as_ref().is_some_and(|it| it.has_sent_end())
+                && let Some(ended) = ended
+            {
+                let recipient = Recipient::entering(room, seat, client);
+                return exchange.send_unreached_end(ended, vec![recipient], None);
             }
             replica.iter().for_each(|replica| replica.send_missed(seat, client.as_ref()));
             let closing = cluster.read(|it, records| Closing::read(it, records, room));
             let closing = closing.value.or_failure_of(replica.as_deref());
             if replica.is_some_and(|replica| replica.resend_end(seat, client.as_ref())) {
-                repeat_close::schedule_room_closed(&cluster, &runtime, (room, seat), &client, None);
-            } else {
-                // This node cannot run the rules.
-                let ended = cluster.read(|machine, records| {
-                    machine
-                        .room(room)
-                        .filter(|it| machine.has_owner(it.setup))
-                        .map(|it| EndedBattle::new(machine, records, &it))
-                });
-                ended.value.iter().for_each(|it| it.send_result(client.as_ref()));
+                repeat_close::schedule_room_closed(cluster, &runtime, (room, seat), &client, None);
             }
             client.room_closed_for(room, &closing);
         });
@@ -261,8 +261,7 @@ impl BattleHost {
         room: RoomId,
         query: impl FnOnce(Option<&mut Replica>) + Send + 'static,
     ) {
-        // A rejected closure is dropped here, after the mailbox lock is released.
-        let _rejected = self.mailbox(room).write(room, |work| work.add_query(Box::new(query)));
+        self.exchange.query(room, query);
     }
 
     /// Runs `callback` on the room's worker, after the messages from all earlier work have been sent to its sockets.

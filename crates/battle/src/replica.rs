@@ -9,6 +9,7 @@ mod checkpoint;
 mod choices;
 mod clients;
 mod closing;
+mod ending;
 mod fanout;
 mod frozen;
 mod held;
@@ -23,6 +24,7 @@ use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
+use serde_json::value::RawValue;
 use serverv2_machine::{
     Added, BACKEND_LEVEL, BattleSetup, Clocks, Digest, LogTime, Outcome, PerSeat, PlayerId,
     RecordTurn, RoomId, RuleSetId, Seat, Seats, SocketId, TABLES_LEVEL, Turn, WallTime,
@@ -30,6 +32,7 @@ use serverv2_machine::{
 
 pub use self::choices::{Choice, NEEDS_UPGRADE};
 pub use self::closing::Closing;
+pub(crate) use self::ending::{Ending, Recipient};
 use self::fanout::Fanout;
 pub use self::frozen::AfterReady;
 use self::inputs::Computed;
@@ -92,14 +95,15 @@ pub trait BattleSubscriber: Send + Sync {
     /// Starts measuring the client's round trip time, which this battle credits.
     fn measure_round_trips(&self, _room: RoomId, _seat: Seat) {}
 
+    /// Like `battle_event`, for a message that is already JSON.
+    fn encoded_event(&self, _message: &RawValue) {}
     /// Sends a `BATTLE_END` with only the result, and the rules' reason if it is known.
     fn result(
         &self,
-        _room: RoomId,
         _players: &Seats<PlayerId>,
         _outcome: Outcome,
         _reason: Option<&str>,
-        _next_sequence: u64,
+        _sequence_id: u64,
     ) {
     }
 }

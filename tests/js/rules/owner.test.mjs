@@ -5,10 +5,12 @@ import { readFileSync } from 'node:fs'
 import { afterEach, test } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
 
+import { patch } from 'jsondiffpatch'
+
 import { closeAll } from '../player.mjs'
 import { clusterNodes, startCluster, startServer, writeFiles } from '../server.mjs'
 import { eventually, until } from '../wait.mjs'
-import { invite, lettersPack, meet, STEADY, Writer, writers } from './letters.mjs'
+import { invite, lettersPack, meet, STEADY, unloaded, Writer, writers } from './letters.mjs'
 
 /** @import { Node } from '../server.mjs' */
 
@@ -149,6 +151,36 @@ for (const mode of ['choices', 'state']) {
     await friend.sees('old', 'new')
   })
 }
+
+test('a player who returns to a sick node after the end gets the whole end from another node', async t => {
+  // The room is kept until the grace period has expired.
+  const { nodes, stop } = await startCluster({ ...settings('choices'), DISCONNECT_GRACE_PERIOD_TTL: '10' })
+  t.after(stop)
+  const [ann, bob] = await writers(nodes[0], nodes[1])
+  const room = await meet([ann, bob])
+  await write([ann, bob], [])
+  await write([ann, bob], ['w0'])
+  const next = bob.heard('battleEvent').length
+  bob.close()
+  await ann.choose({ wave: true })
+  await ann.choose('win')
+  await ann.hears('BATTLE_END')
+  keepKillingRules(t, nodes[2])
+
+  const returnsToSickNode = async () => {
+    const query = { ...bob.query, resume: `${room}:${next}` }
+    const back = await Writer.create(nodes[2].url, { query, auth: bob.socket.auth, reconnection: false })
+    await back.hears('roomClosed')
+    back.close()
+    const messages = [...back.heard('missedMessages').flatMap(it => it.messages), ...back.heard('battleEvent')]
+    assert.deepEqual(messages.map(it => it.sequenceId), messages.map((_, at) => next + at))
+    assert.deepEqual([messages[0].type, messages.at(-1).type], ['WAVE', 'BATTLE_END'])
+    assert.deepEqual(patch({}, messages.at(-1).stateDelta).words, ['w0', 'w1', 'win'])
+  }
+  await returnsToSickNode()
+  await unloaded(nodes[2], room)
+  await returnsToSickNode()
+})
 
 test('no turn times out while the node of its player hangs', async t => {
   const PACKS_DIR = lettersPack({ ruleSets: { quick: '[clocks]\nturn = 6\ntimeout = "lose"' } })

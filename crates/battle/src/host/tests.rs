@@ -168,7 +168,7 @@ impl HostFixture {
 
     fn ended(&self, audience: &[&Arc<Socket>]) {
         let as_audience = |socket: &&Arc<Socket>| (*socket).clone() as Arc<dyn BattleSubscriber>;
-        let audience = audience.iter().map(as_audience).collect();
+        let audience = Seat::ALL.into_iter().zip(audience.iter().map(as_audience)).collect();
         self.host.ended(room('r'), CommittedEnd { audience, ..CommittedEnd::default() });
     }
 

@@ -8,7 +8,7 @@ use serverv2_machine::{
 use tracing::field::Empty;
 use tracing::{Span, debug_span};
 
-use super::owned::{ForwardedChoice, Uncommitted};
+use super::owned::{EndedBattle, ForwardedChoice, Uncommitted};
 use super::room::PeerDigest;
 use crate::replica::{BattleSubscriber, OnInput, Replica};
 
@@ -45,10 +45,12 @@ pub struct SeatSocket {
 pub struct CommittedEnd {
     /// The outcome, for a replica that cannot reach the end. The room may be gone by then.
     pub outcome: Option<Outcome>,
+    /// A scripted battle, from which another node renders the end in that case.
+    pub battle: Option<Arc<EndedBattle>>,
     /// Committed digest of all the battle's events, or `None` if it was aborted.
     pub digest: Option<Digest>,
     /// Sockets to notify that the room is closed, if there is no replica to do so.
-    pub audience: Vec<Arc<dyn BattleSubscriber>>,
+    pub audience: Vec<(Seat, Arc<dyn BattleSubscriber>)>,
     /// Callback to run after the battle's last message and before the room is closed.
     pub before: Option<Box<dyn FnOnce() + Send>>,
 }
@@ -218,6 +220,7 @@ impl RoomWork {
         match &mut self.committed_end {
             Some(known) => {
                 known.outcome = known.outcome.or(committed_end.outcome);
+                known.battle = known.battle.take().or(committed_end.battle);
                 known.audience.extend(committed_end.audience);
                 known.before = known.before.take().or(committed_end.before);
             }

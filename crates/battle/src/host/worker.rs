@@ -14,14 +14,14 @@ use tracing::{debug, error, info, warn};
 
 use super::background::{Job, ReplayInProgress};
 use super::mailbox::Mailbox;
-use super::owned::{Exchange, RebuildQueue, StepQueue};
+use super::owned::{EndedBattle, Exchange, RebuildQueue, StepQueue};
 use super::repair::{ReplicaErrorCounts, build, count};
 use super::room::{HostedRoom, abort};
 use super::work::{CommittedEnd, PendingSeatSocket, RoomWork, SeatSocket};
 use super::{EmitBatcher, repeat_close};
 use crate::engines::Engines;
 use crate::recording::{LIVE_BYTES_MAX, Recorder, Recordings};
-use crate::replica::Closing;
+use crate::replica::{BattleSubscriber, Closing, Recipient};
 
 pub(super) struct Worker {
     pub(super) cluster: Cluster,
@@ -293,25 +293,37 @@ impl Worker {
     }
 
     fn end(&mut self, id: RoomId, end: CommittedEnd) {
-        let CommittedEnd { outcome, digest, audience, before } = end;
-        let run_before = || before.into_iter().for_each(|callback| callback());
-        if audience.is_empty() && !self.rooms.contains_key(&id) {
-            return run_before();
-        }
-        let closing = self.cluster.read(|it, records| Closing::read(it, records, id)).value;
+        let CommittedEnd { outcome, battle, digest, audience, mut before } = end;
         let Some(room) = self.rooms.get_mut(&id) else {
-            run_before();
-            audience.iter().for_each(|socket| socket.room_closed_for(id, &closing));
-            return;
+            return self.end_without_replica(
+                id,
+                battle.filter(|_| outcome.is_some()),
+                audience,
+                before,
+            );
         };
+        let closing = self.cluster.read(|it, records| Closing::read(it, records, id)).value;
         room.replica.discard();
         if std::mem::replace(&mut room.ended, true) {
-            return run_before();
+            return before.into_iter().for_each(|callback| callback());
         }
-        if let Some(outcome) = outcome.filter(|_| room.has_owner) {
-            room.replica.send_unreached_end(outcome, closing.result.as_ref().map(|it| &*it.reason));
+        let mut recipients = Vec::new();
+        if outcome.is_some() && room.has_owner {
+            recipients = room.replica.take_recipients();
         }
-        run_before();
+        let mut notified: Vec<_> = recipients.iter().map(|it| it.client.id().clone()).collect();
+        if let Some(outcome) = outcome.filter(|_| !recipients.is_empty()) {
+            match battle.or_else(|| self.exchange.ended_battle(id)) {
+                Some(battle) => self.exchange.send_unreached_end(battle, recipients, before.take()),
+                // The room was removed before this node learned of its end.
+                None => recipients.iter().for_each(|it| {
+                    let reason = closing.result.as_ref().map(|it| &*it.reason);
+                    it.send_result(room.replica.setup(), outcome, reason);
+                    it.client.room_closed_for(id, &closing);
+                }),
+            }
+        }
+        before.into_iter().for_each(|callback| callback());
         if let (Some(recorded), Some((_, own))) = (digest, room.replica.end())
             && recorded != own
         {
@@ -331,7 +343,28 @@ impl Worker {
             }
         }
         room.update_recorder(self.cluster.node(), &self.recordings);
-        room.notified = room.replica.close(closing);
+        notified.extend(room.replica.close(closing));
+        room.notified = notified;
+    }
+
+    /// Closes a room for its local players. If they play it live, this node could not build their replica.
+    fn end_without_replica(
+        &self,
+        id: RoomId,
+        battle: Option<Arc<EndedBattle>>,
+        audience: Vec<(Seat, Arc<dyn BattleSubscriber>)>,
+        before: Option<Box<dyn FnOnce() + Send>>,
+    ) {
+        if let Some(battle) = battle.filter(|it| it.is_followed() && !audience.is_empty()) {
+            let recipient = |(seat, client)| Recipient::entering(id, seat, client);
+            let recipients = audience.into_iter().map(recipient).collect();
+            return self.exchange.send_unreached_end(battle, recipients, before);
+        }
+        before.into_iter().for_each(|callback| callback());
+        if !audience.is_empty() {
+            let closing = self.cluster.read(|it, records| Closing::read(it, records, id)).value;
+            audience.iter().for_each(|(_, socket)| socket.room_closed_for(id, &closing));
+        }
     }
 
     fn remove(&mut self, id: RoomId) {

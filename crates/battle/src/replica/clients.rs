@@ -3,10 +3,11 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use serverv2_machine::{EndReason, LogTime, Outcome, Score, Seat, Seats, SocketId, WallTime};
+use serverv2_machine::{EndReason, LogTime, Score, Seat, Seats, SocketId, WallTime};
 
-use super::{AfterReady, BattleSubscriber, Closing, Replica};
+use super::{AfterReady, BattleSubscriber, Closing, MissedMessage, Replica, Resumed};
 use crate::engine::Viewer;
+use crate::engine::delta::Delta;
 use crate::engine::message::WireMessage;
 use crate::engine::view::View;
 
@@ -82,21 +83,28 @@ impl Replica {
         client: &dyn BattleSubscriber,
         cursor: Option<u64>,
     ) {
-        let Some(missed) = &self.fanout.missed else { return };
+        if let Some((messages, resumed)) = self.missed_from(viewer, cursor) {
+            client.missed(self.room, &messages, resumed);
+        }
+    }
+
+    pub(super) fn missed_from(
+        &self,
+        viewer: Viewer,
+        cursor: Option<u64>,
+    ) -> Option<(Vec<MissedMessage>, Option<Resumed>)> {
+        let missed = self.fanout.missed.as_ref()?;
         match (cursor, viewer) {
             (Some(from), _) if self.fanout.has_messages() && !self.broken => {
                 let end = self.end_message(viewer).map(|it| it.sequence_id());
                 let next = end.unwrap_or_else(|| self.battle.view(viewer).next_sequence_id());
                 let (messages, resumed) = missed.between(viewer, from, next);
-                client.missed(self.room, &messages, Some(resumed));
+                Some((messages, Some(resumed)))
             }
             (None, Viewer::Player(seat)) => {
-                let messages = missed.since_choice(seat);
-                if !messages.is_empty() {
-                    client.missed(self.room, &messages, None);
-                }
+                Some((missed.since_choice(seat), None)).filter(|(messages, _)| !messages.is_empty())
             }
-            _ => {}
+            _ => None,
         }
     }
 
@@ -107,16 +115,23 @@ impl Replica {
 
     /// Sends `BATTLE_END` with the full final state, if the battle has ended. Returns whether it was sent.
     pub fn resend_end(&self, seat: Seat, client: &dyn BattleSubscriber) -> bool {
-        !self.broken && self.fanout.resend_end(seat, client, self.battle.as_ref())
+        self.with_full_end(seat, |end| client.battle_event(end)).is_some()
     }
 
-    /// Sends the sockets the committed result, if this replica has not reached the end.
-    pub(crate) fn send_unreached_end(&self, outcome: Outcome, reason: Option<&str>) {
-        for (seat, client) in self.fanout.subscribers().filter(|_| self.fanout.battle_end.is_none())
-        {
-            let next = self.fanout.next_sequence(seat);
-            client.result(self.room, &self.setup.player_ids(), outcome, reason, next);
-        }
+    /// Whether the replica has sent `BATTLE_END`, and can send it again.
+    pub(crate) fn has_sent_end(&self) -> bool {
+        self.fanout.battle_end.is_some() && !self.broken
+    }
+
+    /// Calls `send` with the battle's `BATTLE_END`, whose delta sets the whole state.
+    pub(super) fn with_full_end<T>(
+        &self,
+        seat: Seat,
+        send: impl FnOnce(&WireMessage<'_>) -> T,
+    ) -> Option<T> {
+        let end = self.fanout.battle_end.as_ref().filter(|_| !self.broken)?;
+        let view = self.battle.view(Viewer::Player(seat));
+        end.for_seat(seat, Delta::between_views(None, &view).as_ref()).map(|end| send(&end))
     }
 
     /// Resends the state, when due, to players who reconnected and whose clients may not have recovered.

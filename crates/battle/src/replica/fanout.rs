@@ -227,9 +227,17 @@ impl Fanout {
     /// Detaches and returns the sockets that lack messages which this instance will never send, each with the sequence
     /// id of the first of those.
     pub(super) fn take_lagging(&mut self) -> Vec<(Seat, Arc<dyn BattleSubscriber>, u64)> {
+        self.take_behind(self.messages)
+    }
+
+    /// Like [`Self::take_lagging`], for those that lack any of this number of messages.
+    pub(super) fn take_behind(
+        &mut self,
+        messages: u64,
+    ) -> Vec<(Seat, Arc<dyn BattleSubscriber>, u64)> {
         let all = Seat::ALL.into_iter().zip(self.subscriptions.iter_mut());
         all.filter_map(|(seat, it)| {
-            let it = it.take_if(|it| it.messages_sent < self.messages)?;
+            let it = it.take_if(|it| it.messages_sent < messages)?;
             Some((seat, it.subscriber, it.last_view.as_ref().map_or(0, View::next_sequence_id)))
         })
         .collect()
@@ -300,25 +308,6 @@ impl Fanout {
     /// Returns the milliseconds until a frozen client accepts another state.
     pub(super) fn state_wait_ms(&self, seat: Seat, now: LogTime) -> Option<u64> {
         Some(self.subscriptions[seat].as_ref()?.frozen.as_ref()?.wait_ms(now))
-    }
-
-    /// Sends `BATTLE_END` again, with a delta that sets the whole state. Returns whether there is such a message.
-    pub(super) fn resend_end(
-        &self,
-        seat: Seat,
-        client: &dyn BattleSubscriber,
-        state: &dyn Visible,
-    ) -> bool {
-        let Some(end) = &self.battle_end else { return false };
-        let view = state.view(Viewer::Player(seat));
-        let delta = Delta::between_views(None, &view);
-        end.for_seat(seat, delta.as_ref()).inspect(|end| client.battle_event(end)).is_some()
-    }
-
-    /// Returns the sequence id of the first message that a seat's socket has not got.
-    pub(super) fn next_sequence(&self, seat: Seat) -> u64 {
-        let view = self.subscriptions[seat].as_ref().and_then(|it| it.last_view.as_ref());
-        view.map_or(0, View::next_sequence_id)
     }
 
     /// Returns the attached sockets.

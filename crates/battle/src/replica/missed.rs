@@ -41,7 +41,7 @@ pub struct MissedMessage {
 }
 
 /// Where a client that resumes a battle continues.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Resumed {
     /// Sequence id of the message that follows the missed ones.
     pub next: u64,

@@ -15,7 +15,7 @@ use crate::engine::message::WireMessage;
 use crate::engine::view::View;
 use crate::engine::{ChoiceResult, ClockSnapshot, Viewer};
 use crate::patch::patch;
-use crate::replica::{BattleSubscriber, InputResult, Replica};
+use crate::replica::{BattleSubscriber, InputResult, Recipient, Replica};
 use crate::rulesets::RuleSets;
 
 mod owned;
@@ -72,7 +72,7 @@ impl BattleSubscriber for Client {
 
     fn room_closed(&self, _: RoomId) {}
 
-    fn result(&self, _: RoomId, _: &Seats<PlayerId>, _: Outcome, _: Option<&str>, next: u64) {
+    fn result(&self, _: &Seats<PlayerId>, _: Outcome, _: Option<&str>, next: u64) {
         self.received.lock().push(json!({"type": "RESULT", "sequenceId": next}));
     }
 
@@ -297,22 +297,29 @@ fn turn_timeout_picks_first_choice_and_total_timeout_loses() {
 }
 
 #[test]
-fn replica_that_has_not_reached_the_end_sends_the_result_after_its_messages() {
+fn result_without_the_last_messages_is_numbered_above_all_that_were_sent() {
     let mut game = TestBattle::started(COUNTING);
     let outcome = Outcome::lost_by(2, Seat::B, EndReason::Surrender);
     game.choose(Seat::A, &json!({"add": 1, "of": "a"}));
-    game.replica.send_unreached_end(outcome, None);
-    for client in &game.clients {
-        let mut received = client.received.lock();
+    let attached = game.replica.take_recipients();
+    let returned = Recipient::entering(game.replica.room(), Seat::A, game.clients[0].clone());
+    assert_eq!(attached.len(), 2);
+    for recipient in attached.iter().chain([&returned]) {
+        recipient.send_result(game.replica.setup(), outcome, None);
+        let mut received = game.clients[recipient.seat.index()].received.lock();
         let result = received.pop().unwrap();
         assert_eq!(result["type"], "RESULT");
         assert!(
             received.iter().all(|it| it["sequenceId"].as_u64() < result["sequenceId"].as_u64())
         );
     }
+}
+
+#[test]
+fn replica_that_has_reached_the_end_keeps_its_sockets() {
+    let mut game = TestBattle::started(COUNTING);
     game.input(Input::Surrender(Seat::B));
-    game.replica.send_unreached_end(outcome, None);
-    assert_eq!(game.clients[0].types().last().unwrap(), "BATTLE_END");
+    assert!(game.replica.take_recipients().is_empty());
 }
 
 #[test]

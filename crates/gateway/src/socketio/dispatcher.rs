@@ -381,17 +381,18 @@ impl Dispatcher {
         sessions: &Seats<SessionKey>,
         private_room: Option<&PrivateRoomChanged>,
     ) {
-        let local_audience =
-            |session| Some(self.sessions.current(session)? as Arc<dyn BattleSubscriber>);
-        let audience = sessions.iter().filter_map(local_audience).collect();
+        let local_audience = |(seat, session)| {
+            Some((seat, self.sessions.current(session)? as Arc<dyn BattleSubscriber>))
+        };
+        let audience = sessions.entries().filter_map(local_audience).collect();
         let before =
             private_room.map(|changed| self.deferred_notification(changed, MemberRole::Player));
-        self.spectators.keep_ended(room);
+        let battle = self.spectators.keep_ended(room);
         self.spectators.replicas.over(
             room,
             private_room.map(|changed| self.deferred_notification(changed, MemberRole::Spectator)),
         );
-        self.host.ended(room, CommittedEnd { outcome, digest, audience, before });
+        self.host.ended(room, CommittedEnd { outcome, battle, digest, audience, before });
         if digest.is_some() {
             self.host.audit(room);
         }

@@ -14,6 +14,7 @@ use parking_lot::Mutex;
 use serde::Deserialize as _;
 use serverv2_base::system::random::wall_ms;
 use serverv2_battle::engine::Viewer;
+use serverv2_battle::host::EndedBattle;
 use serverv2_battle::host::{BattleSubscriber as _, Closing, is_queued_or_in_battle};
 use serverv2_machine::limits::ABSENCE_MIN_MS;
 use serverv2_machine::{
@@ -160,14 +161,16 @@ impl Spectators {
         watched.value.into_iter().for_each(|room| self.ended.lock().mark_awaited(room));
     }
 
-    /// Keeps a battle that has just ended for the viewers who are away.
-    pub(super) fn keep_ended(&self, id: RoomId) {
+    /// Keeps a battle that has just ended for the viewers who are away, and returns it.
+    pub(super) fn keep_ended(&self, id: RoomId) -> Option<Arc<EndedBattle>> {
         let is_awaited = self.ended.lock().is_awaited(id);
         let kept = self.cluster.read(|machine, records| {
             let room = machine.room(id).filter(|it| is_awaited || it.setup.pack.is_scripted())?;
             Some(KeptBattle::new(machine, records, &room))
         });
-        kept.value.into_iter().for_each(|kept| self.ended.lock().insert(id, kept));
+        let kept = kept.value?;
+        self.ended.lock().insert(id, kept.clone());
+        Some(kept.battle)
     }
 
     /// Tells a socket that has just connected about the end of the battle that its session was watching.

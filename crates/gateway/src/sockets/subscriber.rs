@@ -1,5 +1,6 @@
 //! The events with which a socket passes on what a battle's replica sends.
 
+use serde_json::value::RawValue;
 use serverv2_base::events::Push;
 use serverv2_battle::engine::ClockSnapshot;
 use serverv2_battle::engine::message::WireMessage;
@@ -34,18 +35,19 @@ impl BattleSubscriber for LocalSocket {
         self.push(Push::RoomClosed, &RoomClosed { room_id: room, reason: closing.reason, result });
     }
 
+    fn encoded_event(&self, message: &RawValue) {
+        self.push(Push::BattleEvent, &message);
+    }
+
     fn result(
         &self,
-        room: RoomId,
         players: &Seats<PlayerId>,
         outcome: Outcome,
         reason: Option<&str>,
-        next_sequence: u64,
+        sequence_id: u64,
     ) {
         let mut end = Self::bare_end(players, Some(outcome), reason);
-        // Players' clients ignore a message without a number. The gap tells them that they have lost some.
-        end["sequenceId"] =
-            self.take_cursor(room).unwrap_or(0).max(next_sequence).saturating_add(1).into();
+        end["sequenceId"] = sequence_id.into();
         self.push(Push::BattleEvent, &end);
     }
 

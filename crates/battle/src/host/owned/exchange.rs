@@ -7,18 +7,21 @@ use std::time::{Duration, Instant};
 use parking_lot::Mutex;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
-use serverv2_machine::{Checkpoint, NodeId, RequestId, RoomId};
+use serverv2_machine::{Checkpoint, NodeId, RequestId, RoomId, Seat};
 use serverv2_raft::{Cluster, RELAY_BYTES_MAX};
 use tokio::sync::{Notify, oneshot};
 use tokio::time::{sleep, timeout};
 use tracing::debug;
 
 use super::checkpoints::WaitingCheckpoints;
+use super::ended::ENDING_TIMEOUT;
 use super::forward::{ForwardedChoice, PendingChoices, Verdict};
 use super::prompts::PromptDelays;
+use super::rebuild::Source;
 use super::transcripts::Transcripts;
 use crate::engine::Viewer;
 use crate::engine::owned::{CurrentViews, Transcript, TranscriptKey};
+use crate::engines::Engines;
 use crate::host::mailbox::Mailboxes;
 use crate::replica::Replica;
 
@@ -54,6 +57,27 @@ pub(super) enum Message {
     /// Asks any node for an empty `Description`, which follows the choices that it has forwarded. It waits for as
     /// long as the prompts up to this input were delayed there.
     Ping { id: RequestId, after: u32 },
+    /// Asks any node for a player's last messages of a battle that is over.
+    RenderEnding(RequestId, EndingRequest),
+    /// The answer as JSON, if that node has a replica or can run the rules.
+    Ending(RequestId, Option<String>),
+}
+
+/// Carries the whole battle, because its room may have been removed.
+#[derive(Clone, Serialize, Deserialize)]
+pub(super) struct EndingRequest {
+    pub(super) source: Source,
+    pub(super) seat: Seat,
+    pub(super) cursor: Option<u64>,
+}
+
+/// Those who wait for other nodes' answers.
+type Waiters<T> = Mutex<HashMap<RequestId, oneshot::Sender<Option<T>>>>;
+
+fn answer<T>(waiters: &Waiters<T>, id: RequestId, answer: Option<T>) {
+    if let Some(waiter) = waiters.lock().remove(&id) {
+        _ = waiter.send(answer);
+    }
 }
 
 /// A battle as its owner has it.
@@ -80,7 +104,8 @@ fn decode<T: DeserializeOwned>(bytes: &[u8]) -> Option<T> {
 /// This node's end of the relay.
 pub(in crate::host) struct Exchange {
     pub(in crate::host) cluster: Cluster,
-    runtime: tokio::runtime::Handle,
+    pub(super) runtime: tokio::runtime::Handle,
+    pub(super) engines: Engines,
     pub(in crate::host) prompts: PromptDelays,
     pub(in crate::host) checkpoints: WaitingCheckpoints,
     mailboxes: Mailboxes,
@@ -90,16 +115,22 @@ pub(in crate::host) struct Exchange {
     owner_changed: Notify,
     /// The end of each lease. Every node has a limit on the battles that it shows to spectators.
     spectators: Mutex<BTreeMap<(RoomId, NodeId), Instant>>,
-    descriptions: Mutex<HashMap<RequestId, oneshot::Sender<Option<Description>>>>,
+    descriptions: Waiters<Description>,
+    pub(super) endings: Waiters<String>,
 }
 
 impl Exchange {
-    pub(in crate::host) fn start(cluster: &Cluster, mailboxes: Mailboxes) -> Arc<Self> {
+    pub(in crate::host) fn start(
+        cluster: &Cluster,
+        engines: &Engines,
+        mailboxes: Mailboxes,
+    ) -> Arc<Self> {
         let (choices, transcripts, transcript_arrived, owner_changed, spectators, descriptions) =
             Default::default();
         let exchange = Arc::new(Self {
             cluster: cluster.clone(),
             runtime: tokio::runtime::Handle::current(),
+            engines: engines.clone(),
             prompts: PromptDelays::default(),
             checkpoints: WaitingCheckpoints::default(),
             mailboxes,
@@ -109,6 +140,7 @@ impl Exchange {
             owner_changed,
             spectators,
             descriptions,
+            endings: Mutex::default(),
         });
         let weak = Arc::downgrade(&exchange);
         cluster.listen_to_relay(Box::new(move |from, bytes| {
@@ -148,9 +180,7 @@ impl Exchange {
                     let description = replica.and_then(|it| exchange.description(it, needs_copy));
                     exchange.send(from, room, &Message::Description(id, description));
                 };
-                // A rejected query is dropped here, after the mailbox lock is released.
-                let _rejected =
-                    self.mailboxes.of(room).write(room, |work| work.add_query(Box::new(query)));
+                self.query(room, query);
             }
             Message::Ping { id, after } => {
                 let exchange = self.clone();
@@ -165,12 +195,28 @@ impl Exchange {
                 };
                 self.runtime.spawn(async { _ = timeout(OWNER_TIMEOUT, answer).await });
             }
-            Message::Description(id, description) => {
-                if let Some(waiter) = self.descriptions.lock().remove(&id) {
-                    _ = waiter.send(description);
-                }
+            Message::Description(id, description) => answer(&self.descriptions, id, description),
+            Message::RenderEnding(id, request) => {
+                let exchange = self.clone();
+                let answer = async move {
+                    let ending = exchange.render_ending(request).await;
+                    let json = ending.and_then(|it| serde_json::to_string(&it).ok());
+                    exchange.send(from, room, &Message::Ending(id, json));
+                };
+                self.runtime.spawn(async { _ = timeout(ENDING_TIMEOUT, answer).await });
             }
+            Message::Ending(id, json) => answer(&self.endings, id, json),
         }
+    }
+
+    /// See [`BattleHost::with_replica`](crate::host::BattleHost::with_replica).
+    pub(in crate::host) fn query(
+        &self,
+        room: RoomId,
+        query: impl FnOnce(Option<&mut Replica>) + Send + 'static,
+    ) {
+        // A rejected query is dropped here, after the mailbox lock is released.
+        let _rejected = self.mailboxes.of(room).write(room, |work| work.add_query(Box::new(query)));
     }
 
     pub(super) fn description(&self, replica: &Replica, needs_copy: bool) -> Option<Description> {
@@ -254,8 +300,9 @@ impl Exchange {
         room: RoomId,
         needs_copy: bool,
     ) -> Option<Description> {
-        let answer =
-            self.ask(self.owner_of(room)?, room, |id| Message::Describe { id, needs_copy });
+        let answer = self.ask(&self.descriptions, self.owner_of(room)?, room, |id| {
+            Message::Describe { id, needs_copy }
+        });
         let answer = async {
             let description = answer.await.ok()??;
             // A node shows nothing that it has not applied.
@@ -274,7 +321,7 @@ impl Exchange {
     pub(super) async fn reaches(&self, nodes: &[NodeId], room: RoomId, after: u32) -> bool {
         let answers: Vec<_> = nodes
             .iter()
-            .map(|node| self.ask(*node, room, |id| Message::Ping { id, after }))
+            .map(|node| self.ask(&self.descriptions, *node, room, |id| Message::Ping { id, after }))
             .collect();
         timeout(OWNER_TIMEOUT, async {
             for answer in answers {
@@ -285,15 +332,16 @@ impl Exchange {
         .is_ok()
     }
 
-    fn ask(
+    pub(super) fn ask<T>(
         &self,
+        waiters: &Waiters<T>,
         node: NodeId,
         room: RoomId,
         question: impl FnOnce(RequestId) -> Message,
-    ) -> oneshot::Receiver<Option<Description>> {
+    ) -> oneshot::Receiver<Option<T>> {
         let (id, (waiter, answer)) = (self.cluster.unique_id(), oneshot::channel());
         {
-            let mut waiters = self.descriptions.lock();
+            let mut waiters = waiters.lock();
             waiters.retain(|_, waiter| !waiter.is_closed());
             waiters.insert(id, waiter);
         }

@@ -6,6 +6,7 @@ use std::sync::mpsc::Sender;
 use std::sync::{Arc, OnceLock};
 
 use parking_lot::Mutex;
+use serde::{Deserialize, Serialize};
 use serverv2_machine::{BattleSetup, Checkpoint, NumberedInput, RoomId, RuleSetId};
 use serverv2_raft::Cluster;
 use tokio::sync::oneshot;
@@ -19,7 +20,7 @@ use crate::host::mailbox::Mailbox;
 use crate::replica::Replica;
 
 /// What a replica is built from.
-#[derive(Clone)]
+#[derive(Clone, Serialize, Deserialize)]
 pub(super) struct Source {
     pub(super) room: RoomId,
     pub(super) setup: Arc<BattleSetup>,
