@@ -43,6 +43,9 @@ fn mistakes_tolerated_by_cluster_are_reported_and_replayable() {
         ("playerView: () => 1", "every viewer sees the whole state"),
         ("view: undefined", "`view` must be a function"),
         ("checkteam() {}", "no `checkTeam`"),
+        ("turn: 'hidden'", "no `turns`"),
+        ("continueTurn: () => true", "no `continuesTurn`"),
+        ("Out: () => false", "no `out`"),
         ("team: [1]", "no `teams`"),
         ("wire: 'Battle'", "`wire` must be"),
         ("views: true", "`views` must be"),
@@ -100,6 +103,11 @@ fn rules_that_save_may_keep_anything_in_their_state() {
         save: ({ n, seen }) => [n, ...seen], load: ([n, ...seen]) => ({ n, seen: new Set(seen) }),
         changes: ({ n }) => [[['n'], n]]";
     assert_passes(&pool(&counting(members)), 10);
+}
+
+#[test]
+fn members_that_only_resemble_an_export_are_no_mistake() {
+    assert_passes(&pool(&counting("put() {}, turn: 3, suggests: 'tea'")), 2);
 }
 
 #[test]

@@ -21,6 +21,8 @@
 
   const REQUIRED = ['start', 'choices', 'choose', 'end'];
   const OPTIONAL = ['view', 'changes', 'timeout', 'leave', 'checkTeam', 'save', 'load', 'invariant', 'hidden'];
+  /** Optional functions whose names rules may also use for values of their own. Only a misspelt function is reported. */
+  const UNRESERVED = ['optional', 'suggest', 'continuesTurn', 'out'];
   const SETTINGS = { wire: ['plain', 'battle'], views: ['choice', 'message'], replicate: ['choices', 'state'] };
   const EXPORTS = [...REQUIRED, ...OPTIONAL, ...Object.keys(SETTINGS), 'teams', 'valueBytes', 'hasBots'];
 
@@ -48,6 +50,14 @@
     while (at < Math.min(a.length, b.length) && a[at] === b[at]) at += 1;
     const isSwapped = a[at] === b[at + 1] && a[at + 1] === b[at] && a.slice(at + 2) === b.slice(at + 2);
     return isSwapped || [[1, 1], [1, 0], [0, 1]].some(([left, right]) => a.slice(at + left) === b.slice(at + right));
+  }
+
+  /** Whether a member is probably meant as the export `known`. @param {Record<string, any>} rules @param {string} name @param {string} known */
+  function isMisspelt(rules, name, known) {
+    // `put` and `cut` are one letter from `out`, and rules may have a `turn` of their own.
+    if (known === 'out' ? name.toLowerCase() !== known : !resembles(name, known)) return false;
+    if (known === 'turns') return rules[name] === 'hidden';
+    return (typeof rules[name] === 'function') === (OPTIONAL.includes(known) || UNRESERVED.includes(known));
   }
 
   /** Property names, including the methods of a class. @param {object} object @returns {string[]} */
@@ -105,8 +115,8 @@
   function checkExportNames(rules) {
     const names = namesOf(rules);
     const unknown = names.filter((name) => !EXPORTS.includes(name) && name !== 'name');
-    for (const known of EXPORTS.filter((name) => rules[name] === undefined)) {
-      const name = unknown.find((it) => resembles(it, known) && (typeof rules[it] === 'function') === OPTIONAL.includes(known));
+    for (const known of [...EXPORTS, ...UNRESERVED, 'turns'].filter((name) => rules[name] === undefined)) {
+      const name = unknown.find((it) => isMisspelt(rules, it, known));
       if (name !== undefined) warn(`the rules have \`${name}\` but no \`${known}\`: is it misspelt?`);
     }
     if (rules.view) return 'view';
