@@ -210,15 +210,15 @@ impl BattleHost {
     ) {
         let (exchange, runtime) = (self.exchange.clone(), self.runtime.clone());
         // The room may be gone by the time that the replica has been rebuilt.
-        let ended = exchange.ended_battle(room).filter(|it| it.has_outcome());
+        let ended = exchange.ended_battle(room);
         self.with_replica(room, move |replica| {
             let cluster = &exchange.cluster;
             // The battle may have taken a while to rebuild, and clients apply an end to whatever they are doing.
             if cluster.read(|machine, _| is_queued_or_in_battle(machine, &session)).value {
                 return;
             }
-            if !replica.as_ref().is_some_and(|it| it.has_sent_end())
-                && let Some(ended) = ended
+            if let Some(ended) = ended
+                && !replica.as_ref().is_some_and(|it| ended.is_shown_by(it))
             {
                 let recipient = Recipient::entering(room, seat, client);
                 return exchange.send_unreached_end(ended, vec![recipient], None);

@@ -182,6 +182,35 @@ test('a player who returns to a sick node after the end gets the whole end from 
   await returnsToSickNode()
 })
 
+test('a player who returns to a sick node gets the last messages of a failed battle', async t => {
+  const { nodes, stop } = await startCluster(settings('choices'))
+  t.after(stop)
+  const [ann, bob] = await writers(nodes[0], nodes[1])
+  const room = await meet([ann, bob])
+  bob.close()
+  await ann.choose({ wave: true })
+  await ann.ask('submitPlayerSelection', 'fail')
+  await ann.hears('roomClosed')
+  keepKillingRules(t, nodes[2])
+  const back = await Writer.create(nodes[2].url, { query: { ...bob.query, resume: `${room}:0` }, auth: bob.socket.auth, reconnection: false })
+  assert.equal((await back.hears('roomClosed')).reason, 'rules_failed')
+  assert.ok(back.heard('missedMessages').some(({ messages }) => messages.some(it => it.type === 'WAVE')))
+})
+
+test('a spectator on a sick node is not told that the rules of a won battle have failed', async t => {
+  const { nodes, stop } = await startCluster({ ...settings('choices'), SPECTATOR_DELAY: '0' })
+  t.after(stop)
+  const [ann, bob] = await writers(nodes[0], nodes[1])
+  const room = await meet([ann, bob])
+  await ann.choose('win')
+  await unloaded(nodes[2], room)
+  keepKillingRules(t, nodes[2])
+  const late = await Writer.at(nodes[2], undefined, { resume: `${room}:0` })
+  late.socket.emit('joinSpectateBattle', { battleRoomId: room }, () => {})
+  const { reason, result } = await late.hears('roomClosed')
+  assert.deepEqual([reason, result.winnerId], [undefined, ann.id])
+})
+
 test('no turn times out while the node of its player hangs', async t => {
   const PACKS_DIR = lettersPack({ ruleSets: { quick: '[clocks]\nturn = 6\ntimeout = "lose"' } })
   const { nodes, stop } = await startCluster({ ...STEADY, NODE_GONE_AFTER_MS: '600000', PACKS_DIR })

@@ -6,6 +6,7 @@ import { after, afterEach, before, test } from 'node:test'
 import { closeAll, Guest, twoPlayers } from '../player.mjs'
 import { Node, PATIENT, startCluster, startServer, UNLIMITED, writeFiles, writePack } from '../server.mjs'
 import { until } from '../wait.mjs'
+import { unloaded } from './letters.mjs'
 
 const TURNS = 24
 /** Checkpoints and pauses depend on CPU time, and V8 needs more work for the same. */
@@ -119,6 +120,19 @@ test('a rebuild pauses its own clocks and holds up no other battle', async t => 
   assert.equal(state, undefined, 'the bystander is answered during the rebuild')
   assert.equal((await until('the state', () => state)).turn, TURNS)
   await until('the pause and its end', () => pauses.includes(true) && pauses.at(-1) === false)
+})
+
+test('the end of a battle whose room is gone is replayed from the checkpoint', async () => {
+  const [home, second] = cluster.nodes
+  const [ann] = await battle(home, { work: 250_000, saves: true }, TURNS)
+  const { room, query } = ann
+  await ann.ok('submitPlayerSelection', 'stop')
+  await unloaded(second, room)
+  const before = await calls(second)
+  const back = await Guest.create(second.url, { query: { ...query, extended: 'true', resume: `${room}:0` } })
+  await back.hears('BATTLE_END')
+  assert.ok((await calls(second)) - before < TURNS)
+  assert.equal(back.heard('missedMessages')[0].messages.filter(it => it.type === 'WENT').length, TURNS + 1)
 })
 
 test('players and spectators start from the checkpoint, also after the home is killed', async () => {

@@ -6,6 +6,8 @@ use serverv2_machine::{
     Machine, RULES_FAILED, Records, ReportId, ReportsView, ResultRecord, RoomId,
 };
 
+use crate::engine::owned::NodeTrouble;
+
 /// The details of `roomClosed`.
 #[derive(Clone, Debug, Default)]
 pub struct Closing {
@@ -27,9 +29,10 @@ impl Closing {
         Self { reason: has_failed.then_some(RULES_FAILED), result }
     }
 
-    /// Adds a failure of the rules that only this replica knows of.
+    /// Adds a failure of the rules that only this replica knows of. A node that lacks a process has seen none.
     #[must_use]
     pub fn or_failure_of(self, replica: Option<&super::Replica>) -> Self {
+        let replica = replica.filter(|it| !matches!(it.trouble(), Some(NodeTrouble::NoProcess(_))));
         let has_failed = replica.is_some_and(|it| it.error().is_some() && !it.is_over());
         Self { reason: has_failed.then_some(RULES_FAILED).or(self.reason), ..self }
     }

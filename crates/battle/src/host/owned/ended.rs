@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use serverv2_machine::{
-    BattleSetup, Machine, NodeId, Records, RoomId, RoomView, Seat, Seats, SessionKey,
+    BattleSetup, Checkpoint, Machine, NodeId, Records, RoomId, RoomView, Seat, Seats, SessionKey,
 };
 use tokio::sync::{Semaphore, oneshot};
 use tokio::task::{JoinSet, spawn_blocking};
@@ -21,6 +21,8 @@ pub(super) const ENDING_TIMEOUT: Duration = Duration::from_millis(1_500);
 /// Time after which the next node is asked as well, and the number of nodes that are asked at most.
 const NEXT_NODE_DELAY: Duration = Duration::from_millis(400);
 const NODES_MAX: usize = 3;
+/// Maximum size of a checkpoint that is kept. A larger one would evict many other battles.
+const KEPT_CHECKPOINT_BYTES_MAX: usize = 256 * 1024;
 /// Limits the replays that run at once.
 static REPLAYS: Semaphore = Semaphore::const_new(2);
 
@@ -42,7 +44,8 @@ impl EndedBattle {
             setup: room.setup.clone(),
             rule_set: room.mode.map(|mode| mode.rule_set.clone()),
             inputs: room.inputs.to_vec(),
-            checkpoint: None,
+            checkpoint: Checkpoint::load(records, room.id)
+                .filter(|it| it.bytes.len() <= KEPT_CHECKPOINT_BYTES_MAX),
         };
         Self {
             source,
@@ -59,18 +62,19 @@ impl EndedBattle {
 
     /// Returns its approximate size in memory.
     pub fn bytes(&self) -> usize {
-        let Source { setup, inputs, .. } = &self.source;
+        let Source { setup, inputs, checkpoint, .. } = &self.source;
         let encoded = bincode::serde::encode_into_std_write(
-            (setup, inputs),
+            (setup, inputs, checkpoint),
             &mut std::io::sink(),
             bincode::config::standard(),
         );
         encoded.unwrap_or_default() + size_of_val(inputs.as_slice())
     }
 
-    /// Whether the battle was not aborted.
-    pub(in crate::host) fn has_outcome(&self) -> bool {
-        self.closing.result.as_ref().is_some_and(|it| it.outcome.is_some())
+    /// Whether a replica can show all of the battle. An aborted one may have no `BATTLE_END`.
+    pub(in crate::host) fn is_shown_by(&self, replica: &Replica) -> bool {
+        let is_aborted = self.closing.result.as_ref().is_none_or(|it| it.outcome.is_none());
+        replica.has_sent_end() || is_aborted && replica.is_sound() && !replica.is_broken()
     }
 
     /// Whether this is a live battle with an owner, which every player's node follows.
@@ -220,7 +224,7 @@ impl Exchange {
         let (permit, engines) = (REPLAYS.acquire().await, self.engines.clone());
         let replay = move || {
             let _permit = permit;
-            source.replay(&engines, None).ok()?.ending(inputs, seat, cursor)
+            source.rebuild(&engines, true, |_| {}).ok()?.ending(inputs, seat, cursor)
         };
         spawn_blocking(replay).await.ok()?
     }
