@@ -1,19 +1,21 @@
 //! Faults of a node that owns a scripted battle: it is the only one that runs the battle's rules.
 
-use std::collections::BTreeMap;
 use std::io::BufRead as _;
 use std::time::{Duration, Instant};
 
+use serde_json::Value;
 use tokio::time::sleep;
 
 use super::injection::wait_until;
 use super::process::kill_runners_of;
 use super::{FaultOutcome, Injection};
+use crate::cluster::Cluster;
 use crate::error::HarnessError;
 use crate::record::log;
 
-/// Length of the end of a log that is searched for live battles.
-const TAIL_BYTES: u64 = 2 * 1024 * 1024;
+/// Longest wait for a node that owns two live battles.
+const OWNER_TIMEOUT: Duration = Duration::from_secs(3);
+const OWNER_POLL_INTERVAL: Duration = Duration::from_millis(100);
 const KILL_INTERVAL: Duration = Duration::from_millis(5);
 /// Times for which a slow node stands still and runs in turn. They are too short to cause an election.
 const STOPPED: Duration = Duration::from_millis(90);
@@ -26,7 +28,7 @@ const REPLACED_FOR: Duration = Duration::from_millis(700);
 pub(super) async fn dying_runners(
     injection: &mut Injection<'_>,
 ) -> Result<FaultOutcome, HarnessError> {
-    let victim = begin(injection).await?;
+    let victim = begin(injection).await;
     let (end, mut killed) = (Instant::now() + injection.duration, 0);
     while Instant::now() < end {
         killed += kill_runners_of(injection, victim).await;
@@ -36,7 +38,7 @@ pub(super) async fn dying_runners(
 }
 
 pub(super) async fn slow(injection: &mut Injection<'_>) -> Result<FaultOutcome, HarnessError> {
-    let victim = begin(injection).await?;
+    let victim = begin(injection).await;
     let (end, mut paused) = (Instant::now() + injection.duration, false);
     let mut node = injection.cluster.node(victim).await;
     while Instant::now() < end {
@@ -50,9 +52,9 @@ pub(super) async fn slow(injection: &mut Injection<'_>) -> Result<FaultOutcome, 
 pub(super) async fn pause_until_replaced(
     injection: &mut Injection<'_>,
 ) -> Result<FaultOutcome, HarnessError> {
-    let victim = begin(injection).await?;
+    let victim = begin(injection).await;
     let mut other_log =
-        log::tail(injection.cluster.history.dir(), injection.random_node_except(victim), 0)?;
+        log::tail(injection.cluster.history.dir(), injection.random_node_except(victim))?;
     let mut node = injection.cluster.node(victim).await;
     node.pause().await;
     let has_moved = || {
@@ -63,31 +65,27 @@ pub(super) async fn pause_until_replaced(
     Ok(FaultOutcome::installed_if(node.unpause() && moved, "no battle has moved"))
 }
 
-/// Records the start of a fault of the node with the most live battles, and returns that node.
-async fn begin(injection: &mut Injection<'_>) -> Result<usize, HarnessError> {
-    let (cluster, leader) = (injection.cluster, injection.leader().await.unwrap_or_default());
-    let mut owners = BTreeMap::new();
-    for line in
-        log::tail(cluster.history.dir(), leader, TAIL_BYTES)?.split(b'\n').map_while(Result::ok)
-    {
-        let line = String::from_utf8_lossy(&line);
-        let message = line.split_once(r#""message":""#).and_then(|(_, it)| it.split('"').next());
-        match message.unwrap_or_default().split([' ', '=']).collect::<Vec<_>>()[..] {
-            ["room-opened" | "coordinator-moved", room, .., owner] => {
-                _ = owners.insert(room.to_owned(), owner.to_owned());
-            }
-            ["battle-ended" | "battle-aborted", room, ..] => _ = owners.remove(room),
-            _ => {}
+/// Records the start of a fault of the node with the most live battles, and returns that node. It waits briefly for a
+/// node with two, because a battle may end before the fault begins.
+async fn begin(injection: &mut Injection<'_>) -> usize {
+    let (cluster, preferred) = (injection.cluster, injection.random_node());
+    let deadline = Instant::now() + OWNER_TIMEOUT;
+    loop {
+        let owners = live_owners(cluster, injection.leader().await.unwrap_or_default()).await;
+        let battles = |index| owners.iter().filter(|it| **it == cluster.id(index)).count();
+        let busiest = cluster.all().into_iter().max_by_key(|it| (battles(*it), *it == preferred));
+        let victim = busiest.unwrap_or(preferred);
+        if battles(victim) >= 2 || Instant::now() >= deadline {
+            injection.record_start(&[victim]);
+            return victim;
         }
+        sleep(OWNER_POLL_INTERVAL).await;
     }
-    let battles =
-        |index| owners.values().filter(|it| **it == format!("n{}", cluster.id(index))).count();
-    let preferred = injection.random_node();
-    let victim = cluster
-        .all()
-        .into_iter()
-        .max_by_key(|it| (battles(*it), *it == preferred))
-        .unwrap_or(preferred);
-    injection.record_start(&[victim]);
-    Ok(victim)
+}
+
+/// Returns the owner of each live battle. A node's log cannot tell, because it lacks the ends that came in a snapshot.
+async fn live_owners(cluster: &Cluster, node: usize) -> Vec<u64> {
+    let output = cluster.command(node, &["room", "list", "--state", "live", "--json"]).await;
+    let list: Value = serde_json::from_slice(&output.unwrap_or_default()).unwrap_or_default();
+    list["rooms"].as_array().into_iter().flatten().filter_map(|it| it["home"].as_u64()).collect()
 }

@@ -110,15 +110,10 @@ pub(crate) struct LogLine {
     pub(crate) text: String,
 }
 
-/// Opens a log that is being written, at most this many bytes before its end.
-pub(crate) fn tail(
-    evidence: &Path,
-    node: usize,
-    bytes: u64,
-) -> Result<BufReader<File>, HarnessError> {
+/// Opens a node's log for the lines that are written from now on.
+pub(crate) fn tail(evidence: &Path, node: usize) -> Result<BufReader<File>, HarnessError> {
     let mut file = File::open(path(evidence, node)).context("open a node's log")?;
-    let length = file.metadata().context("open a node's log")?.len();
-    file.seek(SeekFrom::Start(length.saturating_sub(bytes))).context("open a node's log")?;
+    file.seek(SeekFrom::End(0)).context("open a node's log")?;
     Ok(BufReader::new(file))
 }
 
