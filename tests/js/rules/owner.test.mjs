@@ -182,6 +182,34 @@ test('a player who returns to a sick node after the end gets the whole end from 
   await returnsToSickNode()
 })
 
+test('a player who is joining a sick node while the battle ends gets the whole end', async t => {
+  const { nodes, stop } = await startCluster(settings('choices'))
+  t.after(stop)
+  keepKillingRules(t, nodes[2])
+  // The delays, in ms, vary how far the join gets before the end. Every order has to give the same result.
+  for (const delay of [0, 3, 10]) {
+    const [ann, bob] = await writers(nodes[0], nodes[1])
+    const room = await meet([ann, bob])
+    await write([ann, bob], [])
+    await write([ann, bob], ['w0'])
+    const next = bob.heard('battleEvent').length
+    bob.close()
+    await ann.choose({ wave: true })
+    const query = { ...bob.query, resume: `${room}:${next}` }
+    const [back] = await Promise.all([
+      Writer.create(nodes[2].url, { query, auth: bob.socket.auth, reconnection: false }),
+      sleep(delay).then(() => ann.choose('win')),
+    ])
+    await back.hears('roomClosed')
+    const heard = [...back.heard('missedMessages').flatMap(it => it.messages), ...back.heard('battleEvent')]
+    // A socket that enters the battle twice gets messages again, and clients drop those.
+    const messages = heard.filter(it => it.sequenceId >= next && it === heard.find(first => first.sequenceId === it.sequenceId))
+    assert.deepEqual(messages.map(it => [it.sequenceId - next, it.type]), [[0, 'WAVE'], [1, 'TURN_ACTION'], [2, 'BATTLE_END']])
+    const view = back.heard('battleReconnect').at(-1)?.fullBattleState ?? {}
+    assert.deepEqual(patch(view, messages.at(-1).stateDelta).words, ['w0', 'w1', 'win'])
+  }
+})
+
 test('a player who returns to a sick node gets the last messages of a failed battle', async t => {
   const { nodes, stop } = await startCluster(settings('choices'))
   t.after(stop)
