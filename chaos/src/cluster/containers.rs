@@ -182,6 +182,8 @@ fn engine(dir: &Path, socket: &Path) -> Result<Process, HarnessError> {
         .arg(format!("unix://{}", socket.display()))
         .arg("--cgroup-parent")
         .arg(cgroup())
+        // containerd writes a temporary file for each health check, and leaves it if it is killed.
+        .env("TMPDIR", dir)
         .stdout(Stdio::null())
         .stderr(log);
     let (mut engine, _) = Process::start(command).context(operation)?;
