@@ -152,10 +152,8 @@ for (const mode of ['choices', 'state']) {
   })
 }
 
-test('a player who returns to a sick node after the end gets the whole end from another node', async t => {
-  // The room is kept until the grace period has expired.
-  const { nodes, stop } = await startCluster({ ...settings('choices'), DISCONNECT_GRACE_PERIOD_TTL: '10' })
-  t.after(stop)
+/** Bob disconnects after two words and misses message `next`. He returns to the third node. @param {Node[]} nodes */
+async function battleWithAbsentPlayer(nodes) {
   const [ann, bob] = await writers(nodes[0], nodes[1])
   const room = await meet([ann, bob])
   await write([ann, bob], [])
@@ -163,13 +161,21 @@ test('a player who returns to a sick node after the end gets the whole end from 
   const next = bob.heard('battleEvent').length
   bob.close()
   await ann.choose({ wave: true })
+  const options = { query: { ...bob.query, resume: `${room}:${next}` }, auth: bob.socket.auth, reconnection: false }
+  return { ann, room, next, bobReturns: () => Writer.create(nodes[2].url, options) }
+}
+
+test('a player who returns to a sick node after the end gets the whole end from another node', async t => {
+  // The room is kept until the grace period has expired.
+  const { nodes, stop } = await startCluster({ ...settings('choices'), DISCONNECT_GRACE_PERIOD_TTL: '10' })
+  t.after(stop)
+  const { ann, room, next, bobReturns } = await battleWithAbsentPlayer(nodes)
   await ann.choose('win')
   await ann.hears('BATTLE_END')
   keepKillingRules(t, nodes[2])
 
   const returnsToSickNode = async () => {
-    const query = { ...bob.query, resume: `${room}:${next}` }
-    const back = await Writer.create(nodes[2].url, { query, auth: bob.socket.auth, reconnection: false })
+    const back = await bobReturns()
     await back.hears('roomClosed')
     back.close()
     const messages = [...back.heard('missedMessages').flatMap(it => it.messages), ...back.heard('battleEvent')]
@@ -188,18 +194,8 @@ test('a player who is joining a sick node while the battle ends gets the whole e
   keepKillingRules(t, nodes[2])
   // The delays, in ms, vary how far the join gets before the end. Every order has to give the same result.
   for (const delay of [0, 3, 10]) {
-    const [ann, bob] = await writers(nodes[0], nodes[1])
-    const room = await meet([ann, bob])
-    await write([ann, bob], [])
-    await write([ann, bob], ['w0'])
-    const next = bob.heard('battleEvent').length
-    bob.close()
-    await ann.choose({ wave: true })
-    const query = { ...bob.query, resume: `${room}:${next}` }
-    const [back] = await Promise.all([
-      Writer.create(nodes[2].url, { query, auth: bob.socket.auth, reconnection: false }),
-      sleep(delay).then(() => ann.choose('win')),
-    ])
+    const { ann, next, bobReturns } = await battleWithAbsentPlayer(nodes)
+    const [back] = await Promise.all([bobReturns(), sleep(delay).then(() => ann.choose('win'))])
     await back.hears('roomClosed')
     const heard = [...back.heard('missedMessages').flatMap(it => it.messages), ...back.heard('battleEvent')]
     // A socket that enters the battle twice gets messages again, and clients drop those.
