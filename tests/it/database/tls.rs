@@ -67,8 +67,9 @@ async fn with_certificate() -> Postgres {
 async fn sslmode_is_enforced_for_private_ca_certificate() {
     let postgres = with_certificate().await;
     let database = postgres.database();
-    let by_name = database.url.replace("127.0.0.1", "localhost");
-    let url = |mode: &str| format!("{by_name}?sslmode={mode}");
+    // Each node is a new cluster, which would wait for the previous one if they had the same database.
+    let by_name = || postgres.database().url.replace("127.0.0.1", "localhost");
+    let url = |mode: &str| format!("{}?sslmode={mode}", by_name());
     let options = |url: &str| Options::default().env("DATABASE_URL", url);
 
     let readable = tempfile::tempdir().expect("create a directory");
