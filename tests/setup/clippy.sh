@@ -9,6 +9,8 @@ if [[ ${RUSTC_WORKSPACE_WRAPPER:-} != *clippy-driver ]]; then
     exec cargo clippy "${targets[@]}" -- -D warnings
 fi
 # Clippy is the compiler, so cargo compiles only what the tests have not needed, and repeats the warnings of the rest.
+# Optimising the simulation would take several times as long, and adds no lint.
+targets+=(--config=profile.dev.package.serverv2-{sim,raft-simulated}.opt-level=0)
 output=$(mktemp)
 trap 'rm -f "$output"' EXIT
 cargo build "${targets[@]}" --color=never 2>&1 | tee "$output"
