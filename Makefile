@@ -21,6 +21,8 @@ CHAOS_BIN := $(TARGET_DIR)/debug/chaos
 
 # The beginnings of the names of the suites that `make test` and `make test-all` run; all if empty.
 SUITES ?=
+# A seed with which `make test` also runs the slow suites of `make test-share`.
+SHARE ?=
 RUNNER = $(WITH_SERVER) node tests/js/runner/main.mjs
 
 # The release from which `make mixed` upgrades.
@@ -77,12 +79,12 @@ demo: server ## Build, then show a battle on three nodes that survives kill -9 o
 quick: check-source ## Also run the unit and script tests of the crates that changed. BASE=main compares with that commit.
 	@bash tests/setup/quick.sh $(BASE)
 
-# Installing mostly waits, so the largest test binary is compiled meanwhile.
+# Installing mostly waits, so the largest test binary and chaos are compiled meanwhile.
 prepare: server
-	@$(MAKE) --no-print-directory setup & $(if $(SUITES),,cargo test --locked --workspace --no-run --test it || true;) wait $$!
+	@$(MAKE) --no-print-directory setup & $(if $(SUITES),,$(BUILD) --test it --bin chaos || true;) wait $$!
 
 test: prepare ## Install what the tests need, then test every feature. SUITES="js/ rust/raft" selects some suites.
-	@$(RUNNER) test "$(TARGET_DIR)/test-logs/test" $(SUITES)
+	@$(if $(SHARE),SEED=$(SHARE) $(RUNNER) test+share,$(RUNNER) test) "$(TARGET_DIR)/test-logs/test" $(SUITES)
 
 test-all: prepare ## Run every check, including the slow suites. Needs root on Debian.
 	@$(RUNNER) all "$(TARGET_DIR)/test-logs/all" $(SUITES)

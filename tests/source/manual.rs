@@ -36,7 +36,7 @@ fn counts_of_the_test_suites_match_the_code() {
     let runner = |prefix| number_after("tests/js/runner/suites.mjs", prefix);
     let shares = runner("SHARES = ");
     let cases = runner("], env: { PROPTEST_CASES: '");
-    let threads = runner("TEST_THREADS || ");
+    let threads = number_after("tests/js/runner/slots.mjs", "TEST_THREADS || ");
     let invariants = read("chaos/src/check.rs");
     let (_, rows) = invariants.split_once("\nchecks! {\n").expect("the table of invariants");
     let rows = rows.lines().take_while(|line| *line != "}");
@@ -45,7 +45,7 @@ fn counts_of_the_test_suites_match_the_code() {
     assert_pages_say(&[
         ("docs/testing.md", format!("one of {shares} shares")),
         ("docs/testing.md", format!("tries {cases} cases")),
-        ("docs/testing.md", format!("`TEST_THREADS` ({threads})")),
+        ("docs/testing.md", format!("By default, {threads} tests run at once")),
         ("docs/testing.md", format!("| {invariants} invariants")),
         ("docs/testing.md", format!("detects {bugs} [planted bugs]")),
         ("CONTRIBUTING.md", format!("at most {LINES_MAX} lines")),

@@ -3,7 +3,8 @@
 import { execFileSync, spawn, spawnSync } from 'node:child_process'
 import { closeSync, openSync, readFileSync } from 'node:fs'
 
-import { CAPACITY, ROOT } from './suites.mjs'
+import { CAPACITY, EXTRA, Slots, whileIdle } from './slots.mjs'
+import { ROOT } from './suites.mjs'
 
 /** A suite that takes longer is assumed to hang. */
 const TIMEOUT_MS = 30 * 60_000
@@ -21,35 +22,6 @@ const COMPILE_TIMEOUT_MS = 4 * 60 * 60_000
  * @property {string[]} [packages] What must be installed to run all of its tests.
  * @property {number} [testsNotRun] The number of tests that need those packages, if the others have run.
  */
-
-/** A first-in, first-out semaphore. */
-class Slots {
-  #free = CAPACITY
-  #waiting = []
-
-  /**
-   * Waits for free slots, and returns the function that releases them.
-   * @param {number} weight
-   * @returns {Promise<() => void>}
-   */
-  take(weight) {
-    return new Promise(resolve => {
-      this.#waiting.push({ weight: Math.min(weight, CAPACITY), resolve })
-      this.#admit()
-    })
-  }
-
-  #admit() {
-    while (this.#waiting[0]?.weight <= this.#free) {
-      const { weight, resolve } = this.#waiting.shift()
-      this.#free -= weight
-      resolve(() => {
-        this.#free += weight
-        this.#admit()
-      })
-    }
-  }
-}
 
 /**
  * Runs a command with its output in a file.
@@ -136,28 +108,22 @@ function withSelection(suite) {
  * @param {(outcome: Outcome) => void} onOutcome
  */
 export async function execute(suites, logs, onOutcome) {
-  const slots = new Slots()
+  const slots = new Slots(CAPACITY)
   const start = async suite => {
     if (suite.needsRoot && process.getuid() !== 0) {
       return onOutcome({ name: suite.name, status: 'NOT RUN', seconds: 0, output: 'error: it needs root' })
     }
-    const release = await slots.take(suite.weight)
+    const weight = Math.min(suite.weight, CAPACITY)
+    // The suites that call cargo run one after another, so they go first. Rust binaries go before files of equal weight.
+    const release = await slots.take(weight, suite.compiles ? CAPACITY : weight + (suite.rust ? 0.5 : 0))
     onOutcome(await run(withSelection(suite), logs).finally(release))
   }
-  // One suite at a time waits for slots, so that the queues take turns.
-  const inOrder = async queue => {
-    const running = []
-    for (const suite of queue) {
-      running.push(start(suite))
-      await slots.take(0)
-    }
-    await Promise.all(running)
-  }
+  const [alone, others] = [true, false].map(is => suites.filter(({ rust, weight }) => (!rust && weight >= CAPACITY) === is))
   const withCargo = async () => {
     const tests = []
     // The tests with real processes take longest, so they do not wait until the others are compiled.
     for (const name of ['compile-it', 'compile']) {
-      const [rust, ready] = [suites.filter(({ rust }) => rust && (rust.flag === '--test=it') === (name === 'compile-it')), []]
+      const [rust, ready] = [others.filter(({ rust }) => rust && (rust.flag === '--test=it') === (name === 'compile-it')), []]
       if (rust.length === 0) continue
       const [outcome, binaries] = await compile(name, rust, logs)
       onOutcome(outcome)
@@ -168,10 +134,12 @@ export async function execute(suites, logs, onOutcome) {
           onOutcome({ name: suite.name, status: 'FAILED', seconds: 0, output: `error: ${error.message}` })
         }
       }
-      tests.push(inOrder(ready))
+      tests.push(...ready.map(start))
     }
-    for (const suite of suites.filter(suite => suite.compiles)) await start(suite)
+    for (const suite of others.filter(suite => suite.compiles)) await start(suite)
     await Promise.all(tests)
   }
-  await Promise.all([inOrder(suites.filter(suite => !suite.rust && !suite.compiles)), withCargo()])
+  const stop = whileIdle(() => slots.admit(EXTRA))
+  await Promise.all([...others.filter(suite => !suite.rust && !suite.compiles).map(start), withCargo()]).finally(stop)
+  for (const suite of alone) await start(suite)
 }

@@ -1,6 +1,6 @@
 // Runs a group of test suites and prints one summary. The Makefile calls it.
 //
-// Usage: SERVERV2_BIN=… node main.mjs test|share|all LOG_DIRECTORY [SUITE]…
+// Usage: SERVERV2_BIN=… node main.mjs test|share|test+share|all LOG_DIRECTORY [SUITE]…
 // A SUITE is the beginning of a name. SEED chooses the share, and seeds the randomised suites. A share also has the
 // slow tests that the changes since the commit BASE affect.
 
@@ -20,10 +20,11 @@ function refuse(message) {
 }
 
 const [selection, logs, ...wanted] = process.argv.slice(2)
+const hasShare = ['share', 'test+share'].includes(selection)
 const seed = Number(process.env.SEED || Math.floor(Math.random() * 1e6))
 if (!Number.isSafeInteger(seed) || seed < 0) refuse(`SEED must be a whole number, and is "${process.env.SEED}"`)
 // The suites must not inherit the variables and job server of the calling make.
-for (const name of ['MAKEFLAGS', 'MFLAGS', 'MAKELEVEL', ...(selection === 'share' ? ['SEED'] : [])]) delete process.env[name]
+for (const name of ['MAKEFLAGS', 'MFLAGS', 'MAKELEVEL', ...(hasShare ? ['SEED', 'SHARE'] : [])]) delete process.env[name]
 
 /** @returns {string[]} */
 function changedPaths() {
@@ -35,16 +36,17 @@ function changedPaths() {
   }
 }
 
-const changed = selection === 'share' ? changedPaths() : []
-const all = allSuites(seed, selection === 'share')
-const group = { test: all.filter(suite => suite.group === 'test'), share: share(all, seed, affectedBy(changed, ROOT)), all }[selection]
-if (!group || !logs) refuse('usage: main.mjs test|share|all LOG_DIRECTORY [SUITE]…')
+const changed = hasShare ? changedPaths() : []
+const all = allSuites(seed, hasShare)
+const [usual, slow] = [all.filter(suite => suite.group === 'test'), share(all, seed, affectedBy(changed, ROOT))]
+const group = { test: usual, share: slow, 'test+share': [...slow, ...usual], all }[selection]
+if (!group || !logs) refuse('usage: main.mjs test|share|test+share|all LOG_DIRECTORY [SUITE]…')
 const unknown = wanted.filter(start => !group.some(({ name }) => name.startsWith(start)))
 if (unknown.length > 0) refuse(`no suite begins with ${unknown.join(' or ')}. The suites are:\n${group.map(({ name }) => name).join('\n')}`)
 const suites = group.filter(({ name }) => wanted.length === 0 || wanted.some(start => name.startsWith(start)))
 
 console.log(`=== running ${suites.length} suites; their output is in ${logs}`)
-if (selection === 'share') {
+if (hasShare) {
   console.log(`=== share ${(seed % SHARES) + 1} of ${SHARES}, from SEED=${seed}, and what ${changed.length} changed paths affect. Left to \`make test-all\`:`)
   for (const { name, only } of all.filter(suite => suite.group !== 'test')) {
     const chosen = suites.find(suite => suite.name === name)

@@ -8,6 +8,7 @@ import { test } from 'node:test'
 import { affectedBy, unusedPatterns } from './changes.mjs'
 import { execute } from './execute.mjs'
 import { packagesFor, withoutMissing } from './missing.mjs'
+import { Slots } from './slots.mjs'
 import { allSuites, packages, ROOT, SHARES, share, withSlow } from './suites.mjs'
 import { summary, testsOf, times } from './summary.mjs'
 
@@ -98,6 +99,34 @@ test('a JavaScript file runs either its slow tests or the others', async t => {
   const outcomes = []
   await execute([{ ...suite, name: 'slow', only: ['a (b)'] }, { ...suite, name: 'fast', skip: ['a (b)'] }], logs, it => outcomes.push(it))
   assert.deepEqual(outcomes.flatMap(testsOf).map(({ name }) => name), ['slow a (b)', 'fast a (b) c', 'fast a b'])
+})
+
+test('light suites use the slots beside a heavy one, and never delay the next heavy one', async () => {
+  const [slots, running] = [new Slots(6), new Map()]
+  for (const [name, weight] of Object.entries({ A: 4, B: 4, a: 2, b: 2, c: 2, d: 2, e: 2 })) {
+    slots.take(weight).then(release => running.set(name, release))
+  }
+  const after = async (...ended) => {
+    for (const name of ended) {
+      running.get(name)()
+      running.delete(name)
+    }
+    await new Promise(setImmediate)
+    return [...running.keys()].sort().join('')
+  }
+  assert.equal(await after(), 'Aa')
+  assert.equal(await after('a'), 'Ab')
+  assert.deepEqual([slots.admit(4), slots.admit(2)], [true, false])
+  assert.equal(await after(), 'Abc', 'extra slots start no second heavy suite')
+  assert.equal(await after('b'), 'Ac', 'an extra slot is not passed on')
+  assert.equal(await after('A'), 'Bc')
+  slots.take(4).then(release => running.set('C', release))
+  assert.equal(await after('B'), 'Cc')
+  assert.equal(await after('C'), 'cde')
+  slots.take(4).then(release => running.set('D', release))
+  slots.take(2).then(release => running.set('f', release))
+  assert.equal(await after('c'), 'de')
+  assert.equal(await after('d'), 'De')
 })
 
 test('a missing program excuses only the tests that need it, and the summary names its package', () => {

@@ -11,9 +11,9 @@ import { readdirSync, readFileSync } from 'node:fs'
 import { dirname } from 'node:path'
 import { fileURLToPath } from 'node:url'
 
+import { CAPACITY } from './slots.mjs'
+
 export const ROOT = fileURLToPath(new URL('../../..', import.meta.url))
-/** The sum of the weights of the suites that run at once. One unit is about one test with a cluster. */
-export const CAPACITY = Number(process.env.TEST_THREADS || 6)
 
 /**
  * @typedef {object} Suite
