@@ -73,7 +73,7 @@ impl AnnounceFixture {
         assert_eq!(*data, json!({"nodesReached": 3, "nodes": 3}));
     }
 
-    /// Waits until every guest has received exactly these numbers, in this order.
+    /// Waits until every guest has received exactly these numbers, in any order.
     async fn assert_all_received(&self, numbers: &[usize]) {
         for (_, client) in &self.guests {
             assert_received(client, numbers).await;
@@ -83,8 +83,10 @@ impl AnnounceFixture {
 
 async fn assert_received(client: &Client, numbers: &[usize]) {
     let actual = || async { received_numbers(client) };
-    let actual =
+    let mut actual =
         eventually("the announcements", actual, |actual| actual.len() >= numbers.len()).await;
+    // A node's own announcement can overtake an earlier one that is on its way from another node.
+    actual.sort_unstable();
     assert_eq!(actual, numbers);
 }
 
