@@ -55,6 +55,14 @@ test('a spectator who opens an ended battle of their own gets its result', { ski
   assert.deepEqual([finding, battles], [undefined, 2])
 })
 
+test('a block declines the rematch that a third player has offered', { skip }, async t => {
+  const tables = await startTables()
+  t.after(tables.stop)
+  const script = ['assign live 5 rated gus ann bob', 'win gus', 'again gus', 'host ann live 5', 'enter bob ann']
+  const { finding, battles } = await tables.travel(parse(script.join('\n')))
+  assert.deepEqual([finding, battles], [undefined, 1])
+})
+
 test('a seed determines a script, which survives being printed', () => {
   assert.deepEqual(parse(`# a comment\n${format(generate(1))}`), generate(1))
   assert.notDeepEqual(generate(1), generate(3))

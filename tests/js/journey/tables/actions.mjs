@@ -60,10 +60,13 @@ async function write(battle, person, word) {
  * @param {Club} club @param {Lobby} lobby @param {Person} person @param {() => Promise<unknown>} join
  */
 async function admit(club, lobby, person, join) {
-  const [{ id, token }] = lobby.members
+  const [host] = lobby.members
+  const { id, token } = host
   const block = method => eventually('a block', async () => (await rest({ url: club.site.url() }, `/players/${id}/blocks/${person.id}`, { token, method })).status === 200)
   if (lobby.stake === 5 && lobby.members.length === 1) {
     await block('PUT')
+    // A block declines the offers for a battle of both players.
+    club.lobbies = club.lobbies.filter(({ origin, previous }) => origin !== 'rematch' || ![host, person].every(it => previous.players.includes(it)))
     club.expect('entitlement', 'block', `the refusal of ${person.name}`, await refusal(join()), `${lobby.origin.toUpperCase()}_NOT_FOUND`)
     await block('DELETE')
   }
