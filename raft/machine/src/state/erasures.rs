@@ -85,7 +85,11 @@ impl Machine {
         guests::set_protected(ctx.records, player, false);
         visits::forget(ctx.records, player);
         protections::forget(ctx.records, player);
-        self.last_opponents.forget(player);
+        // The other players of the erased player's last battle may now be paired with each other.
+        let others = self.last_opponents.forget(player);
+        if self.level >= TABLES_LEVEL {
+            others.into_iter().for_each(|other| self.search_again(other));
+        }
         self.private_rooms.forget(player);
         self.windows.forget(player);
         self.keys.forget(player);

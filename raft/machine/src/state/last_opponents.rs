@@ -83,14 +83,18 @@ impl LastOpponents {
         self.last.iter().flat_map(|(player, (other, _, rematch))| named(*player, *other, rematch))
     }
 
-    pub(crate) fn forget(&mut self, erased: PlayerId) {
+    /// Removes the entries that name an erased player, and returns the players whose entries these were.
+    pub(crate) fn forget(&mut self, erased: PlayerId) -> Vec<PlayerId> {
+        let mut removed = Vec::new();
         self.last.retain(|player, (other, at, rematch)| {
             let is_kept = named(*player, *other, rematch).all(|it| it != erased);
             if !is_kept {
                 self.by_time.remove(&(*at, *player));
+                removed.push(*player);
             }
             is_kept
         });
+        removed
     }
 
     pub(crate) fn reindex(&mut self) {

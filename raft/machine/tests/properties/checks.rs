@@ -3,8 +3,9 @@
 use std::collections::BTreeMap;
 
 use proptest::prelude::*;
+use serverv2_machine::limits::REMATCH_MS;
 use serverv2_machine::{
-    Applied, Command, Effect, Issued, Machine, Proposal, Rejection, Reply, RequestId,
+    Applied, Command, Effect, Issued, LogTime, Machine, Proposal, Rejection, Reply, RequestId,
 };
 
 use crate::invariants::{self, Handling};
@@ -18,6 +19,7 @@ pub(crate) struct Checks {
     /// Number of proposals between the costliest checks, which recount the reports and restore a snapshot.
     interval: usize,
     proposals: usize,
+    searches_late_until: LogTime,
     outcomes: BTreeMap<RequestId, Result<Reply, Rejection>>,
     effects: model::EffectModel,
     backend: backend::BackendModel,
@@ -77,6 +79,14 @@ impl Checks {
         self.private_rooms.observe(applied, machine)?;
         self.private_rooms.compare(machine, records)?;
         erasures::erased_players_are_locked_out(state)?;
+        // Level 13 does not search again when an erasure ends the delay of two other players' rematch.
+        let is_erasure = applied.effects.iter().any(|it| matches!(it, Effect::PlayerErased { .. }));
+        if is_erasure && machine.level() == 13 {
+            self.searches_late_until = machine.last_at().plus_ms(REMATCH_MS);
+        }
+        if machine.last_at() >= self.searches_late_until {
+            invariants::no_pairable_tickets_remain(machine, records, handling)?;
+        }
         invariants::check_all(machine, records, applied, handling)
     }
 

@@ -31,7 +31,7 @@ pub(crate) enum Handling {
     Ticked,
 }
 
-/// Checks all invariants after one proposal.
+/// Checks the invariants that hold after any proposal.
 pub(crate) fn check_all(
     machine: &Machine,
     records: &MemoryRecords,
@@ -44,7 +44,6 @@ pub(crate) fn check_all(
     seats_belong_to_different_players(machine)?;
     seat_is_lost_iff_session_is_disconnected(machine)?;
     inputs_are_numbered_consecutively(machine)?;
-    no_pairable_tickets_remain(machine, records, handling)?;
     counts_and_indexes_are_consistent(machine)?;
     coordinators_are_live_nodes_if_any_exist(machine)?;
     revocation_holds_until_expiry(machine, records)?;
@@ -141,7 +140,7 @@ fn inputs_are_numbered_consecutively(machine: &Machine) -> CheckResult {
     Ok(())
 }
 
-fn no_pairable_tickets_remain(
+pub(crate) fn no_pairable_tickets_remain(
     machine: &Machine,
     records: &MemoryRecords,
     handling: Handling,

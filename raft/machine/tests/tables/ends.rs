@@ -6,7 +6,7 @@ use serverv2_generator::mentions;
 use serverv2_machine::limits::LEFT_ROOM_LINGER_MS;
 use serverv2_machine::*;
 
-use crate::world::{DAYS, LIVE, World, assign, player, rule_set, session, sides};
+use crate::world::{DAYS, LIVE, World, assign, join, player, rule_set, session, sides};
 
 pub(crate) fn erase(world: &mut World, player: PlayerId) {
     world.ok(AdvanceErasure { step: ErasureStep::Begin(player) });
@@ -19,6 +19,28 @@ fn finish(world: &mut World, player: PlayerId) {
     world.wait(LEFT_ROOM_LINGER_MS);
     world.ok(AdvanceErasure { step: mentions(&world.records, player) });
     world.ok(AdvanceErasure { step: ErasureStep::Finish(player) });
+}
+
+#[test]
+fn erasure_that_ends_the_delay_of_a_rematch_pairs_at_once() {
+    let (mut world, erased) = (World::new(), player(0));
+    world.ok(assign(&[0, 1, 2], LIVE));
+    world.end(&[1, 2, 3], Sides::default());
+    world.ok(AdvanceErasure { step: ErasureStep::Begin(erased) });
+    world.ok(ErasePlayer { player: erased });
+    world.ok(AdvanceErasure { step: ErasureStep::Deleted(erased) });
+    world.wait(LEFT_ROOM_LINGER_MS);
+    // A rematch is delayed only while a third player waits.
+    for number in [1, 2] {
+        world.ok(BlockPlayer { by: player(3), target: player(number), blocked: true });
+    }
+    for number in [3, 1, 2] {
+        world.ok(join(session(number), rule_set(2), LIVE));
+    }
+    assert_eq!(world.machine.counts().tickets, 3);
+
+    world.ok(AdvanceErasure { step: ErasureStep::Finish(erased) });
+    assert_eq!(world.seating(), [1, 2]);
 }
 
 #[test]
