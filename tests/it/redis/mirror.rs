@@ -4,13 +4,14 @@ use std::time::Duration;
 
 use hyper::Method;
 use serde_json::Value;
+use tokio::time::timeout;
 
 use super::redis_cluster::RedisDeployment;
 use super::snapshot::{Fields, MirrorSnapshot, wait_for_mirror};
 use crate::harness::cluster::TestCluster;
 use crate::harness::process::Options;
 use crate::harness::redis::{Redis, RedisCluster};
-use crate::harness::{ClientBuilder, Http, Server, TestBattle, TestPlayer, eventually};
+use crate::harness::{ClientBuilder, DEADLINE, Http, Server, TestBattle, TestPlayer, eventually};
 use crate::tokens::{GuestTokens, request_with_token, require_tokens};
 
 async fn start_cluster(redis: &Redis) -> TestCluster {
@@ -246,8 +247,8 @@ async fn mirror_advances_between_the_pages_of_a_sweep() {
     let status = || async { mirror_status(&redis) };
     eventually("the first projection", status, |it| it.contains_key("index")).await;
 
+    // The socket has no timeout, for the reason given in `Redis::try_query`.
     let mut monitor = redis::Client::open(redis.url()).unwrap().get_connection().unwrap();
-    monitor.set_read_timeout(Some(Duration::from_secs(30))).unwrap();
     let () = redis::cmd("MONITOR").query(&mut monitor).unwrap();
     let is_scan = |line: &String| line.contains(r#""SCAN""#) && line.contains("arcadia:session:*");
     let between_pages = tokio::task::spawn_blocking(move || {
@@ -259,7 +260,7 @@ async fn mirror_advances_between_the_pages_of_a_sweep() {
         .take_while(|line| !is_scan(line))
         .collect::<Vec<_>>()
     });
-    let commands = between_pages.await.unwrap();
+    let commands = timeout(DEADLINE, between_pages).await.expect("two pages of a sweep").unwrap();
     assert!(commands.iter().any(|it| it.contains(r#"mirror:applied" "index""#)), "{commands:#?}");
 }
 
