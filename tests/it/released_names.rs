@@ -13,8 +13,8 @@ use serde_json::Value;
 use crate::harness::process::binary;
 
 /// Each list and its length, so that deleting a line from a list fails too.
-const LISTS: [(&str, usize); 4] =
-    [("6bceb6d", 1140), ("e186398", 1475), ("beca73e", 1840), ("8646819", 2151)];
+const LISTS: [(&str, usize); 5] =
+    [("6bceb6d", 1140), ("e186398", 1475), ("beca73e", 1840), ("8646819", 2151), ("fc83e7a", 2245)];
 
 fn read(path: &str) -> String {
     let path = Path::new(env!("CARGO_MANIFEST_DIR")).join(path);

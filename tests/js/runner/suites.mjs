@@ -176,7 +176,7 @@ export function allSuites(seed, isShare) {
   suites.push(...inNode.map(it => ({ ...it, name: `${it.name}-nodejs`, group: 'slow', env: { TEST_ENGINE: 'nodejs' } })))
   // The state machine's properties take minutes each, so only `make properties` tries all of their cases.
   const changes = {
-    'rust/machine/properties': { skip: ['pinned::other_logs_of_0_5_0_give_the_same_results'], env: { PROPTEST_CASES: '4' } },
+    'rust/machine/properties': { skip: ['pinned::other_logs_give_the_same_results'], env: { PROPTEST_CASES: '4' } },
     'rust/machine/properties-slow': { env: { PROPTEST_CASES: '32' } },
   }
   return suites.map(it => ({ ...it, ...changes[it.name] }))

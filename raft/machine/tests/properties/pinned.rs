@@ -18,6 +18,7 @@ use sha2::{Digest as _, Sha256};
 use crate::log::{Log, State};
 
 const DIRECTORY: &str = "testdata/pinned";
+const VERSIONS: [&str; 2] = ["0.5.0", "0.6.0"];
 const LOGS: u64 = 200;
 /// Number of entries in a part of a log.
 const PART: usize = 32;
@@ -113,13 +114,13 @@ fn assert_behaves_like(version: &str, numbers: RangeInclusive<u64>) {
 }
 
 #[test]
-fn first_logs_of_0_5_0_give_the_same_results() {
-    assert_behaves_like("0.5.0", 1..=40);
+fn first_logs_give_the_same_results() {
+    VERSIONS.iter().for_each(|version| assert_behaves_like(version, 1..=20));
 }
 
 #[test]
-fn other_logs_of_0_5_0_give_the_same_results() {
-    assert_behaves_like("0.5.0", 41..=LOGS);
+fn other_logs_give_the_same_results() {
+    VERSIONS.iter().for_each(|version| assert_behaves_like(version, 21..=LOGS));
 }
 
 #[test]
