@@ -26,7 +26,7 @@ SHARE ?=
 RUNNER = $(WITH_SERVER) node tests/js/runner/main.mjs
 
 # The release from which `make mixed` upgrades.
-PREVIOUS ?= 8646819
+PREVIOUS ?= fc83e7a
 # An executable of Node.js 20, in which `make mixed` continues released battles.
 NODEJS_20 ?= $(shell command -v node)
 

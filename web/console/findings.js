@@ -26,6 +26,7 @@ export function findings(overview, serving) {
     ...waiting(overview, serving.node),
     ...missing(overview),
     ...nodes(overview),
+    ...upgrade(overview),
     ...overview.services.flatMap(service),
     ...players(overview, serving),
     ...elections(overview, serving.events),
@@ -219,7 +220,6 @@ function elections({ at }, events) {
 /** What is under way and ends by itself. @param {Overview} overview @returns {Finding[]} */
 function changes(overview) {
   const draining = overview.nodes.filter(node => condition(node, overview).word === 'draining')
-  const known = Math.min(...overview.nodes.map(node => node.level))
   /** @type {Finding[]} */
   const found = []
   if (draining.length) {
@@ -233,13 +233,20 @@ function changes(overview) {
   if (overview.isJoint) {
     found.push({ tone: 'note', what: 'A membership change is in progress', means: 'It should finish shortly.', steps: [] })
   }
-  if (known > overview.level) {
-    found.push({
-      tone: 'note',
-      what: `All nodes support feature level ${known}`,
-      means: `The cluster stays at feature level ${overview.level} until you run \`serverv2 cluster upgrade\`.`,
-      steps: [],
-    })
-  }
   return found
+}
+
+/** An upgrade that has begun and is not complete. @param {Overview} overview @returns {Finding[]} */
+function upgrade(overview) {
+  const highest = Math.max(...overview.nodes.map(node => node.level))
+  if (highest <= overview.level) return []
+  const older = overview.nodes.filter(node => node.level < highest)
+  return [
+    {
+      tone: 'warn',
+      what: 'The upgrade is not complete',
+      means: `The cluster is at feature level ${overview.level}, so the features and protections of level ${highest} are off.`,
+      steps: [...(older.length ? [`Upgrade ${list(older.map(label))}.`] : []), 'Run `serverv2 cluster upgrade`.'],
+    },
+  ]
 }

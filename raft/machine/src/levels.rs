@@ -60,6 +60,7 @@
 //! | 13 | 0.5.0 | [`ChangeWebhooks`](crate::ChangeWebhooks): failed events are kept; events for little time and for news ([`BACKEND_LEVEL`]) |
 //! | 14 | 0.6.0 | [`BeginEpoch`](crate::BeginEpoch) and the other commands that keep results and protections across a restore ([`EPOCH_LEVEL`]) |
 //! | 14 | 0.6.0 | [`CommitStep`](crate::CommitStep) and the other commands of the one node that runs a scripted battle ([`OWNER_LEVEL`]) |
+//! | 15 | 0.7.0 | the safe defaults that nodes of 0.6.0 would not keep ([`DEFAULTS_LEVEL`]) |
 //!
 //! A new command declares its level next to its struct (the compiler enforces this), as does an existing command that
 //! gains a new value. Below that level the proposal is rejected, and the proposer must do without the feature. Guard a
@@ -71,7 +72,7 @@
 pub const FIRST_LEVEL: u32 = 1;
 
 /// Highest feature level that this build supports. A node announces it in [`NodeUp`](crate::NodeUp).
-pub const LATEST_LEVEL: u32 = 14;
+pub const LATEST_LEVEL: u32 = 15;
 
 /// From this level on, a session lasts as long as any of its sockets is open.
 pub(crate) const SOCKETS_LEVEL: u32 = 3;
@@ -189,3 +190,6 @@ pub const EPOCH_LEVEL: u32 = 14;
 
 /// From this level on, the coordinator of a scripted battle is its owner, which alone runs its steps.
 pub const OWNER_LEVEL: u32 = 14;
+
+/// From this level on, the defaults that need all nodes are in force. docs/upgrade.md lists them.
+pub const DEFAULTS_LEVEL: u32 = 15;

@@ -279,7 +279,7 @@ async fn departed_nodes_are_removed_only_after_manual_upgrade() {
         "an older build could not decode that command"
     );
     let text = success_output(&run_cli(&server, &["cluster", "upgrade"]).await);
-    assert!(text.contains("feature level from 1 to 14"), "{text}");
+    assert!(text.contains("feature level from 1 to 15"), "{text}");
     server.wait_for_log("forgot a removed node").await;
     let text = success_output(&run_cli(&server, &["cluster", "upgrade"]).await);
     assert!(text.contains("is already 14"), "{text}");
