@@ -199,10 +199,17 @@ impl Draw<'_> {
                 now,
             ))
         });
-        let protection = match self.below(4) {
+        let protection = match self.below(5) {
             0 => Protection::Ban(self.ban_target(), None, None),
             1 => Protection::Block(self.player(), self.player(), self.one_in(2)),
             2 => Protection::Guest(self.player()),
+            3 => {
+                let secrets = vec![[self.below(6) as u8; 32]];
+                Protection::Access(
+                    self.player(),
+                    GuestAccess { secrets, is_unproven: self.one_in(2) },
+                )
+            }
             _ => Protection::LoginsEnded(self.player(), now),
         };
         Some(AdoptArchived {

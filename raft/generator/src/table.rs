@@ -111,6 +111,10 @@ table! { |d|
         12 RefreshExternalTokens = d.external()?.refresh().map(|refresh| {
             RefreshExternalTokens { player: d.account(d.or_wrong(refresh.player, d.player())), refresh }
         })?;
+        3 ChangeAccess { player: d.player(), change: d.of([
+            AccessChange::AddSecret([d.below(6) as u8; 32]), AccessChange::MarkUnproven, AccessChange::RevokeUnproven,
+        ]) };
+        1 SetOpenGuests { may_exist: d.one_in(2) };
         1 ProtectGuest { player: d.player() };
         1 ClaimGuest { player: d.account(d.player()), lifetimes: d.lifetimes() };
     }

@@ -194,6 +194,8 @@ table::commands! {
         MarkArchived => Done,
         AdoptArchived => Done,
         EndWithDetails => Done,
+        ChangeAccess => Done,
+        SetOpenGuests => Done,
     }
 }
 

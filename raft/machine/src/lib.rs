@@ -30,6 +30,7 @@
 //! | step | an input of a scripted battle that calls its rules; it is stored with a fingerprint or with its result |
 //! | coordinator | the node that is first to propose a battle's ticks and its end |
 //! | owner | the coordinator of a scripted battle, which alone runs its steps |
+//! | secret id | what a client without tokens keeps in place of its player's public id; an *open* guest has neither that nor a token |
 //! | family | all tokens derived from one login; they are revoked together |
 //! | process | one run of a node, identified by its incarnation |
 //! | window | the replies cached to deduplicate one process's requests |
@@ -52,9 +53,9 @@
 //! # Module layering
 //!
 //! Each module uses only those listed before it: `limits`, `levels`, `codec`, `seats`, `ids`, `networks`, `clock`,
-//! `steps`, `input`, `outcome`, `origins`, `queues`, `records`, `checkpoints`, `bans`, `blocks`, `guests`, `external_ids`,
+//! `steps`, `input`, `outcome`, `origins`, `queues`, `records`, `checkpoints`, `bans`, `blocks`, `external_ids`,
 //! `ratings`, `assets`, `packs`, `uploads`, `reports`, `timers`, `assignments`, `results`, `epochs`, `protections`,
-//! `webhooks`, `erasures`, `visits`, `persistent_rooms`,
+//! `webhooks`, `erasures`, `guests`, `visits`, `persistent_rooms`,
 //! `correspondence`, `private_rooms`, `effect`, `rejection`, `applied`, `state`, `snapshot`, `view`, `inventory`,
 //! `commands`, `entry`, `apply`, `released`. The last one adds the behaviour of lower feature levels to the others' types.
 //!
@@ -137,7 +138,9 @@ pub use entry::{Entry, Proposal, decode_entry, encode_entry, encoded_len};
 pub use epochs::Epoch;
 pub use erasures::{ErasedId, ErasuresView, InvalidErasedId, Mention, MentionKind, PendingErasure};
 pub use external_ids::{external_id, linked_player};
-pub use guests::is_protected;
+pub use guests::{
+    GuestAccess, SecretId, has_no_open_guests, has_secret_id, is_open_guest, is_protected,
+};
 pub use ids::{
     ClientKey, Email, FamilyId, Incarnation, InvalidId, NanoId, NodeId, PlayerId, PrivateRoomCode,
     RequestId, RoomId, RuleSetId, SessionId, SessionKey, SocketId, TokenId,

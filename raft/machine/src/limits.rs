@@ -111,6 +111,8 @@ pub const CLIENT_KEY_MS: u64 = 600_000;
 pub const TOKEN_FAMILIES_MAX: usize = 200_000;
 /// Replaces [`TOKEN_FAMILIES_MAX`] from feature level 10 on, with a limit for each player.
 pub const LOGINS_PER_PLAYER_MAX: usize = 32;
+/// Maximum number of secret ids of one player. Another replaces the oldest.
+pub const SECRET_IDS_MAX: usize = 32;
 /// Maximum number of expired families and revocations removed when one is added.
 pub const LOGINS_SWEPT_MAX: usize = 4;
 /// Maximum number of families and revocations that one tick moves to the records, and of expired ones that it removes.

@@ -5,6 +5,7 @@ use serde::{Deserialize, Serialize};
 use crate::bans::{Ban, BanTarget};
 use crate::clock::WallTime;
 use crate::codec::{self, CodecError};
+use crate::guests::GuestAccess;
 use crate::ids::{PlayerId, TokenId};
 use crate::limits::PROTECTIONS_WAITING_MAX;
 use crate::records::{self, Counter, KeyKind, Order, Records, counter_key, number, read_number};
@@ -26,6 +27,8 @@ pub enum Protection {
     Logout(TokenId, WallTime),
     /// All logins of this player were ended at this time.
     LoginsEnded(PlayerId, WallTime),
+    /// This player's secret ids. Requires feature level 15.
+    Access(PlayerId, GuestAccess),
 }
 
 impl Protection {
@@ -37,6 +40,7 @@ impl Protection {
             Self::Guest(player) => format!("guest {player}"),
             Self::Logout(token, _) => format!("logout {}", token.family()),
             Self::LoginsEnded(player, _) => format!("logins {player}"),
+            Self::Access(player, _) => format!("access {player}"),
         }
     }
 
@@ -44,7 +48,9 @@ impl Protection {
     pub fn players(&self) -> Vec<PlayerId> {
         match *self {
             Self::Block(by, target, _) => vec![by, target],
-            Self::Guest(player) | Self::LoginsEnded(player, _) => vec![player],
+            Self::Guest(player) | Self::LoginsEnded(player, _) | Self::Access(player, _) => {
+                vec![player]
+            }
             Self::Ban(..) | Self::Logout(..) => Vec::new(),
         }
     }

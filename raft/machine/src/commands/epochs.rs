@@ -11,7 +11,7 @@ use crate::assignments::{self, AssignmentsView};
 use crate::bans::{self, Ban};
 use crate::codec::Added;
 use crate::epochs::Epoch;
-use crate::levels::EPOCH_LEVEL;
+use crate::levels::{DEFAULTS_LEVEL, EPOCH_LEVEL};
 use crate::limits::{ADOPTED_MAX, RESTORED_MAX};
 use crate::protections::{self, Protection};
 use crate::ratings::{RatedBattle, RatingsWriter};
@@ -103,6 +103,11 @@ impl CommandHandler for AdoptArchived {
     const KIND: u8 = 106;
     const LEVEL: u32 = EPOCH_LEVEL;
     const IS_LARGE: bool = true;
+
+    fn required_level(&self) -> u32 {
+        let has_access = self.protections.iter().any(|it| matches!(it, Protection::Access(..)));
+        if has_access { DEFAULTS_LEVEL } else { Self::LEVEL }
+    }
 
     fn apply(&self, machine: &mut Machine, ctx: &mut ApplyContext<'_>) -> Result<Done, Rejection> {
         if self.results.len() + self.protections.len() > ADOPTED_MAX
@@ -218,6 +223,10 @@ fn adopt_protection(
         Protection::LoginsEnded(player, at) => {
             check_not_erased(ctx, player)?;
             machine.end_logins(ctx, player, at);
+        }
+        Protection::Access(player, ref access) => {
+            check_not_erased(ctx, player)?;
+            machine.set_access(ctx, player, access.clone())?;
         }
     }
     Ok(())

@@ -207,7 +207,7 @@ fn delete(machine: &mut Machine, ctx: &mut ApplyContext<'_>, player: PlayerId) -
     // Revoking the logins would fill the revocation table, which logouts need. It is also unnecessary: the tokens now
     // belong to no account.
     machine.remove_logins(ctx.records, player);
-    guests::set_protected(ctx.records, player, false);
+    guests::forget(ctx.records, player);
     visits::forget(ctx.records, player);
     ctx.records.remove_player(player);
     ctx.emit(Effect::PlayerErased { player });

@@ -51,7 +51,7 @@ impl CommandHandler for LinkPlayer {
             return Err(Rejection::PlayerExists);
         }
         external_ids::put(ctx.records, self.player, &self.external_id);
-        guests::set_protected(ctx.records, self.player, true);
+        guests::protect(ctx.records, self.player);
         ctx.emit(Effect::PlayerVerified { player: self.player });
         Ok(Done)
     }

@@ -1,4 +1,5 @@
-//! Commands that *protect* a guest: from then on, acting as that guest requires a token, not just the player id.
+//! Commands that *protect* a guest: from then on, acting as that guest requires a token or a secret id, not just the
+//! public id.
 
 use std::fmt;
 
@@ -8,11 +9,12 @@ use super::CommandHandler;
 use super::external_accounts::check_size;
 use crate::applied::{Done, Issued};
 use crate::effect::Effect;
-use crate::guests;
+use crate::guests::{self, GuestAccess};
 use crate::ids::PlayerId;
-use crate::levels::PROTECTION_LEVEL;
+use crate::levels::{DEFAULTS_LEVEL, PROTECTION_LEVEL};
+use crate::limits::SECRET_IDS_MAX;
 use crate::protections::Protection;
-use crate::records::Player;
+use crate::records::{Player, Single, single_key};
 use crate::rejection::Rejection;
 use crate::state::tokens::TokenLifetimes;
 use crate::state::{ApplyContext, Machine};
@@ -34,7 +36,7 @@ impl CommandHandler for ProtectGuest {
         if !machine.uses_external_database() && ctx.records.player(self.player).is_none() {
             return Err(Rejection::PlayerUnknown);
         }
-        guests::set_protected(ctx.records, self.player, true);
+        guests::protect(ctx.records, self.player);
         machine.archive(ctx, &Protection::Guest(self.player));
         ctx.emit(Effect::PlayerVerified { player: self.player });
         Ok(Done)
@@ -83,5 +85,96 @@ impl CommandHandler for ClaimGuest {
 impl fmt::Display for ClaimGuest {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "claim-guest {} {}", self.player.id, self.lifetimes)
+    }
+}
+
+/// Changes a player's [`GuestAccess`]. Idempotent.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ChangeAccess {
+    /// The player.
+    pub player: PlayerId,
+    /// What changes.
+    pub change: AccessChange,
+}
+
+/// See [`ChangeAccess`]. Append-only.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum AccessChange {
+    /// Adds the secret id with this hash.
+    AddSecret([u8; 32]),
+    /// Records that an email address is about to be bound with the public id alone.
+    MarkUnproven,
+    /// Ends the logins and secret ids that such a binding has led to. Changes nothing for another player.
+    RevokeUnproven,
+}
+
+impl CommandHandler for ChangeAccess {
+    const POSITION: u32 = 95;
+    const KIND: u8 = 108;
+    const LEVEL: u32 = DEFAULTS_LEVEL;
+
+    fn apply(&self, machine: &mut Machine, ctx: &mut ApplyContext<'_>) -> Result<Done, Rejection> {
+        let player = self.player;
+        super::check_not_erased(ctx, player)?;
+        let mut access = GuestAccess::of(ctx.records, player);
+        match self.change {
+            AccessChange::AddSecret(hash) if !access.secrets.contains(&hash) => {
+                access.secrets.push(hash);
+                access.secrets.drain(..access.secrets.len().saturating_sub(SECRET_IDS_MAX));
+                machine.set_access(ctx, player, access)?;
+                ctx.emit(Effect::PlayerVerified { player });
+            }
+            AccessChange::MarkUnproven if !access.is_unproven => {
+                // The proposing node may not know yet that the public id is not enough.
+                if !guests::is_open_guest(ctx.records, player) {
+                    return Err(Rejection::TokenRequired);
+                }
+                machine.set_access(ctx, player, GuestAccess { is_unproven: true, ..access })?;
+            }
+            AccessChange::RevokeUnproven if access.is_unproven => {
+                machine.set_access(ctx, player, GuestAccess::default())?;
+                machine.end_logins(ctx, player, ctx.wall);
+            }
+            AccessChange::AddSecret(_)
+            | AccessChange::MarkUnproven
+            | AccessChange::RevokeUnproven => {}
+        }
+        Ok(Done)
+    }
+}
+
+impl fmt::Display for ChangeAccess {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let change = match self.change {
+            AccessChange::AddSecret(_) => "add-secret",
+            AccessChange::MarkUnproven => "mark-unproven",
+            AccessChange::RevokeUnproven => "revoke-unproven",
+        };
+        write!(f, "change-access {} {change}", self.player)
+    }
+}
+
+/// Records whether the cluster may have open guests. While it has none, a node starts without counting them.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct SetOpenGuests {
+    /// False if a node has counted none, and true if a node is about to create some.
+    pub may_exist: bool,
+}
+
+impl CommandHandler for SetOpenGuests {
+    const POSITION: u32 = 96;
+    const KIND: u8 = 109;
+    const LEVEL: u32 = DEFAULTS_LEVEL;
+
+    fn apply(&self, _machine: &mut Machine, ctx: &mut ApplyContext<'_>) -> Result<Done, Rejection> {
+        let value = (!self.may_exist).then(|| [1][..].into());
+        ctx.records.set(single_key(Single::NoOpenGuests), value);
+        Ok(Done)
+    }
+}
+
+impl fmt::Display for SetOpenGuests {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "set-open-guests may-exist={}", self.may_exist)
     }
 }

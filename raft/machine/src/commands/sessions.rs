@@ -10,7 +10,7 @@ use super::{AccountRequirement, CommandHandler};
 use crate::applied::{Done, Ended, Opened};
 use crate::bans::BansView;
 use crate::effect::Effect;
-use crate::guests::is_protected;
+use crate::guests::{has_secret_id, is_protected};
 use crate::ids::{PlayerId, SessionId, SessionKey, SocketId};
 use crate::input::LeaveReason;
 use crate::levels::{CORRESPONDENCE_LEVEL, RESULTS_LEVEL};
@@ -33,7 +33,7 @@ pub struct OpenSession {
     pub address: Arc<str>,
     /// Whether the client chose its session id, and can therefore reconnect with it.
     pub client_chose_id: bool,
-    /// Whether the player authenticated with a token.
+    /// Whether the player authenticated with a token or a secret id.
     pub authenticated: bool,
 }
 
@@ -73,7 +73,10 @@ impl OpenSession {
             return Err(Rejection::Banned);
         }
         // The proposing node may not know yet that the guest is protected.
-        if !self.authenticated && is_protected(ctx.records, self.session.player) {
+        let player = self.session.player;
+        if !self.authenticated
+            && (is_protected(ctx.records, player) || has_secret_id(ctx.records, player))
+        {
             return Err(Rejection::TokenRequired);
         }
         let before = machine.sessions.get(&self.session).cloned();

@@ -92,4 +92,6 @@ pub(crate) enum Single {
     GoneReceiver = 2,
     /// The current [`Epoch`](crate::Epoch).
     Epoch = 3,
+    /// Present while the cluster is known to have no open guests.
+    NoOpenGuests = 4,
 }

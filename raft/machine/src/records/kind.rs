@@ -12,6 +12,10 @@ pub struct KeyKind {
 impl KeyKind {
     /// Guests who need a token, by id.
     pub(crate) const PROTECTED_GUEST: Self = Self::new(b'G', PLAYER_KEY);
+    /// [`GuestAccess`](crate::GuestAccess), by player id.
+    pub(crate) const GUEST_ACCESS: Self = Self::new(b'*', PLAYER_KEY);
+    /// The player who has a secret id, by the id's hash.
+    pub(crate) const SECRET_ID: Self = Self::new(b'+', 32);
     /// Accounts, by id.
     pub(crate) const PLAYER: Self = Self::new(b'p', PLAYER_KEY);
     /// The owner of an email address. Keyed by the address's hash, because keys have a fixed length.
@@ -151,12 +155,14 @@ impl KeyKind {
     pub(crate) const SINGLE: Self = Self::new(b'z', 1);
 
     /// All kinds, ordered by their first byte.
-    pub(crate) const ALL: [Self; 69] = [
+    pub(crate) const ALL: [Self; 71] = [
         Self::RESULT,
         Self::RESULT_ID,
         Self::PLAYER_RESULT,
         Self::SEAT_STATUS,
         Self::PROTECTION,
+        Self::GUEST_ACCESS,
+        Self::SECRET_ID,
         Self::ASSET,
         Self::ASSET_CHUNK,
         Self::ASSET_LIST,

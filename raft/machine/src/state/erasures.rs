@@ -82,7 +82,7 @@ impl Machine {
         self.spectators.forget(player);
         self.kicks.forget(player);
         self.departures.forget(player);
-        guests::set_protected(ctx.records, player, false);
+        guests::forget(ctx.records, player);
         visits::forget(ctx.records, player);
         protections::forget(ctx.records, player);
         // The other players of the erased player's last battle may now be paired with each other.

@@ -4,14 +4,16 @@ use super::{ApplyContext, Machine};
 use crate::bans::{Ban, BanTarget, BansView};
 use crate::blocks::BlocksView;
 use crate::clock::{LogTime, WallTime};
-use crate::guests;
+use crate::guests::{self, GuestAccess};
 use crate::ids::PlayerId;
 use crate::levels::EPOCH_LEVEL;
+use crate::limits::SECRET_IDS_MAX;
 use crate::protections::{self, Protection};
 use crate::records::{KeyKind, Order, PLAYER_KEY, Records, Single, read_number, single_key};
+use crate::rejection::Rejection;
 
 /// Makes a protection from a record's key, without its kind, and value.
-type ReadRecord = fn(&[u8], &[u8]) -> Option<Protection>;
+type ReadRecord = fn(&dyn Records, &[u8], &[u8]) -> Option<Protection>;
 
 /// Returns the player with whom a key starts.
 fn player(key: &[u8]) -> Option<PlayerId> {
@@ -30,6 +32,25 @@ impl Machine {
         if self.level >= EPOCH_LEVEL && self.uses_external_database() {
             protections::push(ctx.records, protection, ctx.wall);
         }
+    }
+
+    /// Replaces a player's secret ids, unless one of them is another player's.
+    pub(crate) fn set_access(
+        &self,
+        ctx: &mut ApplyContext<'_>,
+        player: PlayerId,
+        access: GuestAccess,
+    ) -> Result<(), Rejection> {
+        let is_taken = |hash| guests::holder(ctx.records, hash).is_some_and(|it| it != player);
+        if access.secrets.len() > SECRET_IDS_MAX || access.secrets.iter().any(is_taken) {
+            return Err(Rejection::InputInvalid);
+        }
+        if !self.uses_external_database() && ctx.records.player(player).is_none() {
+            return Err(Rejection::PlayerUnknown);
+        }
+        access.store(ctx.records, player);
+        self.archive(ctx, &Protection::Access(player, access));
+        Ok(())
     }
 
     /// Queues a ban as it is now.
@@ -62,23 +83,36 @@ impl Machine {
             let after: Vec<_> = after.iter().map(|it| it.as_str().as_bytes()).collect();
             let ((from, _), (_, to)) = (kind.span(&after), kind.span(&[]));
             let found = records.range(&from, &to, Order::Ascending).filter(|(key, _)| *key != from);
-            found.filter_map(|(key, value)| read(&key[1..], &value)).take(limit).collect()
+            found.filter_map(|(key, value)| read(records, &key[1..], &value)).take(limit).collect()
         };
         let logins = |after: &[_]| {
-            by_players(KeyKind::LOGINS_ENDED, after, |key, value| {
+            by_players(KeyKind::LOGINS_ENDED, after, |_, key, value| {
                 Some(Protection::LoginsEnded(player(key)?, WallTime(read_number(value))))
             })
         };
         let blocks = |after: &[_]| {
-            by_players(KeyKind::BLOCK, after, |key, _| {
+            by_players(KeyKind::BLOCK, after, |_, key, _| {
                 Some(Protection::Block(player(key)?, player(&key[PLAYER_KEY..])?, true))
             })
         };
         let guests = |after: &[_]| {
-            by_players(KeyKind::PROTECTED_GUEST, after, |key, _| player(key).map(Protection::Guest))
+            by_players(KeyKind::PROTECTED_GUEST, after, |_, key, _| {
+                player(key).map(Protection::Guest)
+            })
         };
-        let first_pages: [&dyn Fn() -> Vec<Protection>; 5] =
-            [&|| bans(None), &|| logouts(None), &|| logins(&[]), &|| blocks(&[]), &|| guests(&[])];
+        let access = |after: &[_]| {
+            by_players(KeyKind::GUEST_ACCESS, after, |records, key, _| {
+                player(key).map(|it| Protection::Access(it, GuestAccess::of(records, it)))
+            })
+        };
+        let first_pages: [&dyn Fn() -> Vec<Protection>; 6] = [
+            &|| bans(None),
+            &|| logouts(None),
+            &|| logins(&[]),
+            &|| blocks(&[]),
+            &|| guests(&[]),
+            &|| access(&[]),
+        ];
         let (page, next_kind) = match after {
             None => (Vec::new(), 0),
             Some(&Protection::Ban(target, ..)) => (bans(Some(target)), 1),
@@ -86,6 +120,7 @@ impl Machine {
             Some(&Protection::LoginsEnded(player, _)) => (logins(&[player]), 3),
             Some(&Protection::Block(by, target, _)) => (blocks(&[by, target]), 4),
             Some(&Protection::Guest(player)) => (guests(&[player]), 5),
+            Some(&Protection::Access(player, _)) => (access(&[player]), 6),
         };
         let later = first_pages[next_kind..].iter().map(|first_page| first_page());
         [page].into_iter().chain(later).find(|it| !it.is_empty()).unwrap_or_default()
@@ -109,6 +144,7 @@ impl Machine {
             Protection::Guest(player) => guests::is_protected(records, player),
             Protection::Logout(token, until) => until <= now || self.is_revoked(records, token),
             Protection::LoginsEnded(player, at) => Self::logins_ended(records, player) >= Some(at),
+            Protection::Access(player, ref access) => GuestAccess::of(records, player) == *access,
         }
     }
 }

@@ -1,11 +1,13 @@
 //! Limits on logins and revocations, and their move from memory to the records.
 
 use serverv2_machine::limits::{
-    LOGINS_PER_PLAYER_MAX, LOGINS_TICK_MAX, REFRESH_REPEAT_MS, REVOCATIONS_MAX, TOKEN_FAMILIES_MAX,
+    LOGINS_PER_PLAYER_MAX, LOGINS_TICK_MAX, REFRESH_REPEAT_MS, REVOCATIONS_MAX, SECRET_IDS_MAX,
+    TOKEN_FAMILIES_MAX,
 };
 use serverv2_machine::{
-    CreatePlayer, LATEST_LEVEL, LogTime, MemoryRecords, PlayerId, RaiseLevel, Records,
-    RefreshTokens, Rejection, RevokeToken, Tick, TokenId, TokenLifetimes,
+    AccessChange, ChangeAccess, CreatePlayer, LATEST_LEVEL, LogTime, MemoryRecords, PlayerId,
+    RaiseLevel, Records, RefreshTokens, Rejection, RevokeToken, SecretId, Tick, TokenId,
+    TokenLifetimes,
 };
 
 use crate::{Fixture, session};
@@ -110,4 +112,18 @@ fn player_id(number: usize) -> PlayerId {
 
 fn token(number: usize) -> TokenId {
     format!("{number:_<21}").parse().unwrap()
+}
+
+#[test]
+fn oldest_secret_id_of_a_player_is_evicted() {
+    let mut world = Fixture::new();
+    world.ok(RaiseLevel { level: LATEST_LEVEL });
+    let player: PlayerId = "ann__________________".parse().unwrap();
+    world.ok(CreatePlayer { player, name: "Ann".into() });
+    let secrets = (0..=SECRET_IDS_MAX).map(|at| SecretId::from_entropy(&[at as u8; 32]));
+    for secret in secrets.clone() {
+        world.ok(ChangeAccess { player, change: AccessChange::AddSecret(secret.hash()) });
+    }
+    let holders: Vec<_> = secrets.map(|secret| secret.player(&world.records)).collect();
+    assert_eq!(holders, [vec![None], vec![Some(player); SECRET_IDS_MAX]].concat());
 }

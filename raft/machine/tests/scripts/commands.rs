@@ -6,14 +6,14 @@ use std::sync::Arc;
 
 use goldenscript::ArgumentConsumer;
 use serverv2_machine::{
-    AbandonBattle, AbortBattle, ActivatePack, AppendInput, BanTarget, Blob, ClaimGuest, Clocks,
-    CloseSession, Command, CreateGuestWithTokens, CreatePlayer, Digest, DrainNode, EndBattle,
-    EndBattleWithReason, EndReason, EndSessions, ErasePlayer, FIRST_LEVEL, FailBattle, ForgetNode,
-    Incarnation, Input, JoinQueue, LeaveQueue, LeaveReason, LiftBan, LimitBattles, MoveBattles,
-    NanoId, NodeGone, NodeUp, OpenSession, Outcome, PauseClocks, ProtectGuest, PutBan, RaiseLevel,
-    ReassignBattles, RefreshTokens, RenamePlayer, RevokeToken, SaveCheckpoint, Score, Seat, Seats,
-    SetEngines, SocketId, Spectate, Standing, StateDigest, Tick, TickBattle, TokenLifetimes,
-    WallTime,
+    AbandonBattle, AbortBattle, AccessChange, ActivatePack, AppendInput, BanTarget, Blob,
+    ChangeAccess, ClaimGuest, Clocks, CloseSession, Command, CreateGuestWithTokens, CreatePlayer,
+    Digest, DrainNode, EndBattle, EndBattleWithReason, EndReason, EndSessions, ErasePlayer,
+    FIRST_LEVEL, FailBattle, ForgetNode, Incarnation, Input, JoinQueue, LeaveQueue, LeaveReason,
+    LiftBan, LimitBattles, MoveBattles, NanoId, NodeGone, NodeUp, OpenSession, Outcome,
+    PauseClocks, ProtectGuest, PutBan, RaiseLevel, ReassignBattles, RefreshTokens, RenamePlayer,
+    RevokeToken, SaveCheckpoint, Score, Seat, Seats, SetEngines, SocketId, Spectate, Standing,
+    StateDigest, Tick, TickBattle, TokenLifetimes, WallTime,
 };
 
 use crate::packs::{pack, store_pack};
@@ -78,7 +78,7 @@ impl World {
             "tick" => Tick.into(),
             "code" | "check" | "bind" | "recover" | "unbind" => self.code_command(name, args)?,
             "reports" | "store" | "expire" | "sweep" => self.report_command(name, args)?,
-            "create-holder" | "protect" | "claim" | "refresh" | "revoke" => {
+            "create-holder" | "access" | "protect" | "claim" | "refresh" | "revoke" => {
                 self.token_command(name, args)?
             }
             "records" | "open-outside" | "issue" | "refresh-outside" => {
@@ -252,6 +252,14 @@ impl World {
         }
         let short = positional(args)?;
         let player = self.player(short);
+        if name == "access" {
+            let change = match positional(args)? {
+                "unproven" => AccessChange::MarkUnproven,
+                "revoke" => AccessChange::RevokeUnproven,
+                secret => AccessChange::AddSecret([number(secret)?; 32]),
+            };
+            return Ok(ChangeAccess { player, change }.into());
+        }
         if name == "protect" {
             return Ok(ProtectGuest { player }.into());
         }
