@@ -101,6 +101,11 @@ pub(super) fn commands() -> [Command; 4] {
                             .help("Reason, which is shown to the player."),
                     ),
             ))
+            .subcommand(with_target(
+                Command::new("unbind")
+                    .about("Undo the binding of an email address that was made with a guest's public id alone")
+                    .args(&player_args),
+            ))
             .subcommands(player::block_commands(&player_args))
             .subcommands(league::player_commands(&player_args))
             .subcommands(personal::commands(&player_args)),
@@ -166,6 +171,9 @@ pub(super) fn run(name: &str, flags: &ArgMatches) -> ExitCode {
             }
             ("player", "export") => personal::export(target, flags).await,
             ("player", "erase") => personal::erase(target, flags).await,
+            ("player", "unbind") => {
+                post_action(target, flags, &player::path("/v1/players", flags), verb, &()).await
+            }
             ("player", "block" | "unblock") => player::block(target, flags, verb).await,
             ("player", _) => {
                 show(target, flags, &player::path("/v1/players", flags), player::format_player)

@@ -327,7 +327,9 @@ async fn concurrent_binds_with_one_code_have_one_winner(store: AccountStorage) {
             "{lost:?}"
         );
         let path = format!("/api/v1/email/check-binding?email={email}");
-        let owner = Http::get(&cluster.nodes[2], &path).send().await.json();
+        let token = format!("Bearer {}", access_token(&both[winner].json()));
+        let owner = Http::get(&cluster.nodes[2], &path).header("authorization", &token);
+        let owner = owner.send().await.json();
         assert_eq!(owner["playerId"], json!(contenders[winner].1));
         // The loser can no longer request a code for this email address.
         let loser = bind_code_request(&email, &contenders[1 - winner].1);

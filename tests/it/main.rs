@@ -60,6 +60,7 @@ mod reports;
 mod rest;
 mod restart;
 mod retry;
+mod secret_ids;
 mod secrets;
 mod sessions;
 mod settings;

@@ -49,7 +49,8 @@ export class Node extends Program {
    */
   constructor(args, env, options) {
     // The load of other tests would hold battles back, or move them.
-    super([binary(), ...args], { env: { LOAD_CONTROL: 'false', ...(RUNS_IN_NODE && { NODEJS_PATHS: process.execPath }), ...env }, ...options })
+    // Most tests name a guest by the id that it was created with, also in what others see.
+    super([binary(), ...args], { env: { LOAD_CONTROL: 'false', GUEST_AUTH: 'open', ...(RUNS_IN_NODE && { NODEJS_PATHS: process.execPath }), ...env }, ...options })
     this.dir = args.includes('--data-dir') ? args[args.indexOf('--data-dir') + 1] : undefined
   }
 

@@ -27,6 +27,7 @@ export function findings(overview, serving) {
     ...missing(overview),
     ...nodes(overview),
     ...upgrade(overview),
+    ...openGuests(overview),
     ...overview.services.flatMap(service),
     ...players(overview, serving),
     ...elections(overview, serving.events),
@@ -247,6 +248,19 @@ function upgrade(overview) {
       what: 'The upgrade is not complete',
       means: `The cluster is at feature level ${overview.level}, so the features and protections of level ${highest} are off.`,
       steps: [...(older.length ? [`Upgrade ${list(older.map(label))}.`] : []), 'Run `serverv2 cluster upgrade`.'],
+    },
+  ]
+}
+
+/** @param {Overview} overview @returns {Finding[]} */
+function openGuests({ players }) {
+  if (!players.openGuests) return []
+  return [
+    {
+      tone: 'note',
+      what: `${count(players.openGuests, 'guest has', 'guests have')} only a public id`,
+      means: 'Anybody who knows that id can play as such a guest. The number is up to ten minutes old.',
+      steps: [],
     },
   ]
 }

@@ -33,7 +33,7 @@
  * @property {string[]} waitsFor
  * @property {ClusterNode[]} nodes
  * @property {{node: number, state: string, isUrgent: boolean, details: string, steps: string[]}[]} warnings the urgent ones first
- * @property {{connected: number, disconnected: number}} players
+ * @property {{connected: number, disconnected: number, openGuests: number | null}} players
  * @property {{waiting: number, active: number, ended: number}} rooms
  * @property {{size: number, averageWaitMs: number}} queue
  * @property {Service[]} services

@@ -6,6 +6,57 @@ use super::setting::InvalidValue;
 use super::{Secret, TrustedProxies};
 use crate::addresses::mail::is_address;
 
+/// The values of `GUEST_AUTH`. An *open* guest has neither a token nor a secret id.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum GuestAuth {
+    /// New guests get a secret id. There are no open guests, or the node does not start.
+    #[default]
+    Unset,
+    /// New guests get a secret id. Open guests play by their public id, which does nothing permanent.
+    Secret,
+    /// New guests are open.
+    Open,
+    /// All guests need a token.
+    Token,
+    /// Only players with an email address or an external id may play.
+    Off,
+}
+
+impl GuestAuth {
+    pub(super) fn parse(text: &str) -> Option<Self> {
+        match &*text.to_ascii_lowercase() {
+            "secret" => Some(Self::Secret),
+            "open" => Some(Self::Open),
+            "token" => Some(Self::Token),
+            "off" => Some(Self::Off),
+            _ => None,
+        }
+    }
+
+    /// Returns whether no id is enough to act as a guest, not even a secret one.
+    pub fn needs_tokens(self) -> bool {
+        matches!(self, Self::Token | Self::Off)
+    }
+
+    /// Returns whether a new guest who asks for no token gets a secret id.
+    pub fn issues_secret_ids(self) -> bool {
+        matches!(self, Self::Unset | Self::Secret)
+    }
+
+    /// Returns whether the public id is enough to play as an open guest.
+    pub fn admits_open_guests(self) -> bool {
+        matches!(self, Self::Secret | Self::Open)
+    }
+
+    /// Returns the text that nodes compare.
+    pub(super) fn shared(self) -> String {
+        match self.issues_secret_ids() {
+            true => "secret".to_owned(),
+            false => format!("{} {}", self.needs_tokens(), self == Self::Off),
+        }
+    }
+}
+
 /// Token and rate limit settings.
 #[derive(Clone, Debug, Default)]
 pub struct AuthSettings {
@@ -17,10 +68,8 @@ pub struct AuthSettings {
     pub access_lifetime: Lifetime,
     /// Lifetime of refresh tokens.
     pub refresh_lifetime: Lifetime,
-    /// Whether guests must also authenticate with a token.
-    pub guests_need_tokens: bool,
-    /// Whether only players with an email address or an external id may play.
-    pub refuses_guests: bool,
+    /// What a guest needs in order to play.
+    pub guests: GuestAuth,
     /// The current and the previous secret with which the studio's backend logs its users in.
     pub external_login_secrets: [Option<Secret>; 2],
     /// Whether the studio's backend alone names its users and logs them in.

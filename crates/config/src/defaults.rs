@@ -28,6 +28,9 @@ pub(super) fn adjust(settings: &mut Settings, given: &dyn Fn(&str) -> bool) {
             settings.socket_events_burst.max(3 * settings.socket_events_per_second);
         settings.player_events_per_second = settings.player_events_per_second.max(player_rate_min);
     }
+    if !given("GUEST_AUTH") && settings.mode == super::Mode::Dev {
+        settings.auth.guests = super::GuestAuth::Secret;
+    }
     settings.auth.has_explicit_rate_auth = given("RATE_LIMIT_AUTH");
     settings.auth.has_explicit_rate_email = given("RATE_LIMIT_EMAIL");
     settings.auth.has_explicit_codes_per_ip = given("EMAIL_CODES_PER_IP");

@@ -45,7 +45,7 @@ mod value;
 mod webhooks;
 
 pub use announce::AnnounceSettings;
-pub use auth::{AuthSettings, Lifetime};
+pub use auth::{AuthSettings, GuestAuth, Lifetime};
 pub use database::DatabaseSettings;
 pub use load::{EffectiveSetting, load, load_only, shown};
 pub use mail::{MailProvider, MailSettings};

@@ -8,7 +8,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use super::announce::events;
-use super::auth::{emails, guest_expiry_ms, networks};
+use super::auth::{GuestAuth, emails, guest_expiry_ms, networks};
 use super::normalise::split_list;
 use super::proxies::header_name;
 use super::setting::SettingDefault::{Always, ByMode, Unset};
@@ -229,20 +229,13 @@ const CORE: &[Setting] = &[
         text(LIFETIME, |s, v| Lifetime::parse(v).map(|v| s.auth.refresh_lifetime = v)),
         "Lifetime of a refresh token.")
         .shared(|s| s.auth.refresh_lifetime.ms.to_string()),
-    row("GUEST_AUTH", "guest-auth", AUTH, Always("open"),
-        text("open, token or off", |s, v| {
-            (s.auth.guests_need_tokens, s.auth.refuses_guests) = match &*v.to_ascii_lowercase() {
-                "open" => (false, false),
-                "token" => (true, false),
-                "off" => (true, true),
-                _ => return None,
-            };
-            Some(())
-        }),
-        "Guest authentication. With `open`, a guest's id is enough to act as that guest, as on the Node server. \
-         With `token`, guests are issued tokens and must use them. Note that opponents can see a guest's id. \
+    row("GUEST_AUTH", "guest-auth", AUTH, Unset("secret, but `run` does not start if guests exist who have only a public id"),
+        text("secret, open, token or off", |s, v| GuestAuth::parse(v).map(|v| s.auth.guests = v)),
+        "Guest authentication. With `secret`, a new guest who asks for no token gets a secret id, and others see another. \
+         With `open`, a guest's public id is enough to take their account, as on the Node server. \
+         With `token`, guests are issued tokens and must use them. \
          With `off`, guests can neither be created nor connect, until they are linked to the studio's own login.")
-        .shared(|s| format!("{} {}", s.auth.guests_need_tokens, s.auth.refuses_guests)),
+        .shared(|s| s.auth.guests.shared()),
     row("GUEST_EXPIRES_IN", "guest-expires-in", AUTH, Unset("never"),
         text("a number with the unit s, h, d, w or y, from 1s to 100y", |s, v| {
             guest_expiry_ms(v).map(|ms| s.auth.guest_expiry_ms = Some(ms))

@@ -296,7 +296,7 @@ fn shared_settings_are_compared_by_their_meaning() {
     for (name, one, same, other) in [
         ("JWT_EXPIRES_IN", "1d", "24h", "25h"),
         ("JWT_SECRET", "a", "a\r", "A"),
-        ("GUEST_AUTH", "", "Open", "token"),
+        ("GUEST_AUTH", "", "Secret", "open"),
         ("ADMIN_EMAILS", "a@b.example,c@d.example", "C@d.example a@b.example", "a@b.example"),
         ("REDIS_URL", "redis://a", "redis://ann:secret@a:6379/0", "redis://a/1"),
     ] {

@@ -288,8 +288,11 @@ impl Gateway {
     }
 
     /// Handles one event from a socket's inbox until it is acked. The socket's next event waits until then.
-    async fn handle(self: &Arc<Self>, socket: &Arc<LocalSocket>, inbound: InboundEvent) {
+    async fn handle(self: &Arc<Self>, socket: &Arc<LocalSocket>, mut inbound: InboundEvent) {
         let event = inbound.event;
+        if let Some(text) = socket.alias.and_then(|alias| alias.to_public(inbound.text())) {
+            inbound.raw = RawEvent::from(text);
+        }
         debug!(event = event.name(), player.id = %socket.session.player, socket.id = %socket.id, "received");
         let (arguments, deadline) = (arguments(event, inbound.text()), inbound.deadline());
         let (responder, acked) = Responder::new(socket.clone(), event, inbound.ack);

@@ -82,6 +82,7 @@ pub(crate) fn action_routes(state: OperatorState) -> Router {
         .route("/v1/players/{id}/kick", post(kick))
         .route("/v1/players/{id}/block", post(block))
         .route("/v1/players/{id}/unblock", post(unblock))
+        .route("/v1/players/{id}/unbind", post(unbind))
         .route("/v1/players/{id}/data", get(export_data))
         .route("/v1/players/{id}/erase", post(erase))
         .route("/v1/bans/put", post(ban))
@@ -242,6 +243,14 @@ async fn unblock(
     body: Result<Json<OtherPlayer>, JsonRejection>,
 ) -> JsonResult<ActionResult> {
     actions::block(&state, &operator, &player, &parse_body(body)?, false).await.map(Json)
+}
+
+async fn unbind(
+    State(state): State<OperatorState>,
+    Extension(operator): Extension<Operator>,
+    Path(player): Path<String>,
+) -> JsonResult<ActionResult> {
+    actions::unbind(&state, &operator, &player).await.map(Json)
 }
 
 async fn export_data(

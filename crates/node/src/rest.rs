@@ -52,6 +52,7 @@ pub mod ratings;
 pub mod reports;
 mod responses;
 mod rulesets;
+mod secret_ids;
 mod sessions;
 mod shared_limits;
 mod starting;
@@ -81,6 +82,7 @@ pub fn router(app: Arc<App>, pages: Router<Arc<App>>) -> Router {
         .merge(pages)
         .fallback(landing::not_found)
         .method_not_allowed_fallback(landing::not_found)
+        .layer(from_fn(secret_ids::answer_with_alias))
         .layer(from_fn_with_state(app.clone(), guard::recheck_token))
         .layer(from_fn_with_state(app.clone(), guard::guard_address))
         .layer(from_fn(shared_limits::add_headers))
@@ -126,7 +128,7 @@ fn described_routes(app: &App) -> OpenApiRouter<Arc<App>> {
         .merge(reports)
 }
 
-/// Accepts alternative spellings of each route's path, and reads the request's language. Must be the outermost layer,
+/// Accepts alternative spellings of each route's path and secret ids in it, and reads the request's language. Must be the outermost layer,
 /// because routing uses the canonical path.
 pub fn with_path_normalisation(service: Router, app: &App, pages: &[&str]) -> Router {
     let openapi = described_routes(app).into_openapi();
@@ -137,7 +139,7 @@ pub fn with_path_normalisation(service: Router, app: &App, pages: &[&str]) -> Ro
         .map(String::as_str)
         .chain(docs::ROUTES)
         .chain(pages.iter().copied());
-    normalise_paths(service, PathNormaliser::new(routes))
+    normalise_paths(secret_ids::in_uris(service, app.cluster.clone()), PathNormaliser::new(routes))
 }
 
 fn normalise_paths(service: Router, normaliser: PathNormaliser) -> Router {

@@ -31,6 +31,7 @@ use crate::credentials::CodeKey;
 
 mod embedded;
 pub mod expiry;
+pub mod open_guests;
 pub mod postgres;
 
 pub use embedded::EmbeddedAccounts;

@@ -45,7 +45,8 @@ async fn existing_schema_is_adopted_with_all_its_rows() {
     assert_eq!(ann["data"]["createdAt"], "2025-06-20T08:00:00.000+00:00");
     let token = jwt::access(ANN, "AAAAAAAAAAAAAAAAAAAAA");
     ClientBuilder::player(&server, ANN).token(&token).open().await.settle().await;
-    let bound = Http::get(&server, "/api/v1/email/check-binding?email=ann@game.example").send();
+    let bound = Http::get(&server, "/api/v1/email/check-binding?email=ann@game.example");
+    let bound = bound.header("authorization", &format!("Bearer {token}")).send();
     assert_eq!(bound.await.json(), json!({"bound": true, "playerId": ANN, "playerName": "Ann"}));
     let bob = post(&server, BIND, &with_code("bob@game.example", "123456", BOB)).await;
     assert_eq!(bob.status, StatusCode::OK, "{bob:?}");

@@ -130,6 +130,7 @@ pub(super) const TESTED_BY: &[(&str, &str)] = &[
         "Logins of one player whose newest refresh token is tracked",
         "oldest_login_of_a_player_is_evicted",
     ),
+    ("Secret ids of one player", "oldest_secret_id_of_a_player_is_evicted"),
     (
         "Such logins of all players, below feature level 10",
         "oldest_token_family_is_evicted_but_revocations_are_not",

@@ -61,7 +61,7 @@ fn boundary_values(setting: &Setting) -> Vec<String> {
         ("CLIENT_IP_HEADER", _) => &["X-Forwarded-For", "forwarded", "CF-Connecting-IP"],
         ("PROXY_PROTOCOL", _) => &["detect", "require", "off"],
         ("GUEST_EXPIRES_IN", _) => &["1s", "1h", "90d", "1w", "100y"],
-        ("GUEST_AUTH", _) => &["open", "token", "off"],
+        ("GUEST_AUTH", _) => &["secret", "open", "token", "off"],
         ("WEBHOOK_URL", _) => &["http://hooks", "https://game.example:8443/hooks?key=1"],
         ("WEBHOOK_SECRET" | "WEBHOOK_SECRET_PREVIOUS", _) => {
             return vec![WEBHOOK_SECRET.1.into(), format!("whsec_{}YQ==", "YWFh".repeat(21))];

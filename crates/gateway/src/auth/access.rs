@@ -8,7 +8,8 @@
 //! reports that it cannot validate the token.
 
 use serverv2_base::system::random;
-use serverv2_machine::{Player, RevokeToken, TokenId, is_protected};
+use serverv2_config::GuestAuth;
+use serverv2_machine::{Player, Records, RevokeToken, TokenId, has_secret_id, is_protected};
 use serverv2_raft::{Cluster, STALENESS_MAX, log_limited};
 use serverv2_stores::credentials::{Claims, TokenKeys};
 use serverv2_stores::redis::blacklist::Blacklist;
@@ -93,9 +94,11 @@ pub fn is_fresh(cluster: &Cluster) -> bool {
     cluster.staleness().is_some_and(|age| age < STALENESS_MAX)
 }
 
-/// Returns whether acting as this player requires their token. For all others, the id is enough.
-pub fn needs_token(cluster: &Cluster, player: &Player, guests_need_tokens: bool) -> bool {
-    guests_need_tokens
-        || player.is_registered()
-        || cluster.read(|_, records| is_protected(records, player.id)).value
+/// Returns whether a client needs this player's token to act as them, given whether it has presented their secret id.
+pub fn needs_token(cluster: &Cluster, player: &Player, mode: GuestAuth, has_secret: bool) -> bool {
+    let is_id_enough = |records: &dyn Records| {
+        !is_protected(records, player.id)
+            && (has_secret || mode.admits_open_guests() && !has_secret_id(records, player.id))
+    };
+    mode.needs_tokens() || player.is_registered() || !cluster.read(|_, it| is_id_enough(it)).value
 }

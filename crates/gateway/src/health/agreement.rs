@@ -7,7 +7,7 @@
 use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
-use serverv2_config::{Secret, Settings};
+use serverv2_config::{GuestAuth, Secret, Settings};
 use serverv2_machine::NodeId;
 use serverv2_stores::credentials::CodeKey;
 
@@ -40,7 +40,10 @@ impl NodeSetup {
             settings: shared.map(|(name, it)| (name.into(), key.fingerprint(name, &it))).collect(),
             signs_with: of_token_secret(signing),
             also_accepts: settings.auth.verification_secrets().map(of_token_secret).collect(),
-            rejects_guests: [settings.auth.guests_need_tokens, settings.auth.refuses_guests],
+            rejects_guests: [
+                settings.auth.guests.needs_tokens(),
+                settings.auth.guests == GuestAuth::Off,
+            ],
             has_guests: [false; 2],
             is_excluded: false,
             serving_since_ms: Some(now_ms),

@@ -12,6 +12,7 @@ use std::time::Duration;
 use axum::extract::Query;
 use serde::Deserialize;
 use serverv2_base::system::random;
+use serverv2_config::GuestAuth;
 use serverv2_machine::{Machine, Player, PlayerId, Records, SessionKey, external_id};
 use serverv2_raft::{Cluster, next_poll};
 use serverv2_stores::accounts::StoreError;
@@ -22,6 +23,7 @@ use tracing::warn;
 
 use super::Gateway;
 use crate::auth::access::{self, TokenRejection};
+use crate::secret_id::Alias;
 use crate::sockets::counters::DisconnectReason;
 use crate::sockets::extended::Resume;
 use crate::sockets::sessions::LocalSessions;
@@ -111,6 +113,8 @@ pub(super) struct Identity {
     pub(super) session: Option<String>,
     /// The token with which the player authenticated, if any.
     pub(super) token: Option<HeldToken>,
+    /// The secret id by which the client has named its player, if any.
+    pub(super) alias: Option<Alias>,
     /// Whether the client wants to continue what another session of the player has begun.
     pub(super) takes_over: bool,
 }
@@ -125,21 +129,29 @@ impl Gateway {
         let handshake = Handshake::of(socket);
         let non_empty = |text: Option<String>| text.filter(|text| !text.is_empty());
         let player = non_empty(handshake.player_id).ok_or(HandshakeError::PlayerIdRequired)?;
-        let player: PlayerId = player.parse().map_err(|_| HandshakeError::PlayerNotFound)?;
+        let alias = Alias::find(&self.cluster, &player).await;
+        let alias = alias.map_err(|_| HandshakeError::AuthenticationError)?;
+        let player: PlayerId = match alias {
+            Some(alias) => alias.player,
+            None => player.parse().map_err(|_| HandshakeError::PlayerNotFound)?,
+        };
         let text = auth.token().or_else(|| non_empty(handshake.token));
         let (account, is_stand_in) = match self.accounts.player_for_auth(player).await {
             Ok(account) => (account, false),
             Err(error) => {
                 let seated =
                     self.cluster.read(|it, records| it.seated_account(records, player)).value;
-                let seated = seated.filter(|_| error == StoreError::NoDatabase && text.is_some());
+                let has_proof = text.is_some() || alias.is_some();
+                let seated = seated.filter(|_| error == StoreError::NoDatabase && has_proof);
                 (Some(seated.ok_or(HandshakeError::AuthenticationError)?), true)
             }
         };
         let account = account.filter(|it| !it.id.is_bot()).ok_or(HandshakeError::PlayerNotFound)?;
         let has_token = text.is_some();
-        let guests_need_tokens = self.settings.guests_need_tokens || is_stand_in;
-        let token = if access::needs_token(&self.cluster, &account, guests_need_tokens) {
+        // A stand-in does not say whether its player is registered.
+        let needs_token = (is_stand_in && has_token)
+            || access::needs_token(&self.cluster, &account, self.settings.guests, alias.is_some());
+        let token = if needs_token {
             let text = text.ok_or(HandshakeError::TokenRequired)?;
             let claims = access::accept_shared(
                 &self.tokens,
@@ -158,27 +170,29 @@ impl Gateway {
         };
         let is_linked = || self.cluster.read(|_, it| external_id(it, player).is_some()).value;
         if !is_stand_in && !account.is_registered() && !is_linked() {
-            if self.settings.refuses_guests {
+            if self.settings.guests == GuestAuth::Off {
                 return Err(HandshakeError::GuestsDisabled);
             }
             self.guests.note(has_token);
         }
         let takes_over = is_on(handshake.take_over.as_deref());
-        Ok(Identity { account, session: non_empty(handshake.session_id), token, takes_over })
+        let session = non_empty(handshake.session_id);
+        let session = session.map(|id| alias.and_then(|it| it.to_public(&id)).unwrap_or(id));
+        Ok(Identity { account, session, token, alias, takes_over })
     }
 
     /// Returns the session that a client takes over: the one with its player's battle, private room or ticket. As for a
-    /// lost seat, the client needs a token or that session's IP address, because opponents know a guest's id.
+    /// lost seat, the client needs a token, a secret id or that session's IP address, because opponents know the public id.
     pub(super) async fn session_to_take_over(
         &self,
         own: &SessionKey,
-        has_token: bool,
+        is_proven: bool,
         address: Option<IpAddr>,
     ) -> Option<SessionKey> {
         let find = |machine: &Machine, _: &dyn Records| {
             let key = machine.engaged_session(own)?;
             let held_from = machine.session(&key).and_then(|it| it.address.parse().ok());
-            (has_token || address.is_some() && address == held_from).then_some(key)
+            (is_proven || address.is_some() && address == held_from).then_some(key)
         };
         // The battle may just have started on another node.
         match timeout(TAKEOVER_READ_TIMEOUT, self.cluster.read_linearizable(find)).await {

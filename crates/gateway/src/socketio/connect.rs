@@ -150,7 +150,7 @@ impl Gateway {
         if let Some(ban) = bans::find(&self.cluster, None, address) {
             return Err(banned(ban));
         }
-        let Identity { account, session: requested_id, token, takes_over } =
+        let Identity { account, session: requested_id, token, alias, takes_over } =
             self.identify(socket, auth).await?;
         if let Some(ban) = bans::find(&self.cluster, Some(account.id), None) {
             return Err(banned(ban));
@@ -164,7 +164,9 @@ impl Gateway {
         let mut session = SessionKey { player: account.id, session };
         if is_extended
             && takes_over
-            && let Some(other) = self.session_to_take_over(&session, token.is_some(), address).await
+            && let Some(other) = self
+                .session_to_take_over(&session, token.is_some() || alias.is_some(), address)
+                .await
         {
             session = other;
         }
@@ -181,6 +183,7 @@ impl Gateway {
                 address,
                 client_chose_id: requested_id.is_some() || is_extended,
                 token,
+                alias,
                 language: Language::from_query(socket.req_parts().uri.query()),
                 is_extended,
                 seats_shown: seats_shown(socket),
@@ -263,7 +266,7 @@ impl Gateway {
             socket: socket.id.clone(),
             address: socket.address.clone(),
             client_chose_id: socket.client_chose_id,
-            authenticated: socket.token.is_some(),
+            authenticated: socket.is_proven(),
         };
         let command = self.accounts.open_session_command(open, account);
         let tries = tokio::time::timeout(OPEN_TIMEOUT, async {

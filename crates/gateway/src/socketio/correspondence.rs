@@ -24,7 +24,7 @@ use crate::sockets::wire::{AckError, Status, unavailable_error};
 impl Gateway {
     pub(super) async fn handle_correspondence_event(&self, req: EventRequest) {
         let (event, player) = (req.responder.event(), req.socket.session.player);
-        if req.socket.token.is_none() {
+        if !req.socket.is_proven() {
             return req
                 .responder
                 .reject(refusal(event, &ProposeError::Rejected(Rejection::TokenRequired)));

@@ -38,6 +38,12 @@ pub const UNHANDLED_PER_TOKEN: u32 = 10;
 /// The raw text of an event, `["name", argument…]`.
 pub(crate) struct RawEvent(pub(super) Value);
 
+impl From<String> for RawEvent {
+    fn from(text: String) -> Self {
+        Self(Value::Str(text.into(), None))
+    }
+}
+
 impl RawEvent {
     /// Returns the event's rate limit cost.
     fn tokens(&self) -> f64 {

@@ -197,6 +197,9 @@ impl Gateway {
         let mut requested = RoomConfigUpdate::read(payload.get("config").unwrap_or(payload))?;
         let (has_rule_set, options) = (requested.has_rule_set(), requested.options.take());
         let mut config = requested.config(before, &self.codes, self.rule_set_resolver().await)?;
+        if config.is_among_peers && req.socket.alias.is_some() {
+            return Err(errors::no_peers());
+        }
         *config.auto_start &= (before.is_some() || req.socket.is_extended)
             && !config.is_among_peers
             && self.cluster.read(|machine, _| machine.level() >= TABLES_LEVEL).value;
@@ -225,6 +228,7 @@ impl Gateway {
             Some((
                 private_room.config.password.map(|password| password.salt),
                 private_room.config.terms.seats,
+                private_room.config.is_among_peers,
             ))
         });
         let salt = salt.await.map_err(|_| unavailable_error(event))?;
@@ -236,8 +240,11 @@ impl Gateway {
         }
         salt.value
             .iter()
-            .try_for_each(|(_, seats)| socket.check_range(*seats))
+            .try_for_each(|(_, seats, _)| socket.check_range(*seats))
             .map_err(errors::cannot_show)?;
+        if socket.alias.is_some() && salt.value.is_some_and(|(.., is_among_peers)| is_among_peers) {
+            return Err(errors::no_peers());
+        }
         let password_text = payload.get("password").and_then(Json::as_str);
         let hash =
             |salt: [u8; 16]| password_text.map(|text| passwords::hash(&self.codes, &salt, text));
@@ -248,7 +255,7 @@ impl Gateway {
         let join = JoinPrivateRoom {
             session,
             code,
-            password: salt.value.and_then(|(salt, _)| hash(salt?)),
+            password: salt.value.and_then(|(salt, ..)| hash(salt?)),
             packs: lock("clientPackLock"),
             assets: lock("clientAssetLock"),
             watches: event == Event::JoinPrivateRoomAsSpectator,

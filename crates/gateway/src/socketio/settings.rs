@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use serverv2_base::events::Event;
-use serverv2_config::TrustedProxies;
+use serverv2_config::{GuestAuth, TrustedProxies};
 use serverv2_machine::Clocks;
 use serverv2_stores::accounts::Accounts;
 use serverv2_stores::credentials::{CodeKey, TokenKeys};
@@ -39,10 +39,8 @@ pub struct GatewaySettings {
     pub per_event_rates: Vec<(Event, EventRate)>,
     /// Maximum size of a message or a polling body, in bytes.
     pub payload_bytes_max: usize,
-    /// Whether guests must also authenticate with a token.
-    pub guests_need_tokens: bool,
-    /// Whether only players with an email address or an external id may connect.
-    pub refuses_guests: bool,
+    /// What a guest needs in order to connect.
+    pub guests: GuestAuth,
     /// Proxies that are trusted to report the client's IP address.
     pub trusted_proxies: TrustedProxies,
     /// Maximum number of sockets that are open or whose close is not yet in the Raft log, as happens while there is no

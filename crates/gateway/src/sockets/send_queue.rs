@@ -30,6 +30,7 @@ use tracing::{debug, info};
 use super::counters::DisconnectReason;
 use super::disconnector::Disconnector;
 use super::traffic::{Traffic, UNSENT_MESSAGES_MAX};
+use crate::secret_id::Alias;
 
 /// Number of messages for which an empty buffer keeps space.
 const RETAINED_CAPACITY: usize = 256;
@@ -111,6 +112,8 @@ struct SendBuffer {
 pub(super) struct SendQueue {
     id: SocketId,
     player: PlayerId,
+    /// The secret id that stands for the player in all that is sent.
+    alias: Option<Alias>,
     io: SocketRef,
     pub(super) traffic: Arc<Traffic>,
     disconnector: Disconnector,
@@ -144,7 +147,7 @@ impl SendQueue {
     /// Must be called on the runtime that writes to the sockets.
     pub(super) fn new(
         id: SocketId,
-        player: PlayerId,
+        (player, alias): (PlayerId, Option<Alias>),
         io: SocketRef,
         traffic: Arc<Traffic>,
         disconnector: Disconnector,
@@ -155,6 +158,7 @@ impl SendQueue {
         Arc::new(Self {
             id,
             player,
+            alias,
             io,
             traffic,
             disconnector,
@@ -181,33 +185,36 @@ impl SendQueue {
         if event != Push::BattleEvent.name() {
             self.count_unread();
         }
-        let later = || Some(QueuedMessage::Event(Event::Battle(event, to_raw_json(argument)?)));
-        if !self.try_buffer(later) {
-            self.send_event(|io| io.emit(event, argument), later);
+        let serialised = || Some(Event::Battle(event, self.to_raw_json(argument)?));
+        if !self.try_buffer(|| serialised().map(QueuedMessage::Event)) {
+            self.send_event(|io| io.emit(event, argument), serialised);
         }
     }
 
     /// Sends an event with a tuple of arguments.
     pub(super) fn emit_args<T: Serialize>(self: &Arc<Self>, event: &str, arguments: &T) {
         self.count_unread();
-        let later = || {
-            let arguments = serde_json::from_str(to_raw_json(arguments)?.get()).ok()?;
-            Some(QueuedMessage::Event(Event::Other(event.into(), RawArguments(arguments))))
+        let serialised = || {
+            let arguments = serde_json::from_str(self.to_raw_json(arguments)?.get()).ok()?;
+            Some(Event::Other(event.into(), RawArguments(arguments)))
         };
-        self.send_event(|io| io.emit(event, arguments), later);
+        self.send_event(|io| io.emit(event, arguments), serialised);
     }
 
     /// Sends the ack for an event.
     pub(super) fn send_ack<T: Serialize>(self: &Arc<Self>, ack: PendingAck, answer: &T) {
         self.count_unread();
         let mut ack = Some(ack);
-        if self.try_buffer(|| Some(QueuedMessage::Ack(ack.take()?, to_raw_json(answer)?))) {
+        if self.try_buffer(|| Some(QueuedMessage::Ack(ack.take()?, self.to_raw_json(answer)?))) {
             return;
         }
         if let Some(ack) = ack {
             let mut buffer = self.buffer.lock();
             let before = self.flush_locked(&mut buffer);
-            let sent = before.and_then(|()| ack.send(answer));
+            let sent = before.and_then(|()| match self.alias {
+                Some(_) => self.to_raw_json(answer).map_or(Ok(()), |it| ack.send(&it)),
+                None => ack.send(answer),
+            });
             drop(buffer);
             self.handle_result(sent);
         }
@@ -282,15 +289,18 @@ impl SendQueue {
     /// Sends an event after the buffered messages, or holds it during a pause.
     fn send_event(
         self: &Arc<Self>,
-        now: impl FnOnce(&SocketRef) -> Result<(), SendError>,
-        later: impl FnOnce() -> Option<QueuedMessage>,
+        direct: impl FnOnce(&SocketRef) -> Result<(), SendError>,
+        serialised: impl FnOnce() -> Option<Event>,
     ) {
         // The lock keeps concurrent senders in order. Sending only enqueues, so it is held briefly.
         let mut buffer = self.buffer.lock();
         let before = self.flush_locked(&mut buffer);
         let sent = before.and_then(|()| match &mut buffer.paused {
-            Some(paused) => later().map_or(Ok(()), |packet| hold(paused, packet)),
-            None => now(&self.io),
+            Some(paused) => {
+                serialised().map_or(Ok(()), |it| hold(paused, QueuedMessage::Event(it)))
+            }
+            None if self.alias.is_some() => serialised().map_or(Ok(()), |it| it.emit(&self.io)),
+            None => direct(&self.io),
         });
         drop(buffer);
         self.handle_result(sent);
@@ -354,15 +364,14 @@ impl SendQueue {
         self.disconnector.dismiss(&self.io, reason);
         self.closed.cancel();
     }
-}
 
-fn to_raw_json<T: Serialize>(value: &T) -> Option<Box<RawValue>> {
-    match serde_json::value::to_raw_value(value) {
-        Ok(text) => Some(text),
-        Err(error) => {
-            debug!(%error, "message not sent: it cannot be serialised");
-            None
-        }
+    /// Serialises a value as this client gets it.
+    fn to_raw_json<T: Serialize>(&self, value: &T) -> Option<Box<RawValue>> {
+        let json = serde_json::value::to_raw_value(value).and_then(|json| {
+            let own = self.alias.and_then(|alias| alias.to_secret(json.get()));
+            own.map_or(Ok(json), RawValue::from_string)
+        });
+        json.inspect_err(|error| debug!(%error, "message not sent: it cannot be serialised")).ok()
     }
 }
 

@@ -27,6 +27,7 @@ use super::extended::Resume;
 use super::send_queue::{PendingAck, SendQueue};
 use super::traffic::Traffic;
 use super::wire::{AckError, Envelope, Status, unavailable_error};
+use crate::secret_id::Alias;
 
 /// The token with which a player authenticated.
 #[derive(Clone, Copy, Debug)]
@@ -47,6 +48,8 @@ pub(crate) struct AdmittedClient {
     pub(crate) client_chose_id: bool,
     /// The token with which the player authenticated.
     pub(crate) token: Option<HeldToken>,
+    /// The secret id by which the client has named its player.
+    pub(crate) alias: Option<Alias>,
     /// The language that the client asked for.
     pub(crate) language: Language,
     /// Whether the client asked for the extended protocol.
@@ -78,6 +81,8 @@ pub(crate) struct LocalSocket {
     pub(crate) client_chose_id: bool,
     /// The token with which the player authenticated.
     pub(crate) token: Option<HeldToken>,
+    /// The secret id by which the client has named its player.
+    pub(crate) alias: Option<Alias>,
     /// The language that the client asked for.
     pub(crate) language: Language,
     /// Whether the client asked for the extended protocol.
@@ -125,19 +130,21 @@ impl LocalSocket {
             address,
             client_chose_id,
             token,
+            alias,
             language,
             is_extended,
             seats_shown,
             resume,
         } = client;
         let send_queue =
-            SendQueue::new(id.clone(), session.player, io, traffic, disconnector, closed);
+            SendQueue::new(id.clone(), (session.player, alias), io, traffic, disconnector, closed);
         Self {
             id,
             session,
             address,
             client_chose_id,
             token,
+            alias,
             language,
             is_extended,
             seats_shown,
@@ -154,6 +161,11 @@ impl LocalSocket {
             offer: Mutex::new(None),
             send_queue,
         }
+    }
+
+    /// Returns whether the client has shown more than its player's public id.
+    pub(crate) fn is_proven(&self) -> bool {
+        self.token.is_some() || self.alias.is_some()
     }
 
     /// Records a request that the web page sends when it is loaded, and returns whether there was an earlier one.

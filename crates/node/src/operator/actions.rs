@@ -11,8 +11,8 @@ use serverv2_gateway::auth::bans::BanError;
 use serverv2_gateway::socketio::SessionClosing;
 use serverv2_machine::limits::{BAN_TEXT_BYTES_MAX, BLOCKS_MAX};
 use serverv2_machine::{
-    BlockPlayer, BlocksView, ErasuresView, NodeId, PlayerId, RatingsView, Rejection, ReportsView,
-    RoomId,
+    AccessChange, BlockPlayer, BlocksView, ChangeAccess, ErasuresView, GuestAccess, NodeId,
+    PlayerId, RatingsView, Rejection, ReportsView, RoomId,
 };
 use serverv2_raft::{MembershipChange, ProposeError};
 use tokio::time::{Instant, sleep};
@@ -177,6 +177,29 @@ pub(super) async fn block(
         }
         other => OperatorError::proposal(&other),
     })?;
+    Ok(state.record_action(by, message))
+}
+
+/// Undoes a binding of an email address that was made with a guest's public id alone.
+pub(super) async fn unbind(
+    state: &OperatorState,
+    by: &Operator,
+    player: &str,
+) -> Result<ActionResult, OperatorError> {
+    let (app, player) = (&*state.app, account(&state.app, player).await?);
+    let name = label(&player);
+    if !app.cluster.read(|_, records| GuestAccess::of(records, player.id).is_unproven).value {
+        let text = format!("no email address was bound to {name} with their public id alone");
+        return Err(OperatorError::new("NOT_UNPROVEN", text));
+    }
+    // The mark goes last, so that the command can be repeated after a failure.
+    if player.is_registered() {
+        app.accounts.unbind_email(player.id).await?;
+    }
+    let revoke = ChangeAccess { player: player.id, change: AccessChange::RevokeUnproven };
+    app.cluster.propose(revoke, None).await.map_err(|error| OperatorError::proposal(&error))?;
+    app.announcer.disconnect(player.id).await.map_err(|error| announce_error(&error))?;
+    let message = format!("{name} is a guest again, without the email address and its logins");
     Ok(state.record_action(by, message))
 }
 

@@ -69,6 +69,9 @@ pub(crate) struct NodeRow {
 pub(crate) struct PlayerCounts {
     pub(crate) connected: usize,
     pub(crate) disconnected: usize,
+    /// Number of guests who play by their public id, if the settings let them and they have been counted.
+    #[serde(rename = "openGuests")]
+    pub(crate) open_guests: Option<u64>,
 }
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -122,6 +125,7 @@ pub(super) async fn build(app: &App) -> Overview {
         NodeRow { console: row.console.filter(|_| has_console), disk, ..row }
     };
     let nodes = view.members.iter().map(row).collect();
+    let admits_open_guests = app.settings.auth.guests.admits_open_guests();
     Overview {
         at: iso_timestamp(serverv2_machine::WallTime(random::wall_ms())),
         seen_by: view.seen_by,
@@ -136,6 +140,7 @@ pub(super) async fn build(app: &App) -> Overview {
         players: PlayerCounts {
             connected: stats.players.connected,
             disconnected: stats.players.disconnected,
+            open_guests: admits_open_guests.then(|| app.open_guests.recent_count()).flatten(),
         },
         rooms: RoomCounts {
             waiting: stats.rooms.waiting,

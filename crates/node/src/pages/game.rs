@@ -84,7 +84,7 @@ pub(super) async fn describe(
     let rule_sets = engine.rule_sets().iter().map(|rule_set| rule_set_row(rule_set, default));
     game["ruleSets"] = Value::Array(rule_sets.collect());
     game["hasBots"] = engine.has_bots().into();
-    game["hasGuests"] = (!app.settings.auth.refuses_guests).into();
+    game["hasGuests"] = (app.settings.auth.guests != serverv2_config::GuestAuth::Off).into();
     game["hasRematches"] =
         app.cluster.read(|machine, _| machine.level() >= REMATCH_LEVEL).value.into();
     game["digest"] = digest.into();

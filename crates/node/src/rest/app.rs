@@ -12,6 +12,7 @@ use serverv2_gateway::net::LocalConnections;
 use serverv2_gateway::socketio::Gateway;
 use serverv2_raft::Cluster;
 use serverv2_stores::accounts::Accounts;
+use serverv2_stores::accounts::open_guests::OpenGuests;
 use serverv2_stores::credentials::{CodeKey, TokenKeys};
 use serverv2_stores::redis::Redis;
 use serverv2_stores::redis::blacklist::Blacklist;
@@ -59,6 +60,8 @@ pub struct Components {
     pub bodies: BodyBudget,
     /// Storage for accounts, email addresses and verification codes.
     pub accounts: Arc<dyn Accounts>,
+    /// Counts the guests who have only a public id.
+    pub open_guests: Arc<OpenGuests>,
     /// Key for hashing verification codes.
     pub codes: Arc<CodeKey>,
     /// Sends emails.

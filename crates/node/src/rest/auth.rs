@@ -11,13 +11,15 @@ use rand::rngs::OsRng;
 use serde::Serialize;
 use serverv2_base::system::random::base36;
 use serverv2_base::text::time;
+use serverv2_config::GuestAuth;
 use serverv2_gateway::net::client;
 use serverv2_machine::limits::ADDRESS_LEN_MAX;
 use serverv2_machine::{
     ClaimGuest, CreatePlayer, KeyScope, NanoId, PROTECTION_LEVEL, Player, PlayerId, ProtectGuest,
-    Rejection, RenamePlayer,
+    Rejection, RenamePlayer, has_secret_id, is_open_guest,
 };
 use serverv2_raft::{ProposeError, log_limited};
+use serverv2_stores::accounts::open_guests;
 use utoipa::ToSchema;
 
 use super::App;
@@ -25,11 +27,12 @@ use super::body::{self, BodyFields, FieldValue};
 use super::error::{ApiError, ErrorBody, Success};
 use super::rate::{self, PlayerLimit};
 use super::tokens::AuthResult;
-use super::{guard, idempotency, language, responses};
+use super::{guard, idempotency, language, responses, secret_ids};
 
 const CREATE_FAILED: (&str, &str) = ("创建游客失败", "CREATE_GUEST_ERROR");
 const CLAIM_FAILED: (&str, &str) = ("认领游客失败", "CLAIM_GUEST_ERROR");
 const UPDATE_FAILED: (&str, &str) = ("更新玩家名称失败", "UPDATE_NAME_ERROR");
+const NOT_UPGRADED: &str = "集群升级尚未完成，请稍后重试";
 
 /// Maximum length of a name that a player chooses, in UTF-16 code units as clients count it.
 pub const CHOSEN_NAME_UNITS_MAX: usize = 30;
@@ -75,10 +78,9 @@ struct GuestForm {
 
 /// Create a guest account.
 ///
-/// IDs are public, and anyone who knows the ID of an unprotected guest can act as them. Send `{"token": true}` to
-/// protect the guest: the response then includes tokens as `auth`, and the ID alone is never accepted. The response
-/// also includes them if the operator requires tokens for all guests. Until a cluster's upgrade is complete, `token` is
-/// ignored.
+/// By default, `playerId` is a secret ID that is enough to act as the guest, and other players see another. Send
+/// `{"token": true}` to get the public ID and tokens as `auth` instead; the ID alone is then never accepted. The response
+/// also includes tokens if the operator requires them for all guests.
 #[utoipa::path(
     post, path = "/api/v1/auth/create-guest", tag = "Players",
     params(idempotency::IdempotencyKeyParam),
@@ -109,7 +111,8 @@ pub(super) async fn create_guest(
     State(app): State<Arc<App>>,
     request: Request,
 ) -> Result<Response, ApiError> {
-    if app.settings.auth.refuses_guests {
+    let mode = app.settings.auth.guests;
+    if mode == GuestAuth::Off {
         let text = "This server has no guests. Log in with your account";
         return Err(ApiError::new(StatusCode::FORBIDDEN, text, "GUESTS_DISABLED"));
     }
@@ -121,27 +124,41 @@ pub(super) async fn create_guest(
         FieldValue::Other(_, is_truthy) => *is_truthy,
         FieldValue::Absent => false,
     };
-    let protects =
-        wants_token && app.cluster.read(|machine, _| machine.level()).value >= PROTECTION_LEVEL;
+    let level = secret_ids::settled_level(&app).await;
+    let protects = wants_token && level >= PROTECTION_LEVEL;
+    let has_tokens = protects || mode.needs_tokens();
+    let has_secret = !has_tokens && secret_ids::are_issued(&app);
+    if mode == GuestAuth::Unset && !has_tokens && !has_secret {
+        // The guest would be open, and so could not connect.
+        return Err(ApiError::new(StatusCode::SERVICE_UNAVAILABLE, NOT_UPGRADED, "NOT_EVERYWHERE"));
+    }
+    if !protects && !has_secret {
+        let allowed = open_guests::allow(&app.cluster).await;
+        allowed.map_err(|error| ApiError::from_proposal(error, CREATE_FAILED))?;
+    }
     if app.cluster.is_space_low() && !idempotency::is_retry(&app, key.as_ref()).await {
         return Err(ApiError::space_low());
     }
     let guest = CreatePlayer { player: new_player_id()?, name: guest_name(SystemTime::now()) };
     // A repeated idempotency key returns the account that the first request created.
-    let (player, auth) = if protects || app.settings.auth.guests_need_tokens {
+    let (player, auth) = if has_tokens {
         let lifetimes = app.settings.auth.lifetimes();
-        let created = app.accounts.create_guest_with_tokens(guest, lifetimes, key).await;
+        let created = app.accounts.create_guest_with_tokens(guest, lifetimes, key.clone()).await;
         let issued = created.map_err(|error| ApiError::from_proposal(error, CREATE_FAILED))?;
         let auth = AuthResult::sign(&app, &issued);
         (issued.player, Some(auth))
     } else {
-        let created = app.accounts.create_guest(guest, key).await;
+        let created = app.accounts.create_guest(guest, key.clone()).await;
         (created.map_err(|error| ApiError::from_proposal(error, CREATE_FAILED))?, None)
     };
     // Nobody knows the ID yet, so the guest cannot have been used without a token.
     if protects {
         let protected = app.cluster.propose(ProtectGuest { player: player.id }, None).await;
         protected.map_err(|error| ApiError::from_proposal(error, CREATE_FAILED))?;
+    }
+    if has_secret {
+        let issued = secret_ids::issue(&app, player.id, key.as_ref()).await;
+        issued.map_err(|error| ApiError::from_proposal(error, CREATE_FAILED))?;
     }
     Ok(Success::response(Some("游客创建成功"), Guest::new(&player, auth)))
 }
@@ -176,7 +193,8 @@ struct ClaimForm {
         ),
         (
             status = 403, body = ErrorBody<'static>,
-            description = "`NOT_CONNECTED_FROM_HERE`: the guest is connected from another IP address. `BANNED`: the player \
+            description = "`NOT_CONNECTED_FROM_HERE`: the guest is connected from another IP address. `OWNER_UNPROVEN`: the ID is \
+             public, and the operator has not set `GUEST_AUTH=open`. `BANNED`: the player \
              or their network is banned."
         ),
         (status = 404, description = "`PLAYER_NOT_FOUND`: no account has this ID.", body = ErrorBody<'static>),
@@ -200,9 +218,20 @@ pub(super) async fn claim_guest(
     let player = guard::player(&app, &guard::requested_player_id(&uri, &body)?).await?;
     let id = player.id;
     // Whether the guest is protected is left to the state machine, which recognises a retry of the first claim.
-    if player.is_registered() || app.settings.auth.guests_need_tokens {
+    let mode = app.settings.auth.guests;
+    if player.is_registered() || mode.needs_tokens() {
         return Err(guard::token_required());
     }
+    if !secret_ids::is_presented(id) {
+        let read =
+            app.cluster.read_linearizable(|_, it| (has_secret_id(it, id), is_open_guest(it, id)));
+        match read.await.map_err(|_| ApiError::unavailable())?.value {
+            (true, _) => return Err(guard::token_required()),
+            (_, true) if mode != GuestAuth::Open => return Err(guard::unproven()),
+            _ => {}
+        }
+    }
+    guard::check_proven(&app, id)?;
     guard::check_limit_and_ban(&app, id)?;
     let is_elsewhere = app.cluster.read(|machine, _| {
         machine.sessions_of(id).any(|(_, it)| !it.authenticated && *it.address != *from)
@@ -215,7 +244,7 @@ pub(super) async fn claim_guest(
     let issued = app.cluster.propose(claim, key).await.map_err(|error| match error {
         ProposeError::Rejected(Rejection::TokenRequired) => guard::token_required(),
         ProposeError::Rejected(rejection @ Rejection::UnsupportedByNode) => {
-            ApiError::new(StatusCode::CONFLICT, "集群升级尚未完成，请稍后重试", rejection.code())
+            ApiError::new(StatusCode::CONFLICT, NOT_UPGRADED, rejection.code())
         }
         other => ApiError::from_proposal(other, CLAIM_FAILED),
     })?;
@@ -371,7 +400,7 @@ fn requested_name(body: &BodyFields) -> Result<Arc<str>, ApiError> {
     Ok(name.into())
 }
 
-/// Generates a player ID from the OS random number generator, because the ID is all that protects a guest account.
+/// Generates a player ID from the OS random number generator, so that nobody can guess it before it is protected.
 pub(super) fn new_player_id() -> Result<PlayerId, ApiError> {
     let mut bytes = [0; 32];
     OsRng.try_fill_bytes(&mut bytes).map_err(|error| {

@@ -16,7 +16,9 @@ use axum::http::request::Parts;
 use axum::response::Response;
 use serde::{Deserialize, Serialize};
 use serverv2_gateway::net::client;
-use serverv2_machine::{CodeLimits, Issued, Purpose, Rejection};
+use serverv2_machine::{
+    AccessChange, ChangeAccess, CodeLimits, Issued, Player, PlayerId, Purpose, Rejection,
+};
 use serverv2_raft::log_limited;
 use serverv2_stores::accounts::{EmailBinding, NewCode, StoreError, SubmittedCode};
 use serverv2_stores::credentials::generate_code;
@@ -28,7 +30,7 @@ use super::error::{ApiError, ErrorBody, json};
 use super::player_row::PlayerRow;
 use super::rate::{self, PlayerLimit};
 use super::tokens::AuthResult;
-use super::{guard, language, responses};
+use super::{guard, language, responses, secret_ids};
 use crate::mail::Game;
 
 mod error;
@@ -223,6 +225,11 @@ pub(super) async fn bind(
     let code = fields::code(&body)?;
     fields::player_id(&body)?;
     let auth = &app.settings.auth;
+    if !authenticated && !secret_ids::is_presented(player.id) && secret_ids::are_issued(&app) {
+        // This comes first, so that no failure leaves a stranger's address without the mark.
+        let mark = ChangeAccess { player: player.id, change: AccessChange::MarkUnproven };
+        app.cluster.propose(mark, None).await.map_err(login_error)?;
+    }
     let binding = EmailBinding {
         player: player.id,
         authenticated,
@@ -235,7 +242,8 @@ pub(super) async fn bind(
 
 /// Recover a registered player by email address.
 ///
-/// For a new device: exchanges a code with the purpose `recover` for the player's ID and tokens.
+/// For a new device: exchanges a code with the purpose `recover` for the player's ID and tokens. The ID is a new
+/// secret one, unless the player needs a token even without the address.
 #[utoipa::path(
     post, path = "/api/v1/email/recover", tag = "E-mail",
     request_body(content((RecoverForm = "application/json"), (RecoverForm = "application/x-www-form-urlencoded"))),
@@ -263,7 +271,15 @@ pub(super) async fn recover(
     let submitted = SubmittedCode { email, purpose: Purpose::Recover, code: code.to_owned() };
     let lifetimes = app.settings.auth.lifetimes();
     let issued = app.accounts.recover(submitted, lifetimes).await.map_err(login_error)?;
+    // A client that keeps only the ID sends no token once the address is unbound.
+    if secret_ids::are_issued(&app) && !is_protected(&app, issued.player.id) {
+        secret_ids::issue(&app, issued.player.id, None).await.map_err(login_error)?;
+    }
     Ok(login_response(&app, "玩家ID恢复成功", &issued).await)
+}
+
+fn is_protected(app: &App, player: PlayerId) -> bool {
+    app.cluster.read(|_, records| serverv2_machine::is_protected(records, player)).value
 }
 
 /// Refuses an address that one of the studio's users had bound before `EXTERNAL_LOGIN_ONLY` was set.
@@ -302,31 +318,38 @@ struct Bound<'a> {
     player_name: Option<&'a str>,
 }
 
-/// Look up the player to whom an email address is bound.
+/// Look up whether an email address is bound.
 #[utoipa::path(
     get, path = "/api/v1/email/check-binding", tag = "E-mail",
     params(CheckBindingQuery),
     responses(
         (
             status = 200, body = Bound<'static>,
-            description = "`bound` is true if a player has this email address, and their ID and name are then included."
+            description = "`bound` is true if a player has this email address, and their ID and name are included if the request has their token."
         ),
         (status = 400, description = "`email` is missing or is not a valid email address.", body = Plain),
         (status = 500, description = "The email address could not be looked up.", body = Plain),
         responses::RateLimited, responses::Unavailable,
     ),
-    security(()),
+    security((), ("bearer" = [])),
 )]
 pub(super) async fn check_binding(
     State(app): State<Arc<App>>,
     request: Request,
 ) -> Result<Response, EmailRouteError> {
-    let query = Query::<CheckBindingQuery>::try_from_uri(request.uri()).ok();
+    let (parts, _) = request.into_parts();
+    let query = Query::<CheckBindingQuery>::try_from_uri(&parts.uri).ok();
     let email = query.and_then(|Query(CheckBindingQuery { email })| fields::parse_email(&email));
     let email = email.ok_or_else(|| EmailRouteError::validation(fields::EMAIL_INVALID))?;
-    let player = app.accounts.player_by_email(email).await.map_err(lookup_error)?;
+    let mut player = app.accounts.player_by_email(email).await.map_err(lookup_error)?;
+    let bound = player.is_some();
+    if let Some(owner) = &player
+        && guard::check_token_owner(&app, &parts.headers, owner).await.is_err()
+    {
+        player = None;
+    }
     let bound = Bound {
-        bound: player.is_some(),
+        bound,
         player_id: player.as_ref().map(|player| player.id.as_str()),
         player_name: player.as_ref().map(|player| &*player.name),
     };
@@ -343,7 +366,7 @@ pub(super) async fn check_binding(
         (status = 200, description = "The email address was unbound.", body = MessageResponse),
         (
             status = 400, body = EmailRefusal,
-            description = "The player has no email address, or a field is missing or invalid. `PLAYER_ID_MISSING`: the body has \
+            description = "The player has no email address or has to recover a secret ID first, or a field is missing or invalid. `PLAYER_ID_MISSING`: the body has \
              no player ID. `MALFORMED_BODY`: the body cannot be parsed."
         ),
         responses::NotThePlayer,
@@ -372,6 +395,12 @@ pub(super) async fn unbind(
     let player = guard::smart(&app, &parts.headers, &parts.uri, &body).await?;
     guard::registered(&player)?;
     fields::player_id(&body)?;
+    let guest = Player { email: None, ..player.clone() };
+    let keeps_tokens = app.settings.auth.guests.needs_tokens() || is_protected(&app, player.id);
+    if !keeps_tokens && guard::needs_token(&app, &guest) {
+        // The client has only the public ID, and would lose the account with its address.
+        return Err(EmailRouteError::validation("请先通过邮箱恢复玩家ID，再解绑邮箱"));
+    }
     match app.accounts.unbind_email(player.id).await {
         Ok(()) => Ok(done("邮箱解绑成功", None)),
         Err(StoreError::Rejected(Rejection::PlayerUnknown)) => {

@@ -62,7 +62,7 @@ struct ExternalLogin<'a> {
             status = 401, body = ErrorBody<'static>,
             description = "`SECRET_INVALID`: the secret is missing or wrong. `TOKEN_INVALID`: `guestToken` is not valid."
         ),
-        (status = 403, description = "`BANNED`: the player is banned, or was erased during a ban.", body = ErrorBody<'static>),
+        (status = 403, description = "`BANNED`: the player is banned, or was erased during a ban. `OWNER_UNPROVEN`: `guestToken` goes back to a public ID.", body = ErrorBody<'static>),
         (status = 404, description = "`EXTERNAL_LOGIN_DISABLED`: the operator has set no secret.", body = ErrorBody<'static>),
         (
             status = 409, body = ErrorBody<'static>,
@@ -147,7 +147,9 @@ async fn link(app: &App, external_id: &str, guest: Option<&str>) -> Result<Playe
         (Some(player), _) => player,
         (None, Some(token)) => {
             let claims = guard::verify_token(app, token).await;
-            claims.map_err(|error| error.about("guestToken"))?.player
+            let guest =
+                claims.and_then(|it| guard::check_proven(app, it.player).map(|()| it.player));
+            guest.map_err(|error| error.about("guestToken"))?
         }
         (None, None) if app.cluster.is_space_low() => return Err(ApiError::space_low()),
         (None, None) => new_player_id()?,

@@ -1,7 +1,8 @@
 //! The authentication guards of docs/protocol §1.4, with their exact error messages. Names in italics, such as *smart*,
 //! are the names that the protocol gives to the guards.
 //!
-//! A guest authenticates with their ID, unless they have been issued a token or the settings require one. A registered
+//! A guest authenticates with their secret ID, unless they have been issued a token or the settings require one. The
+//! public ID is enough only for an open guest, and only if the settings say so. A registered
 //! player authenticates with a token. If this node cannot confirm that a token is still valid, it responds with 503. A
 //! banned player may only access their own data and log out.
 
@@ -15,18 +16,19 @@ use axum::middleware::Next;
 use axum::response::{IntoResponse, Response};
 use serde::Deserialize;
 use serverv2_base::system::random;
+use serverv2_config::GuestAuth;
 use serverv2_gateway::auth::access::{self, TokenRejection};
 use serverv2_gateway::auth::bans;
 use serverv2_gateway::net::client;
 use serverv2_gateway::sockets::rate_limiter::RateSubject;
-use serverv2_machine::{Player, PlayerId};
+use serverv2_machine::{GuestAccess, Player, PlayerId};
 use serverv2_stores::accounts::expiry;
 use serverv2_stores::credentials::Claims;
 
 use super::body::{BodyFields, FieldValue};
 use super::error::ApiError;
 use super::rate::{self, PlayerLimit};
-use super::{App, shared_limits};
+use super::{App, secret_ids, shared_limits};
 
 #[derive(Default, Deserialize)]
 #[serde(rename_all = "camelCase")]
@@ -95,12 +97,38 @@ pub(super) async fn as_seated_player(
 
 /// Returns whether acting as this player requires their token.
 pub(super) fn needs_token(app: &App, player: &Player) -> bool {
-    access::needs_token(&app.cluster, player, app.settings.auth.guests_need_tokens)
+    let has_secret = secret_ids::is_presented(player.id);
+    access::needs_token(&app.cluster, player, app.settings.auth.guests, has_secret)
+}
+
+/// Refuses a permanent step for a player whose tokens may be a stranger's, because they go back to the public ID alone.
+pub(super) fn check_proven(app: &App, player: PlayerId) -> Result<(), ApiError> {
+    let is_unproven = app.cluster.read(|_, it| GuestAccess::of(it, player).is_unproven).value;
+    if is_unproven && app.settings.auth.guests != GuestAuth::Open {
+        Err(unproven())
+    } else {
+        Ok(())
+    }
+}
+
+/// The error for a permanent step that rests on a public ID.
+pub(super) fn unproven() -> ApiError {
+    ApiError::new(
+        StatusCode::FORBIDDEN,
+        "公开的玩家ID不能证明账号归属，请联系管理员",
+        "OWNER_UNPROVEN",
+    )
 }
 
 /// Authenticates a player, even a banned one, for access to their private data. An id is public, so it is never enough.
 pub(super) async fn owner(app: &App, parts: &Parts, id: &str) -> Result<Player, ApiError> {
     token_owner(app, &parts.headers, id).await
+}
+
+/// Like [`owner`], for the export and the erasure of all their data.
+pub(super) async fn proven_owner(app: &App, parts: &Parts, id: &str) -> Result<Player, ApiError> {
+    let player = owner(app, parts, id).await?;
+    check_proven(app, player.id).map(|()| player)
 }
 
 async fn token_owner(app: &App, headers: &HeaderMap, id: &str) -> Result<Player, ApiError> {
@@ -252,9 +280,9 @@ fn token_invalid() -> ApiError {
     ApiError::new(StatusCode::UNAUTHORIZED, "访问令牌无效或已过期", "TOKEN_INVALID")
 }
 
-/// Looks up the account with this ID.
+/// Looks up the account with this public or secret ID.
 pub(super) async fn player(app: &App, id: &str) -> Result<Player, ApiError> {
-    let id: PlayerId = id.parse().map_err(|_| ApiError::player_unknown())?;
+    let id = secret_ids::public_id(app, id).await?;
     let found = app.accounts.player(id).await.map_err(|error| ApiError::from_lookup(&error))?;
     found.ok_or_else(ApiError::player_unknown)
 }

@@ -194,7 +194,7 @@ async fn export_player(
     request: Request,
 ) -> Result<Response, ApiError> {
     let (parts, _) = request.into_parts();
-    let player = guard::owner(&app, &parts, &player).await?;
+    let player = guard::proven_owner(&app, &parts, &player).await?;
     let file = format!("attachment; filename=\"{}.json\"", player.id);
     let body = export(app, player, Recipient::Player)
         .await
@@ -234,7 +234,7 @@ async fn erase_player(
     request: Request,
 ) -> Result<Response, ApiError> {
     let (parts, _) = request.into_parts();
-    let player = guard::owner(&app, &parts, &player).await?;
+    let player = guard::proven_owner(&app, &parts, &player).await?;
     // Spawned, so that it continues if the client disconnects.
     let erasing = tokio::spawn(async move { erase(&app, player.id).await });
     let receipt =

@@ -76,7 +76,8 @@ pub(super) enum NotTheOwner {
     /// revoked or not authentic. `TOKEN_MISSING`: a guest must claim their account first.
     #[response(status = 401)]
     NoToken(ErrorBody<'static>),
-    /// `PLAYER_ID_TOKEN_MISMATCH`: the token belongs to another player.
+    /// `PLAYER_ID_TOKEN_MISMATCH`: the token belongs to another player. `OWNER_UNPROVEN`: the player's email address was
+    /// bound with their public ID alone, so only an operator can export or erase their data.
     #[response(status = 403)]
     PlayerMismatch(ErrorBody<'static>),
 }

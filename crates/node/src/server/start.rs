@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures::future::BoxFuture;
-use serverv2_config::{MailProvider, Mode, Settings};
+use serverv2_config::{GuestAuth, MailProvider, Mode, Settings};
 use serverv2_gateway::announce::Announcer;
 use serverv2_gateway::health::{
     Instance, LocalCondition, LocalReadiness, LocalStats, NodeChecks, ReadinessState,
@@ -16,6 +16,7 @@ use serverv2_gateway::socketio::{
 use serverv2_machine::{Clocks, ErasuresView, NodeId, PackRef};
 use serverv2_raft::{Cluster, ClusterSecret, NodeConfig, PeerEncryption, SpaceConfig, next_poll};
 use serverv2_rules::nodejs;
+use serverv2_stores::accounts::open_guests::{OpenGuests, OpenGuestsExist};
 use serverv2_stores::accounts::{self, OpenAccountsError};
 use serverv2_stores::credentials::{CodeKey, SecretError, TokenKeys, signing_secret};
 use serverv2_stores::redis::Redis;
@@ -50,6 +51,9 @@ pub enum ServerStartError {
     /// The account storage does not match the cluster's, or is unreachable.
     #[error(transparent)]
     Accounts(#[from] OpenAccountsError),
+    /// The operator has not chosen what becomes of the guests who have only a public id.
+    #[error(transparent)]
+    Guests(#[from] OpenGuestsExist),
     /// Redis contains another cluster's mirror.
     #[error(transparent)]
     Mirror(#[from] ForeignMirror),
@@ -92,7 +96,7 @@ async fn assemble(
     if settings.mode == Mode::Run && settings.mail.provider == MailProvider::Console {
         tracing::warn!("EMAIL_PROVIDER is console: verification codes are logged and not emailed");
     }
-    if settings.mode == Mode::Run && !settings.auth.guests_need_tokens {
+    if settings.mode == Mode::Run && settings.auth.guests == GuestAuth::Open {
         tracing::warn!(
             "GUEST_AUTH is open: player ids are public, and anyone can play as, rename or take over a guest who has no token. See docs/accounts.md"
         );
@@ -134,6 +138,7 @@ async fn assemble(
     };
     let expiry_ms = settings.auth.guest_expiry_ms;
     tokio::spawn(accounts::expiry::run(cluster.clone(), opened.database.clone(), expiry_ms));
+    let open_guests = OpenGuests::new(cluster.clone(), opened.database.clone());
     let accounts = opened.accounts;
     let reports = LocalReports::start(&cluster, &engines, opened.database, settings.reports.defer)
         .map_err(ServerStartError::Workers)?;
@@ -145,6 +150,12 @@ async fn assemble(
         done = reports::restore::complete(cluster.clone(), reports.database.clone()) => done,
         _ = cluster.stopped() => return Err(ServerStartError::Stopped),
     };
+    if settings.auth.guests == GuestAuth::Unset
+        && let Err(error) = open_guests.check_none().await
+    {
+        cluster.shutdown().await;
+        return Err(error.into());
+    }
     rehearsal::forbid(&settings.data_dir).map_err(ServerStartError::Rehearsal)?;
     let address = settings.redis.address.clone();
     let redis = address.map(|address| Redis::start(&settings.redis, address));
@@ -221,6 +232,7 @@ async fn assemble(
         rates,
         bodies: BodyBudget::default(),
         accounts,
+        open_guests,
         codes,
         mailer: mailer.with_history(history.clone()),
         redis,
@@ -311,8 +323,7 @@ fn gateway_settings(settings: &Settings, connections: &LocalConnections) -> Gate
             .map(|(event, rate)| (*event, shared_rate(settings, *rate)))
             .collect(),
         payload_bytes_max: settings.socket_payload_bytes_max,
-        guests_need_tokens: settings.auth.guests_need_tokens,
-        refuses_guests: settings.auth.refuses_guests,
+        guests: settings.auth.guests,
         trusted_proxies: settings.auth.trusted_proxies.clone(),
         sockets_max: 2 * connections.max(),
     }
@@ -416,11 +427,12 @@ pub(crate) mod testing {
     }
 
     impl TestNode {
-        /// Starts a node with these flags. All other settings have their `dev` defaults.
+        /// Starts a node with these flags. Guests are open, and all other settings have their `dev` defaults.
         pub(crate) async fn start(flags: &[(&'static str, &str)]) -> Self {
             let dir = tempfile::tempdir().unwrap();
             let mut overrides: BTreeMap<&'static str, String> =
                 flags.iter().map(|(name, value)| (*name, (*value).to_owned())).collect();
+            overrides.entry("GUEST_AUTH").or_insert_with(|| "open".to_owned());
             overrides.insert("DATA_DIR", dir.path().to_str().unwrap().to_owned());
             let sources = Sources { flags: overrides, env: &|_| None, file: None };
             let settings = config::load(Mode::Dev, &sources).unwrap();

@@ -18,6 +18,7 @@ use serverv2_raft::{Cluster, ProposeError};
 use tokio::time::{Instant, sleep, timeout};
 use tracing::{debug, info};
 
+use super::open_guests::embedded_guests_after;
 use super::postgres::expiry as rows;
 use super::{Accounts, Database, StoreError};
 
@@ -176,13 +177,7 @@ impl Expiry {
                 .query(|_| rows::page(&database.pool, after, period_ms, PAGE_SIZE))
                 .await;
         }
-        let after: Option<PlayerId> = after.parse().ok();
-        let read = self.cluster.read(|_, records| {
-            ReportsView::new(records).accounts_after(after, usize::from(PAGE_SIZE))
-        });
-        let Some(last) = read.value.last() else { return Ok(None) };
-        let guests = read.value.iter().filter(|account| !account.is_registered());
-        Ok(Some((last.id.to_string(), guests.map(|guest| guest.id).collect())))
+        Ok(embedded_guests_after(&self.cluster, after, PAGE_SIZE))
     }
 
     /// Deletes the rows of the guests who are locked out, and finishes their expiry.

@@ -44,7 +44,7 @@ pub(super) mod expiry;
 pub(crate) mod links;
 mod migrations;
 mod open;
-mod players;
+pub(super) mod players;
 pub(crate) mod pool;
 pub(crate) mod protections;
 pub(crate) mod requirements;

@@ -4,7 +4,7 @@ use hmac::{Hmac, KeyInit, Mac};
 use rand::rngs::OsRng;
 use rand::{Rng, TryRngCore};
 use serverv2_config::Secret;
-use serverv2_machine::{CodeHash, Email, Purpose};
+use serverv2_machine::{CodeHash, Email, PlayerId, Purpose, SecretId};
 use sha2::Sha256;
 
 /// Range of possible codes (docs/protocol §9).
@@ -38,6 +38,11 @@ impl CodeKey {
     pub(super) fn sign(&self, parts: &[&[u8]]) -> CodeHash {
         let signed = parts.iter().fold(self.0.clone(), |key, part| key.chain_update(part));
         CodeHash(signed.finalize().into_bytes().into())
+    }
+
+    /// Derives a secret id from a value that only the player's client knows, so that its retry gets the same one.
+    pub fn secret_id(&self, player: PlayerId, nonce: &[u8]) -> SecretId {
+        SecretId::from_entropy(&self.sign(&[b"secret id\n", player.as_str().as_bytes(), nonce]).0)
     }
 
     /// Returns a short keyed hash of a setting, by which nodes compare it without sending it.

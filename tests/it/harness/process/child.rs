@@ -36,6 +36,8 @@ impl Process {
         command.current_dir(dir).env_clear().envs(no_drain);
         // The load of other tests would hold battles back, or move them.
         command.env("LOAD_CONTROL", "false");
+        // Most tests name a guest by the id that it was created with, also in what others see.
+        command.env("GUEST_AUTH", "open");
         command.envs(options.env.iter().cloned()).envs(disk);
         command.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::piped()).process_group(0);
         let mut child = command.spawn().expect("start the server binary");

@@ -169,9 +169,10 @@ export function tests() {
   })
 
   test('1.7 check-binding: whose an address is, without an envelope', { skip: without.mailbox }, async () => {
-    const { id, email, bound } = await registered()
-    const found = await send('GET', `${EMAIL}/check-binding?email=${encodeURIComponent(email)}`)
-    answers(found, 200, { bound: true, playerId: id, playerName: bound.player.name })
+    const { id, email, bound, accessToken } = await registered()
+    const path = `${EMAIL}/check-binding?email=${encodeURIComponent(email)}`
+    answers(await send('GET', path), 200, { bound: true })
+    answers(await send('GET', path, { token: accessToken }), 200, { bound: true, playerId: id, playerName: bound.player.name })
   })
 
   test('1.7 check-binding: nobody has it', async () => {

@@ -57,7 +57,7 @@ impl Dispatcher {
     }
 
     fn notify_games_of_session(&self, session: &SessionKey) {
-        if let Some(local) = self.sessions.current(session).filter(|it| it.token.is_some()) {
+        if let Some(local) = self.sessions.current(session).filter(|it| it.is_proven()) {
             local.push_extended(Push::CorrespondenceChanged, &Map::new());
         }
     }

@@ -8,7 +8,7 @@ use std::sync::Arc;
 
 use serverv2_base::events::Push;
 use serverv2_machine::{
-    Machine, NodeId, PlayerId, Rejection, Reply, RequestId, SocketId, is_protected,
+    Machine, NodeId, PlayerId, Rejection, Reply, RequestId, SocketId, has_secret_id, is_protected,
 };
 
 use super::subscriptions::{Attachment, SeatInfo, seat_info};
@@ -108,16 +108,18 @@ impl Dispatcher {
         }
     }
 
-    /// Disconnects the sockets of a protected guest that connected by id alone. The owner's client reconnects with its
-    /// token.
+    /// Disconnects the sockets that connected by an id which has stopped being enough. The owner's client reconnects with
+    /// its token.
     pub(super) fn disconnect_unauthenticated(&self, player: PlayerId) {
-        let sessions = self.cluster.read(|machine, records| {
-            let sessions = is_protected(records, player).then(|| machine.sessions_of(player));
-            sessions.into_iter().flatten().map(|(key, _)| key).collect::<Vec<_>>()
+        let found = self.cluster.read(|machine, records| {
+            let sessions: Vec<_> = machine.sessions_of(player).map(|(key, _)| key).collect();
+            (sessions, is_protected(records, player), has_secret_id(records, player))
         });
-        let sockets = sessions.value.iter().flat_map(|key| self.sessions.of_session(key));
-        for socket in sockets.filter(|socket| socket.token.is_none()) {
-            socket.disconnect(DisconnectReason::Revoked);
+        let (sessions, needs_token, needs_secret) = found.value;
+        for socket in sessions.iter().flat_map(|key| self.sessions.of_session(key)) {
+            if (needs_token && socket.token.is_none()) || (needs_secret && !socket.is_proven()) {
+                socket.disconnect(DisconnectReason::Revoked);
+            }
         }
     }
 }

@@ -23,7 +23,7 @@ impl Dispatcher {
         if !local.is_extended {
             return;
         }
-        let (player, has_token) = (local.session.player, local.token.is_some());
+        let (player, has_token) = (local.session.player, local.is_proven());
         let list = self
             .cluster
             .read(|machine, records| RematchOffers::to(machine, records, player, has_token));

@@ -127,6 +127,11 @@ pub(super) fn bad_team(details: impl Into<String>) -> AckError {
     AckError::new("TEAM_VALIDATION_FAILED", details)
 }
 
+/// The error for a client with a secret id, which it would send to its peer.
+pub(super) fn no_peers() -> AckError {
+    AckError::new("INVALID_STATE", "使用私密ID的玩家不能加入 p2p 房间")
+}
+
 pub(super) fn no_signals() -> AckError {
     AckError::new("INVALID_STATE", "只有 p2p 房间可以转发点对点信令")
 }

@@ -2,7 +2,7 @@
 
 use serde_json::{Value as Json, json};
 use serverv2_base::events::Push;
-use serverv2_machine::SessionKey;
+use serverv2_machine::{SessionKey, has_secret_id};
 
 use super::{errors, target};
 use crate::announce::{Announcement, To};
@@ -39,6 +39,11 @@ impl Gateway {
                 .responder
                 .reject(errors::no_target(private_room.member_of(target).is_some()));
         };
+        // The host may have changed the room's mode after such a player had joined.
+        let is_secret = self.cluster.read(|_, records| has_secret_id(records, target)).value;
+        if is_secret || req.socket.alias.is_some() {
+            return req.responder.reject(errors::no_peers());
+        }
         let data = json!(PrivateRoomEvent::PeerSignal {
             room_code: private_room.code.as_str(),
             from: SessionInfo::new(&req.socket.session, Some(&to.session)),

@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use serverv2_base::system::random::wall_ms;
 use serverv2_base::text::time::iso_timestamp;
-use serverv2_machine::{BansView, Player, PlayerId, Records, WallTime, linked_player};
+use serverv2_machine::{BansView, Player, PlayerId, Records, SecretId, WallTime, linked_player};
 use tokio::time::timeout;
 
 use crate::operator::OperatorError;
@@ -74,6 +74,12 @@ pub(in crate::operator) async fn player(
     });
     let Reference { id, name } =
         linked.map_or_else(|| Reference::parse(text), |id| Reference { id: Some(id), name: None });
+    // A player may read their secret id out to an operator.
+    let holder = |id: PlayerId| {
+        let secret: SecretId = id.as_str().parse().ok()?;
+        app.cluster.read(|_, records| secret.player(records)).value
+    };
+    let id = id.map(|id| holder(id).unwrap_or(id));
     let mut found = Vec::new();
     if let Some(id) = id {
         let account = app.accounts.player(id).await?;

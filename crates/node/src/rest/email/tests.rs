@@ -349,12 +349,12 @@ async fn player_is_recovered_without_player_id() {
 }
 
 #[tokio::test]
-async fn check_binding_needs_no_authentication() {
+async fn check_binding_names_no_player_without_a_token() {
     let node = RestTestNode::start().await;
-    let (id, bound) = registered(&node, "a+b@x.co").await;
+    registered(&node, "a+b@x.co").await;
     let check = async |query: &str| node.get(&format!("/api/v1/email/check-binding{query}")).await;
     let response = check("?email=a%2Bb%40x.co").await;
-    let expected = json!({"bound": true, "playerId": id, "playerName": bound["player"]["name"]});
+    let expected = json!({"bound": true});
     assert_eq!((response.status, response.json()), (StatusCode::OK, expected));
     for free in ["?email=A%2Bb@x.co", "?email=b@x.co"] {
         let response = check(free).await;
@@ -397,5 +397,5 @@ async fn registered_player_can_rebind_with_token() {
     assert_eq!(response.json()["player"]["email"], "c@x.co");
     let check = |email: &str| format!("/api/v1/email/check-binding?email={email}");
     assert_eq!(node.get(&check("a@x.co")).await.json(), json!({"bound": false}));
-    assert_eq!(node.get(&check("c@x.co")).await.json()["playerId"], json!(id));
+    assert_eq!(node.get(&check("c@x.co")).await.json(), json!({"bound": true}));
 }

@@ -6,6 +6,7 @@ use serverv2_machine::PlayerId;
 
 use super::erase::has_battle_seats;
 use super::error::QueryError;
+use super::players::guests_in;
 use super::pool::PgPool;
 
 /// The condition under which the row `p` of `players` may be deleted: it is a guest's, and no battle refers to it.
@@ -35,13 +36,7 @@ pub(in crate::accounts) async fn page(
     let values = [after.into(), (period_ms as f64).into(), i64::from(limit).into()];
     let rows = tx.rows(sql, &values).await?;
     tx.end_read_only();
-    let (mut last, mut guests) = (None, Vec::new());
-    for row in rows {
-        let (id, is_candidate): (String, bool) = (row.try_get(0)?, row.try_get(1)?);
-        guests.extend(id.parse::<PlayerId>().ok().filter(|_| is_candidate));
-        last = Some(id);
-    }
-    Ok(last.map(|last| (last, guests)))
+    guests_in(&rows)
 }
 
 /// Deletes a guest, unless they have registered or battled in the meantime. Returns whether their row is gone.

@@ -102,6 +102,30 @@ pub(super) async fn names_by_id(
     rows.iter().filter_map(|row| named(row).transpose()).collect()
 }
 
+/// Reads the next page of players. Returns its last id and those in it who have no email address.
+pub(crate) async fn guests_after(
+    pool: &Arc<PgPool>,
+    after: &str,
+    limit: u16,
+) -> Result<Option<(String, Vec<PlayerId>)>, QueryError> {
+    let mut tx = pool.begin().await?;
+    let sql = "select id, email is null from players where id > $1 order by id limit $2";
+    let rows = tx.rows(sql, &[after.into(), i64::from(limit).into()]).await?;
+    tx.end_read_only();
+    guests_in(&rows)
+}
+
+/// Returns the last id of these rows, and the valid ids of those whose second column is true.
+pub(super) fn guests_in(rows: &[Row]) -> Result<Option<(String, Vec<PlayerId>)>, QueryError> {
+    let (mut last, mut guests) = (None, Vec::new());
+    for row in rows {
+        let (id, is_wanted): (String, bool) = (row.try_get(0)?, row.try_get(1)?);
+        guests.extend(id.parse::<PlayerId>().ok().filter(|_| is_wanted));
+        last = Some(id);
+    }
+    Ok(last.map(|last| (last, guests)))
+}
+
 pub(super) async fn metadata(
     pool: &Arc<PgPool>,
     id: PlayerId,

@@ -1,0 +1,124 @@
+//! Issues secret ids, and lets one stand for its player's public id in any request and its response.
+//!
+//! Handlers see only public ids. The secret id that a request has presented is a task-local value, because it can be in
+//! the path, the query or the body.
+
+use std::cell::Cell;
+use std::time::Duration;
+
+use axum::Router;
+use axum::body::{Body, HttpBody as _, to_bytes};
+use axum::extract::Request;
+use axum::http::header::CONTENT_TYPE;
+use axum::middleware::Next;
+use axum::response::{IntoResponse as _, Response};
+use serverv2_base::system::random;
+use serverv2_gateway::secret_id::Alias;
+use serverv2_machine::{AccessChange, ChangeAccess, DEFAULTS_LEVEL, PlayerId, ScopedKey, SecretId};
+use serverv2_raft::{Cluster, ProposeError};
+use tokio::time::{sleep, timeout};
+use tower::ServiceExt as _;
+
+use super::App;
+use super::error::ApiError;
+
+/// Time for which a request waits for a new cluster to raise its feature level.
+const LEVEL_TIMEOUT: Duration = Duration::from_secs(2);
+const LEVEL_POLL_INTERVAL: Duration = Duration::from_millis(10);
+
+tokio::task_local! {
+    static PRESENTED: Cell<Option<Alias>>;
+}
+
+/// Replaces a secret id in the path or the query. This has to precede routing, and so keeps it out of logs and traces.
+pub(super) fn in_uris(service: Router, cluster: Cluster) -> Router {
+    Router::new().fallback(async move |request: Request| {
+        service.oneshot(resolve_uri(&cluster, request).await).await
+    })
+}
+
+async fn resolve_uri(cluster: &Cluster, mut request: Request) -> Request {
+    let uri = request.uri().path_and_query().map_or("", |it| it.as_str());
+    if !uri.starts_with("/api/") || !uri.contains(SecretId::PREFIX) {
+        return request;
+    }
+    let id = uri.split(['/', '?', '=', '&']).find(|part| part.parse::<SecretId>().is_ok());
+    // After an error, the route looks it up again and reports that.
+    if let Ok(Some(alias)) = Alias::find(cluster, id.unwrap_or_default()).await
+        && let Some(Ok(public)) = alias.to_public(uri).map(|it| it.parse())
+    {
+        *request.uri_mut() = public;
+        request.extensions_mut().insert(alias);
+    }
+    request
+}
+
+/// Middleware that puts the secret id of a request into its JSON response. Downloads are streamed, and stay as they are.
+pub(super) async fn answer_with_alias(request: Request, next: Next) -> Response {
+    let in_uri = Cell::new(request.extensions().get().copied());
+    let serve = async { (next.run(request).await, PRESENTED.with(Cell::get)) };
+    let (response, alias) = PRESENTED.scope(in_uri, serve).await;
+    let kind = response.headers().get(CONTENT_TYPE);
+    let is_json = kind.is_some_and(|it| it.as_bytes().starts_with(b"application/json"));
+    let is_whole = response.body().size_hint().exact().is_some();
+    let Some(alias) = alias.filter(|_| is_json && is_whole) else { return response };
+    let (parts, body) = response.into_parts();
+    let Ok(body) = to_bytes(body, usize::MAX).await else {
+        return ApiError::unavailable().into_response();
+    };
+    let own = std::str::from_utf8(&body).ok().and_then(|json| alias.to_secret(json));
+    Response::from_parts(parts, own.map_or_else(|| Body::from(body), Body::from))
+}
+
+/// Returns the public id for an id that a client has sent, which may be a secret one.
+pub(super) async fn public_id(app: &App, id: &str) -> Result<PlayerId, ApiError> {
+    match Alias::find(&app.cluster, id).await.map_err(|_| ApiError::unavailable())? {
+        Some(alias) => {
+            PRESENTED.with(|it| it.set(Some(alias)));
+            Ok(alias.player)
+        }
+        None => id.parse().map_err(|_| ApiError::player_unknown()),
+    }
+}
+
+/// Returns whether the current request has named this player by a secret id.
+pub(super) fn is_presented(player: PlayerId) -> bool {
+    PRESENTED.with(Cell::get).is_some_and(|alias| alias.player == player)
+}
+
+/// Gives a player a new secret id, which the response then has in place of their public id. A retry with the same
+/// idempotency key gets the same one.
+pub(super) async fn issue(
+    app: &App,
+    player: PlayerId,
+    key: Option<&ScopedKey>,
+) -> Result<(), ProposeError> {
+    let nonce = key.map_or_else(|| random::nano_id().to_string(), |it| it.key.to_string());
+    let secret = app.codes.secret_id(player, nonce.as_bytes());
+    let change = AccessChange::AddSecret(secret.hash());
+    app.cluster.propose(ChangeAccess { player, change }, None).await?;
+    PRESENTED.with(|it| it.set(Some(Alias { secret, player })));
+    Ok(())
+}
+
+/// Returns whether secret ids are issued now.
+pub(super) fn are_issued(app: &App) -> bool {
+    app.settings.auth.guests.issues_secret_ids() && level(app) >= DEFAULTS_LEVEL
+}
+
+/// Returns the feature level, after a short wait if the cluster is new and about to raise it.
+pub(super) async fn settled_level(app: &App) -> u32 {
+    let raised = async {
+        while level(app) == serverv2_machine::FIRST_LEVEL
+            && app.cluster.levels().available_upgrade().is_some()
+        {
+            sleep(LEVEL_POLL_INTERVAL).await;
+        }
+    };
+    let _ = timeout(LEVEL_TIMEOUT, raised).await;
+    level(app)
+}
+
+fn level(app: &App) -> u32 {
+    app.cluster.read(|machine, _| machine.level()).value
+}
