@@ -25,7 +25,7 @@ pub struct RedisSettings {
     pub key_prefix: String,
     /// Timeout for a Redis command.
     pub timeout: Duration,
-    /// Whether to overwrite another cluster's mirror.
+    /// Whether to overwrite and delete keys that this cluster has not written.
     pub mirror_takeover: bool,
     /// Interval at which all keys of the mirror are rewritten.
     pub mirror_sweep: Duration,

@@ -17,6 +17,7 @@ mod error_class;
 pub mod keys;
 mod metrics;
 pub mod mirror;
+mod other_servers;
 mod reconnect;
 mod sentinel;
 pub mod subscriber;

@@ -221,17 +221,18 @@ async fn sweep_removes_orphaned_keys_and_restores_lost_ones() {
     waiting.join().await;
     wait_for_mirror(&redis, &[&waiting], &[]).await;
     let unknown_id = "V1StGXR8_Z5jdHi6B-myT";
+    let fence = format!("{}:1", mirror_status(&redis)["cluster"]);
     for key in ["room", "player:connections", "matchmaking:player"] {
         let key = format!("arcadia:{key}:{unknown_id}");
-        let () = redis.query(redis::cmd("HSET").arg(&key).arg("status").arg("active"));
+        let () =
+            redis.query(redis::cmd("HSET").arg(&key).arg(&["status", "active", "fence", &fence]));
     }
-    let () = redis.query(redis::cmd("SET").arg("arcadia:room:text").arg("no hash"));
     let () = redis.query(redis::cmd("SADD").arg("arcadia:matchmaking:queue").arg(unknown_id));
     let () =
         redis.query(redis::cmd("DEL").arg(format!("arcadia:player:connections:{}", waiting.id)));
-    wait_until_string_key_is_swept(&redis).await;
-    let seen = wait_for_mirror(&redis, &[&waiting], &[]).await;
-    assert_eq!(seen.connections.keys().collect::<Vec<_>>(), [&waiting.id]);
+    let is_swept =
+        |seen: &MirrorSnapshot| seen.shows(&[&waiting], &[]) && seen.connections.len() == 1;
+    eventually("a sweep", || async { MirrorSnapshot::read(&redis) }, is_swept).await;
 }
 
 #[tokio::test]
@@ -262,11 +263,6 @@ async fn mirror_advances_between_the_pages_of_a_sweep() {
     });
     let commands = timeout(DEADLINE, between_pages).await.expect("two pages of a sweep").unwrap();
     assert!(commands.iter().any(|it| it.contains(r#"mirror:applied" "index""#)), "{commands:#?}");
-}
-
-async fn wait_until_string_key_is_swept(redis: &Redis) {
-    let kind = || async { redis.query::<String>(redis::cmd("TYPE").arg("arcadia:room:text")) };
-    eventually("the string key to be replaced by a fence", kind, |kind| kind == "hash").await;
 }
 
 #[tokio::test]

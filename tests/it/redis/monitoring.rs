@@ -84,11 +84,12 @@ async fn metrics_count_mirror_writes_projections_and_lag() {
     let written = |page: &MetricsPage| writes(page, "written") >= writes(&before, "written") + 3.0;
     eventually("two connections and a room", page, written).await;
     let orphan = "arcadia:room:V1StGXR8_Z5jdHi6B-myT";
-    let () = redis.query(redis::cmd("HSET").arg(orphan).arg("status").arg("active"));
-    eventually("an orphaned key", page, |page| writes(page, "orphaned") >= 1.0).await;
-    let room = format!("arcadia:room:{}", battle.room);
     let cluster: String =
         redis.query(redis::cmd("HGET").arg("arcadia:mirror:applied").arg("cluster"));
+    let fields = ["status", "active", "fence", &format!("{cluster}:1")];
+    let () = redis.query(redis::cmd("HSET").arg(orphan).arg(&fields));
+    eventually("an orphaned key", page, |page| writes(page, "orphaned") >= 1.0).await;
+    let room = format!("arcadia:room:{}", battle.room);
     let newer = format!("{cluster}:999999999");
     let () = redis.query(redis::cmd("HSET").arg(&room).arg("fence").arg(&newer));
     eventually("a rejected write", page, |page| writes(page, "refused") >= 1.0).await;

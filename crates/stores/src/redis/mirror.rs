@@ -32,7 +32,7 @@ use parking_lot::Mutex;
 use redis::cmd;
 use serverv2_raft::{Cluster, log_limited};
 use tokio::sync::watch;
-use tokio::time::{sleep, timeout};
+use tokio::time::sleep;
 use tracing::debug;
 
 pub use self::dirty::DirtySet;
@@ -63,7 +63,7 @@ const START_TIMEOUT: Duration = Duration::from_secs(1);
 pub struct MirrorSettings {
     /// This instance's name.
     pub instance: String,
-    /// Whether to overwrite another cluster's mirror.
+    /// Whether to overwrite and delete keys that this cluster has not written.
     pub takeover: bool,
     /// Interval between rewrites of all keys.
     pub sweep: Duration,
@@ -71,13 +71,22 @@ pub struct MirrorSettings {
     pub signer: Option<MirrorTokenSigner>,
 }
 
-/// Error returned when Redis contains another cluster's mirror.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-#[error(
-    "Redis contains the mirror of another cluster: give each cluster its own REDIS_KEY_PREFIX or, if that cluster \
-     no longer exists, start with --mirror-takeover"
-)]
-pub struct ForeignMirror;
+/// Error returned when the prefix in Redis is somebody else's.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum ForeignMirror {
+    /// It has another cluster's mirror.
+    #[error(
+        "Redis contains the mirror of another cluster: give each cluster its own REDIS_KEY_PREFIX or, if that cluster \
+         no longer exists, start with --mirror-takeover"
+    )]
+    Cluster,
+    /// A server of another kind uses it, and has an instance with this name.
+    #[error(
+        "another server, {0:?}, is running under this prefix in Redis: give this cluster its own REDIS_KEY_PREFIX. To \
+         delete that server's rooms, logins and queue after it has stopped for good, start with --mirror-takeover"
+    )]
+    Server(String),
+}
 
 /// The reason why the writer stopped.
 #[derive(Debug)]
@@ -109,7 +118,7 @@ pub struct Mirror {
 }
 
 impl Mirror {
-    /// Creates a mirror in this Redis. Fails if Redis responds in time and contains another cluster's mirror.
+    /// Creates a mirror in this Redis. Fails if Redis responds in time and the prefix is somebody else's.
     pub fn new(
         redis: Redis,
         cluster: Cluster,
@@ -117,8 +126,10 @@ impl Mirror {
     ) -> BoxFuture<'static, Result<Arc<Self>, ForeignMirror>> {
         Box::pin(async move {
             let id = format!("{:032x}", cluster.id().unwrap_or_default());
-            if !settings.takeover && is_foreign(&redis, &id).await {
-                return Err(ForeignMirror);
+            if !settings.takeover
+                && let Some(foreign) = find_foreign(&redis, &id).await
+            {
+                return Err(foreign);
             }
             let names = MirrorNames {
                 prefix: redis.prefix().to_owned(),
@@ -218,7 +229,7 @@ impl Mirror {
                     }
                 }
                 MirrorStop::Foreign(key) => {
-                    log_limited!(error, ""; key, "{}", ForeignMirror);
+                    log_limited!(error, ""; key, "{}", ForeignMirror::Cluster);
                     sleep(FOREIGN_RETRY_DELAY).await;
                 }
             }
@@ -313,15 +324,16 @@ impl Mirror {
     }
 }
 
-/// Returns whether Redis currently contains another cluster's mirror.
-async fn is_foreign(redis: &Redis, id: &str) -> bool {
-    let mut status = redis.watch();
-    let connected = status.wait_for(|status| status.up);
-    if timeout(START_TIMEOUT, connected).await.is_err() {
-        return false;
+/// Returns who else uses the prefix. If Redis does not respond now, the fences protect their keys later.
+async fn find_foreign(redis: &Redis, id: &str) -> Option<ForeignMirror> {
+    if !redis.connects_within(START_TIMEOUT).await {
+        return None;
+    }
+    if let Ok(Some(name)) = redis.other_server().await {
+        return Some(ForeignMirror::Server(name));
     }
     let key = keys::mirror(redis.prefix());
     let owner: Result<Option<String>, _> =
         redis.call(Operation::Mirror, cmd("HGET").arg(key).arg("cluster")).await;
-    owner.ok().flatten().is_some_and(|cluster| cluster != id)
+    owner.ok().flatten().filter(|cluster| cluster != id).map(|_| ForeignMirror::Cluster)
 }

@@ -112,7 +112,9 @@ async fn write(
             BattleWriteOutcome::Written(version)
         }
         Ok(ScriptOutcome::OutOfSync) => BattleWriteOutcome::Retry,
-        Ok(ScriptOutcome::Deposed | ScriptOutcome::Foreign) => BattleWriteOutcome::Skipped,
+        Ok(ScriptOutcome::Deposed | ScriptOutcome::Foreign | ScriptOutcome::Unfenced) => {
+            BattleWriteOutcome::Skipped
+        }
         Err(error) => {
             debug!(room.id = %room, %error, "failed to write a battle's state");
             BattleWriteOutcome::Skipped

@@ -1,6 +1,7 @@
 //! Lua scripts that write the mirror. Each first checks the key's *fence*, a fencing token that holds the cluster ID
 //! and the log index of the last write. A write of an older state is ignored. A removed key keeps its fence for an hour
-//! as a tombstone, so that a late write cannot recreate it.
+//! as a tombstone, so that a late write cannot recreate it. A key without a fence is another program's, and is neither
+//! changed nor removed without a takeover.
 //!
 //! All keys of a script are in one Redis Cluster slot. On a standalone server the scripts also check `mirror:applied`,
 //! so that a deposed leader cannot write at all, even to keys that have no fence yet.
@@ -39,6 +40,8 @@ pub(super) enum ScriptOutcome {
     Deposed,
     /// The key belongs to another cluster.
     Foreign,
+    /// Another program has written the key.
+    Unfenced,
 }
 
 impl ScriptOutcome {
@@ -50,13 +53,14 @@ impl ScriptOutcome {
             0 => Self::Stale,
             3 => Self::Deposed,
             4 => Self::Foreign,
+            6 => Self::Unfenced,
             _ => Self::OutOfSync,
         }
     }
 }
 
 /// Prelude of the fenced scripts. Their first arguments are the cluster ID, the term, the index, and 1 to take over
-/// other clusters' keys. The Lua function `check_writer` checks `mirror:applied`, and `check_fence` checks a key's
+/// the keys of others. The Lua function `check_writer` checks `mirror:applied`, and `check_fence` checks a key's
 /// fence. Both return 1 to allow the write, and otherwise a code of [`ScriptOutcome::from_code`].
 const FENCE_PRELUDE: &str = r"
 local function check_writer(key)
@@ -68,13 +72,11 @@ local function check_writer(key)
 end
 local function check_fence(key)
   local kind = redis.call('TYPE', key).ok
-  if kind ~= 'hash' and kind ~= 'none' then redis.call('DEL', key) end
-  local fence = redis.call('HGET', key, 'fence')
-  if not fence then return 1 end
-  local cluster, index = string.match(fence, '^(%x+):(%d+)$')
-  if cluster == ARGV[1] then
-    if tonumber(index) > tonumber(ARGV[3]) then return 0 end
-  elseif cluster and ARGV[4] ~= '1' then return 4 end
+  if kind == 'none' then return 1 end
+  local cluster, index = string.match(kind == 'hash' and redis.call('HGET', key, 'fence') or '', '^(%x+):(%d+)$')
+  if cluster == ARGV[1] then return tonumber(index) > tonumber(ARGV[3]) and 0 or 1 end
+  if ARGV[4] ~= '1' then return cluster and 4 or 6 end
+  if kind ~= 'hash' then redis.call('DEL', key) end
   return 1
 end
 local fence = ARGV[1] .. ':' .. ARGV[3]
@@ -146,7 +148,10 @@ local status = check_writer(KEYS[3])
 if status == 1 then status = check_fence(KEYS[2]) end
 if status ~= 1 then return status end
 local kind = redis.call('TYPE', KEYS[1]).ok
-if kind ~= 'set' and kind ~= 'none' then redis.call('DEL', KEYS[1]) end
+if kind ~= 'set' and kind ~= 'none' then
+  if ARGV[4] ~= '1' then return 6 end
+  redis.call('DEL', KEYS[1])
+end
 local added = tonumber(ARGV[5])
 if added > 0 then redis.call('SADD', KEYS[1], unpack(ARGV, 6, 5 + added)) end
 if #ARGV > 5 + added then redis.call('SREM', KEYS[1], unpack(ARGV, 6 + added)) end

@@ -7,6 +7,7 @@ use std::time::{SystemTime, UNIX_EPOCH};
 use futures::future::try_join_all;
 use redis::{Cmd, Pipeline};
 use serverv2_machine::PlayerId;
+use serverv2_raft::log_limited;
 
 use super::MirrorStop;
 use super::metrics::MirrorMetrics;
@@ -122,7 +123,7 @@ impl MirrorWriter<'_> {
     }
 
     /// Removes the members of the queue set for which `should_keep` returns `false`. `index` returns the current log
-    /// index.
+    /// index. A member that is not a player's id is another program's.
     pub(super) async fn clean_queue(
         &self,
         index: impl Fn() -> u64,
@@ -131,6 +132,11 @@ impl MirrorWriter<'_> {
         // Write the fence first, so that no earlier writer can add members from here on.
         self.execute(vec![self.members(index(), &[], &[])]).await?;
         let set = keys::queue(self.redis.prefix());
+        let kind: Result<String, _> =
+            self.redis.call(Operation::Mirror, redis::cmd("TYPE").arg(&set)).await;
+        if kind.map_err(MirrorStop::Redis)? != "set" {
+            return Ok(());
+        }
         let mut cursor = 0;
         loop {
             let mut scan = redis::cmd("SSCAN");
@@ -143,7 +149,7 @@ impl MirrorWriter<'_> {
             call.arguments.push("0".to_owned());
             let before = call.arguments.len();
             let is_orphan =
-                |text: &String| text.parse().map_or(true, |player| !should_keep(player));
+                |text: &String| text.parse().map_or(self.takeover, |player| !should_keep(player));
             call.arguments.extend(members.into_iter().filter(is_orphan));
             if call.arguments.len() > before {
                 self.execute(vec![call]).await?;
@@ -196,6 +202,14 @@ impl MirrorWriter<'_> {
                 }
                 ScriptOutcome::Written => {
                     self.metrics.written.fetch_add(1, Ordering::Relaxed);
+                    continue;
+                }
+                ScriptOutcome::Unfenced => {
+                    log_limited!(
+                        warn, ""; key = call.keys.first(),
+                        "another program has written keys under this prefix in Redis, and they are left as they are: \
+                         give this cluster its own REDIS_KEY_PREFIX, or start with --mirror-takeover to replace them"
+                    );
                     continue;
                 }
                 // Redis holds a newer state, so nothing is missing.
