@@ -121,7 +121,7 @@ async fn players_in_the_database_outlive_their_cluster() {
         let server = database.configure(Options::default()).start().await;
         guest(&server).await
     };
-    let server = database.configure(Options::default()).start().await;
+    let server = database.take_over(database.configure(Options::default())).start().await;
     assert_eq!(check(&server, &id).await.status, StatusCode::OK);
     ClientBuilder::player(&server, &id).open().await.settle().await;
 }

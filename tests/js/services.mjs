@@ -43,7 +43,7 @@ export async function startPostgres({ isEmpty = false } = {}) {
   const sql = async text => (await run(program('psql'), [envOf('owner').DATABASE_URL, '-XAtc', text])).stdout.trim()
   if (isEmpty) return { server, sql, env: envOf('owner') }
   await (await devNode(envOf('owner')).start()).kill()
-  // The next cluster need not wait for this one's heartbeat.
+  // The next cluster finds the database unused.
   await sql("delete from serverv2.requests where scope = 'epoch'")
   await sql(/```sql\n(create role[^`]+)/.exec(await readFile(new URL('../../docs/database.md', import.meta.url), 'utf8'))[1])
   return { server, sql, env: envOf('game') }

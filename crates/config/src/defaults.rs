@@ -34,6 +34,8 @@ pub(super) fn adjust(settings: &mut Settings, given: &dyn Fn(&str) -> bool) {
     settings.auth.has_explicit_rate_auth = given("RATE_LIMIT_AUTH");
     settings.auth.has_explicit_rate_email = given("RATE_LIMIT_EMAIL");
     settings.auth.has_explicit_codes_per_ip = given("EMAIL_CODES_PER_IP");
+    settings.reports.has_explicit_retention = given("BATTLE_REPORT_RETENTION");
+    settings.reports.has_explicit_abandonment = given("BATTLE_ABANDONED_AFTER");
     settings.has_explicit_keep_entries = given("RAFT_KEEP_ENTRIES");
     settings.has_explicit_time_limits = given("TURN_TIME_LIMIT") || given("TOTAL_TIME_LIMIT");
     settings.has_explicit_grace = given("DISCONNECT_GRACE_PERIOD_TTL");

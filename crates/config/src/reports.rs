@@ -13,6 +13,9 @@ pub struct ReportSettings {
     pub retention_period: Duration,
     /// Age at which an open report is closed if its battle is no longer running.
     pub abandoned_after: Duration,
+    /// Whether each of the two periods was set explicitly. If so, it also applies to other programs' reports in a database.
+    pub(super) has_explicit_retention: bool,
+    pub(super) has_explicit_abandonment: bool,
 }
 
 impl ReportSettings {
@@ -23,6 +26,8 @@ impl ReportSettings {
             enabled: self.enabled,
             reports_ms: ms(self.retention_period),
             open_ms: ms(self.abandoned_after),
+            deletes_foreign: self.has_explicit_retention,
+            closes_foreign: self.has_explicit_abandonment,
         }
     }
 }
@@ -36,4 +41,8 @@ pub struct Retention {
     pub reports_ms: u64,
     /// Maximum age of an open report whose battle is no longer running, in milliseconds.
     pub open_ms: u64,
+    /// Whether `reports_ms` also applies to the reports that other programs have written to the database.
+    pub deletes_foreign: bool,
+    /// Whether `open_ms` does.
+    pub closes_foreign: bool,
 }

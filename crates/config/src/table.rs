@@ -372,13 +372,13 @@ const CORE: &[Setting] = &[
          or with DATABASE_URL, they are recorded during the battle, which costs less if most reports are read."),
     row("BATTLE_REPORT_RETENTION", "battle-report-retention", REPORTS, Always("7d"),
         text(LIFETIME, |s, v| Lifetime::parse(v).map(|v| s.reports.retention_period = Duration::from_millis(v.ms))),
-        "How long a battle report is retained, from the start of the battle. Player statistics are kept.")
+        "How long a battle report is retained, from the start of the battle. Player statistics are kept. If it is set, it also deletes the reports that other programs have written to the database.")
         .shared(|s| s.reports.retention_period.as_millis().to_string()),
     row("BATTLE_ABANDONED_AFTER", "battle-abandoned-after", REPORTS, Always("24h"),
         text(LIFETIME, |s, v| {
             Lifetime::parse(v).map(|v| s.reports.abandoned_after = Duration::from_millis(v.ms))
         }),
-        "Age at which an open report is closed as abandoned if its battle is no longer running.")
+        "Age at which an open report is closed as abandoned if its battle is no longer running. If it is set, it also closes the reports that other programs have written to the database.")
         .shared(|s| s.reports.abandoned_after.as_millis().to_string()),
 
     row("PLAY_PAGE", "play-page", PAGES, ByMode { dev: "true", run: "false" },

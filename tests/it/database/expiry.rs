@@ -20,6 +20,8 @@ async fn only_inactive_guests_to_whom_nothing_refers_are_deleted() {
              is_registered = true where id = '{registered}'; \
          insert into battle_records (player_a_id, player_a_name, player_b_id, player_b_name, battle_result, \
              end_reason) values ('{seat_a}', 'A', '{seat_b}', 'B', 'draw', 'timeout'); \
+         insert into serverv2.requests (scope, key, kind, player, at) \
+             select 'protection', 'guest ' || id, '0', '', 'infinity' from players on conflict do nothing; \
          create table purchases (player text references players (id)); \
          insert into purchases values ('{customer}'); \
          update players set last_login_at = now() + interval '1 day' where id = '{recent}'"
@@ -34,6 +36,8 @@ async fn only_inactive_guests_to_whom_nothing_refers_are_deleted() {
     eventually("the guest whose deletion was rejected", status, |status| *status == 200).await;
     assert_eq!(database.sql("select count(*) from players"), "5");
     assert_eq!(database.sql("select count(*) from player_elo_ratings"), "0");
+    let protected = "select count(*) from serverv2.requests where key like 'guest %'";
+    eventually("a deleted protection", || async { database.sql(protected) }, |it| it == "5").await;
     assert_eq!(check(&server, inactive).await.status, 404);
     for id in [registered, seat_a, seat_b, recent] {
         assert_eq!(check(&server, id).await.status, 200);

@@ -67,7 +67,7 @@ async fn with_certificate() -> Postgres {
 async fn sslmode_is_enforced_for_private_ca_certificate() {
     let postgres = with_certificate().await;
     let database = postgres.database();
-    // Each node is a new cluster, which would wait for the previous one if they had the same database.
+    // Each node is a new cluster, which would refuse the database of the previous one.
     let by_name = || postgres.database().url.replace("127.0.0.1", "localhost");
     let url = |mode: &str| format!("{}?sslmode={mode}", by_name());
     let options = |url: &str| Options::default().env("DATABASE_URL", url);
@@ -182,7 +182,7 @@ async fn certificates_from_the_manual_work_and_no_fallback_is_silent() {
     let options = |host: &str, query: &str| {
         let query = query.replace("DIR", &dir.display().to_string());
         let url = format!("{}?sslmode={query}", database.url.replace("127.0.0.1", host));
-        Options::default().env("DATABASE_URL", &url)
+        database.take_over(Options::default()).env("DATABASE_URL", &url)
     };
     let accepts = async |query: &str| {
         let server = options("localhost", query).start().await;

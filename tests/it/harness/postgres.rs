@@ -92,7 +92,7 @@ impl Postgres {
         let prepared = this.create(PREPARED.to_owned(), "template1", OWNER);
         drop(prepared.configure(Options::default()).start().await);
         prepared.sql(&documented_role_sql());
-        // The next cluster need not wait for this one's heartbeat.
+        // The next cluster finds the database unused.
         prepared.sql("delete from serverv2.requests where scope = 'epoch'");
         this.stop();
         this
@@ -261,6 +261,12 @@ impl Database {
     /// Configures a server to store its accounts in this database.
     pub(crate) fn configure(&self, options: Options) -> Options {
         options.env("DATABASE_URL", &self.url)
+    }
+
+    /// Lets a new cluster replace the one that holds this database, if any.
+    pub(crate) fn take_over(&self, options: Options) -> Options {
+        let holder = self.sql("select kind from serverv2.requests where key = 'holder'");
+        options.env("DATABASE_TAKEOVER", &holder)
     }
 
     /// Returns the same database, accessed through another port.

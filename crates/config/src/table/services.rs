@@ -54,7 +54,7 @@ pub(super) const ROWS: &[Setting] = &[
             id.map(|id| s.database.takeover = Some(id))
         }),
         "Id of another cluster that uses the database, or did. This cluster takes the database from it at once \
-         and for good, and that cluster stops."),
+         and for good, and that cluster stops. A new cluster needs this for a database that has been used."),
     row("REHEARSAL", "rehearsal", DATABASE, Always("false"),
         SettingKind::Switch { store: |s, v| s.database.is_rehearsal = v },
         "Whether the node tries out a backup that was just restored. It only reads the database, and uses no \
@@ -164,8 +164,8 @@ pub(super) const ROWS: &[Setting] = &[
         "Prefix of the Node processes' Redis channels: their `key` option."),
     row("MIRROR_TAKEOVER", "mirror-takeover", REDIS, Always("false"),
         SettingKind::Switch { store: |s, v| s.redis.mirror_takeover = v },
-        "Whether to overwrite the rooms, queue and connections that another cluster has mirrored. Use this when \
-         that cluster is permanently gone."),
+        "Whether to overwrite and delete the rooms, queue, connections and logins that another cluster or the Node \
+         server has written under REDIS_KEY_PREFIX. Use this when that server is permanently gone."),
     row("MIRROR_SWEEP", "mirror-sweep", REDIS, Always("5m"),
         text(LIFETIME, |s, v| {
             Lifetime::parse(v).map(|v| s.redis.mirror_sweep = Duration::from_millis(v.ms))

@@ -19,7 +19,8 @@ use tokio::time::{Instant, sleep, timeout};
 use tracing::{debug, info};
 
 use super::open_guests::embedded_guests_after;
-use super::postgres::expiry as rows;
+use super::postgres::pool::SCAN_TIMEOUT;
+use super::postgres::{expiry as rows, protections};
 use super::{Accounts, Database, StoreError};
 
 /// Interval between the leader's checks for work.
@@ -207,6 +208,8 @@ impl Expiry {
                 }
             }
             self.propose(ExpiryStep::Cancel, kept).await?;
+            let forget = |_| Box::pin(protections::forget(&database.pool, &deleted));
+            database.query_with_timeout(SCAN_TIMEOUT, forget).await?;
             self.propose(ExpiryStep::Finish, deleted).await?;
         }
         Ok(())

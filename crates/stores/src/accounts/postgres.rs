@@ -21,9 +21,9 @@ use futures::future::BoxFuture;
 use serde_json::value::RawValue;
 use serverv2_config::addresses::postgres::PostgresTarget;
 use serverv2_machine::{
-    Command, CreatePlayer, Email, ErasuresView, IssueTokens, Issued, OpenExternalSession,
-    OpenSession, Player, PlayerId, RefreshExternalTokens, RefreshTokens, Rejection, RenamePlayer,
-    ScopedKey, TokenLifetimes, VisitsView, external_id,
+    Command, CreatePlayer, Email, ErasuresView, IssueTokens, Issued, LinkPlayer,
+    OpenExternalSession, OpenSession, Player, PlayerId, RefreshExternalTokens, RefreshTokens,
+    Rejection, RenamePlayer, ScopedKey, TokenLifetimes, VisitsView, external_id,
 };
 use serverv2_raft::Cluster;
 use tokio::sync::Semaphore;
@@ -41,14 +41,17 @@ mod epoch;
 pub(crate) mod erase;
 pub(crate) mod error;
 pub(super) mod expiry;
+mod exposure;
 pub(crate) mod links;
 mod migrations;
 mod open;
 pub(super) mod players;
 pub(crate) mod pool;
+pub mod preflight;
 pub(crate) mod protections;
 pub(crate) mod requirements;
 pub(crate) mod results;
+mod succession;
 mod tls;
 pub mod value;
 
@@ -70,6 +73,11 @@ const ATTEMPT_DELAY: Duration = Duration::from_millis(50);
 const QUERIES_WAITING_MAX: usize = 512;
 /// Timeout for erasing a player, who may have thousands of battles.
 const ERASE_TIMEOUT: Duration = Duration::from_secs(20);
+/// SQL condition for a row of `battle_records` that this server has written. Its id is a UUID of version 5, made from the
+/// room's id. The Node server's are of version 4.
+pub(crate) const IS_OWN_REPORT: &str =
+    "id like '________-____-5___-____-____________' and metadata->>'battleId' is not null";
+
 /// The [`Accounts`] backend that stores accounts in PostgreSQL.
 pub struct PostgresAccounts {
     cluster: Cluster,
@@ -369,7 +377,10 @@ impl Accounts for PostgresAccounts {
     }
 
     fn store_link<'a>(&'a self, player: PlayerId, external_id: &'a str) -> StoreFuture<'a, ()> {
-        Box::pin(self.query(move |_| links::put(&self.database.pool, player, external_id)))
+        Box::pin(async move {
+            let link = [LinkPlayer { player, external_id: external_id.into() }];
+            self.query(|_| links::put(&self.database.pool, &link)).await
+        })
     }
 
     fn open_session_command(&self, open: OpenSession, player: &Player) -> Command {

@@ -129,8 +129,8 @@ impl PostgresReports {
         });
         let Some(unwritten) = unwritten.await?.value else { return Ok(None) };
         let unwritten: Vec<String> = unwritten.iter().map(ReportId::to_string).collect();
-        let closed = sweep::close_abandoned(&self.database, retention.open_ms, &unwritten).await?;
-        let deleted = sweep::delete_old(&self.database, retention.reports_ms, &unwritten).await?;
+        let closed = sweep::close_abandoned(&self.database, retention, &unwritten).await?;
+        let deleted = sweep::delete_old(&self.database, retention, &unwritten).await?;
         Ok(Some((closed, deleted)))
     }
 

@@ -1,5 +1,5 @@
-//! Completes a restore or a recovery (docs/backup.md): begins the epoch, adopts what the database has learnt in earlier
-//! ones, and then has the state machine tell the studio's backend.
+//! Completes a restore, a recovery or a new cluster's takeover of a database: begins the epoch, adopts what the database has
+//! learnt in earlier ones, and then has the state machine tell the studio's backend.
 //!
 //! Every step is safe to repeat, so a node that is interrupted starts again from the first.
 
@@ -10,8 +10,9 @@ use futures::future::BoxFuture;
 use serverv2_base::system::random::wall_ms;
 use serverv2_machine::limits::{ADOPTED_MAX, RESTORED_MAX};
 use serverv2_machine::{
-    AdoptArchived, AdvanceRestore, BeginEpoch, CorrespondenceView, EPOCH_LEVEL, Epoch, RaiseLevel,
-    RatingsView, ReportId, RestoreStage, RestoreStep, ResultsView, RoomId, WallTime, linked_player,
+    AdoptArchived, AdvanceRestore, BeginEpoch, Command, CorrespondenceView, EPOCH_LEVEL, Epoch,
+    RaiseLevel, RatingsView, ReportId, RestoreStage, RestoreStep, ResultsView, RoomId, WallTime,
+    linked_player,
 };
 use serverv2_raft::{Cluster, log_limited};
 use tokio::time::sleep;
@@ -192,6 +193,17 @@ async fn adopt_ratings(cluster: &Cluster, database: &PostgresReports) -> Result<
     }
 }
 
+/// The database may have items from a higher feature level than the backup's.
+async fn adopt_archived(cluster: &Cluster, adopt: AdoptArchived) -> Result<(), StoreError> {
+    let level = Command::from(adopt.clone()).since_level();
+    if cluster.read(|machine, _| machine.level() < level).value {
+        cluster.propose(RaiseLevel { level }, None).await?;
+        info!(level, "raised the feature level to that of the database");
+    }
+    cluster.propose(adopt, None).await?;
+    Ok(())
+}
+
 async fn adopt_results(cluster: &Cluster, database: &PostgresReports) -> Result<usize, StoreError> {
     let last_stored = cluster.read(|_, records| {
         let view = ResultsView::new(records);
@@ -209,7 +221,7 @@ async fn adopt_results(cluster: &Cluster, database: &PostgresReports) -> Result<
         });
         for batch in page.chunks(ADOPTED_MAX) {
             let adopt = AdoptArchived { results: batch.to_vec(), protections: Vec::new() };
-            cluster.propose(adopt, None).await?;
+            adopt_archived(cluster, adopt).await?;
         }
         count += page.len();
     }
@@ -229,7 +241,7 @@ async fn adopt_protections(
             .read(|machine, records| page.retain(|it| !machine.has_protection(records, it, now)));
         for batch in page.chunks(ADOPTED_MAX) {
             let adopt = AdoptArchived { results: Vec::new(), protections: batch.to_vec() };
-            cluster.propose(adopt, None).await?;
+            adopt_archived(cluster, adopt).await?;
         }
         count += page.len();
     }

@@ -231,8 +231,8 @@ async fn count_code(tx: &mut PgTransaction, counter: &str, max: u32) -> Result<(
     Ok(())
 }
 
-/// Deletes expired rate limit windows, codes that expired over an hour ago (docs/protocol §9), and the attempt counters
-/// of deleted codes. Runs whenever a code is created; locked rows are left for the next run.
+/// Deletes expired rate limit windows, hashed codes that expired over an hour ago (docs/protocol §9), and the attempt
+/// counters of deleted codes. Runs whenever a code is created; locked rows are left for the next run.
 async fn delete_expired(tx: &mut PgTransaction) -> Result<(), QueryError> {
     let sql = "delete from serverv2.code_windows where counted in \
                (select counted from serverv2.code_windows \
@@ -240,7 +240,7 @@ async fn delete_expired(tx: &mut PgTransaction) -> Result<(), QueryError> {
     tx.run(sql, &[ms(CODE_WINDOW_MS).into()]).await?;
     let sql = "delete from email_verification_codes where id in \
                (select id from email_verification_codes \
-                where expires_at < now() - interval '1 hour' for update skip locked)";
+                where expires_at < now() - interval '1 hour' and code like 'h%' for update skip locked)";
     tx.run(sql, &[]).await?;
     let sql = "delete from serverv2.code_tries where code_id in \
                (select code_id from serverv2.code_tries t where not exists \

@@ -3,7 +3,9 @@
 //! The state is in rows of `serverv2.requests`, which released nodes ignore and every node's role can write: the holder's
 //! id, its heartbeat with its voters' addresses, and a row for each cluster that has lost the database.
 //!
-//! A new cluster takes the database from a holder that has been silent, and whose voters do not answer either. That holder
+//! A new cluster takes a used database only if `DATABASE_TAKEOVER` names its holder (`succession.rs`).
+//!
+//! A restored one takes the database from a holder that has been silent, and whose voters do not answer either. That holder
 //! may only have been stopped or cut off from both, so the takeover is *provisional* until somebody uses the new cluster.
 //! Its clocks are stopped meanwhile (`reports/restore.rs`), so nothing is lost if the old holder returns and takes the
 //! database back. A cluster that has once found the holder running is a copy, and never takes the database by itself.
@@ -21,7 +23,7 @@ use tracing::{debug, error, info, warn};
 
 use super::error::QueryError;
 use super::pool::{EPOCH_LOCK, PgTransaction};
-use super::{Database, DatabaseError, QUERY_TIMEOUT};
+use super::{Database, DatabaseError, QUERY_TIMEOUT, succession};
 
 /// Interval between a node's heartbeats, and between looks at another cluster's.
 const HEARTBEAT_INTERVAL: Duration = Duration::from_secs(2);
@@ -150,7 +152,8 @@ impl Claim {
         }
     }
 
-    /// Sends a heartbeat, or waits until it is decided who holds the database. An outage leaves that to the next call.
+    /// Sends a heartbeat, or waits until it is decided who holds the database. An outage leaves that to the next call,
+    /// except in a new cluster, which must not record a database that is another's.
     pub(super) async fn renew(&mut self, database: &Database) -> Result<(), DatabaseError> {
         loop {
             let verdict = timeout(QUERY_TIMEOUT, Box::pin(self.attempt(database))).await;
@@ -164,6 +167,9 @@ impl Claim {
                 Err(error) => {
                     if error.is_connection_error() {
                         database.pool.invalidate_connections();
+                    }
+                    if self.origin == Origin::New && !self.has_held {
+                        return Err(DatabaseError::tables(&error));
                     }
                     debug!(error = error.describe(), "cannot renew the claim to the database");
                 }
@@ -253,6 +259,14 @@ impl Claim {
         &mut self,
         tx: &mut PgTransaction,
     ) -> Result<Result<Option<Predecessor>, Verdict>, QueryError> {
+        if self.origin == Origin::New && !self.has_held {
+            return Ok(match succession::last_user(tx).await?.filter(|it| *it != self.own) {
+                Some(id) if self.takeover.as_ref() != Some(&id) => {
+                    Err(Verdict::Refused(DatabaseError::Used(id)))
+                }
+                user => Ok(user.map(|id| Predecessor { id, is_interim: false })),
+            });
+        }
         let alias = if self.origin == Origin::Bound { RELEASED } else { "" };
         let Some(row) = tx.row(READ, &[(&self.own).into(), alias.into()]).await? else {
             let original = Predecessor { id: RELEASED.to_owned(), is_interim: false };

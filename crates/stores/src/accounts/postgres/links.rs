@@ -43,17 +43,16 @@ pub(crate) async fn page(pool: &Arc<PgPool>, after: &str) -> Result<Vec<LinkPlay
     select(pool, concat!(select_links!(), " and r.key > $1 order by r.key limit 1000"), after).await
 }
 
-/// Stores a link, unless its player has been erased meanwhile.
-pub(super) async fn put(
-    pool: &Arc<PgPool>,
-    player: PlayerId,
-    external_id: &str,
-) -> Result<(), QueryError> {
+/// Stores links, except those whose player has been erased meanwhile. Each player may be named only once.
+pub(crate) async fn put(pool: &Arc<PgPool>, links: &[LinkPlayer]) -> Result<(), QueryError> {
     let sql = "insert into serverv2.requests as r (scope, key, kind, player, at) \
-               select 'external id', $1, 'link', convert_to(id, 'UTF8'), 'infinity' from players where id = $2 \
+               select 'external id', links.external_id, 'link', convert_to(id, 'UTF8'), 'infinity' \
+               from unnest($1::text[], $2::text[]) as links (external_id, id) join players using (id) \
                on conflict (scope, key) do update set player = excluded.player where r.player <> excluded.player";
+    let (external_ids, players): (Vec<_>, Vec<_>) =
+        links.iter().map(|it| (it.external_id.to_string(), it.player.to_string())).unzip();
     let mut tx = pool.begin().await?;
-    tx.run(sql, &[external_id.into(), player.to_string().into()]).await?;
+    tx.run(sql, &[external_ids.into(), players.into()]).await?;
     tx.commit().await?;
     Ok(())
 }

@@ -9,6 +9,7 @@ use tokio::time::timeout;
 use tokio_postgres::Client;
 
 use super::error::QueryError;
+use super::exposure;
 use super::pool::PgPool;
 use super::value::SqlValue;
 
@@ -58,6 +59,21 @@ pub enum DatabaseError {
          start with --rehearsal. To stop that cluster for good and take its place, set DATABASE_TAKEOVER={0}"
     )]
     InUse(String),
+    /// This cluster is new, and the one with this id has used the database.
+    #[error(
+        "the database belongs to another cluster, {0}, and this node has none of that cluster's data: check DATA_DIR and its \
+         volume. If the data is lost, restore a backup. To replace that cluster without a backup, set DATABASE_TAKEOVER={0}"
+    )]
+    Used(String),
+    /// A public role has access to the tables, until their owner runs this SQL.
+    #[error(
+        "anybody with the database's public key can reach its tables, through the role anon or authenticated. Give other \
+         servers the service key. Run this SQL as the owner of the tables: {0}"
+    )]
+    Public(String),
+    /// The node stopped during a takeover.
+    #[error("the node stopped before it had taken over the database: see the error above")]
+    Stopped,
     /// An older process of this node uses the database.
     #[error(
         "this data directory is a copy of a node that is running. To try out its data, take a backup and start that with --rehearsal"
@@ -84,7 +100,12 @@ impl DatabaseError {
     /// Returns whether a later retry may succeed.
     pub fn is_transient(&self) -> bool {
         match self {
-            Self::WrongDatabase | Self::InUse(_) | Self::CopiedDirectory => false,
+            Self::WrongDatabase
+            | Self::InUse(_)
+            | Self::Used(_)
+            | Self::Public(_)
+            | Self::Stopped
+            | Self::CopiedDirectory => false,
             Self::Connect { advice, .. } | Self::Tables { advice, .. } => advice.is_none(),
         }
     }
@@ -93,7 +114,7 @@ impl DatabaseError {
         Self::Connect { message: error.describe(), advice: Self::advice(error) }
     }
 
-    fn tables(error: &QueryError) -> Self {
+    pub(super) fn tables(error: &QueryError) -> Self {
         Self::Tables { message: error.describe(), advice: Self::advice(error) }
     }
 
@@ -107,7 +128,7 @@ impl DatabaseError {
 }
 
 /// Runs pending migrations and returns the database's ID. If `expected` is set, a database with a different ID or with
-/// none is left untouched.
+/// none is left untouched. One that is open to the public is not migrated.
 pub(super) async fn prepare(
     pool: &PgPool,
     expected: Option<[u8; 16]>,
@@ -128,17 +149,38 @@ pub(super) async fn prepare(
         if expected.is_some() && database_id(client).await? != expected {
             return Err(DatabaseError::WrongDatabase);
         }
-        if !pending_migrations(client).await?.is_empty() {
+        let mut open = close_to_public(client, pool).await?;
+        if open.is_none() && !pending_migrations(client).await?.is_empty() {
             migrate(client).await?;
+            open = close_to_public(client, pool).await?;
         }
         let id = database_id(client).await?;
         client.batch_execute("commit").await.map_err(tables_error)?;
-        Ok(id)
+        open.map_or(Ok(id), |sql| Err(DatabaseError::Public(sql)))
     };
     let id = timeout(MIGRATE_TIMEOUT, work).await.unwrap_or_else(|_| {
         Err(DatabaseError::Tables { message: "timed out".into(), advice: None })
     })?;
     id.ok_or_else(|| DatabaseError::permanent_tables_error("serverv2.identity contains no ID"))
+}
+
+/// Closes the tables that this server has created, and returns the SQL for those that stay open to the public.
+async fn close_to_public(client: &Client, pool: &PgPool) -> Result<Option<String>, DatabaseError> {
+    let tables_error = |error| DatabaseError::tables(&QueryError::Sql(error));
+    let repairs = exposure::inspect(client).await.map_err(tables_error)?;
+    if pool.epoch().is_some() && repairs.iter().any(|it| it.is_own) {
+        lock(client).await?;
+        exposure::close_own(client).await.map_err(tables_error)?;
+    }
+    Ok(exposure::left_to_owner(&repairs))
+}
+
+/// Waits until no other node changes the schema, and keeps them from it for the rest of the transaction.
+async fn lock(client: &Client) -> Result<(), DatabaseError> {
+    let name: Option<String> = scalar(client, "select current_database()::text", &[]).await?;
+    let lock = LOCK_KEY_FACTOR * i64::from(crc32fast::hash(name.unwrap_or_default().as_bytes()));
+    let sql = "select pg_advisory_xact_lock($1) is null";
+    scalar::<bool>(client, sql, &[lock.into()]).await.map(drop)
 }
 
 async fn scalar<T: for<'a> tokio_postgres::types::FromSql<'a>>(
@@ -196,10 +238,7 @@ async fn migrate(client: &Client) -> Result<(), DatabaseError> {
             other => other,
         }
     };
-    let name: Option<String> = scalar(client, "select current_database()::text", &[]).await?;
-    let lock = LOCK_KEY_FACTOR * i64::from(crc32fast::hash(name.unwrap_or_default().as_bytes()));
-    let sql = "select pg_advisory_xact_lock($1) is null";
-    scalar::<bool>(client, sql, &[lock.into()]).await?;
+    lock(client).await?;
     let sql = "select to_regnamespace('serverv2') is not null";
     let schema_exists = scalar(client, sql, &[]).await? == Some(true);
     // `create schema if not exists` requires the privilege even if the schema exists.

@@ -16,7 +16,9 @@ use super::epoch::{self, Claim};
 use super::error::Reachability;
 use super::migrations::prepare;
 use super::pool::PgPool;
-use super::{Database, DatabaseError, PostgresAccounts, QUERIES_WAITING_MAX, requirements};
+use super::{
+    Database, DatabaseError, PostgresAccounts, QUERIES_WAITING_MAX, requirements, succession,
+};
 use crate::credentials::CodeKey;
 
 /// How long startup waits for the database if the cluster is not yet bound to one.
@@ -47,13 +49,17 @@ impl PostgresAccounts {
         });
         let started = Instant::now();
         loop {
-            match prepare(&database.pool, expected).await {
+            let mut opened = prepare(&database.pool, expected).await;
+            if let (Ok(_), Some(claim)) = (&opened, &mut claim) {
+                opened = claim.renew(&database).await.and(opened);
+            }
+            match opened {
                 Ok(id) => {
-                    if let Some(claim) = &mut claim {
-                        claim.renew(&database).await?;
-                    }
                     requirements::complete(&database.pool).await;
                     let _ = database.id.set(id);
+                    if expected.is_none() {
+                        succession::begin(&cluster, &database, id).await?;
+                    }
                     break;
                 }
                 Err(error) if !error.is_transient() => {

@@ -44,6 +44,10 @@ const SWEEP_INTERVAL: Duration = Duration::from_secs(5);
 const BEGIN: &str = "begin isolation level read committed; set local statement_timeout = '3s'; set local lock_timeout = '2s'; \
     set local idle_in_transaction_session_timeout = '5s'; set local time zone 'UTC'";
 
+/// Timeout for a background query that may read a whole table, and the SQL that sets its statement timeout.
+pub(crate) const SCAN_TIMEOUT: Duration = Duration::from_secs(20);
+pub(crate) const SET_SCAN_TIMEOUT: &str = "set local statement_timeout = '15s'";
+
 /// The key of the advisory lock that keeps the holder of the database from changing during a commit (`epoch.rs`).
 pub(super) const EPOCH_LOCK: &str = "hashtext('serverv2.epoch')";
 

@@ -19,7 +19,7 @@ const MIGRATIONS: &str = "serverv2.migrations";
 const READ_WRITE: &str = "select, insert, update, delete";
 
 /// The tables, and the privileges that are needed on each.
-const TABLES: [(&str, &str); 12] = [
+pub(super) const TABLES: [(&str, &str); 12] = [
     (MIGRATIONS, "select"),
     ("serverv2.identity", "select"),
     ("players", READ_WRITE),

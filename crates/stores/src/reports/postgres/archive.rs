@@ -2,20 +2,22 @@
 //!
 //! A result is written before its ratings and its report. A restore would otherwise find a rated battle without its end.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
 use serverv2_base::system::random::wall_ms;
 use serverv2_machine::limits::{RESTORED_MAX, RESULT_MS};
 use serverv2_machine::{
-    EPOCH_LEVEL, ErasuresView, MarkArchived, Protection, ReportId, ResultsView, WallTime,
+    EPOCH_LEVEL, ErasuresView, LinkPlayer, MarkArchived, Protection, ReportId, ResultsView,
+    WallTime, external_id,
 };
 use serverv2_raft::next_poll;
 use tokio::time::{Instant, sleep, timeout};
 
 use super::PostgresReports;
 use crate::accounts::StoreError;
-use crate::accounts::postgres::{protections, results};
+use crate::accounts::postgres::{links, protections, results};
 use crate::reports::restore;
 
 /// Interval between the leader's checks for something to write, and the delay after a failure.
@@ -82,7 +84,8 @@ impl PostgresReports {
     }
 
     /// Copies one page of the protections if the database may lack some: those from below [`EPOCH_LEVEL`], those that did
-    /// not fit in the queue, or those that its failover has lost.
+    /// not fit in the queue, or those that its failover has lost. Every player with an external id is protected, so their
+    /// links are copied too.
     async fn backfill(&self, progress: &mut Backfill) -> Result<(), StoreError> {
         let pool = &self.database.pool;
         let (level, (stored, _)) =
@@ -109,10 +112,18 @@ impl PostgresReports {
             });
             // They include every change so far, and later changes get higher versions.
             let (_, version) = Protection::versions(records);
-            page.into_iter().map(|it| (version, it)).collect::<Vec<_>>()
+            let players: BTreeSet<_> = page.iter().flat_map(Protection::players).collect();
+            let link =
+                |player| Some(LinkPlayer { player, external_id: external_id(records, player)? });
+            let linked: Vec<_> = players.into_iter().filter_map(link).collect();
+            (page.into_iter().map(|it| (version, it)).collect::<Vec<_>>(), linked)
         });
+        let (page, linked) = page.value;
+        if !linked.is_empty() {
+            self.database.query(|_| links::put(pool, &linked)).await?;
+        }
         match progress.last {
-            Some(_) => self.database.query(|_| protections::write(pool, &page.value, None)).await,
+            Some(_) => self.database.query(|_| protections::write(pool, &page, None)).await,
             None => self.database.query(|_| protections::mark_complete(pool, stored)).await,
         }
     }
