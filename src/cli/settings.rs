@@ -6,7 +6,7 @@ use std::process::ExitCode;
 use clap::{Arg, ArgAction, ArgMatches, Command};
 use serde_json::json;
 use serverv2_base::system::output::print;
-use serverv2_config::{self as config, EffectiveSetting, MailSettings, Mode};
+use serverv2_config::{self as config, EffectiveSetting, MailSettings, Mode, Settings};
 use serverv2_node::mail::Mailer;
 use serverv2_node::server::{self, telemetry};
 
@@ -34,7 +34,7 @@ pub(super) fn command() -> Command {
         .subcommand_required(true)
         .arg_required_else_help(true)
         .subcommand(settings(Command::new("check").about(
-            "Check the settings, and the files that they name, as `run` does; exit code 2 if they are invalid",
+            "Check the settings, and the files and stores that they name, as `run` does; exit code 2 if they are invalid",
         )))
         .subcommand(
             settings(
@@ -62,9 +62,9 @@ pub(super) fn run(flags: &ArgMatches) -> ExitCode {
         };
         let result = match verb {
             "check" => {
-                let (prepared, warnings) =
-                    telemetry::collect_warnings(|| server::prepare(&settings));
-                if let Err(bad) = prepared {
+                let (problems, warnings) = telemetry::collect_warnings(|| find_problems(&settings));
+                if !problems.is_empty() {
+                    let bad = problems.join("\n  ");
                     return report_invalid(
                         flags,
                         &format!("invalid settings, nothing was started:\n  {bad}"),
@@ -98,6 +98,16 @@ pub(super) fn run(flags: &ArgMatches) -> ExitCode {
     }
     // Report errors after printing the settings, since the user may be printing them to debug those errors.
     loaded.map_or_else(|bad| report_invalid(flags, &bad), |_| ExitCode::SUCCESS)
+}
+
+/// Returns the reasons for which a node would not start.
+fn find_problems(settings: &Settings) -> Vec<String> {
+    let mut problems = Vec::from_iter(server::prepare(settings).err().map(|it| it.to_string()));
+    match server::check_services(settings) {
+        Ok(refusals) => problems.extend(refusals),
+        Err(error) => problems.push(format!("cannot check the database and Redis: {error}")),
+    }
+    problems
 }
 
 fn send_test_email(mail: &MailSettings, to: &str) -> Result<String, Box<dyn std::error::Error>> {

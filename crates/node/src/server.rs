@@ -4,6 +4,7 @@ mod log_targets;
 mod prepare;
 pub mod rehearsal;
 pub mod run;
+mod services;
 pub mod shutdown;
 mod start;
 pub mod status;
@@ -12,6 +13,7 @@ pub mod telemetry;
 mod tests;
 
 pub use prepare::{Prepared, UnusableSettings, prepare};
+pub use services::check_services;
 #[cfg(test)]
 pub(crate) use start::testing;
 pub use start::{ServerStartError, start};

@@ -58,6 +58,7 @@ export async function startStudio(t, settings) {
     hooks,
     proxy,
     node: await (await create()).start(),
+    create,
     /** @param {Node} node */
     async backUp(node) {
       const file = join(temporary(), 'backup')
