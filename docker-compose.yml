@@ -35,8 +35,6 @@ x-settings: &settings
   PEERS: 1=game1:18102,2=game2:18102,3=game3:18102
   JWT_SECRET: ${JWT_SECRET:?set it in .env, to 32 random characters or more}
   CLUSTER_SECRET: ${CLUSTER_SECRET:?set it in .env, to 16 random characters or more}
-  # Peer traffic stays on a private network on this host.
-  PEER_TLS: "off"
   REDIS_URL: redis://:${REDIS_PASSWORD:?set it in .env, to letters and digits}@redis:6379
   DATABASE_URL: ${DATABASE_URL:-}
   # Port for the load balancer's agent checks, which report a node's spare capacity.

@@ -261,10 +261,7 @@ impl Cluster {
 
     /// Returns whether this node reaches a majority of another cluster's voters.
     pub fn reaches<'a>(&'a self, other: &'a ClusterContact) -> BoxFuture<'a, bool> {
-        Box::pin(other.has_running_majority(match &self.0.peers {
-            Some(peers) => &*peers.own.net,
-            None => &environment::Tcp,
-        }))
+        Box::pin(other.has_running_majority(self.0.peers.as_ref().map(|peers| &*peers.own)))
     }
 
     /// Returns this node's estimate of the current log time.

@@ -90,7 +90,7 @@ pub use transport::notices::{NOTICE_BYTES_MAX, NoticeHandler};
 pub use transport::other_cluster::ClusterContact;
 pub use transport::relay::{RELAY_BYTES_MAX, RelayHandler};
 pub use transport::sent::peer_messages_sent;
-pub use transport::tls::PeerEncryption;
+pub use transport::tls::{ChannelBinding, Encrypted, PeerEncryption, PeerTlsMode};
 pub use types::error::{ProposeError, StartError, StopReason, UnmetRequirement};
 pub use types::members::{ChangeApplied, ChangeError, MemberView, MembersView, MembershipChange};
 pub use types::outcome::{CommandOutcome, Committed, Stamped};

@@ -75,7 +75,6 @@ use crate::transport::probe::probe_voters;
 use crate::transport::relay::Relay;
 use crate::transport::removal::RemovalFlag;
 use crate::transport::rtt::PeerRtts;
-use crate::transport::tls::TlsNet;
 use crate::types::INCARNATION_BITS;
 use crate::types::Member;
 use crate::types::error::{StartError, StopReason};
@@ -278,10 +277,8 @@ async fn build(
         listed: config.peers.keys().map(|node| node.0).collect(),
         shared_state: shared_state.clone(),
         removal: RemovalFlag::default(),
-        net: match &config.tls {
-            Some(tls_config) => Arc::new(TlsNet { net, tls: tls_config.clone() }),
-            None => net,
-        },
+        net,
+        tls: config.tls.clone(),
         rtts: PeerRtts::default(),
         self_probe_nonce: Mutex::default(),
     });
@@ -354,7 +351,6 @@ async fn build(
         let server = PeerServer {
             raft: raft.clone(),
             identity,
-            tls: config.tls,
             disk,
             clock,
             sequencer: sequencer.clone(),

@@ -1,7 +1,7 @@
 //! Peer transport: persistent TCP connections with length-delimited binary frames.
 //!
-//! Each node listens on its own address. A connection starts with a handshake in which both sides identify themselves
-//! and prove that they know the cluster secret. Requests on it are then answered in order. Log
+//! Each node listens on its own address. A connection is encrypted ([`tls`]), and starts with a handshake in which both
+//! sides identify themselves and prove that they know the cluster secret. Requests are then answered in order. Log
 //! replication, heartbeats and votes, snapshots and forwarded proposals use separate connections, so that they do not
 //! block each other.
 //!
@@ -24,6 +24,7 @@ pub(crate) mod other_cluster;
 pub(crate) mod peers;
 mod pipeline;
 pub(crate) mod probe;
+pub(crate) mod proof;
 pub(crate) mod relay;
 pub(crate) mod removal;
 pub(crate) mod responses;

@@ -1,5 +1,5 @@
-//! Mutual TLS between the nodes of a cluster. The certificate of the player port is handled in `public.rs`, and those
-//! of external services in `client.rs`.
+//! TLS between the nodes of a cluster: mutual TLS if they have certificates, and otherwise that of `throwaway.rs`. The
+//! certificate of the player port is handled in `public.rs`, and those of external services in `client.rs`.
 //!
 //! The files are in one directory, with the names that Kubernetes uses: `ca.crt` holds the trusted CAs, and `tls.crt`
 //! and `tls.key` are this node's own. Any peer with a certificate from a trusted CA is accepted as a node. Names in
@@ -15,14 +15,15 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures::future::BoxFuture;
-use serverv2_raft::{PeerEncryption, Stream};
+use futures::{FutureExt as _, TryFutureExt as _};
+use serverv2_raft::{Encrypted, PeerEncryption, Stream};
 use tokio_rustls::rustls::crypto::{CryptoProvider, ring};
 use tokio_rustls::rustls::pki_types::{CertificateDer, ServerName, UnixTime};
-use tokio_rustls::rustls::server::WebPkiClientVerifier;
+use tokio_rustls::rustls::server::{Acceptor, WebPkiClientVerifier};
 use tokio_rustls::rustls::sign::{CertifiedKey, SingleCertAndKey};
 use tokio_rustls::rustls::version::TLS13;
-use tokio_rustls::rustls::{self, ClientConfig, RootCertStore, ServerConfig};
-use tokio_rustls::{TlsAcceptor, TlsConnector};
+use tokio_rustls::rustls::{self, ClientConfig, InvalidMessage, RootCertStore, ServerConfig};
+use tokio_rustls::{LazyConfigAcceptor, TlsConnector};
 
 pub mod client;
 pub mod expiry;
@@ -35,6 +36,7 @@ mod legacy;
 mod peer_verifier;
 mod public;
 mod reload;
+mod throwaway;
 pub mod verifier;
 
 use expiry::Validity;
@@ -43,6 +45,8 @@ pub use identity::identity;
 use peer_verifier::PeerCertVerifier;
 pub use public::PublicTls;
 use reload::{LoadedTls, Reloading};
+pub use serverv2_raft::PeerTlsMode;
+use throwaway::PROTOCOL;
 
 /// File name of the CA certificates.
 pub(crate) const CA_FILE: &str = "ca.crt";
@@ -54,82 +58,117 @@ pub(crate) const KEY_FILE: &str = "tls.key";
 /// Interval at which the files are checked even without new connections.
 const RELOAD_INTERVAL: Duration = Duration::from_secs(3600);
 
-/// TLS between nodes, configured from the files in a directory.
+/// TLS between nodes.
 pub struct PeerTls {
-    files: Arc<Reloading<PeerTlsConfig>>,
-    is_required: bool,
+    files: Option<Arc<Reloading<PeerTlsConfig>>>,
+    throwaway: PeerTlsConfig,
+    mode: PeerTlsMode,
+}
+
+/// Error returned when TLS between nodes cannot be set up.
+#[derive(Debug, thiserror::Error)]
+pub enum PeerTlsError {
+    /// The certificate files cannot be used.
+    #[error("PEER_CERTS: {0}")]
+    Files(#[from] CertificateError),
+    /// The throwaway certificate cannot be generated.
+    #[error("cannot generate a certificate for TLS between nodes: {0}")]
+    Throwaway(#[from] rustls::Error),
 }
 
 /// TLS configuration for both sides of a connection.
 #[derive(Clone)]
 struct PeerTlsConfig {
     client: TlsConnector,
-    server: TlsAcceptor,
+    server: Arc<ServerConfig>,
 }
 
 impl PeerTls {
-    /// Loads the certificates. `is_required` is `false` while a cluster migrates to TLS and still allows plaintext
-    /// connections.
-    pub fn open(dir: &Path, is_required: bool) -> Result<Arc<Self>, CertificateError> {
-        let files = Reloading::open(
-            "peer",
-            dir,
-            vec![CA_FILE, CERTIFICATE_FILE, KEY_FILE],
-            PeerTlsConfig::read,
-        )?;
-        Ok(Arc::new(Self { files, is_required }))
+    /// Generates a throwaway certificate, and loads the certificates in `dir`, if there is one.
+    pub fn open(dir: Option<&Path>, mode: PeerTlsMode) -> Result<Arc<Self>, PeerTlsError> {
+        let names = vec![CA_FILE, CERTIFICATE_FILE, KEY_FILE];
+        let files = dir.map(|dir| Reloading::open("peer", dir, names, PeerTlsConfig::read));
+        let throwaway = PeerTlsConfig::new(throwaway::configs(crypto_provider())?);
+        Ok(Arc::new(Self { files: files.transpose()?, throwaway, mode }))
     }
 
     /// Checks the files periodically, so that errors and approaching expiry are logged.
     pub async fn watch(self: Arc<Self>) {
+        let Some(files) = &self.files else { return };
         loop {
             tokio::time::sleep(RELOAD_INTERVAL).await;
-            self.files.get();
+            files.get();
         }
+    }
+
+    async fn connect_with(&self, stream: Stream, use_certificates: bool) -> io::Result<Encrypted> {
+        let files = self.files.as_ref().filter(|_| use_certificates);
+        let config = files.map_or_else(|| self.throwaway.clone(), |files| files.get());
+        // This placeholder name is neither sent nor verified.
+        let placeholder = ServerName::try_from("node.serverv2").map_err(io::Error::other)?;
+        let stream = config.client.connect(placeholder, stream).await?;
+        let binding =
+            files.is_none().then(|| throwaway::binding(stream.get_ref().1)).transpose()?;
+        Ok((Box::new(stream), binding))
+    }
+
+    async fn accept_any(&self, stream: Stream) -> io::Result<Encrypted> {
+        let started = LazyConfigAcceptor::new(Acceptor::default(), stream).await?;
+        let wants_throwaway =
+            started.client_hello().alpn().is_some_and(|mut all| all.any(|it| it == PROTOCOL));
+        let files = self.files.as_ref().filter(|_| !wants_throwaway);
+        let config = files.map_or_else(|| self.throwaway.clone(), |files| files.get());
+        let stream = started.into_stream(config.server).await?;
+        let binding =
+            files.is_none().then(|| throwaway::binding(stream.get_ref().1)).transpose()?;
+        Ok((Box::new(stream), binding))
     }
 }
 
 impl fmt::Debug for PeerTls {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "PeerTls({})", self.files.dir().display())
+        write!(f, "PeerTls({:?}, {:?})", self.mode, self.files.as_ref().map(|files| files.dir()))
     }
 }
 
 impl PeerEncryption for PeerTls {
-    fn is_required(&self) -> bool {
-        self.is_required
+    fn mode(&self) -> PeerTlsMode {
+        self.mode
     }
 
-    fn connect(&self, stream: Stream) -> BoxFuture<'_, io::Result<Stream>> {
-        Box::pin(async move {
-            // This placeholder name is neither sent nor verified.
-            let placeholder = ServerName::try_from("node.serverv2").map_err(io::Error::other)?;
-            let stream = self
-                .files
-                .get()
-                .client
-                .connect(placeholder, stream)
-                .await
-                .map_err(|error| tls_error(&error))?;
-            Ok(Box::new(stream) as Stream)
-        })
+    fn has_certificates(&self) -> bool {
+        self.files.is_some()
     }
 
-    fn accept(&self, stream: Stream) -> BoxFuture<'_, io::Result<Stream>> {
-        Box::pin(async move {
-            let stream =
-                self.files.get().server.accept(stream).await.map_err(|error| tls_error(&error))?;
-            Ok(Box::new(stream) as Stream)
-        })
+    fn connect(
+        &self,
+        stream: Stream,
+        use_certificates: bool,
+    ) -> BoxFuture<'_, io::Result<Encrypted>> {
+        self.connect_with(stream, use_certificates).map_err(|error| tls_error(&error)).boxed()
+    }
+
+    fn accept(&self, stream: Stream) -> BoxFuture<'_, io::Result<Encrypted>> {
+        self.accept_any(stream).map_err(|error| tls_error(&error)).boxed()
     }
 }
 
 /// Prefixes an error with `TLS`, to show where it comes from.
 fn tls_error(error: &io::Error) -> io::Error {
-    io::Error::new(error.kind(), format!("TLS: {error}"))
+    let text = match error.get_ref().and_then(|cause| cause.downcast_ref()) {
+        Some(rustls::Error::InvalidMessage(InvalidMessage::InvalidContentType)) => {
+            "that port serves HTTP or another protocol, and is not a peer port".to_owned()
+        }
+        _ => format!("TLS: {error}"),
+    };
+    io::Error::new(error.kind(), text)
 }
 
 impl PeerTlsConfig {
+    fn new((server, client): (ServerConfig, ClientConfig)) -> Self {
+        Self { client: Arc::new(client).into(), server: Arc::new(server) }
+    }
+
     fn read(dir: &Path) -> Result<LoadedTls<Self>, CertificateError> {
         let ca_file = CertificateFile::read(&dir.join(CA_FILE))?;
         let cas = ca_file.certificates()?;
@@ -150,10 +189,9 @@ impl PeerTlsConfig {
             CertificateError::new(&dir.join(CERTIFICATE_FILE), &reason)
         })?;
         let validity = Validity::of_chain(chain, &cas);
-        let (server, client) = build_configs(&provider, verifier, own)
+        let configs = build_configs(&provider, verifier, own)
             .map_err(|error| CertificateError::new(dir, &error))?;
-        let value = Self { client: Arc::new(client).into(), server: Arc::new(server).into() };
-        Ok(LoadedTls { value, validity })
+        Ok(LoadedTls { value: Self::new(configs), validity })
     }
 }
 

@@ -3,6 +3,8 @@
 use std::net::SocketAddr;
 use std::path::Path;
 
+use serverv2_base::certificates::PeerTlsMode;
+
 use super::{Mode, SettingError, Settings};
 
 /// Offset from `PORT` to the default peer port.
@@ -10,43 +12,24 @@ const PEER_PORT_OFFSET: u16 = 10_000;
 /// Highest `PORT` for which the default peer port is valid.
 pub(super) const MAX_PORT_WITH_PEER: u16 = u16::MAX - PEER_PORT_OFFSET;
 
-/// TLS mode for connections between nodes.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum PeerTlsMode {
-    /// No TLS: the network is trusted.
-    Off,
-    /// TLS with every node that supports it.
-    Prefer,
-    /// TLS only.
-    Require,
-}
-
-impl PeerTlsMode {
-    pub(super) fn parse(text: &str) -> Option<Self> {
-        match &*text.to_ascii_lowercase() {
-            // YAML parses an unquoted `off` as `false`.
-            "off" | "false" => Some(Self::Off),
-            "prefer" => Some(Self::Prefer),
-            "require" => Some(Self::Require),
-            _ => None,
-        }
+pub(super) fn parse_tls_mode(text: &str) -> Option<PeerTlsMode> {
+    match &*text.to_ascii_lowercase() {
+        // YAML parses an unquoted `off` as `false`.
+        "off" | "false" => Some(PeerTlsMode::Off),
+        "prefer" => Some(PeerTlsMode::Prefer),
+        "require" => Some(PeerTlsMode::Require),
+        _ => None,
     }
 }
 
 impl Settings {
-    /// Returns the certificate directory and whether TLS is required, or `None` if peer connections use plaintext.
-    pub fn peer_certificates(&self) -> Option<(&Path, bool)> {
-        let tls_mode = self.peer_tls.unwrap_or(PeerTlsMode::Require);
-        let dir = self.peer_certs.as_deref().filter(|_| tls_mode != PeerTlsMode::Off)?;
-        Some((dir, tls_mode == PeerTlsMode::Require))
-    }
-
-    /// Returns whether peer traffic leaves this host unencrypted without an explicit `PEER_TLS=off`.
-    pub fn has_unintended_plaintext_peers(&self) -> bool {
-        !self.peers.is_empty()
-            && !self.peer_address().ip().is_loopback()
-            && self.peer_certs.is_none()
-            && self.peer_tls.is_none()
+    /// Returns the directory of the certificates that peer connections use, if any, and their TLS mode.
+    pub fn peer_encryption(&self) -> (Option<&Path>, PeerTlsMode) {
+        match (self.peer_certs.as_deref(), self.peer_tls) {
+            (_, Some(PeerTlsMode::Off)) => (None, PeerTlsMode::Off),
+            (None, mode) => (None, mode.unwrap_or(PeerTlsMode::Prefer)),
+            (dir, mode) => (dir, mode.unwrap_or(PeerTlsMode::Require)),
+        }
     }
 
     /// Returns the socket address to listen on for peers.
@@ -73,16 +56,8 @@ impl Settings {
     }
 }
 
-/// Checks the constraints that `PEERS` and `PEER_TLS` place on other settings.
+/// Checks the constraints that `PEERS` places on other settings.
 pub(super) fn check(settings: &Settings, problems: &mut Vec<SettingError>) {
-    if matches!(settings.peer_tls, Some(PeerTlsMode::Prefer | PeerTlsMode::Require))
-        && settings.peer_certs.is_none()
-    {
-        problems.push(SettingError::text(
-            "PEER_TLS is set: PEER_CERTS must also be set; `serverv2 certs` creates certificates"
-                .into(),
-        ));
-    }
     if settings.peers.is_empty() {
         return;
     }

@@ -16,7 +16,7 @@ use super::setting::{
     Setting, SettingKind, concat_tables, list, number, revealed, row, secret, sorted, text,
 };
 use super::value::{event_limits, is_filter, is_label, origins, peers};
-use super::{Lifetime, LogFormat, PeerTlsMode, ProxyProtocol, Secret};
+use super::{Lifetime, LogFormat, ProxyProtocol, Secret};
 
 mod backend;
 mod services;
@@ -155,12 +155,13 @@ const CORE: &[Setting] = &[
         text("a directory path", |s, v| {
             (!v.is_empty()).then(|| s.peer_certs = Some(PathBuf::from(v)))
         }),
-        "Directory with ca.crt, tls.crt and tls.key, as created by `serverv2 certs`. Enables TLS between nodes. \
-         Changed files are reloaded without a restart."),
-    row("PEER_TLS", "peer-tls", CLUSTER, Unset("require if PEER_CERTS is set, otherwise off"),
-        text("off, prefer or require", |s, v| PeerTlsMode::parse(v).map(|v| s.peer_tls = Some(v))),
-        "TLS mode between nodes. `prefer` uses plaintext with nodes that have no certificates, for rolling out \
-         TLS in a running cluster. `off` declares the network between the nodes to be trusted."),
+        "Directory with ca.crt, tls.crt and tls.key, as created by `serverv2 certs`. Nodes then verify each other's \
+         certificates, as well as CLUSTER_SECRET. Changed files are reloaded without a restart."),
+    row("PEER_TLS", "peer-tls", CLUSTER, Unset("require if PEER_CERTS is set, otherwise prefer"),
+        text("off, prefer or require", |s, v| crate::peers::parse_tls_mode(v).map(|v| s.peer_tls = Some(v))),
+        "TLS mode between nodes. `prefer` also accepts nodes that have no certificates and, below feature level 15, \
+         older versions that use plaintext. `require` accepts no plaintext and, with PEER_CERTS, only certificates. \
+         `off` uses plaintext, for a trusted network."),
     row("NODE_GONE_AFTER_MS", "node-gone-after-ms", CLUSTER, Always("3000"),
         number(" milliseconds", 1_500, 600_000, |s, n| s.node_gone_after = Duration::from_millis(n)),
         "Time without contact after which the leader marks a node dead and the grace period of its players \

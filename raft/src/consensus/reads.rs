@@ -158,9 +158,9 @@ pub(crate) async fn keep_fresh(freshness: Weak<ReadFreshness>) {
                 if checks.len() < CHECKS_IN_FLIGHT_MAX {
                     // A reply after `STALENESS_MAX` is already stale, but waiting longer keeps the connection to a
                     // distant leader.
-                    let rtt = freshness.peers.as_ref().zip(forward::leader(&freshness.raft));
-                    let rtt = rtt.map(|(peers, to)| peers.own.rtts.rtt(to));
-                    let max_wait = STALENESS_MAX + 4 * rtt.unwrap_or_default();
+                    let leader = freshness.peers.as_ref().zip(forward::leader(&freshness.raft));
+                    let network = leader.map(|(peers, to)| peers.own.rtts.first_request(to));
+                    let max_wait = STALENESS_MAX + network.unwrap_or_default();
                     checks.spawn(timeout(max_wait, freshness.check()));
                 }
             }

@@ -16,6 +16,7 @@ use super::changer::{ChangeFailure, ChangeResult, MembershipChanger, already_app
 use super::{request_change, request_from_peer};
 use crate::consensus::forward::leader;
 use crate::transport::handshake;
+use crate::transport::tls::Attempt;
 use crate::types::error::StopReason;
 use crate::types::members::{
     ChangeApplied, ChangeError, ChangeResponse, MembersView, MembershipChange, code,
@@ -98,7 +99,7 @@ impl MembershipChanger {
             return RecordedAddress::Current;
         }
         let connecting = async {
-            let mut stream = own.net.connect(&recorded).await?;
+            let mut stream = own.open(&recorded, Attempt::Any).await?.stream;
             handshake::is_self_connection(&mut stream, own).await
         };
         match timeout(SELF_CONNECT_TIMEOUT, connecting).await {

@@ -32,7 +32,7 @@ use crate::transport::message::{PeerRequest, PeerResponse};
 use crate::transport::notices::Notices;
 use crate::transport::relay::Relay;
 use crate::transport::responses::Responses;
-use crate::transport::tls::{self, PeerEncryption};
+use crate::transport::tls::Channel;
 use crate::types::error::StopReason;
 use crate::types::versions::{self, SupportedVersions};
 
@@ -57,8 +57,6 @@ const ACCEPT_RETRY_DELAY: Duration = Duration::from_millis(100);
 pub(crate) struct PeerServer {
     pub(crate) raft: Raft,
     pub(crate) identity: Arc<NodeIdentity>,
-    /// TLS for connections, if enabled.
-    pub(crate) tls: Option<Arc<dyn PeerEncryption>>,
     pub(crate) disk: Disk,
     pub(crate) clock: Arc<LogClock>,
     pub(crate) sequencer: Sequencer,
@@ -112,7 +110,7 @@ impl PeerServer {
                     }
                 },
                 Some(authenticated) = handshakes.join_next() => {
-                    let Ok(Some((stream, node))) = authenticated else { continue };
+                    let Ok(Some((channel, node))) = authenticated else { continue };
                     if connections.len() >= CONNECTIONS_MAX
                         && let Some((&id, _)) = connections.iter().min_by_key(|(_, (_, at))| *at.lock())
                         // Removed now, or the next arrival could evict the same connection again.
@@ -123,7 +121,7 @@ impl PeerServer {
                     }
                     let last_received = Arc::new(Mutex::new(Instant::now()));
                     let (server, at) = (self.clone(), last_received.clone());
-                    let serving = peers.spawn(async move { server.serve(stream, node, &at).await });
+                    let serving = peers.spawn(async move { server.serve(channel, node, &at).await });
                     connections.insert(serving.id(), (serving, last_received));
                 }
                 Some(ended) = peers.join_next_with_id() => {
@@ -134,14 +132,11 @@ impl PeerServer {
     }
 
     /// Performs the handshake. Returns the connection and the peer's node id on success.
-    async fn authenticate(&self, stream: Stream) -> Option<(Stream, u64)> {
+    async fn authenticate(&self, stream: Stream) -> Option<(Channel, u64)> {
         let handshaking = async {
-            let mut stream = match &self.tls {
-                Some(tls_config) => tls::accept(tls_config.as_ref(), stream).await?,
-                None => stream,
-            };
-            let peer = handshake::accept(&mut stream, &self.identity).await?;
-            Ok((stream, peer.node))
+            let mut channel = self.identity.accept(stream).await?;
+            let peer = handshake::accept(&mut channel, &self.identity).await?;
+            Ok((channel, peer.node))
         };
         match timeout(HANDSHAKE_TIMEOUT, handshaking).await {
             Ok(Ok(authenticated)) => return Some(authenticated),
@@ -154,10 +149,10 @@ impl PeerServer {
         None
     }
 
-    async fn serve(&self, stream: Stream, peer: u64, last_received: &LastReceived) {
+    async fn serve(&self, channel: Channel, peer: u64, last_received: &LastReceived) {
         let mut appends = false;
         tokio::select! {
-            ended = self.serve_requests(BufStream::new(stream), peer, last_received, &mut appends) => {
+            ended = self.serve_requests(channel, peer, last_received, &mut appends) => {
                 if let Err(error) = ended {
                     tracing::debug!(peer, %error, "peer connection closed");
                 }
@@ -184,12 +179,12 @@ impl PeerServer {
     /// Serves requests until the connection closes. Sets `appends` if the connection carried log entries.
     async fn serve_requests(
         &self,
-        stream: BufStream<Stream>,
+        Channel { stream, is_encrypted, .. }: Channel,
         peer: u64,
         last_received: &LastReceived,
         appends: &mut bool,
     ) -> io::Result<()> {
-        let (mut reader, writer) = split(stream);
+        let (mut reader, writer) = split(BufStream::new(stream));
         let mut responses = Responses::new(writer);
         let mut versions = SupportedVersions::legacy();
         // Whether the peer has sent entries here, and sends further appends without waiting for responses.
@@ -207,9 +202,11 @@ impl PeerServer {
             if kind != FrameKind::Request {
                 return Err(frame::invalid("expected a request frame"));
             }
-            let level = versions.check_level(self.identity.shared_state.level());
+            let protection = self.identity.check_protection(is_encrypted);
+            let allowed = versions.check_level(self.identity.shared_state.level());
+            let allowed = allowed.and_then(|()| protection.clone());
             let request = match PeerRequest::decode(&bytes) {
-                Ok(PeerRequest::Append(append)) if level.is_ok() => {
+                Ok(PeerRequest::Append(append)) if allowed.is_ok() => {
                     *appends = true;
                     let can_wait = is_replicating && append.entries.is_empty();
                     is_replicating |= responses.sends_keep_alives && !append.entries.is_empty();
@@ -229,7 +226,8 @@ impl PeerServer {
             let response = match request {
                 Ok(PeerRequest::Introduce(theirs)) if versions::negotiation_enabled() => {
                     let own = SupportedVersions::own();
-                    match own.negotiate(&theirs, self.identity.shared_state.level()) {
+                    let negotiated = own.negotiate(&theirs, self.identity.shared_state.level());
+                    match negotiated.and_then(|protocol| protection.map(|()| protocol)) {
                         Ok(protocol) => {
                             versions = theirs;
                             responses.sends_keep_alives = protocol >= keep_alive::SINCE_PROTOCOL;
@@ -239,7 +237,7 @@ impl PeerServer {
                     }
                 }
                 // Reply with `Failed`, which every build can decode.
-                Ok(_) if let Err(why) = level => {
+                Ok(_) if let Err(why) = allowed => {
                     responses.send(&PeerResponse::Failed(why.clone())).await?;
                     crate::log_limited!(warn, why; peer, why, "rejected a peer");
                     return Ok(());

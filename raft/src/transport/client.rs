@@ -15,11 +15,12 @@ use super::address_book::AddressBook;
 use super::frame::{self, FRAME_BYTES_MAX, FrameKind};
 use super::handshake::{self, HandshakeError, NodeIdentity, PeerInfo, PeerRole};
 use super::message::{PeerRequest, PeerResponse};
+use super::tls::{Attempt, TLS_REQUIRED};
 use crate::disk::transfer::SnapshotPart;
 use crate::environment::Stream;
 use crate::types::versions::{self, SupportedVersions};
 
-/// Timeout for connecting and completing the handshake, which takes three round trips.
+/// Timeout for connecting and completing the handshake, which takes four round trips.
 pub(super) const CONNECT_TIMEOUT: Duration = Duration::from_secs(3);
 /// Timeout for sending one snapshot chunk.
 const CHUNK_TIMEOUT: Duration = Duration::from_secs(10);
@@ -66,6 +67,8 @@ pub(crate) struct PeerClient {
     idle: Mutex<Option<BufStream<Stream>>>,
     /// The versions that the peer reported on the latest connection, and the negotiated protocol.
     versions: (SupportedVersions, u32),
+    /// Whether the latest connection uses TLS.
+    is_encrypted: bool,
 }
 
 type SnapshotPartResult = Result<SnapshotPart, StorageError>;
@@ -78,6 +81,7 @@ impl PeerClient {
             target,
             idle: Mutex::default(),
             versions: (SupportedVersions::legacy(), 1),
+            is_encrypted: false,
         }
     }
 
@@ -196,6 +200,7 @@ impl PeerClient {
         deadline: Instant,
     ) -> Result<BufStream<Stream>, CallError> {
         if let Some(mut stream) = self.idle.get_mut().take()
+            && self.own.check_protection(self.is_encrypted).is_ok()
             // An idle connection only becomes readable when it is closed.
             && stream.fill_buf().now_or_never().is_none()
         {
@@ -210,8 +215,8 @@ impl PeerClient {
         self.versions.1 >= super::keep_alive::SINCE_PROTOCOL
     }
 
-    /// Checks that the peer supports the request and the active feature level, which may have been raised since the
-    /// handshake.
+    /// Checks that the peer supports the request, and that it and the connection suit the active feature level, which
+    /// may have been raised since the handshake.
     pub(super) fn check_supported(&self, request: &PeerRequest) -> Result<(), CallError> {
         let (versions, protocol) = &self.versions;
         let since = request.since_protocol();
@@ -220,6 +225,7 @@ impl PeerClient {
         } else {
             versions.check_level(self.own.shared_state.level())
         };
+        let supported = supported.and_then(|()| self.own.check_protection(self.is_encrypted));
         supported.map_err(|why| CallError::Failed(self.peer, why))
     }
 
@@ -307,24 +313,17 @@ impl PeerClient {
             return Err(CallError::Connect(self.peer, address.to_owned(), error));
         }
         let connecting = async {
-            let mut stream = self.own.net.connect(address).await?;
-            let own_versions = versions::negotiation_enabled().then(SupportedVersions::own);
-            let first = own_versions
-                .clone()
-                .map(|own_versions| PeerRequest::Introduce(own_versions).encode());
-            let first = first.transpose().map_err(HandshakeError::Rejected)?.unwrap_or_default();
-            let peer_info =
-                handshake::connect(&mut stream, &self.own, self.peer, role, &first).await?;
-            let mut stream = BufStream::new(stream);
-            let versions =
-                negotiate_protocol(&mut stream, &self.own, own_versions.as_ref()).await?;
-            Ok((stream, peer_info, versions))
+            match self.introduce(address, role, Attempt::Allowed).await {
+                Err(HandshakeError::RejectedByPeer(why))
+                    if self.own.is_tls_off() && why.starts_with(TLS_REQUIRED) =>
+                {
+                    Box::pin(self.introduce(address, role, Attempt::Encrypted)).await
+                }
+                introduced => introduced,
+            }
         };
         match timeout_at(deadline, connecting).await {
-            Ok(Ok((stream, peer_info, versions))) => {
-                self.versions = versions;
-                Ok((stream, peer_info))
-            }
+            Ok(Ok(connected)) => Ok(connected),
             Ok(Err(error)) => {
                 if !matches!(error, HandshakeError::Io(_)) {
                     crate::log_limited!(warn, error; peer = self.peer, %error, "handshake with a peer was rejected");
@@ -333,6 +332,28 @@ impl PeerClient {
             }
             Err(_) => Err(CallError::Timeout(self.peer)),
         }
+    }
+
+    /// Opens a connection, runs the handshake and negotiates the protocol.
+    async fn introduce(
+        &mut self,
+        address: &str,
+        role: PeerRole,
+        attempt: Attempt,
+    ) -> Result<(BufStream<Stream>, PeerInfo), HandshakeError> {
+        let mut channel = self.own.open(address, attempt).await?;
+        let own_versions = versions::negotiation_enabled().then(SupportedVersions::own);
+        let first = own_versions.clone().map(|own| PeerRequest::Introduce(own).encode());
+        let first = first.transpose().map_err(HandshakeError::Rejected)?.unwrap_or_default();
+        let peer_info =
+            handshake::connect(&mut channel, &self.own, self.peer, role, &first).await?;
+        let mut stream = BufStream::new(channel.stream);
+        self.versions = negotiate_protocol(&mut stream, &self.own, own_versions.as_ref()).await?;
+        self.is_encrypted = channel.is_encrypted;
+        if !self.is_encrypted && !self.own.is_tls_off() {
+            crate::log_limited!(warn, address; address, "peer does not support TLS; falling back to an unencrypted connection");
+        }
+        Ok((stream, peer_info))
     }
 }
 

@@ -100,7 +100,7 @@ pub(crate) async fn read(
 fn detect_other_protocol(header: [u8; 5]) -> Option<&'static str> {
     match header {
         [b'H', b'T', b'T', b'P', b'/'] => Some("that port serves HTTP and is not a peer port"),
-        [0x16, 3, 0..=4, ..] => Some("it uses TLS, but this node has no certificates (PEER_CERTS)"),
+        [0x16, 3, 0..=4, ..] => Some("it uses TLS where this node expects none"),
         // A TLS alert.
         [0x15, 3, 0..=4, ..] => Some("that port uses TLS and is not a peer port"),
         _ => None,

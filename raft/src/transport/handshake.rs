@@ -19,16 +19,16 @@ use std::collections::BTreeSet;
 use std::io;
 use std::sync::Arc;
 
-use hmac::{Hmac, KeyInit as _, Mac as _};
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use serverv2_storage::DataDirId;
-use sha2::Sha256;
 use tokio::time::Instant;
 
 use super::frame::{self, FrameKind, HANDSHAKE_BYTES_MAX};
+use super::proof::Prover;
 use super::removal::RemovalFlag;
 use super::rtt::PeerRtts;
+use super::tls::{Channel, PeerEncryption};
 use crate::environment::{Net, Stream};
 use crate::state::SharedState;
 use crate::types::codec;
@@ -38,9 +38,8 @@ use crate::types::codec;
 const VERSION: u32 = 1;
 /// The node id with which another cluster asks whether this one is running ([`cluster_of_peer`]).
 const PROBE_NODE: u64 = u64::MAX;
-/// Nodes recognise rejections by these texts, including those from other builds. Do not change them.
+/// Nodes recognise this rejection by its text, including those from other builds. Do not change it.
 pub(crate) const NOT_A_MEMBER: &str = "is no member of the cluster";
-pub(crate) const WRONG_SECRET: &str = "the secret does not match";
 
 /// This node's identity, and the shared state that its peer connections need.
 pub(crate) struct NodeIdentity {
@@ -55,6 +54,8 @@ pub(crate) struct NodeIdentity {
     pub(crate) removal: RemovalFlag,
     /// The network used to connect to peers.
     pub(crate) net: Arc<dyn Net>,
+    /// TLS for connections, or `None` for plaintext only.
+    pub(crate) tls: Option<Arc<dyn PeerEncryption>>,
     /// RTT estimates for peers.
     pub(crate) rtts: PeerRtts,
     /// Nonce of a pending probe that this node sent to itself. Cleared when the probe arrives.
@@ -124,12 +125,13 @@ pub(crate) enum PeerRole {
 /// Runs the client side of the handshake with the node `expected`. `first` is an initial request that is sent along
 /// with the proof to save a round trip. The peer reads it after accepting the proof.
 pub(crate) async fn connect(
-    stream: &mut Stream,
+    Channel { stream, binding, .. }: &mut Channel,
     own: &NodeIdentity,
     expected: u64,
     role: PeerRole,
     first: &[u8],
 ) -> Result<PeerInfo, HandshakeError> {
+    let prover = Prover::new(&own.secret, binding.as_ref());
     let own_hello = own.new_hello();
     let hello = codec::encode(&own_hello);
     let sent_at = Instant::now();
@@ -141,13 +143,13 @@ pub(crate) async fn connect(
     let (welcome, rest) = match received {
         HandshakeFrame::Expected(welcome, rest) => (welcome, rest),
         HandshakeFrame::Removed(proof) => {
-            own.verify("removed", &hello, &[], &proof).map_err(HandshakeError::Rejected)?;
+            prover.verify("removed", &hello, &[], &proof).map_err(HandshakeError::Rejected)?;
             own.removal.mark_removed();
             return Err(HandshakeError::Removed);
         }
     };
     let check = |peer: Hello| {
-        own.verify("callee", &hello, &welcome, &rest)?;
+        prover.verify("callee", &hello, &welcome, &rest)?;
         if peer.node != expected {
             let text = format!(
                 "reached node {} instead of node {expected}: NODE_ID there or PEERS here is wrong",
@@ -159,8 +161,8 @@ pub(crate) async fn connect(
         Ok(peer)
     };
     let checked = decode(&welcome).map_err(RejectReason::from).and_then(check);
-    let peer = reject_on_error(stream, own, &[], checked).await?;
-    frame::write(stream, FrameKind::Proof, &own.proof("caller", &hello, &welcome)).await?;
+    let peer = reject_on_error(stream, &prover, &[], checked).await?;
+    frame::write(stream, FrameKind::Proof, &prover.proof("caller", &hello, &welcome)).await?;
     if !first.is_empty() {
         frame::write(stream, FrameKind::Request, first).await?;
     }
@@ -204,9 +206,10 @@ pub(crate) async fn cluster_of_peer(
 
 /// Runs the server side of the handshake.
 pub(crate) async fn accept(
-    stream: &mut Stream,
+    Channel { stream, binding, .. }: &mut Channel,
     own: &NodeIdentity,
 ) -> Result<PeerInfo, HandshakeError> {
+    let prover = Prover::new(&own.secret, binding.as_ref());
     let (hello, _) = wanted(receive(stream, FrameKind::Hello).await?)?;
     let check = |peer: Hello| own.check(&peer, PeerRole::Member).map(|()| peer);
     let peer_hello = decode(&hello);
@@ -221,16 +224,16 @@ pub(crate) async fn accept(
         // A restored node that has the address of an old voter receives its own probe.
         return Err(io::Error::other("a probe looked for another cluster").into());
     }
-    let peer = reject_on_error(stream, own, &hello, checked).await?;
+    let peer = reject_on_error(stream, &prover, &hello, checked).await?;
     let welcome = codec::encode(&own.new_hello());
     let mut body = Vec::with_capacity(welcome.len() + 36);
     body.extend_from_slice(&u32::try_from(welcome.len()).unwrap_or(0).to_be_bytes());
     body.extend_from_slice(&welcome);
-    body.extend_from_slice(&own.proof("callee", &hello, &welcome));
+    body.extend_from_slice(&prover.proof("callee", &hello, &welcome));
     frame::write(stream, FrameKind::Welcome, &body).await?;
     let (proof, _) = wanted(receive(stream, FrameKind::Proof).await?)?;
-    let proved = own.verify("caller", &hello, &welcome, &proof).map_err(RejectReason::from);
-    reject_on_error(stream, own, &hello, proved).await?;
+    let proved = prover.verify("caller", &hello, &welcome, &proof).map_err(RejectReason::from);
+    reject_on_error(stream, &prover, &hello, proved).await?;
     frame::write(stream, FrameKind::Accepted, &[]).await?;
     Ok(peer.into())
 }
@@ -328,24 +331,6 @@ impl NodeIdentity {
         }
         Ok(())
     }
-
-    fn proof(&self, side: &str, hello: &[u8], welcome: &[u8]) -> [u8; 32] {
-        self.mac(side, hello, welcome).finalize().into_bytes().into()
-    }
-
-    fn verify(&self, side: &str, hello: &[u8], welcome: &[u8], proof: &[u8]) -> Result<(), String> {
-        let proved = self.mac(side, hello, welcome).verify_slice(proof);
-        proved.map_err(|_| WRONG_SECRET.to_owned())
-    }
-
-    fn mac(&self, side: &str, hello: &[u8], welcome: &[u8]) -> Hmac<Sha256> {
-        let mut mac =
-            Hmac::<Sha256>::new_from_slice(&self.secret).expect("HMAC accepts keys of any length");
-        mac.update(side.as_bytes());
-        mac.update(hello);
-        mac.update(welcome);
-        mac
-    }
 }
 
 impl From<Hello> for PeerInfo {
@@ -422,7 +407,7 @@ fn wanted(received: HandshakeFrame) -> Result<(Vec<u8>, Vec<u8>), HandshakeError
 /// server side, and empty otherwise.
 async fn reject_on_error<T>(
     stream: &mut Stream,
-    own: &NodeIdentity,
+    prover: &Prover,
     hello: &[u8],
     checked: Result<T, RejectReason>,
 ) -> Result<T, HandshakeError> {
@@ -438,7 +423,7 @@ async fn reject_on_error<T>(
             let _ = if hello.is_empty() {
                 frame::write(stream, FrameKind::Refused, reason.as_bytes()).await
             } else {
-                frame::write(stream, FrameKind::Removed, &own.proof("removed", hello, &[])).await
+                frame::write(stream, FrameKind::Removed, &prover.proof("removed", hello, &[])).await
             };
             Err(HandshakeError::Rejected(reason))
         }

@@ -65,7 +65,7 @@ impl Notices {
     ) -> BTreeMap<NodeId, Vec<u8>> {
         let sends = to.iter().map(|peer| async move {
             // For a distant peer, connecting alone can take longer than the timeout.
-            let max_wait = max_wait + 4 * peers.own.rtts.rtt(peer.0);
+            let max_wait = max_wait + peers.own.rtts.first_request(peer.0);
             let result = timeout(max_wait, self.send_to(peers, peer.0, notice, max_wait)).await;
             match result {
                 Ok(Ok(reply)) => reply.map(|reply| (*peer, reply)),

@@ -127,7 +127,7 @@ impl Relay {
         mut queue: mpsc::UnboundedReceiver<Queued>,
     ) {
         let (peer, unanswered) = (client.peer(), Mutex::new(VecDeque::new()));
-        let max_wait = || RESPONSE_TIMEOUT + 4 * peers.own.rtts.rtt(peer);
+        let max_wait = || RESPONSE_TIMEOUT + peers.own.rtts.first_request(peer);
         while let Some(first) = queue.recv().await {
             unanswered.lock().push_back(first);
             let Err(error) = transmit(&mut client, &mut queue, &unanswered, max_wait()).await

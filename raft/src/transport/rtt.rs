@@ -11,6 +11,9 @@ use parking_lot::Mutex;
 /// Upper limit of a sample that a handshake provides. It is well above the RTT between continents.
 const HANDSHAKE_SAMPLE_MAX: Duration = Duration::from_millis(500);
 
+/// Round trips for a request on a new connection: TCP, TLS, two for the peer handshake, and the request.
+const FIRST_REQUEST_ROUND_TRIPS: u32 = 5;
+
 /// RTT estimates by peer. Bounded by the number of nodes that were ever members.
 #[derive(Default)]
 pub(crate) struct PeerRtts(Mutex<BTreeMap<u64, RttEstimate>>);
@@ -62,6 +65,11 @@ impl PeerRtts {
             .lock()
             .get(&peer)
             .map_or(Duration::ZERO, |estimate| estimate.mean + 4 * estimate.deviation)
+    }
+
+    /// Returns the time for which a request to a peer is on the network if it needs a new connection.
+    pub(crate) fn first_request(&self, peer: u64) -> Duration {
+        FIRST_REQUEST_ROUND_TRIPS * self.rtt(peer)
     }
 
     /// Returns the largest RTT estimate among the given peers.

@@ -17,6 +17,7 @@ pub(crate) fn test_identity(node: u8, shared_state: SharedState) -> NodeIdentity
         shared_state,
         removal: Default::default(),
         net: Arc::new(Tcp),
+        tls: None,
         rtts: Default::default(),
         self_probe_nonce: Default::default(),
     }

@@ -1,75 +1,176 @@
 //! TLS between nodes. The code that starts a node supplies the implementation ([`PeerEncryption`]), and this module
-//! applies it to connections.
+//! decides how each connection is protected.
 //!
-//! A running cluster can switch to TLS. Until TLS is required, the client tries it first and falls back to plaintext if
-//! the peer does not support it, and the server detects the protocol from the first byte. The fallback costs a second
-//! connection. It is not cached, because the peer may have received its certificates since.
+//! | Protection | The other end is authenticated by |
+//! |---|---|
+//! | TLS with the cluster's certificates | its certificate, and its proof of the cluster secret |
+//! | TLS with a throwaway certificate | its proof of the cluster secret, which is bound to the TLS session |
+//! | plaintext | its proof of the cluster secret, which does not protect the frames that follow |
+//!
+//! A client tries those that it allows in this order, each on a new connection, and the server detects which one is in
+//! use. The outcome is not cached, because the peer may have been upgraded or given certificates since.
+//!
+//! Builds below [`DEFAULTS_LEVEL`] have no throwaway certificates, so plaintext is allowed until that level excludes
+//! them. It is checked for each request, so that no connection stays in plaintext after the level has risen.
 
 use std::fmt::Debug;
 use std::io;
-use std::sync::Arc;
 
 use futures::future::BoxFuture;
+use serverv2_machine::DEFAULTS_LEVEL;
 use tokio::io::{AsyncBufReadExt as _, BufReader};
 
-use super::frame::{self, FrameKind};
-use super::handshake::HandshakeError;
-use crate::environment::{Net, Stream};
+use super::frame::{self, FrameKind, HANDSHAKE_BYTES_MAX};
+use super::handshake::{HandshakeError, NodeIdentity};
+use crate::environment::Stream;
+use crate::types::versions::max_supported_level;
 
 /// First byte of a TLS connection. It cannot start a frame, which would be far too large.
 const TLS_HANDSHAKE_BYTE: u8 = 0x16;
-/// Rejection sent to a peer that connects in plaintext when TLS is required.
-const TLS_REQUIRED_MESSAGE: &str =
-    "this cluster requires TLS between nodes: configure certificates for the node";
+/// Start of the rejection of a connection that is not protected well enough. Other builds recognise it. Do not change it.
+pub(crate) const TLS_REQUIRED: &str = "this cluster requires TLS between nodes";
 
-/// Encrypts peer connections and verifies the other end.
+/// Which connections between nodes must use TLS.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum PeerTlsMode {
+    /// The network is trusted. The node connects in plaintext, unless the peer refuses that.
+    Off,
+    /// The best protection that both nodes have. Plaintext is refused from [`DEFAULTS_LEVEL`].
+    Prefer,
+    /// Only the best protection that this node has.
+    Require,
+}
+
+/// Keying material that only the two ends of one TLS session share (RFC 9266).
+pub type ChannelBinding = [u8; 32];
+
+/// An encrypted stream. It has a binding unless certificates have authenticated the other end.
+pub type Encrypted = (Stream, Option<ChannelBinding>);
+
+/// Encrypts peer connections.
 pub trait PeerEncryption: Debug + Send + Sync {
-    /// Whether plaintext connections are rejected.
-    fn is_required(&self) -> bool;
-    /// Performs the client side of the TLS handshake.
-    fn connect(&self, stream: Stream) -> BoxFuture<'_, io::Result<Stream>>;
-    /// Performs the server side of the TLS handshake.
-    fn accept(&self, stream: Stream) -> BoxFuture<'_, io::Result<Stream>>;
+    /// Returns which connections must use TLS.
+    fn mode(&self) -> PeerTlsMode;
+    /// Returns whether this node has certificates from the cluster's CA.
+    fn has_certificates(&self) -> bool;
+    /// Performs the client side of the TLS handshake. Without `use_certificates`, the peer is not verified.
+    fn connect(
+        &self,
+        stream: Stream,
+        use_certificates: bool,
+    ) -> BoxFuture<'_, io::Result<Encrypted>>;
+    /// Performs the server side of the kind of TLS handshake that the client begins.
+    fn accept(&self, stream: Stream) -> BoxFuture<'_, io::Result<Encrypted>>;
 }
 
-/// A [`Net`] that connects with TLS.
-pub(crate) struct TlsNet {
-    pub(crate) net: Arc<dyn Net>,
-    pub(crate) tls: Arc<dyn PeerEncryption>,
+/// A connection to a peer, before the peer handshake.
+pub(crate) struct Channel {
+    pub(crate) stream: Stream,
+    /// What the proofs of the cluster secret are bound to.
+    pub(crate) binding: Option<ChannelBinding>,
+    pub(crate) is_encrypted: bool,
 }
 
-impl Net for TlsNet {
-    fn connect<'a>(&'a self, address: &'a str) -> BoxFuture<'a, io::Result<Stream>> {
-        Box::pin(async move {
-            let stream = self.net.connect(address).await?;
-            match self.tls.connect(stream).await {
-                Err(error) if !self.tls.is_required() => {
-                    crate::log_limited!(warn, address; address, %error, "peer does not support TLS; falling back to an unencrypted connection");
-                    self.net.connect(address).await
-                }
-                result => result,
+impl Channel {
+    pub(crate) fn plaintext(stream: Stream) -> Self {
+        Self { stream, binding: None, is_encrypted: false }
+    }
+
+    fn encrypted((stream, binding): Encrypted) -> Self {
+        Self { stream, binding, is_encrypted: true }
+    }
+}
+
+/// Which protections a client tries.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Attempt {
+    /// Those that the mode and the feature level allow.
+    Allowed,
+    /// TLS even if it is off, for a peer that has refused plaintext.
+    Encrypted,
+    /// Plaintext too, for a probe, which carries nothing confidential.
+    Any,
+}
+
+impl NodeIdentity {
+    /// Returns this node's encryption. A process that emulates an older build has none without certificates.
+    fn encryption(&self) -> Option<&dyn PeerEncryption> {
+        let tls = self.tls.as_deref();
+        tls.filter(|tls| tls.has_certificates() || max_supported_level() >= DEFAULTS_LEVEL)
+    }
+
+    fn tls_mode(&self) -> PeerTlsMode {
+        self.encryption().map_or(PeerTlsMode::Off, PeerEncryption::mode)
+    }
+
+    /// Returns whether this node connects in plaintext by choice.
+    pub(crate) fn is_tls_off(&self) -> bool {
+        self.tls_mode() == PeerTlsMode::Off
+    }
+
+    fn allows_plaintext(&self) -> bool {
+        match self.tls_mode() {
+            PeerTlsMode::Off => true,
+            PeerTlsMode::Prefer => self.shared_state.level() < DEFAULTS_LEVEL,
+            PeerTlsMode::Require => false,
+        }
+    }
+
+    /// Checks that a connection may carry requests now.
+    pub(crate) fn check_protection(&self, is_encrypted: bool) -> Result<(), String> {
+        if is_encrypted || self.allows_plaintext() { Ok(()) } else { Err(plaintext_refusal()) }
+    }
+
+    /// Client side: connects with the best protection that the peer supports.
+    pub(crate) async fn open(&self, address: &str, attempt: Attempt) -> io::Result<Channel> {
+        let mut stream = self.net.connect(address).await?;
+        let wants_tls = attempt == Attempt::Encrypted || !self.is_tls_off();
+        let Some(tls) = self.encryption().filter(|_| wants_tls) else {
+            return Ok(Channel::plaintext(stream));
+        };
+        if tls.has_certificates() {
+            match tls.connect(stream, true).await {
+                Err(_) if tls.mode() != PeerTlsMode::Require || attempt == Attempt::Any => {}
+                connected => return connected.map(Channel::encrypted),
             }
-        })
+            stream = self.net.connect(address).await?;
+        }
+        let may_fall_back = match attempt {
+            Attempt::Allowed => self.allows_plaintext(),
+            Attempt::Encrypted => false,
+            Attempt::Any => true,
+        };
+        match tls.connect(stream, false).await {
+            Err(_) if may_fall_back => self.net.connect(address).await.map(Channel::plaintext),
+            connected => connected.map(Channel::encrypted),
+        }
+    }
+
+    /// Server side: detects the protection, and rejects one that is too weak at every feature level.
+    pub(crate) async fn accept(&self, stream: Stream) -> Result<Channel, HandshakeError> {
+        let Some(tls) = self.encryption() else { return Ok(Channel::plaintext(stream)) };
+        let mut stream = BufReader::new(stream);
+        let mut channel = match stream.fill_buf().await?.first().copied() {
+            None => return Err(io::Error::from(io::ErrorKind::UnexpectedEof).into()),
+            Some(TLS_HANDSHAKE_BYTE) => Channel::encrypted(tls.accept(Box::new(stream)).await?),
+            Some(_) => Channel::plaintext(Box::new(stream)),
+        };
+        let is_certified = channel.is_encrypted && channel.binding.is_none();
+        let reason = match tls.mode() {
+            PeerTlsMode::Require if tls.has_certificates() && !is_certified => {
+                format!("{TLS_REQUIRED}, with certificates: set PEER_CERTS on every node")
+            }
+            PeerTlsMode::Require if !channel.is_encrypted => plaintext_refusal(),
+            _ => return Ok(channel),
+        };
+        // Closing with unread data would reset the connection, and the peer could miss the reason.
+        frame::read(&mut channel.stream, HANDSHAKE_BYTES_MAX).await?;
+        // The peer may have disconnected. This node logs the reason too.
+        let _ = frame::write(&mut channel.stream, FrameKind::Refused, reason.as_bytes()).await;
+        Err(HandshakeError::Rejected(reason))
     }
 }
 
-/// Server side: detects TLS or plaintext, and rejects plaintext if TLS is required.
-pub(crate) async fn accept(
-    tls: &dyn PeerEncryption,
-    stream: Stream,
-) -> Result<Stream, HandshakeError> {
-    let mut stream = BufReader::new(stream);
-    let first = stream.fill_buf().await?.first().copied();
-    if first.ok_or(io::ErrorKind::UnexpectedEof).map_err(io::Error::from)? == TLS_HANDSHAKE_BYTE {
-        return Ok(tls.accept(Box::new(stream)).await?);
-    }
-    if tls.is_required() {
-        // The peer may have disconnected. This node logs the reason too.
-        let _ =
-            frame::write(&mut stream, FrameKind::Refused, TLS_REQUIRED_MESSAGE.as_bytes()).await;
-        return Err(HandshakeError::Rejected(
-            "it does not use TLS, which this node requires".to_owned(),
-        ));
-    }
-    Ok(Box::new(stream))
+fn plaintext_refusal() -> String {
+    format!("{TLS_REQUIRED}: give every node the same version and the same PEER_TLS")
 }

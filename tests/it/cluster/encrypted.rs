@@ -1,16 +1,20 @@
-//! Enables peer TLS on a running cluster node by node, after which plaintext peers are rejected.
+//! TLS between nodes: by default, in an upgrade, where it is off, and with certificates that are added node by node.
 
 use std::path::Path;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
 
-use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
-use tokio::net::TcpStream;
+use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _, copy};
+use tokio::net::{TcpListener, TcpStream};
 
-use crate::harness::TestBattle;
+use crate::control::{run_cli, success_output};
 use crate::harness::cluster::TestCluster;
 use crate::harness::process::run_to_exit;
+use crate::harness::{TestBattle, eventually};
 
 const CERTS: &str = "PEER_CERTS";
 const TLS: &str = "PEER_TLS";
+const PRETEND: &str = "SERVERV2_PRETEND_LEVEL";
 
 /// Creates certificates for three nodes, following the documented steps.
 async fn certificates(dir: &Path) {
@@ -75,4 +79,91 @@ async fn running_cluster_enables_tls_and_then_rejects_plaintext_peers() {
     cluster.nodes[1].set_env(CERTS, "");
     cluster.nodes[1].start_again();
     cluster.nodes[1].wait_for_log("this cluster requires TLS between nodes").await;
+}
+
+/// A relay in front of a peer port. It counts the connections that are open in plaintext.
+async fn relay(to: u16, plaintext: Arc<AtomicUsize>) -> u16 {
+    let listener = TcpListener::bind("127.0.0.1:0").await.expect("bind a port");
+    let port = listener.local_addr().expect("it is bound").port();
+    tokio::spawn(async move {
+        while let Ok((mut near, _)) = listener.accept().await {
+            let plaintext = plaintext.clone();
+            tokio::spawn(async move {
+                let mut far = TcpStream::connect(("127.0.0.1", to)).await?;
+                near.set_nodelay(true).and(far.set_nodelay(true))?;
+                // A frame starts with a zero byte, and TLS does not.
+                let mut first = [1];
+                near.peek(&mut first).await?;
+                let count = usize::from(first == [0]);
+                plaintext.fetch_add(count, Ordering::Relaxed);
+                let ((mut requests, mut back), (mut responses, mut forth)) =
+                    (near.split(), far.split());
+                // An idle client does not close its half when the server has.
+                let copied = tokio::select! {
+                    copied = copy(&mut requests, &mut forth) => copied,
+                    copied = copy(&mut responses, &mut back) => copied,
+                };
+                plaintext.fetch_sub(count, Ordering::Relaxed);
+                copied
+            });
+        }
+    });
+    port
+}
+
+/// Starts three nodes, each with this setting, that reach each other through relays. Returns the relays' count too.
+async fn relayed(name: &str, values: [&str; 3]) -> (TestCluster, Arc<AtomicUsize>) {
+    let (mut cluster, plaintext) = (TestCluster::planned(), Arc::<AtomicUsize>::default());
+    let mut peers = Vec::new();
+    for index in 0..3 {
+        let port = relay(cluster.peer_port(index), plaintext.clone()).await;
+        peers.push(format!("{}=127.0.0.1:{port}", index + 1));
+    }
+    let options = |index| cluster.options(index).env("PEERS", &peers.join(","));
+    cluster.nodes = (0..3).map(|index| options(index).env(name, values[index]).launch()).collect();
+    for node in &mut cluster.nodes {
+        node.until_ready().await;
+    }
+    (cluster, plaintext)
+}
+
+async fn wait_for_plaintext(count: &AtomicUsize, is_expected: bool) {
+    let open = || async { count.load(Ordering::Relaxed) };
+    eventually("the connections in plaintext", open, |it| (*it > 0) == is_expected).await;
+}
+
+#[tokio::test]
+async fn nodes_use_plaintext_only_with_an_older_version() {
+    let (mut cluster, plaintext) = relayed(PRETEND, ["", "", "14"]).await;
+    wait_for_plaintext(&plaintext, true).await;
+    TestBattle::started_on(&cluster.nodes[0], &cluster.nodes[2]).await;
+
+    cluster.nodes[2].kill9();
+    cluster.nodes[2].set_env(PRETEND, "");
+    cluster.nodes[2].restart().await;
+    success_output(&run_cli(&cluster.nodes[0], &["cluster", "upgrade"]).await);
+    TestBattle::started_on(&cluster.nodes[1], &cluster.nodes[2]).await;
+    wait_for_plaintext(&plaintext, false).await;
+}
+
+#[tokio::test]
+async fn node_with_tls_off_has_to_encrypt_once_the_level_is_raised() {
+    let (mut cluster, plaintext) = relayed(PRETEND, ["", "", "14"]).await;
+    cluster.nodes[2].kill9();
+    cluster.nodes[2].set_env(PRETEND, "");
+    cluster.nodes[2].set_env(TLS, "off");
+    cluster.nodes[2].restart().await;
+    wait_for_plaintext(&plaintext, true).await;
+
+    success_output(&run_cli(&cluster.nodes[0], &["cluster", "upgrade"]).await);
+    cluster.nodes[0].wait_for_log("requires TLS between nodes").await;
+    TestBattle::started_on(&cluster.nodes[0], &cluster.nodes[2]).await;
+}
+
+#[tokio::test]
+async fn nodes_with_tls_off_use_plaintext() {
+    let (cluster, plaintext) = relayed(TLS, ["off"; 3]).await;
+    TestBattle::started_on(&cluster.nodes[0], &cluster.nodes[2]).await;
+    wait_for_plaintext(&plaintext, true).await;
+    assert!(cluster.nodes.iter().all(|node| !node.has_logged("TLS")));
 }

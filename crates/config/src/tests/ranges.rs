@@ -7,7 +7,6 @@ use super::load_with;
 
 /// Other settings that a setting requires, according to `--help`.
 const PREREQUISITES: &[(&str, &[(&str, &str)])] = &[
-    ("PEER_TLS", &[("PEER_CERTS", "/etc/serverv2/certs")]),
     ("PROXY_PROTOCOL", &[("TRUST_PROXY", "10.0.0.1")]),
     ("REDIS_PORT", &[("REDIS_HOST", "cache")]),
     ("REDIS_SENTINEL_MASTER", &[("REDIS_HOST", "watcher")]),

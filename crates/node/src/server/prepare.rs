@@ -10,7 +10,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use rustix::fs::{Access, access};
-use serverv2_base::certificates::{self, CertificateError, PeerTls, PublicTls};
+use serverv2_base::certificates::{self, CertificateError, PeerTls, PeerTlsError, PublicTls};
 use serverv2_battle::engines::{Engines, EnginesError};
 use serverv2_config::{Mode, Settings};
 use serverv2_machine::NodeId;
@@ -27,7 +27,7 @@ use crate::traces;
 pub struct Prepared {
     /// The certificate for the players' port, if that uses TLS.
     pub public_tls: Option<Arc<PublicTls>>,
-    pub(super) peer_tls: Option<Arc<PeerTls>>,
+    pub(super) peer_tls: Arc<PeerTls>,
     pub(super) engines: Engines,
     pub(super) mailer: Mailer,
 }
@@ -39,8 +39,8 @@ enum Problem {
     Packs(#[from] EnginesError),
     #[error("TLS_CERTS: {0}")]
     PublicCertificates(CertificateError),
-    #[error("PEER_CERTS: {0}")]
-    PeerCertificates(CertificateError),
+    #[error(transparent)]
+    PeerTls(#[from] PeerTlsError),
     #[error(transparent)]
     Mail(#[from] MailSetupError),
     #[error(transparent)]
@@ -74,9 +74,8 @@ pub fn prepare(settings: &Settings) -> Result<Prepared, UnusableSettings> {
     let mut problems = UnusableSettings(check_addresses(settings));
     let public_tls = settings.tls_certs.as_deref().map(PublicTls::open).transpose();
     let public_tls = problems.keep(public_tls.map_err(Problem::PublicCertificates));
-    let peer_tls =
-        settings.peer_certificates().map(|(dir, is_required)| PeerTls::open(dir, is_required));
-    let peer_tls = problems.keep(peer_tls.transpose().map_err(Problem::PeerCertificates));
+    let (peer_certs, peer_mode) = settings.peer_encryption();
+    let peer_tls = problems.keep(PeerTls::open(peer_certs, peer_mode));
     find_nodejs(settings);
     let engines = Engines::load_with(settings.packs_dir.as_deref(), settings.mode == Mode::Dev);
     let engines = problems.keep(engines);
@@ -114,11 +113,6 @@ fn find_nodejs(settings: &Settings) {
 fn log_warnings(settings: &Settings) {
     if let Err(error) = certificates::check_system_file() {
         warn!(%error, "SSL_CERT_FILE cannot be used in full: TLS connections to other services may fail");
-    }
-    if settings.has_unintended_plaintext_peers() {
-        warn!(
-            "traffic between nodes is not encrypted: set PEER_CERTS, or set PEER_TLS to off if the network is trusted"
-        );
     }
     if settings.redis.session_tokens {
         warn!(

@@ -14,7 +14,7 @@ use serverv2_gateway::socketio::{
     COMMIT_TIMEOUT, ClockSettings, EventRate, Gateway, GatewayAuth, GatewaySettings,
 };
 use serverv2_machine::{Clocks, ErasuresView, NodeId, PackRef};
-use serverv2_raft::{Cluster, ClusterSecret, NodeConfig, PeerEncryption, SpaceConfig, next_poll};
+use serverv2_raft::{Cluster, ClusterSecret, NodeConfig, SpaceConfig, next_poll};
 use serverv2_rules::nodejs;
 use serverv2_stores::accounts::open_guests::{OpenGuests, OpenGuestsExist};
 use serverv2_stores::accounts::{self, OpenAccountsError};
@@ -101,11 +101,9 @@ async fn assemble(
             "GUEST_AUTH is open: player ids are public, and anyone can play as, rename or take over a guest who has no token. See docs/accounts.md"
         );
     }
-    if let Some(peer_tls) = peer_tls.clone() {
-        tokio::spawn(peer_tls.watch());
-    }
+    tokio::spawn(peer_tls.clone().watch());
     let (cluster, feed) = Cluster::start(NodeConfig {
-        tls: peer_tls.map(|peer_tls| peer_tls as Arc<dyn PeerEncryption>),
+        tls: Some(peer_tls),
         waiting: Some(readiness.waiting.clone()),
         ..node_config(&settings, engines.packs())
     })

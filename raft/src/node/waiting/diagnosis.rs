@@ -6,8 +6,9 @@ use std::time::Duration;
 use tokio::time::timeout;
 
 use crate::transport::client::CallError;
-use crate::transport::handshake::{HandshakeError, NOT_A_MEMBER, WRONG_SECRET};
+use crate::transport::handshake::{HandshakeError, NOT_A_MEMBER};
 use crate::transport::peers::Peers;
+use crate::transport::proof::WRONG_SECRET;
 
 /// Timeout for the TCP connection probe.
 const PROBE_TIMEOUT: Duration = Duration::from_millis(500);
