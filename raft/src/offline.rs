@@ -39,6 +39,11 @@ pub fn check_data_dir(dir: &Path, node: NodeId) -> Result<(), crate::StartError>
     Ok(DataDir::check(dir, node.0)?)
 }
 
+/// Returns whether other users have access to a data directory. They lose it when a node starts on it.
+pub fn is_data_dir_shared(dir: &Path) -> bool {
+    DataDir::is_shared(dir)
+}
+
 /// Returns the files and directories in a data directory to which a node writes in place. They may not exist yet.
 pub fn written_paths(dir: &Path) -> Vec<std::path::PathBuf> {
     DataDir::written_paths(dir).into()

@@ -7,6 +7,7 @@ use std::process::ExitCode;
 
 use clap::{Arg, ArgAction, ArgMatches, Command};
 use serverv2_base::system::output::print_error;
+use serverv2_base::system::user;
 use serverv2_base::text::file::is_standard_stream;
 use serverv2_base::text::time::iso_timestamp;
 use serverv2_machine::{EPOCH_LEVEL, NodeId, WallTime};
@@ -158,6 +159,7 @@ pub(super) fn restore(flags: &ArgMatches) -> ExitCode {
             return ExitCode::from(BAD_SETTINGS);
         }
     };
+    user::keep_new_files_private();
     match restore_into(&dir, NodeId(node), &address, flags) {
         Ok(metadata) => {
             let more = if metadata.level < EPOCH_LEVEL { LOST_WITHOUT_EPOCHS } else { "" };

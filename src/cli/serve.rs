@@ -7,6 +7,7 @@ use axum::Router;
 use serverv2_base::system::open_files;
 use serverv2_base::system::output;
 use serverv2_base::system::service::{self, ServiceStatus};
+use serverv2_base::system::user;
 use serverv2_config::addresses::reachable;
 use serverv2_config::{Mode, Settings};
 use serverv2_gateway::health::{LocalCondition, LocalReadiness, ReadinessState};
@@ -58,6 +59,7 @@ pub(super) enum ServeError {
 
 /// Serves until asked to stop. A child process also stops when its parent exits.
 pub(super) fn serve(settings: Settings, is_child: bool) -> Result<(), ServeError> {
+    user::keep_new_files_private();
     let runtime = tokio::runtime::Builder::new_multi_thread()
         .enable_all()
         .thread_name("sockets")

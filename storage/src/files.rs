@@ -1,10 +1,12 @@
 //! File helpers that are safe against power loss: a small file is replaced atomically and durably.
 
-use std::fs::{self, File};
+use std::fs::{self, DirBuilder, File};
 use std::io::{Read, Write};
+use std::os::unix::fs::DirBuilderExt as _;
 use std::path::Path;
 
 use crate::error::StorageError;
+use crate::permissions::PRIVATE_DIR;
 
 /// Returns the free and the total bytes of the disk that holds a path. Some file systems do not report them.
 pub fn free_and_total_bytes(path: &Path) -> Option<(u64, u64)> {
@@ -32,7 +34,7 @@ pub(crate) fn sync_dir(path: &Path) -> Result<(), StorageError> {
     dir.sync_all().map_err(StorageError::io("sync", path))
 }
 
-/// Durably creates a directory and its missing parents.
+/// Durably creates a directory and its missing parents, for the owner alone.
 pub(crate) fn create_dir(path: &Path) -> Result<(), StorageError> {
     if path.is_dir() {
         return Ok(());
@@ -42,7 +44,7 @@ pub(crate) fn create_dir(path: &Path) -> Result<(), StorageError> {
         Some(_) | None => Path::new("."),
     };
     create_dir(parent)?;
-    match fs::create_dir(path) {
+    match DirBuilder::new().mode(PRIVATE_DIR).create(path) {
         Ok(()) => sync_dir(parent),
         Err(error) if error.kind() == std::io::ErrorKind::AlreadyExists && path.is_dir() => Ok(()),
         Err(error) => Err(StorageError::io("create", path)(error)),

@@ -18,8 +18,8 @@ use std::time::{Duration, Instant};
 use parking_lot::Mutex;
 
 use crate::error::StorageError;
-use crate::files;
 use crate::offline_operation::OfflineOperation;
+use crate::{files, permissions};
 
 /// The data directory format that this code writes, and the newest that it reads.
 pub const FORMAT: u32 = 3;
@@ -74,7 +74,7 @@ pub struct DataDir {
 }
 
 impl DataDir {
-    /// Opens a node's data directory, or initialises it if it is missing or empty.
+    /// Opens a node's data directory, or initialises it if it is missing or empty. Other users lose their access to it.
     pub fn open(path: &Path, node: u64) -> Result<Self, StorageError> {
         Self::open_for(path, node, None)
     }
@@ -110,6 +110,11 @@ impl DataDir {
             None if path.exists() => reject_foreign_files(path),
             _ => Ok(()),
         }
+    }
+
+    /// Returns whether other users have access to the Raft log in this directory, which [`Self::open`] would remove.
+    pub fn is_shared(path: &Path) -> bool {
+        permissions::is_shared(path) && permissions::is_shared(&path.join(WAL))
     }
 
     /// Returns the files and directories in a data directory to which a node writes in place. They may not exist yet.
@@ -154,6 +159,7 @@ impl DataDir {
                 opened_by: node,
             });
         }
+        permissions::restrict(path, |name| !is_system_file(name));
         if let Some(what) = what {
             what.start(path)?;
         }

@@ -47,6 +47,7 @@ mod log_cache;
 mod log_store;
 mod offline_marker;
 mod offline_operation;
+mod permissions;
 mod records;
 mod released;
 mod snapshot_file;

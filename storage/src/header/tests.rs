@@ -1,5 +1,7 @@
 //! Tests of the data directory's header and lock.
 
+use std::os::unix::fs::PermissionsExt as _;
+
 use super::*;
 
 fn create_ready_dir(path: &Path) -> DataDirId {
@@ -112,4 +114,24 @@ fn header_is_rejected_unless_only_one_bit_is_wrong() {
     fs::write(&path, [b"r", &whole[1..]].concat()).unwrap();
     DataDir::open(dir.path(), 1).unwrap();
     assert_eq!(fs::read(&path).unwrap(), whole);
+}
+
+#[test]
+fn only_the_owner_has_access_to_a_new_or_an_existing_data_dir() {
+    let parent = tempfile::tempdir().unwrap();
+    let dir = parent.path().join("data");
+    let mode = |name: &str| fs::metadata(dir.join(name)).unwrap().permissions().mode() & 0o777;
+    create_ready_dir(&dir);
+    assert_eq!(mode(""), 0o700);
+
+    for name in ["", WAL, "lost+found"] {
+        fs::create_dir_all(dir.join(name)).unwrap();
+        fs::set_permissions(dir.join(name), fs::Permissions::from_mode(0o775)).unwrap();
+    }
+    assert!(DataDir::is_shared(&dir));
+    assert!(DataDir::open(&dir, 2).is_err());
+    assert_eq!(mode(""), 0o775, "a directory that is rejected stays as it is");
+    DataDir::open(&dir, 1).unwrap();
+    assert_eq!(["", WAL, "lost+found"].map(mode), [0o700, 0o700, 0o775]);
+    assert!(!DataDir::is_shared(&dir));
 }

@@ -119,6 +119,11 @@ fn log_warnings(settings: &Settings) {
             "REDIS_SESSION_TOKENS is true: anyone who can read that Redis can act as any logged-in player"
         );
     }
+    if serverv2_raft::is_data_dir_shared(&settings.data_dir) {
+        warn!(
+            "other users have access to DATA_DIR, and lose it when the node starts: run programs that read it as its owner"
+        );
+    }
     for ignored in settings.redis.ignored() {
         warn!("{ignored}");
     }
