@@ -4,6 +4,7 @@
 //! "SV2BACKP"
 //! format    u32
 //! metadata  length u32, crc32 u32, bytes: cluster, node and index
+//! secret    length u32, crc32 u32, bytes: the token secret that the node generated (only in format 2)
 //! chunks    length u32 (1 to 8 MiB), crc32 u32, bytes       (repeated)
 //!           first the state machine's snapshot, then the records as they are sent to peers
 //! trailer   0 u32, crc32 of all chunks u32, number of records u64
@@ -11,6 +12,8 @@
 //!
 //! All numbers are big-endian. A running node takes a snapshot, as it does periodically anyway, and streams the data
 //! that it would send to a peer. Entries continue to be applied meanwhile, and only a few chunks are in memory.
+//!
+//! A backup without a secret has format 1, so that older builds can restore it until the feature level is raised.
 //!
 //! No data in the file is used before its checksum is verified. A file that is truncated, extended or modified anywhere
 //! is rejected, as is one with a newer format or feature level.
@@ -34,9 +37,11 @@ use crate::types::codec::{self, StoredLogId};
 use crate::types::{LogId, SnapshotMeta};
 
 const MAGIC: &[u8; 8] = b"SV2BACKP";
-/// Format version that this build writes, and the newest that it reads.
-pub const FORMAT: u32 = 1;
-/// Maximum size of a backup's metadata.
+/// The newest format, which has a secret.
+pub const FORMAT: u32 = 2;
+/// The format of a backup that has no secret.
+const FORMAT_WITHOUT_SECRET: u32 = 1;
+/// Maximum size of a backup's metadata, and of its secret.
 const METADATA_BYTES_MAX: u32 = 64 * 1024;
 /// Maximum size of a chunk.
 const CHUNK_BYTES_MAX: u32 = 8 * 1024 * 1024;
@@ -152,9 +157,15 @@ impl Backup {
             build: env!("CARGO_PKG_VERSION").to_owned(),
             machine_bytes: outgoing.header.machine_bytes,
         };
-        let header = Some(header(&metadata));
+        let header = Some(header(&metadata, None));
         tracing::info!(raft.index = metadata.index, "creating a backup");
         Self { metadata, header, parts: outgoing.parts, ended: false }
+    }
+
+    /// Includes the token secret that the node has generated. Call this before [`Self::next`].
+    #[must_use]
+    pub fn with_secret(self, secret: Option<&str>) -> Self {
+        Self { header: Some(header(&self.metadata, secret)), ..self }
     }
 
     /// Returns the next bytes of the file, or `None` at the end. After an error, the file is unusable.
@@ -195,9 +206,11 @@ async fn open_snapshot(
 }
 
 /// Encodes the file header.
-fn header(metadata: &BackupMetadata) -> Vec<u8> {
-    let mut bytes = [&MAGIC[..], &FORMAT.to_be_bytes()].concat();
+fn header(metadata: &BackupMetadata, secret: Option<&str>) -> Vec<u8> {
+    let format = if secret.is_some() { FORMAT } else { FORMAT_WITHOUT_SECRET };
+    let mut bytes = [&MAGIC[..], &format.to_be_bytes()].concat();
     bytes.extend_from_slice(&encode_chunk(&codec::encode(metadata)));
+    bytes.extend(secret.into_iter().flat_map(|secret| encode_chunk(secret.as_bytes())));
     bytes
 }
 

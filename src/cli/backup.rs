@@ -16,6 +16,7 @@ use serverv2_node::control::space::SparingWriter;
 use serverv2_node::rest::apply_erasures_at_start;
 use serverv2_node::server::rehearsal;
 use serverv2_raft::{BackupMetadata, CheckedBackup, OfflineError};
+use serverv2_stores::credentials::restore_secret;
 
 use super::BAD_SETTINGS;
 use super::files::{self, Existing, OutputFile, file_arg, output_name};
@@ -133,11 +134,12 @@ fn check(flags: &ArgMatches) -> Result<String, String> {
     let from = flags.get_one::<PathBuf>(FROM).cloned().unwrap_or_default();
     let checked = files::open(&from)
         .and_then(|file| serverv2_raft::check_backup(Progress::new("check").reader(file, None)));
-    let CheckedBackup { metadata, has_database, totals } = checked
+    let CheckedBackup { metadata, has_database, has_secret, totals } = checked
         .map_err(|reason| format!("cannot restore the backup {}: {reason}", from.display()))?;
     let mut lines = vec![format!("the backup is intact: {}", describe(&metadata))];
     lines.extend(totals.iter().map(|(name, count)| format!("{name}: {count}")));
     lines.extend(has_database.then(|| "players and reports: in the database".to_owned()));
+    lines.extend(has_secret.then(|| "token secret: the one that the node generated".to_owned()));
     Ok(lines.join("\n"))
 }
 
@@ -161,10 +163,16 @@ pub(super) fn restore(flags: &ArgMatches) -> ExitCode {
     };
     user::keep_new_files_private();
     match restore_into(&dir, NodeId(node), &address, flags) {
-        Ok(metadata) => {
+        Ok((metadata, secret_file)) => {
+            let secret = secret_file.map_or_else(String::new, |file| {
+                format!(
+                    "\nThe players' tokens need the restored secret: leave JWT_SECRET unset, or set JWT_SECRET_FILE={}",
+                    file.display()
+                )
+            });
             let more = if metadata.level < EPOCH_LEVEL { LOST_WITHOUT_EPOCHS } else { "" };
             let message = format!(
-                "{} is the data directory of node {node}, the only node of a new cluster: {}\n{LOST}\n{LOST_WITHOUT_DATABASE}{more}",
+                "{} is the data directory of node {node}, the only node of a new cluster: {}\n{LOST}\n{LOST_WITHOUT_DATABASE}{more}{secret}",
                 dir.display(),
                 describe(&metadata)
             );
@@ -175,12 +183,13 @@ pub(super) fn restore(flags: &ArgMatches) -> ExitCode {
     }
 }
 
+/// Returns the backup's metadata, and the file to which its token secret was restored if it has one.
 fn restore_into(
     dir: &Path,
     node: NodeId,
     address: &str,
     flags: &ArgMatches,
-) -> Result<BackupMetadata, String> {
+) -> Result<(BackupMetadata, Option<PathBuf>), String> {
     let from = flags.get_one::<PathBuf>(FROM).cloned().unwrap_or_default();
     let list = flags.get_one::<PathBuf>(ERASURES);
     if is_standard_stream(&from) && list.is_some_and(|list| is_standard_stream(list)) {
@@ -192,14 +201,17 @@ fn restore_into(
     let file = files::open(&from).map_err(unusable)?;
     let total = file.metadata().ok().filter(|it| it.is_file()).map(|it| it.len());
     let input = Progress::new("restore").reader(file, total);
-    let store_list = || {
+    let mut secret_file = None;
+    let add_files = |secret: Option<&str>| {
+        secret_file = secret.map(|secret| restore_secret(dir, secret)).transpose()?;
         rehearsal::allow(dir)?;
         list.map_or(Ok(()), |list| apply_erasures_at_start(dir, &list))
     };
-    serverv2_raft::restore(input, dir, node, address, store_list).map_err(|error| match error {
-        OfflineError::Backup(reason) => unusable(reason),
-        other => other.to_string(),
-    })
+    match serverv2_raft::restore(input, dir, node, address, add_files) {
+        Ok(metadata) => Ok((metadata, secret_file)),
+        Err(OfflineError::Backup(reason)) => Err(unusable(reason)),
+        Err(other) => Err(other.to_string()),
+    }
 }
 
 /// Returns the node's address from the peer list, or an empty string if the list is empty.

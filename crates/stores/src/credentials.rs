@@ -8,6 +8,6 @@ mod secret;
 pub mod tokens;
 
 pub use codes::{CodeKey, generate_code};
-pub use secret::{SecretError, check_signing_secret, signing_secret, stored_secret};
+pub use secret::{SecretError, generated_secret, restore_secret, signing_secret, stored_secret};
 pub use tokens::{Claims, SignedPair, TokenKeys};
 pub use tokens::{ConsoleToken, Role};

@@ -4,7 +4,9 @@ use std::io::{self, Read};
 
 use serverv2_machine::{AccountsLocation, Inventory, LATEST_LEVEL, Snapshot};
 
-use super::{BackupMetadata, CHUNK_BYTES_MAX, FORMAT, MAGIC, METADATA_BYTES_MAX};
+use super::{
+    BackupMetadata, CHUNK_BYTES_MAX, FORMAT, FORMAT_WITHOUT_SECRET, MAGIC, METADATA_BYTES_MAX,
+};
 use crate::disk::snapshot_format::{self, MACHINE_BYTES_MAX};
 use crate::disk::transfer::SnapshotPart;
 use crate::types::codec;
@@ -16,6 +18,8 @@ pub struct CheckedBackup {
     pub metadata: BackupMetadata,
     /// Whether its players and reports are in an external database.
     pub has_database: bool,
+    /// Whether it has the token secret that its node generated.
+    pub has_secret: bool,
     /// The number of items of each kind.
     pub totals: Vec<(&'static str, u64)>,
 }
@@ -25,6 +29,8 @@ pub(crate) struct BackupReader<R> {
     file: R,
     /// The backup's metadata.
     pub(crate) metadata: BackupMetadata,
+    /// The token secret that the backup's node generated, if it did.
+    pub(crate) secret: Option<String>,
     /// Checksum of all chunks so far.
     hash: crc32fast::Hasher,
     records: u64,
@@ -48,7 +54,7 @@ impl<R: Read> BackupReader<R> {
                  version that created it, or a newer one"
             ));
         }
-        if format != FORMAT {
+        if format < FORMAT_WITHOUT_SECRET {
             return Err(corrupt("invalid format version"));
         }
         let length = u32::from_be_bytes(read_array(&mut file)?);
@@ -64,9 +70,12 @@ impl<R: Read> BackupReader<R> {
         if metadata.machine_bytes > MACHINE_BYTES_MAX || metadata.index == 0 {
             return Err(corrupt("invalid metadata"));
         }
+        let secret =
+            (format > FORMAT_WITHOUT_SECRET).then(|| read_secret(&mut file)).transpose()?;
         Ok(Self {
             file,
             metadata,
+            secret,
             hash: crc32fast::Hasher::new(),
             records: 0,
             ended: false,
@@ -142,6 +151,7 @@ impl<R: Read> BackupReader<R> {
         Ok(CheckedBackup {
             metadata: self.metadata,
             has_database,
+            has_secret: self.secret.is_some(),
             totals: self.inventory.totals(&machine),
         })
     }
@@ -161,6 +171,12 @@ fn explain_other_file(start: &[u8]) -> String {
         }
     };
     format!("the file is compressed: use `{program} -dc FILE | serverv2 restore --from -`")
+}
+
+fn read_secret(file: &mut impl Read) -> Result<String, String> {
+    let length = u32::from_be_bytes(read_array(file)?);
+    let bytes = read_chunk(file, length, METADATA_BYTES_MAX)?;
+    String::from_utf8(bytes).map_err(|_| corrupt("invalid secret"))
 }
 
 fn read_array<const N: usize>(file: &mut impl Read) -> Result<[u8; N], String> {

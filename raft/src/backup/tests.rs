@@ -8,6 +8,14 @@ use super::*;
 
 /// Builds a backup of an empty state machine and a few records, in chunks of this size.
 fn file(edit_metadata: impl FnOnce(&mut BackupMetadata), chunk_bytes: usize) -> Vec<u8> {
+    file_with(None, edit_metadata, chunk_bytes)
+}
+
+fn file_with(
+    secret: Option<&str>,
+    edit_metadata: impl FnOnce(&mut BackupMetadata),
+    chunk_bytes: usize,
+) -> Vec<u8> {
     let machine = Snapshot::without_records(&Machine::new()).encode();
     let mut metadata = BackupMetadata {
         cluster_name: "serverv2".to_owned(),
@@ -22,7 +30,7 @@ fn file(edit_metadata: impl FnOnce(&mut BackupMetadata), chunk_bytes: usize) -> 
         machine_bytes: machine.len() as u64,
     };
     edit_metadata(&mut metadata);
-    let mut bytes = header(&metadata);
+    let mut bytes = header(&metadata, secret);
     let mut hash = crc32fast::Hasher::new();
     let mut add = |content: &[u8]| {
         hash.update(content);
@@ -62,9 +70,9 @@ fn truncated_or_extended_file_is_rejected() {
 
 #[test]
 fn file_with_any_flipped_bit_is_rejected() {
-    let intact = file(|_| (), 64);
-    for at in 0..intact.len() {
-        for bit in 0..8 {
+    for intact in [None, Some("a secret")].map(|secret| file_with(secret, |_| (), 64)) {
+        check(&intact).unwrap();
+        for (at, bit) in (0..8 * intact.len()).map(|bit| (bit / 8, bit % 8)) {
             let mut flipped = intact.clone();
             flipped[at] ^= 1 << bit;
             assert!(check(&flipped).is_err(), "byte {at}, bit {bit}");
@@ -95,9 +103,9 @@ fn missing_duplicated_or_swapped_chunks_are_rejected() {
 #[test]
 fn newer_format_newer_level_and_foreign_file_get_specific_errors() {
     let mut newer = file(|_| (), 64);
-    newer[11] = 2;
+    newer[11] = 3;
     let error = check(&newer).unwrap_err();
-    assert!(error.contains("format 2") && error.contains("a newer one"), "{error}");
+    assert!(error.contains("format 3") && error.contains("a newer one"), "{error}");
     let error = check(&file(|metadata| metadata.level = 99, 64)).unwrap_err();
     assert!(error.contains("feature level 99"), "{error}");
     for foreign in [&b"SV2SNAP1 and so on"[..], b"", b"x"] {

@@ -35,7 +35,7 @@ pub fn check_backup(backup: impl Read) -> Result<CheckedBackup, String> {
 }
 
 /// Restores a backup into a new directory, for a node that peers reach at `address` (empty if it has no peers).
-/// `add_files` is the last step before a node may start on the directory.
+/// `add_files` is the last step before a node may start on the directory. It receives the backup's token secret.
 ///
 /// The backup is read once, so it can come from a pipe. After a failure, the directory is as it was before.
 pub fn restore(
@@ -43,15 +43,16 @@ pub fn restore(
     dir: &Path,
     node: NodeId,
     address: &str,
-    add_files: impl FnOnce() -> io::Result<()>,
+    add_files: impl FnOnce(Option<&str>) -> io::Result<()>,
 ) -> Result<BackupMetadata, OfflineError> {
     let reader = BackupReader::open(BufReader::with_capacity(BUFFER_BYTES, backup));
     let mut reader = reader.map_err(OfflineError::Backup)?;
     let machine = reader.machine().map_err(OfflineError::Backup)?;
-    let before = entries(dir);
+    let (before, secret) = (entries(dir), reader.secret.take());
     let data_dir = DataDir::begin_operation(dir, node.0, OfflineOperation::Restore)?;
     let restored = fill(data_dir, reader, machine, node, address).and_then(|(stores, metadata)| {
-        add_files().map_err(|error| OfflineError::Write(dir.into(), error.to_string()))?;
+        add_files(secret.as_deref())
+            .map_err(|error| OfflineError::Write(dir.into(), error.to_string()))?;
         stores.dir.finish()?;
         Ok(metadata)
     });

@@ -5,6 +5,7 @@ use std::os::unix::fs::MetadataExt as _;
 use std::path::Path;
 
 use hyper::Method;
+use serde_json::{Value, json};
 
 use super::{run_on_dir, wait_until_applied};
 use crate::control::{failure_output, run_cli, success_output};
@@ -283,4 +284,40 @@ async fn departed_nodes_are_removed_only_after_manual_upgrade() {
     server.wait_for_log("forgot a removed node").await;
     let text = success_output(&run_cli(&server, &["cluster", "upgrade"]).await);
     assert!(text.contains("is already 14"), "{text}");
+}
+
+/// Restores a backup of a node that generated its token secret, and asserts that this guest's token works.
+async fn assert_restores_token(file: &Path, token: &Value) {
+    let mut server = restored(file, 1, without_secret()).await;
+    server.restart().await;
+    assert_eq!(verify(token.as_str().expect("a token"), &server).await, 200);
+}
+
+fn without_secret() -> Options {
+    standalone(1).env("CLUSTER_ENABLED", "false").env("JWT_SECRET", "")
+}
+
+#[tokio::test]
+async fn backup_has_the_secret_that_the_node_generated_and_no_other() {
+    let mut server = without_secret().start().await;
+    let create = Http::post(&server, "/api/v1/auth/create-guest").json(&json!({"token": true}));
+    let guest = create.send().await.json();
+    let temp_dir = tempfile::tempdir().expect("create a temporary directory");
+    let [generated, configured] = ["generated", "configured"].map(|it| temp_dir.path().join(it));
+    success_output(&run_cli(&server, &["backup", "--to", path(&generated)]).await);
+    assert_restores_token(&generated, &guest["data"]["auth"]["accessToken"]).await;
+
+    server.kill9();
+    server.set_env("JWT_SECRET", SECRET);
+    server.restart().await;
+    success_output(&run_cli(&server, &["backup", "--to", path(&configured)]).await);
+    assert!(!restored(&configured, 1, standalone(1)).await.dir().join("jwt-secret").exists());
+}
+
+#[tokio::test]
+async fn stored_backup_of_format_2_restores_its_secret() {
+    let stored = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/released/backup-format-2");
+    let guest = fs::read(stored.join("guest.json")).expect("read the guest");
+    let guest: Value = serde_json::from_slice(&guest).expect("valid JSON");
+    assert_restores_token(&stored.join("backup.bin"), &guest["auth"]["accessToken"]).await;
 }

@@ -12,9 +12,11 @@ use bytes::Bytes;
 use futures::stream;
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
+use serverv2_config::Secret;
 use serverv2_gateway::health::backups;
 use serverv2_machine::{PackRef, PacksView, Rejection};
 use serverv2_raft::{BackupError, ProposeError, UpgradeError};
+use serverv2_stores::credentials::generated_secret;
 
 use super::space;
 use crate::operator::{Operator, OperatorError};
@@ -45,6 +47,8 @@ pub(super) async fn backup(
         );
         return Err(OperatorError::new("BACKUP_FAILED", text));
     }
+    let secret = generated_secret(&app.settings)
+        .map_err(|error| OperatorError::new("BACKUP_FAILED", error.to_string()))?;
     let backup = app.cluster.backup().await.map_err(|error| {
         let text = error.to_string();
         match error {
@@ -54,6 +58,7 @@ pub(super) async fn backup(
             BackupError::Storage(_) => OperatorError::new("BACKUP_FAILED", text),
         }
     })?;
+    let backup = backup.with_secret(secret.as_ref().map(Secret::reveal));
     by.record(&app, "a backup was started");
     let dir = app.settings.data_dir.clone();
     let bytes =

@@ -17,7 +17,7 @@ use serverv2_machine::NodeId;
 use serverv2_raft::StartError;
 use serverv2_rules::nodejs::{self, Nodejs};
 use serverv2_stores::accounts::postgres::{DatabaseError, check_target};
-use serverv2_stores::credentials::{SecretError, check_signing_secret};
+use serverv2_stores::credentials::{SecretError, generated_secret};
 use tracing::{info, warn};
 
 use crate::mail::{MailSetupError, Mailer};
@@ -142,7 +142,8 @@ fn check_data_dir(settings: &Settings) -> Result<(), Problem> {
         access(&path, Access::WRITE_OK | enter)
             .map_err(|error| Problem::ReadOnly { path, error: error.into() })?;
     }
-    Ok(check_signing_secret(settings)?)
+    generated_secret(settings)?;
+    Ok(())
 }
 
 /// Checks that the node's listeners have addresses of this host, and different ports.

@@ -1,5 +1,5 @@
 //! The secret used to sign tokens. A cluster must be configured with one. A standalone node generates its own once and
-//! stores it in its data directory, so that its tokens survive a restart.
+//! stores it in its data directory, so that its tokens survive a restart. Its backups contain that secret.
 
 use std::fs::{self, File, OpenOptions};
 use std::io::{self, Write};
@@ -39,13 +39,29 @@ pub fn signing_secret(settings: &Settings) -> Result<Secret, SecretError> {
     Ok(stored)
 }
 
-/// Fails if [`signing_secret`] would find an unusable file. Changes nothing.
-pub fn check_signing_secret(settings: &Settings) -> Result<(), SecretError> {
+/// Returns the secret that this node has generated, unless it has none or uses a configured one. Fails if
+/// [`signing_secret`] would find an unusable file. Changes nothing.
+pub fn generated_secret(settings: &Settings) -> Result<Option<Secret>, SecretError> {
     if settings.jwt_secret.is_some() {
-        return Ok(());
+        return Ok(None);
     }
     let path = settings.data_dir.join(FILE);
-    load(&path).map(drop).map_err(|error| SecretError { path, error })
+    load(&path).map(|it| it.map(Secret::new)).map_err(|error| SecretError { path, error })
+}
+
+/// Stores the secret from a backup in a data directory, and returns the file's path. Never replaces another secret.
+pub fn restore_secret(dir: &Path, secret: &str) -> io::Result<PathBuf> {
+    let path = dir.join(FILE);
+    match load(&path)? {
+        None => store(&path, secret)?,
+        Some(stored) if stored == secret => {}
+        Some(_) => {
+            let text =
+                format!("{FILE} there is not the backup's token secret: move that file away");
+            return Err(io::Error::new(io::ErrorKind::AlreadyExists, text));
+        }
+    }
+    Ok(path)
 }
 
 /// Returns the secret that is stored in a directory. Creates both if they are missing.
@@ -78,14 +94,18 @@ fn load_or_create(path: &Path) -> io::Result<String> {
         return Ok(secret);
     }
     let secret: String = (0..3).map(|_| random::nano_id().to_string()).collect();
+    store(path, &secret)?;
+    Ok(secret)
+}
+
+fn store(path: &Path, secret: &str) -> io::Result<()> {
     let temporary = path.with_extension("tmp");
     let mut file =
         OpenOptions::new().write(true).create(true).truncate(true).mode(0o600).open(&temporary)?;
     file.write_all(secret.as_bytes())?;
     file.sync_all()?;
     fs::rename(&temporary, path)?;
-    File::open(path.parent().unwrap_or_else(|| Path::new(".")))?.sync_all()?;
-    Ok(secret)
+    File::open(path.parent().unwrap_or_else(|| Path::new(".")))?.sync_all()
 }
 
 #[cfg(test)]
@@ -107,5 +127,15 @@ mod tests {
         assert_eq!(load_or_create(&path).unwrap_err().kind(), io::ErrorKind::InvalidData);
         fs::remove_file(&path).unwrap();
         assert_ne!(load_or_create(&path).unwrap(), first);
+    }
+
+    #[test]
+    fn restored_secret_never_replaces_another() {
+        let (dir, [one, other]) =
+            (tempfile::tempdir().unwrap(), ["a", "b"].map(|it| it.repeat(SECRET_LEN)));
+        restore_secret(dir.path(), &one).unwrap();
+        restore_secret(dir.path(), &one).unwrap();
+        restore_secret(dir.path(), &other).unwrap_err();
+        assert_eq!(stored_secret(dir.path()).unwrap().reveal(), one);
     }
 }
