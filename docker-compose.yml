@@ -7,6 +7,8 @@
 # Players connect to port 8102. To store players in PostgreSQL, add `--profile database`, and set POSTGRES_PASSWORD=…
 # and DATABASE_URL=postgres://postgres:…@postgres/postgres?sslmode=disable in .env.
 #
+# To let players register by email, set SMTP_HOST, EMAIL_FROM and the other email settings below in .env.
+#
 # For a dashboard and alerts, add `--profile watch`, and set GRAFANA_PASSWORD=… in .env. Grafana is then at
 # http://127.0.0.1:3000 (user admin), and Prometheus at http://127.0.0.1:9090. See docs/monitoring.md.
 #
@@ -43,6 +45,12 @@ x-settings: &settings
   TRUST_PROXY: &balancer ${CLUSTER_NETWORK:-10.81.2}.2
   CLIENT_IP_HEADER: X-Forwarded-For
   CORS_ORIGIN: ${CORS_ORIGIN:-}
+  EMAIL_FROM: ${EMAIL_FROM:-}
+  EMAIL_FROM_NAME: ${EMAIL_FROM_NAME:-}
+  SMTP_HOST: ${SMTP_HOST:-}
+  SMTP_PORT: ${SMTP_PORT:-}
+  SMTP_USER: ${SMTP_USER:-}
+  SMTP_PASS: ${SMTP_PASS:-}
 
 services:
   game1:

@@ -118,6 +118,20 @@ spec:
             # The origins of your web clients, such as https://game.example.
             - name: CORS_ORIGIN
               value: ""
+            # Without an SMTP relay, players cannot register or log in by email.
+            - name: EMAIL_FROM
+              value: ""
+            - name: EMAIL_FROM_NAME
+              value: ""
+            - name: SMTP_HOST
+              value: ""
+            - name: SMTP_PORT
+              value: ""
+            - name: SMTP_USER
+              value: ""
+            - name: SMTP_PASS
+              valueFrom:
+                secretKeyRef: { name: serverv2, key: SMTP_PASS, optional: true }
           # Allows five minutes for a node to replay a long Raft log.
           startupProbe:
             httpGet: { path: /health, port: http }

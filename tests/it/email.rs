@@ -342,6 +342,20 @@ async fn concurrent_binds_with_one_code_have_one_winner(store: AccountStorage) {
 }
 
 #[tokio::test]
+async fn run_without_a_provider_refuses_to_send_a_code() {
+    let alone = Options::default().production().env("CLUSTER_ENABLED", "false");
+    let server = alone.env("BIND_HOST", "127.0.0.1").start().await;
+    let guest = Http::post(&server, "/api/v1/auth/create-guest").send().await.json();
+    let body = json!({"email": "ann@game.example", "playerId": guest["data"]["playerId"], "purpose": "bind"});
+    // The second request would be rate-limited if the first had stored a code.
+    for _ in 0..2 {
+        let response = Http::post(&server, SEND).json(&body).send().await;
+        response.assert_error(503, "EMAIL_NOT_CONFIGURED", None);
+    }
+    assert!(!server.has_logged("ann@game.example"));
+}
+
+#[tokio::test]
 async fn unsupported_email_providers_are_rejected_with_advice() {
     for provider in ["sendgrid", "ses"] {
         let output = Options::default().env("EMAIL_PROVIDER", provider).run_to_exit().await;

@@ -16,9 +16,10 @@ const EMAIL_LOOKUPS_PER_MINUTE: u32 = 20;
 const PLAYER_CODES_PER_HOUR: u32 = 20;
 const PLAYER_GUESSES_MAX: u32 = 30;
 
-/// A standalone node with the defaults of `serverv2 run`.
+/// A standalone node with the defaults of `serverv2 run`, which logs its emails.
 fn production() -> Options {
-    Options::default().production().env("CLUSTER_ENABLED", "false").env("BIND_HOST", "127.0.0.1")
+    let options = Options::default().production().env("EMAIL_PROVIDER", "console");
+    options.env("CLUSTER_ENABLED", "false").env("BIND_HOST", "127.0.0.1")
 }
 
 fn rename(server: &Server, player: &str) -> Http {

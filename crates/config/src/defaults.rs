@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use super::Settings;
+use super::{Settings, mail};
 
 /// Adjusts the defaults that would conflict with an explicitly set value.
 pub(super) fn adjust(settings: &mut Settings, given: &dyn Fn(&str) -> bool) {
@@ -30,6 +30,9 @@ pub(super) fn adjust(settings: &mut Settings, given: &dyn Fn(&str) -> bool) {
     }
     if !given("GUEST_AUTH") && settings.mode == super::Mode::Dev {
         settings.auth.guests = super::GuestAuth::Secret;
+    }
+    if !given("EMAIL_PROVIDER") {
+        settings.mail.provider = mail::default_provider(settings.mode, &settings.mail);
     }
     settings.auth.has_explicit_rate_auth = given("RATE_LIMIT_AUTH");
     settings.auth.has_explicit_rate_email = given("RATE_LIMIT_EMAIL");

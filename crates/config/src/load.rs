@@ -7,8 +7,8 @@ use super::file::{self, FileSettings};
 use super::setting::{InvalidValue, Setting, SettingKind};
 use super::sources::{SourcedValue, Sources, ValueOrigin};
 use super::{
-    InvalidSettings, Mode, SETTINGS, Secret, SettingError, Settings, check_constraints, defaults,
-    legacy, normalise, platform, secret_files,
+    InvalidSettings, MailProvider, Mode, SETTINGS, Secret, SettingError, Settings,
+    check_constraints, defaults, legacy, normalise, platform, secret_files,
 };
 
 /// Loads and validates the settings. On failure, returns all errors.
@@ -73,9 +73,9 @@ pub fn load(mode: Mode, sources: &Sources<'_>) -> Result<Settings, InvalidSettin
     settings.warnings.extend(settings.traces.warnings(ignored, sources));
     settings.warnings.extend(legacy::warnings(sources.env));
     settings.warnings.extend(super::proxies::warning(&settings.auth.trusted_proxies));
-    settings.warnings.extend(super::mail::warning(&settings.mail));
     settings.merge_packs_dirs();
     defaults::adjust(&mut settings, &|name| given.contains(name));
+    settings.warnings.extend(super::mail::warning(&settings.mail));
     if settings.instance_id.is_empty() {
         settings.instance_id = format!("node-{}", settings.node_id);
     }
@@ -88,7 +88,11 @@ pub fn load(mode: Mode, sources: &Sources<'_>) -> Result<Settings, InvalidSettin
     }
     if settings.database.is_rehearsal {
         (settings.redis.address, settings.announce.node_interop) = (None, false);
-        (settings.webhooks.url, settings.mail.provider) = (None, super::MailProvider::Console);
+        settings.webhooks.url = None;
+        if settings.mail.provider == MailProvider::Smtp {
+            // Logging the codes instead would give away tokens that the real cluster accepts.
+            settings.mail.provider = MailProvider::None;
+        }
     }
     if problems.is_empty() { Ok(settings) } else { Err(InvalidSettings(problems)) }
 }

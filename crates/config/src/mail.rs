@@ -1,12 +1,14 @@
 //! Email settings: the provider, and rate limits for verification codes.
 
-use super::{Secret, SettingError};
+use super::{Mode, Secret, SettingError};
 
 /// How emails are delivered.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum MailProvider {
-    /// Emails are logged instead of sent, for development.
+    /// No email is sent, and requests for a code are refused.
     #[default]
+    None,
+    /// Emails are logged instead of sent, for development.
     Console,
     /// Emails are sent through an SMTP relay.
     Smtp,
@@ -39,6 +41,15 @@ pub struct MailSettings {
     pub codes_per_address: u32,
     /// Maximum number of code requests per client IP address per hour. 0 means no limit.
     pub codes_per_ip: u32,
+}
+
+/// Returns the provider for settings that name none. Only `dev` logs codes unasked, because they log players in.
+pub(super) fn default_provider(mode: Mode, mail: &MailSettings) -> MailProvider {
+    match (mode, &mail.smtp_host) {
+        (Mode::Dev, _) => MailProvider::Console,
+        (Mode::Run, Some(_)) => MailProvider::Smtp,
+        (Mode::Run, None) => MailProvider::None,
+    }
 }
 
 /// Checks constraints that involve several email settings.

@@ -263,6 +263,23 @@ fn smtp_requires_a_host_and_complete_credentials() {
 }
 
 #[test]
+fn run_logs_codes_only_if_told_to() {
+    let (relay, console) = (("SMTP_HOST", "mail"), ("EMAIL_PROVIDER", "console"));
+    let rehearsal = ("REHEARSAL", "true");
+    for (mode, flags, expected) in [
+        (Mode::Run, &[][..], MailProvider::None),
+        (Mode::Run, &[relay], MailProvider::Smtp),
+        (Mode::Run, &[relay, console], MailProvider::Console),
+        (Mode::Run, &[relay, rehearsal], MailProvider::None),
+        (Mode::Run, &[console, rehearsal], MailProvider::Console),
+        (Mode::Dev, &[relay], MailProvider::Console),
+    ] {
+        let provider = load_with(mode, flags, &SECRETS, None).unwrap().mail.provider;
+        assert_eq!(provider, expected, "{mode:?} {flags:?}");
+    }
+}
+
+#[test]
 fn secrets_are_redacted_in_errors_and_debug_output() {
     let text = load_error(Mode::Run, &[], &[("CLUSTER_SECRET", "short one")], None);
     assert!(text.contains("CLUSTER_SECRET is (hidden)"), "{text}");

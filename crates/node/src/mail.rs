@@ -59,8 +59,8 @@ pub enum MailError {
     /// The email address is not valid in an SMTP envelope.
     #[error("invalid recipient email address")]
     Address,
-    /// A test email was requested with the `console` provider.
-    #[error("EMAIL_PROVIDER is console, which only logs emails")]
+    /// There is no provider, or a test email was requested with the `console` provider.
+    #[error("no SMTP relay is in use")]
     NoRelay,
     /// The message cannot be built.
     #[error("cannot build the message: {0}")]
@@ -112,6 +112,7 @@ pub struct Mailer {
 }
 
 enum MailTransport {
+    None,
     Console,
     Smtp(Arc<SmtpRelay>),
 }
@@ -126,8 +127,9 @@ impl Mailer {
             (MailProvider::Smtp, Some(host)) => {
                 MailTransport::Smtp(Arc::new(SmtpRelay::new(settings, host)?))
             }
+            (MailProvider::Console, _) => MailTransport::Console,
             // Settings validation rejects SMTP without a host.
-            (MailProvider::Console | MailProvider::Smtp, _) => MailTransport::Console,
+            (MailProvider::None | MailProvider::Smtp, _) => MailTransport::None,
         };
         Ok(Self {
             from: settings.from.clone(),
@@ -144,6 +146,11 @@ impl Mailer {
     /// Records failed deliveries in this history.
     pub(crate) fn with_history(self, history: Arc<History>) -> Self {
         Self { history, ..self }
+    }
+
+    /// Returns whether there is a provider.
+    pub(crate) fn is_configured(&self) -> bool {
+        !matches!(self.transport, MailTransport::None)
     }
 
     /// Sends an email that only tests the settings. It is not retried.
@@ -201,6 +208,7 @@ impl Mailer {
         let content = message::code_email(&game, code, purpose, player_name, language);
         let relay = match &self.transport {
             MailTransport::Smtp(relay) => relay,
+            MailTransport::None => return Err(MailError::NoRelay),
             MailTransport::Console => {
                 tracing::info!(
                     mail.to = to.as_str(),
@@ -290,7 +298,7 @@ impl MailError {
     /// Returns what an operator should do about this error.
     pub fn advice(&self) -> &'static str {
         match self {
-            Self::NoRelay => "set EMAIL_PROVIDER=smtp and SMTP_HOST",
+            Self::NoRelay => "set SMTP_HOST, and EMAIL_PROVIDER=smtp",
             Self::Address | Self::Message(_) => "give an address such as ann@example.com",
             Self::TimedOut | Self::Relay(_) => {
                 "check SMTP_HOST, SMTP_PORT and SMTP_SECURE, and that no firewall blocks the port"

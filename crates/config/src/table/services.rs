@@ -172,7 +172,7 @@ pub(super) const ROWS: &[Setting] = &[
         }),
         "Interval at which all rooms, players and the queue are rewritten to Redis and orphaned keys are removed."),
 
-    row("EMAIL_PROVIDER", "email-provider", MAIL, Always("console"),
+    row("EMAIL_PROVIDER", "email-provider", MAIL, Unset("console in `dev`; in `run`, smtp if SMTP_HOST is set, and otherwise none"),
         text("console or smtp (SendGrid and Amazon SES have SMTP relays: use them through smtp)",
             |s, v| {
                 s.mail.provider = match &*v.to_ascii_lowercase() {
@@ -182,7 +182,8 @@ pub(super) const ROWS: &[Setting] = &[
                 };
                 Some(())
             }),
-        "How verification codes are delivered. `console` logs the emails instead of sending them.")
+        "How verification codes are delivered. `console` logs the emails instead of sending them, so anyone who reads \
+         the logs can log in as any registered player. Without a provider, requests for a code are refused.")
         .shared(|s| (s.mail.provider == MailProvider::Smtp).to_string()),
     row("EMAIL_FROM", "email-from", MAIL, Always("noreply@yuuinih.com"),
         text("an email address", |s, v| {

@@ -46,6 +46,7 @@ use error::{
 use forms::{BindForm, RecoverForm, SendCodeForm, UnbindForm, VerifyCodeForm};
 
 const NOT_SENT: &str = "验证码发送失败，请稍后重试";
+const NOT_CONFIGURED: &str = "此服务器未配置邮件服务";
 
 /// A success response with only a message.
 #[derive(Serialize, ToSchema)]
@@ -87,7 +88,7 @@ struct MessageResponse {
             status = 500, body = EmailRefusal,
             description = "The email could not be sent. `CHECK_PLAYER_ERROR`: the player could not be looked up."
         ),
-        responses::NotThePlayer, responses::BodyRejected, responses::Unavailable,
+        responses::NotThePlayer, responses::BodyRejected, responses::NoEmail,
     ),
     security((), ("bearer" = [])),
 )]
@@ -106,6 +107,10 @@ pub(super) async fn send_code(
         }
         Purpose::Bind => Some(guard::smart(&app, &parts.headers, &parts.uri, &body).await?),
     };
+    if !app.mailer.is_configured() {
+        let status = StatusCode::SERVICE_UNAVAILABLE;
+        return Err(ApiError::new(status, NOT_CONFIGURED, "EMAIL_NOT_CONFIGURED").into());
+    }
     if let Some(player) = &player {
         super::studio::check_own_account(&app, player.id)?;
         rate::count_player(&app, PlayerLimit::Codes, player.id)?;

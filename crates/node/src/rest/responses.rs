@@ -43,6 +43,13 @@ pub(super) struct RateLimited(TooMany);
 #[expect(dead_code, reason = "describes `ApiError::unavailable`")]
 pub(super) struct Unavailable(ErrorBody<'static>);
 
+/// `EMAIL_NOT_CONFIGURED`: the server has no email provider, so a retry does not help. `CLUSTER_UNAVAILABLE`: no majority
+/// of the nodes is reachable. `DATABASE_UNAVAILABLE`: the player database is unreachable.
+#[derive(IntoResponses)]
+#[response(status = 503, headers(("Retry-After" = u32, description = "Seconds to wait before retrying.")))]
+#[expect(dead_code, reason = "describes `email::send_code`")]
+pub(super) struct NoEmail(ErrorBody<'static>);
+
 /// `CLUSTER_UNAVAILABLE`: the node is starting. Retry, or use another node.
 #[derive(IntoResponses)]
 #[response(status = 503, headers(("Retry-After" = u32, description = "Seconds to wait before retrying.")))]

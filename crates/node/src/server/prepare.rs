@@ -12,7 +12,7 @@ use std::sync::Arc;
 use rustix::fs::{Access, access};
 use serverv2_base::certificates::{self, CertificateError, PeerTls, PeerTlsError, PublicTls};
 use serverv2_battle::engines::{Engines, EnginesError};
-use serverv2_config::{Mode, Settings};
+use serverv2_config::{MailProvider, Mode, Settings};
 use serverv2_machine::NodeId;
 use serverv2_raft::StartError;
 use serverv2_rules::nodejs::{self, Nodejs};
@@ -123,6 +123,15 @@ fn log_warnings(settings: &Settings) {
         warn!(
             "other users have access to DATA_DIR, and lose it when the node starts: run programs that read it as its owner"
         );
+    }
+    match settings.mail.provider {
+        MailProvider::None if !settings.database.is_rehearsal => warn!(
+            "players cannot register or log in by email, because there is no email provider: set SMTP_HOST"
+        ),
+        MailProvider::Console if settings.mode == Mode::Run => warn!(
+            "EMAIL_PROVIDER is console: verification codes are logged and not emailed, so anyone who reads the logs can log in as any registered player"
+        ),
+        _ => {}
     }
     for ignored in settings.redis.ignored() {
         warn!("{ignored}");

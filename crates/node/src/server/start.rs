@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures::future::BoxFuture;
-use serverv2_config::{GuestAuth, MailProvider, Mode, Settings};
+use serverv2_config::{GuestAuth, Mode, Settings};
 use serverv2_gateway::announce::Announcer;
 use serverv2_gateway::health::{
     Instance, LocalCondition, LocalReadiness, LocalStats, NodeChecks, ReadinessState,
@@ -92,9 +92,6 @@ async fn assemble(
         tracing::info!(
             "this is a rehearsal: nothing is written to the database, Redis, webhooks or mail"
         );
-    }
-    if settings.mode == Mode::Run && settings.mail.provider == MailProvider::Console {
-        tracing::warn!("EMAIL_PROVIDER is console: verification codes are logged and not emailed");
     }
     if settings.mode == Mode::Run && settings.auth.guests == GuestAuth::Open {
         tracing::warn!(
