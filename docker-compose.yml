@@ -1,7 +1,7 @@
 # Three nodes, a load balancer in front of them, and a Redis that other services can read.
 #
 #   printf 'JWT_SECRET=%s\nCLUSTER_SECRET=%s\nREDIS_PASSWORD=%s\n' $(openssl rand -hex 32) $(openssl rand -hex 32) \
-#     $(openssl rand -hex 32) > .env
+#     $(openssl rand -hex 32) | install -m 600 /dev/stdin .env
 #   docker compose up --detach --wait
 #
 # Players connect to port 8102. To store players in PostgreSQL, add `--profile database`, and set POSTGRES_PASSWORD=…
@@ -36,6 +36,8 @@ x-node: &node
 x-settings: &settings
   PEERS: 1=game1:18102,2=game2:18102,3=game3:18102
   JWT_SECRET: ${JWT_SECRET:?set it in .env, to 32 random characters or more}
+  # Set only while JWT_SECRET is being rotated.
+  JWT_SECRET_PREVIOUS: ${JWT_SECRET_PREVIOUS:-}
   CLUSTER_SECRET: ${CLUSTER_SECRET:?set it in .env, to 16 random characters or more}
   REDIS_URL: redis://:${REDIS_PASSWORD:?set it in .env, to letters and digits}@redis:6379
   DATABASE_URL: ${DATABASE_URL:-}

@@ -81,7 +81,7 @@ image() {
     local image container tries health
     image=$(docker load --input "$made"/serverv2-*-"$(uname -m)"-image.tar | sed 's/^Loaded image: //')
     container=$(docker run --detach --read-only --cap-drop ALL --security-opt no-new-privileges:true \
-        --env JWT_SECRET=0123456789abcdef0123456789abcdef --env CLUSTER_SECRET=0123456789abcdef "$image")
+        --env JWT_SECRET=a-secret-for-tokens-of-tests --env CLUSTER_SECRET=a-secret-of-the-nodes "$image")
     for ((tries = 0; tries < START_SECONDS * 5; tries++)); do
         health=$(docker inspect --format '{{.State.Health.Status}}' "$container")
         [[ $health != healthy ]] || break
@@ -108,7 +108,7 @@ image_with_nodejs() {
         image=with-$name
     done
     docker run --rm --read-only --cap-drop ALL --security-opt no-new-privileges:true \
-        --env JWT_SECRET=0123456789abcdef0123456789abcdef --env CLUSTER_SECRET=0123456789abcdef \
+        --env JWT_SECRET=a-secret-for-tokens-of-tests --env CLUSTER_SECRET=a-secret-of-the-nodes \
         --volume "$(nodejs_pack "$work/pack"):/pack:ro" --env PACKS_DIR=/pack "$image" config check
     docker inspect --format '{{.Config.Env}}' "$image" | grep 'NODEJS_PATHS=/usr/local/bin/node-next,/usr/local/bin/node'
 }

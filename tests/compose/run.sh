@@ -19,7 +19,7 @@ bash tests/setup/debian.sh docker-compose ip:iproute2
 
 work=$(mktemp -d)
 export COMPOSE_PROJECT_NAME="serverv2-test-$$" SERVERV2_IMAGE=serverv2:test HAPROXY_IMAGE=haproxy:test REDIS_IMAGE=redis:test CLUSTER_NETWORK=10.78.0
-export JWT_SECRET=0123456789abcdef0123456789abcdef CLUSTER_SECRET=0123456789abcdef REDIS_PASSWORD=letters4AND5digits
+export JWT_SECRET=a-secret-for-tokens-of-tests CLUSTER_SECRET=a-secret-of-the-nodes REDIS_PASSWORD=letters4AND5digits
 # Containers of a test have a machine of two cores to share.
 export NODE_CPUS=1 NODE_FILES=4096 BALANCER_FILES=4096 PORT=8102
 

@@ -9,7 +9,7 @@ use crate::harness::process::run_to_exit;
 const BASE: [(&str, &str); 4] = [
     ("BIND_HOST", "127.0.0.1"),
     ("PORT", "0"),
-    ("JWT_SECRET", "tell nobody"),
+    ("JWT_SECRET", "tell nobody at all"),
     ("CLUSTER_SECRET", "a shared secret of nodes"),
 ];
 const MANIFEST: &str = r#"{"id": "short", "version": "1", "rules": "rules.js"}"#;

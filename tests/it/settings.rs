@@ -120,7 +120,7 @@ async fn cluster_mode_requires_its_secrets() {
     assert!(!output.status.success() && text.contains("JWT_SECRET"), "{text}");
 
     let output =
-        run_to_exit(&["run", "--port", "0"], &[("JWT_SECRET", "s3cret-s3cret-s3cret")]).await;
+        run_to_exit(&["run", "--port", "0"], &[("JWT_SECRET", "tell nobody at all")]).await;
     let text = String::from_utf8_lossy(&output.stderr).into_owned();
     assert!(
         !output.status.success() && text.contains("CLUSTER_SECRET"),
@@ -252,7 +252,8 @@ async fn service_manager_is_notified_of_ready_watchdog_and_stop() {
 
 #[tokio::test]
 async fn config_check_and_print_work_without_starting() {
-    let check = |args: &'static [&'static str]| run_to_exit(args, &[("JWT_SECRET", "tell nobody")]);
+    let check =
+        |args: &'static [&'static str]| run_to_exit(args, &[("JWT_SECRET", "tell nobody at all")]);
     let valid =
         check(&["config", "check", "--bind-host", "127.0.0.1", "--smtp-host", "localhost"]).await;
     assert_eq!((valid.status.code(), &*valid.stdout), (Some(0), &b"the settings are valid\n"[..]));

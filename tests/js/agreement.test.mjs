@@ -10,11 +10,13 @@ import { eventually, until } from './wait.mjs'
 
 /** @typedef {import('./server.mjs').Node} Node */
 
+const [OLD, NEW] = ['the old secret for tokens', 'the new secret for tokens']
+
 afterEach(closeAll)
 
 /** @param {import('node:test').TestContext} t */
 async function threeNodes(t) {
-  const { nodes, stop } = await startCluster({ ...STEADY, PACKS_DIR: lettersPack(), JWT_SECRET: 'old', DRAIN_NOTICE: '0', DRAIN_PERIOD: '0' })
+  const { nodes, stop } = await startCluster({ ...STEADY, PACKS_DIR: lettersPack(), JWT_SECRET: OLD, DRAIN_NOTICE: '0', DRAIN_PERIOD: '0' })
   t.after(stop)
   return nodes
 }
@@ -32,7 +34,7 @@ const excluded = node => eventually('an exclusion', async () => /JWT_SECRET/.tes
 test('a node with another token secret is named and takes no players, until most nodes have that secret', async t => {
   const [first, odd, last] = await threeNodes(t)
   const [{ token }] = await writers(first)
-  await change(odd, { JWT_SECRET: 'mistyped', SPECTATOR_DELAY: '5' })
+  await change(odd, { JWT_SECRET: 'a mistyped secret for tokens', SPECTATOR_DELAY: '5' })
   await excluded(odd)
   for (const node of [first, odd]) {
     await eventually('the warning', async () => (await node.operate('cluster', 'status')).warnings.some(it => it.isUrgent))
@@ -45,7 +47,7 @@ test('a node with another token secret is named and takes no players, until most
   assert.equal((await fetch(`${odd.url}/socket.io/?EIO=4&transport=polling`)).status, 503)
   for (const node of [first, last]) assert.deepEqual(node.lines('refusing players'), [])
 
-  await change(first, { JWT_SECRET: 'mistyped' })
+  await change(first, { JWT_SECRET: 'a mistyped secret for tokens' })
   await Promise.all([first.ready(), odd.ready(), excluded(last)])
 })
 
@@ -64,7 +66,7 @@ test('a rotation of the token secret excludes no node, and fails no move', async
   let pair = await writers(nodes[0], nodes[1])
   await meet(pair)
   const words = []
-  for (const [JWT_SECRET, JWT_SECRET_PREVIOUS] of [['old', 'new'], ['new', 'old'], ['new', '']]) {
+  for (const [JWT_SECRET, JWT_SECRET_PREVIOUS] of [[OLD, NEW], [NEW, OLD], [NEW, '']]) {
     for (const [at, node] of nodes.entries()) {
       for (const player of pair) player.close()
       await (await change(node, { JWT_SECRET, JWT_SECRET_PREVIOUS })).ready()

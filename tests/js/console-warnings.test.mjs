@@ -14,7 +14,7 @@ test('the console names a node that is set up differently or short of disk space
   await page.goto((await nodes[0].operate('console')).url)
   const { env } = odd
   await odd.kill()
-  odd.env = { ...env, JWT_SECRET: 'mistyped', DISK_RESERVE_BYTES: String(10 ** 15) }
+  odd.env = { ...env, JWT_SECRET: 'a mistyped secret for tokens', DISK_RESERVE_BYTES: String(10 ** 15) }
   odd.launch()
   await page.getByRole('article').filter({ hasText: /^Node 3 is set up differently.*JWT_SECRET.*takes no players.*restart the node/ }).waitFor()
   await page.getByRole('article').filter({ hasText: /^Node 3 is short of disk space.*refuses new battles.*Enlarge the disk/ }).waitFor()

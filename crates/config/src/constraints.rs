@@ -1,6 +1,6 @@
 //! Constraints that involve several settings.
 
-use super::{Mode, SettingError, Settings, mail, peers, proxies};
+use super::{Mode, SettingError, Settings, guessable, mail, peers, proxies};
 
 /// Adds a problem for each constraint that does not hold.
 pub(super) fn check_constraints(settings: &Settings, problems: &mut Vec<SettingError>) {
@@ -47,6 +47,7 @@ pub(super) fn check_constraints(settings: &Settings, problems: &mut Vec<SettingE
             "CONSOLE_BIND is \"{console}\": `dev` listens only on loopback addresses (127.0.0.1, ::1)"
         )));
     }
+    guessable::check(settings, problems);
     peers::check(settings, problems);
     proxies::check(settings, problems);
     mail::check(&settings.mail, problems);

@@ -24,6 +24,7 @@ mod constraints;
 mod database;
 mod defaults;
 pub mod file;
+mod guessable;
 mod legacy;
 mod load;
 mod mail;

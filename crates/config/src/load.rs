@@ -76,6 +76,8 @@ pub fn load(mode: Mode, sources: &Sources<'_>) -> Result<Settings, InvalidSettin
     settings.merge_packs_dirs();
     defaults::adjust(&mut settings, &|name| given.contains(name));
     settings.warnings.extend(super::mail::warning(&settings.mail));
+    settings.warnings.extend(super::guessable::warnings(&settings));
+    settings.warnings.extend(super::peers::warning(&settings));
     if settings.instance_id.is_empty() {
         settings.instance_id = format!("node-{}", settings.node_id);
     }

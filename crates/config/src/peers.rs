@@ -87,3 +87,11 @@ pub(super) fn check(settings: &Settings, problems: &mut Vec<SettingError>) {
         "CLUSTER_SECRET must be set to listen for peers on a non-loopback address",
     );
 }
+
+/// Returns a warning for nodes on one host that do not authenticate each other.
+pub(super) fn warning(settings: &Settings) -> Option<String> {
+    let is_open = settings.cluster_secret.is_none() && settings.peer_encryption().0.is_none();
+    (settings.mode == Mode::Run && settings.peers.len() > 1 && is_open).then(|| {
+        "CLUSTER_SECRET is not set, so any user of this host can act as a node: stop all nodes, and set it".into()
+    })
+}

@@ -207,7 +207,8 @@ const CORE: &[Setting] = &[
             secret("a non-empty string", |s, v| {
                 (!v.is_empty()).then(|| s.jwt_secret = Some(Secret::new(v)))
             }),
-            "Key for signing tokens. Required by `run` in cluster mode. If not \
+            "Key for signing tokens. Required by `run` in cluster mode. `run` refuses one that has fewer than 16 \
+             characters, a simple pattern and a placeholder: use `openssl rand -hex 32`. If not \
              set, a standalone node generates one and stores it in DATA_DIR. Prefer the environment or the \
              configuration file to the flag.")
             .shared(|s| revealed(s.jwt_secret.as_ref()))

@@ -48,7 +48,7 @@ fn load_error(
 }
 
 const SECRETS: [(&str, &str); 2] =
-    [("JWT_SECRET", "tell nobody"), ("CLUSTER_SECRET", "a shared secret of nodes")];
+    [("JWT_SECRET", "tell nobody at all"), ("CLUSTER_SECRET", "a shared secret of nodes")];
 
 #[test]
 fn precedence_is_flag_then_environment_then_file_then_default() {
@@ -171,6 +171,22 @@ fn cluster_mode_requires_secrets() {
     assert!(load_with(Mode::Run, &[], &SECRETS, None).is_ok());
     assert!(load_with(Mode::Run, &[("BIND_HOST", "127.0.0.1")], &SECRETS[..1], None).is_ok());
     assert!(load_with(Mode::Run, &[("CLUSTER_ENABLED", "false")], &[], None).is_ok());
+}
+
+#[test]
+fn run_refuses_a_guessable_signing_secret_and_warns_of_other_ones() {
+    let weak = "your-super-secret-jwt-key-here";
+    let text = load_error(Mode::Run, &[("JWT_SECRET", weak)], &SECRETS, None);
+    assert!(text.contains("set JWT_SECRET_PREVIOUS to the old") && !text.contains(weak), "{text}");
+    assert!(load_with(Mode::Dev, &[("JWT_SECRET", weak)], &[], None).is_ok());
+    for name in ["JWT_SECRET_PREVIOUS", "CLUSTER_SECRET", "BACKEND_SECRET"] {
+        let flags = [(name, &*weak.repeat(2))];
+        let warnings = load_with(Mode::Run, &flags, &SECRETS, None).unwrap().warnings;
+        assert!(warnings[0].starts_with(&format!("{name} can be guessed")), "{warnings:?}");
+    }
+    let flags = [("BIND_HOST", "127.0.0.1"), ("PEERS", "1=127.0.0.1:1,2=127.0.0.1:2")];
+    let warnings = load_with(Mode::Run, &flags, &SECRETS[..1], None).unwrap().warnings;
+    assert!(warnings[0].starts_with("CLUSTER_SECRET is not set"), "{warnings:?}");
 }
 
 #[test]

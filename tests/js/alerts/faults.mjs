@@ -166,7 +166,7 @@ export const FAULTS = [
       const { nodes: [, node], prometheus } = await cluster.form({ learners: 1 })
       const { env } = node
       await node.stop()
-      node.env = { ...env, JWT_SECRET: 'mistyped' }
+      node.env = { ...env, JWT_SECRET: 'a mistyped secret for tokens' }
       node.launch()
       await prometheus.fires('NodeIsNotReady', 'SettingsDiffer')
       assert.deepEqual((await prometheus.query('ALERTS{alertname="SettingsDiffer"}')).map(it => it.metric.instance_id), ['node-2'])

@@ -23,7 +23,7 @@ const LIFETIMES: &[&str] = &["1s", "1000", "1m", "1h", "1d", "1w", "1y", "100y",
 const LABELS: &[&str] = &["a", "az.AZ_09-"];
 const DIRS: &[&str] = &["x", "/a folder/with a blank"];
 const ADDRESSES: &[&str] = &["0.0.0.0:1", "[::1]:65535"];
-const SECRETS: &[&str] = &["0123456789abcdef", "\"a secret in quotes\""];
+const SECRETS: &[&str] = &["sixteen or more.", "\"a secret in quotes\""];
 const WEBHOOK_SECRET: (&str, &str) = ("WEBHOOK_SECRET", "whsec_YWFhYWFhYWFhYWFhYWFhYWFhYWFhYWFh");
 const DATABASES: &[&str] = &[
     "postgres://ann:secret@db:5432/game",
@@ -135,7 +135,7 @@ pub(super) fn allowed(setting: &Setting) -> Vec<String> {
 /// Returns an environment in which the setting can have any of its values.
 pub(super) fn prerequisites(setting: &Setting) -> Vec<(&'static str, &'static str)> {
     let secrets = [
-        ("JWT_SECRET", "tell nobody"),
+        ("JWT_SECRET", "tell nobody at all"),
         ("CLUSTER_SECRET", "a shared secret of nodes"),
         WEBHOOK_SECRET,
     ];
