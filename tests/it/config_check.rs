@@ -1,6 +1,7 @@
 //! `config check` gives the same verdict as `run`, for the same reason.
 
 use std::fs;
+use std::os::unix::fs::PermissionsExt as _;
 
 use crate::harness::Server;
 use crate::harness::process::run_to_exit;
@@ -86,6 +87,25 @@ async fn check_works_beside_the_running_node_and_shows_its_warnings() {
     let output = run_to_exit(&[&check[..], &other].concat(), &BASE).await;
     let text = String::from_utf8_lossy(&output.stderr);
     assert!(text.contains("TLS_CERTS: ") && text.contains("DATA_DIR: "), "{text}");
+}
+
+#[tokio::test]
+async fn check_names_what_is_unsafe_or_changes_at_the_next_start() {
+    let server = Server::start().await;
+    for path in [server.dir(), &server.dir().join("wal")] {
+        fs::set_permissions(path, fs::Permissions::from_mode(0o755)).expect("the test owns it");
+    }
+    for (flag, code, expected) in [
+        ("--jwt-secret=x", 2, "set JWT_SECRET_PREVIOUS to the old secret"),
+        ("--port=0", 0, "there is no email provider"),
+        ("--email-provider=console", 0, "anyone who reads the logs"),
+        ("--smtp-host=localhost", 0, "EMAIL_FROM is not set"),
+        (&format!("--data-dir={}", server.dir().display()), 0, "other users have access"),
+    ] {
+        let output = run_to_exit(&["config", "check", flag], &BASE).await;
+        let text = String::from_utf8_lossy(if code == 0 { &output.stdout } else { &output.stderr });
+        assert!(output.status.code() == Some(code) && text.contains(expected), "{flag}: {text}");
+    }
 }
 
 #[tokio::test]

@@ -254,8 +254,15 @@ async fn service_manager_is_notified_of_ready_watchdog_and_stop() {
 async fn config_check_and_print_work_without_starting() {
     let check =
         |args: &'static [&'static str]| run_to_exit(args, &[("JWT_SECRET", "tell nobody at all")]);
-    let valid =
-        check(&["config", "check", "--bind-host", "127.0.0.1", "--smtp-host", "localhost"]).await;
+    let valid = check(&[
+        "config",
+        "check",
+        "--bind-host",
+        "127.0.0.1",
+        "--smtp-host=localhost",
+        "--email-from=a@game.example",
+    ])
+    .await;
     assert_eq!((valid.status.code(), &*valid.stdout), (Some(0), &b"the settings are valid\n"[..]));
     let bad = check(&["config", "check", "--port", "x"]).await;
     assert_eq!(bad.status.code(), Some(2));

@@ -34,6 +34,9 @@ pub(super) fn adjust(settings: &mut Settings, given: &dyn Fn(&str) -> bool) {
     if !given("EMAIL_PROVIDER") {
         settings.mail.provider = mail::default_provider(settings.mode, &settings.mail);
     }
+    if !given("EMAIL_FROM") {
+        settings.warnings.extend(mail::default_sender_warning(settings.mode, &settings.mail));
+    }
     settings.auth.has_explicit_rate_auth = given("RATE_LIMIT_AUTH");
     settings.auth.has_explicit_rate_email = given("RATE_LIMIT_EMAIL");
     settings.auth.has_explicit_codes_per_ip = given("EMAIL_CODES_PER_IP");

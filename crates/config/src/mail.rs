@@ -86,6 +86,13 @@ pub(super) fn warning(mail: &MailSettings) -> Option<String> {
     })
 }
 
+/// Returns a warning for a relay that is used with the default sender. Bounces, which quote the code, go to its domain.
+pub(super) fn default_sender_warning(mode: Mode, mail: &MailSettings) -> Option<String> {
+    (mode == Mode::Run && mail.provider == MailProvider::Smtp).then(|| {
+        format!("EMAIL_FROM is not set, so bounced emails and their codes go to {}: set it to an address of yours", mail.from)
+    })
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
