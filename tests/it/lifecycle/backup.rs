@@ -283,7 +283,7 @@ async fn departed_nodes_are_removed_only_after_manual_upgrade() {
     assert!(text.contains("feature level from 1 to 15"), "{text}");
     server.wait_for_log("forgot a removed node").await;
     let text = success_output(&run_cli(&server, &["cluster", "upgrade"]).await);
-    assert!(text.contains("is already 14"), "{text}");
+    assert!(text.contains("is already 15"), "{text}");
 }
 
 /// Restores a backup of a node that generated its token secret, and asserts that this guest's token works.

@@ -40,7 +40,7 @@ async fn upgrade_one_by_one(old: impl Fn(Options) -> Options, lacks_level: bool)
     if lacks_level {
         let text = failure_output(&run_cli(&cluster.nodes[2], &["cluster", "upgrade"]).await);
         assert!(text.contains("supports feature level"), "{text}");
-        assert!(text.contains(", not 14: upgrade it first"), "{text}");
+        assert!(text.contains(", not 15: upgrade it first"), "{text}");
     }
 
     let mut old_dirs = Vec::new();
@@ -88,7 +88,7 @@ fn feature_levels(binary: &Path) -> Option<String> {
 /// at once, and an old build that finds those in its own Raft log stops without contacting the others.
 async fn raise_level_and_reject_old_node(cluster: &mut TestCluster, old_dir: TempDir) {
     let text = success_output(&run_cli(&cluster.nodes[0], &["cluster", "upgrade"]).await);
-    assert!(text.contains("raised the feature level") && text.contains(" to 14:"), "{text}");
+    assert!(text.contains("raised the feature level") && text.contains(" to 15:"), "{text}");
     // A node that supports less than its own data directory needs would stop without contacting the others.
     let former =
         text.split(' ').find_map(|word| word.parse::<u32>().ok()).expect("the former level");
