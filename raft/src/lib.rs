@@ -79,7 +79,7 @@ pub use node::waiting::WaitStatus;
 pub use node::{ClusterSecret, NodeConfig};
 pub use offline::{
     DataDirStatus, OfflineError, check_backup, check_data_dir, inspect, is_data_dir_shared,
-    recover, restore, written_paths,
+    read_records, recover, restore, written_paths,
 };
 pub use scrub::ScrubError;
 pub use serverv2_storage::{DurationHistogram, HistogramCounts, HistoryStore};

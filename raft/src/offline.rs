@@ -13,7 +13,7 @@ use serverv2_machine::NodeId;
 use serverv2_storage::{DataDir, StorageError};
 
 pub use self::recovery::{inspect, recover};
-pub use self::restoration::{check_backup, restore};
+pub use self::restoration::{check_backup, read_records, restore};
 
 /// Raft state of a data directory. An index is 0 if there is no such entry yet.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -7,6 +7,7 @@ use clap::{Arg, ArgAction, ArgMatches, Command};
 use serde_json::json;
 use serverv2_base::system::output::print;
 use serverv2_config::{self as config, EffectiveSetting, MailSettings, Mode, Settings};
+use serverv2_node::control::open_guests;
 use serverv2_node::mail::Mailer;
 use serverv2_node::server::{self, telemetry};
 
@@ -103,18 +104,26 @@ pub(super) fn run(flags: &ArgMatches) -> ExitCode {
 /// Returns the reasons for which a node would not start.
 fn find_problems(settings: &Settings) -> Vec<String> {
     let mut problems = Vec::from_iter(server::prepare(settings).err().map(|it| it.to_string()));
-    match server::check_services(settings) {
-        Ok(refusals) => problems.extend(refusals),
+    let checks =
+        async { tokio::join!(server::check_services(settings), open_guests::refusal(settings)) };
+    match block_on(Box::pin(checks)) {
+        Ok((services, guests)) => problems.extend(services.into_iter().chain(guests)),
         Err(error) => problems.push(format!("cannot check the database and Redis: {error}")),
     }
     problems
 }
 
-fn send_test_email(mail: &MailSettings, to: &str) -> Result<String, Box<dyn std::error::Error>> {
+/// Runs a future on this thread.
+fn block_on<F: Future>(future: F) -> std::io::Result<F::Output> {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
-    let sent = runtime.block_on(Mailer::new(mail)?.send_test(to));
+    let output = runtime.block_on(future);
     // A name lookup may still be running.
     runtime.shutdown_background();
+    Ok(output)
+}
+
+fn send_test_email(mail: &MailSettings, to: &str) -> Result<String, Box<dyn std::error::Error>> {
+    let sent = block_on(Mailer::new(mail)?.send_test(to))?;
     let relay = format!(
         "SMTP_HOST={}, SMTP_PORT={}",
         mail.smtp_host.as_deref().unwrap_or_default(),

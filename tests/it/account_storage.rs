@@ -21,6 +21,14 @@ impl AccountStorage {
         }
     }
 
+    /// Returns the value of `DATABASE_URL`.
+    pub(crate) fn url(&self) -> Option<String> {
+        match self {
+            Self::Embedded => None,
+            Self::Postgres(database) => Some(database.url.clone()),
+        }
+    }
+
     /// Starts a server with this storage and default settings.
     pub(crate) async fn start(&self) -> Server {
         self.configure(Options::default()).start().await

@@ -5,7 +5,7 @@ use serde_json::{Value, json};
 use crate::account_storage::{AccountStorage, for_each_account_storage};
 use crate::control::{failure_output, run_cli, success_output};
 use crate::harness::cluster::TestCluster;
-use crate::harness::process::Options;
+use crate::harness::process::{Options, run_to_exit};
 use crate::harness::relay::SmtpRelay;
 use crate::harness::{
     ClientBuilder, DEADLINE, Http, HttpResponse, Server, TestBattle, eventually, guest,
@@ -144,6 +144,15 @@ async fn existing_guests_are_the_choice_of_the_operator(store: AccountStorage) {
     };
     restart_with(&mut server, "open").await;
     let [ann, bob] = [guest(&server).await, guest(&server).await];
+    let dir = server.dir().to_str().expect("plain").to_owned();
+    let check = async |mode| {
+        let mut env = vec![("CLUSTER_ENABLED", "false"), ("GUEST_AUTH", mode)];
+        let url = store.url();
+        env.extend(url.as_deref().map(|url| ("DATABASE_URL", url)));
+        run_to_exit(&["config", "check", "--data-dir", &dir], &env).await
+    };
+    assert!(String::from_utf8_lossy(&check("").await.stderr).contains("2 existing guest(s)"));
+    success_output(&check("secret").await);
     server.kill9();
     server.set_env("GUEST_AUTH", "");
     server.start_again();

@@ -36,6 +36,7 @@ pub mod client;
 mod engines;
 mod find;
 mod lifecycle;
+pub mod open_guests;
 mod removal;
 mod routes;
 pub mod space;

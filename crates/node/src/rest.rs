@@ -114,7 +114,7 @@ fn described_routes(app: &App) -> OpenApiRouter<Arc<App>> {
         .routes(routes!(email::verify_code))
         .routes(routes!(email::bind))
         .routes(routes!(email::recover))
-        .routes(routes!(email::check_binding))
+        .routes(routes!(email::lookup::check_binding))
         .routes(routes!(email::unbind))
         .merge(rulesets::routes())
         .merge(announce::routes())

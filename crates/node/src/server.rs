@@ -14,6 +14,7 @@ mod tests;
 
 pub use prepare::{Prepared, UnusableSettings, prepare};
 pub use services::check_services;
+pub(crate) use services::node_data;
 #[cfg(test)]
 pub(crate) use start::testing;
 pub use start::{ServerStartError, start};

@@ -135,6 +135,19 @@ pub fn has_no_open_guests(records: &dyn Records) -> bool {
     records.get(&single_key(Single::NoOpenGuests)).is_some()
 }
 
+/// Returns whether a record is among those that are needed to count the open guests.
+pub fn is_about_guests(key: &[u8]) -> bool {
+    [
+        KeyKind::PLAYER,
+        KeyKind::PROTECTED_GUEST,
+        KeyKind::GUEST_ACCESS,
+        KeyKind::ERASED,
+        KeyKind::SINGLE,
+    ]
+    .iter()
+    .any(|kind| kind.contains(key))
+}
+
 pub(crate) fn protect(records: &mut dyn Records, player: PlayerId) {
     records.set(key(player), Some([1][..].into()));
 }

@@ -139,7 +139,8 @@ pub use epochs::Epoch;
 pub use erasures::{ErasedId, ErasuresView, InvalidErasedId, Mention, MentionKind, PendingErasure};
 pub use external_ids::{external_id, linked_player};
 pub use guests::{
-    GuestAccess, SecretId, has_no_open_guests, has_secret_id, is_open_guest, is_protected,
+    GuestAccess, SecretId, has_no_open_guests, has_secret_id, is_about_guests, is_open_guest,
+    is_protected,
 };
 pub use ids::{
     ClientKey, Email, FamilyId, Incarnation, InvalidId, NanoId, NodeId, PlayerId, PrivateRoomCode,

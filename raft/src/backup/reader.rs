@@ -101,6 +101,14 @@ impl<R: Read> BackupReader<R> {
 
     /// Returns the next records as a peer would send them, or `None` after the end. Data after the trailer is an error.
     pub(crate) fn records(&mut self) -> Result<Option<SnapshotPart>, String> {
+        self.visit_records(|_, _| ())
+    }
+
+    /// Like [`Self::records`], and shows each of them to `visit`.
+    pub(crate) fn visit_records(
+        &mut self,
+        mut visit: impl FnMut(&[u8], &[u8]),
+    ) -> Result<Option<SnapshotPart>, String> {
         if self.ended {
             return Ok(None);
         }
@@ -113,6 +121,7 @@ impl<R: Read> BackupReader<R> {
                     return Err(corrupt("invalid record key"));
                 }
                 self.records += 1;
+                visit(&key, &value);
                 self.inventory.add(key, &value);
             }
             return Ok(Some(SnapshotPart::Chunk(chunk)));

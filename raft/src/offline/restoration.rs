@@ -10,7 +10,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use openraft::vote::leader_id_adv::LeaderId;
-use serverv2_machine::{NodeId, Snapshot};
+use serverv2_machine::{MemoryRecords, NodeId, Records as _, Snapshot};
 use serverv2_storage::{DataDir, OfflineOperation, PurgedPosition, SnapshotFile, StorageError};
 use tokio::sync::mpsc;
 
@@ -32,6 +32,23 @@ const QUEUED_CHUNKS_MAX: usize = 4;
 /// Reads a whole backup, verifies its integrity and returns what it holds.
 pub fn check_backup(backup: impl Read) -> Result<CheckedBackup, String> {
     BackupReader::open(BufReader::with_capacity(BUFFER_BYTES, backup))?.check()
+}
+
+/// Reads a whole backup, and returns the records whose keys are wanted.
+pub fn read_records(
+    backup: impl Read,
+    is_wanted: fn(&[u8]) -> bool,
+) -> Result<MemoryRecords, String> {
+    let mut reader = BackupReader::open(BufReader::with_capacity(BUFFER_BYTES, backup))?;
+    reader.machine()?;
+    let mut records = MemoryRecords::default();
+    let mut keep = |key: &[u8], value: &[u8]| {
+        if is_wanted(key) {
+            records.set(key.to_vec(), Some(value.into()));
+        }
+    };
+    while reader.visit_records(&mut keep)?.is_some() {}
+    Ok(records)
 }
 
 /// Restores a backup into a new directory, for a node that peers reach at `address` (empty if it has no peers).

@@ -69,7 +69,7 @@ pub(crate) struct NodeRow {
 pub(crate) struct PlayerCounts {
     pub(crate) connected: usize,
     pub(crate) disconnected: usize,
-    /// Number of guests who play by their public id, if the settings let them and they have been counted.
+    /// Number of guests who have only their public id, once they have been counted.
     #[serde(rename = "openGuests")]
     pub(crate) open_guests: Option<u64>,
 }
@@ -125,7 +125,6 @@ pub(super) async fn build(app: &App) -> Overview {
         NodeRow { console: row.console.filter(|_| has_console), disk, ..row }
     };
     let nodes = view.members.iter().map(row).collect();
-    let admits_open_guests = app.settings.auth.guests.admits_open_guests();
     Overview {
         at: iso_timestamp(serverv2_machine::WallTime(random::wall_ms())),
         seen_by: view.seen_by,
@@ -140,7 +139,7 @@ pub(super) async fn build(app: &App) -> Overview {
         players: PlayerCounts {
             connected: stats.players.connected,
             disconnected: stats.players.disconnected,
-            open_guests: admits_open_guests.then(|| app.open_guests.recent_count()).flatten(),
+            open_guests: app.open_guests.recent_count(),
         },
         rooms: RoomCounts {
             waiting: stats.rooms.waiting,

@@ -10,11 +10,11 @@
 use std::net::IpAddr;
 use std::sync::Arc;
 
-use axum::extract::{Query, Request, State};
+use axum::extract::{Request, State};
 use axum::http::StatusCode;
 use axum::http::request::Parts;
 use axum::response::Response;
-use serde::{Deserialize, Serialize};
+use serde::Serialize;
 use serverv2_gateway::net::client;
 use serverv2_machine::{
     AccessChange, ChangeAccess, CodeLimits, Issued, Player, PlayerId, Purpose, Rejection,
@@ -22,7 +22,7 @@ use serverv2_machine::{
 use serverv2_raft::log_limited;
 use serverv2_stores::accounts::{EmailBinding, NewCode, StoreError, SubmittedCode};
 use serverv2_stores::credentials::generate_code;
-use utoipa::{IntoParams, ToSchema};
+use utoipa::ToSchema;
 
 use super::App;
 use super::body::{self, BodyFields};
@@ -36,12 +36,13 @@ use crate::mail::Game;
 mod error;
 mod fields;
 mod forms;
+pub(super) mod lookup;
 #[cfg(test)]
 mod tests;
 
 use error::{
     CODE_INVALID, EMAIL_TAKEN, EMAIL_UNBOUND, EmailRefusal, EmailRouteError, EmailTooOften,
-    PLAYER_UNKNOWN, Plain, login_error, lookup_error,
+    PLAYER_UNKNOWN, Plain, login_error,
 };
 use forms::{BindForm, RecoverForm, SendCodeForm, UnbindForm, VerifyCodeForm};
 
@@ -299,66 +300,6 @@ async fn check_owner_may_log_in(
         super::studio::check_own_account(app, owner.id)?;
     }
     Ok(())
-}
-
-#[derive(Deserialize, IntoParams)]
-#[into_params(parameter_in = Query)]
-struct CheckBindingQuery {
-    /// The email address to look up.
-    #[param(format = "email")]
-    email: String,
-}
-
-/// The player to whom an email address is bound.
-#[derive(Serialize, ToSchema)]
-#[serde(rename_all = "camelCase")]
-#[schema(as = Binding)]
-struct Bound<'a> {
-    bound: bool,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    #[schema(nullable = false)]
-    player_id: Option<&'a str>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    #[schema(nullable = false)]
-    player_name: Option<&'a str>,
-}
-
-/// Look up whether an email address is bound.
-#[utoipa::path(
-    get, path = "/api/v1/email/check-binding", tag = "E-mail",
-    params(CheckBindingQuery),
-    responses(
-        (
-            status = 200, body = Bound<'static>,
-            description = "`bound` is true if a player has this email address, and their ID and name are included if the request has their token."
-        ),
-        (status = 400, description = "`email` is missing or is not a valid email address.", body = Plain),
-        (status = 500, description = "The email address could not be looked up.", body = Plain),
-        responses::RateLimited, responses::Unavailable,
-    ),
-    security((), ("bearer" = [])),
-)]
-pub(super) async fn check_binding(
-    State(app): State<Arc<App>>,
-    request: Request,
-) -> Result<Response, EmailRouteError> {
-    let (parts, _) = request.into_parts();
-    let query = Query::<CheckBindingQuery>::try_from_uri(&parts.uri).ok();
-    let email = query.and_then(|Query(CheckBindingQuery { email })| fields::parse_email(&email));
-    let email = email.ok_or_else(|| EmailRouteError::validation(fields::EMAIL_INVALID))?;
-    let mut player = app.accounts.player_by_email(email).await.map_err(lookup_error)?;
-    let bound = player.is_some();
-    if let Some(owner) = &player
-        && guard::check_token_owner(&app, &parts.headers, owner).await.is_err()
-    {
-        player = None;
-    }
-    let bound = Bound {
-        bound,
-        player_id: player.as_ref().map(|player| player.id.as_str()),
-        player_name: player.as_ref().map(|player| &*player.name),
-    };
-    Ok(json(StatusCode::OK, &bound))
 }
 
 /// Unbind a player's email address.

@@ -1,6 +1,5 @@
 //! Asks the database and Redis for `config check` whether a node would refuse them. It changes nothing in either.
 
-use std::io;
 use std::time::Duration;
 
 use serverv2_config::Settings;
@@ -11,28 +10,28 @@ use tracing::warn;
 
 const REDIS_CONNECT_TIMEOUT: Duration = Duration::from_secs(3);
 
-/// Returns the reasons for which a node would refuse its services, and logs warnings on this thread. Blocks.
-pub fn check_services(settings: &Settings) -> io::Result<Vec<String>> {
-    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
-    let (mut problems, redis) = runtime.block_on(async {
-        tokio::join!(Box::pin(check_database(settings)), Box::pin(check_redis(settings)))
-    });
-    // A name lookup may still be running.
-    runtime.shutdown_background();
+/// Returns the reasons for which a node would refuse its services, and logs warnings.
+pub async fn check_services(settings: &Settings) -> Vec<String> {
+    let (mut problems, redis) =
+        tokio::join!(Box::pin(check_database(settings)), Box::pin(check_redis(settings)));
     problems.extend(redis);
-    Ok(problems)
+    problems
 }
 
-async fn check_database(settings: &Settings) -> Vec<String> {
-    let Some(target) = &settings.database.target else { return Vec::new() };
-    let data = if serverv2_raft::written_paths(&settings.data_dir).iter().any(|it| it.exists()) {
+/// Returns what a node would find in its data directory.
+pub(crate) fn node_data(settings: &Settings) -> NodeData {
+    if serverv2_raft::written_paths(&settings.data_dir).iter().any(|it| it.exists()) {
         NodeData::Present
     } else if settings.peers.len() > 1 {
         NodeData::NewNode
     } else {
         NodeData::NewCluster
-    };
-    let refusals = preflight::refusals(target, &settings.database, data).await;
+    }
+}
+
+async fn check_database(settings: &Settings) -> Vec<String> {
+    let Some(target) = &settings.database.target else { return Vec::new() };
+    let refusals = preflight::refusals(target, &settings.database, node_data(settings)).await;
     refusals.iter().map(ToString::to_string).collect()
 }
 

@@ -17,7 +17,7 @@ use super::postgres::players::guests_after;
 use super::{Database, StoreError};
 
 /// Number of accounts read at a time. Applying entries is blocked while they are checked.
-const PAGE_SIZE: u16 = 1_000;
+pub(super) const PAGE_SIZE: u16 = 1_000;
 /// Time for which a guest who is being created through another node may look open.
 const CREATION_TIME: Duration = Duration::from_secs(1);
 /// Interval between attempts to record that there are no open guests.
@@ -73,6 +73,9 @@ impl OpenGuests {
 
     /// Returns their number as it was last counted, and counts again in the background if that was long ago.
     pub fn recent_count(self: &Arc<Self>) -> Option<u64> {
+        if self.is_known_empty() {
+            return Some(0);
+        }
         let (count, started) = &mut *self.counted.lock();
         if started.is_none_or(|at| at.elapsed() > COUNT_AGE_MAX) {
             *started = Some(Instant::now());

@@ -4,13 +4,16 @@ use std::sync::Arc;
 
 use serverv2_config::DatabaseSettings;
 use serverv2_config::addresses::postgres::PostgresTarget;
+use serverv2_machine::{MemoryRecords, is_open_guest};
 use tokio::time::timeout;
 use tracing::warn;
 
 use super::connect::PgConnector;
 use super::error::QueryError;
+use super::players::guests_after;
 use super::pool::PgPool;
 use super::{DatabaseError, QUERY_TIMEOUT, epoch, exposure, succession};
+use crate::accounts::open_guests::PAGE_SIZE;
 
 /// What a node would find in its data directory.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -45,6 +48,18 @@ pub async fn refusals(
         );
     }
     found
+}
+
+/// Counts the open guests in the database, given the cluster's records. Returns `None` if it cannot be read.
+pub async fn open_guests(target: &PostgresTarget, records: &MemoryRecords) -> Option<u64> {
+    let pool = PgPool::new(PgConnector::new(target.clone()), 1, None);
+    let (mut count, mut after) = (0, String::new());
+    loop {
+        let page = timeout(QUERY_TIMEOUT, Box::pin(guests_after(&pool, &after, PAGE_SIZE)));
+        let Some((last, guests)) = page.await.ok()?.ok()? else { return Some(count) };
+        count += guests.into_iter().filter(|it| is_open_guest(records, *it)).count() as u64;
+        after = last;
+    }
 }
 
 async fn public_access(pool: &Arc<PgPool>) -> Result<Option<DatabaseError>, QueryError> {
