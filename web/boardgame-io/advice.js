@@ -11,8 +11,6 @@ import { extname } from 'node:path'
 const SEATS_MAX = 8
 const SEATS_GIVEN = /\b(?:num|min|max)_?Players\s*[:=][\s{]*(\d)\b/gi
 const SEATS_COMPARED = /\bnumPlayers\s*(?:===?|[<>]=)\s*(\d)\b/g
-/** The events that clients may call unless the game turns them off. */
-const EVENTS = ['endTurn', 'pass', 'endPhase', 'setPhase', 'endStage', 'setStage', 'setActivePlayers']
 const REQUESTS =
   /\b(?:fetch|new (?:WebSocket|EventSource|XMLHttpRequest|LobbyClient))\([^\n(),]{0,80}|\bfrom\s*["'](?:axios|superagent|ky|socket\.io-client)["']/g
 const REMOTE_PICTURE = /https?:\/\/[^"'`\s()]{1,300}\.(?:png|svg|jpe?g|webp|gif)\b|(?<=\bsrc=\{?["'`])https?:\/\/[^"'`\s?$]{1,300}/g
@@ -100,8 +98,6 @@ export function adviceFor({ game, options, engine, rules, styles }, { source, bo
       `the game mixes (G, ctx) with ({ G, ctx }). The installed boardgame.io gives the wrong arguments to ${foreign.join(', ')}.`,
     )
   }
-  const open = EVENTS.filter(name => game.events?.[name] === undefined)
-  if (open.length > 0) warnings.push(`a player can call ${open.join(', ')} at will. Set each to false or true in the game's \`events\`.`)
   if (!game.endIf && !options.endIf && game.events?.endGame !== true && !/\bendGame\W{0,3}\(/.test(source)) {
     warnings.push('the game never sets gameover, so its winner can lose on time. Pass `endIf` to toRules(), and return the winner from G.')
   }
@@ -135,7 +131,7 @@ export function botAdviceFor({ engine, rules }, { min }) {
     for (const playerID of state.active) {
       for (const choice of rules.suggest(state, Number(playerID))) {
         try {
-          engine.play(state.match, playerID, choice)
+          engine.play(state.match, playerID, choice, engine.offers(choice) || engine.events.includes(choice.action))
           return []
         } catch (error) {
           failure = error

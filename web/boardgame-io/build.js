@@ -19,9 +19,10 @@ import {
   seatsFor,
   variableAdviceFor,
 } from './advice.js'
+import { boardCodeOf, callAdviceFor, callsOf } from './calls.js'
 import { NEXT_ID } from './ids.js'
 import { bundlerImports, filesIn, globalsOf, MEDIA, nodeModules, nonStrictPackages } from './imports.js'
-import { inspectRules, isServed, replace, resetAssets, startsWith, writeLook, writeRules } from './output.js'
+import { BOARD_CALLS, inspectRules, isServed, replace, resetAssets, startsWith, writeLook, writeRules } from './output.js'
 import { findPackage, importPackage, readProject, readText } from './project.js'
 import { styles, surroundingsOf } from './styles.js'
 
@@ -37,6 +38,8 @@ const HAS_SETTINGS = /^[\s["']*(settings|options)\b/m
 const NEEDS_SEATS = /^[\s"']*(seats|sides|cooperative|fill_after)\b/m
 /** Finds what can make several players active. */
 const STAGES = /(activePlayers|setStage)(?!["']?\s*:\s*false)/i
+/** Finds what can make `enumerate` return an event. */
+const LISTED_EVENT = /\bevent["']?\s*[:,}]|GAME_EVENT/
 const OWN_DIR = dirname(fileURLToPath(import.meta.url))
 
 /** @param {BuildOptions} [options] */
@@ -78,33 +81,41 @@ async function buildPack(root, project, { watch = false, seats: writesSeats = fa
     ).forEach(warn)
   const files = stored.map(file => posix.join('/', served?.url ?? '', file).slice(1))
   if (assets) resetAssets(assets, new Map(stored.map((file, at) => [files[at], join(String(publicDir), file)])))
-  /** The text of the game or the board. @param {BuildResult} result */
-  const sourceOf = ({ metafile }) =>
+  /** The texts of the game or the board, by file. @param {BuildResult} result @returns {[string, string][]} */
+  const sourcesOf = ({ metafile }) =>
     ownFilesOf(metafile?.inputs ?? {})
       .map(file => resolve(root, file))
       .filter(file => /\.[cm]?[jt]sx?$/.test(file) && dirname(file) !== OWN_DIR && existsSync(file))
-      .map(readText)
-      .join('\n')
+      .map(file => [file, readText(file)])
+  const joined = (/** @type {[string, string][]} */ sources) => sources.map(([, text]) => text).join('\n')
 
   const appSource = project ? textIn(join(project.root, 'src'), /(?<!\.test|\.spec)\.[jt]sx?$/).replace(/^[ \t]*\/\/.*/gm, '') : ''
-  let usesChat = false
+  /** @type {[string, string][]} */
+  let boardSources = []
   let boardSource = ''
+  /** @type {Set<string>} */
+  let rulesFiles = new Set()
+  const boardCode = () => boardSources.map(([file, text]) => boardCodeOf(text, rulesFiles.has(file)))
+  const usesChat = () => boardSource.includes('sendChatMessage')
+  const boardFacts = () => JSON.stringify([usesChat(), callsOf(boardCode())])
   /** @type {Awaited<ReturnType<typeof bundle>> | undefined} */
   let rules
   /** @param {BuildResult} result */
   function finishLook(result) {
     writeLook(result, join(root, pack.look), assets, project ? PROJECT_PAGE : BLANK_PAGE)
-    boardSource = sourceOf(result)
+    const before = boardFacts()
+    boardSources = sourcesOf(result)
+    boardSource = joined(boardSources)
     boardAdviceFor(boardSource, files).forEach(warn)
     remoteAdviceFor(readText(join(root, pack.look))).forEach(warn)
-    if (usesChat === boardSource.includes('sendChatMessage')) return
-    usesChat = !usesChat
-    rules?.again()
+    if (boardFacts() !== before) rules?.again()
   }
   /** @param {BuildResult} result */
   async function finishRules(result) {
     const inspected = inspectRules(result, join(root, pack.rules))
-    const [source, ruleSets] = [sourceOf(result), textIn(join(root, 'rulesets'), /./)]
+    const sources = sourcesOf(result)
+    rulesFiles = new Set(sources.map(([file]) => file))
+    const [source, ruleSets] = [joined(sources), textIn(join(root, 'rulesets'), /./)]
     const guess = () => guessSeats(`${source}\n${appSource}`, count => startsWith(result, join(root, pack.rules), count))
     const seats = inspected && seatsFor(inspected, readPack().seats, writesSeats ? guess : undefined, warn)
     if (seats && (seats.min !== 2 || seats.max !== 2 || NEEDS_SEATS.test(ruleSets))) {
@@ -113,14 +124,16 @@ async function buildPack(root, project, { watch = false, seats: writesSeats = fa
     }
     const declared = readPack().seats ?? { min: 2, max: 2 }
     if (inspected) adviceFor(inspected, { source, boardSource }, declared, HAS_SETTINGS.test(ruleSets)).forEach(warn)
+    if (inspected) callAdviceFor(boardCode(), inspected.game).forEach(warn)
     variableAdviceFor(`${source}\n${boardSource}`, common.define ?? {}).forEach(warn)
     if (project && boardSource) seatAdviceFor(boardSource, appSource, declared).forEach(warn)
     const inputs = Object.keys(result.metafile?.inputs ?? {}).map(file => resolve(root, file))
     const others = inputs.filter(file => dirname(file) !== OWN_DIR && !/<define:|node_modules.boardgame\.io[\\/]/.test(file))
-    const usesStages = others.some(file => !existsSync(file) || STAGES.test(readText(file)))
+    const [usesStages, listsEvents] = [STAGES, LISTED_EVENT].map(it => others.some(file => !existsSync(file) || it.test(readText(file))))
     const botAdvice = inspected ? botAdviceFor(inspected, declared) : []
     botAdvice.forEach(warn)
-    await writeRules(esbuild, result, join(root, pack.rules), assets, { usesStages, botsCanMove: botAdvice.length === 0 })
+    const facts = { usesStages, listsEvents, botsCanMove: botAdvice.length === 0 }
+    await writeRules(esbuild, result, join(root, pack.rules), assets, facts, callsOf(boardCode()))
   }
 
   let isBuilt = true
@@ -144,7 +157,8 @@ async function buildPack(root, project, { watch = false, seats: writesSeats = fa
   options.loader = { '.css': 'empty', '.module.css': 'empty', '.scss': 'empty', '.sass': 'empty', ...options.loader }
   // QuickJS spreads a string as if it were empty, and Node.js 20 is slow to add a key to the result of a spread.
   options.supported = { 'object-rest-spread': false, ...options.supported }
-  options.plugins = [rulesModules(() => usesChat), ...(common.plugins ?? [])]
+  options.inject = [join(OWN_DIR, 'draws.js'), ...(options.inject ?? [])]
+  options.plugins = [rulesModules(usesChat), ...(common.plugins ?? [])]
   rules = await bundle(esbuild, pack.rules, options, watch, finishRules)
   return isBuilt && rules.isBuilt
 }
@@ -266,8 +280,9 @@ const lookEntry = (dirs, page, imports) => ({
 const rulesModules = usesChat => ({
   name: 'rules-modules',
   setup({ onLoad }) {
+    const facts = `boardCalls = '${BOARD_CALLS}', usesStages = true, listsEvents = true, botsCanMove = true`
     onLoad({ filter: /board\.js$/ }, ({ path }) =>
-      dirname(path) === OWN_DIR ? { contents: `export const usesChat = ${usesChat()}, usesStages = true, botsCanMove = true` } : undefined,
+      dirname(path) === OWN_DIR ? { contents: `export const usesChat = ${usesChat()}, ${facts}` } : undefined,
     )
     onLoad(
       { filter: /node_modules.(lodash|underscore).*(uniqueId|lodash|core|uniqueid.index|underscore[\w-]*)(\.min)?\.[cm]?js$/ },

@@ -37,7 +37,7 @@ export interface View<G = any> {
   _stateID: number
   /** The time at which the battle started. It is not the battle's ID. */
   matchID: string
-  /** All that the game allows: `moves.NAME`, `events.NAME`, `plugins.NAME`, `undo` and `redo`. */
+  /** All that the game enables or its board calls: `moves.NAME`, `events.NAME`, `plugins.NAME`, `undo` and `redo`. */
   actions: string[]
   /** At least the last 200. Spectators get none. */
   chatMessages?: ChatMessage[]

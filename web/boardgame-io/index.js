@@ -10,7 +10,7 @@
 /** @import { Table, Turn } from './referee.js' */
 /** @import { Absence, Debt } from './rounds.js' */
 
-import { botsCanMove, usesChat, usesStages } from './board.js'
+import { boardCalls, botsCanMove, listsEvents, usesChat, usesStages } from './board.js'
 import { checkGame, stylesOf } from './check.js'
 import { logJson, partOf, record } from './log.js'
 import { Engine, playersOf, positionOf, Refusal } from './match.js'
@@ -36,20 +36,23 @@ const CHAT_FORM = { $form: { type: 'object', properties: { chat: { type: 'string
 /** @param {Game<any, any>} game @param {Options} [options] @returns {GameRules} */
 export function toRules(game, options = {}) {
   checkGame(game)
-  const engine = new Engine(game)
+  const engine = new Engine(game, JSON.parse(boardCalls))
   const referee = new Referee(engine, options)
   const { actions, hasSecrets } = engine
+  // A bot sends its enumerated events as a player does.
+  const sendable = [...new Set([...actions, ...(referee.enumerate && listsEvents ? engine.events : [])])]
   // No random text is a list in JSON, so bots and tests play only what `suggest` returns.
   const args = { type: 'string', title: 'Arguments', description: 'A list in JSON, such as [3, "a"]' }
   const stateID = { type: 'integer', title: 'State', description: 'The _stateID that the action is for' }
+  const action = { title: 'Action', ...(sendable.length > 0 ? { enum: sendable } : { type: 'string' }) }
   const form = {
-    $form: { type: 'object', properties: { action: { title: 'Action', enum: actions }, args, stateID }, required: ['action', 'args'] },
+    $form: { type: 'object', properties: { action, args, stateID }, required: ['action', 'args'] },
   }
   const chatForms = (options.chat ?? usesChat) ? [CHAT_FORM] : []
 
-  /** Plays an action, and throws now if its result would make a later call throw. @param {State} state @param {number} seat @param {Action} choice @param {string[]} [allowed] @returns {Attempt} */
-  function attempt(state, seat, choice, allowed) {
-    return checked(state, seat, engine.play(state.match, String(seat), choice, allowed))
+  /** Plays an action, and throws now if its result would make a later call throw. @param {State} state @param {number} seat @param {Action} choice @param {boolean} [isOffered] @returns {Attempt} */
+  function attempt(state, seat, choice, isOffered = referee.allows(state.match, String(seat), choice)) {
+    return checked(state, seat, engine.play(state.match, String(seat), choice, isOffered))
   }
 
   /** @param {State} state @param {number} seat @param {ReturnType<Engine['play']>} next @returns {Attempt} */
@@ -115,7 +118,7 @@ export function toRules(game, options = {}) {
     const stage = positionOf(match).ctx.activePlayers?.[playerID]
     for (const action of referee.skipsOf(state, playerID)) {
       const choice = { action, args: '[]' }
-      const next = orElse(() => attempt(state, seat, choice, [action]), null)
+      const next = orElse(() => attempt(state, seat, choice, true), null)
       if (!next || !(next.turn.result || referee.hasMovedOn(match, next.match, playerID))) continue
       state.skipped = skipped
       if (stage !== undefined) state.excused = { [playerID]: stage, ...excused }
@@ -274,7 +277,7 @@ export function toRules(game, options = {}) {
     load: (/** @type {State} */ saved) => saved,
   }
   // With `optional`, every client asks for its choices after every move.
-  const mayShareTurn = usesStages || actions.includes('events.setActivePlayers')
+  const mayShareTurn = usesStages || sendable.includes('events.setActivePlayers')
   if (!mayShareTurn && chatForms.length === 0) Reflect.deleteProperty(rules, 'optional')
   // The build defines this function, to inspect the game.
   Reflect.get(globalThis, 'serverv2Inspect')?.({ game, options, engine, rules, styles: stylesOf(game) })

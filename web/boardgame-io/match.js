@@ -4,18 +4,21 @@
 // plain JSON.
 
 /** @import { Ctx, Game, LogEntry } from 'boardgame.io' */
+/** @import { Calls } from './calls.js' */
 /** @import { Action } from './index.js' */
 
 import { CreateGameReducer, InitializeGame, ProcessGameConfig } from 'boardgame.io/internal'
 
+import { countMathDraws } from './draws.js'
 import { withIds } from './ids.js'
 import { pack, unpack } from './pack.js'
 import { secretSeed } from './random.js'
+import { hiddenOf, watcherOf } from './reveals.js'
 import { findSecret } from './secrets.js'
 import { TAKES_CONTEXT } from './version.js'
 
 /** @typedef {{ G: any, ctx: Ctx, plugins: Record<string, { data: any }> }} Position */
-/** @typedef {{ position: string, playerID?: string, moveType?: string }} Undo An empty position is the match's own. */
+/** @typedef {{ position: string, playerID?: string, moveType?: string, made?: string, isFinal?: boolean }} Undo An empty position is the match's own. `made` is the reducer's action in JSON. */
 /** @typedef {{ position: string, lastId: number, _stateID: number, _undo: Undo[], _redo: Undo[] }} Match The positions are packed. */
 
 /** Moves that can be undone in a row. Each keeps a copy of G. */
@@ -24,6 +27,7 @@ const UNDO_MAX = 20
 const TYPES = { moves: 'MAKE_MOVE', events: 'GAME_EVENT', plugins: 'PLUGIN', undo: 'UNDO', redo: 'REDO' }
 const NOT_ALLOWED = 'That move is not allowed.'
 const NOT_NOW = 'That move is not available now.'
+const REVEALED = 'You cannot undo a move that has shown you something hidden or random.'
 const OUTDATED = 'The game changed before your move arrived. Look again.'
 
 /** A move that the game rejects. Its message is for the player. */
@@ -46,6 +50,9 @@ export function edited(match, change) {
   return { ...match, position: packed(position) }
 }
 
+/** Returns a text that changes with each random number. @param {Position} position */
+const drawsOf = ({ plugins }) => JSON.stringify([countMathDraws(), plugins.random?.data])
+
 /** @param {{ numPlayers: number }} ctx */
 export const playersOf = ({ numPlayers }) => Array.from({ length: numPlayers }, (_, seat) => String(seat))
 
@@ -53,10 +60,18 @@ export class Engine {
   /** The last view. Without secrets, it is the same for every viewer. */
   #shown = { position: '', json: '' }
 
-  /** @param {Game<any, any>} game */
-  constructor(game) {
+  #boardCalls
+  #usesHidden
+
+  /** @param {Game<any, any>} game @param {Calls} boardCalls */
+  constructor(game, boardCalls) {
     /** Whether some viewers may see less than others. */
     this.hasSecrets = [game, ...(game.plugins ?? [])].some(({ playerView }) => playerView !== undefined)
+    const isEnabled = (/** @type {string} */ action) =>
+      action.startsWith('events.') ? Reflect.get(game.events ?? {}, action.slice('events.'.length)) === true : game.disableUndo === false
+    const isOffered = (/** @type {string} */ action) => isEnabled(action) || action in boardCalls
+    this.#boardCalls = new Map(Object.entries(boardCalls).filter(([action]) => !isEnabled(action)))
+    this.#usesHidden = this.hasSecrets && isOffered('undo') ? watcherOf(game) : undefined
     // This adds defaults to its argument.
     this.game = ProcessGameConfig({ ...game })
     this.reduce = CreateGameReducer({ game: this.game })
@@ -64,13 +79,21 @@ export class Engine {
     const { moveNames, flow, plugins = [], events, disableUndo } = this.game
     // With `endGame`, a player names the winner of a rated battle, so the game has to ask for it.
     const eventNames = flow.enabledEventNames.filter(name => name !== 'endGame' || events?.endGame === true)
-    /** All that a player may ever send. */
+    /** The events that the game has not turned off. The server's own moves may use them. */
+    this.events = eventNames.map(name => `events.${name}`)
+    /** All that a player may send at will. */
     this.actions = [
       ...moveNames.map(name => `moves.${name}`),
-      ...eventNames.map(name => `events.${name}`),
+      ...this.events.filter(isOffered),
       ...plugins.filter(({ action }) => action).map(({ name }) => `plugins.${name}`),
-      ...(disableUndo ? [] : ['undo', 'redo']),
+      ...(disableUndo ? [] : ['undo', 'redo'].filter(isOffered)),
     ]
+  }
+
+  /** Whether the game or its board offers an action with these arguments. @param {Action} choice */
+  offers({ action, args }) {
+    const lists = this.#boardCalls.get(action) ?? true
+    return this.actions.includes(action) && (lists === true || lists.includes(JSON.stringify(argumentsOf(args))))
   }
 
   /** @param {number} numPlayers @param {unknown} setupData @returns {Match} */
@@ -102,12 +125,13 @@ export class Engine {
    * @param {Match} match
    * @param {string} playerID
    * @param {Action} choice
-   * @param {string[]} [allowed] The actions that the sender may use.
+   * @param {boolean} [isOffered] Whether the sender may use the action.
    * @returns {{ match: Match, entries: LogEntry[] }}
    */
-  play(match, playerID, { action, args, stateID = match._stateID }, allowed = this.actions) {
+  play(match, playerID, choice, isOffered = this.offers(choice)) {
+    const { action, args, stateID = match._stateID } = choice
     const position = positionOf(match)
-    if (!allowed.includes(action) || !this.isActive(position, playerID)) throw new Refusal(NOT_NOW)
+    if (!isOffered || !this.isActive(position, playerID)) throw new Refusal(NOT_NOW)
     const [kind, name = null] = /** @type {[keyof typeof TYPES, string?]} */ (action.split(/\.(.*)/s))
     /** @type {any} */
     const move = kind === 'moves' && this.game.flow.getMove(position.ctx, String(name), playerID)
@@ -126,9 +150,11 @@ export class Engine {
       return entry === restored ? { ...whole, ...positionOf(whole) } : whole
     }
     const state = { ...position, _stateID: match._stateID, _undo: match._undo.map(opened), _redo: match._redo.map(opened) }
-    const [next, lastId] = withIds(match.lastId, () =>
-      this.reduce(/** @type {any} */ (state), /** @type {any} */ ({ type: TYPES[kind], payload })),
-    )
+    const reduced = { type: TYPES[kind], payload }
+    // The game may change its arguments.
+    const made = this.#usesHidden && name !== null ? JSON.stringify(reduced) : undefined
+    const drawn = drawsOf(position)
+    const [next, lastId] = withIds(match.lastId, () => this.reduce(/** @type {any} */ (state), /** @type {any} */ (reduced)))
     const cause = next.transients?.error?.payload
     // Later versions forbid events in hooks in which earlier ones allowed them.
     if (cause?.plugin === 'events')
@@ -136,7 +162,28 @@ export class Engine {
     // Earlier versions refuse an action by changing nothing.
     const isUnchanged = name === null ? next._undo.length === state._undo.length : next._stateID === state._stateID && kind !== 'plugins'
     if (next.transients?.error || isUnchanged) throw name === null ? nothing() : new Refusal(NOT_ALLOWED)
-    return { match: this.#keep(next, lastId), entries: next.deltalog ?? [] }
+    if (kind === 'undo' && this.hasRevealed(match, playerID)) throw new Refusal(REVEALED)
+    const kept = this.#keep(next, lastId)
+    const last = kept._undo.length > 1 && name !== null ? kept._undo.at(-1) : undefined
+    // An action without an entry of its own is undone with the one before, and only that one is played again.
+    if (last && (drawsOf(next) !== drawn || last.made)) last.isFinal = true
+    if (last && made) last.made ??= made
+    return { match: kept, entries: next.deltalog ?? [] }
+  }
+
+  /** Whether the move that an undo takes back has drawn a random number, or used what its player could not see. @param {Match} match @param {string} playerID */
+  hasRevealed(match, playerID) {
+    const [earlier, { made, isFinal }] = match._undo.slice(-2)
+    if (isFinal || !made || !this.#usesHidden) return Boolean(isFinal)
+    const start = { position: earlier.position || match.position }
+    const [before, after] = [start, match].map(it => {
+      const [real, shown] = [this.wholeView(positionOf(it)), this.view(positionOf(it), playerID)]
+      return { G: hiddenOf(real.G, shown.G), plugins: hiddenOf(real.plugins, shown.plugins) }
+    })
+    // What a move reads through a plugin cannot be watched.
+    if (before.plugins || JSON.stringify(before) !== JSON.stringify(after)) return true
+    const state = { ...positionOf(start), _stateID: 0, _undo: [], _redo: [] }
+    return before.G !== undefined && this.#usesHidden(state, JSON.parse(made), before.G)
   }
 
   /**
@@ -189,9 +236,11 @@ export class Engine {
       position: entry.position ?? (isCurrent(entry) ? '' : packed({ ...state, ...entry })),
       playerID: entry.playerID,
       moveType: entry.moveType,
+      made: entry.made,
+      isFinal: entry.isFinal,
     })
     // No undo leads back beyond a position with several active players.
-    const depth = this.game.disableUndo || Object.keys(state.ctx.activePlayers ?? {}).length > 1 ? 0 : UNDO_MAX
+    const depth = !this.actions.includes('undo') || Object.keys(state.ctx.activePlayers ?? {}).length > 1 ? 0 : UNDO_MAX
     return { position, lastId, _stateID: state._stateID, _undo: state._undo.slice(-depth - 1).map(kept), _redo: state._redo.map(kept) }
   }
 }

@@ -11,6 +11,8 @@ import { MEDIA } from './imports.js'
 
 const LOOK_BYTES_MAX = 4 << 20
 const START_MS_MAX = 2_000
+/** Valid JSON that stands for the board's calls until the rules are written. */
+export const BOARD_CALLS = '{"$boardCalls":[]}'
 /** The types of assets that the server serves. */
 export const SERVED = `${MEDIA.join(' ')} ktx ktx2 basis dds hdr fnt oga weba mid midi m4v mov ogv vtt json xml txt
   csv tsv md yaml yml css plist glsl vert frag wgsl atlas tmx tmj tsj ldtk gltf obj mtl skel riv lottie bin dat wasm`.split(/\s+/)
@@ -82,12 +84,15 @@ async function withFastSpread(esbuild, code) {
  * @param {string} path
  * @param {string | undefined} assets
  * @param {Record<string, boolean>} facts
+ * @param {import('./calls.js').Calls} calls
  */
-export async function writeRules(esbuild, { outputFiles = [] }, path, assets, facts) {
+export async function writeRules(esbuild, { outputFiles = [] }, path, assets, facts, calls) {
   for (const file of outputFiles) {
     if (file.path === path) {
       // The values in board.js are known only once the sources have been bundled.
-      const code = file.text.replace(/var (usesStages|botsCanMove) = true/g, (_, name) => `var ${name} = ${facts[name]}`)
+      const code = file.text
+        .replace(/var (usesStages|listsEvents|botsCanMove) = true/g, (_, name) => `var ${name} = ${facts[name]}`)
+        .replaceAll(`'${BOARD_CALLS}'`, () => JSON.stringify(JSON.stringify(calls)))
       replace(path, await withFastSpread(esbuild, code))
     } else replace(assets && !file.path.startsWith(path) ? join(assets, basename(file.path)) : file.path, file.contents)
   }

@@ -1,7 +1,7 @@
 // Gives boardgame.io's `random` plugin a cryptographic generator.
 //
 // With its own, Alea, a few numbers that a game shows reveal all of its dice and shuffles. Here each number is a function
-// of the seed and of a counter in the plugin's data, so undoing a move does not change what it draws.
+// of the seed and of a counter in the plugin's data, so a stored state draws the same numbers on every node.
 
 import { InitializeGame } from 'boardgame.io/internal'
 

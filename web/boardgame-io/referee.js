@@ -49,6 +49,13 @@ export class Referee {
     })
   }
 
+  /** Whether a player may send an action. An event that the game enumerates for them is a legal move too. @param {Match} match @param {string} playerID @param {Action} choice */
+  allows(match, playerID, choice) {
+    if (this.engine.offers(choice)) return true
+    const isListed = () => this.enumerated(match, playerID).some(({ action, args }) => action === choice.action && args === choice.args)
+    return this.engine.events.includes(choice.action) && orElse(isListed, false)
+  }
+
   /** @param {Match} match @param {Table} table @param {Waiting['rested']} rested @returns {Turn} */
   turnOf(match, table, rested) {
     const position = positionOf(match)
@@ -73,7 +80,7 @@ export class Referee {
     return [
       ...this.engine.actions.filter(it => PASSES.test(it)),
       'events.endTurn',
-      ...this.engine.actions.filter(it => it === 'events.pass'),
+      ...this.engine.events.filter(it => it === 'events.pass'),
     ]
   }
 

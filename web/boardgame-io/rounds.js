@@ -142,7 +142,7 @@ export class Rounds {
     for (const id of players) {
       if (match !== start && differs(start, match, [])) break
       try {
-        const next = this.engine.play(match, id, { action, args: JSON.stringify(args.map(arg => (arg === playerID ? id : arg))) }, [action])
+        const next = this.engine.play(match, id, { action, args: JSON.stringify(args.map(arg => (arg === playerID ? id : arg))) }, true)
         match = next.match
         entries.push(...next.entries)
       } catch {

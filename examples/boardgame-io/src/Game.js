@@ -26,9 +26,6 @@ export const FourInARow = {
 
   turn: { minMoves: 1, maxMoves: 1 },
 
-  // Players can call every event that is not turned off here.
-  events: { endTurn: false, pass: false, endPhase: false, setPhase: false, endStage: false, setStage: false, setActivePlayers: false },
-
   moves: {
     drop({ G, playerID }, column) {
       if (!Number.isInteger(column) || !(G.columns[column]?.length < ROWS)) return INVALID_MOVE

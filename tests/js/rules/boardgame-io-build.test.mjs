@@ -27,21 +27,20 @@ test('a packed state keeps the values that JSON lacks, and the order of keys', (
   assert.throws(() => pack({ cells: Object.assign([], { 1000000: 1 }) }), /more than 50000 values/)
 })
 
-test("the random plugin draws ChaCha20's key stream, and the same numbers after an undo", async () => {
+test("the random plugin draws ChaCha20's key stream", async () => {
   const game = 'export default { setup: () => ({}), moves: { roll({ G, random }) { G.drawn = Array.from({ length: 9 }, random.Number) } } }'
   const runtime = new Runtime(readFileSync(join(await built(project(game)), 'rules.js'), 'utf8'))
   const battle = await runtime.start([{}, {}])
   const play = async action => (await battle.call('choose', { seat: 0, choice: { action, args: '[]' }, state: true })).views[0].G.drawn
-  const [first, second, , again] = [await play('moves.roll'), await play('moves.roll'), await play('undo'), await play('moves.roll')]
+  const [first, second] = [await play('moves.roll'), await play('moves.roll')]
   const { state } = await battle.call('look', { state: true })
   const key = Buffer.from(unpack(state.match.position).plugins.random.data.seed.slice(-64), 'hex').swap32()
   const stream = createCipheriv('chacha20', key, Buffer.alloc(16)).update(Buffer.alloc(72))
   assert.deepEqual([...first, ...second], Array.from({ length: 18 }, (_, at) => stream.readUInt32LE(4 * at) / 2 ** 32))
-  assert.deepEqual(again, second)
 })
 
 test('only a new turn, or an answer to the opponent, earns time', async () => {
-  const game = 'export default { setup: () => ({ steps: 0 }), moves: { step: ({ G }) => void (G.steps += 1), idle() {} }, turn: { stages: { any: {} } } }'
+  const game = 'export default { setup: () => ({ steps: 0 }), moves: { step: ({ G }) => void (G.steps += 1), idle() {} }, turn: { stages: { any: {} } }, disableUndo: false, events: { endTurn: true, setActivePlayers: true } }'
   const battle = await new Runtime(readFileSync(join(await built(project(game)), 'rules.js'), 'utf8')).start([{}, {}])
   for (const [seat, action, earns, ...args] of [
     ...['moves.step', 'undo', 'redo', 'moves.idle'].map(action => [0, action, false]),
@@ -94,10 +93,9 @@ test('the build reads a game that lies in a package, and takes no event that is 
   assert.doesNotMatch((await run(process.execPath, [join(dir, 'build.mjs')])).stderr, /never sets gameover|several players/)
 })
 
-test('the build warns of open events, of a game that cannot end, and of what spectators would see', async () => {
+test('the build warns of a game that cannot end, and of what spectators would see', async () => {
   const game = 'export default { setup: () => ({ card: 7 }), playerView: ({ G, playerID }) => (playerID ? {} : G), moves: { old(G, ctx) {} }, events: { endTurn: true, pass: false } }'
   const { stderr } = await run(process.execPath, [join(project(game), 'build.mjs')])
-  assert.match(stderr, /a player can call endPhase, setPhase, endStage, setStage, setActivePlayers at will/)
   assert.match(stderr, /never sets gameover/)
   assert.match(stderr, /wrong arguments to old\./)
   assert.match(stderr, /spectating is off, because playerView shows G.card/)

@@ -43,6 +43,7 @@ const RELAY = {
   'src/flag.svg': DOT(13),
   'src/Game.js': `export const LAPS = 1
     export const Relay = {
+      events: { endTurn: true },
       minPlayers: 3,
       maxPlayers: 4,
       setup: () => ({ runners: [], metres: 0 }),

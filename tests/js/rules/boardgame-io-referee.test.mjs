@@ -135,7 +135,7 @@ test('a game whose stage ends without a leaver, and leaves nobody a move, is und
 const rulesOf = async source => createRequire(import.meta.url)(`${await built(project(`export default ${source}`))}/rules.js`).default
 
 test('moves that nobody can undo keep no copy of the position', async () => {
-  const rules = await rulesOf("{ moves: { go() {} }, turn: { activePlayers: { all: 'draw' } } }")
+  const rules = await rulesOf("{ moves: { go() {} }, disableUndo: false, turn: { activePlayers: { all: 'draw' } } }")
   const state = rules.start([{}, {}], () => {}, { settings: {} })
   for (const seat of [0, 1, 0]) rules.choose(state, seat, { action: 'moves.go', args: '[]' })
   assert.equal(state.match._undo.length, 1)
@@ -152,7 +152,8 @@ test('only a game in which a player can act out of turn has optional choices', a
   const closed = 'events: { setActivePlayers: false }'
   for (const [source, expected] of [
     [`{ moves: {}, ${closed} }`, false],
-    ['{ moves: {} }', true],
+    ['{ moves: {}, ai: { enumerate: () => [] } }', false],
+    ['{ moves: {}, events: { setActivePlayers: true } }', true],
     [`{ moves: {}, ${closed} }\nexport const options = { chat: true }`, true],
     [`{ moves: { ask: ({ events }) => events.setActivePlayers({ all: 'any' }) }, ${closed} }`, true],
   ]) {

@@ -29,7 +29,7 @@ export default {
     return { lot, secret: { lots: later }, players: { 0: { bid: undefined }, 1: { bid: undefined } }, worth: [0, 0], cheapest: Infinity, sighs: 0 }
   },
   playerView: PlayerView.STRIP_SECRETS,
-  events: { endTurn: false, pass: false, endPhase: false, setPhase: false, endStage: false, setStage: false, setActivePlayers: false },
+  disableUndo: false,
   turn: {
     activePlayers: { all: 'bidding' },
     stages: {

@@ -14,6 +14,8 @@ const onServer = (move, more) => ({ move: any(move), client: false, ...more })
 export default {
   name: 'market',
   seed: 'fixed',
+  events: { endTurn: true },
+  disableUndo: false,
   setup(first) {
     const { numPlayers } = first.ctx ?? first
     return { stock: first.random.Shuffle([1, 2, 3, 4, 5, 6, 7, 8, 9]), worth: Array(numPlayers).fill(0), bids: {} }

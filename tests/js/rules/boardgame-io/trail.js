@@ -24,7 +24,8 @@ export default {
   name: 'trail',
   plugins: [referee],
   setup: () => ({ at: [0, 0], names: [] }),
-  events: { pass: false, setPhase: false, endStage: false, setStage: false },
+  disableUndo: false,
+  events: { endTurn: true, endPhase: true, setActivePlayers: true, pass: false, setPhase: false, endStage: false, setStage: false },
   phases: {
     naming: {
       start: true,

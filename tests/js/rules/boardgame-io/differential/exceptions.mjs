@@ -46,8 +46,8 @@ export const EXCEPTIONS = {
       if (other.every(it => !('isConnected' in it))) for (const player of own) delete player.isConnected
     },
   },
-  endGame: {
-    text: '`events.endGame` exists only if the game sets it to `true`.',
+  events: {
+    text: '`events` has only [what a player can call](#events-and-undo).',
     remove(ours, theirs) {
       if (!ours.events?.endGame) delete theirs.events.endGame
     },
@@ -62,6 +62,7 @@ export const EXCEPTIONS = {
   },
   refusal: { text: 'A move that the board has shown is taken back if the server refuses it, and those made on top of it are outdated.' },
   undo: { text: "Undo restores all of `ctx`. With its storage in memory, boardgame.io keeps a move's changes to the stages." },
+  reveals: { text: 'A move that has shown something hidden or random [cannot be undone](#events-and-undo).' },
   throws: { text: 'A move that throws in the browser is still sent.' },
   prediction: { text: 'A move does not show at once if it calls `Math.random`, or follows one in the same handler that does not.' },
   handler: { text: 'Moves from one handler, or from timers and effects, do not outdate each other. Those that a board makes when it first appears are never outdated.' },

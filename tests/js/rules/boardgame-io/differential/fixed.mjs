@@ -17,9 +17,13 @@ const PRELUDE = 'var fixedWord = 1, fixedRandom = () => (fixedWord = (fixedWord 
 
 /** Takes the adapter's place in the pack's sources. @param {number} seed */
 const wrapper = seed => `import { toRules as adapt } from ${JSON.stringify(pathOf('web/boardgame-io/index.js'))}
+  import { Engine } from ${JSON.stringify(pathOf('web/boardgame-io/match.js'))}
+  // The exceptions \`events\` and \`reveals\`.
+  Engine.prototype.hasRevealed = () => false
+  const events = { endTurn: true, pass: true, endPhase: true, setPhase: true, endStage: true, setStage: true, setActivePlayers: true }
   const fnWrap = run => (...args) => ((fixedWord = ${seed} * 7919), run(...args))
   export function toRules(own, options) {
-    const game = { ...own, name: 'game', seed: 'seed ${seed}', setup: fnWrap(own.setup ?? (() => ({}))), plugins: [...(own.plugins ?? []), { name: 'fixed', fnWrap }] }
+    const game = { disableUndo: false, ...own, events: { ...events, ...own.events }, name: 'game', seed: 'seed ${seed}', setup: fnWrap(own.setup ?? (() => ({}))), plugins: [...(own.plugins ?? []), { name: 'fixed', fnWrap }] }
     return { ...adapt(game, { ...options, chat: true, endIf: undefined }), adapted: { game, options: options ?? {} } }
   }`
 
