@@ -1,7 +1,11 @@
-//! Records a battle for its report: all messages and the final state, with nothing hidden.
+//! Records a battle for its report: all messages and the final state, with nothing hidden, and what each viewer of a
+//! scripted battle has seen of them (`audiences.rs`).
 //!
 //! The report of a scripted battle is normally deferred: the battle is replayed only if someone reads it. If the report
 //! is needed at once, the coordinator records the battle as it is played, which costs less than a replay.
+
+mod audiences;
+mod difference;
 
 use std::collections::VecDeque;
 use std::sync::{Arc, Weak};
@@ -10,7 +14,10 @@ use parking_lot::Mutex;
 use serverv2_machine::{Digest, Machine, PackRef, Records, RoomId};
 use serverv2_rules::ViewChange;
 
+use self::audiences::AudienceWriter;
+pub use self::audiences::Reader;
 use super::engine::Viewer;
+use super::engine::owned::OwnedBattle;
 use super::engine::view::View;
 use super::replica::Replica;
 
@@ -24,22 +31,74 @@ const WAITING_BYTES_MAX: usize = 64 * 1024 * 1024;
 /// Collects a replica's messages as a JSON array.
 pub struct Recorder {
     messages: Arc<Mutex<Vec<u8>>>,
+    /// Set for a report whose readers get different parts.
+    audiences: Option<Arc<Mutex<AudienceWriter>>>,
     bytes_max: usize,
 }
 
 /// A recorded battle, as JSON.
+#[derive(Default)]
 pub struct Recording {
     /// JSON array of the messages.
     pub messages: Vec<u8>,
     /// The final state.
-    pub state: Vec<u8>,
+    pub state: String,
+    /// Set if the battle has scripted rules.
+    audiences: Option<String>,
+}
+
+impl Recording {
+    /// Returns the final state to store, from which [`Reader::read`] takes each reader's part.
+    pub fn stored_state(&self) -> String {
+        let attach = |it: &String| audiences::attach(&self.state, it);
+        self.audiences.as_ref().map_or_else(|| self.state.clone(), attach)
+    }
+
+    /// Drops what each viewer has seen, to save space. Only [`Reader::Studio`] can then read the report.
+    pub fn drop_viewers(&mut self) {
+        self.audiences.iter_mut().for_each(|it| *it = audiences::nobody());
+    }
+
+    fn bytes(&self) -> usize {
+        self.messages.len() + self.state.len() + self.audiences.as_ref().map_or(0, String::len)
+    }
+}
+
+/// Returns the viewers that the audiences list.
+fn viewers(replica: &Replica) -> Vec<Viewer> {
+    let seats = replica.setup().players.seats().map(Viewer::Player);
+    std::iter::once(Viewer::Spectator).chain(seats).collect()
 }
 
 impl Recorder {
-    /// Starts recording a replica that has not started, from message number `from` and up to `bytes_max` bytes.
-    pub fn start(replica: &mut Replica, from: u64, bytes_max: usize) -> Self {
+    /// Starts recording the report of a replica that has not started, up to `bytes_max` bytes of messages.
+    pub fn start(replica: &mut Replica, bytes_max: usize) -> Self {
+        if replica.has_battle_wire() {
+            return Self::watch(replica, 0, bytes_max);
+        }
+        let players = replica.setup().players.iter().map(|it| it.player).collect();
+        let writer = Arc::new(Mutex::new(AudienceWriter::new(players, bytes_max)));
+        let recorder = Self::observe(replica, 0, bytes_max, Some(writer.clone()));
+        for (at, viewer) in viewers(replica).into_iter().enumerate() {
+            let writer = writer.clone();
+            replica.observe_as(viewer, Box::new(move |message| writer.lock().add(at, message)));
+        }
+        recorder
+    }
+
+    /// Like [`Self::start`], for an operator: records only the whole messages, from number `from` on.
+    pub fn watch(replica: &mut Replica, from: u64, bytes_max: usize) -> Self {
+        Self::observe(replica, from, bytes_max, None)
+    }
+
+    fn observe(
+        replica: &mut Replica,
+        from: u64,
+        bytes_max: usize,
+        audiences: Option<Arc<Mutex<AudienceWriter>>>,
+    ) -> Self {
         let messages = Arc::new(Mutex::new(vec![b'[']));
-        let (shared, mut number) = (messages.clone(), 0);
+        let (shared, writer, mut number) = (messages.clone(), audiences.clone(), 0);
         replica.observe(Box::new(move |message| {
             let mut text = shared.lock();
             number += 1;
@@ -51,16 +110,26 @@ impl Recorder {
             }
             // Writing JSON values to memory cannot fail.
             let _ = serde_json::to_writer(&mut *text, message);
+            writer.iter().for_each(|it| it.lock().begin(message));
         }));
-        Self { messages, bytes_max }
+        Self { messages, audiences, bytes_max }
     }
 
-    /// Whether the recorder has exceeded its limit and is dropping messages.
-    pub fn is_full(&self) -> bool {
+    /// Whether a live battle is better left to a replay: the recorder has exceeded its limit, or the players would have
+    /// to wait for a spectator's view.
+    pub fn should_stop(&self, replica: &Replica) -> bool {
+        let is_costly = |it: &Arc<Mutex<AudienceWriter>>| {
+            it.lock().is_full()
+                || replica.battle().owned().is_some_and(OwnedBattle::skips_spectators)
+        };
+        self.is_full() || self.audiences.as_ref().is_some_and(is_costly)
+    }
+
+    fn is_full(&self) -> bool {
         self.messages.lock().len() > self.bytes_max
     }
 
-    /// Stops recording. Returns `None` if the limit was exceeded.
+    /// Stops recording. Returns `None` if the messages have exceeded the limit.
     pub fn finish(self, replica: &mut Replica) -> Option<Recording> {
         replica.stop_observing();
         if self.is_full() {
@@ -73,7 +142,18 @@ impl Recorder {
             let value = Some(serde_json::from_str(&record).ok()?);
             ViewChange { path: vec![RECORD_KEY.into()], value }.apply(&mut view.state);
         }
-        Some(Recording { messages, state: serde_json::to_vec(&view).ok()? })
+        let state = serde_json::to_string(&view).ok()?;
+        let audiences = match &self.audiences {
+            Some(writer) => {
+                let state_of = |it| serde_json::to_string(&replica.battle().view(it)).ok();
+                let states: Option<Vec<_>> = viewers(replica).into_iter().map(state_of).collect();
+                Some(writer.lock().finish(&state, &states?))
+            }
+            None if !replica.setup().pack.is_scripted() => None,
+            None if replica.has_battle_wire() => Some(audiences::everybody()),
+            None => Some(audiences::nobody()),
+        };
+        Some(Recording { messages, state, audiences })
     }
 }
 
@@ -115,7 +195,7 @@ impl Recordings {
     pub fn put(&self, room: RoomId, digest: Digest, recording: Recording) {
         let mut queue = self.finished.lock();
         queue.push_back((room, digest, recording));
-        let size = |(_, _, it): &(RoomId, Digest, Recording)| it.messages.len() + it.state.len();
+        let size = |(_, _, it): &(RoomId, Digest, Recording)| it.bytes();
         let mut bytes: usize = queue.iter().map(size).sum();
         while bytes > WAITING_BYTES_MAX {
             bytes -= queue.pop_front().as_ref().map_or(bytes, size);
@@ -149,7 +229,7 @@ mod tests {
         let (recordings, digest) = (Recordings::default(), Digest([0; 32]));
         let rooms: [RoomId; 3] = ["a", "b", "c"].map(|it| it.repeat(21).parse().unwrap());
         for room in rooms {
-            recordings.put(room, digest, Recording { messages: Vec::new(), state: Vec::new() });
+            recordings.put(room, digest, Recording::default());
         }
         recordings.expire(|room| room == rooms[2]);
         assert_eq!(rooms.map(|room| recordings.take(room, digest).is_some()), [false, false, true]);

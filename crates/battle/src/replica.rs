@@ -140,6 +140,7 @@ pub struct Replica {
     /// From the rule set.
     warning_ms: u64,
     credits_lag: bool,
+    has_battle_wire: bool,
     /// Result of each input, indexed by input number minus one.
     results: Vec<InputResult>,
     waiting: BTreeMap<u32, Vec<OnInput>>,
@@ -186,6 +187,7 @@ impl Replica {
             ready_by,
             warning_ms: rule_set.warning_ms(),
             credits_lag: rule_set.clock_rules().lag_credit_ms > 0,
+            has_battle_wire: engine.team_format().has_battle_wire(),
             results: Vec::new(),
             waiting: BTreeMap::new(),
             optional: PerSeat::default(),
@@ -206,7 +208,8 @@ impl Replica {
         self.observe_as(Viewer::Unrestricted, on_message);
     }
 
-    /// Attaches an observer with this viewer's perspective, starting from the current state.
+    /// Attaches an observer with this viewer's perspective, starting from the current state. It replaces an
+    /// earlier one of that viewer. Observers get each message in the order in which they were attached.
     pub fn observe_as(&mut self, viewer: Viewer, on_message: OnMessage) {
         self.fanout.observe(viewer, on_message, self.battle.as_ref());
     }
@@ -217,7 +220,7 @@ impl Replica {
         self.fanout.observe_full_prompts(is_enabled);
     }
 
-    /// Removes the observer.
+    /// Removes all observers.
     pub fn stop_observing(&mut self) {
         self.fanout.stop_observing();
     }
@@ -238,6 +241,11 @@ impl Replica {
     /// Returns the battle's setup.
     pub fn setup(&self) -> &Arc<BattleSetup> {
         &self.setup
+    }
+
+    /// Whether the battle is played by Arcadia Eternity's clients.
+    pub fn has_battle_wire(&self) -> bool {
+        self.has_battle_wire
     }
 
     /// Returns the battle, for read-only queries.

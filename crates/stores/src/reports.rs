@@ -5,6 +5,7 @@
 //! (`raft/machine/src/reports.rs`). This module does the rest: `renderer.rs` attaches the messages, or leaves
 //! that to `deferred.rs`. `sweeper.rs` deletes old reports, and `scrubber.rs` removes them from the files. `queries.rs`
 //! defines the queries, `embedded.rs` implements them, and `names.rs` finds players by part of their name.
+//! `readers.rs` gives each reader only what they may see.
 //!
 //! If players are stored in a database, reports are written, swept and read there instead (`postgres.rs`). `opener.rs`
 //! inserts a row when a battle starts, and the renderer writes its outcome.
@@ -20,6 +21,7 @@ mod postgres;
 mod proposer;
 mod queries;
 mod ratings;
+mod readers;
 mod renderer;
 mod rendering;
 pub mod restore;

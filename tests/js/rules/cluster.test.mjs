@@ -104,13 +104,13 @@ async function proven(pair, source) {
   const [one, ...others] = await all(cluster.nodes, ({ url }) => report(url, pair[0]))
   assert.deepEqual(await all(cluster.nodes, replicaFaults), [[], [], []])
   for (const other of others) assert.deepEqual(other, one)
-  const { battle_messages: messages, final_state: { sequenceId, ...state } } = one
-  // The comparison with the rules' view below also shows that the public report lacks the record.
+  const { messages, state: { sequenceId, $record, ...state } } = await cluster.nodes[0].operate('battle', 'show', one.id)
   const record = await cluster.nodes[0].operate('battle', 'export', one.id, '--output', '-')
   const { told, last } = await replayed(source, record)
   assert.deepEqual([state, sequenceId], [last, told.length - 1])
   const said = ({ type, data }) => [type, data]
   assert.deepEqual(messages.map(said), told.map(said))
+  assert.deepEqual(one.battle_messages.map(said), told.filter(({ to }) => to === 'all').map(said))
   for (const [seat, { story, chosen, end }] of pair.entries()) {
     const heard = told.filter(({ to }) => to === 'all' || to === seat).map(said)
     for (const [number, message] of story) assert.deepEqual(message, heard[number], `message ${number} to seat ${seat}`)

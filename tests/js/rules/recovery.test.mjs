@@ -77,7 +77,7 @@ test('a report is rendered when it is first read, also after its rules have been
   const before = await calls(node)
   const [first, second] = await Promise.all([report(node, ann.room), report(node, ann.room)])
   assert.equal(first.battle_messages.filter(it => it.type === 'WENT' && it.data.stake === 7).length, TURNS + 1)
-  assert.deepEqual([first.final_state.viewer, first.metadata.battleMessages, second], ['report', undefined, first])
+  assert.deepEqual([first.final_state.viewer, first.metadata.battleMessages, second], ['spectator', undefined, first])
   const replayed = await calls(node)
   assert.ok(replayed - before > TURNS, 'the battle is replayed')
   assert.deepEqual([await report(node, ann.room), await calls(node)], [first, replayed])
@@ -94,7 +94,7 @@ test('a report that is not deferred comes from a recording, with the reason that
   assert.ok((await calls(node)) - played < 2 * TURNS, 'only the audit replays the battle')
   assert.deepEqual([end_reason, metadata.endReason], ['had enough', 'had enough'])
   assert.equal(battle_messages.filter(it => it.type === 'WENT' && it.data.stake === 7).length, TURNS + 1)
-  assert.equal(final_state.viewer, 'report')
+  assert.equal(final_state.viewer, 'spectator')
   assert.match(await node.cli('battle', 'list'), /had enough/)
 })
 

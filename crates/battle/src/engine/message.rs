@@ -71,6 +71,11 @@ impl WireMessage<'_> {
     pub fn sequence_id(&self) -> u64 {
         self.sequence_id
     }
+
+    /// Returns this viewer's delta, unless their view is unchanged.
+    pub fn delta(&self) -> Option<&Delta<'_>> {
+        self.delta
+    }
 }
 
 impl Serialize for WireMessage<'_> {

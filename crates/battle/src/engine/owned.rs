@@ -162,6 +162,9 @@ pub trait OwnedBattle {
     /// Whether this viewer's current view has been computed.
     fn has_view(&self, viewer: Viewer) -> bool;
 
+    /// Whether steps leave out the spectators' view, because it has failed or may be slow.
+    fn skips_spectators(&self) -> bool;
+
     /// Returns the current views of all seats and of these viewers.
     fn current_views(&self, viewers: &[Viewer]) -> CurrentViews;
 

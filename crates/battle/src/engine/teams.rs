@@ -22,6 +22,11 @@ pub enum TeamFormat<'a> {
 }
 
 impl TeamFormat<'_> {
+    /// Whether the game serves Arcadia Eternity's clients.
+    pub fn has_battle_wire(self) -> bool {
+        !matches!(self, Self::Scripted { has_battle_wire: false, .. })
+    }
+
     /// Whether the game is known to be played with pets.
     pub fn has_pets(self) -> bool {
         match self {

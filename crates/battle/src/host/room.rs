@@ -206,14 +206,15 @@ impl HostedRoom {
         Some(SaveCheckpoint { room, after, bytes: Blob(bytes.into()) }.into())
     }
 
-    /// Stores the recording once the battle has ended. Discards it if it is full or the coordinator has changed.
+    /// Stores the recording once the battle has ended. Discards it if it costs too much or the coordinator has changed.
     pub(super) fn update_recorder(&mut self, me: NodeId, recordings: &Recordings) {
         let end = self.replica.end();
         // An aborted battle has no end in its replica, and the renderer waits for as long as a recorder exists.
         let has_ended = end.is_some() || self.ended;
-        let is_over = |it: &mut Recorder| has_ended || it.is_full() || self.coordinator != me;
+        let should_stop = self.recorder.as_ref().is_some_and(|it| it.should_stop(&self.replica));
+        let is_over = |_: &mut Recorder| has_ended || should_stop || self.coordinator != me;
         let Some(recorder) = self.recorder.take_if(is_over) else { return };
-        match end {
+        match end.filter(|_| !should_stop) {
             Some((_, digest)) => {
                 if let Some(recording) = recorder.finish(&mut self.replica) {
                     recordings.put(self.replica.room(), digest, recording);

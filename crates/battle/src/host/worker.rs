@@ -239,7 +239,7 @@ impl Worker {
                     && coordinator == self.cluster.node()
                     && self.cluster.read(is_needed).value
                 {
-                    let recorder = Recorder::start(&mut room.replica, 0, LIVE_BYTES_MAX);
+                    let recorder = Recorder::start(&mut room.replica, LIVE_BYTES_MAX);
                     self.recordings.track(id, &recorder);
                     room.recorder = Some(recorder);
                 }

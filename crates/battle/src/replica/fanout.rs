@@ -50,11 +50,12 @@ struct SeatSubscription {
     frozen: Option<Frozen>,
 }
 
-/// Sink that digests a replica's messages and sends them to the attached sockets and the observer.
+/// Sink that digests a replica's messages and sends them to the attached sockets and the observers.
 #[derive(Default)]
 pub(super) struct Fanout {
     subscriptions: PerSeat<Option<Box<SeatSubscription>>>,
-    observer: Option<Observer>,
+    /// At most one for each viewer.
+    observers: Vec<Observer>,
     /// Digest of all messages so far.
     events: Sha256,
     messages: u64,
@@ -114,15 +115,16 @@ impl Fanout {
 
     pub(super) fn observe(&mut self, viewer: Viewer, on_message: OnMessage, state: &dyn Visible) {
         let last_view = (self.messages > 0).then(|| state.view(viewer));
-        self.observer = Some(Observer { viewer, on_message, last_view, full_prompts: false });
+        self.observers.retain(|observer| observer.viewer != viewer);
+        self.observers.push(Observer { viewer, on_message, last_view, full_prompts: false });
     }
 
     pub(super) fn observe_full_prompts(&mut self, is_enabled: bool) {
-        self.observer.iter_mut().for_each(|observer| observer.full_prompts = is_enabled);
+        self.observers.iter_mut().for_each(|observer| observer.full_prompts = is_enabled);
     }
 
     pub(super) fn stop_observing(&mut self) {
-        self.observer = None;
+        self.observers.clear();
     }
 
     /// Returns the state for a checkpoint. Only scripted battles have checkpoints.
@@ -221,7 +223,7 @@ impl Fanout {
     }
 
     pub(super) fn take_observer_from(&mut self, other: &mut Self) {
-        self.observer = other.observer.take();
+        self.observers = std::mem::take(&mut other.observers);
     }
 
     /// Detaches and returns the sockets that lack messages which this instance will never send, each with the sequence
@@ -389,9 +391,8 @@ impl Sink for Fanout {
             #[cfg(feature = "failpoints")]
             fail::fail_point!("told");
         }
-        if let Some(observer) = &mut self.observer
-            && message.for_viewer(observer.viewer, None).is_some()
-        {
+        let receives = |it: &&mut Observer| message.for_viewer(it.viewer, None).is_some();
+        for observer in self.observers.iter_mut().filter(receives) {
             let view = state.view(observer.viewer);
             let is_full = observer.full_prompts && message.event.is_prompt();
             let change =
@@ -415,7 +416,10 @@ impl Sink for Fanout {
         let seats = Seat::ALL
             .into_iter()
             .filter(|seat| self.subscriptions[*seat].as_deref().is_some_and(needs_message));
-        let seats = seats.map(Viewer::Player);
-        seats.chain(self.observer.as_ref().map(|observer| observer.viewer)).collect()
+        let observers = self.observers.iter().map(|observer| observer.viewer);
+        let mut viewers: Vec<_> = seats.map(Viewer::Player).chain(observers).collect();
+        viewers.sort_unstable();
+        viewers.dedup();
+        viewers
     }
 }

@@ -7,7 +7,7 @@ use std::time::Duration;
 use serde_json::{Map, Value as Json};
 use serverv2_base::system::random;
 use serverv2_battle::admission::{self, SubmittedTeam, TeamPurpose};
-use serverv2_battle::engine::{BattleEngine, TeamFormat, TeamRejection};
+use serverv2_battle::engine::{BattleEngine, TeamRejection};
 use serverv2_battle::replica::NEEDS_UPGRADE;
 use serverv2_battle::rulesets::RuleSet;
 use serverv2_machine::limits::OPTIONS_BYTES_MAX;
@@ -57,7 +57,7 @@ impl ActivePack {
 
     /// Whether the pack is played with the built-in game's clients.
     fn has_battle_wire(&self) -> bool {
-        !matches!(self.engine.team_format(), TeamFormat::Scripted { has_battle_wire: false, .. })
+        self.engine.team_format().has_battle_wire()
     }
 }
 

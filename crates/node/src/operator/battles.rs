@@ -1,10 +1,10 @@
 //! Operator routes for battle reports.
 
 use serde::{Deserialize, Serialize};
-use serde_json::Value as Json;
 use serde_json::value::RawValue;
 use serverv2_base::text::time::iso_timestamp;
 use serverv2_battle::places::Place;
+use serverv2_battle::recording::Reader;
 use serverv2_battle::results::{SeatResult, WireResult};
 use serverv2_machine::ReportId;
 use serverv2_stores::reports::{Listing, Report, ReportMetadata, ReportSeat, ReportSide};
@@ -87,20 +87,13 @@ pub(super) async fn details(app: &App, id: &str) -> Result<BattleDetails, Operat
     let report = found.ok_or_else(|| {
         OperatorError::not_found("BATTLE_UNKNOWN", format!("there is no report for battle {id}"))
     })?;
-    let (report, body) = app.reports.store.with_body(report, None).await?;
+    let (report, body) = app.reports.store.read(report, Reader::Studio, None).await?;
     let empty = |text: &str| RawValue::from_string(text.to_owned()).unwrap_or_default();
     let (messages, state) = match body {
         Some(body) => (body.messages, body.final_state),
         None => (empty("[]"), empty("{}")),
     };
-    let without_messages = match &report.metadata {
-        ReportMetadata::Embedded { without_messages, .. } => without_messages.clone(),
-        ReportMetadata::Stored(stored) => {
-            let stored: Json = serde_json::from_str(stored.get()).unwrap_or_default();
-            stored["battleMessages"].as_str().map(str::to_owned)
-        }
-    };
-    let without_messages = without_messages.filter(|_| messages.get() == "[]");
+    let without_messages = report.metadata.without_messages().filter(|_| messages.get() == "[]");
     Ok(BattleDetails { row: row(app, report), messages, state, without_messages })
 }
 

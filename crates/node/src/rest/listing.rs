@@ -1,20 +1,31 @@
-//! Decides whether the caller of a public route also gets private and unlisted battles.
+//! Decides who the caller of a public route is, and whether they also get private and unlisted battles.
 
 use axum::http::HeaderMap;
+use serverv2_battle::recording::Reader;
 use serverv2_stores::reports::Listing;
 
 use super::{App, guard, studio};
 
-/// Returns what a caller gets of a player's list, or of the list of all. These routes need no token, so an invalid one
-/// counts as none.
+/// Identifies the caller. These routes need no token, so an invalid one counts as none.
+pub(super) async fn reader(app: &App, headers: &HeaderMap) -> Reader {
+    if studio::check_secret(&app.settings.auth.backend_secrets, studio::BACKEND, headers).is_ok() {
+        return Reader::Studio;
+    }
+    let Some(token) = guard::bearer(headers) else { return Reader::Anybody };
+    guard::verify_token(app, token).await.map_or(Reader::Anybody, |it| Reader::Player(it.player))
+}
+
+/// Returns what a reader gets of a player's list, or of the list of all.
+pub(super) fn for_reader(app: &App, reader: Reader, player: Option<&str>) -> Listing {
+    match reader {
+        _ if app.settings.lists_private_reports => Listing::All,
+        Reader::Studio => Listing::All,
+        Reader::Player(own) if player == Some(own.as_str()) => Listing::All,
+        Reader::Player(_) | Reader::Anybody => Listing::Public,
+    }
+}
+
+/// Like [`for_reader`], for the sender of a request.
 pub(super) async fn for_caller(app: &App, headers: &HeaderMap, player: Option<&str>) -> Listing {
-    let secret = studio::check_secret(&app.settings.auth.backend_secrets, studio::BACKEND, headers);
-    if app.settings.lists_private_reports || secret.is_ok() {
-        return Listing::All;
-    }
-    let Some((player, token)) = player.zip(guard::bearer(headers)) else { return Listing::Public };
-    match guard::verify_token(app, token).await {
-        Ok(claims) if claims.player.as_str() == player => Listing::All,
-        _ => Listing::Public,
-    }
+    for_reader(app, reader(app, headers).await, player)
 }

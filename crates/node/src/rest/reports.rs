@@ -1,5 +1,5 @@
 //! Public battle reports and player data (docs/protocol §1.9). These routes need no token, have no rate limit of their
-//! own, and return nothing private. They do not exist if reports are disabled.
+//! own, and return nothing private without one. They do not exist if reports are disabled.
 
 use std::sync::Arc;
 
@@ -12,6 +12,7 @@ use futures::StreamExt;
 use futures::stream::{self, iter};
 use serde::Serialize;
 use serverv2_base::system::random;
+use serverv2_battle::recording::Reader;
 use serverv2_machine::WallTime;
 use serverv2_stores::accounts::StoreError;
 use serverv2_stores::reports::Reports;
@@ -106,7 +107,7 @@ enum ReportsUnavailable {
     Starting(super::error::ErrorBody<'static>),
 }
 
-fn reports(app: &App) -> &dyn Reports {
+fn reports(app: &App) -> &(dyn Reports + 'static) {
     &*app.reports.store
 }
 
@@ -183,7 +184,8 @@ async fn battles(
     uri: Uri,
 ) -> Result<Response, ReportRouteError> {
     let Pagination { limit, offset } = QueryParams::from_uri(&uri).page()?;
-    let listing = listing::for_caller(&app, &headers, None).await;
+    let reader = listing::reader(&app, &headers).await;
+    let listing = listing::for_reader(&app, reader, None);
     let page =
         reports(&app).page(listing, offset, limit).await.map_err(|error| storage_error(&error))?;
     let end = Paged::<()>::json_suffix(page.total, limit, offset);
@@ -193,7 +195,7 @@ async fn battles(
         async move {
             // Load the report's body: its messages and final state. The response has already started, so an error
             // here aborts it.
-            let (mut report, body) = reports(&app).with_body(report, Some(deadline)).await?;
+            let (mut report, body) = reports(&app).read(report, reader, Some(deadline)).await?;
             let result = app.reports.settle(&mut report);
             let mut text = if index == 0 { Vec::new() } else { vec![b','] };
             // Serialising strings and numbers into memory cannot fail.
@@ -213,13 +215,16 @@ async fn battles(
 }
 
 /// Get the record of one battle.
+///
+/// A scripted battle's record has what a spectator could see. With a player's token, it has what that player has seen,
+/// and with `BACKEND_SECRET` everything.
 #[utoipa::path(
     get, path = "/api/v1/battles/{id}", operation_id = "battle_record", tag = "Battle reports",
     params(("id" = String, Path, description = "The record's ID, as returned by the lists. This is not the room's ID.")),
     responses(
         (
             status = 200, body = BattleRecord<'static>,
-            description = "The players, the outcome, all messages and the final state."
+            description = "The players, the outcome, the messages and the final state."
         ),
         (status = 400, description = "The ID in the path is not valid UTF-8.", body = String),
         (
@@ -233,21 +238,27 @@ async fn battles(
 async fn battle(
     State(app): State<Arc<App>>,
     Path(id): Path<String>,
+    headers: HeaderMap,
 ) -> Result<Response, ReportRouteError> {
-    let found = response(&app, &id).await.map_err(|error| storage_error(&error))?;
+    let reader = listing::reader(&app, &headers).await;
+    let found = response(&app, &id, reader).await.map_err(|error| storage_error(&error))?;
     found.ok_or_else(|| {
         let text = format!("Battle record with ID {id} does not exist");
         route_error(StatusCode::NOT_FOUND, "Battle record not found", text)
     })
 }
 
-/// Returns the response with a whole report, if it exists.
-pub(super) async fn response(app: &App, id: &str) -> Result<Option<Response>, StoreError> {
+/// Returns the response with a reader's part of a report, if it exists.
+pub(super) async fn response(
+    app: &App,
+    id: &str,
+    reader: Reader,
+) -> Result<Option<Response>, StoreError> {
     let since =
         WallTime(random::wall_ms().saturating_sub(app.settings.reports.retention().reports_ms));
     let found = reports(app).find(id).await?.or_else(|| app.reports.lost_report(id, since));
     let Some(report) = found else { return Ok(None) };
-    let (mut report, body) = reports(app).with_body(report, None).await?;
+    let (mut report, body) = reports(app).read(report, reader, None).await?;
     let result = app.reports.settle(&mut report);
     Ok(Some(json(StatusCode::OK, &BattleRecord::new(&report, body.as_ref(), result))))
 }

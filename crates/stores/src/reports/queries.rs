@@ -39,9 +39,9 @@ pub trait Reports: Send + Sync {
     /// Returns one report. Waits briefly for the messages of a battle that has just ended.
     fn find<'a>(&'a self, id: &'a str) -> StoreFuture<'a, Option<Report>>;
 
-    /// Returns a report with its messages and final state, if it has any. If the report has changed since it was found,
-    /// returns the newer version. A deferred report is rendered now, and counts as pending if that is not done by the
-    /// deadline.
+    /// Returns a report with its messages and final state as they are stored, if it has any. Routes use `read` instead.
+    /// If the report has changed since it was found, returns the newer version. A deferred report is rendered now, and
+    /// counts as pending if that is not done by the deadline.
     fn with_body(
         &self,
         report: Report,
@@ -151,9 +151,12 @@ pub enum ReportMetadata {
     Stored(Box<RawValue>),
 }
 
+/// The start of [`rules_failed`], and all that the public gets of it.
+pub(super) const FAILED_RULES: &str = "the rules failed";
+
 /// Returns the text that a report has instead of messages if an error in the scripted rules ended the battle.
 pub fn rules_failed(error: &str) -> String {
-    format!("the rules failed: {error}")
+    format!("{FAILED_RULES}: {error}")
 }
 
 /// The values that the `end_reason` column of the Node server's database accepts.

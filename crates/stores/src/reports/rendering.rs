@@ -83,32 +83,45 @@ pub(super) fn render(
     digest: Digest,
     recorded: Option<Recording>,
 ) -> Result<Vec<u8>, RenderError> {
-    let replay = || match replay_inputs(engines, battle, 0)? {
+    let replay = || match replay_inputs(engines, battle, None)? {
         (Some(replayed), recording) if replayed == digest => Ok(recording),
         _ => Err(RenderError::DigestMismatch),
     };
-    let Recording { messages, state } = match recorded {
+    let mut recording = match recorded {
         Some(recording) => recording,
         None => std::panic::catch_unwind(std::panic::AssertUnwindSafe(replay))
             .unwrap_or(Err(RenderError::Panic))?,
     };
-    if messages.len() + state.len() > TEXT_BYTES_MAX {
-        return Err(RenderError::TooLarge);
+    if let Some(packed) = pack_within_limits(&recording) {
+        return Ok(packed);
     }
-    pack(&messages, &state).filter(|it| it.len() <= REPORT_BYTES_MAX).ok_or(RenderError::TooLarge)
+    recording.drop_viewers();
+    pack_within_limits(&recording).ok_or(RenderError::TooLarge)
 }
 
-/// Replays a battle and records its messages from number `from` on. Also returns their digest if the battle has ended.
+fn pack_within_limits(recording: &Recording) -> Option<Vec<u8>> {
+    let (messages, state) = (&recording.messages, recording.stored_state());
+    if messages.len() + state.len() > TEXT_BYTES_MAX {
+        return None;
+    }
+    pack(messages, state.as_bytes()).filter(|it| it.len() <= REPORT_BYTES_MAX)
+}
+
+/// Replays a battle and records its report, or for an operator its messages from number `from` on. Also returns their
+/// digest if the battle has ended.
 fn replay_inputs(
     engines: &Engines,
     ReplaySource { room, setup, rule_set, inputs }: &ReplaySource,
-    from: u64,
+    from: Option<u64>,
 ) -> Result<(Option<Digest>, Recording), RenderError> {
     let engine =
         engines.get(&setup.pack).ok_or_else(|| RenderError::NoEngine(setup.pack.to_string()))?;
     let mut replica = Replica::resume(*room, setup, rule_set.as_ref(), engine.as_ref(), None)
         .map_err(|error| RenderError::Setup(error.to_string()))?;
-    let recorder = Recorder::start(&mut replica, from, TEXT_BYTES_MAX);
+    let recorder = match from {
+        Some(from) => Recorder::watch(&mut replica, from, TEXT_BYTES_MAX),
+        None => Recorder::start(&mut replica, TEXT_BYTES_MAX),
+    };
     replica.replay(inputs).map_err(|_| RenderError::MissingInput)?;
     let recording = recorder.finish(&mut replica).ok_or(RenderError::TooLarge)?;
     if let Some(NodeTrouble::NoProcess(why)) = replica.trouble() {
@@ -128,12 +141,12 @@ pub async fn watch(
     let _permit = REPLAY_PERMITS.acquire().await.map_err(|_| RenderError::Panic)?;
     let engines = engines.clone();
     let playing = tokio::task::spawn_blocking(move || {
-        let (_, Recording { messages, state }) = replay_inputs(&engines, &battle, from)?;
+        let (_, Recording { messages, state, .. }) = replay_inputs(&engines, &battle, Some(from))?;
         let raw = |bytes: Vec<u8>| {
             let text = String::from_utf8(bytes).ok();
             text.and_then(|text| RawValue::from_string(text).ok()).ok_or(RenderError::Panic)
         };
-        Ok(ReportBody { messages: raw(messages)?, final_state: raw(state)? })
+        Ok(ReportBody { messages: raw(messages)?, final_state: raw(state.into_bytes())? })
     });
     playing.await.unwrap_or(Err(RenderError::Panic))
 }

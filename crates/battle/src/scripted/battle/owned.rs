@@ -343,6 +343,10 @@ impl OwnedBattle for ScriptedBattle {
         self.cached_view(viewer).is_some() || self.last == (0, 0) && !self.has_battle_wire()
     }
 
+    fn skips_spectators(&self) -> bool {
+        self.ownership.skips_spectators
+    }
+
     fn current_views(&self, viewers: &[Viewer]) -> CurrentViews {
         if self.status == Lifecycle::On && self.last != (0, 0) && self.error.is_none() {
             self.fetch_views(&self.audience(&[]));

@@ -11,6 +11,7 @@ use serde::{Deserialize, Serialize};
 use serverv2_base::system::random::wall_ms;
 use serverv2_base::text::time::iso_timestamp;
 use serverv2_battle::places::Place;
+use serverv2_battle::recording::Reader;
 use serverv2_battle::results::{SeatResult, WireResult};
 use serverv2_battle::schema::NanoIdText;
 use serverv2_machine::{
@@ -364,8 +365,8 @@ pub(crate) async fn find_battle(app: &App, room: RoomId) -> Result<BackendBattle
 
 /// Get a battle's report.
 ///
-/// The response is that of `GET /api/v1/battles/{id}`, so a proxy can block that public route. A correspondence battle has
-/// a report once it has ended.
+/// The response is that of `GET /api/v1/battles/{id}` with nothing hidden. A correspondence battle has a report once it
+/// has ended.
 #[utoipa::path(
     get, path = "/api/v1/backend/battles/{roomId}/report", operation_id = "get_backend_report", tag = "Backend",
     params(RoomInPath),
@@ -378,7 +379,8 @@ pub(super) async fn report(
 ) -> Result<Response, ApiError> {
     let room = request::room(&room)?;
     app.cluster.read_linearizable(|_, _| ()).await.map_err(refusal)?;
-    let found = reports::response(&app, &ReportId::for_room(room).to_string()).await;
+    let found =
+        reports::response(&app, &ReportId::for_room(room).to_string(), Reader::Studio).await;
     let found = found.map_err(|error| ApiError::from_proposal(error, request::FAILED))?;
     found.ok_or_else(|| request::no_battle(format!("{room} with a report")))
 }

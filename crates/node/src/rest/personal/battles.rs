@@ -7,6 +7,7 @@ use axum::body::Bytes;
 use serde::Serialize;
 use serde_json::value::RawValue;
 use serverv2_base::text::time::iso_timestamp;
+use serverv2_battle::recording::Reader;
 use serverv2_battle::results::WireResult;
 use serverv2_machine::{PlayerId, ResultsView};
 use serverv2_stores::accounts::StoreError;
@@ -87,7 +88,8 @@ impl BattleExport {
             }
             let comma = if self.sent.is_empty() { "\n" } else { ",\n" };
             self.sent.insert(report.id.clone());
-            let (report, body) = self.app.reports.store.with_body(report, None).await?;
+            let reader = self.player.parse().map_or(Reader::Anybody, Reader::Player);
+            let (report, body) = self.app.reports.store.read(report, reader, None).await?;
             let battle = own_battle(report, body.map(|body| body.messages));
             let text = serde_json::to_string(&battle).map_err(|_| StoreError::Failed)?;
             return Ok(Some(Bytes::from(format!("{comma}{text}"))));

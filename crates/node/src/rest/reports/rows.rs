@@ -1,11 +1,8 @@
 //! Response rows for reports and players, as the protocol specifies them.
 
-use std::collections::BTreeMap;
-
 use serde::{Serialize, Serializer};
 use serde_json::value::RawValue;
 use serverv2_base::text::time;
-use serverv2_battle::recording::RECORD_KEY;
 use serverv2_battle::results::WireResult;
 use serverv2_machine::{PlayerStats, ReportStatistics, ResultRecord};
 use serverv2_stores::reports::{
@@ -56,10 +53,10 @@ pub(in crate::rest) struct BattleRecord<'a> {
     winner_id: Option<&'a str>,
     battle_result: &'a str,
     end_reason: &'a str,
-    /// All messages in order, with nothing hidden. `/asyncapi.json` describes them as `battleEvent`.
+    /// The messages that the caller may see, in order. `/asyncapi.json` describes them as `battleEvent`.
     #[schema(value_type = Vec<utoipa::openapi::Object>)]
     battle_messages: RawOrEmpty<'a>,
-    /// The final state, with nothing hidden, or the `'report'` view of scripted rules. Empty until the battle ends.
+    /// The final state, as the caller may see it. Empty until the battle ends.
     #[schema(value_type = utoipa::openapi::Object)]
     final_state: RawOrEmpty<'a>,
     /// `battleId` is the room's ID. If there are no messages, `battleMessages` gives the reason.
@@ -133,22 +130,8 @@ impl<'a> MetadataRow<'a> {
 /// Stored JSON, or an empty default.
 enum RawOrEmpty<'a> {
     Stored(&'a RawValue),
-    Fields(BTreeMap<String, &'a RawValue>),
     NoMessages,
     NoState,
-}
-
-impl<'a> RawOrEmpty<'a> {
-    /// Returns a stored final state without its replay record. The record has all form values, the teams and the rule
-    /// set's settings, whatever the rules' views show, so only operators get it.
-    fn public_state(stored: &'a RawValue) -> Self {
-        if !stored.get().starts_with('{') || !stored.get().contains(RECORD_KEY) {
-            return Self::Stored(stored);
-        }
-        let mut fields: BTreeMap<_, _> = serde_json::from_str(stored.get()).unwrap_or_default();
-        fields.remove(RECORD_KEY);
-        Self::Fields(fields)
-    }
 }
 
 impl Serialize for RawOrEmpty<'_> {
@@ -157,7 +140,6 @@ impl Serialize for RawOrEmpty<'_> {
         struct Empty {}
         match self {
             Self::Stored(raw) => raw.serialize(serializer),
-            Self::Fields(fields) => fields.serialize(serializer),
             Self::NoMessages => [(); 0].serialize(serializer),
             Self::NoState => Empty {}.serialize(serializer),
         }
@@ -186,7 +168,7 @@ impl<'a> BattleRecord<'a> {
             battle_messages: body
                 .map_or(RawOrEmpty::NoMessages, |body| RawOrEmpty::Stored(&body.messages)),
             final_state: body
-                .map_or(RawOrEmpty::NoState, |body| RawOrEmpty::public_state(&body.final_state)),
+                .map_or(RawOrEmpty::NoState, |body| RawOrEmpty::Stored(&body.final_state)),
             metadata: MetadataRow::new(&report.metadata, body.is_some()),
             created_at: time::as_stored(report.created),
             result: result.filter(|it| it.is_scripted).as_ref().map(Into::into),
