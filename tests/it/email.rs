@@ -92,7 +92,7 @@ async fn code_is_sent_in_a_well_formed_multipart_email(store: AccountStorage) {
     let sent = post(&server, SEND, &bind_code_request("ann@game.example", &id)).await;
     assert_eq!(sent.json(), json!({"success": true, "message": "验证码已发送，请查收邮件"}));
     let mail = relay.mail_to("ann@game.example").await;
-    let envelope = json!({"from": "noreply@yuuinih.com", "to": ["ann@game.example"]});
+    let envelope = json!({"from": "<>", "to": ["ann@game.example"]});
     assert_eq!(mail["envelope"], envelope);
     let from = json!({"name": "阿卡迪亚永恒", "address": "noreply@yuuinih.com"});
     assert_eq!(mail["from"], from);

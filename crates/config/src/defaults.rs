@@ -35,6 +35,7 @@ pub(super) fn adjust(settings: &mut Settings, given: &dyn Fn(&str) -> bool) {
         settings.mail.provider = mail::default_provider(settings.mode, &settings.mail);
     }
     if !given("EMAIL_FROM") {
+        settings.mail.has_default_from = true;
         settings.warnings.extend(mail::default_sender_warning(settings.mode, &settings.mail));
     }
     settings.auth.has_explicit_rate_auth = given("RATE_LIMIT_AUTH");

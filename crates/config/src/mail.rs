@@ -21,6 +21,8 @@ pub struct MailSettings {
     pub provider: MailProvider,
     /// The sender's email address.
     pub from: String,
+    /// Whether the sender is the default, whose domain is not the operator's.
+    pub has_default_from: bool,
     /// The game's name, for the sender, the subject and the signature.
     pub from_name: Option<String>,
     /// Host of the SMTP relay. Always set if the provider is SMTP.
@@ -86,10 +88,10 @@ pub(super) fn warning(mail: &MailSettings) -> Option<String> {
     })
 }
 
-/// Returns a warning for a relay that is used with the default sender. Bounces, which quote the code, go to its domain.
+/// Returns a warning for a relay that is used with the default sender.
 pub(super) fn default_sender_warning(mode: Mode, mail: &MailSettings) -> Option<String> {
     (mode == Mode::Run && mail.provider == MailProvider::Smtp).then(|| {
-        format!("EMAIL_FROM is not set, so bounced emails and their codes go to {}: set it to an address of yours", mail.from)
+        "EMAIL_FROM is not set, so most relays will refuse the emails: set it to an address of yours".to_owned()
     })
 }
 

@@ -100,6 +100,8 @@ pub enum MailSetupError {
 /// Sends emails.
 pub struct Mailer {
     from: String,
+    /// The envelope's sender, to which bounces go. They quote the code, so it is empty unless the operator has set one.
+    return_path: String,
     from_name: Option<String>,
     transport: MailTransport,
     permits: Arc<Semaphore>,
@@ -133,6 +135,11 @@ impl Mailer {
         };
         Ok(Self {
             from: settings.from.clone(),
+            return_path: if settings.has_default_from {
+                String::new()
+            } else {
+                settings.from.clone()
+            },
             from_name: settings.from_name.clone(),
             transport,
             permits: Arc::new(Semaphore::new(SENDING_MAX)),
@@ -190,7 +197,7 @@ impl Mailer {
             permits: self.permits.clone(),
             timeout: self.timeout,
             history: self.history.clone(),
-            envelope: Envelope { from: self.from.clone(), to: to.to_owned(), message },
+            envelope: Envelope { from: self.return_path.clone(), to: to.to_owned(), message },
         })
     }
 

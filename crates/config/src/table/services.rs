@@ -189,7 +189,7 @@ pub(super) const ROWS: &[Setting] = &[
         text("an email address", |s, v| {
             mail::is_address(v).then(|| s.mail.from = v.to_owned())
         }),
-        "Sender address of emails."),
+        "Sender address of emails. Bounces go to it only if you set it."),
     row("EMAIL_FROM_NAME", "email-from-name", MAIL,
         Unset("the id of the active pack, or Arcadia Eternity's name for its clients if EMAIL_FROM is the default"),
         text("1 to 64 characters", |s, v| {
