@@ -174,7 +174,7 @@ export interface Rules<State, Choice, View = State, Messages = Record<string, un
   /** Applies a player's choice: mutate the state, and send messages with `tell`. */
   choose(state: State, seat: At, choice: Choice, tell: Tell<Messages, At>): void;
 
-  /** Returns the result of the battle, or nothing while it is in progress. */
+  /** Returns the result of the battle, or nothing while it is in progress. A result that names nobody is undecided. */
   end(state: State): (number extends At ? TableEnd : End) | Undecided | false | null | undefined;
 
   /** Returns the part of the state that the viewer may see. If omitted, every viewer sees the whole state. */
@@ -233,6 +233,9 @@ export interface Rules<State, Choice, View = State, Messages = Record<string, un
 
   /** `hidden` tells nobody whose turn it is, except that player. Use it if the turn would give a role away. */
   turns?: 'public' | 'hidden';
+
+  /** With `true`, spectators get their view even while it shows something that a player does not see. By default they then get `{ isHidden: true }`. */
+  spectators?: boolean;
 
   /** The size that the value of a form may have, in bytes of JSON: from 1,024, which is the default, to 65,536. */
   valueBytes?: number;

@@ -2,6 +2,7 @@
 //!
 //! [`test()`] plays random battles and shrinks the first one that fails. [`replay()`] steps through a recorded battle.
 //! [`check()`] replays recorded battles with new rules. [`create()`] writes a small starter game.
+//! [`trial()`] is the short test of a deployment.
 
 mod check;
 mod coverage;
@@ -28,6 +29,7 @@ mod stats;
 mod strict;
 mod template;
 mod terminal;
+mod trial;
 
 pub use check::{CheckOptions, CheckSummary, Verdict, check};
 pub use existing::create_beside;
@@ -39,6 +41,7 @@ pub use recorded::save_recorded;
 pub use replay::{ReplayOptions, ReplayResult, replay};
 pub use template::{CreateError, Template, create};
 pub(crate) use terminal::seat_numbers;
+pub use trial::trial;
 
 /// Maximum number of steps in a battle with up to two seats. The server ends a battle that exceeds it.
 pub const STEPS_MAX: usize = 5_000;

@@ -28,7 +28,7 @@ pub struct RulesContext<'a> {
     /// Whether to run the author's checks.
     pub check: bool,
     /// Set by the server, not by author tools. Skips views that no message needs, the choices of a
-    /// [`RulesCommand::View`] and the search for values that JSON cannot represent. Except in a [`RulesCommand::View`],
+    /// [`RulesCommand::View`] and the search for losses in what only clients get. Except in a [`RulesCommand::View`],
     /// a view that fails is omitted and does not fail the call.
     pub lazy: bool,
 }
@@ -40,6 +40,8 @@ struct Request<'a, O> {
     battle: u64,
     #[serde(skip_serializing_if = "Option::is_none")]
     seats: Option<usize>,
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    lenient: bool,
     #[serde(flatten)]
     context: &'a RulesContext<'a>,
 }
@@ -62,6 +64,7 @@ pub struct BattleHandle {
     battle: u64,
     /// The number of seats, if the pack declares a range.
     seats: Option<usize>,
+    is_lenient: bool,
     slot: Option<Arc<WorkerSlot>>,
     history: History,
     /// Whether the runner has another state than the history leads to.
@@ -94,6 +97,7 @@ impl BattleHandle {
             pool,
             battle,
             seats: None,
+            is_lenient: false,
             slot: None,
             history: History::default(),
             is_stale: false,
@@ -112,6 +116,14 @@ impl BattleHandle {
     #[must_use]
     pub fn with_seats(mut self, seats: usize) -> Self {
         self.seats = self.pool.bundle().seats.map(|_| seats);
+        self
+    }
+
+    /// Sets whether the battle goes on after JSON has lost data, and is a draw if `end` names nobody, as those that
+    /// began below feature level 15 do.
+    #[must_use]
+    pub fn lenient(mut self, is_lenient: bool) -> Self {
+        self.is_lenient = is_lenient;
         self
     }
 
@@ -349,10 +361,10 @@ impl BattleHandle {
         command: &impl Serialize,
         context: &RulesContext<'_>,
     ) -> Result<String, RulesError> {
-        serde_json::to_string(&Request { command, battle: self.battle, seats: self.seats, context })
-            .map_err(|error| {
-                RulesError::RunnerLost(format!("request could not be serialised: {error}"))
-            })
+        let (battle, seats, lenient) = (self.battle, self.seats, self.is_lenient);
+        serde_json::to_string(&Request { command, battle, seats, lenient, context }).map_err(
+            |error| RulesError::RunnerLost(format!("request could not be serialised: {error}")),
+        )
     }
 
     /// Builds the request without views and checks, which a replay does not need.

@@ -287,6 +287,10 @@ pub struct StateChecks {
     pub refusals: Vec<Vec<(Json, Option<String>)>>,
     /// Whether the step had another result when it was repeated from the same state.
     pub uses_globals: bool,
+    /// A mistake for which a cluster ends the battle unrated: data that JSON loses, or an `end` that names nobody.
+    pub unsound: Option<String>,
+    /// The path of something that not every player sees, for which the spectators' view is withheld.
+    pub spectator_secret: Option<String>,
 }
 
 /// Information about a bundle, available once it is loaded.
@@ -314,8 +318,12 @@ pub struct BundleInfo {
     pub value_bytes: usize,
     /// Whether the server's bots can play the game.
     pub has_bots: bool,
+    /// Whether spectators get a view only if it shows no more than each seat's.
+    pub guards_spectators: bool,
     /// Probable mistakes in the exports. The bundle is still playable.
     pub warnings: Vec<String>,
+    /// Those of them for which a new pack is refused.
+    pub refusals: Vec<String>,
     /// The console output while the bundle was loading.
     #[serde(default)]
     pub log: Vec<String>,

@@ -63,6 +63,7 @@ impl Forms {
 #[serde(tag = "op", rename_all = "lowercase")]
 enum FormQuery<'a> {
     Validate { seat: usize, forms: &'a RawValue, choice: &'a RawValue },
+    Probe { seat: usize, forms: &'a RawValue },
     Sample { seat: usize, forms: &'a RawValue, draw: u32 },
 }
 
@@ -114,6 +115,17 @@ impl BattleHandle {
             return Ok(refused);
         }
         Err(RulesError::Thrown { message: warnings.join("\n"), stack: String::new(), log })
+    }
+
+    /// Fails if, for one of the forms, `validate` neither accepts nor refuses any random or suggested value. The battle
+    /// can continue after an error.
+    pub fn probe_validate(
+        &mut self,
+        forms: &Forms,
+        context: &RulesContext<'_>,
+    ) -> Result<(), RulesError> {
+        let query = FormQuery::Probe { seat: forms.seat, forms: &forms.list };
+        self.query_forms(&query, context).map(drop)
     }
 
     /// Searches for a random value that the rules do not refuse, for up to about one call's time limit. A value that

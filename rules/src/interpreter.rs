@@ -16,13 +16,15 @@ const GLOBALS: &str = include_str!("js/globals.js");
 const ENVIRONMENT: &str = include_str!("js/environment.js");
 const CONTRACT: &str = include_str!("js/contract.js");
 const FORMS: &str = include_str!("js/forms.js");
+const SPECTATORS: &str = include_str!("js/spectators.js");
 const HOST: &str = include_str!("js/host.js");
 /// What a runner in Node needs to do the same as [`load`], by name.
-pub(crate) const SCRIPTS: [(&str, &str); 7] = [
+pub(crate) const SCRIPTS: [(&str, &str); 8] = [
     ("globals", GLOBALS),
     ("environment", ENVIRONMENT),
     ("contract", CONTRACT),
     ("forms", FORMS),
+    ("spectators", SPECTATORS),
     ("host", HOST),
     ("common", COMMONJS_PRELUDE),
     ("exports", EXPORTS),
@@ -160,8 +162,13 @@ fn load<'js>(
     let contract: Object<'_> =
         eval::<Function<'_>>(ctx, "contract.js", CONTRACT)?.call((environment.clone(),))?;
     let forms: Object<'_> = eval(ctx, "forms.js", FORMS)?;
-    let host: Object<'_> =
-        eval::<Function<'_>>(ctx, "host.js", HOST)?.call((environment, contract, forms))?;
+    let spectators: Object<'_> = eval(ctx, "spectators.js", SPECTATORS)?;
+    let host: Object<'_> = eval::<Function<'_>>(ctx, "host.js", HOST)?.call((
+        environment,
+        contract,
+        forms,
+        spectators,
+    ))?;
     let () = eval(ctx, "common.js", COMMONJS_PRELUDE)?;
     let exported = match eval::<Value<'_>>(ctx, file, source) {
         Ok(_) => eval(ctx, "exports", EXPORTS)?,

@@ -316,6 +316,12 @@ impl LocalBattle {
         .unwrap_or(Ok(None))
     }
 
+    /// See [`BattleHandle::probe_validate`]. Optional forms are left out.
+    pub(crate) fn probe_validate(&mut self, seat: usize) -> Result<(), RulesError> {
+        let is_wanted = |offer: &&str| !is_optional(offer);
+        self.query_forms(seat, is_wanted, BattleHandle::probe_validate).unwrap_or(Ok(()))
+    }
+
     /// Returns the CPU time that the battle's calls have taken.
     pub(crate) fn cpu(&self) -> std::time::Duration {
         self.battle_handle.cpu()

@@ -27,6 +27,8 @@ pub struct ComputedStep {
     pub restored: Option<RulesReply>,
     /// The reason for the refusal, for the player.
     pub refused: Option<String>,
+    /// The data that JSON would lose of the state or of a choice. The step then has no result.
+    pub lost: Option<String>,
     /// The console output of the rules.
     pub log: Vec<String>,
     /// Probable mistakes in what the rules returned.

@@ -104,7 +104,7 @@ fn failing_view_fails_only_explicit_view_requests() {
     let deep = "Array.from({ length: 200 }).reduce((inner) => [inner], 0)";
     for failing in ["state.no.such", "1n", "undefined", "Promise.reject(new Error('no'))", deep] {
         let mut battle = started(&format!(
-            "views: 'message', view: (state, viewer) => (viewer === 1 ? {failing} : state)"
+            "views: 'message', spectators: true, view: (state, viewer) => (viewer === 1 ? {failing} : state)"
         ));
         let answer = battle.choose("go").unwrap();
         for views in [&answer.views, &answer.messages[0].views] {
@@ -183,11 +183,25 @@ fn compute(battle: &mut Battle, viewers: &[Viewer]) -> ComputedStep {
 }
 
 #[test]
-fn replicated_state_that_loses_data_gets_a_warning() {
-    let mut battle = started("replicate: 'state', choose(state) { state.bids = new Map(); }");
-    let step = compute(&mut battle, &[]);
-    assert!(step.result.is_some());
-    assert_eq!(step.warnings, ["the state has a Map at .bids, which JSON cannot represent"]);
+fn step_that_loses_data_has_no_result() {
+    let loads = "save: (it) => it, load: (it) => it";
+    for (value, members, loss) in [
+        ("new Map()", "", Some("the state has a Map at .x,")),
+        ("[{ low: 1 / 0 }]", loads, Some("the result of save() has Infinity at .x[0].low,")),
+        ("new Date()", "", Some("an instance of Date at .x,")),
+        ("new (class Hand { n = 1 })()", "", Some("an instance of Hand at .x,")),
+        ("[new Date(), new (class { n = 1 })()]", loads, None),
+        ("[{}, [], null, { no: undefined }, Object.create(null)]", "", None),
+        ("NaN", "end: (it) => 'x' in it && { winner: 0 }", None),
+        ("1", "choices: ({ x }) => [0, { bid: x ? NaN : 1 }]", Some("has NaN at [1].bid,")),
+    ] {
+        let rules = format!("replicate: 'state', choose(it) {{ it.x = {value}; }}, {members}");
+        let ComputedStep { result, lost, .. } = compute(&mut started(&rules), &[]);
+        assert_eq!((result.is_some(), lost.is_some()), (loss.is_none(), loss.is_some()), "{value}");
+        assert!(lost.unwrap_or_default().contains(loss.unwrap_or_default()), "{value}");
+    }
+    let error = Battle::new(&pool(&counting("choices: () => [1 / 0]"))).start().unwrap_err();
+    assert!(error.to_string().contains("choices() for player 0 has Infinity at [0]"), "{error}");
 }
 
 #[test]
@@ -243,9 +257,9 @@ fn end_result_follows_javascript_truthiness() {
     for falsy in ["false", "0", "''", "undefined"] {
         assert_eq!(start(falsy).unwrap().end, None, "{falsy}");
     }
-    for draw in ["true", "'draw'", "({})"] {
-        let answer = start(draw).unwrap();
-        assert!(answer.end.unwrap().winner.is_none() && answer.warnings[0].contains("end()"));
+    for nameless in ["true", "'draw'", "({})", "({ winner: undefined })", "({ winners: [0] })"] {
+        let answer = start(nameless).unwrap();
+        assert!(answer.end.unwrap().undecided && answer.warnings[0].contains("end()"));
     }
     for wrong in ["1", "({ winner: 'a' })"] {
         assert!(start(wrong).unwrap_err().to_string().contains("end()"), "{wrong}");

@@ -35,8 +35,9 @@ fn assert_passes(pool: &Arc<Pool>, battles: u64) -> String {
 #[test]
 fn mistakes_tolerated_by_cluster_are_reported_and_replayable() {
     let secret = "start: () => ({ n: 0, word: 'amber' }), hidden: ({ word }) => [word]";
-    let spectators =
-        format!("{secret}, view: ({{ n, word }}, viewer) => (viewer === 'spectator' ? word : n)");
+    let spectators = format!(
+        "{secret}, spectators: true, view: ({{ n, word }}, viewer) => (viewer === 'spectator' ? word : n)"
+    );
     let changes = format!("{secret}, view: () => ({{}}), changes: ({{ word }}) => [[['w'], word]]");
     for (members, expected) in [
         ("veiw: () => 1", "`veiw` but no `view`"),
@@ -70,7 +71,7 @@ fn mistakes_tolerated_by_cluster_are_reported_and_replayable() {
             "but end() returns no result",
         ),
         ("choose: (state) => ({ ...state, n: state.n + 1 })", "choose() returns a new state"),
-        ("end: ({ n }) => n > 1", "treated as a draw"),
+        ("end: ({ n }) => n > 1", "leaves the battle undecided"),
         ("end: ({ n }) => n > 1 && { winner: 0, raeson: 'x' }", "`raeson`"),
         ("teams: [1], checkTeam: () => ''", "checkTeam() must return nothing"),
         ("teams: [1], checkTeam: () => false", "checkTeam() rejects every team"),
@@ -103,6 +104,15 @@ fn rules_that_save_may_keep_anything_in_their_state() {
         save: ({ n, seen }) => [n, ...seen], load: ([n, ...seen]) => ({ n, seen: new Set(seen) }),
         changes: ({ n }) => [[['n'], n]]";
     assert_passes(&pool(&counting(members)), 10);
+}
+
+#[test]
+fn test_says_why_spectators_get_no_view() {
+    let view = "view: ({ n }, seat) => ({ n: seat === 1 ? null : n })";
+    let out = assert_passes(&pool(&counting(view)), 2);
+    assert!(out.contains("Spectators get no view") && out.contains("view.n\n"), "{out}");
+    let out = assert_passes(&pool(&counting(&format!("{view}, spectators: true"))), 2);
+    assert!(!out.contains("Spectators"), "{out}");
 }
 
 #[test]

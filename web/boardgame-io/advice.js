@@ -112,9 +112,7 @@ export function adviceFor({ game, options, engine, rules, styles }, { source, bo
   }
   for (const count of new Set([min, max])) {
     try {
-      const { match } = rules.start(Array(count).fill({}), () => {}, { settings: {} })
-      const secret = !options.spectators && engine.secretOfSpectators(match)
-      if (secret) warnings.push(`spectating is off, because playerView ${secret}. Correct it, or pass \`spectators: true\` to toRules().`)
+      rules.start(Array(count).fill({}), () => {}, { settings: {} })
     } catch (error) {
       if (!hasRuleSets) warnings.push(`the game does not start with ${count} players: ${error}`)
     }

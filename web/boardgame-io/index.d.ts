@@ -45,7 +45,7 @@ export interface View<G = any> {
   isAwaited?: boolean
   /** Whether the game has a `playerView`. */
   hasSecrets?: boolean
-  /** Set for a spectator whom `playerView` would show a secret. Such a view has no position and no log. */
+  /** Set for a spectator whom `playerView` would show a secret. Such a view has nothing else. */
   isHidden?: boolean
   /** The player who has left, if the game has ended because it cannot go on without them. */
   stoppedBy?: PlayerID

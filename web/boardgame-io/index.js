@@ -135,15 +135,17 @@ export function toRules(game, options = {}) {
     return false
   }
 
-  /** @param {State} state @param {number | 'spectator' | 'report'} viewer @param {{ asJson?: boolean }} [form] @returns {any} */
-  function view(state, viewer, { asJson } = {}) {
+  /** @param {State} state @param {number | 'spectator' | 'report'} viewer @param {{ asJson?: boolean, onlyPosition?: boolean }} [form] @returns {any} */
+  function view(state, viewer, { asJson, onlyPosition } = {}) {
     if (!asJson) return JSON.parse(view(state, viewer, { asJson: true }))
     const { id, match, log, chat, waiting, stoppedBy } = state
     const playerID = typeof viewer === 'number' ? String(viewer) : null
     const common = { _stateID: match._stateID, matchID: id, actions, hasSecrets, stoppedBy }
-    if (viewer === 'spectator' && !options.spectators && engine.secretOfSpectators(match))
-      return JSON.stringify({ ...common, isHidden: true })
-    const position = viewer === 'report' ? JSON.stringify(engine.wholeView(positionOf(match))) : engine.viewJson(match, playerID)
+    const shown = () => (viewer === 'report' ? JSON.stringify(engine.wholeView(positionOf(match))) : engine.viewJson(match, playerID))
+    // Many a `playerView` fails for the playerID null.
+    const position = viewer === 'spectator' ? orElse(shown, null) : shown()
+    if (position === null) return JSON.stringify({ isHidden: true })
+    if (onlyPosition) return position
     const rest = JSON.stringify({ chatMessages: playerID ? chat : [], isAwaited: waiting.awaited.includes(String(viewer)), ...common })
     return `${position.slice(0, -1)},"log":${logJson(log, playerID)},${rest.slice(1)}`
   }
@@ -177,6 +179,7 @@ export function toRules(game, options = {}) {
     // boardgame.io's own server stores states, so its games may depend on anything, such as a counter for ids.
     replicate: 'state',
     valueBytes: 65_536,
+    spectators: Boolean(options.spectators) || !hasSecrets,
     hasBots: botsCanMove && Boolean(referee.enumerate),
 
     /** @param {unknown[]} players @param {unknown} _tell @param {{ settings: Record<string, unknown>, sides?: number[][] }} ruleSet @returns {State} */

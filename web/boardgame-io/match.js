@@ -14,7 +14,6 @@ import { withIds } from './ids.js'
 import { pack, unpack } from './pack.js'
 import { secretSeed } from './random.js'
 import { hiddenOf, watcherOf } from './reveals.js'
-import { findSecret } from './secrets.js'
 import { TAKES_CONTEXT } from './version.js'
 
 /** @typedef {{ G: any, ctx: Ctx, plugins: Record<string, { data: any }> }} Position */
@@ -212,19 +211,6 @@ export class Engine {
       this.#shown = { position: match.position, json: JSON.stringify(this.view(positionOf(match), playerID)) }
     }
     return this.#shown.json
-  }
-
-  /** Says what a spectator would see that is hidden from a player. @param {Match} match @returns {string | undefined} */
-  secretOfSpectators(match) {
-    if (!this.hasSecrets) return undefined
-    const real = positionOf(match)
-    const views = playersOf(real.ctx).map(playerID => this.view(positionOf(match), playerID))
-    try {
-      const path = findSecret(this.view(positionOf(match), null), real, views)
-      return path && `shows ${path.join('.')} to spectators, but not to every player`
-    } catch (error) {
-      return `fails for spectators, whose playerID is null (${error})`
-    }
   }
 
   /** Turns the reducer's result into a match. @param {import('boardgame.io').State} state @param {number} lastId @returns {Match} */

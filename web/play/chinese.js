@@ -93,6 +93,7 @@ export const IN_CHINESE = {
   winner: player => `${player} 获胜`,
   notAllowed: '现在不能这样选择。',
   search: count => `在 ${count} 个选项中搜索`,
+  viewHidden: '本局的局面对观战者隐藏。',
   lookFailed: why => `游戏界面出错，现在显示简易视图。${why}`,
   send: '提交',
   add: '添加',

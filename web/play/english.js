@@ -90,6 +90,7 @@ export const ENGLISH = {
   winner: (/** @type {string} */ player) => `${player} has won`,
   notAllowed: 'That choice is not possible now.',
   search: (/** @type {number} */ count) => `Search ${count} choices`,
+  viewHidden: 'This game’s position is hidden from spectators.',
   lookFailed: (/** @type {string} */ why) => `This game’s look failed, so you see the plain view. ${why}`,
   send: 'Send',
   add: 'Add',

@@ -26,6 +26,8 @@ import { language, words } from './words.js'
 const CHOICES_MAX = 40
 /** The server's own messages, and those for the game's backend. */
 const UNLISTED = ['BATTLE_START', 'TURN_ACTION', 'BATTLE_END', '$news']
+/** What a spectator gets in place of a view that shows more than a player's. */
+const HIDDEN_VIEW = '{"isHidden":true}'
 /** How long the last drawing stays while the player's next choices are on their way. */
 const HOLD_MS = 1_000
 
@@ -293,8 +295,9 @@ export function rewrite() {
     .filter(({ type }) => !UNLISTED.includes(type))
     .map(({ type, data }) => ({ type, data: /** @type {Json} */ (data) }))
   const offers = offered()
-  const drawn = look?.error || battle.isPlain ? undefined : look
-  if (view !== undefined) {
+  const isHidden = seat === 'spectator' && JSON.stringify(view) === HIDDEN_VIEW
+  const drawn = look?.error || battle.isPlain || isHidden ? undefined : look
+  if (view !== undefined && !isHidden) {
     const winner = players.findIndex(({ id }) => id === result?.winner)
     const ranking = result?.places && {
       places: result.places.map(({ place }) => place),
@@ -322,7 +325,11 @@ export function rewrite() {
   show(
     at('view'),
     look?.error && h('p', { class: 'soft' }, say.lookFailed(look.error)),
-    !drawn && view !== undefined && tree('view', readable(view, names()), before === undefined ? before : readable(before, names())),
+    isHidden && h('p', { class: 'soft' }, say.viewHidden),
+    !drawn &&
+      !isHidden &&
+      view !== undefined &&
+      tree('view', readable(view, names()), before === undefined ? before : readable(before, names())),
   )
   show(
     at('log'),

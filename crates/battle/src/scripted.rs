@@ -18,7 +18,7 @@ use serde_json::Value as Json;
 use serde_json::value::to_raw_value;
 use serverv2_machine::{BattleSetup, Digest, PackRef, TABLES_LEVEL};
 use serverv2_rules::{
-    Bundle, Launch, Limits, Pool, RulesCommand, RulesContext, RulesError, RulesReply,
+    Bundle, Launch, Limits, Pool, RulesCommand, RulesContext, RulesError, RulesReply, author,
 };
 
 use self::battle::ScriptedBattle;
@@ -85,6 +85,19 @@ impl ScriptedEngine {
     /// Returns what the rules reported when they were loaded.
     pub fn info(&self) -> &serverv2_rules::BundleInfo {
         self.pool.info()
+    }
+
+    /// Fails if an export would be ignored in a way that reveals a secret or changes how battles are played. Rules that a
+    /// cluster has stored already are loaded regardless.
+    pub fn check_exports(&self) -> Result<(), RulesError> {
+        let refusals = &self.info().refusals;
+        if refusals.is_empty() { Ok(()) } else { Err(RulesError::thrown(refusals.join("; "))) }
+    }
+
+    /// Runs the [trial](author::trial) of new rules, in a process of its own. Blocks.
+    pub fn trial(&self) -> Result<(), RulesError> {
+        let (bundle, rule_sets) = (self.bundle().clone(), rule_sets(self.bundle()));
+        author::trial(&Pool::with_rule_sets(launch(), bundle, Limits::default(), rule_sets)?)
     }
 
     /// Ends the interpreters that are no longer needed.

@@ -57,7 +57,23 @@ async fn store_from(
         return Ok(());
     }
     let local = engines.local(pack).ok_or_else(|| StorePackError::NotLoaded(pack.clone()))?;
+    check_if_new(cluster, engines, pack, false).await.map_err(StorePackError::Refused)?;
     Upload { cluster, pack, local, data_dir, report }.run().await
+}
+
+/// Checks a pack, unless the cluster has it already. See [`Engines::check_new`].
+pub(crate) async fn check_if_new(
+    cluster: &Cluster,
+    engines: &Engines,
+    pack: &PackRef,
+    plays: bool,
+) -> Result<(), String> {
+    if is_fully_stored(cluster, pack) {
+        return Ok(());
+    }
+    let (engines, pack) = (engines.clone(), pack.clone());
+    let checked = tokio::task::spawn_blocking(move || engines.check_new(&pack, plays)).await;
+    checked.map_err(|error| error.to_string())?.map_err(|error| error.to_string())
 }
 
 /// Preloads the active rules and the most recently stored ones, which will be activated next, so that no battle waits

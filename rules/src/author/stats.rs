@@ -9,7 +9,7 @@ use super::coverage::Coverage;
 use super::isolation::global_state_lines;
 use super::matchups::Matchups;
 use super::play::CheckedBattle;
-use super::terminal::{Palette, WIDTH, count, pluralise, truncate, wrapped};
+use super::terminal::{Palette, WIDTH, count, escaped, pluralise, truncate, wrapped};
 use crate::call::BattleResult;
 use crate::pool::Pool;
 
@@ -41,6 +41,7 @@ pub(super) struct TestStats {
     reasons: BTreeMap<String, u64>,
     has_hidden: bool,
     uses_globals: bool,
+    spectator_secret: Option<String>,
     pub(super) coverage: Coverage,
 }
 
@@ -52,6 +53,9 @@ impl TestStats {
         self.longest = self.longest.max(battle.call_duration);
         let broken = battle.local().last().broken.as_ref();
         self.uses_globals |= broken.is_some_and(|broken| broken.uses_globals);
+        if self.spectator_secret.is_none() {
+            self.spectator_secret = broken.and_then(|broken| broken.spectator_secret.clone());
+        }
         self.has_hidden |=
             broken.is_some_and(|broken| broken.hidden.iter().any(|it| !it.is_empty()));
     }
@@ -98,6 +102,7 @@ pub(super) fn print_summary(
         reasons,
         has_hidden,
         uses_globals,
+        spectator_secret,
         coverage,
     } = stats;
     let all = if coverage.has_random_move {
@@ -161,6 +166,12 @@ pub(super) fn print_summary(
         for line in wrapped(&never_chosen, WIDTH - 4, NEVER_CHOSEN_LINES_MAX) {
             writeln!(out, "    {line}")?;
         }
+    }
+    if let Some(path) = spectator_secret {
+        let title = "Spectators get no view while it shows something that a player does not see:";
+        writeln!(out, "\n  {}", palette.warning(title))?;
+        writeln!(out, "    {}", truncate(&escaped(path), WIDTH - 4))?;
+        writeln!(out, "    Hide it from the viewer 'spectator', or set `spectators: true`.")?;
     }
     if *uses_globals {
         let title = "A move depends on a variable outside the state, such as a counter for ids.";

@@ -92,7 +92,6 @@ pub(super) const ADAPTER: Files = files![
     "referee.js",
     "reveals.js",
     "rounds.js",
-    "secrets.js",
     "sender.js",
     "styles.js",
     "version.js",

@@ -8,13 +8,16 @@
   const { shown } = environment;
   const { Array, Map, Math, Number, Object, Set, String, Symbol, TypeError } = globalThis;
   const { stringify } = JSON;
-  const { isArray } = Array;
-  const { getPrototypeOf, values } = Object;
+  const { isArray, prototype: LIST } = Array;
+  const { getPrototypeOf, prototype: PLAIN, values } = Object;
 
   /** Warnings of one call or of loading; further ones are dropped. */
   const WARNINGS_MAX = 10;
   /** Characters of a value that a message quotes. */
   const QUOTED_CHARS_MAX = 80;
+
+  /** The refusal of a value for which `validate` has failed. The server recognises it by its text. */
+  const CANNOT_CHECK = 'The rules cannot check this choice. Try another one.';
 
   /** The range of `valueBytes`, whose start is the default. */
   const [VALUE_BYTES_MIN, VALUE_BYTES_MAX] = [1024, 65_536];
@@ -32,6 +35,15 @@
   /** @param {string} text */
   function warn(text) {
     if (warnings.length < WARNINGS_MAX && !warnings.includes(text)) warnings.push(text);
+  }
+
+  /** The warnings about exports that would reveal a secret or change how battles are played. @type {string[]} */
+  const refusals = [];
+
+  /** Warns of an export for which a cluster refuses a new pack. @param {string} text */
+  function refuse(text) {
+    refusals.push(text);
+    warn(text);
   }
 
   /** @param {unknown} value */
@@ -79,7 +91,7 @@
     if (missing.length > 0) throw new TypeError(`the rules are missing required functions: ${missing.join(', ')}`);
     for (const name of OPTIONAL.filter((it) => rules[it] === undefined)) {
       if (candidates.some((it) => isObject(it) && typeof it[name] === 'function')) {
-        warn(`${name}() is exported outside the rules object and is ignored: make it a member of that object`);
+        (name === 'view' ? refuse : warn)(`${name}() is exported outside the rules object and is ignored: make it a member of that object`);
       }
     }
     return rules;
@@ -89,16 +101,18 @@
   function checkExportTypes(rules) {
     for (const name of OPTIONAL.filter((it) => it in rules && typeof rules[it] !== 'function')) {
       // A `view` that is undefined by accident would reveal the state.
-      if (!isNothing(rules[name]) || name === 'view') warn(`\`${name}\` must be a function, not ${quoted(rules[name])}`);
+      const text = `\`${name}\` must be a function, not ${quoted(rules[name])}`;
+      if (name === 'view') refuse(text);
+      else if (!isNothing(rules[name])) warn(text);
     }
     for (const [name, allowed] of Object.entries(SETTINGS)) {
       if (!isNothing(rules[name]) && !allowed.includes(rules[name])) {
-        warn(`\`${name}\` must be '${allowed.join("' or '")}', not ${quoted(rules[name])}`);
+        (name === 'views' ? warn : refuse)(`\`${name}\` must be '${allowed.join("' or '")}', not ${quoted(rules[name])}`);
       }
     }
     // Rules may have a `turns` of their own, such as a number.
     if (typeof rules.turns === 'string' && !['hidden', 'public'].includes(rules.turns)) {
-      warn(`\`turns\` must be 'hidden' or 'public', not ${quoted(rules.turns)}, so everybody sees whose turn it is`);
+      refuse(`\`turns\` must be 'hidden' or 'public', not ${quoted(rules.turns)}, so everybody sees whose turn it is`);
     }
     if (rules.turns === 'hidden' && rules.wire === 'battle') throw new TypeError("rules with wire: 'battle' cannot have turns: 'hidden'");
     if (!isNothing(rules.hasBots) && typeof rules.hasBots !== 'boolean') warn(`\`hasBots\` must be true or false, not ${quoted(rules.hasBots)}`);
@@ -117,13 +131,13 @@
     const unknown = names.filter((name) => !EXPORTS.includes(name) && name !== 'name');
     for (const known of [...EXPORTS, ...UNRESERVED, 'turns'].filter((name) => rules[name] === undefined)) {
       const name = unknown.find((it) => isMisspelt(rules, it, known));
-      if (name !== undefined) warn(`the rules have \`${name}\` but no \`${known}\`: is it misspelt?`);
+      if (name !== undefined) (known === 'turns' ? refuse : warn)(`the rules have \`${name}\` but no \`${known}\`: is it misspelt?`);
     }
     if (rules.view) return 'view';
     const misspelt = names.find((name) => resembles(name, 'view') && typeof rules[name] === 'function');
     const similar = names.find((name) => /^view|View|_view/.test(name) && typeof rules[name] === 'function');
     if (misspelt === undefined && similar !== undefined) {
-      warn(`the rules have \`${similar}\` but no \`view\`, so every viewer sees the whole state`);
+      refuse(`the rules have \`${similar}\` but no \`view\`, so every viewer sees the whole state`);
     }
     return misspelt ?? null;
   }
@@ -158,29 +172,35 @@
   const lossText = (what, loss, path) => `${what} ${path ? `has ${loss} at ${path}` : `is ${loss}`}, which JSON cannot represent`;
 
   /**
-   * Finds the first value whose data is missing from the JSON. Unlike `lossDetector`, it accepts what `load` can revive:
-   * the result of `toJSON`, an instance with its public fields and its methods, and `tell`.
+   * Finds the first value whose data is missing from the JSON. This is the search that a cluster runs, at every step.
    * @param {any} given It must have been serialised, which rules out cycles.
-   * @param {Function} tell
+   * @param {Function | null} tell Set if `load` gets the JSON. It can revive `tell`, a value whose `toJSON` gives a text,
+   *   and an instance with its public fields and its methods.
    * @returns {{ loss: string, path: string } | null}
    */
   function findLostData(given, tell) {
-    const value = typeof given?.toJSON === 'function' ? given.toJSON('') : given;
-    const isList = isArray(value);
-    const members = isList ? value : typeof value === 'object' && value !== null ? values(value) : [];
-    const prototype = isList || members.length === 0 ? null : getPrototypeOf(value);
-    const isInstance = prototype !== null && prototype !== Object.prototype;
-    if (isInstance ? value instanceof Map || value instanceof Set : !isList && members.length === 0) {
-      const loss = value === tell ? null : lossOf(value, given === undefined, 'returned');
-      return loss === null ? null : { loss, path: '' };
+    let value = given;
+    let prototype = given === undefined || given === null || given.toJSON !== undefined ? null : getPrototypeOf(given);
+    // Plain objects and lists skip all of this.
+    if (prototype !== PLAIN && prototype !== LIST) {
+      if (typeof given?.toJSON === 'function') value = given.toJSON('');
+      if (tell === null && typeof value === 'string') value = given;
+      prototype = isArray(value) ? LIST : isObject(value) ? (getPrototypeOf(value) ?? PLAIN) : null;
+      const isRevived = tell !== null && prototype !== null && !(value instanceof Map || value instanceof Set) && values(value).length > 0;
+      if (prototype !== PLAIN && prototype !== LIST && !isRevived) {
+        const loss = value === tell ? null : lossOf(value, given === undefined, 'returned');
+        return loss === null ? null : { loss, path: '' };
+      }
     }
-    for (let at = 0; at < members.length; at += 1) {
+    const members = prototype === LIST ? value : values(value);
+    for (let at = 0, count = members.length; at < count; at++) {
       const member = members[at];
+      const type = typeof member;
       // Most members are settled without a call. Only a finite number minus itself is 0.
-      if (typeof member === 'number' ? member - member === 0 : typeof member === 'string' || typeof member === 'boolean' || member === null) continue;
-      if (member === undefined ? !isList : isInstance && typeof member === 'function') continue;
+      if (type === 'number' ? member - member === 0 : type === 'object' ? member === null : type === 'string' || type === 'boolean') continue;
+      if (type !== 'object' && prototype !== LIST && (member === undefined || (type === 'function' && prototype !== PLAIN))) continue;
       const found = findLostData(member, tell);
-      if (found !== null) return { loss: found.loss, path: `${isList ? `[${at}]` : `.${Object.keys(value)[at]}`}${found.path}` };
+      if (found !== null) return { loss: found.loss, path: `${prototype === LIST ? `[${at}]` : `.${Object.keys(value)[at]}`}${found.path}` };
     }
     return null;
   }
@@ -274,6 +294,7 @@
   const isPathKey = (key) => typeof key === 'string' || (Number.isSafeInteger(key) && Number(key) >= 0);
 
   return {
+    CANNOT_CHECK,
     json,
     readSeats,
     warn,
@@ -299,16 +320,19 @@
         teamless: isNothing(rules.teams) && isNothing(rules.checkTeam) && rules.wire !== 'battle',
         value_bytes: readValueBytes(rules.valueBytes),
         has_bots: rules.hasBots !== false,
+        refusals,
       };
       // Reported only once the rules offer a form. Other rules may use such names for anything.
       const misspeltValidate = rules.validate ? undefined : namesOf(rules).find((name) => resembles(name, 'validate') && name !== 'validate');
-      return { rules, viewName, hasChanges, misspeltValidate, about };
+      // The clients of `wire: 'battle'` can show no other view than a battle's.
+      const guardsSpectators = viewName !== null && rules.spectators !== true && about.wire === 'plain';
+      return { rules, viewName, hasChanges, misspeltValidate, about: { ...about, guards_spectators: guardsSpectators } };
     },
 
-    /** Throws if the JSON of a saved state lacks some of its data. @param {unknown} saved @param {string} what @param {Function} tell */
-    checkSaved(saved, what, tell) {
-      const found = findLostData(saved, tell);
-      if (found !== null) throw new TypeError(lossText(what, found.loss, found.path));
+    /** Says which data is missing from a value's JSON. @param {unknown} value @param {string} what @param {Function | null} tell As in `findLostData`. @returns {string | null} */
+    findLoss(value, what, tell) {
+      const found = findLostData(value, tell);
+      return found && lossText(what, found.loss, found.path);
     },
 
     /** Throws if a state has one mutable object in two places, which its JSON would turn into two. @param {unknown} state */
@@ -361,13 +385,15 @@
     /**
      * @param {any} end The result of `end`.
      * @param {number} [seats] If the pack declares them.
-     * @returns {{ winner: number | null, places?: number[], winners?: number[], sides?: number[][], reason: string, undecided?: true } | null}
+     * @param {boolean} [isLenient] Whether the battle began below feature level 15, where a result without a winner is a draw.
+     * @returns {{ winner: number | null, places?: number[], winners?: number[], sides?: number[][], reason: string, undecided?: true, mistake?: string } | null}
      */
-    readEnd(end, seats) {
+    readEnd(end, seats, isLenient) {
       if (!end) return null;
-      if (end.undecided && end.winner === undefined) {
+      const undecided = { winner: null, reason: 'undecided', undecided: true };
+      if (end.undecided && (isLenient ? end.winner === undefined : isNothing(end.winner))) {
         if (typeof end.undecided === 'string') warn(`the battle ends undecided: ${end.undecided}`);
-        return { winner: null, reason: 'undecided', undecided: true };
+        return undecided;
       }
       const { winner = null, reason = 'finished' } = end;
       const others = seats === undefined ? '' : ', {places} or {winners}';
@@ -375,7 +401,10 @@
       if (typeof end === 'number' || (winner !== null && !isSeat(winner, seats ?? 2))) throw new TypeError(expected());
       const ranking = seats === undefined ? null : readRanking(end, seats);
       if (end.winner === undefined && ranking === null) {
-        warn(`${expected()}, which is treated as a draw${seats === undefined && (end.places || end.winners) ? ': declare `seats` in pack.json' : ''}`);
+        const advice = seats === undefined && (end.places || end.winners) ? ': declare `seats` in pack.json' : '';
+        const mistake = `${expected()}, which ${isLenient ? 'is treated as a draw' : 'leaves the battle undecided'}${advice}`;
+        warn(mistake);
+        if (!isLenient) return { ...undecided, mistake };
       }
       if (typeof reason !== 'string') warn(`the reason that end() returns must be a string, not ${quoted(reason)}`);
       for (const key of isObject(end) && end.reason === undefined ? Object.keys(end) : []) {
@@ -415,7 +444,7 @@
       const text = `${name}() must return nothing to accept a ${isTeam ? 'team' : 'value'} or a string to reject it, not ${quoted(result)}`;
       warn(text);
       // What `validate` returned may be a hidden part of the state.
-      return isTeam ? text : 'This choice is not allowed.';
+      return isTeam ? text : CANNOT_CHECK;
     },
 
     /** @param {any} result The result of `invariant`. @returns {string | null} What is wrong with the state. */

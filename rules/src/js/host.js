@@ -1,12 +1,12 @@
 // biome-ignore-all lint/suspicious/noShadowRestrictedNames: rules may change the global ones, which then count for them alone.
 // biome-ignore-all lint/suspicious/noRedundantUseStrict: this is a script.
 // Plays battles by a studio's rules. The server's interpreter and Node load this same file, so a battle comes out the
-// same in both. Evaluates to a function that takes the values of environment.js, contract.js and forms.js and returns
-// the host.
+// same in both. Evaluates to a function that takes the values of environment.js, contract.js, forms.js and
+// spectators.js, and returns the host.
 //
 // Any function of the rules may return a promise, so a call runs in steps: the driver calls `enter`, then alternates
 // between running all promise jobs and calling `leave`, until `leave` returns the answer.
-(/** @type {any} */ environment, /** @type {any} */ contract, /** @type {any} */ forms) => {
+(/** @type {any} */ environment, /** @type {any} */ contract, /** @type {any} */ forms, /** @type {any} */ spectators) => {
   'use strict';
   const { Array, Error, Map, Promise, String } = globalThis;
   const { parse, stringify } = JSON;
@@ -16,10 +16,8 @@
   const MESSAGES_MAX = 10_000;
   /** Characters of the reason for refusing a value; the rest is dropped. */
   const REFUSAL_CHARS_MAX = 300;
-  /** A cluster searches a replicated state for lost data in an interpreter's first steps, and then in every so many. */
-  const [SEARCHED_FIRST_STEPS, SEARCH_INTERVAL] = [16, 101];
-  /** Characters of a replicated state that is searched. A larger one would use too much of its step's time limit. */
-  const SEARCHED_CHARS_MAX = 256 * 1024;
+  /** What spectators get in place of a view that shows more than a seat's. */
+  const HIDDEN_VIEW = '{"isHidden":true}';
   /** Used when a request names no rule set. */
   const DEFAULT_RULE_SET = '{"id":"casual_standard_ruleset","settings":{}}';
 
@@ -39,6 +37,8 @@
    * @property {object[][]} schemas The forms that each seat is offered.
    * @property {boolean} hasChangedState Whether `validate` or `suggest` has changed the state.
    * @property {boolean} usesGlobals Whether the step came out differently when it was repeated.
+   * @property {string | null} unsound A mistake that could change the result: lost data, or an `end` that names nobody.
+   * @property {string | null} spectatorSecret The path for which the spectators' view was withheld.
    * @property {string | null} answer
    */
 
@@ -52,7 +52,6 @@
   const battles = new Map();
   /** The call under way. @type {Call | null} */
   let call = null;
-  let tentativeSteps = 0;
   /** The last form that `choices` has offered. Most rules offer the same one at every step. */
   let lastForm = { text: '', schema: {}, offer: '' };
 
@@ -114,6 +113,25 @@
     contract.warn(`view() or changes() failed: ${messageOf(error)}`);
   }
 
+  /** Like `andThen`, for a list of values. @param {any[]} values @param {(values: any[]) => any} next */
+  const andThenAll = (values, next) => (values.some(isPromise) ? Promise.all(values).then(next) : next(values));
+
+  /** @param {Viewer} viewer */
+  const isGuarded = (viewer) => viewer === 'spectator' && loaded.about.guards_spectators;
+
+  /**
+   * Whether spectators may get their view. Each one is checked here, unless the rules have opted out.
+   * @param {string[]} texts The JSON of their view, and then of each seat's.
+   * @param {unknown} state
+   */
+  function mayShow(texts, state) {
+    const secret = texts.every((it) => it === texts[0]) ? null : spectators.findSecret(parse(texts[0]), texts.slice(1).map((it) => parse(it)), state);
+    if (secret === null) return true;
+    call.spectatorSecret ??= secret;
+    if (call.request.lazy) contract.warn(`spectators get no view, because not every player sees ${secret}: hide it from 'spectator', or export \`spectators: true\``);
+    return false;
+  }
+
   /**
    * Adds to a message what each of its requested viewers sees change.
    * @param {Message} message
@@ -123,21 +141,33 @@
    */
   function observeMessage(message, state, to, told) {
     const { viewName, hasChanges } = loaded;
-    /** @type {string | undefined} */
-    let wholeState;
+    /** The results so far, or their promises, by viewer. @type {Record<string, any>[]} */
+    const [knownViews, knownChanges] = [{}, {}];
+    const viewOf = (/** @type {Viewer} */ viewer) => {
+      if (viewName === null) return (knownViews.all ??= viewJson(state, viewer));
+      return (knownViews[viewer] ??= andThen(unobtrusively(viewName, state, viewer), (view) => viewJson(view, viewer)));
+    };
+    /** Gives a boolean, or the JSON of a list. */
+    const changesOf = (/** @type {Viewer} */ viewer) =>
+      (knownChanges[viewer] ??= andThen(hasChanges ? unobtrusively('changes', state, viewer, told) : true, (result) => {
+        const changes = contract.readChanges(result);
+        return typeof changes === 'boolean' ? changes : json(changes, 'the result of changes()');
+      }));
     for (const viewer of call.request.views) {
       if (to !== 'all' && viewer !== to && viewer !== 'report') continue;
+      const seats = isGuarded(viewer) ? [...call.schemas.keys()] : null;
       const addView = (/** @type {string} */ text) => message.views.push(`"${viewer}":${text}`);
-      const add = (/** @type {unknown} */ result) => {
-        const changes = contract.readChanges(result);
+      const add = (/** @type {boolean | string} */ changes) => {
         if (changes === false) return undefined;
-        if (changes !== true) return message.changes.push(`"${viewer}":${json(changes, 'the result of changes()')}`);
-        if (viewName !== null) return andThen(unobtrusively(viewName, state, viewer), (view) => addView(viewJson(view, viewer)));
-        wholeState ??= viewJson(state, viewer);
-        return addView(wholeState);
+        if (changes !== true) return message.changes.push(`"${viewer}":${changes}`);
+        if (seats === null) return andThen(viewOf(viewer), addView);
+        return andThenAll([viewer, ...seats].map(viewOf), (texts) => addView(mayShow(texts, state) ? texts[0] : HIDDEN_VIEW));
       };
+      // Spectators get a list of changes only if every seat gets the same one, and otherwise their whole view.
+      const addShared = (/** @type {boolean | string} */ changes) =>
+        seats === null || typeof changes === 'boolean' ? add(changes) : andThenAll(seats.map(changesOf), (all) => add(all.some((it) => it !== changes) || changes));
       try {
-        const added = andThen(hasChanges ? unobtrusively('changes', state, viewer, told) : true, add);
+        const added = andThen(changesOf(viewer), addShared);
         if (isPromise(added)) call.observations.push(track(added, hasChanges ? 'changes' : 'view'));
       } catch (error) {
         viewerFailed(error);
@@ -320,9 +350,42 @@
     return refused && [...refused.slice(0, 2 * REFUSAL_CHARS_MAX)].slice(0, REFUSAL_CHARS_MAX).join('');
   }
 
-  /** Handles `validate` or `sample`, which only read the state. @param {any} request @returns {Steps} A member of the answer. */
+  /** Throws if `validate` neither accepts nor refuses any random or suggested value of a form. @param {unknown} state @param {number} seat @param {object} schema @returns {Steps} */
+  function* probeValidate(state, seat, schema) {
+    /** @type {any[]} */
+    const failures = [];
+    /** @param {unknown[]} values @returns {Steps} */
+    function* judgesAny(values) {
+      for (const value of values) {
+        try {
+          if (contract.readRefusal(yield* observe('validate', state, seat, value), 'validate') !== contract.CANNOT_CHECK) return true;
+          failures.push(new TypeError('it must return nothing to accept a value, or a string to refuse it'));
+        } catch (error) {
+          failures.push(error);
+        }
+      }
+      return false;
+    }
+    if (yield* judgesAny(forms.fallbacks(schema))) return;
+    try {
+      if (yield* judgesAny(forms.samples([schema], yield* suggestions(state, seat), 1, false))) return;
+    } catch (error) {
+      contract.warn(`suggest() failed: ${messageOf(error)}`);
+    }
+    if (failures.length === 0) return;
+    const error = new Error(`validate() fails for every value that was tried for player ${seat}: ${messageOf(failures[0])}`);
+    throw Object.assign(error, { stack: failures[0]?.stack ?? '' });
+  }
+
+  /** Handles `validate`, `probe` or `sample`, which only read the state. @param {any} request @returns {Steps} A member of the answer. */
   function* queryForms(request) {
     const { op, battle, seat, draw, check } = request;
+    if (op === 'probe') {
+      const before = snapshot(stateOf(battle));
+      for (const schema of rules.validate ? schemasOf(request) : []) yield* probeValidate(stateOf(battle), seat, schema);
+      call.hasChangedState = snapshot(stateOf(battle)) !== before;
+      return '"refused":null';
+    }
     if (op === 'validate') return `"refused":${stringify(yield* checkValue(request))}`;
     return `"samples":${stringify(forms.samples(schemasOf(request), yield* suggestions(stateOf(battle), seat), draw, check))}`;
   }
@@ -358,41 +421,78 @@
     return { ...(winners.length === 1 ? { winner: winners[0] } : { winner: null, winners }), reason: 'timeout' };
   }
 
+  /**
+   * Notes data that is missing from the JSON of a value which the rules get back.
+   * @param {unknown} value
+   * @param {string} what
+   * @param {boolean} isRevived Whether an instance of a class may come back as plain data.
+   */
+  function noteLoss(value, what, isRevived) {
+    if (!call.request.lenient) call.unsound ??= contract.findLoss(value, what, isRevived ? tell : null);
+  }
+
   /** How the battle stands and what each seat may choose. @param {unknown} state @returns {Steps} */
   function* outcome(state) {
     const { timedOut } = battles.get(call.request.battle);
-    const { op, seat, seats } = call.request;
-    const end = timedOut === undefined ? contract.readEnd(yield* query('end', state), seats) : lossBy(timedOut);
+    const { op, seat, seats, lazy, lenient } = call.request;
+    const end = timedOut === undefined ? contract.readEnd(yield* query('end', state), seats, lenient) : lossBy(timedOut);
+    if (end?.mistake && !lazy) call.unsound ??= end.mistake;
     const out = [];
     for (let at = 0; at < seats && typeof rules.out === 'function'; at += 1) if (yield* query('out', state, at)) out.push(at);
     const eliminated = out.length > 0 ? `,"out":[${out}]` : '';
-    if (end !== null) return { hasEnded: true, text: `"choices":${stringify(perSeat(call.request))},"end":${stringify(end)}${eliminated}` };
+    if (end !== null) return { hasEnded: true, text: `"choices":${stringify(perSeat(call.request))},"end":${stringify({ ...end, mistake: undefined })}${eliminated}` };
     if (call.hasToldEnd && call.request.op !== 'leave' && loaded.about.wire === 'plain') {
       contract.warn('tell() sends BATTLE_END, but end() returns no result');
     }
     const offers = [];
+    /** What `choices` and `optional` have returned for each seat in turn. */
+    const entries = [];
     for (const at of call.schemas.keys()) {
       const choices = contract.readList(yield* query('choices', state, at), 'choices');
       const texts = choices.map((choice) => (forms.isForm(choice) ? offerForm(choice, at) : json(choice, 'a choice', 'returned')));
       const optional = loaded.about.optional ? contract.readList(yield* query('optional', state, at), 'optional') : [];
       offers.push(texts.concat(optional.map(optionalJson)));
+      entries.push(choices, optional);
+    }
+    const listed = offers.join('],[');
+    // A lost value leaves one of these in the JSON. Most lists have neither, and need no search.
+    if (listed.includes('null') || listed.includes('{}')) {
+      for (let at = 0; at < entries.length; at += 1) noteLoss(entries[at], `the result of ${at % 2 ? 'optional' : 'choices'}() for player ${at >> 1}`, true);
     }
     if (!call.request.lazy) battles.get(call.request.battle).listed = offers;
     const continues = op === 'choose' && typeof rules.continuesTurn === 'function' && (yield* observe('continuesTurn', state, seat));
-    return { hasEnded: false, text: `"choices":[[${offers.join('],[')}]],"end":null${eliminated}${continues ? ',"continues_turn":true' : ''}` };
+    return { hasEnded: false, text: `"choices":[[${listed}]],"end":null${eliminated}${continues ? ',"continues_turn":true' : ''}` };
+  }
+
+  /** Calls `mayShow` for the state as it is now. @param {unknown} state @param {Record<string, string>} known The views so far. @returns {Steps} */
+  function* mayShowNow(state, known) {
+    // The boardgame.io adapter keeps its state packed, and filters its log itself. The report's position is the whole one.
+    const isPacked = rules.view?.$returnsJson;
+    const texts = [];
+    try {
+      for (const viewer of ['spectator', ...perSeat(call.request).keys(), ...(isPacked ? ['report'] : [])]) {
+        if (isPacked) texts.push(yield* observe('view', state, viewer, { asJson: true, onlyPosition: true }));
+        else texts.push((known[viewer] ??= viewJson(yield* observe(loaded.viewName, state, viewer), viewer)));
+      }
+    } catch {
+      // The request for that viewer reports the failure.
+      return false;
+    }
+    return mayShow(texts, isPacked ? parse(texts.pop()) : state);
   }
 
   /** The requested views of the state as it is now. @param {unknown} state @returns {Steps} */
   function* views(state) {
     const seen = [];
-    let text;
+    /** The JSON of the views so far, by viewer. @type {Record<string, string>} */
+    const known = {};
     for (const viewer of call.request.views) {
       try {
-        if (loaded.viewName === null) text ??= viewJson(state, viewer);
+        if (loaded.viewName === null) known[viewer] = known.all ??= viewJson(state, viewer);
         // The boardgame.io adapter has most of a view as text already.
-        else if (rules.view?.$returnsJson) text = yield* observe('view', state, viewer, { asJson: true });
-        else text = viewJson(yield* observe(loaded.viewName, state, viewer), viewer);
-        seen.push(`"${viewer}":${text}`);
+        else if (rules.view?.$returnsJson) known[viewer] ??= yield* observe('view', state, viewer, { asJson: true });
+        else known[viewer] ??= viewJson(yield* observe(loaded.viewName, state, viewer), viewer);
+        seen.push(`"${viewer}":${isGuarded(viewer) && !(yield* mayShowNow(state, known)) ? HIDDEN_VIEW : known[viewer]}`);
       } catch (error) {
         viewerFailed(error);
       }
@@ -403,7 +503,7 @@
   /** What is wrong with a state by the author's own word, and what each seat must not learn. @returns {Steps} */
   function* broken(/** @type {unknown} */ state) {
     const wrong = rules.invariant ? contract.readInvariant(yield* observe('invariant', state)) : null;
-    const checks = { wrong, hidden: perSeat(call.request), forms: call.schemas.map((schemas) => schemas.flatMap(forms.details)), refusals: perSeat(call.request), uses_globals: call.usesGlobals };
+    const checks = { wrong, hidden: perSeat(call.request), forms: call.schemas.map((schemas) => schemas.flatMap(forms.details)), refusals: perSeat(call.request), uses_globals: call.usesGlobals, unsound: call.unsound, spectator_secret: call.spectatorSecret };
     for (const [seat, schemas] of call.schemas.entries()) {
       if (rules.hidden) checks.hidden[seat] = contract.readList(yield* observe('hidden', state, seat), 'hidden');
       // Called here so that its failure belongs to a step, which can be replayed.
@@ -435,25 +535,14 @@
     }
   }
 
-  /** The JSON of a state that is replicated. @param {number} battle @returns {Steps} */
-  function* stateJson(battle) {
+  /** The JSON of a state that is replicated. @param {number} battle @param {boolean} [hasEnded] No result depends on the last one. @returns {Steps} */
+  function* stateJson(battle, hasEnded = false) {
     const what = loaded.about.saves ? 'the result of save()' : 'the state';
     const saved = loaded.about.saves ? yield* observe('save', stateOf(battle)) : stateOf(battle);
     if (saved === undefined || saved === null) throw new TypeError("save() returned nothing, but `replicate: 'state'` needs the state after every step");
     const text = json(saved, what, 'returned');
-    if (call.request.tentative && text.length <= SEARCHED_CHARS_MAX) sampleLosses(saved, what);
+    if (!hasEnded) noteLoss(saved, what, loaded.about.saves);
     return text;
-  }
-
-  /** Only warns, because sound rules may drop a cache at every step. @param {unknown} saved @param {string} what */
-  function sampleLosses(saved, what) {
-    tentativeSteps += 1;
-    if (tentativeSteps > SEARCHED_FIRST_STEPS && tentativeSteps % SEARCH_INTERVAL !== 0) return;
-    try {
-      contract.checkSaved(saved, what, tell);
-    } catch (error) {
-      contract.warn(String(error?.message));
-    }
   }
 
   /** Continues a battle from a replicated state. @param {number} battle @param {unknown} saved @returns {Steps} */
@@ -472,14 +561,15 @@
       if (request.forms) refused = yield* checkValue(request);
     } catch (error) {
       contract.warn(`validate() failed: ${messageOf(error)}`);
-      refused = 'The rules cannot check this choice. Try another one.';
+      refused = contract.CANNOT_CHECK;
     }
     if (refused !== null) return wellFormed(`{"refused":${stringify(refused)},${outputJson()}}`);
     call.mutedIn = null;
     yield* act(request);
-    const { text } = yield* outcome(stateOf(request.battle));
+    const { hasEnded, text } = yield* outcome(stateOf(request.battle));
     const reply = wellFormed(`{"messages":[${call.messages.map(messageJson).join()}],${text},"log":[]}`);
-    const state = yield* stateJson(request.battle);
+    const state = yield* stateJson(request.battle, hasEnded);
+    if (call.unsound !== null) return wellFormed(`{"lost":${stringify(call.unsound)},${outputJson()}}`);
     const output = wellFormed(outputJson());
     const restored = request.viewers?.length > 0 ? yield* restoreAndLook(request, state) : null;
     return `{"result":{"reply":${reply},"state":${state}},"restored":${restored},${output}}`;
@@ -548,6 +638,7 @@
     let needsViews = !lazy || op === 'look' || op === 'load' || call.messages.length > 0 || loaded.about.wire === 'plain';
     if (!lazy || op !== 'look') {
       const { hasEnded, text } = yield* outcome(state);
+      if (lazy && call.unsound !== null) throw new TypeError(call.unsound);
       members.push(text);
       needsViews ||= hasEnded;
     }
@@ -567,7 +658,8 @@
     if (request.op === 'save') {
       const saved = loaded.about.saves ? yield* observe('save', stateOf(request.battle)) : null;
       const text = contract.json(saved ?? null, 'the result of save()', null);
-      contract.checkSaved(saved ?? null, 'the result of save()', tell);
+      const loss = contract.findLoss(saved ?? null, 'the result of save()', tell);
+      if (loss !== null) throw new TypeError(loss);
       // The tools compare the battle with one that was never saved instead.
       if (request.lazy && saved && saved === stateOf(request.battle)) contract.checkUnshared(saved);
       // Not passed through `wellFormed`: `load` must get back exactly this.
@@ -583,7 +675,7 @@
     } else if (request.op === 'options') {
       const { $form } = forms.read(stringify({ $form: { type: 'object', properties: request.form } }), 'the rule set has invalid options');
       members = [`"refused":${stringify(forms.check([$form], request.values))}`];
-    } else if (request.op === 'validate' || request.op === 'sample') {
+    } else if (request.op === 'validate' || request.op === 'probe' || request.op === 'sample') {
       members = [yield* queryForms(request), `"changed":${call.hasChangedState}`];
     } else {
       members = yield* play(request);
@@ -624,7 +716,7 @@
     /** Begins a call. @param {string} text The request. */
     enter(text) {
       const request = parse(text);
-      call = { request, steps: respond(request), messages: [], observations: [], mutedIn: null, hasToldEnd: false, schemas: perSeat(request), hasChangedState: false, usesGlobals: false, answer: null };
+      call = { request, steps: respond(request), messages: [], observations: [], mutedIn: null, hasToldEnd: false, schemas: perSeat(request), hasChangedState: false, usesGlobals: false, unsound: null, spectatorSecret: null, answer: null };
       environment.reset(request.seed, request.now);
       contract.takeWarnings();
       advance();

@@ -182,7 +182,7 @@ async function main() {
   write(run('probes'));
   if (source === null) return;
   const environment = run('environment');
-  const host = run('host')(environment, run('contract')(environment), run('forms'));
+  const host = run('host')(environment, run('contract')(environment), run('forms'), run('spectators'));
   const base = process.memoryUsage.rss();
   try {
     const exported = await exportsOf(init, source);

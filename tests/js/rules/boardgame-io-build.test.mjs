@@ -93,12 +93,11 @@ test('the build reads a game that lies in a package, and takes no event that is 
   assert.doesNotMatch((await run(process.execPath, [join(dir, 'build.mjs')])).stderr, /never sets gameover|several players/)
 })
 
-test('the build warns of a game that cannot end, and of what spectators would see', async () => {
+test('the build warns of a game that cannot end', async () => {
   const game = 'export default { setup: () => ({ card: 7 }), playerView: ({ G, playerID }) => (playerID ? {} : G), moves: { old(G, ctx) {} }, events: { endTurn: true, pass: false } }'
   const { stderr } = await run(process.execPath, [join(project(game), 'build.mjs')])
   assert.match(stderr, /never sets gameover/)
   assert.match(stderr, /wrong arguments to old\./)
-  assert.match(stderr, /spectating is off, because playerView shows G.card/)
 })
 
 test('rules test says why a game cannot run', async () => {

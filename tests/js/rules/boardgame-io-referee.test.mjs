@@ -7,7 +7,6 @@ import { test } from 'node:test'
 import { endOf, ownRankingOf, rankingOf } from '../../../web/boardgame-io/gameover.js'
 import { logJson, partOf, record } from '../../../web/boardgame-io/log.js'
 import { Seat } from '../../../web/boardgame-io/props.js'
-import { findSecret } from '../../../web/boardgame-io/secrets.js'
 import { guess } from '../../../web/boardgame-io/waiting.js'
 import { built, localBattle, project } from './boardgame-io/projects.mjs'
 
@@ -221,15 +220,9 @@ test('ai.enumerate decides whose clock runs only in a game without secrets', asy
 })
 
 test('a spectator sees placeholders and counts, but nothing that is hidden from a player', async () => {
-  const real = { hands: [['heron'], ['walrus']] }
-  const hiding = hide => seat => ({ hands: real.hands.map((hand, owner) => (owner === seat ? hand : hide(hand))) })
-  const secretIn = (shown, viewOf) => findSecret(shown, real, [0, 1].map(viewOf))?.join('.')
-  for (const viewOf of [hiding(() => []), hiding(hand => hand.map(() => 'back')), hiding(hand => hand.length)]) {
-    assert.equal(secretIn(viewOf(null), viewOf), undefined)
-    assert.equal(secretIn(real, viewOf), 'hands.0.0')
-  }
-  const own = seat => ({ hand: real.hands[Number(seat)] })
-  assert.equal(secretIn(own(null), own), 'hand.0')
+  const counted = `export default { setup: () => ({ hands: [['heron'], ['walrus']] }), moves: {},
+    playerView: ({ G, playerID }) => ({ hands: G.hands.map((hand, at) => (String(at) === playerID ? hand : [hand.length, 'back'])) }) }`
+  assert.deepEqual((await start(counted)).battle.views.spectator.G.hands, [[1, 'back'], [1, 'back']])
 
   const game = "export default { setup: () => ({ card: 'heron' }), moves: {}, playerView: ({ G, playerID }) => (playerID === '1' ? {} : G) }"
   const { spectator } = (await start(game)).battle.views

@@ -76,7 +76,7 @@ test('a form that the server cannot enforce fails the battle', async () => {
 test('an unclear result of validate refuses the value without showing the result', async () => {
   const form = [{ $form: { type: 'integer' } }]
   const unclear = await (await offering(form, "validate: () => ({ secret: 'x' })")).check(1)
-  assert.deepEqual([unclear.refused, unclear.warnings.length], ['This choice is not allowed.', 1])
+  assert.deepEqual([unclear.refused, unclear.warnings.length], ['The rules cannot check this choice. Try another one.', 1])
   assert.equal((await (await offering(form, "validate: async () => '😀'.repeat(999)")).check(1)).refused, '😀'.repeat(300))
   const changing = await (await offering(form, 'validate(state) { state.tries = 1 }')).check(1)
   assert.match(changing.warnings[0], /changes the state/)

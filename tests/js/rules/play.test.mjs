@@ -142,6 +142,24 @@ test('a game without a look is played from its view and forms, and can be watche
   await result(cy, `${MARKUP} has won`)
 })
 
+test('a spectator is told that a view with a secret is hidden, and sees it again once that is public', async () => {
+  await follow('Write a game from scratch')
+  const source = await readFile('secret/rules.js', 'utf8')
+  await writeFile('secret/rules.js', source.replace('viewer === 0 ||', 'viewer !== 1 ||'))
+  await run('serverv2 dev --packs-dir secret')
+  const ann = await open(`${server.url}/play/`, 'Ann')
+  const link = await invite(ann)
+  const [bob, cy] = [await open(link, 'Bob'), await open(link, 'Cy')]
+  await press(cy, 'Watch')
+  await ann.getByText('Cy (watching)').waitFor()
+  await press(bob, 'Join the game')
+  await say(ann, 'Secret word', 'quartz')
+  await cy.getByText('hidden from spectators').waitFor()
+  assert.doesNotMatch(await cy.content(), /quartz/)
+  await say(bob, 'Your guess', 'quartz')
+  await cy.locator('#view', { hasText: 'quartz' }).waitFor()
+})
+
 test('an invitation to a room that is busy, full or gone leads somewhere', async () => {
   await run('serverv2 dev --packs-dir', WORDS)
   const ann = await open(`${server.url}/play/`, 'Ann')

@@ -98,6 +98,16 @@ impl Engines {
         }
     }
 
+    /// Checks a local pack that no cluster has stored yet. With `plays`, that includes a few random battles. Blocks.
+    pub fn check_new(&self, pack: &PackRef, plays: bool) -> Result<(), PackError> {
+        let Some(LocalPack { bundle, .. }) = self.local(pack) else { return Ok(()) };
+        let checked = self.load_engine(&bundle).and_then(|engine| {
+            engine.check_exports()?;
+            if plays { engine.trial() } else { Ok(()) }
+        });
+        checked.map_err(|error| to_pack_error(&error, &bundle))
+    }
+
     fn is_initial(&self, pack: &PackRef) -> bool {
         self.ids.iter().any(|(_, initial)| initial == pack)
     }

@@ -21,6 +21,7 @@ use serverv2_rules::rng::{BattleSeed, Generator};
 use serverv2_rules::{BattleHandle, Pool, RulesCommand};
 use sha2::{Digest as _, Sha256};
 
+mod blocked;
 mod calls;
 mod checkpoint;
 mod ends;
@@ -133,9 +134,11 @@ impl ScriptedBattle {
         let hash = Sha256::new().chain_update(b"serverv2 studio battle").chain_update(setup.seed);
         let is_current = *setup.level >= STEPS_LEVEL;
         let generator = if is_current { Generator::ChaCha } else { Generator::Xoshiro };
+        let ending = Ending::new(setup);
+        let handle = pool.battle_handle().with_seats(setup.players.count());
         Ok(Self {
             pool: pool.clone(),
-            battle_handle: Mutex::new(pool.battle_handle().with_seats(setup.players.count())),
+            battle_handle: Mutex::new(handle.lenient(!ending.is_strict)),
             seed: BattleSeed { bytes: setup.seed, generator },
             battle_id: NanoId::from_entropy(&hash.finalize().into()),
             players: setup.player_ids(),
@@ -156,7 +159,7 @@ impl ScriptedBattle {
             refusal_budgets: Mutex::default(),
             outcome: None,
             end_reason: None,
-            ending: Ending::new(setup),
+            ending,
             error: None,
             next_sequence: 0,
             hidden_counts: PerSeat::default(),

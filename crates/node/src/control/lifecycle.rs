@@ -142,6 +142,8 @@ pub(super) async fn activate(
         Some(rules) => {
             let checked = released::check_rules(&app.cluster, &app.engines, &rules).await;
             checked.map_err(|text| OperatorError::new("PACK_UNUSABLE", text))?;
+            let checked = packs::check_if_new(&app.cluster, &app.engines, &rules, true).await;
+            checked.map_err(|text| OperatorError::new("PACK_UNUSABLE", text))?;
             let progress = Arc::new(Mutex::default());
             let report = |now| {
                 *progress.lock() = now;

@@ -58,6 +58,9 @@ pub(crate) enum StorePackError {
     /// This node has not loaded the rules.
     #[error("this node has not loaded {0}")]
     NotLoaded(PackRef),
+    /// The rules have a mistake for which no new pack is accepted.
+    #[error("{0}")]
+    Refused(String),
     /// The rules are too large, even when deflated.
     #[error("the rules are {0} bytes after compression, but the limit is {1}")]
     TooLarge(u64, usize),

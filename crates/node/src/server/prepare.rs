@@ -79,6 +79,7 @@ pub fn prepare(settings: &Settings) -> Result<Prepared, UnusableSettings> {
     find_nodejs(settings);
     let engines = Engines::load_with(settings.packs_dir.as_deref(), settings.mode == Mode::Dev);
     let engines = problems.keep(engines);
+    problems.keep(engines.as_ref().map(|it| check_first_pack(settings, it)).transpose());
     let mailer = problems.keep(Mailer::new(&settings.mail));
     problems.keep(settings.database.target.as_ref().map(check_target).transpose());
     problems.keep(check_data_dir(settings));
@@ -89,6 +90,18 @@ pub fn prepare(settings: &Settings) -> Result<Prepared, UnusableSettings> {
             Ok(Prepared { public_tls, peer_tls, engines, mailer })
         }
         _ => Err(problems),
+    }
+}
+
+/// Checks the pack that a new cluster would deploy. A node with data may have it stored already, and `dev` waits
+/// for a corrected version.
+fn check_first_pack(settings: &Settings, engines: &Engines) -> Result<(), EnginesError> {
+    let has_data = serverv2_raft::written_paths(&settings.data_dir).iter().any(|it| it.exists());
+    match engines.packs().first() {
+        Some(pack) if !has_data && settings.mode != Mode::Dev => {
+            Ok(engines.check_new(pack, false)?)
+        }
+        _ => Ok(()),
     }
 }
 

@@ -175,7 +175,13 @@ impl Worker {
             return room.owned.choices.push_front(choice);
         }
         room.owned.refused[*seat] = Some((choice.id, Verdict::Refused(refusal.clone())));
-        answer(Verdict::Refused(refusal));
+        answer(Verdict::Refused(refusal.clone()));
+        if let InputResult::Refused(reason) = refusal
+            && let Ok(failure) =
+                self.prepare(room, Intent::Refused(*seat, choice.text.clone(), reason))
+        {
+            self.propose_step(room, failure, None);
+        }
     }
 
     fn run_due(&self, room: &mut HostedRoom) {

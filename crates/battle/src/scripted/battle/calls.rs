@@ -211,9 +211,14 @@ impl ScriptedBattle {
             self.emit("BATTLE_START", &json!({}), sink);
         }
         let per_message = self.pool.info().views == "message" && !is_start;
-        let viewers = if per_message { viewers } else { &[] };
+        // Results that an older build has stored have the spectators' view of each message unchecked.
+        let may_leak =
+            self.results.is_some() && !self.ending.is_strict && self.pool.info().guards_spectators;
+        let is_shown =
+            |it: &RulesViewer| per_message && !(may_leak && *it == RulesViewer::Spectator);
+        let viewers: Vec<_> = viewers.iter().copied().filter(is_shown).collect();
         let mut intermediate =
-            IntermediateViews::new(self.views.get_mut(), viewers, &messages, has_server_message);
+            IntermediateViews::new(self.views.get_mut(), &viewers, &messages, has_server_message);
         for (at, mut message) in messages.into_iter().enumerate() {
             intermediate.step(at, &mut message);
             let only = message.recipient().map(|seat| self.seat_at(seat));
@@ -246,6 +251,7 @@ impl ScriptedBattle {
             if is_prompted && (!was_prompted[seat] || acted.is_some()) {
                 self.clocks.new_turn();
                 self.clocks.reset_seat(seat);
+                self.ownership.validate_failures.begin_prompt(seat, self.ownership.is_own_step);
             } else if !is_prompted {
                 self.clocks.chosen(seat, acted.is_some_and(|(_, by_timeout)| by_timeout));
             }

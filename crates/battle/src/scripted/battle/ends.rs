@@ -3,7 +3,8 @@
 use serde::{Deserialize, Serialize};
 use serde_json::value::to_raw_value;
 use serverv2_machine::{
-    BattleSetup, EndReason, EndSides, Outcome, PerSeat, RESULTS_LEVEL, Seat, Sides, TABLES_LEVEL,
+    BattleSetup, DEFAULTS_LEVEL, EndReason, EndSides, Outcome, PerSeat, RESULTS_LEVEL, Seat, Sides,
+    TABLES_LEVEL,
 };
 use serverv2_rules::{BattleResult, RulesCommand};
 
@@ -19,6 +20,8 @@ pub(super) struct Ending {
     pub(super) is_current: bool,
     /// Whether it began at feature level 14 or later, from which turns can be hidden and the end has sides.
     pub(super) has_tables: bool,
+    /// Whether it began at feature level 15 or later, from which a mistake in the rules leaves it unrated.
+    pub(super) is_strict: bool,
     pub(super) drawn_sides: Sides,
     aborts_unplayed: bool,
     pub(super) timeouts: Timeouts,
@@ -34,6 +37,7 @@ impl Ending {
         Self {
             is_current,
             has_tables: *setup.level >= TABLES_LEVEL,
+            is_strict: *setup.level >= DEFAULTS_LEVEL,
             drawn_sides: Sides::default(),
             aborts_unplayed: false,
             timeouts: Timeouts::default(),

@@ -28,7 +28,7 @@ const REFUSAL_BURST: Duration = Duration::from_secs(2);
 /// The charge for an optional choice, which allows two per second after a burst of five.
 const OPTIONAL_CHARGE: Duration = Duration::from_millis(25);
 
-/// The refusal of a value for which the rules have failed.
+/// The refusal of a value for which the rules have failed. `contract.js` has the same text.
 pub(super) const CANNOT_CHECK: &str = "The rules cannot check this choice. Try another one.";
 
 /// Limits a player's refused values, or their optional choices, on this node. It does not affect the battle's state.
@@ -51,7 +51,7 @@ impl RateBudget {
 
 impl ScriptedBattle {
     /// Returns the optional forms that this player may fill in now, or the others.
-    fn open_forms(&self, seat: Seat, optional: bool) -> Option<Forms> {
+    pub(super) fn open_forms(&self, seat: Seat, optional: bool) -> Option<Forms> {
         let may_choose = self.pending().next().is_some() && self.is_within_limit(seat, optional);
         let offers = self.offers_of(seat, optional).map(|offer| &**offer);
         may_choose.then(|| Forms::among(seat.index(), offers)).flatten()
@@ -70,7 +70,7 @@ impl ScriptedBattle {
     }
 
     /// Runs a query about forms. Returns its result and the CPU time that it used.
-    fn query_forms<T>(
+    pub(super) fn query_forms<T>(
         &self,
         limit: Duration,
         query: impl FnOnce(&mut BattleHandle, &RulesContext<'_>) -> Result<T, RulesError>,

@@ -12,6 +12,7 @@ use serverv2_rules::{
 };
 
 use super::super::describe_error;
+use super::blocked::ValidateFailures;
 use super::calls::occasion;
 use super::views::rules_viewer;
 use super::{Lifecycle, ScriptedBattle};
@@ -30,6 +31,9 @@ pub(super) struct Ownership {
     /// Whether the spectators' view has failed or may be slow. Their nodes then compute it, so that no player waits.
     pub(super) skips_spectators: bool,
     pub(super) timed_out: Option<Seat>,
+    /// Whether the current input is a step that this replica has prepared.
+    pub(super) is_own_step: bool,
+    pub(super) validate_failures: ValidateFailures,
     pub(super) trouble: OnceLock<NodeTrouble>,
     /// The step that the rules have taken, and the rest of the battle has not.
     pub(super) prepared: Option<(TranscriptKey, Given)>,
@@ -223,6 +227,7 @@ impl OwnedBattle for ScriptedBattle {
         self.battle_handle.get_mut().forget();
         let Ownership { lacks_rules, prepared, trouble, .. } = &mut self.ownership;
         (*lacks_rules, *prepared, *trouble) = (true, None, OnceLock::new());
+        self.ownership.validate_failures = ValidateFailures::default();
     }
 
     fn restart_rules(&mut self) {
@@ -249,7 +254,12 @@ impl OwnedBattle for ScriptedBattle {
             Intent::Choice(seat, choice, received) => {
                 self.prepare_choice((seat, &choice, received), call, &audience)
             }
-            Intent::Due => self.prepare_due(call, &audience),
+            Intent::Refused(seat, choice, reason) => {
+                self.prepare_after_refusal((seat, &choice, &reason), call)
+            }
+            Intent::Due => self
+                .prepare_before_timeout(call)
+                .unwrap_or_else(|| self.prepare_due(call, &audience)),
         }?;
         prepared.transcript.serves_spectators = audience.contains(&RulesViewer::Spectator);
         Ok(prepared)
@@ -311,6 +321,7 @@ impl OwnedBattle for ScriptedBattle {
         self.ownership.has_owner |= input.has_owner();
         self.ownership.timed_out = None;
         let key = input.owned_step().map(TranscriptKey::of_step);
+        self.ownership.is_own_step = key.is_some() && self.prepared() == key;
         if let Some((_, given)) = self.ownership.prepared.take_if(|(own, _)| Some(*own) == key) {
             self.battle_handle.get_mut().keep_step();
             self.ownership.given = Some(given);

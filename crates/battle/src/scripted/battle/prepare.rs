@@ -26,6 +26,9 @@ use crate::engine::{CallContext, Selection};
 /// The refusal of a choice after which a player would have no view.
 const CANNOT_SHOW: &str = "The game cannot be shown after this choice. Try another one.";
 
+/// The refusal of a choice after which JSON would lose data.
+const CANNOT_STORE: &str = "The game cannot be stored after this choice. Try another one.";
+
 /// Number of moves that are tried before a failure is blamed on the state.
 const OTHER_MOVES_TRIED: u32 = 2;
 
@@ -83,6 +86,11 @@ impl ScriptedBattle {
                         && self
                             .has_other_move(seat, &header)
                             .unwrap_or_else(|| may_nest_deeply(choice))
+            }
+            // Otherwise a player could avoid a defeat with a value such as a text that is read as `NaN`.
+            Err(NoResult::Lossy(_)) => {
+                self.is_optional(choice)
+                    || forms.is_some() && self.has_other_move(seat, &header) == Some(true)
             }
             Err(NoResult::Failed(_)) if forms.is_some() && self.results.is_some() => {
                 self.is_optional(choice) || self.has_other_move(seat, &header) != Some(false)
@@ -148,11 +156,26 @@ impl ScriptedBattle {
         match no_result {
             NoResult::Refused(refusal) => refusal,
             NoResult::NoView(_) => CANNOT_SHOW.to_owned(),
+            NoResult::Lossy(error) => {
+                self.log_output(vec![error.to_string()], Vec::new());
+                CANNOT_STORE.to_owned()
+            }
             NoResult::Failed(error) => {
                 self.log_form_error(&error);
                 CANNOT_CHECK.to_owned()
             }
         }
+    }
+
+    /// Prepares a failure that no single command has caused.
+    pub(super) fn conclude_with_failure(
+        &mut self,
+        error: RulesError,
+        input: Input,
+        header: StepHeader,
+        call: CallContext,
+    ) -> Result<PreparedStep, NoStep> {
+        self.conclude(Err(NoResult::Failed(error)), (input, &RulesCommand::View), header, call)
     }
 
     /// Keeps a step or its failure until it is committed.

@@ -63,13 +63,15 @@ pub(super) enum NoResult {
     Failed(RulesError),
     /// The step would leave a player without a view.
     NoView(RulesError),
+    /// JSON would lose some of the step's data.
+    Lossy(RulesError),
 }
 
 impl From<NoResult> for RulesError {
     fn from(no_result: NoResult) -> Self {
         match no_result {
             NoResult::Refused(message) => Self::thrown(message),
-            NoResult::Failed(error) | NoResult::NoView(error) => error,
+            NoResult::Failed(error) | NoResult::NoView(error) | NoResult::Lossy(error) => error,
         }
     }
 }
@@ -182,9 +184,10 @@ impl ScriptedBattle {
         battle_handle.set_time_limit(limit);
         let computed =
             battle_handle.compute(command, forms, viewers, &call_context(&seed, at, views));
-        let ComputedStep { result, restored, refused, log, warnings } =
+        let ComputedStep { result, restored, refused, lost, log, warnings } =
             computed.map_err(NoResult::Failed)?;
         self.log_output(warnings, log);
+        lost.map_or(Ok(()), |text| Err(NoResult::Lossy(RulesError::thrown(text))))?;
         let result = result.ok_or_else(|| NoResult::Refused(refused.unwrap_or_default()))?;
         let encoded = self.encode(header, result.reply.get(), result.state.get());
         Ok((encoded.ok_or_else(|| NoResult::Refused(result_codec::too_large()))?, result, restored))

@@ -1,10 +1,11 @@
 //! Tests of a battle on its owner and on a node that follows it, in both replication modes.
 
-use serverv2_machine::{OWNER_LEVEL, StepRecord};
+use serverv2_machine::{DEFAULTS_LEVEL, OWNER_LEVEL, StepRecord};
 
 use super::*;
-use crate::engine::CallContext;
 use crate::engine::owned::{Intent, NoStep, PreparedStep};
+use crate::engine::{CallContext, Selection};
+use crate::replica::Choice;
 
 /// The players take turns to say a word. `blind` breaks the opponent's view, and `trap` does so one move later. `calls`
 /// counts the steps that an interpreter has run, and `count` shows it.
@@ -34,8 +35,8 @@ struct Pair {
     inputs: Vec<NumberedInput>,
 }
 
-fn on_new_node(source: &str) -> TestBattle {
-    TestBattle::on(&ScriptedEngine::new(bundle(source)).unwrap(), OWNER_LEVEL)
+fn on_new_node(source: &str, level: u32) -> TestBattle {
+    TestBattle::on(&ScriptedEngine::new(bundle(source)).unwrap(), level)
 }
 
 impl Pair {
@@ -44,9 +45,13 @@ impl Pair {
     }
 
     fn new(source: String) -> Self {
+        Self::at_level(source, DEFAULTS_LEVEL)
+    }
+
+    fn at_level(source: String, level: u32) -> Self {
         let mut pair = Self {
-            owner: on_new_node(&source),
-            follower: on_new_node(&source),
+            owner: on_new_node(&source, level),
+            follower: on_new_node(&source, level),
             source,
             inputs: Vec::new(),
         };
@@ -97,6 +102,21 @@ impl Pair {
         self.inputs.push(input);
     }
 
+    /// Submits a word for which `validate` fails, as the host does. Returns whether that has failed the battle.
+    fn is_failed_by(&mut self, word: &str) -> bool {
+        let (seat, text) = (self.owner.replica.progress().pending[0], json!(word).to_string());
+        let choice = Choice { seat, selection: Selection::Own(text.clone().into()), prompt: None };
+        let reason = match self.owner.replica.resolve(choice, OWNER_LEVEL) {
+            Err(InputResult::Refused(reason)) => reason.to_string(),
+            _ => match self.prepare(self.word(word)) {
+                Err(NoStep::Refused(reason)) => reason,
+                _ => panic!("{word} is accepted"),
+            },
+        };
+        let failure = self.prepare(Intent::Refused(seat, text.into(), reason.into()));
+        failure.map(|step| self.commit(step)).is_ok()
+    }
+
     fn words(&self) -> Value {
         self.follower.clients[1].copy.lock()["words"].clone()
     }
@@ -120,7 +140,7 @@ fn step_runs_once_and_a_replay_shows_the_same() {
         pair.owner.now += 30_000;
         pair.play(Intent::Due);
         pair.play(pair.word("count"));
-        let mut rebuilt = on_new_node(&pair.source);
+        let mut rebuilt = on_new_node(&pair.source, DEFAULTS_LEVEL);
         rebuilt.replica.replay(&pair.inputs).unwrap();
         assert_eq!(received(&rebuilt), received(&pair.owner));
         pair.append(Input::Surrender(Seat::A), None);
@@ -209,4 +229,83 @@ fn state_in_which_every_value_exceeds_the_limit_fails_the_battle() {
     pair.play(pair.word("first"));
     pair.play(pair.word("innocent"));
     assert!(pair.follower.replica.error().is_some());
+}
+
+/// Starts battles in both modes whose `validate` throws if this condition on `word` holds.
+fn with_failing_validate(condition: &str, level: u32) -> [Pair; 2] {
+    let validate =
+        format!("validate: (state, seat, word) => ({condition} ? state.wrods.no : null), end:");
+    ["choices", "state"]
+        .map(|mode| Pair::at_level(WORDS.replace("MODE", mode).replace("end:", &validate), level))
+}
+
+#[test]
+fn validate_that_fails_for_every_value_fails_the_battle_at_the_third() {
+    for mut pair in with_failing_validate("true", DEFAULTS_LEVEL) {
+        assert_eq!(["a", "b", "c"].map(|word| pair.is_failed_by(word)), [false, false, true]);
+        let error = pair.follower.replica.error().unwrap();
+        assert!(error.contains("fails for every value") && error.contains("rules.js:"), "{error}");
+    }
+    let choosy = with_failing_validate("word.startsWith('!')", DEFAULTS_LEVEL);
+    for mut pair in choosy.into_iter().chain(with_failing_validate("true", OWNER_LEVEL)) {
+        assert_eq!(["!a", "!b", "!c"].map(|word| pair.is_failed_by(word)), [false; 3]);
+        pair.owner.now += 30_000;
+        pair.play(Intent::Due);
+        assert_eq!(pair.words(), json!(["pass"]));
+    }
+}
+
+#[test]
+fn time_runs_out_only_for_a_player_whom_validate_has_not_stopped() {
+    // The turn time, and the total time.
+    for wait in [30_000, 200_000] {
+        for mut pair in with_failing_validate("true", DEFAULTS_LEVEL) {
+            assert!(!pair.is_failed_by("a"));
+            pair.owner.now += wait;
+            pair.play(Intent::Due);
+            assert!(pair.follower.replica.error().unwrap().contains("fails for every value"));
+        }
+    }
+    for mut pair in with_failing_validate("true", DEFAULTS_LEVEL) {
+        pair.owner.now += 30_000;
+        pair.play(Intent::Due);
+        assert_eq!(pair.words(), json!(["pass"]));
+        // The next owner knows nothing of the refusals so far.
+        pair.owner =
+            TestBattle { now: pair.owner.now, ..on_new_node(&pair.source, DEFAULTS_LEVEL) };
+        pair.owner.replica.replay(&pair.inputs).unwrap();
+        pair.owner.now += 30_000;
+        pair.play(Intent::Due);
+        assert!(pair.follower.replica.error().is_some());
+    }
+}
+
+#[test]
+fn value_that_loses_data_is_refused_and_a_move_that_always_does_fails_the_battle() {
+    let source = |lossy: &str| {
+        let word = format!("{lossy} ? NaN : word");
+        WORDS.replace("MODE", "state").replace("word === 'count' ? calls : word", &word)
+    };
+    let mut pair = Pair::new(source("word === '!'"));
+    assert!(matches!(pair.prepare(pair.word("!")), Err(NoStep::Refused(_))));
+    let mut pair = Pair::new(source("true"));
+    pair.play(pair.word("innocent"));
+    assert!(pair.follower.replica.error().unwrap().contains("NaN at .words[0]"));
+
+    let mut older = Pair::at_level(source("true"), OWNER_LEVEL);
+    older.play(older.word("innocent"));
+    assert_eq!(older.words(), json!([null]));
+}
+
+#[test]
+fn end_that_names_nobody_is_a_draw_only_in_an_older_battle() {
+    for (level, is_decided) in [(OWNER_LEVEL, true), (DEFAULTS_LEVEL, false)] {
+        let source = WORDS.replace("MODE", "choices");
+        let mut pair =
+            Pair::at_level(source.replace("() => null", "(it) => it.words.length > 0"), level);
+        pair.play(pair.word("last"));
+        let mut rebuilt = on_new_node(&pair.source, level);
+        rebuilt.replica.replay(&pair.inputs).unwrap();
+        assert_eq!(rebuilt.replica.progress().result.unwrap().is_decided(), is_decided);
+    }
 }

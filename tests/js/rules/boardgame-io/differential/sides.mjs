@@ -24,7 +24,9 @@ export async function ourSide({ dir, seats, adapter: { Seat, connectionOf, predi
   const predict = predictorOf(load().game)
   /** @param {Client} client */
   async function mount(client) {
-    const { actions } = await until('a view', () => client.status.view?.actions && client.status.view)
+    // A spectator's view may be hidden.
+    await until('a view', () => client.status.view?.actions || client.status.view?.isHidden)
+    const { actions } = await until('the actions', () => players[0].status.view?.actions && players[0].status.view)
     // The test is faster than the server allows refusals and optional choices to be.
     for (const name of ['choose', 'chooseOptional']) {
       const send = client[name].bind(client)

@@ -1,0 +1,56 @@
+//! Plays a few random battles before a deployment, to find the mistakes for which a cluster would end them unrated.
+
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use super::matchups::Matchups;
+use super::play::{FuzzPolicy, SeededRng, opening};
+use crate::call::RulesError;
+use crate::local_battle::LocalBattle;
+use crate::pool::Pool;
+use crate::record::Record;
+
+/// The trial stops at the first of these limits.
+const BATTLES_MAX: u64 = 8;
+const STEPS_MAX: usize = 200;
+const DURATION_MAX: Duration = Duration::from_secs(1);
+
+/// Looks for data that JSON loses, a `validate` that fails for every value, and an `end` that names nobody. Any other
+/// failure only stops its battle, because the sample teams and random moves may be to blame.
+pub fn trial(pool: &Arc<Pool>) -> Result<(), RulesError> {
+    let Ok(matchups) = Matchups::checked(pool, 0) else { return Ok(()) };
+    let until = Instant::now() + DURATION_MAX;
+    (0..BATTLES_MAX).take_while(|_| Instant::now() < until).try_for_each(|number| {
+        let mut rng = SeededRng::new(0, number);
+        let record = opening(pool, &matchups, &mut rng, number);
+        play(pool, &record, FuzzPolicy::new(rng), until)
+    })
+}
+
+fn play(
+    pool: &Arc<Pool>,
+    opening: &Record,
+    mut policy: FuzzPolicy,
+    until: Instant,
+) -> Result<(), RulesError> {
+    let Ok((mut battle, _)) = LocalBattle::replay(pool.clone(), opening) else { return Ok(()) };
+    for _ in 0..STEPS_MAX {
+        if let Some(mistake) = battle.last().broken.as_ref().and_then(|it| it.unsound.as_ref()) {
+            return Err(RulesError::thrown(mistake));
+        }
+        if battle.end().is_some() || battle.record().remaining(usize::MAX).is_some() {
+            break;
+        }
+        for seat in 0..opening.players.len() {
+            if let Err(error @ RulesError::Thrown { .. }) = battle.probe_validate(seat) {
+                return Err(error);
+            }
+        }
+        let step = policy.patient_step(&mut battle).filter(|_| Instant::now() < until);
+        if step.is_none_or(|step| battle.apply(step).is_err()) {
+            break;
+        }
+        battle.drop_history();
+    }
+    Ok(())
+}

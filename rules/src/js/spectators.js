@@ -1,0 +1,119 @@
+// biome-ignore-all lint/suspicious/noShadowRestrictedNames: rules may replace the globals, which must not affect this file.
+// biome-ignore-all lint/suspicious/noRedundantUseStrict: this is a script.
+// Compares the spectators' view with the seats' views. It calls no function of the rules.
+//
+// A value that some seat does not get is a secret, unless it is recognised as a placeholder for what that seat knows better.
+(() => {
+  'use strict';
+  const { Array, Map, Number, Object, Set, String } = globalThis;
+  const { stringify } = JSON;
+  const { isArray } = Array;
+  const { keys } = Object;
+
+  /** Objects of a state that are searched for a text. An engine's state can lead to all of its data tables. */
+  const SEARCHED_OBJECTS_MAX = 5000;
+
+  /**
+   * @typedef {object} Place A place in the spectators' view.
+   * @property {Place | null} parent
+   * @property {string} key
+   * @property {any} shown What the spectators get there.
+   * @property {any[]} views What each seat gets there.
+   * @property {any} real What the state has there.
+   */
+
+  /** @param {any} value @returns {value is Record<string, any>} */
+  const isObject = (value) => typeof value === 'object' && value !== null;
+  /** @param {any} parent @param {string} key */
+  const memberOf = (parent, key) => (isObject(parent) ? parent[key] : undefined);
+  /** @param {Place} place @returns {string[]} */
+  const pathOf = ({ parent, key }) => (parent === null ? [] : [...pathOf(parent), key]);
+  /** @param {string} key */
+  const isIndex = (key) => /^\d+$/.test(key);
+
+  /** @param {unknown} state @returns {Set<unknown>} Its texts. */
+  function textsOf(state) {
+    const [texts, objects] = [new Set(), new Set([state])];
+    for (const object of objects) {
+      if (!isObject(object)) continue;
+      for (const member of object instanceof Map || object instanceof Set ? object.values() : Object.values(object)) {
+        if (typeof member === 'string') texts.add(member);
+        else if (isObject(member) && objects.size < SEARCHED_OBJECTS_MAX) objects.add(member);
+      }
+    }
+    return texts;
+  }
+
+  /** What a seat gets instead of the spectators' value: at its place, or else beside it. @param {Place} place @param {number} seat @returns {unknown[]} */
+  function replacementsOf({ parent, views }, seat) {
+    if (views[seat] !== undefined) return [views[seat]];
+    const own = parent?.views[seat];
+    return isObject(own) && !isArray(own) ? keys(own).filter((key) => own[key] !== null && (parent.shown[key] ?? null) === null).map((key) => own[key]) : [];
+  }
+
+  /** Whether a seat gets all that the state has at a place, or at the nearest one around it. @param {Place} place @param {number} seat @returns {boolean} */
+  function seesState(place, seat) {
+    if (place.real === undefined) return place.parent !== null && seesState(place.parent, seat);
+    return place.real !== null && stringify(place.views[seat]) === stringify(place.real);
+  }
+
+  /**
+   * Returns the path of something in the spectators' view that a seat may not know.
+   * @param {unknown} shown The spectators' view, as parsed JSON.
+   * @param {unknown[]} views The same for each seat.
+   * @param {unknown} state
+   * @returns {string | null}
+   */
+  function findSecret(shown, views, state) {
+    /** @type {Set<unknown> | undefined} */
+    let texts;
+    /** The mask of each path, without its indexes. @type {Map<string, unknown>} */
+    const masks = new Map();
+
+    /** Whether a value is a fixed mask, such as `'?'`, over something of the seat whose number is in its path. @param {Place} place @param {number} seat */
+    function isMask(place, seat) {
+      const path = pathOf(place);
+      if (Number(path.find(isIndex)) !== seat || !replacementsOf(place, seat).some((it) => it !== null)) return false;
+      if (typeof place.shown === 'number' && place.shown > 0) return false;
+      texts ??= textsOf(state);
+      const pattern = String(path.filter((key) => !isIndex(key)));
+      if (!masks.has(pattern)) masks.set(pattern, place.shown);
+      return masks.get(pattern) === place.shown && !texts.has(place.shown);
+    }
+
+    /** Whether the spectators' value, which is no object, tells this seat nothing new. @param {Place} place @param {number} seat */
+    function isKnownTo(place, seat) {
+      const { shown, real, views } = place;
+      // A flag such as `isMyTurn` is off for spectators.
+      if (views[seat] === shown || (shown === false && views[seat] === true)) return true;
+      if (shown === real) return false;
+      if (shown === 0 && typeof views[seat] === 'number') return true;
+      if (replacementsOf(place, seat).some((it) => isArray(it) && it.length === shown)) return true;
+      return (!shown || views.includes(shown)) && (seesState(place, seat) || isMask(place, seat));
+    }
+
+    /** @param {Place} place @returns {Place | null} */
+    function search(place) {
+      const { shown, views, real } = place;
+      if (!isObject(shown)) {
+        const isBlank = shown === null || shown === '' || shown === 'spectator';
+        return isBlank || views.every((_, seat) => isKnownTo(place, seat)) ? null : place;
+      }
+      for (const key of keys(shown)) {
+        const member = shown[key];
+        // Most members are settled without a call.
+        let same = 0;
+        while (same < views.length && views[same]?.[key] === member) same += 1;
+        if (same === views.length) continue;
+        const found = search({ parent: place, key, shown: member, views: views.map((view) => memberOf(view, key)), real: memberOf(real, key) });
+        if (found !== null) return found;
+      }
+      return null;
+    }
+
+    const found = search({ parent: null, key: '', shown, views, real: state });
+    return found && pathOf(found).reduce((path, key) => path + (isIndex(key) ? `[${key}]` : `.${key}`), 'view');
+  }
+
+  return { findSecret };
+})();

@@ -1,0 +1,64 @@
+// Mistakes in the rules that could decide a game: at deployment, and in a battle on a real node.
+
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+
+import { Client, closeClients } from '../npm-client.mjs'
+import { temporary } from '../programs.mjs'
+import { Node, PATIENT, startServer, writePack } from '../server.mjs'
+import { until } from '../wait.mjs'
+
+/** The players take turns to say three words. @param {string} members */
+const rulesWith = members => `export default {
+  replicate: 'state',
+  start: () => ({ words: [] }),
+  choices: ({ words }, seat) => (words.length % 2 === seat ? [{ $form: { type: 'string' } }] : []),
+  choose(state, seat, word) { state.words.push(word) },
+  end: ({ words }) => words.length > 2 && { winner: 1 },
+  ${members}
+}`
+const BROKEN_VALIDATE = 'validate: (state, seat, word) => (state.words.length > 0 ? state.wrods.includes(word) : null)'
+
+test('a new version is refused for a mistake that could decide a game or reveal a secret', async t => {
+  const PACKS_DIR = temporary()
+  writePack('words', rulesWith(''), PACKS_DIR)
+  const { node, stop } = await startServer({ PACKS_DIR })
+  t.after(stop)
+  const activate = (/** @type {string} */ members) => (writePack('zeta', rulesWith(members), PACKS_DIR), node.cli('cluster', 'activate-pack', 'zeta'))
+  for (const [members, message] of [
+    ["turns: 'hiden'", /`turns` must be 'hidden' or 'public'/],
+    ["turn: 'hidden'", /no `turns`/],
+    ["wire: 'Battle'", /`wire` must be/],
+    ["replicate: 'states'", /`replicate` must be/],
+    ['playerView: () => ({})', /no `view`/],
+    ['view: undefined', /`view` must be a function/],
+    ['choose(state, seat, word) { state.words.push(word); state.seen = new Set(state.words) }', /a Set at \.seen/],
+    ['end: ({ words }) => words.length > 2', /end\(\) must return/],
+    [BROKEN_VALIDATE, /validate\(\) fails for every value[\s\S]*rules\.js:7/],
+  ]) await assert.rejects(activate(members), message)
+  await activate("validate: (state, seat, word) => word === 'sesame'")
+})
+
+test('a new node does not start with an unknown value of an export, and one with data does', async t => {
+  const [dir, PACKS_DIR] = [temporary(), temporary()]
+  const nodeIn = (/** @type {string} */ data) => new Node(['run', '--port', '0', '--data-dir', data], { PACKS_DIR, CLUSTER_ENABLED: 'false', BIND_HOST: '127.0.0.1' })
+  writePack('words', rulesWith(''), PACKS_DIR)
+  await (await nodeIn(dir).start()).terminate()
+  writePack('words', rulesWith("turns: 'hiden'"), PACKS_DIR)
+  await assert.rejects(nodeIn(temporary()).start(), /`turns` must be/)
+  const node = await nodeIn(dir).start()
+  t.after(() => node.terminate())
+  await assert.rejects(node.cli('cluster', 'activate-pack', 'words'), /`turns` must be/)
+})
+
+test('a battle in which validate fails for every value ends as a failure, and the log names the line', async t => {
+  const { url, node, stop } = await startServer({ ...PATIENT, PACKS_DIR: writePack('words', rulesWith(BROKEN_VALIDATE)) })
+  t.after(() => (closeClients(), stop()))
+  const [ann, bob] = [await Client.create(url), await Client.create(url)]
+  for (const player of [ann, bob]) await player.join()
+  await until('the first word', () => ann.status.choices.length > 0 && ann.choose('heron'))
+  await until('the second prompt', () => bob.status.choices.length > 0)
+  for (const word of ['wren', 'rook', 'tern']) await assert.rejects(bob.choose(word), { code: 'CHOICE_REFUSED' })
+  assert.equal((await until('the end', () => ann.status.result)).reason, 'rules_failed')
+  await until('the log line', () => node.lines('fails for every value').some(line => line.includes('rules.js:7')))
+})

@@ -1,0 +1,70 @@
+// What the rules' host, run in Node, lets spectators see.
+
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+
+import { Runtime } from '../../../rules/node.mjs'
+
+const HIDDEN = { isHidden: true }
+
+/** Returns the reply to a move, with only the spectators' view requested. @param {string} members */
+async function watched(members) {
+  const battle = await new Runtime(`var rules = {
+    start: () => ({ hands: [['heron', 'wren'], ['walrus']], sides: [{ bid: 7 }, { bid: 0 }], turn: 0 }),
+    choices: () => ['go'],
+    choose: (state, seat, choice, tell) => tell('all', 'went', (state.turn = 1)),
+    end: () => null,
+    ${members}
+  }`).start([{}, {}])
+  return await battle.call('choose', { seat: 0, choice: 'go', views: ['spectator'], lazy: true })
+}
+
+/** Views of a seat `at`'s secret, as its owner and as another player get it. */
+const MASKS = [
+  ['hands', 'hands[at]', 'hands[at].length'],
+  ['hands', 'hands[at]', "hands[at].map(() => 'back')"],
+  ['hands', 'hands[at]', 'hands[at].map(() => ({ isDown: true }))'],
+  ['hands', 'hands[at]', '[]'],
+  ['cards', 'hands[at]', "hands[at].map(() => '?')"],
+  ['cards', 'hands[at].map(it => it.toUpperCase())', "hands[at].map(() => '?')"],
+  ['players', '{ hand: hands[at] }', '{ size: hands[at].length }'],
+  ['sides', 'sides[at]', '{ bid: -1 }'],
+  ['bids', 'sides[at].bid', "'sealed'"],
+  ['bids', '{ bid: sides[at].bid }', '{ hasBid: true }'],
+  ['bids', 'sides[at].bid', 'null'],
+]
+
+test('spectators get a view with placeholders, and none with what a player does not see', async () => {
+  for (const [key, own, masked] of MASKS) {
+    const view = (/** @type {string} */ sees) =>
+      `view: ({ hands, sides, turn }, viewer) => ({ you: viewer, isMyTurn: viewer === turn, ${key}: [0, 1].map(at => ${sees} ? ${own} : ${masked}) })`
+    const shown = async (/** @type {string} */ members) => (await watched(members)).views.spectator
+    assert.ok(key in (await shown(view('at === viewer'))), masked)
+    // The opponent's secret is hidden, the own one is as in Hanabi, or spectators get all.
+    for (const sees of ['at !== 1 - viewer', 'at !== viewer', "at === viewer || viewer === 'spectator'"]) {
+      assert.deepEqual(await shown(view(sees)), HIDDEN, `${sees} ? ${own} : ${masked}`)
+    }
+    assert.ok(key in (await shown(`spectators: true, ${view('at !== 1 - viewer')}`)))
+  }
+})
+
+test("spectators get neither a seat's view, nor something that no seat gets, nor a view that cannot be compared", async () => {
+  for (const view of [
+    '({ hands }, viewer) => ({ mine: hands[viewer === 1 ? 1 : 0] })',
+    "(state, viewer) => (viewer === 'spectator' ? state : {})",
+    '({ hands, turn }, viewer) => (viewer === turn && turn ? null.hand : hands)',
+  ]) assert.deepEqual((await watched(`view: ${view}`)).views.spectator, HIDDEN, view)
+})
+
+test('the view and the changes of a message are compared too', async () => {
+  for (const prefix of ['', 'async']) {
+    const view = `view: ${prefix} ({ hands }, viewer) => hands.map((hand, at) => (at === 1 - viewer ? hand.length : hand))`
+    const changes = (/** @type {string} */ value) => `${view}, changes: ${prefix} ({ hands }, viewer) => [[[0], ${value}]]`
+    for (const members of [`${view}, views: 'message'`, changes('viewer === 1 ? 2 : hands[0]')]) {
+      const { messages, warnings } = await watched(members)
+      assert.deepEqual([messages[0].views, messages[0].changes], [{ spectator: HIDDEN }, undefined])
+      assert.match(warnings[0], /not every player sees view\[0\]\[0\]/)
+    }
+    assert.deepEqual((await watched(changes('2'))).messages[0].changes, { spectator: [{ path: [0], value: 2 }] })
+  }
+})
