@@ -67,8 +67,9 @@ async fn assert_intact(server: &Server, expected: &Value) {
     for (path, response) in expected["answers"].as_object().expect("expected responses by path") {
         let mut request = Http::get(server, path);
         let email = response["body"]["data"]["email"].as_str();
-        if path.contains("/check-player/") && email.is_some_and(|email| !email.contains("***")) {
-            // Only its owner receives the unmasked email address.
+        let is_unmasked = email.is_some_and(|email| !email.contains("***"));
+        if (path.contains("/check-player/") && is_unmasked) || path.contains("/check-binding") {
+            // Only its owner receives the unmasked email address, and learns whose it is.
             let token = text(&expected["kept"]["auth"]["accessToken"]);
             request = request.header("authorization", &format!("Bearer {token}"));
         }

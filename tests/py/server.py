@@ -31,8 +31,8 @@ class Server:
         self._folder = tempfile.mkdtemp(prefix="serverv2-py-")
         self._process = subprocess.Popen(
             [binary, "dev", "--port", "0", "--data-dir", self._folder],
-            # No clock chooses for a player on a busy host.
-            env={"PATH": os.environ["PATH"], "TURN_TIME_LIMIT": "600"},
+            # No clock chooses for a player on a busy host. The tests compare the ids that two players see.
+            env={"PATH": os.environ["PATH"], "TURN_TIME_LIMIT": "600", "GUEST_AUTH": "open"},
             stdin=subprocess.DEVNULL,
             stdout=subprocess.PIPE,
             stderr=subprocess.STDOUT,

@@ -8,12 +8,12 @@ use serverv2_machine::*;
 
 use crate::ends::erase;
 use crate::hex::{hex, unhex};
-use crate::rooms::{BY_CLOCK, play, table};
-use crate::world::{LIVE, player, sides};
+use crate::rooms::{BY_CLOCK, play, table_in};
+use crate::world::{LIVE, World, player, sides};
 
 #[test]
 fn commands_and_snapshot_of_a_table_match_golden_file() {
-    let mut world = table(4, sides(&[&[0, 1], &[2, 3]]));
+    let mut world = table_in(World::at_level(14), 4, sides(&[&[0, 1], &[2, 3]]));
     world.change(0, PrivateRoomChange::Sit { player: player(1), seat: Seat::A }).unwrap();
     play(&mut world, Clocks { grace: Added(Grace::Seconds(300)), ..LIVE });
     world.end(&[1, 1, 3, 3], Sides::default());

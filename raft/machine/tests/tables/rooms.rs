@@ -8,7 +8,10 @@ use crate::world::{DAYS, LIVE, World, player, session, sides};
 pub(crate) const BY_CLOCK: Clocks = Clocks { grace: Added(Grace::Clock), ..LIVE };
 
 pub(crate) fn table(seats: usize, sides: Sides) -> World {
-    let mut world = World::new();
+    table_in(World::new(), seats, sides)
+}
+
+pub(crate) fn table_in(mut world: World, seats: usize, sides: Sides) -> World {
     world.open_room(seats, sides, true).unwrap();
     for number in 1..seats {
         world.enter(session(number)).unwrap();

@@ -77,9 +77,13 @@ pub(crate) fn assign(players: &[usize], clocks: Clocks) -> StartBattle {
 
 impl World {
     pub(crate) fn new() -> Self {
+        Self::at_level(LATEST_LEVEL)
+    }
+
+    pub(crate) fn at_level(level: u32) -> Self {
         let mut world = Self::default();
-        world.ok(NodeUp { packs: vec![pack()], level: LATEST_LEVEL, grace_ms: 0 });
-        world.ok(RaiseLevel { level: LATEST_LEVEL });
+        world.ok(NodeUp { packs: vec![pack()], level, grace_ms: 0 });
+        world.ok(RaiseLevel { level });
         world.ok(StorePack { pack: pack(), part: 0, parts: 1, bytes: Blob([1].into()) });
         world.ok(ActivatePack { pack: pack() });
         world.ok(SetReports { enabled: true });
