@@ -107,7 +107,7 @@ fn rules_that_save_may_keep_anything_in_their_state() {
 }
 
 #[test]
-fn test_says_why_spectators_get_no_view() {
+fn spectators_without_a_view_are_reported() {
     let view = "view: ({ n }, seat) => ({ n: seat === 1 ? null : n })";
     let out = assert_passes(&pool(&counting(view)), 2);
     assert!(out.contains("Spectators get no view") && out.contains("view.n\n"), "{out}");

@@ -47,8 +47,8 @@ export declare const tokensOf: ({ accessToken, refreshToken }: {
  * store the whole result.
  * @param {string} url
  * @param {string} [name] 1 to 30 characters.
- * @param {LanguageOption & { protect?: boolean }} [options] With `protect: false`, anyone who knows the guest's ID can
- *   act as the guest.
+ * @param {LanguageOption & { protect?: boolean }} [options] With `protect: false`, the guest's ID is a secret that
+ *   is enough to act as the guest.
  * @returns {Promise<{ playerId: string, name: string, token?: string, refreshToken?: string }>} The tokens are absent if
  *   the server issued none.
  */

@@ -90,7 +90,8 @@ async fn relay(to: u16, plaintext: Arc<AtomicUsize>) -> u16 {
             let plaintext = plaintext.clone();
             tokio::spawn(async move {
                 let mut far = TcpStream::connect(("127.0.0.1", to)).await?;
-                near.set_nodelay(true).and(far.set_nodelay(true))?;
+                near.set_nodelay(true)?;
+                far.set_nodelay(true)?;
                 // A frame starts with a zero byte, and TLS does not.
                 let mut first = [1];
                 near.peek(&mut first).await?;
