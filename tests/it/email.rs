@@ -165,6 +165,10 @@ async fn relay_failure_returns_500_and_counts_towards_rate_limit(store: AccountS
     // With a database, the three servers share their codes, so each needs its own email address.
     let emails = ["ann@game.example", "bob@game.example", "cat@game.example"];
     for (options, email) in options.into_iter().zip(emails) {
+        let options = match &store {
+            AccountStorage::Postgres(database) if email != emails[0] => database.take_over(options),
+            _ => options,
+        };
         let server = store.configure(options).start().await;
         let id = guest(&server).await;
         let body = bind_code_request(email, &id);

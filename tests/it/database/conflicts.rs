@@ -40,8 +40,7 @@ async fn concurrent_binds_of_one_email_have_one_winner() {
 #[tokio::test]
 async fn email_bound_directly_in_the_database_is_rejected() {
     let database = Database::fresh().await;
-    let logged = |_, options| database.configure(options).env("EMAIL_PROVIDER", "console");
-    let cluster = TestCluster::start_with(logged).await;
+    let cluster = TestCluster::start_with(|_, options| database.configure(options)).await;
     let (ann, bob) = (guest(&cluster.nodes[0]).await, guest(&cluster.nodes[1]).await);
     let code = code(&cluster.nodes[0], &database, "ann@game.example", &ann).await;
     database.sql(&format!(
@@ -58,8 +57,7 @@ async fn email_bound_directly_in_the_database_is_rejected() {
 #[tokio::test]
 async fn player_registered_on_one_node_needs_token_on_all() {
     let database = Database::fresh().await;
-    let logged = |_, options| database.configure(options).env("EMAIL_PROVIDER", "console");
-    let cluster = TestCluster::start_with(logged).await;
+    let cluster = TestCluster::start_with(|_, options| database.configure(options)).await;
     let id = guest(&cluster.nodes[0]).await;
     // Every node has seen the player as a guest.
     for node in &cluster.nodes {

@@ -28,6 +28,7 @@ fn node(index: usize, ports: &[Port], address: impl Fn(usize, usize) -> String) 
         .env("BIND_HOST", "127.0.0.1")
         .env("LOG_FORMAT", "pretty")
         .env("JWT_SECRET", SECRET)
+        .env("EMAIL_PROVIDER", "console")
         // Disable rate limits, because all clients of a test share one IP address.
         .env("RATE_LIMIT_AUTH", "0")
         .env("RATE_LIMIT_EMAIL", "0")
