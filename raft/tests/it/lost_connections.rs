@@ -77,13 +77,16 @@ async fn snapshot_is_resent_promptly_after_its_connection_is_lost() {
     let leader = cluster.leader().await;
     let [lagging, other_follower] = [(leader + 1) % 3, (leader + 2) % 3];
     cluster.kill(lagging);
-    let missed_from = cluster.node(leader).status().last_log;
     create_players(cluster.node(leader), PLAYERS).await;
-    let is_purged = |at: usize| cluster.node(at).status().purged > missed_from;
-    eventually("the logs to be purged", || {
-        (is_purged(leader) && is_purged(other_follower)).then_some(())
-    })
-    .await;
+    // A snapshot that lacks the last players may be too small to reach the limit below.
+    let created = cluster.node(leader).status().last_log;
+    let purge = async {
+        while [leader, other_follower].iter().any(|at| cluster.node(*at).status().purged < created)
+        {
+            create_with_retry(cluster.node(leader), 1).await;
+        }
+    };
+    timeout(DEADLINE, purge).await.expect("the logs are purged");
 
     links.hold_after(MIDDLE_BYTES, lagging);
     let starting = cluster.spawn_start(lagging);
