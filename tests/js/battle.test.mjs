@@ -7,7 +7,7 @@ import { begin, closeAll, match, twoPlayers } from './player.mjs'
 import { PATIENT, startServer } from './server.mjs'
 
 let server
-before(async () => (server = await startServer(PATIENT)))
+before(async () => (server = await startServer({ ...PATIENT, GUEST_AUTH: '' })))
 afterEach(closeAll)
 after(async () => server?.stop())
 
@@ -31,7 +31,7 @@ for (const [name, list] of Object.entries(transports)) {
     await Promise.all([a.play(), b.play()])
     assert.deepEqual(a.end, b.end)
     assert.equal(a.end.reason, 'all_pet_fainted')
-    assert.ok([a.id, b.id, null].includes(a.end.winner))
+    assert.ok([a.publicId, b.publicId, null].includes(a.end.winner))
     for (const player of [a, b]) {
       assert.deepEqual(await player.hears('roomClosed'), { roomId: a.room })
       assert.equal(player.heard('BATTLE_END').length, 1, 'exactly one BATTLE_END')

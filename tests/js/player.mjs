@@ -181,6 +181,8 @@ function anyOf(offers) {
 export class Player extends Guest {
   /** The battle messages by sequence number, as `[type, data]`. */
   story = new Map()
+  /** What the opponent calls this player, once `match` has learnt it. `story` and `end` have it in place of a secret id. */
+  publicId
   /** The choices that were acknowledged. */
   chosen = []
   /** The player's view, patched with each delta. */
@@ -230,12 +232,13 @@ export class Player extends Guest {
     if (mayRepeat && (type === 'SKILL_USE_END' || this.#isQueued || this.end)) return
     if (!mayRepeat) assert.equal(sequenceId, this.sequence + 1, 'no number is missing')
     if (!mayRepeat) this.#isReturning = false
-    this.story.set(sequenceId, [type, data])
+    const told = data && JSON.parse(JSON.stringify(data).replaceAll(this.id, this.publicId ?? this.id))
+    this.story.set(sequenceId, [type, told])
     if (stateDelta) this.state = patch(this.state, structuredClone(stateDelta))
     this.state.sequenceId = this.sequence = sequenceId
     if (type === 'TURN_ACTION') this.#asked = 'no'
     if (['TURN_ACTION', 'FORCED_SWITCH', 'FAINT_SWITCH'].includes(type) && [data.player].flat().includes(this.id)) this.#asked = 'yes'
-    if (type === 'BATTLE_END') this.end = data
+    if (type === 'BATTLE_END') this.end = told
   }
 
   /** The further arguments of a request. With an id, a request that is sent again counts once. */
@@ -319,7 +322,8 @@ export async function match(pair) {
   for (const player of pair) await player.join()
   const [first, second] = await Promise.all(pair.map(player => player.matched()))
   assert.equal(first.roomId, second.roomId)
-  assert.deepEqual([second.opponent.id, first.opponent.id], pair.map(({ id }) => id))
+  ;[pair[0].publicId, pair[1].publicId] = [second.opponent.id, first.opponent.id]
+  for (const { id, publicId } of pair) assert.ok(id === publicId || id.startsWith('sk_'), `${id} is called ${publicId}`)
   return pair
 }
 
