@@ -23,10 +23,11 @@ const PLACEHOLDER_WORDS: &str = "a at bit bits change characters chars default d
     is it jwt key least long me my password please prod production random replace secret secure signing string strong \
     super test the this to token top use value very with your";
 /// Phrases that mark a placeholder, whatever else it contains.
-const PLACEHOLDER_PHRASES: [&str; 8] = [
+const PLACEHOLDER_PHRASES: [&str; 9] = [
     "changeme",
     "changethis",
     "inproduction",
+    "opensslrand",
     "placeholder",
     "replaceme",
     "supersecret",
@@ -133,6 +134,7 @@ mod tests {
             ("MyVerySecureJwtKey2024!", "placeholder"),
             ("a-string-secret-at-least-256-bits-long", "placeholder"),
             ("arcadia_CHANGE_ME_before_launch", "placeholder"),
+            ("$(openssl rand -hex 32)", "placeholder"),
         ] {
             let found = weakness(&Secret::new(secret));
             assert!(found.as_ref().is_some_and(|it| it.contains(reason)), "{secret}: {found:?}");
