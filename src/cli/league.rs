@@ -92,7 +92,8 @@ pub(super) fn player_commands(player: &[Arg]) -> [Command; 3] {
             .about("Pause a player's correspondence clocks for a holiday")
             .arg(time.id(TIME).value_parser(duration)),
         Command::new("resume").about("Resume a player's correspondence clocks"),
-        Command::new("logout").about("End all logins of a player; their tokens become invalid"),
+        Command::new("logout")
+            .about("End all logins of a player; their tokens become invalid, but not a secret id"),
     ]
     .map(|command| with_target(command.args(player)))
 }

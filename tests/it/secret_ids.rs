@@ -5,6 +5,7 @@ use serde_json::{Value, json};
 use crate::account_storage::{AccountStorage, for_each_account_storage};
 use crate::control::{failure_output, run_cli, success_output};
 use crate::harness::cluster::TestCluster;
+use crate::harness::postgres::Database;
 use crate::harness::process::{Options, run_to_exit};
 use crate::harness::relay::SmtpRelay;
 use crate::harness::{
@@ -119,17 +120,20 @@ async fn secret_id_lasts_through_binding_recovery_and_unbinding(store: AccountSt
     assert!(second != first && second != public);
     let unbind = |id: &str| post(&server, "email/unbind", json!({"playerId": id}), Some(&token));
     assert_eq!(unbind(&public).await.status, 400, "that client would have no way back in");
+    let other_device = ClientBuilder::player(&server, &first).token(&token).open().await;
+    other_device.settle().await;
     assert_eq!(unbind(&second).await.status, 200);
+    other_device.closed_within(DEADLINE).await;
 
     server.kill9();
     server.restart().await;
-    assert!(connects(&server, &first).await && connects(&server, &second).await);
+    assert!(!connects(&server, &first).await && connects(&server, &second).await);
     assert!(!connects(&server, &public).await);
     let claim = |id: &str| post(&server, "auth/claim-guest", json!({"playerId": id}), None);
     claim(&public).await.assert_error(401, TOKEN_REQUIRED, None);
     let socket = ClientBuilder::player(&server, &second).open().await;
     socket.settle().await;
-    assert_eq!(claim(&first).await.status, 200);
+    assert_eq!(claim(&second).await.status, 200);
     socket.closed_within(DEADLINE).await;
     assert!(!connects(&server, &second).await);
 }
@@ -166,7 +170,9 @@ async fn existing_guests_are_the_choice_of_the_operator(store: AccountStorage) {
     claim(&ann).await.assert_error(403, UNPROVEN, None);
 
     // A stranger binds an address, and gets as far as a secret id.
-    log_in(&server, &relay, "bind", &ann).await;
+    let (_, token) = log_in(&server, &relay, "bind", &ann).await;
+    let unbound = post(&server, "email/unbind", json!({"playerId": ann}), Some(&token)).await;
+    assert_eq!(unbound.status, 400, "no registered player becomes an open guest");
     let (secret, token) = log_in(&server, &relay, "recover", "unknown").await;
     for method in [hyper::Method::GET, hyper::Method::DELETE] {
         let request = Http::new(&server, method, &format!("/api/v1/players/{ann}/data"));
@@ -182,6 +188,52 @@ async fn existing_guests_are_the_choice_of_the_operator(store: AccountStorage) {
     assert_eq!(crate::tokens::verify(&token, &server).await, 401);
     let refused = failure_output(&run_cli(&server, &["player", "unbind", &bob, "--id"]).await);
     assert!(refused.contains("no email address was bound"), "{refused}");
+}
+
+#[tokio::test]
+async fn start_that_is_refused_for_adopted_guests_leaves_the_database_as_it_was() {
+    let database = Database::empty().await;
+    database.sql("create table players (id text primary key, name text not null)");
+    database.sql("insert into players values ('guest-of-the-past-100', 'Ann')");
+    let options = by_default(database.configure(Options::default()));
+    let refused = options.clone().run_to_exit().await;
+    let check = run_to_exit(
+        &["config", "check"],
+        &[("CLUSTER_ENABLED", "false"), ("DATABASE_URL", &database.url)],
+    )
+    .await;
+    for output in [refused, check] {
+        let text = [output.stdout, output.stderr].concat();
+        assert!(
+            !output.status.success()
+                && String::from_utf8_lossy(&text).contains("1 existing guest(s)")
+        );
+    }
+    // Another data directory needs no takeover.
+    let server = options.env("GUEST_AUTH", "secret").start().await;
+    assert!(connects(&server, "guest-of-the-past-100").await);
+}
+
+#[tokio::test]
+async fn public_id_binds_no_address_before_the_upgrade_is_complete() {
+    let old = Server::with("SERVERV2_PRETEND_LEVEL", "14").env("GUEST_AUTH", "secret");
+    let server = old.start().await;
+    let form = json!({"playerId": guest(&server).await, "email": EMAIL, "code": "123456"});
+    post(&server, "email/bind", form, None).await.assert_error(503, "NOT_EVERYWHERE", None);
+}
+
+#[tokio::test]
+async fn node_waits_for_the_database_in_order_to_count_its_guests() {
+    let database = Database::fresh().await;
+    let mut server =
+        by_default(database.configure(Options::default())).env("GUEST_AUTH", "open").start().await;
+    guest(&server).await;
+    server.kill9();
+    server.set_env("GUEST_AUTH", "");
+    server.set_env("DATABASE_URL", "postgres://nobody@127.0.0.1:1/down");
+    server.start_again();
+    server.wait_for_log("cannot count the guests").await;
+    assert!(!server.has_logged("READY"));
 }
 
 #[tokio::test]

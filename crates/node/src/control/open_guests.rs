@@ -26,20 +26,21 @@ pub async fn refusal(settings: &Settings) -> Option<String> {
     if settings.auth.guests != GuestAuth::Unset {
         return None;
     }
-    let records = match node_data(settings) {
-        NodeData::Present => records_about_guests(&settings.data_dir).await.inspect_err(|error| {
+    let target = settings.database.target.as_ref();
+    let count = if node_data(settings) == NodeData::Present {
+        let records = records_about_guests(&settings.data_dir).await.inspect_err(|error| {
             warn!(%error, "guests without a token could not be counted: run this command while the node is running");
-        }).ok()??,
-        NodeData::NewCluster if settings.database.takeover.is_none() => MemoryRecords::default(),
-        // The node gets its records when it starts.
-        NodeData::NewCluster | NodeData::NewNode => return None,
-    };
-    let count = match &settings.database.target {
-        Some(target) => preflight::open_guests(target, &records).await?,
-        None => {
-            let guests = records.players().filter(|it| !it.is_registered());
-            guests.filter(|it| is_open_guest(&records, it.id)).count() as u64
+        });
+        let records = records.ok()??;
+        match target {
+            Some(target) => preflight::open_guests(target, &records).await?,
+            None => {
+                let guests = records.players().filter(|it| !it.is_registered());
+                guests.filter(|it| is_open_guest(&records, it.id)).count() as u64
+            }
         }
+    } else {
+        preflight::guests_to_adopt(target?).await?
     };
     (count > 0).then(|| OpenGuestsExist(count).to_string())
 }

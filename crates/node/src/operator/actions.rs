@@ -198,7 +198,6 @@ pub(super) async fn unbind(
     }
     let revoke = ChangeAccess { player: player.id, change: AccessChange::RevokeUnproven };
     app.cluster.propose(revoke, None).await.map_err(|error| OperatorError::proposal(&error))?;
-    app.announcer.disconnect(player.id).await.map_err(|error| announce_error(&error))?;
     let message = format!("{name} is a guest again, without the email address and its logins");
     Ok(state.record_action(by, message))
 }

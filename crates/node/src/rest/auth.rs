@@ -32,7 +32,6 @@ use super::{guard, idempotency, language, responses, secret_ids};
 const CREATE_FAILED: (&str, &str) = ("创建游客失败", "CREATE_GUEST_ERROR");
 const CLAIM_FAILED: (&str, &str) = ("认领游客失败", "CLAIM_GUEST_ERROR");
 const UPDATE_FAILED: (&str, &str) = ("更新玩家名称失败", "UPDATE_NAME_ERROR");
-const NOT_UPGRADED: &str = "集群升级尚未完成，请稍后重试";
 
 /// Maximum length of a name that a player chooses, in UTF-16 code units as clients count it.
 pub const CHOSEN_NAME_UNITS_MAX: usize = 30;
@@ -130,7 +129,7 @@ pub(super) async fn create_guest(
     let has_secret = !has_tokens && secret_ids::are_issued(&app);
     if mode == GuestAuth::Unset && !has_tokens && !has_secret {
         // The guest would be open, and so could not connect.
-        return Err(ApiError::new(StatusCode::SERVICE_UNAVAILABLE, NOT_UPGRADED, "NOT_EVERYWHERE"));
+        return Err(secret_ids::not_upgraded());
     }
     if !protects && !has_secret {
         let allowed = open_guests::allow(&app.cluster).await;
@@ -222,7 +221,7 @@ pub(super) async fn claim_guest(
     if player.is_registered() || mode.needs_tokens() {
         return Err(guard::token_required());
     }
-    if !secret_ids::is_presented(id) {
+    if secret_ids::presented(id).is_none() {
         let read =
             app.cluster.read_linearizable(|_, it| (has_secret_id(it, id), is_open_guest(it, id)));
         match read.await.map_err(|_| ApiError::unavailable())?.value {
@@ -244,7 +243,7 @@ pub(super) async fn claim_guest(
     let issued = app.cluster.propose(claim, key).await.map_err(|error| match error {
         ProposeError::Rejected(Rejection::TokenRequired) => guard::token_required(),
         ProposeError::Rejected(rejection @ Rejection::UnsupportedByNode) => {
-            ApiError::new(StatusCode::CONFLICT, NOT_UPGRADED, rejection.code())
+            ApiError::new(StatusCode::CONFLICT, secret_ids::NOT_UPGRADED, rejection.code())
         }
         other => ApiError::from_proposal(other, CLAIM_FAILED),
     })?;

@@ -15,9 +15,10 @@ use axum::http::StatusCode;
 use axum::http::request::Parts;
 use axum::response::Response;
 use serde::Serialize;
+use serverv2_config::GuestAuth;
 use serverv2_gateway::net::client;
 use serverv2_machine::{
-    AccessChange, ChangeAccess, CodeLimits, Issued, Player, PlayerId, Purpose, Rejection,
+    AccessChange, ChangeAccess, CodeLimits, Issued, PlayerId, Purpose, Rejection, has_secret_id,
 };
 use serverv2_raft::log_limited;
 use serverv2_stores::accounts::{EmailBinding, NewCode, StoreError, SubmittedCode};
@@ -231,7 +232,13 @@ pub(super) async fn bind(
     let code = fields::code(&body)?;
     fields::player_id(&body)?;
     let auth = &app.settings.auth;
-    if !authenticated && !secret_ids::is_presented(player.id) && secret_ids::are_issued(&app) {
+    if !authenticated
+        && secret_ids::presented(player.id).is_none()
+        && auth.guests != GuestAuth::Open
+    {
+        if !secret_ids::are_issued(&app) {
+            return Err(secret_ids::not_upgraded().into());
+        }
         // This comes first, so that no failure leaves a stranger's address without the mark.
         let mark = ChangeAccess { player: player.id, change: AccessChange::MarkUnproven };
         app.cluster.propose(mark, None).await.map_err(login_error)?;
@@ -341,12 +348,7 @@ pub(super) async fn unbind(
     let player = guard::smart(&app, &parts.headers, &parts.uri, &body).await?;
     guard::registered(&player)?;
     fields::player_id(&body)?;
-    let guest = Player { email: None, ..player.clone() };
-    let keeps_tokens = app.settings.auth.guests.needs_tokens() || is_protected(&app, player.id);
-    if !keeps_tokens && guard::needs_token(&app, &guest) {
-        // The client has only the public ID, and would lose the account with its address.
-        return Err(EmailRouteError::validation("请先通过邮箱恢复玩家ID，再解绑邮箱"));
-    }
+    prepare_unbinding(&app, player.id).await?;
     match app.accounts.unbind_email(player.id).await {
         Ok(()) => Ok(done("邮箱解绑成功", None)),
         Err(StoreError::Rejected(Rejection::PlayerUnknown)) => {
@@ -356,6 +358,23 @@ pub(super) async fn unbind(
             Err(EmailRouteError::plain(StatusCode::BAD_REQUEST, "该玩家未绑定邮箱"))
         }
         Err(other) => Err(EmailRouteError::proposal(other)),
+    }
+}
+
+/// Sees to it that the caller, and nobody else, can act as the player once the address is gone.
+async fn prepare_unbinding(app: &App, player: PlayerId) -> Result<(), EmailRouteError> {
+    let mode = app.settings.auth.guests;
+    if mode.needs_tokens() || is_protected(app, player) {
+        return Ok(());
+    }
+    if let Some(secret) = secret_ids::presented(player) {
+        // Each recovery has left a secret id on some device.
+        let keep = ChangeAccess { player, change: AccessChange::KeepOnly(secret.hash()) };
+        return app.cluster.propose(keep, None).await.map(drop).map_err(login_error);
+    }
+    match mode == GuestAuth::Open && !app.cluster.read(|_, it| has_secret_id(it, player)).value {
+        true => Ok(()),
+        false => Err(EmailRouteError::validation("请先通过邮箱恢复玩家ID，再解绑邮箱")),
     }
 }
 

@@ -97,7 +97,7 @@ pub(super) async fn as_seated_player(
 
 /// Returns whether acting as this player requires their token.
 pub(super) fn needs_token(app: &App, player: &Player) -> bool {
-    let has_secret = secret_ids::is_presented(player.id);
+    let has_secret = secret_ids::presented(player.id).is_some();
     access::needs_token(&app.cluster, player, app.settings.auth.guests, has_secret)
 }
 

@@ -9,6 +9,7 @@ use std::time::Duration;
 use axum::Router;
 use axum::body::{Body, HttpBody as _, to_bytes};
 use axum::extract::Request;
+use axum::http::StatusCode;
 use axum::http::header::CONTENT_TYPE;
 use axum::middleware::Next;
 use axum::response::{IntoResponse as _, Response};
@@ -22,6 +23,7 @@ use tower::ServiceExt as _;
 use super::App;
 use super::error::ApiError;
 
+pub(super) const NOT_UPGRADED: &str = "集群升级尚未完成，请稍后重试";
 /// Time for which a request waits for a new cluster to raise its feature level.
 const LEVEL_TIMEOUT: Duration = Duration::from_secs(2);
 const LEVEL_POLL_INTERVAL: Duration = Duration::from_millis(10);
@@ -81,9 +83,9 @@ pub(super) async fn public_id(app: &App, id: &str) -> Result<PlayerId, ApiError>
     }
 }
 
-/// Returns whether the current request has named this player by a secret id.
-pub(super) fn is_presented(player: PlayerId) -> bool {
-    PRESENTED.with(Cell::get).is_some_and(|alias| alias.player == player)
+/// Returns the secret id by which the current request has named this player.
+pub(super) fn presented(player: PlayerId) -> Option<SecretId> {
+    PRESENTED.with(Cell::get).filter(|alias| alias.player == player).map(|alias| alias.secret)
 }
 
 /// Gives a player a new secret id, which the response then has in place of their public id. A retry with the same
@@ -104,6 +106,11 @@ pub(super) async fn issue(
 /// Returns whether secret ids are issued now.
 pub(super) fn are_issued(app: &App) -> bool {
     app.settings.auth.guests.issues_secret_ids() && level(app) >= DEFAULTS_LEVEL
+}
+
+/// The error for a request that would not be safe below the feature level of secret ids.
+pub(super) fn not_upgraded() -> ApiError {
+    ApiError::new(StatusCode::SERVICE_UNAVAILABLE, NOT_UPGRADED, "NOT_EVERYWHERE")
 }
 
 /// Returns the feature level, after a short wait if the cluster is new and about to raise it.

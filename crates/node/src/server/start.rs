@@ -16,7 +16,7 @@ use serverv2_gateway::socketio::{
 use serverv2_machine::{Clocks, ErasuresView, NodeId, PackRef};
 use serverv2_raft::{Cluster, ClusterSecret, NodeConfig, SpaceConfig, next_poll};
 use serverv2_rules::nodejs;
-use serverv2_stores::accounts::open_guests::{OpenGuests, OpenGuestsExist};
+use serverv2_stores::accounts::open_guests::{OpenGuests, OpenGuestsExist, check_adoption};
 use serverv2_stores::accounts::{self, OpenAccountsError};
 use serverv2_stores::credentials::{CodeKey, SecretError, TokenKeys, signing_secret};
 use serverv2_stores::redis::Redis;
@@ -124,6 +124,11 @@ async fn assemble(
     let tokens = Arc::new(TokenKeys::new(&secret, settings.auth.verification_secrets()));
     let gateway_settings = gateway_settings(&settings, &connections);
     let codes = Arc::new(CodeKey::new(&secret));
+    let refuses_open_guests = settings.auth.guests == GuestAuth::Unset;
+    if refuses_open_guests && let Err(error) = check_adoption(&cluster, &settings.database).await {
+        cluster.shutdown().await;
+        return Err(error.into());
+    }
     let opened = match accounts::open(&cluster, &settings.database, codes.clone()).await {
         Ok(opened) => opened,
         Err(error) => {
@@ -145,9 +150,7 @@ async fn assemble(
         done = reports::restore::complete(cluster.clone(), reports.database.clone()) => done,
         _ = cluster.stopped() => return Err(ServerStartError::Stopped),
     };
-    if settings.auth.guests == GuestAuth::Unset
-        && let Err(error) = open_guests.check_none().await
-    {
+    if refuses_open_guests && let Err(error) = open_guests.check_none().await {
         cluster.shutdown().await;
         return Err(error.into());
     }

@@ -7,21 +7,23 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use parking_lot::Mutex;
+use serverv2_config::DatabaseSettings;
 use serverv2_machine::{
     DEFAULTS_LEVEL, PlayerId, ReportsView, SetOpenGuests, has_no_open_guests, is_open_guest,
 };
-use serverv2_raft::{Cluster, ProposeError, next_poll};
+use serverv2_raft::{Cluster, ProposeError, log_limited, next_poll};
 use tokio::time::{Instant, sleep};
 
 use super::postgres::players::guests_after;
+use super::postgres::preflight::guests_to_adopt;
 use super::{Database, StoreError};
 
 /// Number of accounts read at a time. Applying entries is blocked while they are checked.
 pub(super) const PAGE_SIZE: u16 = 1_000;
 /// Time for which a guest who is being created through another node may look open.
 const CREATION_TIME: Duration = Duration::from_secs(1);
-/// Interval between attempts to record that there are no open guests.
-const RECORD_INTERVAL: Duration = Duration::from_millis(250);
+/// Interval between attempts to count them, or to record that there are none.
+const RETRY_INTERVAL: Duration = Duration::from_millis(250);
 /// Age at which the console's number is counted again.
 const COUNT_AGE_MAX: Duration = Duration::from_secs(600);
 
@@ -50,12 +52,20 @@ impl OpenGuests {
         Arc::new(Self { cluster, database, counted: Mutex::default() })
     }
 
-    /// Checks that there are none. If the database is unreachable, the next start checks instead.
+    /// Checks that there are none. Waits for a database that is unreachable.
     pub async fn check_none(&self) -> Result<(), OpenGuestsExist> {
         if self.is_known_empty() {
             return Ok(());
         }
-        let Ok((count, sample)) = self.count().await else { return Ok(()) };
+        let (count, sample) = loop {
+            match self.count().await {
+                Ok(counted) => break counted,
+                Err(error) => {
+                    log_limited!(warn, error; %error, "cannot count the guests who have only a public id: set GUEST_AUTH to start without that; will retry");
+                    sleep(RETRY_INTERVAL).await;
+                }
+            }
+        };
         if count > 0 {
             sleep(CREATION_TIME).await;
             let closed = self.cluster.read(|_, records| {
@@ -116,6 +126,19 @@ impl OpenGuests {
     }
 }
 
+/// Checks that a new cluster would adopt no open guests. A start that is refused here has not touched the database.
+pub async fn check_adoption(
+    cluster: &Cluster,
+    settings: &DatabaseSettings,
+) -> Result<(), OpenGuestsExist> {
+    let is_new = cluster.read(|machine, _| machine.accounts_location().is_none()).value;
+    let Some(target) = settings.target.as_ref().filter(|_| is_new) else { return Ok(()) };
+    match Box::pin(guests_to_adopt(target)).await {
+        Some(count @ 1..) => Err(OpenGuestsExist(count)),
+        Some(0) | None => Ok(()),
+    }
+}
+
 /// Reads the next page of the accounts in the records. Returns its last id and the players in it who have no email address.
 pub(super) fn embedded_guests_after(
     cluster: &Cluster,
@@ -137,7 +160,7 @@ async fn record_none(cluster: Cluster) {
                 return;
             }
         }
-        next_poll(RECORD_INTERVAL).await;
+        next_poll(RETRY_INTERVAL).await;
     }
 }
 

@@ -106,6 +106,8 @@ pub enum AccessChange {
     MarkUnproven,
     /// Ends the logins and secret ids that such a binding has led to. Changes nothing for another player.
     RevokeUnproven,
+    /// Removes all secret ids but the one with this hash. Rejected if the player does not have that.
+    KeepOnly([u8; 32]),
 }
 
 impl CommandHandler for ChangeAccess {
@@ -134,6 +136,14 @@ impl CommandHandler for ChangeAccess {
             AccessChange::RevokeUnproven if access.is_unproven => {
                 machine.set_access(ctx, player, GuestAccess::default())?;
                 machine.end_logins(ctx, player, ctx.wall);
+                ctx.emit(Effect::PlayerVerified { player });
+            }
+            AccessChange::KeepOnly(hash) => {
+                if !access.secrets.contains(&hash) {
+                    return Err(Rejection::TokenRequired);
+                }
+                machine.set_access(ctx, player, GuestAccess { secrets: vec![hash], ..access })?;
+                ctx.emit(Effect::PlayerVerified { player });
             }
             AccessChange::AddSecret(_)
             | AccessChange::MarkUnproven
@@ -149,6 +159,7 @@ impl fmt::Display for ChangeAccess {
             AccessChange::AddSecret(_) => "add-secret",
             AccessChange::MarkUnproven => "mark-unproven",
             AccessChange::RevokeUnproven => "revoke-unproven",
+            AccessChange::KeepOnly(_) => "keep-only",
         };
         write!(f, "change-access {} {change}", self.player)
     }

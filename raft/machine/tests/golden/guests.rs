@@ -7,7 +7,7 @@ use serverv2_machine::{
 
 use crate::{proposal, scripted_state_with, session};
 
-fn commands() -> [(&'static str, Command); 5] {
+fn commands() -> [(&'static str, Command); 6] {
     let [ann, bob] = ["ann", "bob"].map(|name| session(name, "1").player);
     let change = |player, change| ChangeAccess { player, change }.into();
     let access = GuestAccess { secrets: vec![[5; 32]], is_unproven: true };
@@ -18,6 +18,7 @@ fn commands() -> [(&'static str, Command); 5] {
         ("mark-unproven", change(bob, AccessChange::MarkUnproven)),
         ("no-open-guests", SetOpenGuests { may_exist: false }.into()),
         ("adopt-access", AdoptArchived { results: Vec::new(), protections }.into()),
+        ("keep-only", change(ann, AccessChange::KeepOnly([4; 32]))),
     ]
 }
 

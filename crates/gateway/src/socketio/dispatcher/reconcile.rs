@@ -117,7 +117,13 @@ impl Dispatcher {
         });
         let (sessions, needs_token, needs_secret) = found.value;
         for socket in sessions.iter().flat_map(|key| self.sessions.of_session(key)) {
-            if (needs_token && socket.token.is_none()) || (needs_secret && !socket.is_proven()) {
+            let is_withdrawn = socket.alias.is_some_and(|alias| {
+                self.cluster.read(|_, records| alias.secret.player(records)).value.is_none()
+            });
+            if is_withdrawn
+                || (needs_token && socket.token.is_none())
+                || (needs_secret && !socket.is_proven())
+            {
                 socket.disconnect(DisconnectReason::Revoked);
             }
         }

@@ -109,7 +109,8 @@ pub(crate) async fn guests_after(
     limit: u16,
 ) -> Result<Option<(String, Vec<PlayerId>)>, QueryError> {
     let mut tx = pool.begin().await?;
-    let sql = "select id, email is null from players where id > $1 order by id limit $2";
+    // A table that has yet to be adopted may lack the column.
+    let sql = "select id, to_jsonb(p) ->> 'email' is null from players p where id > $1 order by id limit $2";
     let rows = tx.rows(sql, &[after.into(), i64::from(limit).into()]).await?;
     tx.end_read_only();
     guests_in(&rows)

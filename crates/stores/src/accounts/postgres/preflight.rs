@@ -1,4 +1,4 @@
-//! Finds out for `config check` whether a node would refuse its database. Everything here runs in read-only transactions.
+//! Finds out whether a node would refuse its database, before it has changed that. Everything here runs in read-only transactions.
 
 use std::sync::Arc;
 
@@ -50,6 +50,16 @@ pub async fn refusals(
     found
 }
 
+/// Counts the open guests that a new cluster would adopt. Returns `None` if the database cannot be read, or if a cluster
+/// has used it, because only that cluster's protections say which guests are open.
+pub async fn guests_to_adopt(target: &PostgresTarget) -> Option<u64> {
+    let pool = PgPool::new(PgConnector::new(target.clone()), 1, None);
+    match timeout(QUERY_TIMEOUT, Box::pin(last_user(&pool))).await {
+        Ok(Ok(None)) => open_guests(target, &MemoryRecords::default()).await,
+        _ => None,
+    }
+}
+
 /// Counts the open guests in the database, given the cluster's records. Returns `None` if it cannot be read.
 pub async fn open_guests(target: &PostgresTarget, records: &MemoryRecords) -> Option<u64> {
     let pool = PgPool::new(PgConnector::new(target.clone()), 1, None);
@@ -74,18 +84,26 @@ async fn public_access(pool: &Arc<PgPool>) -> Result<Option<DatabaseError>, Quer
     Ok(exposure::left_to_owner(&repairs).map(DatabaseError::Public))
 }
 
+async fn last_user(pool: &Arc<PgPool>) -> Result<Option<String>, QueryError> {
+    let mut tx = pool.begin().await?;
+    if !tx.has_table("requests").await? {
+        return Ok(None);
+    }
+    let user = succession::last_user(&mut tx).await?;
+    tx.end_read_only();
+    Ok(user)
+}
+
 async fn other_cluster(
     pool: &Arc<PgPool>,
     settings: &DatabaseSettings,
     data: NodeData,
 ) -> Result<Option<DatabaseError>, QueryError> {
-    let mut tx = pool.begin().await?;
-    if data == NodeData::Present || !tx.has_table("requests").await? {
+    if data == NodeData::Present {
         return Ok(None);
     }
-    let user = succession::last_user(&mut tx).await?;
-    tx.end_read_only();
-    let user = user.filter(|it| settings.takeover.map(epoch::name).as_ref() != Some(it));
+    let user =
+        last_user(pool).await?.filter(|it| settings.takeover.map(epoch::name).as_ref() != Some(it));
     if let (Some(cluster), NodeData::NewNode) = (&user, data) {
         warn!(
             %cluster,
