@@ -124,7 +124,8 @@ async function buildPack(root, project, { watch = false, seats: writesSeats = fa
     }
     const declared = readPack().seats ?? { min: 2, max: 2 }
     if (inspected) adviceFor(inspected, { source, boardSource }, declared, HAS_SETTINGS.test(ruleSets)).forEach(warn)
-    if (inspected) callAdviceFor(boardCode(), inspected.game).forEach(warn)
+    const moveNames = inspected?.engine.game.moveNames
+    if (inspected) callAdviceFor(boardCode(), inspected.game, moveNames).forEach(warn)
     variableAdviceFor(`${source}\n${boardSource}`, common.define ?? {}).forEach(warn)
     if (project && boardSource) seatAdviceFor(boardSource, appSource, declared).forEach(warn)
     const inputs = Object.keys(result.metafile?.inputs ?? {}).map(file => resolve(root, file))
@@ -133,7 +134,7 @@ async function buildPack(root, project, { watch = false, seats: writesSeats = fa
     const botAdvice = inspected ? botAdviceFor(inspected, declared) : []
     botAdvice.forEach(warn)
     const facts = { usesStages, listsEvents, botsCanMove: botAdvice.length === 0 }
-    await writeRules(esbuild, result, join(root, pack.rules), assets, facts, callsOf(boardCode()))
+    await writeRules(esbuild, result, join(root, pack.rules), assets, facts, callsOf(boardCode(), moveNames))
   }
 
   let isBuilt = true

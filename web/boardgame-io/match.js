@@ -182,7 +182,19 @@ export class Engine {
     // What a move reads through a plugin cannot be watched.
     if (before.plugins || JSON.stringify(before) !== JSON.stringify(after)) return true
     const state = { ...positionOf(start), _stateID: 0, _undo: [], _redo: [] }
-    return before.G !== undefined && this.#usesHidden(state, JSON.parse(made), before.G)
+    /** @param {string} viewer @param {object} [changes] */
+    const seenBy = (viewer, changes) => {
+      const position = positionOf(start)
+      if (changes) Object.assign(position.G, changes)
+      return this.view(position, viewer).G
+    }
+    return this.#usesHidden(state, JSON.parse(made), {
+      real: positionOf(start).G,
+      shown: seenBy(playerID),
+      others: playersOf(state.ctx).flatMap(other => (other === playerID ? [] : [seenBy(other)])),
+      playerID,
+      shownWith: (key, value) => seenBy(playerID, { [key]: value }),
+    })
   }
 
   /**

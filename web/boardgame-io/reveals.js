@@ -9,41 +9,116 @@ import { TAKES_CONTEXT } from './version.js'
 
 /** @typedef {unknown[] | { [key: string]: Hidden }} Hidden A value and what the view has instead, or the parts that have such values. */
 
+/**
+ * @typedef {object} Sight What a player sees of G before an action.
+ * @property {any} real
+ * @property {any} shown
+ * @property {any[]} others What the other players see.
+ * @property {string} playerID
+ * @property {(key: string, value: unknown) => any} shownWith What the player would see if a member had another value.
+ */
+
+const MARK = '$mark'
 /** The members of a game whose functions run in an action. */
 const RUNNING = ['moves', 'phases', 'turn', 'endIf', 'onEnd']
 
 /** @param {unknown} value @returns {value is Record<string, any>} */
 const isObject = value => typeof value === 'object' && value !== null
 
+/** @param {unknown} real @param {unknown} shown @returns {boolean} */
+const isCountOf = (real, shown) => Array.isArray(real) && shown === real.length
+
 /** Returns the places at which a view differs from the state. @param {unknown} real @param {unknown} shown @returns {Hidden | undefined} */
 export function hiddenOf(real, shown) {
   // A count hides only the items.
-  const view = Array.isArray(real) && shown === real.length ? [] : shown
+  const view = isCountOf(real, shown) ? [] : shown
   if (!isObject(real) || !isObject(view)) return Object.is(real, view) ? undefined : [real, view]
   const parts = Object.keys({ ...real, ...view }).map(key => [key, hiddenOf(real[key], view[key])])
   const hidden = parts.filter(([, part]) => part)
   return hidden.length > 0 ? Object.fromEntries(hidden) : undefined
 }
 
-/** Calls `onUse` when a hidden place of a value is read or written. @param {unknown} value @param {Hidden} hidden @param {() => void} onUse */
-function watch(value, hidden, onUse) {
-  if (Array.isArray(hidden)) return onUse()
-  if (!isObject(value)) return
-  for (const [key, part] of Object.entries(hidden)) {
-    if (!Array.isArray(part)) watch(value[key], part, onUse)
-    else if (Object.hasOwn(value, key)) Object.defineProperty(value, key, { get: onUse, set: onUse })
+/** Returns a value of the same shape, in which nothing is empty or could be a mask. @param {unknown} value @returns {unknown} */
+function marked(value) {
+  if (!isObject(value)) return MARK
+  const parts = Object.entries(value).map(([key, part]) => [key, marked(part)])
+  if (parts.length === 0) parts.push(['0', MARK])
+  return Array.isArray(value) ? parts.map(([, part]) => part) : Object.fromEntries(parts)
+}
+
+/** Whether `playerView` hides something in a member of G, or would if it were not empty. @param {Sight} sight @param {string} key */
+function isSecret({ real, shown, shownWith }, key) {
+  if (hiddenOf(real[key], shown[key])) return true
+  try {
+    return hiddenOf(marked(real[key]), shownWith(key, marked(real[key]))[key]) !== undefined
+  } catch {
+    // It cannot work with the marks.
+    return false
   }
+}
+
+/**
+ * Returns a stand-in for an object, which calls `stop` on any use that the functions do not allow.
+ * @param {Record<string, any>} value
+ * @param {() => never} stop
+ * @param {{ isOpen(key: string): boolean, isPresent(key: string): boolean, hasKeys: boolean, partOf(key: string): unknown }} allowed
+ * An open member may be used in any way. `partOf` reads another one.
+ */
+function standIn(value, stop, { isOpen, isPresent, hasKeys, partOf }) {
+  const isFree = (/** @type {string | symbol} */ key) =>
+    typeof key === 'symbol' || (key in value && !Object.hasOwn(value, key)) || isOpen(key)
+  const isKnown = (/** @type {string | symbol} */ key) => isFree(key) || isPresent(String(key))
+  return new Proxy(value, {
+    get: (_, key) => (isFree(key) ? Reflect.get(value, key) : partOf(String(key))),
+    has: (_, key) => (isKnown(key) ? key in value : stop()),
+    getOwnPropertyDescriptor: (_, key) => (isKnown(key) ? Reflect.getOwnPropertyDescriptor(value, key) : stop()),
+    ownKeys: () => (hasKeys ? Reflect.ownKeys(value) : stop()),
+    set: (_, key, part) => (isFree(key) ? Reflect.set(value, key, part) : stop()),
+    deleteProperty: (_, key) => (isFree(key) ? Reflect.deleteProperty(value, key) : stop()),
+  })
+}
+
+/**
+ * Watches a value that holds a secret. A part that equals the view's may only equal its mask, as an empty cell does. So
+ * all of it is hidden, except the shape that the view shows and the player's own entry.
+ * @param {unknown} value
+ * @param {Omit<Sight, 'shownWith'>} sight Of this value.
+ * @param {() => never} stop
+ * @param {(key: string) => boolean} [isPublic]
+ * @returns {unknown}
+ */
+function watched(value, { real, shown, others, playerID }, stop, isPublic) {
+  const isCounted = isCountOf(real, shown)
+  if (!isObject(value) || !isObject(real) || !(isCounted || isObject(shown))) return stop()
+  /** @type {Record<string, any>} */
+  const view = isCounted ? [] : shown
+  const isPresent = (/** @type {string} */ key) => Object.hasOwn(real, key) && Object.hasOwn(view, key)
+  const keys = Object.keys(real)
+  const hasKeys = keys.length > 0 && keys.every(isPresent) && keys.length === Object.keys(view).length
+  const hasOwnEntry =
+    !hiddenOf(real[playerID], view[playerID]) && others.some(other => isObject(other) && hiddenOf(real[playerID], other[playerID]))
+  /** @type {Map<string, unknown>} */
+  const parts = new Map()
+  /** @param {string} key */
+  function partOf(key) {
+    if (key === 'length' && Array.isArray(value) && (isCounted || hasKeys)) return value.length
+    const sight = { real: real[key], shown: view[key], others: others.map(other => other?.[key]), playerID }
+    if (!parts.has(key)) parts.set(key, watched(Reflect.get(Object(value), key), sight, stop))
+    return parts.get(key)
+  }
+  return standIn(value, stop, { isOpen: isPublic ?? (key => hasOwnEntry && key === playerID), isPresent, hasKeys, partOf })
 }
 
 /**
  * Returns a function that says whether an action uses a hidden part of G.
  * @param {any} game Before boardgame.io has processed it.
- * @returns {(state: object, action: object, hidden: Hidden) => boolean}
+ * @returns {(state: object, action: object, sight: Sight) => boolean}
  */
 export function watcherOf(game) {
-  /** @type {Hidden} */
-  let watched = {}
+  /** @type {(G: unknown) => unknown} */
+  let watch
   let isUsed = false
+  /** @returns {never} */
   function stop() {
     // The game may catch the error.
     isUsed = true
@@ -56,16 +131,24 @@ export function watcherOf(game) {
       return isPlain ? Object.fromEntries(Object.entries(part).map(([key, value]) => [key, wrapped(value)])) : part
     }
     return (/** @type {any} */ first, /** @type {unknown[]} */ ...rest) => {
-      const G = JSON.parse(JSON.stringify((TAKES_CONTEXT ? first.G : first) ?? null))
-      watch(G, watched, stop)
+      const G = watch(JSON.parse(JSON.stringify((TAKES_CONTEXT ? first.G : first) ?? null)))
       part(TAKES_CONTEXT ? { ...first, G } : G, ...rest)
       return part(first, ...rest)
     }
   }
   const parts = RUNNING.filter(name => game[name]).map(name => [name, wrapped(game[name])])
   const reduce = CreateGameReducer({ game: { ...game, ...Object.fromEntries(parts) } })
-  return (state, action, hidden) => {
-    watched = hidden
+  return (state, action, sight) => {
+    /** @type {Map<string, boolean>} */
+    const secrets = new Map()
+    /** @param {string} key */
+    function isPublic(key) {
+      if (!secrets.has(key)) secrets.set(key, isSecret(sight, key))
+      return !secrets.get(key)
+    }
+    const isRecord = isObject(sight.real) && !Array.isArray(sight.real)
+    if (!isRecord && !hiddenOf(sight.real, sight.shown)) return false
+    watch = G => watched(G, sight, stop, isRecord ? isPublic : undefined)
     isUsed = false
     try {
       reduce(/** @type {any} */ (state), /** @type {any} */ (action))

@@ -14,13 +14,101 @@ test("the build reads a board's calls from its code", () => {
     ['this.props.events.endTurn(); events?.pass?.()', { 'events.endTurn': ['[]'], 'events.pass': ['[]'] }],
     [`events.setStage('a'); gameEvents["setStage"]("b")`, { 'events.setStage': ['["a"]', '["b"]'] }],
     ['events.endTurn(); events.endTurn({ next })', { 'events.endTurn': true }],
-    ['<a onClick={props.events.endTurn} onPick={events.setPhase} />', { 'events.endTurn': ['[]'], 'events.setPhase': true }],
+    ['<a onClick={props.events.endTurn} onPick={events.setPhase} />', { 'events.endTurn': ['[]'] }],
     ['const { endTurn, endStage: done, pass } = props.events; endTurn(); done()', { 'events.endTurn': ['[]'], 'events.endStage': ['[]'] }],
     ['({ undo, events: { endPhase } }) => endPhase() || props.redo()', { 'events.endPhase': ['[]'], undo: true, redo: true }],
     ['// events.setPhase()\n{/* undo() */} ctx.events.endTurn(); moves.undo(); <b>undo</b>; ({ events: { pass: false } }).pass', {}],
   ]) assert.deepEqual(callsOf([boardCodeOf(code, false)]), calls, code)
-  assert.match(callAdviceFor(['events[name]()'], {})[0], /computes the name/)
+  assert.match(callAdviceFor(['events[name]()'], {})[0], /which events/)
   assert.deepEqual(callAdviceFor(['events[name]()'], { events: { pass: true } }), [])
+})
+
+const END_TURN = { 'events.endTurn': ['[]'] }
+/** Returns what the build allows, and the actions that it warns of. @param {string | string[]} files @param {string[]} [moves] */
+function read(files, moves) {
+  const code = [files].flat().map(text => boardCodeOf(text, false))
+  return [callsOf(code, moves), callAdviceFor(code, {}, moves).map(text => /calls ([\w.]+),/.exec(text)?.[1] ?? 'any')]
+}
+
+test('a mention of an event allows no arguments beyond those of its calls', () => {
+  for (const [code, calls = END_TURN] of [
+    ['events.endTurn && events.endTurn()'],
+    ['if (props.events.endTurn) props.events.endTurn()'],
+    ['useCallback(() => events.endTurn(), [G, events.endTurn])'],
+    ['const { endTurn } = events; useCallback(() => endTurn(), [endTurn])'],
+    ['const { endTurn } = events; <a onClick={endTurn} />'],
+    ['<Hand endTurn={this.props.events.endTurn} />'],
+    ['<a onClick={isActive ? events.endTurn : undefined} />'],
+    ['<a onClick={e => events.endTurn(e)} />'],
+    ['const { endTurn } = events; menu([{ label, action: endTurn }])'],
+    ['const { endTurn } = events; isDone ? endTurn() : wait()'],
+    ['setTimeout(events.endTurn, 500)'],
+    [['<a onClick={events.endTurn} />', 'const Cell = ({ onClick, id }) => <b onClick={() => onClick(id)} />']],
+    [['<Hand done={events.endTurn} />', 'const Hand = ({ done }) => <a onClick={done} />']],
+    ["events.setStage && events.setStage('a')", { 'events.setStage': ['["a"]'] }],
+    [['<Menu onPick={events.setStage} />', "props.onPick('a')"], { 'events.setStage': ['["a"]'] }],
+    [['<Hand endTurn={events.endTurn} />', 'this.props.endTurn({ next })'], { 'events.endTurn': true }],
+  ]) assert.deepEqual(read(code), [calls, []], String(code))
+})
+
+test('the build follows the names that a board gives to its props', () => {
+  for (const [code, calls = END_TURN] of [
+    [['<Bar api={props.events} />', 'const Bar = ({ api }) => <a onClick={() => api.endTurn()} />']],
+    ['const ev = props.events\nconst again = ev\nagain.endTurn()'],
+    ['const { events: e } = props; e.endTurn()'],
+    [['<Bar {...props.events} />', 'const Bar = ({ endTurn }) => <a onClick={() => endTurn()} />']],
+    [['<Bar {...props.events} />', '<a onClick={props.endTurn} />']],
+    ['const { endTurn, ...rest } = props.events; endTurn(); rest.pass()', { ...END_TURN, 'events.pass': ['[]'] }],
+    ['useContext(Game).events.endTurn()'],
+    ['const { endTurn } = useContext(Game).events; endTurn()'],
+    ['const ctx = useContext(Game); ctx.events.endTurn()'],
+    ['const text = "a /* b"; events.endTurn(); /* c */'],
+    ['<a>see //x</a><b onClick={() => events.endTurn()} />'],
+    ['p => <a onClick={() => p.undo()}>{p.G.score}</a>', { undo: true }],
+    ['const { undo, endTurn } = moves; undo(); endTurn(); const api = props.moves; api.pass()', {}],
+    ["const [phase, setPhase] = useState(); setPhase('menu'); events.endTurn(); <Bar {...events} />"],
+  ]) assert.deepEqual(read(code), [calls, []], String(code))
+})
+
+test('a call that the build cannot tell from another allows nothing, and gets a warning', () => {
+  for (const [code, warned, calls = {}, moves = []] of [
+    ['const finish = api => api.endTurn(); finish(props.events)', 'events.endTurn'],
+    ['<Bar api={events} />; <Bar api={moves} />; api.endTurn()', 'events.endTurn'],
+    [['<Bar {...events} {...moves} />', 'props.endTurn()'], 'events.endTurn', {}, ['endTurn']],
+    [['<Bar onPick={events.endTurn} />; <Map onPick={select} />', 'onPick(cell)'], 'events.endTurn', END_TURN],
+    ['<Select onChange={events.setStage} />', 'events.setStage'],
+    ["events.setStage.bind(null, 'a')", 'events.setStage'],
+    ['<FromPackage api={props.events} />', 'any'],
+    ['chess.moves(); chess.undo()', 'undo'],
+  ]) assert.deepEqual(read(code, moves), [calls, [warned]], String(code))
+  assert.deepEqual(callAdviceFor(['api.endTurn(); chess.undo()'], { events: { endTurn: false }, disableUndo: true }), [])
+})
+
+test('a miss cannot be undone, although an empty place equals its mask', async () => {
+  const seas = {
+    grid: ["[null, 'S']", 'sea.map(() => null)', 'sea[0]'],
+    map: ['{ 1: true }', '({})', 'sea[0]'],
+    keys: ['{ 1: true }', '({})', "'0' in sea"],
+    rows: ["[[null, null], [null, 'S']]", 'sea.map(row => row.map(() => null))', 'sea[0][0]'],
+    cells: ['[{ ship: false }, { ship: true }]', 'sea.map(cell => (cell.ship ? { ship: false } : cell))', 'sea[0].ship'],
+    empty: ['[]', '[]', 'sea.includes(0)'],
+    flag: ['false', 'false', 'sea'],
+  }
+  const each = write => Object.entries(seas).map(([name, parts]) => write(name, ...parts)).join()
+  const dir = await built(project(`export default {
+    disableUndo: false,
+    setup: () => ({ ${each((name, sea) => `${name}: [${sea}, ${sea}]`)}, shots: [] }),
+    playerView: ({ G, playerID }) => ({ ...G, ${each((name, _, mask) => `${name}: G.${name}.map((sea, at) => (String(at) === playerID ? sea : ${mask}))`)} }),
+    moves: {
+      ${each((name, _, __, hit) => `${name}({ G }) { const sea = G.${name}[1]; G.shots.push(Boolean(${hit})) }`)},
+      arrange({ G, playerID }) { G.grid[playerID].reverse(); G.shots.push(G.rows[1][0].length) },
+    },
+  }`))
+  const { send } = await localBattle(dir)
+  for (const name of Object.keys(seas)) {
+    for (const action of [`moves.${name}`, 'moves.arrange', 'undo']) assert.equal(await send(0, action), undefined, `${action} with ${name}`)
+    assert.match(String(await send(0, 'undo')), /something hidden or random/, name)
+  }
 })
 
 test('a player can call only what the game enables, enumerates or has on its board', async () => {
