@@ -41,7 +41,7 @@ pub use recorded::save_recorded;
 pub use replay::{ReplayOptions, ReplayResult, replay};
 pub use template::{CreateError, Template, create};
 pub(crate) use terminal::seat_numbers;
-pub use trial::trial;
+pub use trial::{trial, trial_of_start};
 
 /// Maximum number of steps in a battle with up to two seats. The server ends a battle that exceeds it.
 pub const STEPS_MAX: usize = 5_000;

@@ -59,12 +59,34 @@ impl Forms {
     }
 }
 
+/// Choices that were accepted earlier in a battle.
+#[derive(Debug, Serialize)]
+pub struct EarlierChoices {
+    /// The player's own.
+    pub own: Vec<Json>,
+    /// The other players'.
+    pub others: Vec<Json>,
+}
+
 #[derive(Serialize)]
 #[serde(tag = "op", rename_all = "lowercase")]
 enum FormQuery<'a> {
-    Validate { seat: usize, forms: &'a RawValue, choice: &'a RawValue },
-    Probe { seat: usize, forms: &'a RawValue },
-    Sample { seat: usize, forms: &'a RawValue, draw: u32 },
+    Validate {
+        seat: usize,
+        forms: &'a RawValue,
+        choice: &'a RawValue,
+    },
+    Probe {
+        seat: usize,
+        forms: &'a RawValue,
+        #[serde(skip_serializing_if = "Option::is_none")]
+        earlier: Option<&'a EarlierChoices>,
+    },
+    Sample {
+        seat: usize,
+        forms: &'a RawValue,
+        draw: u32,
+    },
 }
 
 #[derive(Deserialize)]
@@ -117,14 +139,15 @@ impl BattleHandle {
         Err(RulesError::Thrown { message: warnings.join("\n"), stack: String::new(), log })
     }
 
-    /// Fails if, for one of the forms, `validate` neither accepts nor refuses any random or suggested value. The battle
-    /// can continue after an error.
+    /// Fails if `validate` seems to leave the player no value for one of the forms. Without `earlier`, it has to crash
+    /// for every random and suggested value. The battle can continue after an error.
     pub fn probe_validate(
         &mut self,
         forms: &Forms,
+        earlier: Option<&EarlierChoices>,
         context: &RulesContext<'_>,
     ) -> Result<(), RulesError> {
-        let query = FormQuery::Probe { seat: forms.seat, forms: &forms.list };
+        let query = FormQuery::Probe { seat: forms.seat, forms: &forms.list, earlier };
         self.query_forms(&query, context).map(drop)
     }
 

@@ -319,7 +319,10 @@ impl LocalBattle {
     /// See [`BattleHandle::probe_validate`]. Optional forms are left out.
     pub(crate) fn probe_validate(&mut self, seat: usize) -> Result<(), RulesError> {
         let is_wanted = |offer: &&str| !is_optional(offer);
-        self.query_forms(seat, is_wanted, BattleHandle::probe_validate).unwrap_or(Ok(()))
+        self.query_forms(seat, is_wanted, |rules, forms, context| {
+            rules.probe_validate(forms, None, context)
+        })
+        .unwrap_or(Ok(()))
     }
 
     /// Returns the CPU time that the battle's calls have taken.

@@ -190,7 +190,8 @@ fn step_that_loses_data_has_no_result() {
         ("[{ low: 1 / 0 }]", loads, Some("the result of save() has Infinity at .x[0].low,")),
         ("new Date()", "", Some("an instance of Date at .x,")),
         ("new (class Hand { n = 1 })()", "", Some("an instance of Hand at .x,")),
-        ("[new Date(), new (class { n = 1 })()]", loads, None),
+        ("new Date()", loads, Some("a Date at .x,")),
+        ("new (class { n = 1 })()", loads, None),
         ("[{}, [], null, { no: undefined }, Object.create(null)]", "", None),
         ("NaN", "end: (it) => 'x' in it && { winner: 0 }", None),
         ("1", "choices: ({ x }) => [0, { bid: x ? NaN : 1 }]", Some("has NaN at [1].bid,")),
@@ -207,9 +208,9 @@ fn step_that_loses_data_has_no_result() {
 #[test]
 fn step_gives_the_views_of_separate_calls_and_omits_one_that_fails() {
     let mut battle = started(
-        "replicate: 'state', choose(state) { state.n = Math.random(); state.at = new Date(); },
+        "replicate: 'state', choose(state) { state.n = Math.random(); state.at = new (class { n = 1 })(); },
          save: (state) => state, load: async (saved) => ({ ...saved, drawn: Math.random() }),
-         view: (state, viewer) => (viewer === 1 ? null.x : [state, typeof state.at, Math.random()])",
+         view: (state, viewer) => (viewer === 1 ? null.x : [state, state.at?.constructor.name, Math.random()])",
     );
     let step = compute(&mut battle, &[Viewer::Seat(1), Viewer::Seat(0)]);
     let state = step.result.unwrap().state;

@@ -96,8 +96,21 @@ impl ScriptedEngine {
 
     /// Runs the [trial](author::trial) of new rules, in a process of its own. Blocks.
     pub fn trial(&self) -> Result<(), RulesError> {
+        author::trial(&self.trial_pool()?)
+    }
+
+    /// Like [`Self::trial`], but only starts a battle, and only if its state is replicated.
+    pub fn trial_of_start(&self) -> Result<(), RulesError> {
+        if self.info().replicates_state {
+            author::trial_of_start(&self.trial_pool()?)
+        } else {
+            Ok(())
+        }
+    }
+
+    fn trial_pool(&self) -> Result<Arc<Pool>, RulesError> {
         let (bundle, rule_sets) = (self.bundle().clone(), rule_sets(self.bundle()));
-        author::trial(&Pool::with_rule_sets(launch(), bundle, Limits::default(), rule_sets)?)
+        Pool::with_rule_sets(launch(), bundle, Limits::default(), rule_sets)
     }
 
     /// Ends the interpreters that are no longer needed.

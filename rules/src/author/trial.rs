@@ -27,6 +27,18 @@ pub fn trial(pool: &Arc<Pool>) -> Result<(), RulesError> {
     })
 }
 
+/// Looks for data that JSON loses at the start of a battle, for which a cluster would fail it before any move.
+pub fn trial_of_start(pool: &Arc<Pool>) -> Result<(), RulesError> {
+    let Ok(matchups) = Matchups::checked(pool, 0) else { return Ok(()) };
+    let record = opening(pool, &matchups, &mut SeededRng::new(0, 0), 0);
+    LocalBattle::replay(pool.clone(), &record).map_or(Ok(()), |(battle, _)| check_sound(&battle))
+}
+
+fn check_sound(battle: &LocalBattle) -> Result<(), RulesError> {
+    let mistake = battle.last().broken.as_ref().and_then(|it| it.unsound.as_ref());
+    mistake.map_or(Ok(()), |it| Err(RulesError::thrown(it)))
+}
+
 fn play(
     pool: &Arc<Pool>,
     opening: &Record,
@@ -35,9 +47,7 @@ fn play(
 ) -> Result<(), RulesError> {
     let Ok((mut battle, _)) = LocalBattle::replay(pool.clone(), opening) else { return Ok(()) };
     for _ in 0..STEPS_MAX {
-        if let Some(mistake) = battle.last().broken.as_ref().and_then(|it| it.unsound.as_ref()) {
-            return Err(RulesError::thrown(mistake));
-        }
+        check_sound(&battle)?;
         if battle.end().is_some() || battle.record().remaining(usize::MAX).is_some() {
             break;
         }

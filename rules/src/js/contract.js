@@ -171,8 +171,83 @@
   /** @param {string} what @param {string} loss @param {string} path */
   const lossText = (what, loss, path) => `${what} ${path ? `has ${loss} at ${path}` : `is ${loss}`}, which JSON cannot represent`;
 
+  /** A key of a list that JSON drops. Those of a regular expression's match do not count. @param {any} list */
+  function namedProperty(list) {
+    const last = Object.keys(list).at(-1);
+    const isIndex = last === undefined || (String(last >>> 0) === last && last < list.length);
+    return isIndex || ('index' in list && 'input' in list) ? undefined : last;
+  }
+
   /**
-   * Finds the first value whose data is missing from the JSON. This is the search that a cluster runs, at every step.
+   * The quick search that a cluster runs at every step. Only a `tree` is known to equal its JSON. `shared` is plain data with
+   * an object in two places.
+   * @param {any} state It must have been serialised, which rules out cycles.
+   * @returns {'tree' | 'shared' | 'other'}
+   */
+  function shapeOf(state) {
+    const objects = [state];
+    for (let next = 0, found = 1; next < found; next++) {
+      let members = objects[next];
+      const prototype = getPrototypeOf(members);
+      if (prototype === PLAIN) members = values(members);
+      else if (prototype !== LIST || values(members).length !== members.length) return 'other';
+      for (let at = members.length; at-- > 0; ) {
+        const member = members[at];
+        if (typeof member === 'number') {
+          if (member - member !== 0) return 'other';
+        } else if (typeof member === 'object') {
+          if (member !== null) objects[found++] = member;
+        } else if (typeof member !== 'string' && member !== true && member !== false && (member !== undefined || prototype === LIST)) return 'other';
+      }
+    }
+    return new Set(objects).size === objects.length ? 'tree' : 'shared';
+  }
+
+  /** Begins a stored state that has shared objects: `[SHARING, paths, state]`, with a list of paths for each of them. */
+  const SHARING = '$sharing1';
+
+  /** @param {any} root @param {string[]} path */
+  const valueAt = (root, path) => path.reduce((parent, key) => parent?.[key], root);
+
+  /**
+   * Adds to a state's JSON which of its places hold the same object.
+   * @param {any} state
+   * @param {string} text Its JSON.
+   * @returns {{ stored: string, dates: string[][] }} With the path of each `Date`.
+   */
+  function withSharing(state, text) {
+    /** @type {Map<any, string[][]>} */
+    const places = new Map([[state, [[]]]]);
+    const [shared, dates] = [[], []];
+    for (const [object, [path]] of places) {
+      if (typeof object.toJSON === 'function') {
+        if (PLAIN.toString.call(object) === '[object Date]') dates.push(path);
+        continue;
+      }
+      for (const key of Object.keys(object)) {
+        const member = object[key];
+        if (!isObject(member) || (isArray(object) && !(key < object.length))) continue;
+        const known = places.get(member);
+        if (known === undefined) places.set(member, [[...path, key]]);
+        else if (known.push([...path, key]) === 2) shared.push(known);
+      }
+    }
+    return { stored: shared.length > 0 ? `["${SHARING}",${stringify(shared)},${text}]` : text, dates };
+  }
+
+  /** The reverse of `withSharing`. @param {any} stored Parsed. */
+  function restoreSharing(stored) {
+    if (!isArray(stored) || stored[0] !== SHARING) return stored;
+    const [, shared, state] = stored;
+    for (const [first, ...others] of shared) {
+      const object = valueAt(state, first);
+      for (const path of others) valueAt(state, path.slice(0, -1))[path.at(-1)] = object;
+    }
+    return state;
+  }
+
+  /**
+   * Finds the first value whose data is missing from the JSON.
    * @param {any} given It must have been serialised, which rules out cycles.
    * @param {Function | null} tell Set if `load` gets the JSON. It can revive `tell`, a value whose `toJSON` gives a text,
    *   and an instance with its public fields and its methods.
@@ -192,6 +267,8 @@
         return loss === null ? null : { loss, path: '' };
       }
     }
+    const name = prototype === LIST ? namedProperty(value) : undefined;
+    if (name !== undefined) return { loss: 'a named property of an array', path: `.${name}` };
     const members = prototype === LIST ? value : values(value);
     for (let at = 0, count = members.length; at < count; at++) {
       const member = members[at];
@@ -297,7 +374,10 @@
     CANNOT_CHECK,
     json,
     readSeats,
+    restoreSharing,
+    shapeOf,
     warn,
+    withSharing,
 
     /** @returns {string[]} The warnings since this was last called. */
     takeWarnings: () => warnings.splice(0),
@@ -333,6 +413,12 @@
     findLoss(value, what, tell) {
       const found = findLostData(value, tell);
       return found && lossText(what, found.loss, found.path);
+    },
+
+    /** Says which `Date` is still a text in a state that was loaded and saved again. @param {unknown} saved @param {string[][]} dates */
+    findUnrevived(saved, dates) {
+      const path = dates.find((it) => typeof valueAt(saved, it) === 'string');
+      return path ? `the result of save() has a Date at .${path.join('.')}, which JSON turns into a text and load() does not revive` : null;
     },
 
     /** Throws if a state has one mutable object in two places, which its JSON would turn into two. @param {unknown} state */

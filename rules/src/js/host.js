@@ -350,30 +350,46 @@
     return refused && [...refused.slice(0, 2 * REFUSAL_CHARS_MAX)].slice(0, REFUSAL_CHARS_MAX).join('');
   }
 
-  /** Throws if `validate` neither accepts nor refuses any random or suggested value of a form. @param {unknown} state @param {number} seat @param {object} schema @returns {Steps} */
-  function* probeValidate(state, seat, schema) {
+  /** Whether an error is of a kind that a typo causes. A library throws others to refuse a value. @param {any} error */
+  const isCrash = (error) => error?.name === 'TypeError' || error?.name === 'ReferenceError';
+
+  /**
+   * Throws if `validate` seems to leave a player no value for a form.
+   * @param {unknown} state
+   * @param {{ seat: number, earlier?: { own: unknown[], others: unknown[] } }} request A trial has no `earlier` choices.
+   * @param {object} schema
+   * @returns {Steps}
+   */
+  function* probeValidate(state, { seat, earlier }, schema) {
+    const fitting = (/** @type {unknown[]} */ values = []) => values.filter((value) => forms.check([schema], value) === null);
+    const own = fitting(earlier?.own);
+    // A player who has used the form may be avoiding a defeat, and a trial has seen no real value fail.
+    const needsProof = earlier === undefined || own.length > 0;
     /** @type {any[]} */
     const failures = [];
-    /** @param {unknown[]} values @returns {Steps} */
-    function* judgesAny(values) {
+    /** @param {unknown[]} values @param {boolean} countsRefusal @returns {Steps} Whether one shows that `validate` works. */
+    function* clears(values, countsRefusal) {
       for (const value of values) {
         try {
-          if (contract.readRefusal(yield* observe('validate', state, seat, value), 'validate') !== contract.CANNOT_CHECK) return true;
-          failures.push(new TypeError('it must return nothing to accept a value, or a string to refuse it'));
+          const refusal = contract.readRefusal(yield* observe('validate', state, seat, value), 'validate');
+          if (refusal === contract.CANNOT_CHECK) failures.push(new TypeError('it must return nothing to accept a value, or a string to refuse it'));
+          else if (refusal === null || countsRefusal) return true;
         } catch (error) {
+          if (countsRefusal && !isCrash(error)) return true;
           failures.push(error);
         }
       }
       return false;
     }
-    if (yield* judgesAny(forms.fallbacks(schema))) return;
+    if (yield* clears([...own, ...fitting(earlier?.others)], needsProof)) return;
+    if (yield* clears(forms.fallbacks(schema), earlier === undefined)) return;
     try {
-      if (yield* judgesAny(forms.samples([schema], yield* suggestions(state, seat), 1, false))) return;
+      if (yield* clears(forms.samples([schema], yield* suggestions(state, seat), 1, false), earlier === undefined)) return;
     } catch (error) {
       contract.warn(`suggest() failed: ${messageOf(error)}`);
     }
     if (failures.length === 0) return;
-    const error = new Error(`validate() fails for every value that was tried for player ${seat}: ${messageOf(failures[0])}`);
+    const error = new Error(`validate() fails for every value that it does not refuse, of those tried for player ${seat}: ${messageOf(failures[0])}`);
     throw Object.assign(error, { stack: failures[0]?.stack ?? '' });
   }
 
@@ -382,7 +398,7 @@
     const { op, battle, seat, draw, check } = request;
     if (op === 'probe') {
       const before = snapshot(stateOf(battle));
-      for (const schema of rules.validate ? schemasOf(request) : []) yield* probeValidate(stateOf(battle), seat, schema);
+      for (const schema of rules.validate ? schemasOf(request) : []) yield* probeValidate(stateOf(battle), request, schema);
       call.hasChangedState = snapshot(stateOf(battle)) !== before;
       return '"refused":null';
     }
@@ -435,8 +451,10 @@
   function* outcome(state) {
     const { timedOut } = battles.get(call.request.battle);
     const { op, seat, seats, lazy, lenient } = call.request;
-    const end = timedOut === undefined ? contract.readEnd(yield* query('end', state), seats, lenient) : lossBy(timedOut);
+    let end = timedOut === undefined ? contract.readEnd(yield* query('end', state), seats, lenient) : lossBy(timedOut);
     if (end?.mistake && !lazy) call.unsound ??= end.mistake;
+    // The server then decides the forfeit, as if `leave` had declared nothing.
+    else if (end?.mistake && op === 'leave') end = null;
     const out = [];
     for (let at = 0; at < seats && typeof rules.out === 'function'; at += 1) if (yield* query('out', state, at)) out.push(at);
     const eliminated = out.length > 0 ? `,"out":[${out}]` : '';
@@ -541,12 +559,22 @@
     const saved = loaded.about.saves ? yield* observe('save', stateOf(battle)) : stateOf(battle);
     if (saved === undefined || saved === null) throw new TypeError("save() returned nothing, but `replicate: 'state'` needs the state after every step");
     const text = json(saved, what, 'returned');
-    if (!hasEnded) noteLoss(saved, what, loaded.about.saves);
-    return text;
+    if (hasEnded || call.request.lenient) return text;
+    const shape = contract.shapeOf(saved);
+    if (shape === 'other') noteLoss(saved, what, loaded.about.saves);
+    // The boardgame.io adapter stores a game as boardgame.io's own server does.
+    if (shape === 'tree' || call.unsound !== null || rules.view?.$returnsJson) return text;
+    const { stored, dates } = contract.withSharing(saved, text);
+    if (dates.length > 0) {
+      const again = yield* observe('save', yield* observe('load', contract.restoreSharing(parse(stored)), () => {}));
+      call.unsound = contract.findUnrevived(again, dates);
+    }
+    return stored;
   }
 
-  /** Continues a battle from a replicated state. @param {number} battle @param {unknown} saved @returns {Steps} */
-  function* restore(battle, saved) {
+  /** Continues a battle from a replicated state. @param {number} battle @param {unknown} stored From `stateJson`. @returns {Steps} */
+  function* restore(battle, stored) {
+    const saved = contract.restoreSharing(stored);
     const { timedOut } = call.request.op === 'restore' ? {} : battles.get(battle);
     // The state may keep `tell` for later steps, but what `load` itself sends is dropped.
     const value = loaded.about.saves ? yield* query('load', saved, (/** @type {any[]} */ ...given) => call?.mutedIn === 'load' || tell(...given)) : saved;
@@ -619,6 +647,7 @@
       environment.reset(seed, now);
     }
     const after = yield* step();
+    if (call.unsound !== null) contract.warn(call.unsound);
     call.usesGlobals = trial !== null && trial !== after;
     yield* restore(battle, parse(after));
   }

@@ -75,10 +75,9 @@
       const path = pathOf(place);
       if (Number(path.find(isIndex)) !== seat || !replacementsOf(place, seat).some((it) => it !== null)) return false;
       if (typeof place.shown === 'number' && place.shown > 0) return false;
-      texts ??= textsOf(state);
       const pattern = String(path.filter((key) => !isIndex(key)));
       if (!masks.has(pattern)) masks.set(pattern, place.shown);
-      return masks.get(pattern) === place.shown && !texts.has(place.shown);
+      return masks.get(pattern) === place.shown && !isInState(place.shown);
     }
 
     /** Whether the spectators' value, which is no object, tells this seat nothing new. @param {Place} place @param {number} seat */
@@ -89,23 +88,55 @@
       if (shown === real) return false;
       if (shown === 0 && typeof views[seat] === 'number') return true;
       if (replacementsOf(place, seat).some((it) => isArray(it) && it.length === shown)) return true;
+      // A mask over an empty secret must pass as it does over any other, or the difference would reveal it.
+      if (real === null && views[seat] === null && typeof shown === 'string') return views.includes(shown) && !isInState(shown);
       return (!shown || views.includes(shown)) && (seesState(place, seat) || isMask(place, seat));
+    }
+
+    /** @param {unknown} text */
+    const isInState = (text) => (texts ??= textsOf(state)).has(text);
+    /** What the seat whose number is in a place's path gets there. @param {Place} place */
+    const ownersView = (place) => place.views[Number(pathOf(place).find(isIndex))];
+
+    /** Whether an empty value is the truth, which some seat does not get, and so is no placeholder. @param {Place} place */
+    function isEmptySecret(place) {
+      const { shown, real, views } = place;
+      const isSame = (/** @type {unknown} */ it) => (isObject(shown) ? isObject(it) && keys(it).length === 0 : it === shown);
+      const others = views.filter((it) => !isSame(it) && !(isObject(shown) && it === 0));
+      if (others.length === 0) return false;
+      if (isObject(real) ? stringify(real) === stringify(shown) : real === shown) return true;
+      return isSame(ownersView(place)) && others.some((it) => typeof it === 'string' && !isInState(it));
+    }
+
+    /** Whether a member is data, such as a card's name as a key, of which some seat does not know. @param {Place} place @param {string} key */
+    function isSecretKey(place, key) {
+      const { shown, real } = place;
+      const views = place.views.filter((_, seat) => !seesState(place, seat));
+      if (isArray(shown)) return views.some((it) => it !== undefined && (isArray(it) ? it.length <= Number(key) : !isObject(it) && it !== shown.length));
+      const has = (/** @type {unknown} */ it) => isObject(it) && Object.hasOwn(it, key);
+      return !views.every(has) && (has(real) || has(ownersView(place)) || isInState(key));
+    }
+
+    /** Whether a value only says that the viewer has no seat. @param {Place} place */
+    function namesViewer({ key, shown, views, real }) {
+      if (shown === 'spectator') return true;
+      if (real !== undefined) return false;
+      return shown === -1 ? views.length > 1 && views.every((it, seat) => it === seat) : shown === true && /^(is_?)?spectat(or|ing)$/i.test(key);
     }
 
     /** @param {Place} place @returns {Place | null} */
     function search(place) {
       const { shown, views, real } = place;
-      if (!isObject(shown)) {
-        const isBlank = shown === null || shown === '' || shown === 'spectator';
-        return isBlank || views.every((_, seat) => isKnownTo(place, seat)) ? null : place;
-      }
+      if (shown === null || shown === '' || (isObject(shown) && keys(shown).length === 0)) return isEmptySecret(place) ? place : null;
+      if (!isObject(shown)) return namesViewer(place) || views.every((_, seat) => isKnownTo(place, seat)) ? null : place;
       for (const key of keys(shown)) {
         const member = shown[key];
         // Most members are settled without a call.
         let same = 0;
         while (same < views.length && views[same]?.[key] === member) same += 1;
         if (same === views.length) continue;
-        const found = search({ parent: place, key, shown: member, views: views.map((view) => memberOf(view, key)), real: memberOf(real, key) });
+        const inner = { parent: place, key, shown: member, views: views.map((view) => memberOf(view, key)), real: memberOf(real, key) };
+        const found = search(inner) ?? (inner.views.includes(undefined) && isSecretKey(place, key) ? inner : null);
         if (found !== null) return found;
       }
       return null;

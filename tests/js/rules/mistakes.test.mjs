@@ -37,6 +37,7 @@ test('a new version is refused for a mistake that could decide a game or reveal 
     [BROKEN_VALIDATE, /validate\(\) fails for every value[\s\S]*rules\.js:7/],
   ]) await assert.rejects(activate(members), message)
   await activate("validate: (state, seat, word) => word === 'sesame'")
+  await activate("validate() { throw new Error('Illegal move') }")
 })
 
 test('a new node does not start with an unknown value of an export, and one with data does', async t => {
@@ -51,14 +52,24 @@ test('a new node does not start with an unknown value of an export, and one with
   await assert.rejects(node.cli('cluster', 'activate-pack', 'words'), /`turns` must be/)
 })
 
+test('neither run nor dev starts a new cluster whose battles would all fail', async () => {
+  for (const [mode, members, message] of /** @type {const} */ ([
+    ['dev', 'playerView: () => ({})', /no `view`/],
+    ['run', 'start: () => ({ words: [], best: Infinity })', /Infinity at \.best/],
+  ])) {
+    const settings = { PACKS_DIR: writePack('words', rulesWith(members)), CLUSTER_ENABLED: 'false', BIND_HOST: '127.0.0.1' }
+    await assert.rejects(new Node([mode, '--port', '0', '--data-dir', temporary()], settings).start(), message)
+  }
+})
+
 test('a battle in which validate fails for every value ends as a failure, and the log names the line', async t => {
-  const { url, node, stop } = await startServer({ ...PATIENT, PACKS_DIR: writePack('words', rulesWith(BROKEN_VALIDATE)) })
+  const { url, node, stop } = await startServer({ ...PATIENT, TURN_TIME_LIMIT: '3', PACKS_DIR: writePack('words', rulesWith(BROKEN_VALIDATE)) })
   t.after(() => (closeClients(), stop()))
   const [ann, bob] = [await Client.create(url), await Client.create(url)]
   for (const player of [ann, bob]) await player.join()
   await until('the first word', () => ann.status.choices.length > 0 && ann.choose('heron'))
   await until('the second prompt', () => bob.status.choices.length > 0)
-  for (const word of ['wren', 'rook', 'tern']) await assert.rejects(bob.choose(word), { code: 'CHOICE_REFUSED' })
+  await assert.rejects(bob.choose('wren'), { code: 'CHOICE_REFUSED' })
   assert.equal((await until('the end', () => ann.status.result)).reason, 'rules_failed')
   await until('the log line', () => node.lines('fails for every value').some(line => line.includes('rules.js:7')))
 })

@@ -10,7 +10,7 @@ const HIDDEN = { isHidden: true }
 /** Returns the reply to a move, with only the spectators' view requested. @param {string} members */
 async function watched(members) {
   const battle = await new Runtime(`var rules = {
-    start: () => ({ hands: [['heron', 'wren'], ['walrus']], sides: [{ bid: 7 }, { bid: 0 }], turn: 0 }),
+    start: () => ({ hands: [['heron', 'wren'], ['walrus']], sides: [{ bid: 7 }, { bid: 0 }], traps: [null, null], piles: [[], []], turn: 0 }),
     choices: () => ['go'],
     choose: (state, seat, choice, tell) => tell('all', 'went', (state.turn = 1)),
     end: () => null,
@@ -54,6 +54,29 @@ test("spectators get neither a seat's view, nor something that no seat gets, nor
     "(state, viewer) => (viewer === 'spectator' ? state : {})",
     '({ hands, turn }, viewer) => (viewer === turn && turn ? null.hand : hands)',
   ]) assert.deepEqual((await watched(`view: ${view}`)).views.spectator, HIDDEN, view)
+})
+
+test('spectators learn neither that a secret is empty, nor its keys or its length', async () => {
+  for (const [key, own, masked] of [
+    ['traps', 'traps[at]', "'?'"],
+    ['renamed', 'traps[at]', "'?'"],
+    ['piles', 'piles[at]', "'?'"],
+    ['hands', 'Object.fromEntries(hands[at].map(it => [it, {}]))', 'null'],
+    ['hands', 'Object.fromEntries(hands[at].map(it => [it.toUpperCase(), null]))', '{}'],
+    ['hands', 'hands[at].map(() => null)', '[]'],
+  ]) {
+    const shown = async (/** @type {string} */ sees) =>
+      (await watched(`view: ({ hands, traps, piles }, viewer) => ({ ${key}: [0, 1].map(at => ${sees} ? ${own} : ${masked}) })`)).views.spectator
+    assert.deepEqual(await shown('at !== 1 - viewer'), HIDDEN, own)
+    // Without the state's value at that place, the mask cannot be told from a secret that only its owner lacks.
+    assert.equal(key in (await shown('at === viewer')), key !== 'renamed', own)
+  }
+})
+
+test('a view may say that its viewer has no seat', async () => {
+  const view = "view: (state, viewer) => ({ isSpectator: viewer === 'spectator', me: viewer === 'spectator' ? -1 : viewer })"
+  assert.deepEqual((await watched(view)).views.spectator, { isSpectator: true, me: -1 })
+  assert.deepEqual((await watched(view.replace('isSpectator', 'hasTrap'))).views.spectator, HIDDEN)
 })
 
 test('the view and the changes of a message are compared too', async () => {

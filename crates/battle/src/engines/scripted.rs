@@ -100,10 +100,23 @@ impl Engines {
 
     /// Checks a local pack that no cluster has stored yet. With `plays`, that includes a few random battles. Blocks.
     pub fn check_new(&self, pack: &PackRef, plays: bool) -> Result<(), PackError> {
+        self.check_local(pack, |engine| if plays { engine.trial() } else { Ok(()) })
+    }
+
+    /// Checks the pack with which a new cluster starts. Only a mistake that no battle can avoid stops that. Blocks.
+    pub fn check_first(&self, pack: &PackRef) -> Result<(), PackError> {
+        self.check_local(pack, ScriptedEngine::trial_of_start)
+    }
+
+    fn check_local(
+        &self,
+        pack: &PackRef,
+        trial: impl FnOnce(&ScriptedEngine) -> Result<(), RulesError>,
+    ) -> Result<(), PackError> {
         let Some(LocalPack { bundle, .. }) = self.local(pack) else { return Ok(()) };
         let checked = self.load_engine(&bundle).and_then(|engine| {
             engine.check_exports()?;
-            if plays { engine.trial() } else { Ok(()) }
+            trial(&engine)
         });
         checked.map_err(|error| to_pack_error(&error, &bundle))
     }

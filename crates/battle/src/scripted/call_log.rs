@@ -4,9 +4,13 @@ use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
+use serverv2_rules::form::{EarlierChoices, OPTIONAL};
 use serverv2_rules::record::{Record, Step, StepAction, StepTime};
 use serverv2_rules::rng::BattleSeed;
 use serverv2_rules::{Pool, RulesCommand};
+
+/// Number of a player's latest choices, and of the others', with which `validate` is tried.
+const EARLIER_CHOICES_MAX: usize = 16;
 
 /// The calls that have advanced a scripted battle.
 #[derive(Clone, Default, Serialize, Deserialize)]
@@ -36,6 +40,21 @@ impl CallLog {
             _ => None,
         };
         self.steps.push(Step { moment, seat, action, reason });
+    }
+
+    /// Returns the latest choices that were not optional.
+    pub(super) fn earlier_choices(&self, seat: usize) -> EarlierChoices {
+        let latest = |is_own: bool| {
+            let steps = self.steps.iter().rev().filter(|it| (it.seat == seat) == is_own);
+            let choices = steps.filter_map(|step| match &step.action {
+                StepAction::Choose(choice) if choice.get(OPTIONAL).is_none() => {
+                    Some(choice.clone())
+                }
+                _ => None,
+            });
+            choices.take(EARLIER_CHOICES_MAX).collect()
+        };
+        EarlierChoices { own: latest(true), others: latest(false) }
     }
 
     /// Returns the complete record, or `None` if the battle has not started.

@@ -116,6 +116,10 @@ impl TestBattle {
 
     /// Creates a battle that began at this feature level. Battles on one engine share an interpreter.
     fn on(engine: &ScriptedEngine, level: u32) -> Self {
+        Self::with_clocks(engine, level, Clocks::live(30, 100, 20_000))
+    }
+
+    fn with_clocks(engine: &ScriptedEngine, level: u32, clocks: Clocks) -> Self {
         let players = [Seat::A, Seat::B].map(|seat| SetupSeat {
             player: seat.to_string().repeat(21).parse().unwrap(),
             session: "session".parse().unwrap(),
@@ -126,7 +130,7 @@ impl TestBattle {
             pack: engine.reference().clone(),
             seed: [3; 16],
             players: players.into(),
-            clocks: Clocks::live(30, 100, 20_000),
+            clocks,
             at: LogTime(0),
             wall: WallTime(1_000_000),
             level: Added(level),

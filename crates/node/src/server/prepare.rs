@@ -93,14 +93,11 @@ pub fn prepare(settings: &Settings) -> Result<Prepared, UnusableSettings> {
     }
 }
 
-/// Checks the pack that a new cluster would deploy. A node with data may have it stored already, and `dev` waits
-/// for a corrected version.
+/// Checks the pack that a new cluster would deploy. A node with data may have it stored already.
 fn check_first_pack(settings: &Settings, engines: &Engines) -> Result<(), EnginesError> {
     let has_data = serverv2_raft::written_paths(&settings.data_dir).iter().any(|it| it.exists());
     match engines.packs().first() {
-        Some(pack) if !has_data && settings.mode != Mode::Dev => {
-            Ok(engines.check_new(pack, false)?)
-        }
+        Some(pack) if !has_data => Ok(engines.check_first(pack)?),
         _ => Ok(()),
     }
 }

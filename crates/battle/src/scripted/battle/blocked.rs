@@ -1,7 +1,7 @@
 //! Fails a battle in which `validate` fails for every value, so that no player loses because they could not move.
 //!
-//! Only the owner knows of a player's refused values. It tries values of its own after several such failures, and when
-//! the player's time is over after a single one. An owner that has taken over during the prompt cannot rule that one out.
+//! Only the owner knows of a player's refused values. It tries other values when the player's time is over after such a
+//! failure, or after several if no clock would end the wait. An owner that has taken over during the prompt assumes one.
 
 use std::time::Instant;
 
@@ -13,7 +13,7 @@ use super::forms::CANNOT_CHECK;
 use crate::engine::CallContext;
 use crate::engine::owned::{NoStep, PreparedStep};
 
-/// Number of a player's values for which `validate` fails before the owner tries others. Fewer may be typing errors.
+/// Number of a player's values for which `validate` fails before the owner of a battle without clocks tries others.
 const FAILURES_TOLERATED: u32 = 3;
 
 /// What this node knows of the failures of `validate` since each player was prompted.
@@ -35,7 +35,7 @@ impl ValidateFailures {
 }
 
 impl ScriptedBattle {
-    /// Notes a refusal. Returns the battle's failure if the player has no other value either.
+    /// Notes a refusal. Returns the battle's failure if the player has no other value either, and would wait for ever.
     pub(super) fn prepare_after_refusal(
         &mut self,
         (seat, choice, reason): (Seat, &str, &str),
@@ -46,7 +46,8 @@ impl ScriptedBattle {
         }
         let count = &mut self.ownership.validate_failures.counts[seat];
         *count += 1;
-        let is_due = count.is_multiple_of(FAILURES_TOLERATED);
+        let is_due =
+            count.is_multiple_of(FAILURES_TOLERATED) && self.clocks.deadline(seat).is_none();
         is_due.then(|| self.fail_if_blocked(seat, call)).flatten().unwrap_or(Err(NoStep::NotDue))
     }
 
@@ -71,8 +72,10 @@ impl ScriptedBattle {
     ) -> Option<Result<PreparedStep, NoStep>> {
         let is_possible = self.ending.is_strict && self.can_call_rules();
         let forms = self.open_forms(seat, false).filter(|_| is_possible)?;
-        let (probed, cpu) =
-            self.query_forms(self.limit(0), |rules, context| rules.probe_validate(&forms, context));
+        let earlier = self.call_log.earlier_choices(seat.index());
+        let (probed, cpu) = self.query_forms(self.limit(0), |rules, context| {
+            rules.probe_validate(&forms, Some(&earlier), context)
+        });
         self.refusal_budgets.get_mut()[seat].charge(cpu, Instant::now());
         let error = match probed.err()? {
             RulesError::TimedOut(call) => RulesError::Thrown {

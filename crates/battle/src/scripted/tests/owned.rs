@@ -49,12 +49,12 @@ impl Pair {
     }
 
     fn at_level(source: String, level: u32) -> Self {
-        let mut pair = Self {
-            owner: on_new_node(&source, level),
-            follower: on_new_node(&source, level),
-            source,
-            inputs: Vec::new(),
-        };
+        let nodes = [(); 2].map(|()| on_new_node(&source, level));
+        Self::started(source, nodes)
+    }
+
+    fn started(source: String, [owner, follower]: [TestBattle; 2]) -> Self {
+        let mut pair = Self { source, owner, follower, inputs: Vec::new() };
         pair.append(Input::Ready(Seat::A), None);
         pair.append(Input::Ready(Seat::B), None);
         pair.play(Intent::Due);
@@ -240,9 +240,11 @@ fn with_failing_validate(condition: &str, level: u32) -> [Pair; 2] {
 }
 
 #[test]
-fn validate_that_fails_for_every_value_fails_the_battle_at_the_third() {
+fn failures_of_validate_end_no_battle_while_a_clock_runs() {
     for mut pair in with_failing_validate("true", DEFAULTS_LEVEL) {
-        assert_eq!(["a", "b", "c"].map(|word| pair.is_failed_by(word)), [false, false, true]);
+        assert_eq!(["a", "b", "c"].map(|word| pair.is_failed_by(word)), [false; 3]);
+        pair.owner.now += 30_000;
+        pair.play(Intent::Due);
         let error = pair.follower.replica.error().unwrap();
         assert!(error.contains("fails for every value") && error.contains("rules.js:"), "{error}");
     }
@@ -252,6 +254,29 @@ fn validate_that_fails_for_every_value_fails_the_battle_at_the_third() {
         pair.owner.now += 30_000;
         pair.play(Intent::Due);
         assert_eq!(pair.words(), json!(["pass"]));
+    }
+}
+
+#[test]
+fn broken_validate_fails_a_battle_without_clocks_at_the_third_value() {
+    for Pair { source, .. } in with_failing_validate("true", DEFAULTS_LEVEL) {
+        let nodes = [(); 2].map(|()| {
+            let engine = ScriptedEngine::new(bundle(&source)).unwrap();
+            TestBattle::with_clocks(&engine, DEFAULTS_LEVEL, Clocks::live(0, 0, 20_000))
+        });
+        let mut pair = Pair::started(source, nodes);
+        assert_eq!(["a", "b", "c"].map(|word| pair.is_failed_by(word)), [false, false, true]);
+    }
+}
+
+#[test]
+fn player_whose_earlier_value_still_passes_cannot_avoid_a_timeout() {
+    for mut pair in with_failing_validate("word !== 'e2-e4'", DEFAULTS_LEVEL) {
+        pair.play(pair.word("e2-e4"));
+        assert!(!pair.is_failed_by("junk"));
+        pair.owner.now += 30_000;
+        pair.play(Intent::Due);
+        assert_eq!(pair.words(), json!(["e2-e4", "pass"]));
     }
 }
 

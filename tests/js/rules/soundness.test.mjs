@@ -1,0 +1,64 @@
+// What the rules' host, run in Node, does about mistakes that could decide a game.
+
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+
+import { Runtime } from '../../../rules/node.mjs'
+
+/** Starts a battle, and returns a function that sends it a cluster's request. @param {string} members */
+async function started(members) {
+  const runtime = new Runtime(`var rules = { start: () => ({}), choices: () => ['go'], choose() {}, end: () => null, ${members} }`)
+  const call = (/** @type {string} */ op, /** @type {object} */ more = {}) =>
+    runtime.call({ op, battle: 1, seat: 0, choice: 'go', seed: '1'.repeat(64), now: 0, lazy: true, ...more })
+  await call('start', { players: [{}, {}] })
+  return call
+}
+
+const IDENTITY = 'save: it => it, load: it => it'
+
+test('an object in two places of a replicated state stays one, except in an older battle', async () => {
+  for (const [members, lenient, score] of [['', false, 2], [IDENTITY, false, 2], ['', true, 1]]) {
+    const call = await started(`replicate: 'state',
+      start() { const players = [{ score: 0 }]; return { current: players[0], players } },
+      choose(state) { state.current.score += 1 }, ${members}`)
+    for (let step = 0; step < 2; step += 1) await call('restore', { saved: (await call('choose', { tentative: true, lenient })).result.state })
+    assert.equal((await call('look', { views: [0] })).views[0].players[0].score, score)
+  }
+})
+
+test('a step has no result if it loses a property of an array or a Date', async () => {
+  for (const [value, members, loss] of /** @type {const} */ ([
+    ['Object.assign([1], { ann: 2 })', '', /named property of an array at \.x\.ann/],
+    ["'e4'.match(/e(4)/)", '', /^$/],
+    ['new Date()', IDENTITY, /Date at \.x,/],
+    ['new Date()', 'save: it => it, load: it => Object.assign(it, { x: new Date(it.x) })', /^$/],
+  ])) {
+    const rules = `replicate: 'state', choose(state) { state.x = ${value} }, ${members}`
+    assert.match((await (await started(rules))('choose', { tentative: true })).lost ?? '', loss)
+    if (loss.test('')) continue
+    assert.match((await (await started(rules))('choose', { lazy: false })).warnings.join(), loss, 'the tools report it')
+  }
+})
+
+test('an end that names nobody does not overrule a forfeit, and one that is declared undecided does', async () => {
+  const endAfterLeave = async (/** @type {string} */ end) =>
+    (await (await started(`leave(state) { state.isOver = true }, end: ({ isOver }) => isOver && ${end}`))('leave')).end
+  assert.equal(await endAfterLeave('{ winner: undefined }'), null)
+  assert.equal((await endAfterLeave('{ undecided: true }')).undecided, true)
+})
+
+test('validate counts as broken by what it does with earlier choices', async () => {
+  const [illegal, typo] = ["throw new Error('Illegal move')", "return word.length < 3 ? 'Too short.' : state.wrods.includes(word)"]
+  for (const [body, own, others, isBroken] of [
+    [illegal, ['e4'], [], false],
+    [illegal, [], [], true],
+    ['word.match(/^e2-e4$/).length', [], ['e2-e4'], false],
+    [typo, [], ['heron'], true],
+    [typo, ['heron'], ['wren'], true],
+    ["return 'Not in the dictionary.'", [], [], false],
+  ]) {
+    const call = await started(`validate(state, seat, word) { ${body} }`)
+    const probed = call('probe', { forms: [{ $form: { type: 'string' } }], earlier: { own, others } })
+    await (isBroken ? assert.rejects(probed, /fails for every value/) : assert.doesNotReject(probed))
+  }
+})
