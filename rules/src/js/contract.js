@@ -179,43 +179,37 @@
   }
 
   /**
-   * The quick search that a cluster runs at every step. Only a `tree` is known to equal its JSON. `shared` is plain data with
-   * an object in two places.
+   * The quick search that a cluster runs at every step: whether a state has nothing but what JSON holds.
    * @param {any} state It must have been serialised, which rules out cycles.
-   * @returns {'tree' | 'shared' | 'other'}
    */
-  function shapeOf(state) {
+  function isPlainData(state) {
     const objects = [state];
     for (let next = 0, found = 1; next < found; next++) {
       let members = objects[next];
       const prototype = getPrototypeOf(members);
       if (prototype === PLAIN) members = values(members);
-      else if (prototype !== LIST || values(members).length !== members.length) return 'other';
+      else if (prototype !== LIST || values(members).length !== members.length) return false;
       for (let at = members.length; at-- > 0; ) {
         const member = members[at];
         if (typeof member === 'number') {
-          if (member - member !== 0) return 'other';
+          if (member - member !== 0) return false;
         } else if (typeof member === 'object') {
           if (member !== null) objects[found++] = member;
-        } else if (typeof member !== 'string' && member !== true && member !== false && (member !== undefined || prototype === LIST)) return 'other';
+        } else if (typeof member !== 'string' && member !== true && member !== false && (member !== undefined || prototype === LIST)) return false;
       }
     }
-    return new Set(objects).size === objects.length ? 'tree' : 'shared';
+    return true;
   }
-
-  /** Begins a stored state that has shared objects: `[SHARING, paths, state]`, with a list of paths for each of them. */
-  const SHARING = '$sharing1';
 
   /** @param {any} root @param {string[]} path */
   const valueAt = (root, path) => path.reduce((parent, key) => parent?.[key], root);
 
   /**
-   * Adds to a state's JSON which of its places hold the same object.
+   * Finds what a state's JSON holds in another way than the state.
    * @param {any} state
-   * @param {string} text Its JSON.
-   * @returns {{ stored: string, dates: string[][] }} With the path of each `Date`.
+   * @returns {{ shared: string[][][], dates: string[][] }} The paths of each object that is in several places, and of each `Date`.
    */
-  function withSharing(state, text) {
+  function survey(state) {
     /** @type {Map<any, string[][]>} */
     const places = new Map([[state, [[]]]]);
     const [shared, dates] = [[], []];
@@ -232,18 +226,7 @@
         else if (known.push([...path, key]) === 2) shared.push(known);
       }
     }
-    return { stored: shared.length > 0 ? `["${SHARING}",${stringify(shared)},${text}]` : text, dates };
-  }
-
-  /** The reverse of `withSharing`. @param {any} stored Parsed. */
-  function restoreSharing(stored) {
-    if (!isArray(stored) || stored[0] !== SHARING) return stored;
-    const [, shared, state] = stored;
-    for (const [first, ...others] of shared) {
-      const object = valueAt(state, first);
-      for (const path of others) valueAt(state, path.slice(0, -1))[path.at(-1)] = object;
-    }
-    return state;
+    return { shared, dates };
   }
 
   /**
@@ -374,10 +357,9 @@
     CANNOT_CHECK,
     json,
     readSeats,
-    restoreSharing,
-    shapeOf,
+    isPlainData,
+    survey,
     warn,
-    withSharing,
 
     /** @returns {string[]} The warnings since this was last called. */
     takeWarnings: () => warnings.splice(0),
@@ -413,6 +395,22 @@
     findLoss(value, what, tell) {
       const found = findLostData(value, tell);
       return found && lossText(what, found.loss, found.path);
+    },
+
+    /**
+     * Returns a function that warns if, by then, one of the copies that JSON has made of a shared object was changed alone.
+     * @param {unknown} restored
+     * @param {string[][][]} shared From `survey` of the state before it went through JSON.
+     */
+    watchCopies(restored, shared) {
+      const copies = shared.map((paths) => paths.map((path) => ({ path: path.join('.'), object: valueAt(restored, path) })));
+      return () => {
+        for (const [first, ...others] of copies) {
+          const other = others.find((it) => stringify(it.object) !== stringify(first.object));
+          if (other === undefined) continue;
+          return warn(`the state had one object at .${first.path} and at .${other.path}, which JSON turned into two, and a later step changed only one: keep an index or an id in one place, or copy the object`);
+        }
+      };
     },
 
     /** Says which `Date` is still a text in a state that was loaded and saved again. @param {unknown} saved @param {string[][]} dates */

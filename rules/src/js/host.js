@@ -559,22 +559,16 @@
     const saved = loaded.about.saves ? yield* observe('save', stateOf(battle)) : stateOf(battle);
     if (saved === undefined || saved === null) throw new TypeError("save() returned nothing, but `replicate: 'state'` needs the state after every step");
     const text = json(saved, what, 'returned');
-    if (hasEnded || call.request.lenient) return text;
-    const shape = contract.shapeOf(saved);
-    if (shape === 'other') noteLoss(saved, what, loaded.about.saves);
+    if (hasEnded || call.request.lenient || contract.isPlainData(saved)) return text;
+    noteLoss(saved, what, loaded.about.saves);
     // The boardgame.io adapter stores a game as boardgame.io's own server does.
-    if (shape === 'tree' || call.unsound !== null || rules.view?.$returnsJson) return text;
-    const { stored, dates } = contract.withSharing(saved, text);
-    if (dates.length > 0) {
-      const again = yield* observe('save', yield* observe('load', contract.restoreSharing(parse(stored)), () => {}));
-      call.unsound = contract.findUnrevived(again, dates);
-    }
-    return stored;
+    const dates = call.unsound !== null || rules.view?.$returnsJson ? [] : contract.survey(saved).dates;
+    if (dates.length > 0) call.unsound = contract.findUnrevived(yield* observe('save', yield* observe('load', parse(text), () => {})), dates);
+    return text;
   }
 
-  /** Continues a battle from a replicated state. @param {number} battle @param {unknown} stored From `stateJson`. @returns {Steps} */
-  function* restore(battle, stored) {
-    const saved = contract.restoreSharing(stored);
+  /** Continues a battle from a replicated state. @param {number} battle @param {unknown} saved @returns {Steps} */
+  function* restore(battle, saved) {
     const { timedOut } = call.request.op === 'restore' ? {} : battles.get(battle);
     // The state may keep `tell` for later steps, but what `load` itself sends is dropped.
     const value = loaded.about.saves ? yield* query('load', saved, (/** @type {any[]} */ ...given) => call?.mutedIn === 'load' || tell(...given)) : saved;
@@ -637,6 +631,7 @@
       yield* act(own);
       return yield* stateJson(battle);
     }
+    const checkCopies = battles.get(battle)?.checkCopies;
     let trial = null;
     if (request.check && (op === 'choose' || op === 'timeout') && seed.at(-1) < '4') {
       const before = yield* stateJson(battle);
@@ -649,7 +644,11 @@
     const after = yield* step();
     if (call.unsound !== null) contract.warn(call.unsound);
     call.usesGlobals = trial !== null && trial !== after;
+    checkCopies?.();
+    // `load` may join the copies again.
+    const { shared } = contract.survey(loaded.about.saves ? {} : stateOf(battle));
     yield* restore(battle, parse(after));
+    battles.get(battle).checkCopies = contract.watchCopies(stateOf(battle), shared);
   }
 
   /** The members that end every answer. */

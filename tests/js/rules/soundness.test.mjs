@@ -16,13 +16,15 @@ async function started(members) {
 
 const IDENTITY = 'save: it => it, load: it => it'
 
-test('an object in two places of a replicated state stays one, except in an older battle', async () => {
-  for (const [members, lenient, score] of [['', false, 2], [IDENTITY, false, 2], ['', true, 1]]) {
+test('the tools report an object in two places of a replicated state once a step changes only one of its copies', async () => {
+  for (const [move, warning] of /** @type {const} */ ([
+    ['state.current.score += 1', /one object at \.current and at \.players\.0/],
+    ['state.players.unshift({ score: 1 })', /^$/],
+  ])) {
     const call = await started(`replicate: 'state',
-      start() { const players = [{ score: 0 }]; return { current: players[0], players } },
-      choose(state) { state.current.score += 1 }, ${members}`)
-    for (let step = 0; step < 2; step += 1) await call('restore', { saved: (await call('choose', { tentative: true, lenient })).result.state })
-    assert.equal((await call('look', { views: [0] })).views[0].players[0].score, score)
+      choose(state) { if (state.players) ${move}; else state.players = [(state.current = { score: 0 })] }`)
+    assert.deepEqual((await call('choose', { lazy: false })).warnings, [])
+    assert.match((await call('choose', { lazy: false })).warnings.join(), warning)
   }
 })
 
