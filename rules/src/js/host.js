@@ -191,7 +191,7 @@
   /** @param {number | number[] | 'all'} to @param {string} type @param {unknown} data */
   function tell(to, type, data = {}) {
     if (call === null) throw new Error('tell() can only be used during a call to the rules');
-    if (call.request.op === 'load') return;
+    if (call.request.op === 'load' || call.mutedIn === 'load') return;
     const { seats } = call.request;
     if (seats !== undefined && Array.isArray(to)) {
       for (const seat of contract.readSeats(to, seats, 'the first argument of tell()')) tell(seat, type, data);
@@ -571,7 +571,7 @@
   function* restore(battle, saved) {
     const { timedOut } = call.request.op === 'restore' ? {} : battles.get(battle);
     // The state may keep `tell` for later steps, but what `load` itself sends is dropped.
-    const value = loaded.about.saves ? yield* query('load', saved, (/** @type {any[]} */ ...given) => call?.mutedIn === 'load' || tell(...given)) : saved;
+    const value = loaded.about.saves ? yield* query('load', saved, tell) : saved;
     contract.checkState(value, 'load');
     battles.set(battle, { value, timedOut });
   }

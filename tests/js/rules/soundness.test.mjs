@@ -42,6 +42,12 @@ test('a step has no result if it loses a property of an array or a Date', async 
   }
 })
 
+test('a replicated state may keep the tell that load has got', async () => {
+  const call = await started(`replicate: 'state', save: it => ({ ...it }), load: (it, tell) => ({ ...it, tell })`)
+  await call('restore', { saved: {} })
+  assert.equal((await call('choose', { tentative: true })).lost, undefined)
+})
+
 test('an end that names nobody does not overrule a forfeit, and one that is declared undecided does', async () => {
   const endAfterLeave = async (/** @type {string} */ end) =>
     (await (await started(`leave(state) { state.isOver = true }, end: ({ isOver }) => isOver && ${end}`))('leave')).end
