@@ -116,6 +116,11 @@ async fn secret_id_lasts_through_binding_recovery_and_unbinding(store: AccountSt
     let (bound, token) = log_in(&server, &relay, "bind", &first).await;
     assert!(bound == first && !connects(&server, &first).await);
     ClientBuilder::player(&server, &first).token(&token).open().await.settle().await;
+    let first_token = token;
+    // A player who has had a secret id needs one in every mode.
+    server.kill9();
+    server.set_env("GUEST_AUTH", "open");
+    server.restart().await;
     let (second, token) = log_in(&server, &relay, "recover", "unknown").await;
     assert!(second != first && second != public);
     let unbind = |id: &str| post(&server, "email/unbind", json!({"playerId": id}), Some(&token));
@@ -124,6 +129,9 @@ async fn secret_id_lasts_through_binding_recovery_and_unbinding(store: AccountSt
     other_device.settle().await;
     assert_eq!(unbind(&second).await.status, 200);
     other_device.closed_within(DEADLINE).await;
+    for (token, status) in [(&first_token, 401), (&token, 200)] {
+        assert_eq!(crate::tokens::verify(token, &server).await, status);
+    }
 
     server.kill9();
     server.restart().await;

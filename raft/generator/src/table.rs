@@ -112,7 +112,7 @@ table! { |d|
             RefreshExternalTokens { player: d.account(d.or_wrong(refresh.player, d.player())), refresh }
         })?;
         3 ChangeAccess { player: d.player(), change: d.of([
-            AccessChange::AddSecret([d.below(6) as u8; 32]), AccessChange::KeepOnly([d.below(6) as u8; 32]),
+            AccessChange::AddSecret([d.below(6) as u8; 32]), AccessChange::KeepOnly([d.below(6) as u8; 32], TokenId(d.player().0)),
             AccessChange::MarkUnproven, AccessChange::RevokeUnproven,
         ]) };
         1 SetOpenGuests { may_exist: d.one_in(2) };

@@ -18,7 +18,8 @@ use serde::Serialize;
 use serverv2_config::GuestAuth;
 use serverv2_gateway::net::client;
 use serverv2_machine::{
-    AccessChange, ChangeAccess, CodeLimits, Issued, PlayerId, Purpose, Rejection, has_secret_id,
+    AccessChange, ChangeAccess, CodeLimits, Issued, PlayerId, Purpose, Rejection, TokenId,
+    has_secret_id,
 };
 use serverv2_raft::log_limited;
 use serverv2_stores::accounts::{EmailBinding, NewCode, StoreError, SubmittedCode};
@@ -285,10 +286,15 @@ pub(super) async fn recover(
     let lifetimes = app.settings.auth.lifetimes();
     let issued = app.accounts.recover(submitted, lifetimes).await.map_err(login_error)?;
     // A client that keeps only the ID sends no token once the address is unbound.
-    if secret_ids::are_issued(&app) && !is_protected(&app, issued.player.id) {
+    if recovery_issues_secret_id(&app, issued.player.id) {
         secret_ids::issue(&app, issued.player.id, None).await.map_err(login_error)?;
     }
     Ok(login_response(&app, "玩家ID恢复成功", &issued).await)
+}
+
+fn recovery_issues_secret_id(app: &App, player: PlayerId) -> bool {
+    let has_secret = app.cluster.read(|_, records| has_secret_id(records, player)).value;
+    (has_secret || secret_ids::are_issued(app)) && !is_protected(app, player)
 }
 
 fn is_protected(app: &App, player: PlayerId) -> bool {
@@ -348,7 +354,7 @@ pub(super) async fn unbind(
     let player = guard::smart(&app, &parts.headers, &parts.uri, &body).await?;
     guard::registered(&player)?;
     fields::player_id(&body)?;
-    prepare_unbinding(&app, player.id).await?;
+    prepare_unbinding(&app, player.id, guard::signed_claims(&app, &parts.headers)?.token).await?;
     match app.accounts.unbind_email(player.id).await {
         Ok(()) => Ok(done("邮箱解绑成功", None)),
         Err(StoreError::Rejected(Rejection::PlayerUnknown)) => {
@@ -362,20 +368,24 @@ pub(super) async fn unbind(
 }
 
 /// Sees to it that the caller, and nobody else, can act as the player once the address is gone.
-async fn prepare_unbinding(app: &App, player: PlayerId) -> Result<(), EmailRouteError> {
+async fn prepare_unbinding(
+    app: &App,
+    player: PlayerId,
+    token: TokenId,
+) -> Result<(), EmailRouteError> {
     let mode = app.settings.auth.guests;
     if mode.needs_tokens() || is_protected(app, player) {
         return Ok(());
     }
     if let Some(secret) = secret_ids::presented(player) {
-        // Each recovery has left a secret id on some device.
-        let keep = ChangeAccess { player, change: AccessChange::KeepOnly(secret.hash()) };
+        // Each recovery has left a secret id and tokens on some device.
+        let keep = ChangeAccess { player, change: AccessChange::KeepOnly(secret.hash(), token) };
         return app.cluster.propose(keep, None).await.map(drop).map_err(login_error);
     }
-    match mode == GuestAuth::Open && !app.cluster.read(|_, it| has_secret_id(it, player)).value {
-        true => Ok(()),
-        false => Err(EmailRouteError::validation("请先通过邮箱恢复玩家ID，再解绑邮箱")),
+    if recovery_issues_secret_id(app, player) {
+        return Err(EmailRouteError::validation("请先通过邮箱恢复玩家ID，再解绑邮箱"));
     }
+    if mode == GuestAuth::Open { Ok(()) } else { Err(secret_ids::not_upgraded().into()) }
 }
 
 async fn read_body(

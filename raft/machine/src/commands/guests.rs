@@ -10,7 +10,7 @@ use super::external_accounts::check_size;
 use crate::applied::{Done, Issued};
 use crate::effect::Effect;
 use crate::guests::{self, GuestAccess};
-use crate::ids::PlayerId;
+use crate::ids::{PlayerId, TokenId};
 use crate::levels::{DEFAULTS_LEVEL, PROTECTION_LEVEL};
 use crate::limits::SECRET_IDS_MAX;
 use crate::protections::Protection;
@@ -106,8 +106,9 @@ pub enum AccessChange {
     MarkUnproven,
     /// Ends the logins and secret ids that such a binding has led to. Changes nothing for another player.
     RevokeUnproven,
-    /// Removes all secret ids but the one with this hash. Rejected if the player does not have that.
-    KeepOnly([u8; 32]),
+    /// Ends all secret ids but the one with this hash, and all logins but this token's. Rejected if the player does not
+    /// have that secret id.
+    KeepOnly([u8; 32], TokenId),
 }
 
 impl CommandHandler for ChangeAccess {
@@ -138,11 +139,17 @@ impl CommandHandler for ChangeAccess {
                 machine.end_logins(ctx, player, ctx.wall);
                 ctx.emit(Effect::PlayerVerified { player });
             }
-            AccessChange::KeepOnly(hash) => {
+            AccessChange::KeepOnly(hash, token) => {
                 if !access.secrets.contains(&hash) {
                     return Err(Rejection::TokenRequired);
                 }
                 machine.set_access(ctx, player, GuestAccess { secrets: vec![hash], ..access })?;
+                for login in machine.logins_of(ctx.records, player).collect::<Vec<_>>() {
+                    if login.pair.access.family() != token.family() {
+                        // At the limit on revocations, the login stays.
+                        let _ = machine.revoke(ctx, login.pair.access, login.end);
+                    }
+                }
                 ctx.emit(Effect::PlayerVerified { player });
             }
             AccessChange::AddSecret(_)
@@ -159,7 +166,7 @@ impl fmt::Display for ChangeAccess {
             AccessChange::AddSecret(_) => "add-secret",
             AccessChange::MarkUnproven => "mark-unproven",
             AccessChange::RevokeUnproven => "revoke-unproven",
-            AccessChange::KeepOnly(_) => "keep-only",
+            AccessChange::KeepOnly(..) => "keep-only",
         };
         write!(f, "change-access {} {change}", self.player)
     }

@@ -18,7 +18,10 @@ fn commands() -> [(&'static str, Command); 6] {
         ("mark-unproven", change(bob, AccessChange::MarkUnproven)),
         ("no-open-guests", SetOpenGuests { may_exist: false }.into()),
         ("adopt-access", AdoptArchived { results: Vec::new(), protections }.into()),
-        ("keep-only", change(ann, AccessChange::KeepOnly([4; 32]))),
+        (
+            "keep-only",
+            change(ann, AccessChange::KeepOnly([4; 32], "token-_______________".parse().unwrap())),
+        ),
     ]
 }
 
