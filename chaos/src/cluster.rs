@@ -45,6 +45,8 @@ use crate::record::{History, HistoryLine, LifecycleEvent, RaftStatus};
 /// Timeout for a node's status request.
 const STATUS_TIMEOUT: Duration = Duration::from_secs(1);
 const SECRET: &str = "a secret of this run that nobody else needs to know";
+/// Only the backend gets all messages of a report.
+pub(crate) const BACKEND_SECRET: &str = "only-this-run-reads-whole-reports-4f1c9e";
 /// Log filter that makes each node log the effects of every entry, with the log index and the request id.
 const LOG_LEVEL: &str =
     "info,transcript=debug,serverv2::gateway=debug,serverv2::battle::host::work=debug";
@@ -339,6 +341,7 @@ fn base_settings(spec: &ClusterSpec, index: usize) -> Vec<(String, String)> {
         ("NODE_ID", (index + 1).to_string()),
         ("JWT_SECRET", SECRET.to_owned()),
         ("CLUSTER_SECRET", SECRET.to_owned()),
+        ("BACKEND_SECRET", BACKEND_SECRET.to_owned()),
         ("GUEST_AUTH", "token".to_owned()),
         // All clients connect from this host.
         ("RATE_LIMIT_AUTH", "0".to_owned()),

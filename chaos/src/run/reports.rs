@@ -5,6 +5,7 @@ use std::time::{Duration, Instant};
 use serde_json::Value;
 
 use crate::client::HttpRequest;
+use crate::cluster::BACKEND_SECRET;
 use crate::record::HistoryLine;
 use crate::workload::{WorkloadContext, message_digest};
 
@@ -20,8 +21,8 @@ pub(super) async fn read(context: &WorkloadContext) {
     let (started_at, mut page) = (Instant::now(), 0);
     loop {
         let path = format!("/api/v1/battles?limit={PAGE_SIZE}&offset={}", page * PAGE_SIZE);
-        let response =
-            HttpRequest::get(context.cluster.address(0), path).send(REQUEST_TIMEOUT).await;
+        let request = HttpRequest::get(context.cluster.address(0), path).token(BACKEND_SECRET);
+        let response = request.send(REQUEST_TIMEOUT).await;
         // The checks detect missing reports.
         let Ok(response) = response else { return };
         let reports = response.body["data"].as_array().map(Vec::as_slice).unwrap_or_default();
