@@ -14,8 +14,8 @@ ENV CARGO_PROFILE_RELEASE_LTO=thin
 COPY Cargo.toml Cargo.lock ./
 COPY .cargo .cargo/
 COPY raft/Cargo.toml raft/
-COPY raft/generator/Cargo.toml raft/generator/
-COPY raft/machine/Cargo.toml raft/machine/
+COPY generator/Cargo.toml generator/
+COPY machine/Cargo.toml machine/
 COPY raft/sim/Cargo.toml raft/sim/
 COPY raft/sim/raft/Cargo.toml raft/sim/raft/
 COPY storage/Cargo.toml storage/
@@ -28,19 +28,19 @@ COPY crates/base/Cargo.toml crates/base/
 COPY crates/battle/Cargo.toml crates/battle/
 COPY crates/config/Cargo.toml crates/config/
 COPY crates/gateway/Cargo.toml crates/gateway/
-COPY crates/platform/Cargo.toml crates/platform/
+COPY platform/Cargo.toml platform/
 COPY crates/node/Cargo.toml crates/node/
 COPY crates/stores/Cargo.toml crates/stores/
 COPY crates/testkit/Cargo.toml crates/testkit/
-RUN for crate in . crates/* raft raft/generator raft/machine raft/sim storage rules rules/maths chaos; do mkdir -p $crate/src && touch $crate/src/lib.rs; done \
+RUN for crate in . crates/* generator machine platform raft raft/sim storage rules rules/maths chaos; do mkdir -p $crate/src && touch $crate/src/lib.rs; done \
  && echo 'fn main() {}' | tee src/main.rs src/build.rs > chaos/src/main.rs \
  && cargo build --locked --release --bin serverv2 \
- && rm -rf src crates raft storage rules chaos
+ && rm -rf src crates generator machine platform raft storage rules chaos
 COPY . .
 # The commit that `serverv2 --version` prints.
 ARG SERVERV2_COMMIT
 # Make the sources newer than the placeholders above, so that cargo rebuilds them.
-RUN find src crates raft storage rules -name '*.rs' -exec touch {} + \
+RUN find src crates machine platform raft storage rules -name '*.rs' -exec touch {} + \
  && cargo build --locked --release --bin serverv2 \
  && install -D -s target/release/serverv2 /out/bin/serverv2 \
  && mkdir -p /out/data

@@ -237,7 +237,7 @@ bugs: ## Check that chaos detects each planted bug. BUGS="--only a,b" or "--rota
 	"$(CHAOS_BIN)" bugs $(if $(SEED),--seed $(SEED)) $(BUGS) --out "$(TARGET_DIR)/chaos/bugs" --server "$(SERVER)-planted"
 
 machine-bugs: ## Check that the state machine's random logs detect each bug that is planted in it.
-	bash raft/machine/tests/bugs/run.sh
+	bash machine/tests/bugs/run.sh
 
 properties: ## Try all cases of the state machine's random properties, in an optimised build.
 	cargo test --locked --workspace --config profile.dev.package.serverv2-machine.opt-level=2 --test properties -- random_logs damage::

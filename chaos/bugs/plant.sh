@@ -9,7 +9,7 @@ to=$(mkdir -p "$1" && cd "$1" && pwd)
 cd "$(dirname "$0")/../.."
 rm -rf "${to:?}"/*
 tar --exclude=node_modules --exclude=.venv --exclude=target -c Cargo.toml Cargo.lock rust-toolchain.toml \
-    src crates raft storage rules examples chaos tests web docs/protocol/asyncapi.json | tar -x -C "$to"
+    src crates generator machine platform raft storage rules examples chaos tests web docs/protocol/asyncapi.json | tar -x -C "$to"
 bash tests/setup/variant.sh "$to" planted
 cd "$to"
 # The copy may be inside a repository. Stop git from resolving the patches' paths against that repository's root.
@@ -20,5 +20,5 @@ for patch in chaos/bugs/planting.diff chaos/bugs/*.patch; do
         printf '%s no longer applies to the sources: see chaos/README.md\n' "$patch" >&2
         exit 1
     fi
-    [[ $patch == *.patch ]] && basename "$patch" .patch >>raft/machine/src/planted.txt
+    [[ $patch == *.patch ]] && basename "$patch" .patch >>machine/src/planted.txt
 done

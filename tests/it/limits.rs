@@ -111,7 +111,8 @@ fn files(dir: &Path, found: &mut Vec<PathBuf>) {
 fn every_documented_limit_has_a_test() {
     let (rows, mut paths) = (rows(), Vec::new());
     assert!(rows.len() > 60, "too few rows found: has the format of limits.md changed?");
-    for dir in ["src", "crates", "raft", "rules/src", "tests/it", "tests/js"] {
+    for dir in ["src", "crates", "machine", "platform", "raft", "rules/src", "tests/it", "tests/js"]
+    {
         files(&root().join(dir), &mut paths);
     }
     let is_code = |path: &&PathBuf| path.extension().is_some_and(|it| it == "rs");

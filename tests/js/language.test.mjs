@@ -22,7 +22,7 @@ const EXEMPT = [
   // It builds the same explanation in both languages, and has its own test.
   'crates/node/src/rest/matchmaking/explanation.rs',
   // The name of an erased player is stored in battle reports, like any other name.
-  'raft/machine/src/reports/rows.rs',
+  'machine/src/reports/rows.rs',
 ]
 
 let server
@@ -33,7 +33,7 @@ after(() => server?.stop())
 async function chineseTexts() {
   const texts = new Set()
   const crates = (await readdir(join(root, 'crates'))).map(name => `crates/${name}/src`)
-  for (const directory of [...crates, 'raft/src', 'raft/machine/src', 'src']) {
+  for (const directory of [...crates, 'raft/src', 'machine/src', 'src']) {
     for (const name of await readdir(join(root, directory), { recursive: true })) {
       const path = `${directory}/${name}`
       if (!/\.(rs|toml|html|txt|js)$/.test(path) || /\/tests(\/|\.rs$)/.test(path) || [TABLE, ...EXEMPT].includes(path)) continue

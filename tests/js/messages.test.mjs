@@ -257,7 +257,7 @@ test('a backup on a full disk fails with that reason, and the node keeps running
 
 test('no log field is written in debug form', () => {
   const found = []
-  for (const top of ['src', 'crates', 'raft/src', 'storage/src', 'rules/src']) {
+  for (const top of ['src', 'crates', 'platform/src', 'raft/src', 'storage/src', 'rules/src']) {
     for (const name of readdirSync(join(SOURCES, top), { recursive: true }).filter(name => name.endsWith('.rs'))) {
       const source = readFileSync(join(SOURCES, top, name), 'utf8')
       for (const [call] of source.matchAll(/\b(error|warn|info|debug|trace|log_limited|\w*span)!\((?:[^()"]|"(?:[^"\\]|\\.)*"|\([^()]*\))*/gs)) {

@@ -24,8 +24,8 @@ rows=(
     "disk      raft            serverv2_raft     disk::corrupt disk::random_bytes disk::streamed_records disk::stored_values"
     "backups   raft            serverv2_raft     backup::tests::reader_never_panics"
     "log       storage         serverv2_storage  fuzz:: frame::tests::random_or_corrupt"
-    "machine   raft/machine    properties        random_logs"
-    "snapshots raft/machine    properties        damage::corrupt_bytes damage::decoding_random_bytes"
+    "machine   machine    properties        random_logs"
+    "snapshots machine    properties        damage::corrupt_bytes damage::decoding_random_bytes"
 )
 mapfile -t areas < <(printf '%s\n' "${rows[@]%% *}" | uniq)
 

@@ -12,8 +12,9 @@ while read -r file; do
     case $file in
     crates/testkit/*) libs[battle]=1 ;;
     crates/*) file=${file#crates/} && libs[${file%%/*}]=1 ;;
-    raft/machine/*) libs[machine]=1 targets[--test=scripts]=1 ;;
-    raft/generator/* | raft/sim/*) ;;
+    machine/*) libs[machine]=1 targets[--test=scripts]=1 ;;
+    generator/* | raft/sim/*) ;;
+    platform/*) libs[platform]=1 ;;
     raft/*) libs[raft]=1 ;;
     rules/*) libs[rules]=1 ;;
     storage/*) libs[storage]=1 ;;

@@ -11,7 +11,7 @@ fn every_planted_bug_patch_applies_to_the_current_sources() {
     let planted = Command::new("bash").arg(script).arg(copy.path()).output();
     let planted = planted.expect("run bash");
     assert!(planted.status.success(), "{}", String::from_utf8_lossy(&planted.stderr));
-    let names = std::fs::read_to_string(copy.path().join("raft/machine/src/planted.txt"));
+    let names = std::fs::read_to_string(copy.path().join("machine/src/planted.txt"));
     assert_eq!(names.expect("the patched copy lists the bug names").lines().count(), 20);
     let manifest = read(copy.path().join("Cargo.toml"));
     assert!(
@@ -23,7 +23,7 @@ fn every_planted_bug_patch_applies_to_the_current_sources() {
 #[test]
 fn planted_bugs_of_the_state_machine_apply_to_the_current_sources() {
     let mut apply = Command::new("git");
-    apply.args(["apply", "--check", "raft/machine/tests/bugs/planted.diff"]).current_dir(root());
+    apply.args(["apply", "--check", "machine/tests/bugs/planted.diff"]).current_dir(root());
     let applied = apply.output().expect("run git");
     assert!(applied.status.success(), "{}", String::from_utf8_lossy(&applied.stderr));
 }

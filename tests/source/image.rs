@@ -127,7 +127,9 @@ fn dockerfile_copies_enough_for_every_cargo_call() {
 fn included_files_are_in_the_build_context() {
     let context = context();
     let mut dirs: Vec<PathBuf> =
-        ["src", "crates", "raft/src", "raft/machine/src", "storage/src"].map(PathBuf::from).into();
+        ["src", "crates", "raft/src", "machine/src", "platform/src", "storage/src"]
+            .map(PathBuf::from)
+            .into();
     assert!(context.iter().any(|it| Path::new("web").starts_with(it)), "`node` embeds web/");
     let mut seen = 0;
     while let Some(dir) = dirs.pop() {

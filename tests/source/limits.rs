@@ -7,7 +7,7 @@ use crate::{internal_bounds, read, root};
 /// Every bound of the state machine either has a row or is listed as unreachable by input.
 #[test]
 fn every_state_machine_bound_is_documented() {
-    let bounds = read("raft/machine/src/limits.rs");
+    let bounds = read("machine/src/limits.rs");
     let names =
         bounds.lines().filter_map(|line| line.strip_prefix("pub const ")?.split(':').next());
     let names: Vec<&str> = names.filter(|name| !name.starts_with("fn ")).collect();

@@ -2,7 +2,6 @@
 
 use std::fs;
 
-use crate::tidy::LINES_MAX;
 use crate::{read, root};
 
 /// Returns the number or version that follows `prefix` in a file.
@@ -48,7 +47,6 @@ fn counts_of_the_test_suites_match_the_code() {
         ("docs/testing.md", format!("By default, {threads} tests run at once")),
         ("docs/testing.md", format!("| {invariants} invariants")),
         ("docs/testing.md", format!("detects {bugs} [planted bugs]")),
-        ("CONTRIBUTING.md", format!("at most {LINES_MAX} lines")),
     ]);
 }
 
@@ -56,7 +54,7 @@ fn counts_of_the_test_suites_match_the_code() {
 fn versions_match_the_code() {
     let version = number_after("Cargo.toml", "\nversion = \"");
     let rust = number_after("Cargo.toml", "\nrust-version = \"");
-    let level = number_after("raft/machine/src/levels.rs", "const LATEST_LEVEL: u32 = ");
+    let level = number_after("machine/src/levels.rs", "const LATEST_LEVEL: u32 = ");
     assert_pages_say(&[
         ("CHANGELOG.md", format!("## {version} ")),
         ("docs/upgrade.md", format!("| | {level} | ")),

@@ -28,7 +28,7 @@ const ERROR_CODE_PATHS: &[&str] = &[
     "crates/gateway/src/socketio",
     "crates/node/src/operator",
     "crates/node/src/rest",
-    "raft/machine/src/applied.rs",
+    "machine/src/applied.rs",
     "raft/src/types/members.rs",
 ];
 
@@ -121,7 +121,7 @@ fn only_a_clause_after_the_problem_is_an_instruction() {
 
 /// Returns the path and the text of each of the server's source files, without tests and comments.
 fn server_code() -> Vec<(String, String)> {
-    let dirs = ["src", "crates", "raft/src", "raft/machine/src", "storage/src"];
+    let dirs = ["src", "crates", "raft/src", "machine/src", "platform/src", "storage/src"];
     let sources = sources_in(&dirs, ".rs").into_iter().filter(|it| !it.path.contains("tests"));
     sources
         .map(|source| {

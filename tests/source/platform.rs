@@ -8,15 +8,14 @@ const LINUX_ONLY: &str = "\"/proc \"/sys/ /dev/shm target_os target_env os::linu
 
 #[test]
 fn only_the_platform_crate_is_specific_to_linux() {
-    let dirs = ["src", "crates", "raft/src", "raft/machine/src", "rules/src", "storage/src"];
-    let is_exempt = |path: &str| path.starts_with("crates/platform/") || path.contains("tests");
+    let dirs = ["src", "crates", "raft/src", "machine/src", "rules/src", "storage/src"];
     let mut found = Vec::new();
-    for source in sources_in(&dirs, ".rs").iter().filter(|it| !is_exempt(&it.path)) {
+    for source in sources_in(&dirs, ".rs").iter().filter(|it| !it.path.contains("tests")) {
         let product = source.text.lines().take_while(|line| *line != "mod tests {");
         for (at, line) in product.enumerate().filter(|(_, it)| !it.trim_start().starts_with("//")) {
             let words = LINUX_ONLY.split(' ').filter(|word| line.contains(word));
             found.extend(words.map(|word| format!("{}:{}: {word}", source.path, at + 1)));
         }
     }
-    assert!(found.is_empty(), "move these to crates/platform, with a fallback: {found:#?}");
+    assert!(found.is_empty(), "move these to platform, with a fallback: {found:#?}");
 }

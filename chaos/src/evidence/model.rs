@@ -1,7 +1,7 @@
 //! Independent reference model. It restates the rules for the queue, rooms and battles as simply as possible, and
 //! replays the logged effects against them. It shares no logic with the server.
 //!
-//! The effects are the `Display` output of `Effect` in `raft/machine/src/effect.rs`. There, `counted-out`
+//! The effects are the `Display` output of `Effect` in `machine/src/effect.rs`. There, `counted-out`
 //! means marked dead.
 
 use std::collections::{BTreeMap, BTreeSet};

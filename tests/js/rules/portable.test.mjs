@@ -1,4 +1,4 @@
-// An author's commands with the fallbacks that systems other than Linux use (crates/platform). Needs a debug build.
+// An author's commands with the fallbacks that systems other than Linux use (platform). Needs a debug build.
 
 import assert from 'node:assert/strict'
 import { readFileSync } from 'node:fs'

@@ -1,5 +1,5 @@
 // What the gateway and the rules add to the start of a battle and to a table of friends. The state machine's own rules are
-// in raft/machine/tests/tables.
+// in machine/tests/tables.
 
 import assert from 'node:assert/strict'
 import { after, afterEach, before, test } from 'node:test'

@@ -104,7 +104,7 @@ fn attempt(
 
 #[test]
 fn every_origin_follows_the_table_in_the_manual() {
-    let manual = include_str!("../../../../docs/starts.md");
+    let manual = include_str!("../../../docs/starts.md");
     for (column, origin) in ORIGINS.into_iter().enumerate() {
         let cell = |title: &str| {
             let row = manual.lines().find(|it| it.starts_with(&format!("| {title} |"))).unwrap();

@@ -66,7 +66,7 @@
 //!    `LEVEL` that proposers must wait for (a new one if older builds may run in the same cluster; see `levels.rs`).
 //! 2. Add a row with its reply type at the **end** of the table in `commands.rs`. Add a new kind of reply at the end of
 //!    [`Reply`] and to the list in `applied.rs`.
-//! 3. Add a script to `testscripts/`, a row to `raft/generator/src/table.rs`, and its encoding to `tests/golden/`.
+//! 3. Add a script to `testscripts/`, a row to `generator/src/table.rs`, and its encoding to `tests/golden/`.
 //!
 //! Everything else is generated from the table, and an incomplete command does not compile.
 

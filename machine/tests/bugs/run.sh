@@ -3,13 +3,13 @@
 # there, and that they violate an invariant with each bug enabled.
 set -euo pipefail
 
-cd "$(dirname "$0")/../../../.."
+cd "$(dirname "$0")/../../.."
 CARGO_TARGET_DIR=$(realpath -m "${CARGO_TARGET_DIR:-target}")
 export CARGO_TARGET_DIR
-copy=$CARGO_TARGET_DIR/machine-bugs diff=raft/machine/tests/bugs/planted.diff
+copy=$CARGO_TARGET_DIR/machine-bugs diff=machine/tests/bugs/planted.diff
 rm -rf "$copy" && mkdir -p "$copy"
 tar --exclude=node_modules --exclude=.venv --exclude=target -c Cargo.toml Cargo.lock rust-toolchain.toml .cargo \
-    src crates raft storage rules chaos tests | tar -x -C "$copy"
+    src crates generator machine platform raft storage rules chaos tests | tar -x -C "$copy"
 bash tests/setup/variant.sh "$copy" machine-bugs
 cd "$copy"
 GIT_CEILING_DIRECTORIES=$CARGO_TARGET_DIR git apply "$diff"
