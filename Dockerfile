@@ -30,6 +30,7 @@ COPY crates/config/Cargo.toml crates/config/
 COPY crates/gateway/Cargo.toml crates/gateway/
 COPY platform/Cargo.toml platform/
 COPY crates/node/Cargo.toml crates/node/
+COPY crates/service/Cargo.toml crates/service/
 COPY crates/stores/Cargo.toml crates/stores/
 COPY crates/testkit/Cargo.toml crates/testkit/
 RUN for crate in . crates/* generator machine platform raft raft/sim storage rules rules/maths chaos; do mkdir -p $crate/src && touch $crate/src/lib.rs; done \

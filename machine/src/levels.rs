@@ -72,6 +72,9 @@
 /// Feature level of a new cluster.
 pub const FIRST_LEVEL: u32 = 1;
 
+/// Lowest feature level at which a node serves anybody: the highest of the previous release. Lower ones are only replayed.
+pub const SERVED_LEVEL_MIN: u32 = 14;
+
 /// Highest feature level that this build supports. A node announces it in [`NodeUp`](crate::NodeUp).
 pub const LATEST_LEVEL: u32 = 15;
 

@@ -366,6 +366,11 @@ impl Cluster {
         Box::pin(self.0.upgrade())
     }
 
+    /// Raises a cluster whose stored state is older to the lowest feature level that is served, and waits for that.
+    pub fn reach_served_level(&self) -> BoxFuture<'_, Result<(), crate::StartError>> {
+        Box::pin(self.0.reach_served_level())
+    }
+
     /// Makes this the pack for new battles.
     pub fn activate_pack(&self, pack: PackRef) -> BoxFuture<'_, Result<(), UpgradeError>> {
         Box::pin(self.0.activate_pack(pack))

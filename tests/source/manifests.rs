@@ -8,13 +8,14 @@ use std::process::Command;
 use crate::{read, root};
 
 /// The workspace's crates, with their source directories. The simulation also compiles `raft/src`.
-const CRATES: [(&str, &[&str]); 15] = [
+const CRATES: [(&str, &[&str]); 16] = [
     (".", &["src", "tests"]),
     ("crates/base", &["crates/base/src"]),
     ("crates/battle", &["crates/battle/src"]),
     ("crates/config", &["crates/config/src"]),
     ("crates/gateway", &["crates/gateway/src"]),
     ("crates/node", &["crates/node/src"]),
+    ("crates/service", &["crates/service/src"]),
     ("crates/stores", &["crates/stores/src"]),
     ("crates/testkit", &["crates/testkit/src"]),
     ("chaos", &["chaos/src"]),

@@ -16,12 +16,12 @@ use std::time::Duration;
 use openraft::ServerState;
 use openraft::async_runtime::WatchReceiver as _;
 use serverv2_machine::limits::NODES_MAX;
-use serverv2_machine::{ActivatePack, ForgetNode, NodeId, PackRef, RaiseLevel};
+use serverv2_machine::{ActivatePack, ForgetNode, NodeId, PackRef, RaiseLevel, SERVED_LEVEL_MIN};
 use tokio::time::sleep;
 
 use super::RaftNode;
 use crate::environment::next_poll;
-use crate::types::error::ProposeError;
+use crate::types::error::{ProposeError, StartError};
 use crate::types::versions::max_supported_level;
 
 /// Interval between the leader's checks.
@@ -117,6 +117,16 @@ impl RaftNode {
             }
         }
         Ok(self.raise_level(wanted).await?)
+    }
+
+    /// The raise is refused while the state lists a process of an older build as live, so it is repeated.
+    pub(crate) async fn reach_served_level(&self) -> Result<(), StartError> {
+        while self.levels().active < SERVED_LEVEL_MIN {
+            if self.raise_level(SERVED_LEVEL_MIN).await.is_err() {
+                sleep(CHECK_INTERVAL).await;
+            }
+        }
+        Ok(())
     }
 
     async fn raise_level(&self, level: u32) -> Result<u32, ProposeError> {

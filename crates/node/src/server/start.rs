@@ -106,6 +106,10 @@ async fn assemble(
     })
     .await?;
     reports::restore::pause_clocks(&cluster);
+    if let Err(error) = cluster.reach_served_level().await {
+        cluster.shutdown().await;
+        return Err(error.into());
+    }
     let pack_source = Arc::new(cluster.clone());
     let source = Arc::downgrade(&pack_source);
     nodejs::stop_only_for(Box::new(move |bundle| {

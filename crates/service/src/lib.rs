@@ -1,0 +1,1 @@
+//! What players, backends and operators can do, whichever transport carries their requests.
