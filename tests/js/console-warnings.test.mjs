@@ -3,7 +3,7 @@
 import { test } from 'node:test'
 
 import { startBrowser } from './browser.mjs'
-import { PATIENT, startCluster } from './server.mjs'
+import { PATIENT, startCluster, startServer } from './server.mjs'
 import { DEADLINE_MS } from './wait.mjs'
 
 test('the console names a node that is set up differently or short of disk space, and says what to do', async t => {
@@ -23,4 +23,21 @@ test('the console names a node that is set up differently or short of disk space
   odd.env = env
   await odd.start()
   await page.getByRole('heading', { name: 'No problems found' }).waitFor()
+})
+
+test('the console shows an upgrade that is not complete, and the guests who have only a public id', async t => {
+  const [{ node, stop }, browser] = await Promise.all([startServer({ SERVERV2_PRETEND_LEVEL: '14' }), startBrowser()])
+  t.after(() => browser.close().finally(stop))
+  await fetch(`${node.url}/api/v1/auth/create-guest`, { method: 'POST' })
+  await node.kill()
+  node.env = { ...node.env, SERVERV2_PRETEND_LEVEL: '15' }
+  await node.start()
+  const page = await browser.newPage()
+  page.setDefaultTimeout(DEADLINE_MS)
+  await page.goto((await node.operate('console')).url)
+  const upgrade = page.getByRole('article').filter({ hasText: /^The upgrade is not complete.*level 14.*cluster upgrade/ })
+  await upgrade.waitFor()
+  await node.operate('cluster', 'upgrade')
+  await upgrade.waitFor({ state: 'detached' })
+  await page.getByText('1 guest has only a public id').waitFor()
 })
