@@ -21,6 +21,9 @@ const IN_ELEMENT = /<[a-z]\w*\s[^<]*$/
 const COMMENT = /((?<!\w)(?:"[^"\n]*"|'[^'\n]*'|<\w+(?: [^<>\n]*[^/<>\n])?>[^<>{}\n]*))|(?<=^|[\s{;])(?:\/\*[\s\S]*?\*\/|\/\/.*)/gm
 const TOP_LEVEL = /^(?=(?:export|const|let|var|function|async|class)\b)/m
 const COMPONENT = /<\/[\w.]*>|\/>|\bprops\b|\bcreateElement\b/
+/** The parameters of a function that destructures its props, and the default of one. */
+const PROPS = /\(\s*\{(?:[^{}]|\{\s*\})*\}\s*[:)]/g
+const DEFAULT = /(?<=[{,]\s*\w+)\s*=\s*(?:\(\)\s*=>\s*)?(?:\w+|\{\s*\})(?=\s*[,}])/g
 const NEARBY_CHARS = 300
 
 /**
@@ -30,7 +33,10 @@ const NEARBY_CHARS = 300
  * @param {boolean} isInRules
  */
 export function boardCodeOf(text, isInRules) {
-  const parts = text.replace(COMMENT, '$1').split(TOP_LEVEL)
+  const parts = text
+    .replace(COMMENT, '$1')
+    .replace(PROPS, props => props.replace(DEFAULT, ''))
+    .split(TOP_LEVEL)
   return parts.filter(part => !isInRules || COMPONENT.test(part)).join('')
 }
 
@@ -71,11 +77,12 @@ function takenFrom(files, object) {
 }
 
 /** Returns the arguments of a call in JSON, `true` if the code does not fix them, or nothing for no call. @param {string} event @param {Use} use */
-function argumentsOf(event, { after }) {
+function argumentsOf(event, { before, after }) {
   const [call, text, click, end] = CALL.exec(after) ?? []
   if (!call) return undefined
-  // React's event is not sent.
-  return !end || (click && NEEDS_ARGUMENT.test(event)) ? true : JSON.stringify(text === undefined ? [] : [text])
+  // React's event is not sent, but an item of a list may have the same name.
+  const isItem = () => new RegExp(String.raw`\.(?:map|flatMap|forEach)\(\s*\(?${click}\b(?![\s\S]*\{\s*\(?${click}\b[^=]*=>)`).test(before)
+  return !end || (click && (NEEDS_ARGUMENT.test(event) || isItem())) ? true : JSON.stringify(text === undefined ? [] : [text])
 }
 
 class Reader {

@@ -21,6 +21,8 @@ import { TAKES_CONTEXT } from './version.js'
 const MARK = '$mark'
 /** The members of a game whose functions run in an action. */
 const RUNNING = ['moves', 'phases', 'turn', 'endIf', 'onEnd']
+/** Maximum number of hidden values that are tried in a field. With more, the field counts as hidden. */
+const TRIED_MAX = 16
 
 /** @param {unknown} value @returns {value is Record<string, any>} */
 const isObject = value => typeof value === 'object' && value !== null
@@ -57,6 +59,30 @@ function isSecret({ real, shown, shownWith }, key) {
   }
 }
 
+/** Returns the hidden values of one type. For `object`, it returns all. @param {Hidden | undefined} hidden @param {string} type @returns {unknown[]} */
+function valuesOf(hidden, type) {
+  if (!Array.isArray(hidden)) return Object.values(hidden ?? {}).flatMap(part => valuesOf(part, type))
+  return hidden[0] !== undefined && (type === 'object' || typeof hidden[0] === type) ? [hidden[0]] : []
+}
+
+/**
+ * Whether a named field beside a secret is public: the view would show a mark in it, and each value that it hides nearby.
+ * @param {Sight} sight Of the object that has the field.
+ * @param {string} key
+ * @param {Hidden | undefined} nearby
+ */
+function isPublicField({ real, shown, shownWith }, key, nearby) {
+  const value = real[key]
+  if (/^\d+$/.test(key) || hiddenOf(value, shown[key])) return false
+  const hidden = new Set(valuesOf(nearby, value ? typeof value : 'object').map(it => JSON.stringify(it)))
+  const tried = [marked(value), ...Array.from(hidden, it => JSON.parse(it))]
+  try {
+    return hidden.size <= TRIED_MAX && tried.every(other => !hiddenOf(other, shownWith(key, JSON.parse(JSON.stringify(other)))[key]))
+  } catch {
+    return false
+  }
+}
+
 /**
  * Returns a stand-in for an object, which calls `stop` on any use that the functions do not allow.
  * @param {Record<string, any>} value
@@ -80,14 +106,15 @@ function standIn(value, stop, { isOpen, isPresent, hasKeys, partOf }) {
 
 /**
  * Watches a value that holds a secret. A part that equals the view's may only equal its mask, as an empty cell does. So
- * all of it is hidden, except the shape that the view shows and the player's own entry.
+ * all of it is hidden, except the shape that the view shows, the player's own entry and the public fields.
  * @param {unknown} value
- * @param {Omit<Sight, 'shownWith'>} sight Of this value.
+ * @param {Sight} sight Of this value.
  * @param {() => never} stop
- * @param {(key: string) => boolean} [isPublic]
+ * @param {{ isPublic?: (key: string) => boolean, nearby?: Hidden }} member What is hidden in its member of G. For G itself, which members are public.
  * @returns {unknown}
  */
-function watched(value, { real, shown, others, playerID }, stop, isPublic) {
+function watched(value, sight, stop, { isPublic, nearby }) {
+  const { real, shown, others, playerID, shownWith } = sight
   const isCounted = isCountOf(real, shown)
   if (!isObject(value) || !isObject(real) || !(isCounted || isObject(shown))) return stop()
   /** @type {Record<string, any>} */
@@ -102,11 +129,29 @@ function watched(value, { real, shown, others, playerID }, stop, isPublic) {
   /** @param {string} key */
   function partOf(key) {
     if (key === 'length' && Array.isArray(value) && (isCounted || hasKeys)) return value.length
-    const sight = { real: real[key], shown: view[key], others: others.map(other => other?.[key]), playerID }
-    if (!parts.has(key)) parts.set(key, watched(Reflect.get(Object(value), key), sight, stop))
+    if (parts.has(key)) return parts.get(key)
+    if (!isObject(real[key]) && isShown(key)) return Reflect.get(Object(value), key)
+    /** @type {Sight['shownWith']} */
+    const shownWithInner = (inner, other) => {
+      const copy = JSON.parse(JSON.stringify(real[key]))
+      copy[inner] = other
+      return shownWith(key, copy)[key]
+    }
+    const part = { real: real[key], shown: view[key], others: others.map(other => other?.[key]), playerID, shownWith: shownWithInner }
+    parts.set(key, watched(Reflect.get(Object(value), key), part, stop, { nearby: nearby ?? hiddenOf(real[key], view[key]) }))
     return parts.get(key)
   }
-  return standIn(value, stop, { isOpen: isPublic ?? (key => hasOwnEntry && key === playerID), isPresent, hasKeys, partOf })
+  /** @type {Map<string, boolean>} */
+  const fields = new Map()
+  /** @param {string} key */
+  function isShown(key) {
+    if (!fields.has(key)) fields.set(key, !isPublic && !Array.isArray(real) && isPresent(key) && isPublicField(sight, key, nearby))
+    return Boolean(fields.get(key))
+  }
+  // Any other field may be a flag that makes the view show its neighbours, so it can only be read.
+  const isAmount = (/** @type {string} */ key) => typeof real[key] === 'number' || Array.isArray(real[key])
+  const isOpen = (/** @type {string} */ key) => (hasOwnEntry && key === playerID) || (isAmount(key) && isShown(key))
+  return standIn(value, stop, { isOpen: isPublic ?? isOpen, isPresent, hasKeys, partOf })
 }
 
 /**
@@ -148,7 +193,7 @@ export function watcherOf(game) {
     }
     const isRecord = isObject(sight.real) && !Array.isArray(sight.real)
     if (!isRecord && !hiddenOf(sight.real, sight.shown)) return false
-    watch = G => watched(G, sight, stop, isRecord ? isPublic : undefined)
+    watch = G => watched(G, sight, stop, isRecord ? { isPublic } : { nearby: hiddenOf(sight.real, sight.shown) })
     isUsed = false
     try {
       reduce(/** @type {any} */ (state), /** @type {any} */ (action))

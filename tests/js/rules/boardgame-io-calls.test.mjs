@@ -17,6 +17,8 @@ test("the build reads a board's calls from its code", () => {
     ['<a onClick={props.events.endTurn} onPick={events.setPhase} />', { 'events.endTurn': ['[]'] }],
     ['const { endTurn, endStage: done, pass } = props.events; endTurn(); done()', { 'events.endTurn': ['[]'], 'events.endStage': ['[]'] }],
     ['({ undo, events: { endPhase } }) => endPhase() || props.redo()', { 'events.endPhase': ['[]'], undo: true, redo: true }],
+    ['({ G, undo = noop, redo = () => {} }) => <a onClick={() => undo()} onKeyUp={redo} />', { undo: true, redo: true }],
+    ['exits.map(e => <a onClick={() => events.endTurn(e)} />)', { 'events.endTurn': true }],
     ['// events.setPhase()\n{/* undo() */} ctx.events.endTurn(); moves.undo(); <b>undo</b>; ({ events: { pass: false } }).pass', {}],
   ]) assert.deepEqual(callsOf([boardCodeOf(code, false)]), calls, code)
   assert.match(callAdviceFor(['events[name]()'], {})[0], /which events/)
@@ -91,6 +93,10 @@ test('a miss cannot be undone, although an empty place equals its mask', async (
     keys: ['{ 1: true }', '({})', "'0' in sea"],
     rows: ["[[null, null], [null, 'S']]", 'sea.map(row => row.map(() => null))', 'sea[0][0]'],
     cells: ['[{ ship: false }, { ship: true }]', 'sea.map(cell => (cell.ship ? { ship: false } : cell))', 'sea[0].ship'],
+    squares: ["{ a1: null, a2: 'S' }", "Object.fromEntries(Object.entries(sea).map(([at, it]) => [at, it === 'S' ? null : it]))", 'sea.a1'],
+    roles: ["{ ann: 'good', bob: 'wolf' }", "Object.fromEntries(Object.entries(sea).map(([at, it]) => [at, it === 'wolf' ? 'good' : it]))", 'sea.ann'],
+    trap: ['{ trap: null }', '({ trap: sea.trap && "?" })', 'sea.trap'],
+    turned: ['{ isUp: false, ship: false }', '(sea.isUp ? sea : { ...sea, ship: false })', 'sea.isUp = true'],
     empty: ['[]', '[]', 'sea.includes(0)'],
     flag: ['false', 'false', 'sea'],
   }
@@ -109,6 +115,24 @@ test('a miss cannot be undone, although an empty place equals its mask', async (
     for (const action of [`moves.${name}`, 'moves.arrange', 'undo']) assert.equal(await send(0, action), undefined, `${action} with ${name}`)
     assert.match(String(await send(0, 'undo')), /something hidden or random/, name)
   }
+})
+
+test('a move that uses only the public fields beside a secret can be undone', async () => {
+  const dir = await built(project(`export default {
+    disableUndo: false,
+    setup: () => ({ players: [{ hand: [1], gold: 3, tokens: [] }, { hand: [2], gold: 3, tokens: [] }], table: { deck: [5, 6], pot: 0 } }),
+    playerView: ({ G, playerID }) => ({
+      players: G.players.map((it, at) => (String(at) === playerID ? it : { ...it, hand: it.hand.length })),
+      table: { ...G.table, deck: null },
+    }),
+    moves: {
+      tax({ G }) { G.players[1].gold -= 1; G.players[1].tokens.push('paid'); G.table.pot += 1 },
+      peek({ G }) { G.table.pot += G.players[1].hand[0] },
+    },
+  }`))
+  const { send } = await localBattle(dir)
+  for (const action of ['moves.tax', 'undo', 'moves.peek']) assert.equal(await send(0, action), undefined, action)
+  assert.match(String(await send(0, 'undo')), /something hidden or random/)
 })
 
 test('a player can call only what the game enables, enumerates or has on its board', async () => {
