@@ -6,7 +6,7 @@ use serde::Deserialize;
 use serde::de::IgnoredAny;
 use serverv2_machine::{Blob, Fingerprint, Input, LogTime, OwnedStep, Seat};
 use serverv2_raft::log_limited;
-use serverv2_rules::form::{Forms, is_form, too_long};
+use serverv2_rules::form::{EarlierChoices, Forms, is_form, too_long};
 use serverv2_rules::record::StepTime;
 use serverv2_rules::result_codec::{RESULT_BYTES_MAX, too_large};
 use serverv2_rules::rng::input_seed;
@@ -125,19 +125,30 @@ impl ScriptedBattle {
         prepared.unwrap_or(Err(NoStep::NotDue))
     }
 
-    /// Tries random values, or else a listed choice. If they fail too, the state is to blame and not the player's value, and
+    /// Tries random values, or else a listed choice, and then the battle's latest choices. If they fail too, the state is to blame and not the player's value, and
     /// refusing every value would let their time run out. Returns `None` if the rules accept nothing to try.
     fn has_other_move(&mut self, seat: Seat, header: &StepHeader) -> Option<bool> {
         let listed = self.offers_of(seat, false).find(|it| !is_form(it)).map(ToString::to_string);
+        let EarlierChoices { own, others } = self.call_log.earlier_choices(seat.index());
+        let mut earlier = own.into_iter().chain(others).map(|it| it.to_string());
         let mut found = None;
-        for draw in 0..OTHER_MOVES_TRIED {
-            let choice =
-                self.random_value(seat, draw).map(|it| it.to_string()).or_else(|| listed.clone());
+        for draw in 0.. {
+            let choice = if draw < OTHER_MOVES_TRIED {
+                self.random_value(seat, draw).map(|it| it.to_string()).or_else(|| listed.clone())
+            } else if let Some(choice) = earlier.next().filter(|_| found.is_none()) {
+                Some(choice)
+            } else {
+                break;
+            };
+            // An earlier choice may belong to another question.
             let Some(Ok((command, forms))) =
                 choice.as_ref().map(|it| self.command_for_choice(seat, it))
             else {
-                break;
+                continue;
             };
+            if forms.is_none() && draw >= OTHER_MOVES_TRIED {
+                continue;
+            }
             let run = self.run_step(&command, header, forms.as_ref(), &self.audience(&[]));
             self.battle_handle.get_mut().undo_step();
             match run {

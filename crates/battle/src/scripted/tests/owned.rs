@@ -313,6 +313,12 @@ fn value_that_loses_data_is_refused_and_a_move_that_always_does_fails_the_battle
     };
     let mut pair = Pair::new(source("word === '!'"));
     assert!(matches!(pair.prepare(pair.word("!")), Err(NoStep::Refused(_))));
+    // No random value passes this `validate`, but an earlier choice does.
+    let strict = "validate: (_, seat, word) => /^(sesame|!)$/.test(word) ? null : 'no', end:";
+    let mut pair =
+        Pair::new(source("word === '!'").replace("'pass', {", "{").replace("end:", strict));
+    pair.play(pair.word("sesame"));
+    assert!(matches!(pair.prepare(pair.word("!")), Err(NoStep::Refused(_))));
     let mut pair = Pair::new(source("true"));
     pair.play(pair.word("innocent"));
     assert!(pair.follower.replica.error().unwrap().contains("NaN at .words[0]"));
