@@ -45,12 +45,22 @@ async fn public_id(server: &Server, secret: &str) -> String {
 
 /// Binds or recovers by [`EMAIL`]. Returns the id and the access token in the response.
 async fn log_in(server: &Server, relay: &SmtpRelay, purpose: &str, id: &str) -> (String, String) {
+    log_in_as(server, relay, purpose, id, EMAIL).await
+}
+
+async fn log_in_as(
+    server: &Server,
+    relay: &SmtpRelay,
+    purpose: &str,
+    id: &str,
+    email: &str,
+) -> (String, String) {
     let (mut form, before) =
-        (json!({"email": EMAIL, "playerId": id, "purpose": purpose}), relay.count());
+        (json!({"email": email, "playerId": id, "purpose": purpose}), relay.count());
     let sent = post(server, "email/send-verification-code", form.clone(), None).await;
     assert_eq!(sent.status, 200, "{sent:?}");
     eventually("the email", async || relay.count(), |count| *count > before).await;
-    form["code"] = relay.code_to(EMAIL).await.into();
+    form["code"] = relay.code_to(email).await.into();
     let answer = post(server, &format!("email/{purpose}"), form, None).await.json();
     (text(&answer["player"]["id"]), text(&answer["auth"]["accessToken"]))
 }
@@ -144,6 +154,19 @@ async fn secret_id_lasts_through_binding_recovery_and_unbinding(store: AccountSt
     assert_eq!(claim(&second).await.status, 200);
     socket.closed_within(DEADLINE).await;
     assert!(!connects(&server, &second).await);
+
+    // Whoever has logged in with a leaked secret id is logged out by the owner's binding.
+    server.kill9();
+    server.set_env("GUEST_AUTH", "");
+    server.restart().await;
+    let leaked = guest(&server).await;
+    let (_, thief) = log_in_as(&server, &relay, "bind", &leaked, "thief@example.com").await;
+    let unbound = post(&server, "email/unbind", json!({"playerId": leaked}), Some(&thief)).await;
+    assert_eq!(unbound.status, 200);
+    let (_, owner) = log_in_as(&server, &relay, "bind", &leaked, "owner@example.com").await;
+    for (token, status) in [(&thief, 401), (&owner, 200)] {
+        assert_eq!(crate::tokens::verify(token, &server).await, status);
+    }
 }
 
 async fn existing_guests_are_the_choice_of_the_operator(store: AccountStorage) {

@@ -15,6 +15,7 @@ use axum::http::StatusCode;
 use axum::http::request::Parts;
 use axum::response::Response;
 use serde::Serialize;
+use serverv2_base::system::random;
 use serverv2_config::GuestAuth;
 use serverv2_gateway::net::client;
 use serverv2_machine::{
@@ -243,6 +244,12 @@ pub(super) async fn bind(
         // This comes first, so that no failure leaves a stranger's address without the mark.
         let mark = ChangeAccess { player: player.id, change: AccessChange::MarkUnproven };
         app.cluster.propose(mark, None).await.map_err(login_error)?;
+    }
+    if let Some(secret) = secret_ids::presented(player.id).filter(|_| !authenticated) {
+        // Somebody else may have logged in with a leaked secret id, by binding an address and unbinding it again.
+        let change = AccessChange::KeepOnly(secret.hash(), TokenId(random::nano_id()));
+        let keep = ChangeAccess { player: player.id, change };
+        app.cluster.propose(keep, None).await.map_err(login_error)?;
     }
     let binding = EmailBinding {
         player: player.id,
