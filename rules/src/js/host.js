@@ -482,6 +482,13 @@
     return { hasEnded: false, text: `"choices":[[${listed}]],"end":null${eliminated}${continues ? ',"continues_turn":true' : ''}` };
   }
 
+  /** A stored pack's adapter may ignore `onlyPosition`, and add the chat and the log. @param {string} view */
+  function positionIn(view) {
+    if (!view.includes('"chatMessages":')) return view;
+    const { G, ctx, plugins } = parse(view);
+    return stringify({ G, ctx, plugins });
+  }
+
   /** Calls `mayShow` for the state as it is now. @param {unknown} state @param {Record<string, string>} known The views so far. @returns {Steps} */
   function* mayShowNow(state, known) {
     // The boardgame.io adapter keeps its state packed, and filters its log itself. The report's position is the whole one.
@@ -489,7 +496,7 @@
     const texts = [];
     try {
       for (const viewer of ['spectator', ...perSeat(call.request).keys(), ...(isPacked ? ['report'] : [])]) {
-        if (isPacked) texts.push(yield* observe('view', state, viewer, { asJson: true, onlyPosition: true }));
+        if (isPacked) texts.push(positionIn(yield* observe('view', state, viewer, { asJson: true, onlyPosition: true })));
         else texts.push((known[viewer] ??= viewJson(yield* observe(loaded.viewName, state, viewer), viewer)));
       }
     } catch {

@@ -91,3 +91,11 @@ test('the view and the changes of a message are compared too', async () => {
     assert.deepEqual((await watched(changes('2'))).messages[0].changes, { spectator: [{ path: [0], value: 2 }] })
   }
 })
+
+test("the chat of a stored boardgame.io pack, which only players get, does not hide the spectators' view", async () => {
+  const view = `(state, viewer, { asJson } = {}) => {
+    const view = { G: { turn: state.turn }, ctx: {}, plugins: {}, chatMessages: viewer === 'spectator' ? [] : ['hello'] }
+    return asJson ? JSON.stringify(view) : view
+  }`
+  assert.deepEqual((await watched(`view: Object.assign(${view}, { $returnsJson: true })`)).views.spectator.G, { turn: 1 })
+})
