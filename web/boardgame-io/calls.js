@@ -24,6 +24,10 @@ const COMPONENT = /<\/[\w.]*>|\/>|\bprops\b|\bcreateElement\b/
 /** The parameters of a function that destructures its props, and the default of one. */
 const PROPS = /\(\s*\{(?:[^{}]|\{\s*\})*\}\s*[:)]/g
 const DEFAULT = /(?<=[{,]\s*\w+)\s*=\s*(?:\(\)\s*=>\s*)?(?:\w+|\{\s*\})(?=\s*[,}])/g
+/** Declarations of props, which call nothing. */
+const DECLARED = /\b(?:propTypes|defaultProps)\s*=\s*\{(?:[^{}]|\{(?:[^{}]|\{[^{}]*\})*\})*\}/g
+/** Other entries of an object pattern. */
+const ENTRIES = String.raw`(?:[\w\s,:.='"]|\{[^{}]*\})*`
 const NEARBY_CHARS = 300
 
 /**
@@ -35,6 +39,7 @@ const NEARBY_CHARS = 300
 export function boardCodeOf(text, isInRules) {
   const parts = text
     .replace(COMMENT, '$1')
+    .replace(DECLARED, '')
     .replace(PROPS, props => props.replace(DEFAULT, ''))
     .split(TOP_LEVEL)
   return parts.filter(part => !isInRules || COMPONENT.test(part)).join('')
@@ -83,6 +88,17 @@ function argumentsOf(event, { before, after }) {
   // React's event is not sent, but an item of a list may have the same name.
   const isItem = () => new RegExp(String.raw`\.(?:map|flatMap|forEach)\(\s*\(?${click}\b(?![\s\S]*\{\s*\(?${click}\b[^=]*=>)`).test(before)
   return !end || (click && (NEEDS_ARGUMENT.test(event) || isItem())) ? true : JSON.stringify(text === undefined ? [] : [text])
+}
+
+/** Returns what a name is destructured from, if it is. @param {Use} use @returns {'props' | 'other' | undefined} */
+function sourceOf({ code, start, end }) {
+  const reach = 10 * NEARBY_CHARS
+  const head = new RegExp(String.raw`(\(\s*|\b(?:const|let|var)\s*)\{(${ENTRIES})(?<=[{,]\s*)$`).exec(
+    code.slice(Math.max(start - reach, 0), start),
+  )
+  const tail = head && new RegExp(String.raw`^(${ENTRIES})\}\s*(=\s*${OWNERS}props\b)?`).exec(code.slice(end, end + reach))
+  if (!head || !tail) return undefined
+  return head[1].startsWith('(') || tail[2] || /\b(?:G|ctx|moves)\b/.test(head[2] + tail[1]) ? 'props' : 'other'
 }
 
 class Reader {
@@ -211,15 +227,13 @@ class Reader {
 
   #readHistory() {
     for (const action of ['undo', 'redo']) {
-      for (const { before, after, code } of this.#usesOfName(action)) {
+      for (const use of this.#usesOfName(action)) {
+        const { before, code } = use
         const [member, owner] = /(\w*)[!?]?\.$/.exec(before) ?? []
-        const isDefined = () => this.#definitionsOf(action, [code]).some(it => !/=\{$/.test(it.match[0]))
         const hasProps = () => new RegExp(String.raw`\b${owner}\??\.(?:G\b|moves\??\.|events\??\.)`).test(code)
-        const isProp = member
-          ? owner === 'props' || (owner && owner !== 'this' && hasProps())
-          : /^(?:(?:\?\.)?\(|\s*[,}]|\s*:\s*\w+\s*[,}])/.test(after) && !isDefined()
-        if (isProp) this.calls[action] = true
-        else if (member && owner !== 'this') this.#doubts.push([action, true])
+        const source = member ? owner !== 'this' && (owner === 'props' || (owner && hasProps()) ? 'props' : 'other') : sourceOf(use)
+        if (source === 'props') this.calls[action] = true
+        else if (source) this.#doubts.push([action, true])
       }
     }
   }

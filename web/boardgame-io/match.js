@@ -13,7 +13,7 @@ import { countMathDraws } from './draws.js'
 import { withIds } from './ids.js'
 import { pack, unpack } from './pack.js'
 import { secretSeed } from './random.js'
-import { hiddenOf, watcherOf } from './reveals.js'
+import { changesSight, hiddenOf, watcherOf } from './reveals.js'
 import { TAKES_CONTEXT } from './version.js'
 
 /** @typedef {{ G: any, ctx: Ctx, plugins: Record<string, { data: any }> }} Position */
@@ -181,6 +181,8 @@ export class Engine {
     })
     // What a move reads through a plugin cannot be watched.
     if (before.plugins || JSON.stringify(before) !== JSON.stringify(after)) return true
+    const now = positionOf(match)
+    if (changesSight(positionOf(start).G, now.G, G => this.view({ ...now, G }, playerID).G)) return true
     const state = { ...positionOf(start), _stateID: 0, _undo: [], _redo: [] }
     /** @param {string} viewer @param {object} [changes] */
     const seenBy = (viewer, changes) => {

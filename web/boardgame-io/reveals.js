@@ -203,3 +203,45 @@ export function watcherOf(game) {
     return isUsed
   }
 }
+
+/** Added to a number, to take it out of any range of sight. */
+const FAR = 1e6
+
+/** @param {unknown} value @param {string[]} path @returns {any} */
+const partAt = (value, path) => path.reduce((part, key) => (isObject(part) ? part[key] : undefined), value)
+
+/** Returns the paths of the values in an object that are no objects. @param {unknown} value @param {string[]} path @returns {string[][]} */
+const leavesOf = (value, path = []) => (isObject(value) ? Object.keys(value).flatMap(key => leavesOf(value[key], [...path, key])) : [path])
+
+/**
+ * Whether an action has changed something by which `playerView` decides what to hide, such as a scout's position. Seeing
+ * nothing there is a secret too, so the views are compared as if there were something everywhere.
+ * @param {unknown} before G before the action.
+ * @param {unknown} after
+ * @param {(G: unknown) => unknown} see The player's view of a G.
+ */
+export function changesSight(before, after, see) {
+  if (!isObject(before) || !isObject(after)) return false
+  const leaves = leavesOf(after)
+  const kept = leaves.filter(path => partAt(before, path) === partAt(after, path))
+  const changed = leaves.filter(path => partAt(before, path) !== partAt(after, path))
+  const newValues = changed.map(path => partAt(after, path))
+  /** Returns which unchanged values the view shows, if they all equal `filler`. @param {unknown} position @param {unknown} filler @param {number} distance */
+  function shownOf(position, filler, distance) {
+    const G = JSON.parse(JSON.stringify(position))
+    /** @param {string[]} path @param {unknown} value */
+    const put = (path, value) => Object.assign(partAt(G, path.slice(0, -1)), { [path[path.length - 1]]: value })
+    const isLike = (/** @type {string[]} */ path) => filler === MARK || typeof partAt(G, path) === typeof filler
+    const filled = kept.filter(isLike)
+    for (const path of filled) put(path, filler)
+    if (typeof filler === 'number') for (const path of changed.filter(isLike)) put(path, filler + distance)
+    try {
+      const view = see(G)
+      return filled.map(path => partAt(view, path) === filler).join()
+    } catch {
+      return null
+    }
+  }
+  const fillers = [MARK, ...['number', 'string'].flatMap(type => newValues.find(it => typeof it === type) ?? [])]
+  return fillers.some(filler => shownOf(before, filler, FAR) !== shownOf(after, filler, 0))
+}

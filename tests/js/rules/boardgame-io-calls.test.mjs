@@ -19,6 +19,8 @@ test("the build reads a board's calls from its code", () => {
     ['({ undo, events: { endPhase } }) => endPhase() || props.redo()', { 'events.endPhase': ['[]'], undo: true, redo: true }],
     ['({ G, undo = noop, redo = () => {} }) => <a onClick={() => undo()} onKeyUp={redo} />', { undo: true, redo: true }],
     ['exits.map(e => <a onClick={() => events.endTurn(e)} />)', { 'events.endTurn': true }],
+    ['class B { static propTypes = { undo: PropTypes.any }; render() { const { undo } = this.props } }; B.defaultProps = { undo: () => {} }', { undo: true }],
+    ["import { undo } from './icons'; <p>There is no redo, so think first.</p>", {}],
     ['// events.setPhase()\n{/* undo() */} ctx.events.endTurn(); moves.undo(); <b>undo</b>; ({ events: { pass: false } }).pass', {}],
   ]) assert.deepEqual(callsOf([boardCodeOf(code, false)]), calls, code)
   assert.match(callAdviceFor(['events[name]()'], {})[0], /which events/)
@@ -82,6 +84,7 @@ test('a call that the build cannot tell from another allows nothing, and gets a 
     ["events.setStage.bind(null, 'a')", 'events.setStage'],
     ['<FromPackage api={props.events} />', 'any'],
     ['chess.moves(); chess.undo()', 'undo'],
+    ['const { undo } = useHistory(draft); undo()', 'undo'],
   ]) assert.deepEqual(read(code, moves), [calls, [warned]], String(code))
   assert.deepEqual(callAdviceFor(['api.endTurn(); chess.undo()'], { events: { endTurn: false }, disableUndo: true }), [])
 })
@@ -133,6 +136,28 @@ test('a move that uses only the public fields beside a secret can be undone', as
   const { send } = await localBattle(dir)
   for (const action of ['moves.tax', 'undo', 'moves.peek']) assert.equal(await send(0, action), undefined, action)
   assert.match(String(await send(0, 'undo')), /something hidden or random/)
+})
+
+test('a scout who has seen nothing cannot go back', async () => {
+  const dir = await built(project(`export default {
+    disableUndo: false,
+    setup: () => ({ at: [0, 9], rooms: ['hall', 'attic'], steps: 0 }),
+    playerView: ({ G, playerID }) => ({
+      ...G,
+      at: G.at.map(it => (Math.abs(it - G.at[playerID]) <= 2 ? it : null)),
+      rooms: G.rooms.map(it => (it === G.rooms[playerID] ? it : null)),
+    }),
+    moves: {
+      walk({ G, playerID }) { G.at[playerID] += 1 },
+      enter({ G, playerID }) { G.rooms[playerID] = 'cellar' },
+      rest({ G }) { G.steps += 1 },
+    },
+  }`))
+  const { send } = await localBattle(dir)
+  for (const move of ['moves.walk', 'moves.enter']) {
+    for (const action of [move, 'moves.rest', 'undo']) assert.equal(await send(0, action), undefined, action)
+    assert.match(String(await send(0, 'undo')), /something hidden or random/, move)
+  }
 })
 
 test('a player can call only what the game enables, enumerates or has on its board', async () => {
