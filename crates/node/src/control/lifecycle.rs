@@ -14,6 +14,7 @@ use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use serverv2_config::Secret;
 use serverv2_gateway::health::backups;
+use serverv2_machine::DEFAULTS_LEVEL;
 use serverv2_machine::{PackRef, PacksView, Rejection};
 use serverv2_raft::{BackupError, ProposeError, UpgradeError};
 use serverv2_stores::credentials::generated_secret;
@@ -99,10 +100,26 @@ pub(super) async fn upgrade(
     State(app): State<Arc<App>>,
     Extension(by): Extension<Operator>,
 ) -> Result<Json<LevelsState>, OperatorError> {
+    check_active_pack(&app).await.map_err(|text| {
+        let text = format!(
+            "after the upgrade, the active pack's battles would end unrated. Fix and activate it first: {text}"
+        );
+        OperatorError::new("PACK_UNUSABLE", text)
+    })?;
     app.cluster.upgrade().await.map_err(|error| upgrade_rejection(&error))?;
     let levels = levels_state(&app);
     by.record(&app, &format!("the feature level is {}", levels.in_force));
     Ok(Json(levels))
+}
+
+/// Looks for the mistakes in the active rules that only a cluster below [`DEFAULTS_LEVEL`] lets pass.
+async fn check_active_pack(app: &App) -> Result<(), String> {
+    let active = app.cluster.read(|machine, _| {
+        machine.active_pack().filter(|_| machine.level() < DEFAULTS_LEVEL).cloned()
+    });
+    let (engines, Some(pack)) = (app.engines.clone(), active.value) else { return Ok(()) };
+    let checked = tokio::task::spawn_blocking(move || engines.check_stored(&pack)).await;
+    checked.map_err(|error| error.to_string())?.map_err(|error| error.to_string())
 }
 
 /// Request to activate a pack, identified by its id or a prefix of its digest.

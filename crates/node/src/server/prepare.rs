@@ -96,9 +96,12 @@ pub fn prepare(settings: &Settings) -> Result<Prepared, UnusableSettings> {
 /// Checks the pack that a new cluster would deploy. A node with data may have it stored already.
 fn check_first_pack(settings: &Settings, engines: &Engines) -> Result<(), EnginesError> {
     let has_data = serverv2_raft::written_paths(&settings.data_dir).iter().any(|it| it.exists());
-    match engines.packs().first() {
-        Some(pack) if !has_data => Ok(engines.check_first(pack)?),
-        _ => Ok(()),
+    match engines.packs().first().map(|pack| engines.check_first(pack)) {
+        Some(Err(error)) if has_data => {
+            warn!(%error, "the first pack in PACKS_DIR has a mistake: run `serverv2 rules test` on it");
+            Ok(())
+        }
+        checked => Ok(checked.unwrap_or(Ok(()))?),
     }
 }
 
