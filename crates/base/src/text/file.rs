@@ -1,10 +1,12 @@
-//! Reads text files as editors save them: with or without a byte order mark, in UTF-8 or UTF-16, and with any line
+//! Reads text files as editors save them: in UTF-8, or in the encoding that a byte order mark names, and with any line
 //! endings.
 
 use std::fs::File;
 use std::io::{self, Read};
 use std::path::Path;
 use std::sync::OnceLock;
+
+use encoding_rs::{Encoding, UTF_8};
 
 /// Reads a text file and normalises its line endings to `\n`.
 pub fn read(path: &Path, bytes_max: u64) -> Result<String, String> {
@@ -43,15 +45,15 @@ pub fn decode(bytes: &[u8]) -> Result<String, String> {
 
 /// Decodes a text file, keeping its byte order mark and line endings.
 pub fn decode_verbatim(bytes: &[u8]) -> Result<String, String> {
-    match bytes {
-        [0xFF, 0xFE, 0, 0, ..] | [0, 0, 0xFE, 0xFF, ..] => {
-            Err("the file is UTF-32: save it as UTF-8".into())
-        }
-        // Without a byte order mark, a NUL in the first two bytes indicates UTF-16.
-        [0xFF, 0xFE, ..] | [1..=255, 0, ..] => utf_16(bytes, u16::from_le_bytes),
-        [0xFE, 0xFF, ..] | [0, 1..=255, ..] => utf_16(bytes, u16::from_be_bytes),
-        _ => utf_8(bytes).map(str::to_owned),
+    let encoding = Encoding::for_bom(bytes).map_or(UTF_8, |(encoding, _)| encoding);
+    let (text, is_invalid) = encoding.decode_without_bom_handling(bytes);
+    // ASCII in a wider encoding is valid here, but has a NUL beside each character.
+    if is_invalid || text.chars().take(2).any(|it| it == '\0') {
+        let valid = text.split(['\0', char::REPLACEMENT_CHARACTER]).next().unwrap_or_default();
+        let (line, name) = (valid.split('\n').count(), encoding.name());
+        return Err(format!("line {line} is not valid {name}: save the file as UTF-8"));
     }
+    Ok(text.into_owned())
 }
 
 /// Removes the byte order mark and normalises line endings to `\n`.
@@ -81,26 +83,6 @@ pub fn lookalike_hint(text: &str, line: usize) -> Option<String> {
     })
 }
 
-fn utf_16(bytes: &[u8], unit: fn([u8; 2]) -> u16) -> Result<String, String> {
-    let (units, rest) = bytes.as_chunks();
-    let text = char::decode_utf16(units.iter().copied().map(unit)).collect::<Result<String, _>>();
-    text.ok()
-        .filter(|_| rest.is_empty())
-        .ok_or_else(|| "the file is invalid UTF-16: save it as UTF-8".into())
-}
-
-fn utf_8(bytes: &[u8]) -> Result<&str, String> {
-    str::from_utf8(bytes).map_err(|error| {
-        let (before, after) = bytes.split_at(error.valid_up_to());
-        let line = before.iter().filter(|byte| **byte == b'\n').count() + 1;
-        let byte = after.first().copied().unwrap_or_default();
-        format!(
-            "line {line} is not valid UTF-8 (it contains the byte {byte:02X}, as in legacy encodings such as \
-             Windows-1252 or GBK): save the file as UTF-8"
-        )
-    })
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -126,14 +108,7 @@ mod tests {
             |text: &str| units(text).iter().flat_map(|it| it.to_be_bytes()).collect::<Vec<u8>>();
         for text in [TEXT.to_owned(), TEXT.replace('\n', "\r\n"), TEXT.replace('\n', "\r")] {
             let marked = format!("\u{feff}{text}");
-            for bytes in [
-                text.clone().into_bytes(),
-                marked.clone().into_bytes(),
-                little(&text),
-                little(&marked),
-                big(&text),
-                big(&marked),
-            ] {
+            for bytes in [text.into_bytes(), little(&marked), big(&marked), marked.into_bytes()] {
                 assert_eq!(decode(&bytes).as_deref(), Ok(TEXT), "{bytes:?}");
             }
         }
@@ -159,8 +134,16 @@ mod tests {
     #[test]
     fn invalid_encoding_is_rejected_with_line_and_advice() {
         let error = decode(b"a: 1\nb: M\xFCnchen\n").unwrap_err();
-        assert!(error.starts_with("line 2 ") && error.contains("byte FC"), "{error}");
-        for bytes in [&b"\xFF\xFEa\0\0"[..], b"\xFF\xFE\0\xD8", b"\xFF\xFE\0\0a\0\0\0", b"\xE9"] {
+        assert_eq!(error, "line 2 is not valid UTF-8: save the file as UTF-8");
+        for bytes in [
+            &b"\xFF\xFEa\0\0"[..],
+            b"\xFF\xFE\0\xD8",
+            b"\xE9",
+            // UTF-32, and UTF-16 without a byte order mark.
+            b"\xFF\xFE\0\0a\0\0\0",
+            b"a\0b\0",
+            b"\0a\0b",
+        ] {
             assert!(decode(bytes).unwrap_err().contains("as UTF-8"), "{bytes:?}");
         }
     }

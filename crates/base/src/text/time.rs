@@ -3,8 +3,7 @@
 use std::time::{SystemTime, UNIX_EPOCH};
 
 use serverv2_machine::WallTime;
-
-const MS_PER_DAY: u64 = 86_400_000;
+use time::{Duration, UtcDateTime};
 
 /// Formats a time for `timestamp` fields: `2025-06-20T08:00:00.000Z`.
 pub fn iso_timestamp(time: WallTime) -> String {
@@ -88,26 +87,12 @@ fn unit_seconds(unit: &str) -> Result<u64, InvalidDuration> {
     }
 }
 
+/// Times after the year 9999 are clamped to its end.
 fn date_and_time(WallTime(ms): WallTime) -> String {
-    let (year, month, day) = date(ms / MS_PER_DAY);
-    let (hour, minute) = (ms / 3_600_000 % 24, ms / 60_000 % 60);
-    let (second, milli) = (ms / 1_000 % 60, ms % 1_000);
-    format!("{year:04}-{month:02}-{day:02}T{hour:02}:{minute:02}:{second:02}.{milli:03}")
-}
-
-/// Returns the Gregorian date for a number of days since 1970-01-01. The calculation starts years in March, so that the
-/// leap day comes last and month lengths follow a fixed pattern.
-fn date(day_of_epoch: u64) -> (u64, u64, u64) {
-    const DAYS_PER_ERA: u64 = 146_097;
-    const DAYS_BEFORE_EPOCH: u64 = 719_468;
-    let days = day_of_epoch + DAYS_BEFORE_EPOCH;
-    let (era, day) = (days / DAYS_PER_ERA, days % DAYS_PER_ERA);
-    let year = (day - day / 1_460 + day / 36_524 - day / 146_096) / 365;
-    let day_of_year = day - (365 * year + year / 4 - year / 100);
-    let month_from_march = (5 * day_of_year + 2) / 153;
-    let day_of_month = day_of_year - (153 * month_from_march + 2) / 5 + 1;
-    let month = if month_from_march < 10 { month_from_march + 3 } else { month_from_march - 9 };
-    (era * 400 + year + u64::from(month <= 2), month, day_of_month)
+    let since_epoch = Duration::milliseconds(ms.try_into().unwrap_or(i64::MAX));
+    let time = UtcDateTime::UNIX_EPOCH.saturating_add(since_epoch);
+    let (hour, minute, second, milli) = time.as_hms_milli();
+    format!("{}T{hour:02}:{minute:02}:{second:02}.{milli:03}", time.date())
 }
 
 #[cfg(test)]
@@ -159,7 +144,6 @@ mod tests {
         ] {
             assert_eq!(as_stored(WallTime(ms)), text);
         }
-        // The largest value does not panic.
-        assert!(iso_timestamp(WallTime(u64::MAX)).ends_with('Z'));
+        assert_eq!(iso_timestamp(WallTime(u64::MAX)), "9999-12-31T23:59:59.999Z");
     }
 }
