@@ -83,13 +83,10 @@ async function assertRefused(server, expected) {
 
 test('certificates are accepted as people have them, and served in full', OPTIONS, async () => {
   const daily = issue('daily', 'middle', { days: 1 })
-  const der = (/** @type {string} */ name) => openssl(`x509 -in ${name}.crt -outform DER`)
   for (const [name, dir] of Object.entries({
     reversed: tlsCerts(ca.crt + middle.crt + game.crt, game.key),
     'one file': tlsCerts(game.key + chain),
-    'no line end between': tlsCerts(game.crt.trim() + middle.crt, game.key),
-    'byte order marks': tlsCerts(`\ufeff${game.crt}\ufeff${middle.crt}`.replaceAll('\n', '\r\n'), Buffer.from(`\ufeff${game.key}`, 'utf16le')),
-    DER: tlsCerts(Buffer.concat([der('game'), der('middle')]), openssl('pkey -in game.key -outform DER')),
+    'byte order marks': tlsCerts(`\ufeff${chain}`.replaceAll('\n', '\r\n'), Buffer.from(`\ufeff${game.key}`, 'utf16le')),
     'version 1': tlsCerts(bare.crt + middle.crt, bare.key),
     'short-lived': tlsCerts(daily.crt + middle.crt, daily.key),
   })) {
@@ -116,16 +113,16 @@ test('an unusable certificate is refused with its file and its problem', OPTIONS
   const cut = chain.slice(0, -200)
   const mail = { EMAIL_PROVIDER: 'smtp', SMTP_HOST: '127.0.0.1', EMAIL_FROM: 'game@example.com' }
   for (const [env, expected] of [
-    [{ TLS_CERTS: tlsCerts(cut, game.key) }, /fullchain.pem: line \d+: the CERTIFICATE is truncated/],
-    [{ TLS_CERTS: tlsCerts(game.crt + middle.crt.slice(3), game.key) }, /fullchain.pem: line \d+ is part of a damaged/],
-    [{ TLS_CERTS: tlsCerts(archive, game.key) }, /fullchain.pem: it is a PKCS#12 archive/],
-    [{ TLS_CERTS: tlsCerts(game.key, chain) }, /fullchain.pem: contains no certificate: it starts with BEGIN PRIVATE KEY/],
+    [{ TLS_CERTS: tlsCerts(cut, game.key) }, /fullchain.pem: only 1 of its 2 certificates are intact/],
+    [{ TLS_CERTS: tlsCerts(archive, game.key) }, /fullchain.pem: not in PEM format.*openssl pkcs12/],
+    [{ TLS_CERTS: tlsCerts(openssl('x509 -in game.crt -outform DER'), game.key) }, /fullchain.pem: not in PEM format.*openssl x509/],
+    [{ TLS_CERTS: tlsCerts(game.key, chain) }, /fullchain.pem: contains no certificate/],
     [{ TLS_CERTS: tlsCerts(chain, encrypted('pkey')) }, /privkey.pem: the key is encrypted/],
     [{ TLS_CERTS: tlsCerts(chain, encrypted('ec')) }, /privkey.pem: the key is encrypted/],
     [{ TLS_CERTS: tlsCerts(chain, bare.key) }, /privkey.pem: the key does not match/],
-    [{ TLS_CERTS: tlsCerts(wide.crt, wide.key) }, /privkey.pem: the curve P-521 is not supported/],
+    [{ TLS_CERTS: tlsCerts(wide.crt, wide.key) }, /privkey.pem: the key is .* of an unsupported kind/],
     [{ TLS_CERTS: join(root, 'game.crt') }, /game.crt: it is a file/],
-    [{ ...mail, SMTP_CA_FILE: join(tlsCerts(cut), 'fullchain.pem') }, /SMTP_CA_FILE .*fullchain.pem: line \d+: .* truncated/],
+    [{ ...mail, SMTP_CA_FILE: join(tlsCerts(cut), 'fullchain.pem') }, /SMTP_CA_FILE .*fullchain.pem: only 1 of its 2/],
     [peer(game, issue('other')), /tls.crt: .* no CA in ca.crt has signed it/],
     [peer(serverOnly), /tls.crt: .* does not include clientAuth/],
     ...(isVersion1 ? [[peer(bare), /tls.crt: .* version 1/]] : []),

@@ -29,11 +29,9 @@ pub mod client;
 pub mod expiry;
 pub mod fields;
 mod file;
-mod formats;
 mod identity;
 pub mod issue;
 mod legacy;
-mod peer_verifier;
 mod public;
 mod reload;
 mod throwaway;
@@ -42,11 +40,11 @@ pub mod verifier;
 use expiry::Validity;
 pub use file::{CertificateError, CertificateFile, FILE_BYTES_MAX, check_system_file};
 pub use identity::identity;
-use peer_verifier::PeerCertVerifier;
 pub use public::PublicTls;
 use reload::{LoadedTls, Reloading};
 pub use serverv2_raft::PeerTlsMode;
 use throwaway::PROTOCOL;
+use verifier::Verifier;
 
 /// File name of the CA certificates.
 pub(crate) const CA_FILE: &str = "ca.crt";
@@ -246,7 +244,7 @@ fn build_configs(
     let mut client = ClientConfig::builder_with_provider(provider.clone())
         .with_protocol_versions(&[&TLS13])?
         .dangerous()
-        .with_custom_certificate_verifier(Arc::new(PeerCertVerifier(verifier)))
+        .with_custom_certificate_verifier(Arc::new(Verifier::Peer(verifier)))
         .with_client_cert_resolver(own);
     client.enable_sni = false;
     Ok((server, client))

@@ -7,7 +7,7 @@ use tokio_rustls::rustls::sign::{CertifiedKey, SingleCertAndKey};
 use tokio_rustls::rustls::{ClientConfig, Error, RootCertStore};
 
 use super::crypto_provider;
-use super::verifier::{ServiceCertVerifier, VerifyMode};
+use super::verifier::{ServiceTrust, Verifier, VerifyMode};
 
 /// The CAs that are trusted besides a service's own certificates.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -58,12 +58,12 @@ pub fn config(
     mode: VerifyMode,
     identity: Option<CertifiedKey>,
 ) -> Result<ClientConfig, Error> {
-    let (provider, mut roots) = (crypto_provider(), authorities.roots());
+    let mut roots = authorities.roots();
     roots.add_parsable_certificates(trusted.iter().cloned());
     // As with OpenSSL, the system may trust a server's own certificate.
     trusted.extend(authorities.system().iter().map(|it| CertificateDer::from(&it[..])));
-    let verifier = ServiceCertVerifier::new(provider.clone(), roots, trusted, mode);
-    let builder = ClientConfig::builder_with_provider(provider)
+    let verifier = Verifier::Service(ServiceTrust::new(roots, trusted, mode));
+    let builder = ClientConfig::builder_with_provider(crypto_provider())
         .with_safe_default_protocol_versions()?
         .dangerous()
         .with_custom_certificate_verifier(Arc::new(verifier));

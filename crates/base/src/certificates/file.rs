@@ -1,4 +1,4 @@
-//! A certificate or key file. Every setting that names such a file reads it through [`CertificateFile`].
+//! A certificate or key file in PEM format. Every setting that names such a file reads it through [`CertificateFile`].
 
 use std::fmt::Display;
 use std::fs::{self, File};
@@ -9,13 +9,15 @@ use std::path::{Path, PathBuf};
 use tokio_rustls::rustls::pki_types::pem::PemObject as _;
 use tokio_rustls::rustls::pki_types::{CertificateDer, PrivateKeyDer};
 
-use super::formats::{self, Contents};
+use super::legacy::Parts;
 use crate::text;
 
 /// Maximum size of one file.
 pub const FILE_BYTES_MAX: u64 = 1024 * 1024;
 /// Maximum number of symbolic links that are followed to explain an error.
 const LINKS_MAX: usize = 8;
+const CONVERT: &str = "convert DER with `openssl x509 -in FILE -out NEW`, or `openssl pkey` for a key, and PKCS#12 \
+    with `openssl pkcs12 -nodes -in FILE -out NEW`";
 
 /// Error returned for a missing or invalid certificate file.
 #[derive(Debug, thiserror::Error)]
@@ -40,11 +42,14 @@ impl CertificateError {
 /// The certificates and the private key in one file.
 pub struct CertificateFile {
     path: PathBuf,
-    contents: Contents,
+    certificates: Vec<CertificateDer<'static>>,
+    /// The first unencrypted key.
+    key: Option<PrivateKeyDer<'static>>,
+    has_encrypted_key: bool,
 }
 
 impl CertificateFile {
-    /// Reads a file in PEM or DER format. Fails if any part of it is damaged.
+    /// Reads a file. Fails if any of its certificates is damaged.
     pub fn read(path: &Path) -> Result<Self, CertificateError> {
         if let Err(error) = File::open(path) {
             let is_missing =
@@ -59,33 +64,48 @@ impl CertificateFile {
 
     /// Parses contents that are not in a file of their own. Errors refer to them as `name`.
     pub fn parse(name: &Path, bytes: &[u8]) -> Result<Self, CertificateError> {
-        let contents =
-            formats::parse(bytes).map_err(|reason| CertificateError::new(name, &reason))?;
-        Ok(Self { path: name.to_owned(), contents })
+        let error = |reason: String| CertificateError::new(name, &reason);
+        let text = text::file::decode(bytes)
+            .map_err(|reason| error(format!("not in PEM format ({reason}); {CONVERT}")))?;
+        let sections = CertificateDer::pem_slice_iter(text.as_bytes()).flatten();
+        let certificates: Vec<_> = sections.filter(|it| Parts::parse(it).is_some()).collect();
+        // The parser silently skips a section whose first line is damaged, which would leave a gap in a chain.
+        let lines = text.lines().filter(|line| !line.trim_start().starts_with('#'));
+        let markers: usize = lines.map(|line| line.matches("CERTIFICATE-").count()).sum();
+        let (read, total) = (certificates.len(), markers.div_ceil(2));
+        if read < total {
+            return Err(error(format!(
+                "only {read} of its {total} certificates are intact PEM: copy the file again, with each \
+                 `-----BEGIN CERTIFICATE-----` and its END at the start of a line of its own"
+            )));
+        }
+        let key = PrivateKeyDer::from_pem_slice(text.as_bytes()).ok();
+        let has_encrypted_key = text.contains("ENCRYPTED");
+        Ok(Self { path: name.to_owned(), certificates, key, has_encrypted_key })
     }
 
     /// Returns the certificates in the order of the file. There is at least one.
     pub fn certificates(&self) -> Result<Vec<CertificateDer<'static>>, CertificateError> {
-        if self.contents.certificates.is_empty() {
-            return Err(self.missing_item_error("certificate"));
+        if self.certificates.is_empty() {
+            return Err(self.error(&"contains no certificate in PEM format"));
         }
-        Ok(self.contents.certificates.clone())
+        Ok(self.certificates.clone())
     }
 
     /// Returns the first private key.
     pub(super) fn key(&self) -> Result<PrivateKeyDer<'static>, CertificateError> {
-        match &self.contents.key {
+        match &self.key {
             Some(key) => Ok(key.clone_key()),
-            None if self.contents.has_encrypted_key => Err(self.error(
+            None if self.has_encrypted_key => Err(self.error(
                 &"the key is encrypted with a passphrase: decrypt it with `openssl pkey -in FILE -out NEW`",
             )),
-            None => Err(self.missing_item_error("private key")),
+            None => Err(self.error(&"contains no private key in PEM format")),
         }
     }
 
     /// Whether the file has a private key, even an encrypted one.
     pub(super) fn has_key(&self) -> bool {
-        self.contents.key.is_some() || self.contents.has_encrypted_key
+        self.key.is_some() || self.has_encrypted_key
     }
 
     pub(super) fn path(&self) -> &Path {
@@ -95,13 +115,6 @@ impl CertificateFile {
     /// Builds an error about this file.
     pub(super) fn error(&self, reason: &dyn Display) -> CertificateError {
         CertificateError::new(&self.path, reason)
-    }
-
-    fn missing_item_error(&self, what: &str) -> CertificateError {
-        match self.contents.labels.first() {
-            Some(label) => self.error(&format!("contains no {what}: it starts with BEGIN {label}")),
-            None => self.error(&format!("contains no {what} in PEM or DER format")),
-        }
     }
 }
 
@@ -115,7 +128,7 @@ pub fn check_system_file() -> Result<(), CertificateError> {
     if usable < total {
         return Err(file.error(&format!(
             "only {usable} of its {total} certificates are in plain PEM format: save it as UTF-8 without a byte \
-             order mark or indentation, and convert DER with `openssl x509 -inform DER -in FILE -out NEW`"
+             order mark"
         )));
     }
     Ok(())
@@ -163,4 +176,50 @@ fn inaccessible_directory(path: &Path) -> Option<PathBuf> {
         path = path.parent()?.join(fs::read_link(&path).ok()?);
     }
     None
+}
+
+#[cfg(test)]
+mod tests {
+    use rcgen::{CertificateParams, KeyPair};
+
+    use super::*;
+
+    fn certificate() -> rcgen::Certificate {
+        CertificateParams::default().self_signed(&KeyPair::generate().unwrap()).unwrap()
+    }
+
+    fn count(bytes: impl AsRef<[u8]>) -> Option<usize> {
+        let file = CertificateFile::parse(Path::new("chain.pem"), bytes.as_ref());
+        file.ok().map(|file| file.certificates.len())
+    }
+
+    #[test]
+    fn text_between_certificates_is_ignored() {
+        let pem = certificate().pem();
+        let text = format!("subject=CN = a\n{pem}# -----BEGIN CERTIFICATE-----\n{pem}");
+        assert_eq!(count(text), Some(2));
+    }
+
+    #[test]
+    fn damaged_chain_is_never_read_in_part() {
+        let (first, two) = (certificate().pem(), certificate());
+        let second = two.pem();
+        for length in "-----BEGIN CERTIFICATE-".len()..second.trim_end().len() {
+            assert_eq!(count(format!("{first}{}", &second[..length])), None, "{length}");
+        }
+        let lines: Vec<&str> = second.lines().collect();
+        for missing_line in 0..lines.len() {
+            let rest = [&lines[..missing_line], &lines[missing_line + 1..]].concat().join("\n");
+            assert_eq!(count(format!("{first}{rest}\n{first}")), None, "{missing_line}");
+        }
+        for joined in [
+            format!("{}{second}", first.trim_end()),
+            format!("{first}\u{feff}{second}"),
+            format!("{first}  {second}"),
+            format!("{first}{}", second.replace('\n', "\\n")),
+        ] {
+            assert_eq!(count(&joined), None, "{joined}");
+        }
+        assert_eq!(count([first.as_bytes(), two.der()].concat()), None);
+    }
 }

@@ -1,27 +1,14 @@
 //! Pairs a private key with its certificate, and puts the chain in the order that TLS requires.
 
-use tokio_rustls::rustls::pki_types::{CertificateDer, PrivateKeyDer};
+use tokio_rustls::rustls::pki_types::CertificateDer;
 use tokio_rustls::rustls::sign::CertifiedKey;
 
 use super::file::{CertificateError, CertificateFile};
-use super::formats::contains;
 use super::legacy::Parts;
 use super::{crypto_provider, fields};
 
-/// Object identifiers of the kinds of key that cannot be used, with their descriptions.
-const UNSUPPORTED: [(&[u8], &str); 9] = [
-    (b"\x06\x05\x2b\x81\x04\x00\x23", "the curve P-521"),
-    (b"\x06\x05\x2b\x81\x04\x00\x21", "the curve P-224"),
-    (b"\x06\x05\x2b\x81\x04\x00\x0a", "the curve secp256k1"),
-    (b"\x06\x09\x2b\x24\x03\x03\x02\x08", "a Brainpool curve"),
-    (b"\x06\x08\x2a\x81\x1c\xcf\x55\x01\x82\x2d", "the curve SM2"),
-    (b"\x06\x07\x2a\x86\x48\xce\x3d\x01\x01", "a curve with explicit parameters"),
-    (b"\x30\x05\x06\x03\x2b\x65\x71", "Ed448"),
-    (b"\x06\x07\x2a\x86\x48\xce\x38\x04\x01", "DSA"),
-    (b"\x06\x09\x2a\x86\x48\x86\xf7\x0d\x01\x01\x0a", "RSA-PSS"),
-];
-/// Object identifier of RSA keys.
-const RSA: &[u8] = b"\x06\x09\x2a\x86\x48\x86\xf7\x0d\x01\x01\x01";
+const UNUSABLE_KEY: &str = "the key is damaged or of an unsupported kind: get a certificate for a key with ECDSA \
+    P-256 or P-384, Ed25519, or RSA of 2048, 3072 or 4096 bits";
 /// Maximum number of certificates in a chain.
 const CHAIN_MAX: usize = 256;
 
@@ -35,12 +22,8 @@ pub fn identity(
     if rest.len() > CHAIN_MAX {
         return Err(chain_file.error(&format!("contains more than {CHAIN_MAX} certificates")));
     }
-    if let Some(at) = rest.iter().position(|it| Parts::parse(it).is_none()) {
-        return Err(chain_file.error(&format!("certificate {} is not valid X.509", at + 1)));
-    }
-    let der = key_file.key()?;
-    let key = crypto_provider().key_provider.load_private_key(der.clone_key());
-    let key = key.map_err(|_| key_file.error(&explain_unusable_key(&der)))?;
+    let key = crypto_provider().key_provider.load_private_key(key_file.key()?);
+    let key = key.map_err(|_| key_file.error(&UNUSABLE_KEY))?;
     // Compared here, because rustls does not parse certificates of version 1.
     let leaf_index = rest.iter().position(|it| {
         key.public_key().is_none_or(|public| fields::public_key_info(it) == Some(&*public))
@@ -65,19 +48,4 @@ pub fn identity(
 pub(super) fn names_issuer(certificate: &CertificateDer<'_>, issuer: &CertificateDer<'_>) -> bool {
     let both = Parts::parse(certificate).zip(Parts::parse(issuer));
     both.is_some_and(|(certificate, issuer)| certificate.issuer == issuer.subject)
-}
-
-/// Explains why a key cannot be loaded.
-fn explain_unusable_key(key: &PrivateKeyDer<'_>) -> String {
-    let der = key.secret_der();
-    let problem = match UNSUPPORTED.into_iter().find(|(id, _)| contains(der, id)) {
-        Some((_, kind)) => format!("{kind} is not supported"),
-        None if matches!(key, PrivateKeyDer::Pkcs1(_)) || contains(der, RSA) => {
-            "the size or exponent of this RSA key is not supported".to_owned()
-        }
-        None => "the key is damaged or of an unsupported kind".to_owned(),
-    };
-    format!(
-        "{problem}: get a certificate for a key with ECDSA P-256 or P-384, Ed25519, or RSA of 2048, 3072 or 4096 bits"
-    )
 }

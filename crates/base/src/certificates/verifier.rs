@@ -1,4 +1,4 @@
-//! Verification of the certificates of other services, with configurable strictness.
+//! Verification of servers' certificates: those of other nodes, and those of services with configurable strictness.
 
 use std::sync::Arc;
 
@@ -8,19 +8,19 @@ use tokio_rustls::rustls::client::danger::{
 };
 use tokio_rustls::rustls::client::verify_server_name;
 use tokio_rustls::rustls::crypto::{
-    CryptoProvider, verify_tls12_signature, verify_tls13_signature,
-    verify_tls13_signature_with_raw_key,
+    verify_tls12_signature, verify_tls13_signature, verify_tls13_signature_with_raw_key,
 };
 use tokio_rustls::rustls::pki_types::{
     CertificateDer, ServerName, SubjectPublicKeyInfoDer, UnixTime,
 };
 use tokio_rustls::rustls::server::ParsedCertificate;
+use tokio_rustls::rustls::server::danger::ClientCertVerifier;
 use tokio_rustls::rustls::{
     CertificateError, DigitallySignedStruct, Error, RootCertStore, SignatureScheme,
 };
 
-use super::fields;
 use super::legacy::{self, Parts};
+use super::{crypto_provider, fields};
 
 /// Level of certificate verification.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -37,10 +37,9 @@ pub enum VerifyMode {
     NameUnlessPinned,
 }
 
-/// Verifier for the server certificates of external services.
+/// The certificates that are accepted from an external service.
 #[derive(Debug)]
-pub(super) struct ServiceCertVerifier {
-    provider: Arc<CryptoProvider>,
+pub(super) struct ServiceTrust {
     roots: Arc<RootCertStore>,
     authorities: Option<Arc<WebPkiServerVerifier>>,
     /// Pinned certificates, which are trusted directly. This allows self-signed server certificates.
@@ -48,34 +47,31 @@ pub(super) struct ServiceCertVerifier {
     mode: VerifyMode,
 }
 
-impl ServiceCertVerifier {
-    /// Creates a verifier that trusts the CAs in `roots` and the pinned certificates in `pinned`.
+impl ServiceTrust {
+    /// Trusts the CAs in `roots` and the pinned certificates in `pinned`.
     pub(super) fn new(
-        provider: Arc<CryptoProvider>,
         roots: RootCertStore,
         pinned: Vec<CertificateDer<'static>>,
         mode: VerifyMode,
     ) -> Self {
         let roots = Arc::new(roots);
         let authorities =
-            WebPkiServerVerifier::builder_with_provider(roots.clone(), provider.clone());
-        Self { provider, roots, authorities: authorities.build().ok(), pinned, mode }
+            WebPkiServerVerifier::builder_with_provider(roots.clone(), crypto_provider());
+        Self { roots, authorities: authorities.build().ok(), pinned, mode }
     }
-}
 
-impl ServerCertVerifier for ServiceCertVerifier {
-    fn verify_server_cert(
+    fn verify(
         &self,
         server: &CertificateDer<'_>,
         intermediates: &[CertificateDer<'_>],
         name: &ServerName<'_>,
         ocsp: &[u8],
         now: UnixTime,
-    ) -> Result<ServerCertVerified, Error> {
+    ) -> Result<(), Error> {
         let is_pinned = self.pinned.iter().any(|pinned| pinned.as_ref() == server.as_ref());
         if self.mode == VerifyMode::Skip || (is_pinned && self.mode == VerifyMode::NameUnlessPinned)
         {
-            return Ok(ServerCertVerified::assertion());
+            return Ok(());
         }
         let is_version_1 = legacy::is_version_1(server);
         let unix_time = std::time::Duration::from_secs(now.as_secs());
@@ -84,7 +80,7 @@ impl ServerCertVerifier for ServiceCertVerifier {
         }
         let verified = if is_version_1 {
             if !is_pinned {
-                let algorithms = &self.provider.signature_verification_algorithms;
+                let algorithms = &crypto_provider().signature_verification_algorithms;
                 legacy::verify_path(server, intermediates, &self.roots, algorithms, unix_time)?;
             }
             // It has no alternative names, so only its common name can match.
@@ -103,14 +99,44 @@ impl ServerCertVerifier for ServiceCertVerifier {
                 CertificateError::NotValidForName | CertificateError::NotValidForNameContext { .. },
             )) if self.mode == VerifyMode::Authority
                 || (self.mode == VerifyMode::Name
-                    && fields::common_name_matches(server, &name.to_str())) => {}
+                    && fields::common_name_matches(server, &name.to_str())) =>
+            {
+                Ok(())
+            }
             // OpenSSL marks a self-signed certificate as a CA. Report it as untrusted, which is the real problem.
             Err(Error::InvalidCertificate(CertificateError::Other(_)))
                 if !is_pinned && Parts::parse(server).is_some_and(|it| it.is_self_issued()) =>
             {
-                return Err(CertificateError::UnknownIssuer.into());
+                Err(CertificateError::UnknownIssuer.into())
             }
-            other => other?,
+            other => other,
+        }
+    }
+}
+
+/// Decides which certificates a server may present. The server must always prove that it holds the certificate's key.
+#[derive(Debug)]
+pub(super) enum Verifier {
+    /// Accepts any certificate.
+    Any,
+    /// Verifies a node's certificate like a client's: against the CA, without a host name check.
+    Peer(Arc<dyn ClientCertVerifier>),
+    Service(ServiceTrust),
+}
+
+impl ServerCertVerifier for Verifier {
+    fn verify_server_cert(
+        &self,
+        server: &CertificateDer<'_>,
+        intermediates: &[CertificateDer<'_>],
+        name: &ServerName<'_>,
+        ocsp: &[u8],
+        now: UnixTime,
+    ) -> Result<ServerCertVerified, Error> {
+        match self {
+            Self::Any => {}
+            Self::Peer(clients) => _ = clients.verify_client_cert(server, intermediates, now)?,
+            Self::Service(trust) => trust.verify(server, intermediates, name, ocsp, now)?,
         }
         Ok(ServerCertVerified::assertion())
     }
@@ -121,7 +147,7 @@ impl ServerCertVerifier for ServiceCertVerifier {
         certificate: &CertificateDer<'_>,
         signed: &DigitallySignedStruct,
     ) -> Result<HandshakeSignatureValid, Error> {
-        let algorithms = &self.provider.signature_verification_algorithms;
+        let algorithms = &crypto_provider().signature_verification_algorithms;
         let Some(parts) = unsupported_parts(certificate) else {
             return verify_tls12_signature(message, certificate, signed, algorithms);
         };
@@ -141,7 +167,7 @@ impl ServerCertVerifier for ServiceCertVerifier {
         certificate: &CertificateDer<'_>,
         signed: &DigitallySignedStruct,
     ) -> Result<HandshakeSignatureValid, Error> {
-        let algorithms = &self.provider.signature_verification_algorithms;
+        let algorithms = &crypto_provider().signature_verification_algorithms;
         let Some(parts) = unsupported_parts(certificate) else {
             return verify_tls13_signature(message, certificate, signed, algorithms);
         };
@@ -150,7 +176,7 @@ impl ServerCertVerifier for ServiceCertVerifier {
     }
 
     fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
-        self.provider.signature_verification_algorithms.supported_schemes()
+        crypto_provider().signature_verification_algorithms.supported_schemes()
     }
 }
 
