@@ -54,7 +54,7 @@ test('a failed handshake names its cause', async () => {
 
 test('a failed connection names a proxy that is not used', async () => {
   const url = `http://127.0.0.1:${(await freePorts(1))[0]}`
-  await assert.rejects(send(url, { HTTP_PROXY: url }), /cannot connect to .*refused.*HTTP_PROXY is set/)
+  await assert.rejects(send(url, { HTTP_PROXY: url }), /tcp connect error: .*refused.*HTTP_PROXY is set/)
 })
 
 test('a timeout names its stage', async () => {

@@ -1,6 +1,6 @@
 //! HTTP requests to services that the operator has configured, over connections that are kept for a short time.
 
-mod connect;
+pub(crate) mod connect;
 
 use std::error::Error;
 use std::path::Path;

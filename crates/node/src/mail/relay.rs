@@ -14,6 +14,7 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
+use hyper::Uri;
 use mail_send::smtp::AssertReply as _;
 use mail_send::smtp::message::Parameters;
 use mail_send::{Credentials, Error, SmtpClient};
@@ -25,17 +26,15 @@ use serverv2_config::MailSettings;
 use serverv2_raft::Stream;
 use smtp_proto::{AUTH_LOGIN, AUTH_PLAIN, EXT_SMTP_UTF8, EXT_START_TLS, EhloResponse};
 use tokio::io::AsyncReadExt as _;
-use tokio::net::{TcpStream, lookup_host};
-use tokio::time::timeout;
+use tokio::net::TcpStream;
+use tokio::time::{Instant, timeout};
 use tokio_rustls::TlsConnector;
 
 use super::{MailError, MailSetupError, TIMEOUT, greeting};
+use crate::outbound::connect;
 
 /// Port for implicit TLS.
 const TLS_PORT: u16 = 465;
-/// Connect timeout for one of the relay's IP addresses, after which the next is tried. It allows for the kernel's SYN
-/// retransmission after one second.
-const CONNECT_TIMEOUT: Duration = Duration::from_secs(3);
 /// Timeout for `QUIT`, which runs in the background.
 const QUIT_TIMEOUT: Duration = Duration::from_secs(2);
 /// Maximum bytes read from the relay for one email, including its certificates. Beyond that, the connection is treated
@@ -169,17 +168,11 @@ impl SmtpRelay {
         }
     }
 
-    /// Connects to the first of the relay's IP addresses that responds.
     async fn connect(&self) -> io::Result<TcpStream> {
-        let mut last_error = io::Error::other("the host name resolves to no address");
-        for address in lookup_host((self.host.as_str(), self.port)).await? {
-            match timeout(CONNECT_TIMEOUT, TcpStream::connect(address)).await {
-                Ok(Ok(stream)) => return Ok(stream),
-                Ok(Err(error)) => last_error = error,
-                Err(elapsed) => last_error = elapsed.into(),
-            }
-        }
-        Err(last_error)
+        let host = if self.host.contains(':') { &format!("[{}]", self.host) } else { &self.host };
+        let url = Uri::builder().scheme("smtp").authority(format!("{host}:{}", self.port));
+        let url = url.path_and_query("/").build().map_err(io::Error::other)?;
+        connect::tcp(url, Instant::now() + TIMEOUT).await.map_err(io::Error::other)
     }
 
     async fn encrypt(&self, client: Client) -> io::Result<Client> {

@@ -1,88 +1,51 @@
-//! Opens a connection for an HTTP request. An error names the stage that has failed, and the remedy if there is one.
+//! Opens connections to services. An error names the stage that has failed, and the remedy if there is one.
 
+use std::error::Error as _;
 use std::io;
-use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::sync::Arc;
-use std::time::Duration;
 
-use futures::StreamExt as _;
-use futures::stream::FuturesUnordered;
 use hyper::Uri;
 use hyper_rustls::MaybeHttpsStream;
+use hyper_util::client::legacy::connect::HttpConnector;
 use hyper_util::rt::TokioIo;
 use rustls_pki_types::ServerName;
-use tokio::net::{TcpStream, lookup_host};
-use tokio::time::{Instant, timeout, timeout_at};
+use tokio::net::TcpStream;
+use tokio::time::{Instant, timeout_at};
 use tokio_rustls::TlsConnector;
 use tokio_rustls::rustls::{AlertDescription, CertificateError, ClientConfig, Error};
-
-/// Head start of each address over the next one (RFC 8305).
-const ATTEMPT_DELAY: Duration = Duration::from_millis(250);
+use tower::ServiceExt as _;
 
 pub(super) type Stream = MaybeHttpsStream<TokioIo<TcpStream>>;
+
+/// Connects to the first of the host's IP addresses that accepts.
+pub(crate) async fn tcp(url: Uri, deadline: Instant) -> Result<TcpStream, String> {
+    let mut connector = HttpConnector::new();
+    connector.enforce_http(false);
+    connector.set_nodelay(true);
+    // The addresses share half of the time, so only a slow resolver can use up all of it.
+    connector.set_connect_timeout(Some((deadline - Instant::now()) / 2));
+    let connected = timeout_at(deadline, connector.oneshot(url)).await;
+    let connected = connected.map_err(|_| "dns error: timed out")?;
+    connected.map(TokioIo::into_inner).map_err(|error| match error.source() {
+        Some(cause) => format!("{error}: {cause}"),
+        None => error.to_string(),
+    })
+}
 
 pub(super) async fn open(
     url: &Uri,
     tls: Option<ClientConfig>,
     deadline: Instant,
 ) -> Result<Stream, String> {
-    let host = url.host().unwrap_or_default().trim_matches(['[', ']']);
-    let port = url.port_u16().unwrap_or_else(|| if tls.is_some() { 443 } else { 80 });
-    let addresses = before(deadline, resolve(host, port)).await;
-    let addresses = addresses.map_err(|it| format!("cannot resolve the host name: {it}"))?;
-    let tcp = TokioIo::new(first_to_accept(addresses, deadline).await?);
+    let tcp = TokioIo::new(tcp(url.clone(), deadline).await?);
     let Some(tls) = tls else { return Ok(MaybeHttpsStream::Http(tcp)) };
+    let host = url.host().unwrap_or_default().trim_matches(['[', ']']);
     let name = ServerName::try_from(host.to_owned()).map_err(|it| it.to_string())?;
     let handshake = TlsConnector::from(Arc::new(tls)).connect(name, TokioIo::new(tcp));
-    match before(deadline, Box::pin(handshake)).await {
+    match timeout_at(deadline, Box::pin(handshake)).await.unwrap_or_else(|it| Err(it.into())) {
         Ok(stream) => Ok(MaybeHttpsStream::Https(TokioIo::new(stream))),
         Err(error) => Err(format!("the TLS handshake failed: {error}{}", tls_advice(&error))),
     }
-}
-
-async fn before<T>(deadline: Instant, work: impl Future<Output = io::Result<T>>) -> io::Result<T> {
-    timeout_at(deadline, work).await?
-}
-
-/// Returns a host's addresses, with IPv6 and IPv4 alternating.
-async fn resolve(host: &str, port: u16) -> io::Result<Vec<SocketAddr>> {
-    let mut addresses = match lookup_host((host, port)).await {
-        // Not every resolver knows these names (RFC 6761).
-        Err(_) if host.ends_with(".localhost") => {
-            vec![(Ipv4Addr::LOCALHOST, port).into(), (Ipv6Addr::LOCALHOST, port).into()]
-        }
-        found => found?.collect::<Vec<_>>(),
-    };
-    let all = addresses.clone();
-    addresses.sort_by_key(|address| {
-        all.iter().filter(|it| it.is_ipv6() == address.is_ipv6()).position(|it| it == address)
-    });
-    Ok(addresses)
-}
-
-/// Tries the next address whenever an attempt fails or is slow, without giving up the earlier ones.
-async fn first_to_accept(
-    addresses: Vec<SocketAddr>,
-    deadline: Instant,
-) -> Result<TcpStream, String> {
-    let mut waiting = addresses.into_iter().map(|address| async move {
-        let stream = before(deadline, TcpStream::connect(address)).await;
-        let stream = stream.and_then(|it| it.set_nodelay(true).map(|()| it));
-        stream.map_err(|error| format!("{}: {error}", address.ip()))
-    });
-    let (mut attempts, mut failures) = (FuturesUnordered::new(), Vec::new());
-    loop {
-        attempts.extend(waiting.next());
-        match timeout(ATTEMPT_DELAY, attempts.next()).await {
-            Ok(Some(Ok(stream))) => return Ok(stream),
-            Ok(Some(Err(failure))) => failures.push(failure),
-            Ok(None) => break,
-            Err(_) => {}
-        }
-    }
-    // The log limits repetitions of the same text.
-    failures.sort();
-    Err(format!("cannot connect to {}", failures.join(", nor to ")))
 }
 
 fn tls_advice(error: &io::Error) -> &'static str {
