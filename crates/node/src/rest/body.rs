@@ -10,7 +10,7 @@ use std::fmt;
 
 use axum::extract::Request;
 use axum::http::StatusCode;
-use encoding_rs::{Encoding, UTF_8};
+use encoding_rs::{Encoding, UTF_8, UTF_16BE, UTF_16LE};
 use serde::de::{
     DeserializeOwned, DeserializeSeed, Deserializer, IgnoredAny, MapAccess, SeqAccess, Visitor,
 };
@@ -83,16 +83,18 @@ pub(super) async fn raw_fields(
     request: Request,
     names: &'static [&'static str],
 ) -> Result<BodyFields, ApiError> {
-    let ReceivedBody { kind, charset, bytes, .. } = &mut receive::read(app, request).await?;
+    let ReceivedBody { kind, encoding, bytes, .. } = &receive::read(app, request).await?;
     if bytes.is_empty() {
         return Ok(BodyFields::default());
     }
-    let bytes = std::mem::take(bytes);
-    match (kind, charset.ascii_compatible()) {
-        (BodyKind::Json, _) => parse_json(&charset.decode(bytes), names),
-        (BodyKind::Form, Some(encoding)) => parse_form(&bytes, encoding, names),
-        (BodyKind::Form, None) => parse_form(charset.decode(bytes).as_bytes(), UTF_8, names),
-        (BodyKind::Other, _) => Ok(BodyFields::default()),
+    match kind {
+        BodyKind::Json => parse_json(&charset::decode(bytes, encoding)?, names),
+        // Only an encoding that extends ASCII can be split before it is decoded.
+        BodyKind::Form if [UTF_16LE, UTF_16BE].contains(encoding) => {
+            parse_form(charset::decode(bytes, encoding)?.as_bytes(), UTF_8, names)
+        }
+        BodyKind::Form => parse_form(bytes, encoding, names),
+        BodyKind::Other => Ok(BodyFields::default()),
     }
 }
 
@@ -102,14 +104,14 @@ pub(super) async fn json<T: DeserializeOwned>(
     request: Request,
     max: usize,
 ) -> Result<T, ApiError> {
-    let ReceivedBody { kind, charset, bytes, .. } = &mut receive::read(app, request).await?;
+    let ReceivedBody { kind, encoding, bytes, .. } = &receive::read(app, request).await?;
     if bytes.len() > max {
         return Err(ApiError::too_large());
     }
     if !matches!(kind, BodyKind::Json) || bytes.is_empty() {
         return Err(ApiError::validation("Required"));
     }
-    let json = charset.decode(std::mem::take(bytes));
+    let json = charset::decode(bytes, encoding)?;
     serde_json::from_str(&text::replace_lone_surrogates(&json)).map_err(|error| {
         match error.classify() {
             Category::Data => ApiError::validation(error.to_string()),
@@ -120,6 +122,12 @@ pub(super) async fn json<T: DeserializeOwned>(
 
 fn malformed() -> ApiError {
     ApiError::new(StatusCode::BAD_REQUEST, "请求体格式错误", "MALFORMED_BODY")
+}
+
+/// Returns the error for a body that is not valid in its compression format or character encoding.
+fn invalid_data(format: &str) -> ApiError {
+    let text = format!("请求体不是有效的 {format} 数据");
+    ApiError::new(StatusCode::BAD_REQUEST, text, "MALFORMED_BODY")
 }
 
 /// Parses the named fields from JSON text.
@@ -144,15 +152,15 @@ pub(super) fn parse_form(
         let with_spaces: Vec<u8> =
             text.iter().map(|byte| if *byte == b'+' { b' ' } else { *byte }).collect();
         let bytes = Cow::from(percent_encoding::percent_decode(&with_spaces));
-        encoding.decode_without_bom_handling(&bytes).0.into_owned()
+        charset::decode(&bytes, encoding).map(Cow::into_owned)
     };
     let mut fields = BodyFields::default();
     // A trailing newline comes from the sender's editor. An intended one would be escaped.
     for pair in form.trim_ascii_end().split(|byte| *byte == b'&') {
         let end = pair.iter().position(|byte| *byte == b'=').unwrap_or(pair.len());
-        let (name, value) = (read(&pair[..end]), pair.get(end + 1..).unwrap_or_default());
+        let (name, value) = (read(&pair[..end])?, pair.get(end + 1..).unwrap_or_default());
         if let Some(name) = names.iter().copied().find(|known| *known == name) {
-            fields.0.insert(name, FieldValue::Text(read(value)));
+            fields.0.insert(name, FieldValue::Text(read(value)?));
         }
     }
     Ok(fields)
@@ -293,10 +301,10 @@ mod tests {
             (b"&&name=a&=&name=b%3D=c%&x", UTF_8, "b==c%"),
             (b"name=%D3%CE%0A\r\n", encoding_rs::GBK, "游\n"),
             (b"name", UTF_8, ""),
-            (b"name=%FF", UTF_8, "\u{fffd}"),
         ] {
             assert_eq!(name(form, encoding), Ok(FieldValue::Text(text.into())));
         }
+        assert_eq!(name(b"name=%FF", UTF_8), Err(invalid_data("UTF-8")));
         assert_eq!(name(b"", UTF_8), Ok(FieldValue::Absent));
         assert_eq!(name(b"name=a%00", UTF_8), Err(ApiError::contains_nul()));
     }

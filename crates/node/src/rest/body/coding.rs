@@ -1,14 +1,13 @@
 //! Decompresses request bodies (`Content-Encoding`), up to the body size limit.
 
-use std::io::{self, Read};
+use std::io::Read;
 
 use axum::http::header::CONTENT_ENCODING;
 use axum::http::{HeaderMap, StatusCode};
 use brotli_decompressor::Decompressor as Brotli;
-use flate2::read::MultiGzDecoder;
-use flate2::{Decompress, FlushDecompress, Status};
+use flate2::bufread::{MultiGzDecoder, ZlibDecoder};
 
-use super::ApiError;
+use super::{ApiError, invalid_data};
 
 /// The compression of a body.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -48,7 +47,7 @@ impl ContentCoding {
     ) -> Result<Vec<u8>, ApiError> {
         let mut reader: Box<dyn Read + '_> = match self {
             Self::Gzip => Box::new(MultiGzDecoder::new(compressed)),
-            Self::Deflate => Box::new(Inflater::new(compressed)),
+            Self::Deflate => Box::new(ZlibDecoder::new(compressed)),
             Self::Brotli if has_large_window(compressed) => return Err(corrupt(self)),
             Self::Brotli => Box::new(Brotli::new(compressed, CHUNK_BYTES)),
         };
@@ -74,41 +73,6 @@ fn has_large_window(compressed: &[u8]) -> bool {
     compressed.first().is_some_and(|first| first & 0x7f == 0x11)
 }
 
-/// Reader for *deflate* data, either with the zlib wrapper that the standard requires or raw, as some clients send it.
-/// The library's own reader treats a truncated stream as complete.
-struct Inflater<'a> {
-    decoder: Decompress,
-    compressed: &'a [u8],
-    ended: bool,
-}
-
-impl<'a> Inflater<'a> {
-    fn new(compressed: &'a [u8]) -> Self {
-        // The two-byte zlib header specifies the method and is a multiple of 31.
-        let has_zlib_header = matches!(compressed, [method, flags, ..]
-            if method & 0x0f == 8 && u16::from_be_bytes([*method, *flags]) % 31 == 0);
-        Self { decoder: Decompress::new(has_zlib_header), compressed, ended: false }
-    }
-}
-
-impl Read for Inflater<'_> {
-    fn read(&mut self, out: &mut [u8]) -> io::Result<usize> {
-        if self.ended || out.is_empty() {
-            return Ok(0);
-        }
-        let (consumed, produced) = (self.decoder.total_in(), self.decoder.total_out());
-        let status = self.decoder.decompress(self.compressed, out, FlushDecompress::None)?;
-        let consumed = usize::try_from(self.decoder.total_in() - consumed).unwrap_or(usize::MAX);
-        let produced = usize::try_from(self.decoder.total_out() - produced).unwrap_or(usize::MAX);
-        self.compressed = self.compressed.get(consumed..).unwrap_or_default();
-        self.ended = status == Status::StreamEnd;
-        if !self.ended && produced == 0 {
-            return Err(io::ErrorKind::UnexpectedEof.into());
-        }
-        Ok(produced)
-    }
-}
-
 fn unsupported() -> ApiError {
     ApiError::new(
         StatusCode::UNSUPPORTED_MEDIA_TYPE,
@@ -118,13 +82,11 @@ fn unsupported() -> ApiError {
 }
 
 fn corrupt(coding: ContentCoding) -> ApiError {
-    let name = match coding {
+    invalid_data(match coding {
         ContentCoding::Gzip => "gzip",
         ContentCoding::Deflate => "deflate",
         ContentCoding::Brotli => "br",
-    };
-    let text = format!("请求体不是有效的 {name} 数据");
-    ApiError::new(StatusCode::BAD_REQUEST, text, "MALFORMED_BODY")
+    })
 }
 
 #[cfg(test)]
@@ -133,7 +95,7 @@ mod tests {
 
     use axum::http::HeaderValue;
     use flate2::Compression;
-    use flate2::write::{DeflateEncoder, GzEncoder, ZlibEncoder};
+    use flate2::write::{GzEncoder, ZlibEncoder};
     use proptest::prelude::*;
 
     use super::*;
@@ -183,11 +145,7 @@ mod tests {
     }
 
     #[test]
-    fn raw_deflate_and_multi_member_gzip_are_accepted() {
-        let mut encoder = DeflateEncoder::new(Vec::new(), Compression::fast());
-        encoder.write_all(TEXT).unwrap();
-        let raw = encoder.finish().unwrap();
-        assert_eq!(decompressed(ContentCoding::Deflate, &raw).as_deref(), Some(TEXT));
+    fn multi_member_gzip_is_accepted() {
         let parts = [
             compressed(ContentCoding::Gzip, &TEXT[..9]),
             compressed(ContentCoding::Gzip, &TEXT[9..]),

@@ -10,14 +10,14 @@ use axum::body::Body;
 use axum::extract::Request;
 use axum::http::header::{CONTENT_LENGTH, CONTENT_TYPE};
 use axum::http::{HeaderMap, StatusCode};
+use encoding_rs::{Encoding, UTF_8};
 use http_body_util::BodyExt;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::task::spawn_blocking;
 use tokio::time::timeout;
 
-use super::charset::Charset;
 use super::coding::ContentCoding;
-use super::{ApiError, malformed};
+use super::{ApiError, charset, malformed};
 use crate::rest::App;
 
 /// Memory budget for all bodies being read, in addition to each body's free allowance.
@@ -92,7 +92,7 @@ impl BodyKind {
 /// A received body, without its byte order mark.
 pub(super) struct ReceivedBody {
     pub(super) kind: BodyKind,
-    pub(super) charset: Charset,
+    pub(super) encoding: &'static Encoding,
     /// Empty if the content type is not one that is parsed.
     pub(super) bytes: Vec<u8>,
     /// Released when the body is dropped.
@@ -105,8 +105,8 @@ pub(super) async fn read(app: &App, request: Request) -> Result<ReceivedBody, Ap
     let kind = BodyKind::from_headers(&parts.headers);
     let mut reservation = BodyReservation { budget: app.bodies.kib.clone(), permit: None };
     if matches!(kind, BodyKind::Other) {
-        let charset = Charset::Known(encoding_rs::UTF_8);
-        return Ok(ReceivedBody { kind, charset, bytes: Vec::new(), _reservation: reservation });
+        let (encoding, bytes) = (UTF_8, Vec::new());
+        return Ok(ReceivedBody { kind, encoding, bytes, _reservation: reservation });
     }
     let coding = ContentCoding::from_headers(&parts.headers)?;
     let receiving = async {
@@ -120,13 +120,13 @@ pub(super) async fn read(app: &App, request: Request) -> Result<ReceivedBody, Ap
         |_| ApiError::new(StatusCode::REQUEST_TIMEOUT, "请求体接收超时", "BODY_TIMEOUT");
     let (mut bytes, mut reservation) =
         timeout(BODY_TIMEOUT, receiving).await.map_err(timed_out)??;
-    let (charset, bom_len) = Charset::detect(&parts.headers, &bytes)?;
+    let (encoding, bom_len) = charset::of(&parts.headers, &bytes)?;
     bytes.drain(..bom_len);
     // The decoded text, which is held in addition to the bytes, may be three times as long.
-    if !charset.is_utf_8() {
+    if encoding != UTF_8 {
         reservation.grow(4 * bytes.len())?;
     }
-    Ok(ReceivedBody { kind, charset, bytes, _reservation: reservation })
+    Ok(ReceivedBody { kind, encoding, bytes, _reservation: reservation })
 }
 
 /// Reads the whole body up to the size limit, reserving memory for each chunk.

@@ -5,7 +5,7 @@ use std::io::Write;
 use axum::body::Body;
 use axum::http::{Method, Request, StatusCode};
 use flate2::Compression;
-use flate2::write::{DeflateEncoder, GzEncoder, ZlibEncoder};
+use flate2::write::{GzEncoder, ZlibEncoder};
 use serde_json::{Value, json};
 
 use super::{CREATE, RENAME, RestTestNode, TestResponse};
@@ -54,7 +54,7 @@ async fn body_is_decoded_in_any_supported_charset() {
         ),
         (form_type, format!("\u{feff}{}", form("e+%E6%B8%B8")).into_bytes(), "e 游"),
         ("application/x-www-form-urlencoded;charset=iso-8859-1", form("f+%E9").into_bytes(), "f é"),
-        (form_type, utf_16(&form("g+%E6%B8%B8")), "g 游"),
+        (form_type, utf_16(&format!("\u{feff}{}", form("g+%E6%B8%B8"))), "g 游"),
         // Half of a surrogate pair, as in a truncated name.
         (json_type, json("h\\ud83d").into_bytes(), "h\u{fffd}"),
     ] {
@@ -65,6 +65,9 @@ async fn body_is_decoded_in_any_supported_charset() {
     let odd =
         node.put(&[("content-type", "application/json; charset=x-odd")], b"{}".to_vec()).await;
     odd.assert_error(415, "不支持的字符编码：x-odd", "UNSUPPORTED_CHARSET");
+    let undeclared = encoding_rs::GBK.encode(&json("i 游戏")).0.into();
+    let invalid = node.put(&[("content-type", json_type)], undeclared).await;
+    invalid.assert_error(400, "请求体不是有效的 UTF-8 数据", "MALFORMED_BODY");
 }
 
 #[tokio::test]
@@ -84,18 +87,12 @@ async fn compressed_body_is_decompressed_within_limit() {
         encoder.write_all(text.as_bytes()).unwrap();
         encoder.finish().unwrap()
     };
-    let bare = |text: String| {
-        let mut encoder = DeflateEncoder::new(Vec::new(), Compression::default());
-        encoder.write_all(text.as_bytes()).unwrap();
-        encoder.finish().unwrap()
-    };
     let put = async |coding: &str, body: Vec<u8>| {
         node.put(&[("content-type", "application/json"), ("content-encoding", coding)], body).await
     };
     for (coding, body, name) in [
         ("gzip", gzip(json("a", 10)), "a"),
         ("deflate", zlib(json("b", 10)), "b"),
-        ("deflate", bare(json("c", 3_000)), "c"),
         ("identity", json("d", 10).into(), "d"),
     ] {
         let response = put(coding, body).await;
