@@ -1,6 +1,5 @@
 //! The running server: assembling its components, serving its port, and shutting down.
 
-mod log_targets;
 mod prepare;
 pub mod rehearsal;
 pub mod run;

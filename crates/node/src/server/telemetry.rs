@@ -24,7 +24,6 @@ use tracing_subscriber::fmt::format::{Format, JsonFields, Writer, debug_fn};
 use tracing_subscriber::fmt::{FmtContext, FormatEvent, FormatFields};
 use tracing_subscriber::registry::LookupSpan;
 
-use super::log_targets;
 use serverv2_base::system::output;
 use serverv2_base::system::output::LogLines;
 use serverv2_config::{LogFormat, Settings};
@@ -114,7 +113,7 @@ fn pretty_field(writer: &mut Writer<'_>, field: &Field, value: &dyn fmt::Debug) 
 /// Builds the log filter. openraft is silent unless the settings name it: it logs every call that a shutdown interrupts
 /// as an error, and our own components report what matters, including the reason why consensus stopped.
 fn filter(settings: &Settings) -> EnvFilter {
-    let level = log_targets::expand(settings.log_level.as_str());
+    let level = settings.log_level.clone();
     let directives =
         if level.contains("openraft") { level } else { format!("openraft=off,{level}") };
     // The HTTP client logs the host of a webhook's URL, which may be a secret.
