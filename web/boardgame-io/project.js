@@ -3,8 +3,7 @@
 import { existsSync, readFileSync } from 'node:fs'
 import { createRequire } from 'node:module'
 import { basename, dirname, extname, join } from 'node:path'
-import { pathToFileURL } from 'node:url'
-import util from 'node:util'
+import { fileURLToPath, pathToFileURL } from 'node:url'
 
 import { publicVariables } from './env.js'
 
@@ -26,10 +25,22 @@ const ENV_FILES = ['.env', '.env.production', '.env.local', '.env.production.loc
 const REMOTE = /^(https?:)?\/\//i
 const ENTRIES = ['index', 'main'].flatMap(name => ['tsx', 'jsx', 'ts', 'js'].map(type => `src/${name}.${type}`))
 
-/** Reads UTF-8 or UTF-16, with or without a byte order mark. @param {string} path */
-export function readText(path) {
+/** `TextDecoder` removes a byte order mark, but does not switch to the encoding that it names. @type {Record<string, string>} */
+const MARKS = { fffe: 'utf-16le', feff: 'utf-16be' }
+
+/**
+ * Reads UTF-8, or UTF-16 with a byte order mark.
+ * @param {string} path
+ * @param {{ fatal?: boolean }} [options] `fatal: false` is for searching a file that need not be text.
+ */
+export function readText(path, { fatal = true } = {}) {
   const bytes = readFileSync(path)
-  return new TextDecoder(bytes[0] === 0xff ? 'utf-16le' : bytes[0] === 0xfe ? 'utf-16be' : 'utf-8').decode(bytes)
+  try {
+    const text = new TextDecoder(MARKS[bytes.toString('hex', 0, 2)], { fatal }).decode(bytes)
+    // ASCII in a wider encoding is valid here, but has a NUL beside each character.
+    if (!fatal || !text.slice(0, 2).includes('\0')) return text
+  } catch {}
+  throw new Error(`${path} is not valid text: save the file as UTF-8`)
 }
 
 /** Returns the file of a package that one of these directories can import. @param {string} name @param {string[]} dirs */
@@ -78,7 +89,8 @@ export async function readProject(root, warn) {
   if (typeof localsConvention === 'function') warn('css.modules.localsConvention is a function, and is taken to be camelCase.')
   const stored = ENV_FILES.map(name => join(root, name)).filter(existsSync)
   const { name, version, dependencies, devDependencies } = JSON.parse(readText(join(root, 'package.json')))
-  const variables = Object.assign({}, ...stored.map(path => Reflect.get(util, 'parseEnv')(readText(path))))
+  const dotenv = stored[0] && (await importPackage('dotenv', [root, dirname(fileURLToPath(import.meta.url))], basename(stored[0])))
+  const variables = Object.assign({}, ...stored.map(path => dotenv.parse(readText(path))))
   const given = { ...process.env, npm_package_name: name, npm_package_version: version, PUBLIC_URL: '' }
   /** @type {Project['env']} */
   const env = { ...vite?.env, ...publicVariables(variables, given, warn), PUBLIC_URL: '' }
