@@ -130,7 +130,9 @@ async function buildPack(root, project, { watch = false, seats: writesSeats = fa
     if (project && boardSource) seatAdviceFor(boardSource, appSource, declared).forEach(warn)
     const inputs = Object.keys(result.metafile?.inputs ?? {}).map(file => resolve(root, file))
     const others = inputs.filter(file => dirname(file) !== OWN_DIR && !/<define:|node_modules.boardgame\.io[\\/]/.test(file))
-    const [usesStages, listsEvents] = [STAGES, LISTED_EVENT].map(it => others.some(file => !existsSync(file) || it.test(readText(file))))
+    const [usesStages, listsEvents] = [STAGES, LISTED_EVENT].map(it =>
+      others.some(file => !existsSync(file) || it.test(readText(file, { fatal: false }))),
+    )
     const botAdvice = inspected ? botAdviceFor(inspected, declared) : []
     botAdvice.forEach(warn)
     const facts = { usesStages, listsEvents, botsCanMove: botAdvice.length === 0 }
@@ -165,7 +167,8 @@ async function buildPack(root, project, { watch = false, seats: writesSeats = fa
 }
 
 /** Returns the text of some files below a directory. @param {string} dir @param {RegExp} names */
-const textIn = (dir, names) => filesIn(dir).reduce((text, file) => (names.test(file) ? `${text}\n${readText(join(dir, file))}` : text), '')
+const textIn = (dir, names) =>
+  filesIn(dir).reduce((text, file) => (names.test(file) ? `${text}\n${readText(join(dir, file), { fatal: false })}` : text), '')
 
 /** Returns the files outside packages, and all that relative imports lead to from there. @param {import('esbuild').Metafile['inputs']} inputs */
 function ownFilesOf(inputs) {

@@ -105,7 +105,10 @@ export const bundlerImports = (dirs, project) => ({
       const isDefault = path.endsWith('.svg?react')
       const isComponent =
         isDefault ||
-        (path.endsWith('.svg') && kind === 'import-statement' && existsSync(importer) && readText(importer).includes('ReactComponent'))
+        (path.endsWith('.svg') &&
+          kind === 'import-statement' &&
+          existsSync(importer) &&
+          readText(importer, { fatal: false }).includes('ReactComponent'))
       if (target === path && !isComponent) return undefined
       const found = await build.resolve(target.replace(/\?react$/, ''), { kind, resolveDir, importer, pluginData: { isAliased: true } })
       return isComponent && found.path ? { path: found.path, namespace: isDefault ? 'svg-default' : 'svg-named' } : found

@@ -105,7 +105,12 @@ impl BattleFile {
         if bytes.len() as u64 > FILE_BYTES_MAX {
             return Err(format!("the file is larger than {} MiB", FILE_BYTES_MAX / 1024 / 1024));
         }
-        Self::parse(&decode_text(&bytes)?)
+        // A byte order mark overrides UTF-8.
+        let (text, encoding, is_invalid) = encoding_rs::UTF_8.decode(&bytes);
+        if is_invalid {
+            return Err(format!("the file is not valid {}", encoding.name()));
+        }
+        Self::parse(&text)
     }
 
     fn parse(text: &str) -> Result<Self, String> {
@@ -191,22 +196,4 @@ impl BattleFile {
     pub fn write(&self, path: &Path) -> io::Result<()> {
         std::fs::write(path, self.text()?)
     }
-}
-
-/// Decodes UTF-8, with or without a byte order mark, or UTF-16 with one. Line endings are kept, because JSON accepts
-/// any.
-fn decode_text(bytes: &[u8]) -> Result<String, String> {
-    let decode_utf_16 = |unit: fn([u8; 2]) -> u16| {
-        let (units, rest) = bytes[2..].as_chunks();
-        let text =
-            char::decode_utf16(units.iter().copied().map(unit)).collect::<Result<String, _>>();
-        text.ok().filter(|_| rest.is_empty())
-    };
-    let text = match bytes {
-        [0xFF, 0xFE, ..] => decode_utf_16(u16::from_le_bytes),
-        [0xFE, 0xFF, ..] => decode_utf_16(u16::from_be_bytes),
-        [0xEF, 0xBB, 0xBF, rest @ ..] => str::from_utf8(rest).ok().map(str::to_owned),
-        _ => str::from_utf8(bytes).ok().map(str::to_owned),
-    };
-    text.ok_or_else(|| "the file is not valid UTF-8".into())
 }

@@ -18,7 +18,7 @@ export const pathOf = path => fileURLToPath(new URL(`../../../../${path}`, impor
 export const sourceOf = name => readFileSync(new URL(name, import.meta.url), 'utf8')
 
 const ADAPTER = { 'serverv2-boardgame-io': pathOf('web/boardgame-io') }
-const USUAL = ['@types', 'boardgame.io', 'esbuild', 'lodash', 'react', 'react-dom', 'socket.io-client']
+const USUAL = ['@types', 'boardgame.io', 'dotenv', 'esbuild', 'lodash', 'react', 'react-dom', 'socket.io-client']
 
 /** @param {string} dir @param {Record<string, string>} [own] The directories of further or other packages, by name. @param {string[]} [usual] */
 export function link(dir, own = ADAPTER, usual = USUAL) {

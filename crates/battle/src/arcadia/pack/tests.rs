@@ -265,9 +265,8 @@ fn digest_ignores_encoding_and_line_endings() {
         assert_eq!(copy.unwrap().reference(), clean.reference());
     }
     let to_utf_16 =
-        |text: &str| text.encode_utf16().flat_map(u16::to_le_bytes).collect::<Vec<u8>>();
-    let utf_16 =
-        load_bytes(&to_utf_16(PACK), &to_utf_16(&with_bom(SPECIES)), &to_utf_16(SKILLS)).unwrap();
+        |text: &str| with_bom(text).encode_utf16().flat_map(u16::to_le_bytes).collect::<Vec<u8>>();
+    let utf_16 = load_bytes(&to_utf_16(PACK), &to_utf_16(SPECIES), &to_utf_16(SKILLS)).unwrap();
     assert_eq!(utf_16.reference(), clean.reference());
     let error = load_bytes(
         PACK.as_bytes(),
