@@ -366,8 +366,8 @@ impl Cluster {
         Box::pin(self.0.upgrade())
     }
 
-    /// Raises a cluster whose stored state is older to the lowest feature level that is served, and waits for that.
-    pub fn reach_served_level(&self) -> BoxFuture<'_, Result<(), crate::StartError>> {
+    /// Raises the feature level to the lowest that is served, if it is lower. Call it before serving anybody.
+    pub fn reach_served_level(&self) -> BoxFuture<'_, Result<(), StartError>> {
         Box::pin(self.0.reach_served_level())
     }
 

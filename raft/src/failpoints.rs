@@ -17,10 +17,11 @@ pub(crate) fn arm() {
 }
 
 /// Called when an entry is committed, before any reply is sent. Aborts the process if a request has the configured
-/// client key.
+/// client key, or a command that is displayed as that text.
 pub(crate) fn committed(entry: &Entry) {
-    fail_point!("committed", |target| {
-        if has_request(entry, target.as_deref()) {
+    fail_point!("committed", |target: Option<String>| {
+        let mut commands = entry.proposals.iter().map(|proposal| proposal.command.to_string());
+        if has_request(entry, target.as_deref()) || commands.any(|it| Some(it) == target) {
             std::process::abort();
         }
     });
@@ -67,7 +68,11 @@ pub(crate) fn node_table_is_nearly_full() -> bool {
 /// send. Set by the `SERVERV2_PRETEND_LEVEL` environment variable.
 pub(crate) fn emulated_level() -> Option<u32> {
     static EMULATED: OnceLock<Option<u32>> = OnceLock::new();
-    *EMULATED.get_or_init(|| std::env::var("SERVERV2_PRETEND_LEVEL").ok()?.parse().ok())
+    *EMULATED.get_or_init(|| {
+        let level = std::env::var("SERVERV2_PRETEND_LEVEL").ok()?.parse().ok()?;
+        assert!(level >= serverv2_machine::SERVED_LEVEL_MIN, "level {level} is never served");
+        Some(level)
+    })
 }
 
 /// Called at each step of a recovery. Aborts the process at the configured step.

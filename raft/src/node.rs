@@ -106,7 +106,9 @@ pub(crate) struct RaftNode {
     pub(crate) stores: Weak<Stores>,
     pub(crate) space: Arc<SpaceMonitor>,
     pub(crate) cluster_name: String,
-    /// Whether this process activated the cluster's first pack.
+    /// Time for which older processes may prevent the raise to the served feature level.
+    raise_timeout: Duration,
+    /// Whether this process has formed a new cluster, and has yet to raise its feature level.
     is_founder: AtomicBool,
     pub(crate) notices: Arc<Notices>,
     pub(crate) relay: Arc<Relay>,
@@ -411,6 +413,7 @@ async fn build(
         stores,
         space,
         cluster_name: config.cluster_name,
+        raise_timeout: Duration::from_millis(config.node_gone_after_ms) + upgrade::RAISE_TIMEOUT,
         is_founder: AtomicBool::new(false),
         notices,
         relay,

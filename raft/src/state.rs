@@ -62,8 +62,9 @@ struct SharedStateInner {
 impl SharedState {
     /// Creates an empty state on top of the given records.
     pub(crate) fn with_records(records: OverlayRecords) -> Self {
-        let state = RwLock::new(ReplicatedState { records, ..ReplicatedState::default() });
-        Self(Arc::new(SharedStateInner { state, ..SharedStateInner::default() }))
+        let state = ReplicatedState { records, ..ReplicatedState::default() };
+        let (level, state) = (state.machine.level().into(), RwLock::new(state));
+        Self(Arc::new(SharedStateInner { state, level, ..SharedStateInner::default() }))
     }
 
     /// Locks the state for reading. This can wait for the disk, so consensus threads must not call it.
@@ -105,7 +106,7 @@ impl SharedState {
         self.0.membership.subscribe()
     }
 
-    /// Returns the active feature level on this node, or 0 if nothing has been applied yet.
+    /// Returns the active feature level on this node.
     pub(crate) fn level(&self) -> u32 {
         self.0.level.load(Ordering::Acquire)
     }

@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use serverv2_machine::{ActivatePack, PackRef, RaiseLevel, Rejection};
+use serverv2_machine::{ActivatePack, PackRef, RaiseLevel, Rejection, SERVED_LEVEL_MIN};
 use tokio::time::sleep;
 
 use super::bootstrap::unless_stopped;
@@ -55,14 +55,20 @@ impl RaftNode {
 
     /// Runs startup steps 5 and 6.
     async fn announce(&self, config: &NodeConfig) -> Result<(), StartError> {
+        // The first pack waits for every node's announcement, so all of them see a new cluster without one.
+        let is_new = !self.has_pack() && !config.packs.is_empty();
         self.submit_with_retry(config.node_up().into())
             .await
             .map_err(|error| self.explain_rejection(error, config))?;
+        self.is_founder
+            .store(is_new && self.shared_state.level() < SERVED_LEVEL_MIN, Ordering::Release);
         if let Some(pack) = self.first_pack(&config.packs).await {
             self.activate_first_pack(pack).await?;
         }
-        if self.is_founder.load(Ordering::Acquire) && !self.has_peers() {
-            self.submit_with_retry(RaiseLevel { level: max_supported_level() }.into()).await?;
+        if self.is_founder.load(Ordering::Acquire)
+            && let Some(level) = self.levels().initial()
+        {
+            self.submit_with_retry(RaiseLevel { level }.into()).await?;
         }
         Ok(())
     }

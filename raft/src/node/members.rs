@@ -78,8 +78,7 @@ impl RaftNode {
     }
 
     /// Marks a removed node dead, which closes its sessions sooner than the liveness timeout would. Waits first: a
-    /// process that is still running briefly keeps serving from its local state, and nodes older than 0.4.0 do not wait
-    /// for a node that is marked dead.
+    /// process that is still running briefly keeps serving from its local state.
     async fn mark_removed_node_dead(&self, node: NodeId) {
         let live = self.read(|machine, _| {
             machine.nodes().find(|it| it.id == node && it.live).map(|it| it.incarnation)

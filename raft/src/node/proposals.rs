@@ -5,9 +5,7 @@ use std::time::Duration;
 
 use futures::future::BoxFuture;
 use serverv2_machine::limits::REPLIES_PER_NODE_MAX;
-use serverv2_machine::{
-    Command, FIRST_LEVEL, Machine, Records, Rejection, Request, RequestId, ScopedKey,
-};
+use serverv2_machine::{Command, Machine, Records, Rejection, Request, RequestId, ScopedKey};
 use tokio::sync::mpsc::error::TrySendError;
 use tokio::time::Instant;
 
@@ -74,7 +72,7 @@ impl RaftNode {
     ) -> Result<CommandOutcome, ProposeError> {
         let hold = self.requests.claim(request);
         // A node that still runs an older build could not decode this command.
-        if command.since_level() > self.shared_state.level().max(FIRST_LEVEL) {
+        if command.since_level() > self.shared_state.level() {
             return Err(Rejection::UnsupportedByNode.into());
         }
         if self.requests.open_count() > REPLIES_PER_NODE_MAX {

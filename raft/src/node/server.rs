@@ -27,14 +27,14 @@ use crate::state::log_clock::LogClock;
 use crate::transport::append::{AppendRange, AppendResponse};
 use crate::transport::frame::{self, FRAME_BYTES_MAX, FrameKind};
 use crate::transport::handshake::{self, HandshakeError, NodeIdentity};
-use crate::transport::keep_alive::{self, with_keep_alive};
+use crate::transport::keep_alive::with_keep_alive;
 use crate::transport::message::{PeerRequest, PeerResponse};
 use crate::transport::notices::Notices;
 use crate::transport::relay::Relay;
 use crate::transport::responses::Responses;
 use crate::transport::tls::Channel;
 use crate::types::error::StopReason;
-use crate::types::versions::{self, SupportedVersions};
+use crate::types::versions::SupportedVersions;
 
 /// Maximum number of concurrent peer connections. At the limit, a new one evicts the one that has been idle longest. A
 /// seven-node cluster needs about 40.
@@ -186,7 +186,7 @@ impl PeerServer {
     ) -> io::Result<()> {
         let (mut reader, writer) = split(BufStream::new(stream));
         let mut responses = Responses::new(writer);
-        let mut versions = SupportedVersions::legacy();
+        let mut versions: Option<SupportedVersions> = None;
         // Whether the peer has sent entries here, and sends further appends without waiting for responses.
         let mut is_replicating = false;
         loop {
@@ -203,13 +203,17 @@ impl PeerServer {
                 return Err(frame::invalid("expected a request frame"));
             }
             let protection = self.identity.check_protection(is_encrypted);
-            let allowed = versions.check_level(self.identity.shared_state.level());
+            let level = self.identity.shared_state.level();
+            let allowed = match &versions {
+                Some(versions) => versions.check_level(level),
+                None => Err("it has not stated its versions".to_owned()),
+            };
             let allowed = allowed.and_then(|()| protection.clone());
             let request = match PeerRequest::decode(&bytes) {
                 Ok(PeerRequest::Append(append)) if allowed.is_ok() => {
                     *appends = true;
                     let can_wait = is_replicating && append.entries.is_empty();
-                    is_replicating |= responses.sends_keep_alives && !append.entries.is_empty();
+                    is_replicating |= !append.entries.is_empty();
                     // Unconstrained, so that its first poll passes the append to openraft before any later one.
                     responses.push(task::unconstrained(async move {
                         let response = self.handle_request(peer, PeerRequest::Append(append)).await;
@@ -222,21 +226,17 @@ impl PeerServer {
                 request => request,
             };
             responses.drain().await?;
-            let sends_keep_alives = responses.sends_keep_alives;
             let response = match request {
-                Ok(PeerRequest::Introduce(theirs)) if versions::negotiation_enabled() => {
+                Ok(PeerRequest::Introduce(theirs)) => {
                     let own = SupportedVersions::own();
-                    let negotiated = own.negotiate(&theirs, self.identity.shared_state.level());
-                    match negotiated.and_then(|protocol| protection.map(|()| protocol)) {
-                        Ok(protocol) => {
-                            versions = theirs;
-                            responses.sends_keep_alives = protocol >= keep_alive::SINCE_PROTOCOL;
+                    match own.negotiate(&theirs, level).and(protection) {
+                        Ok(()) => {
+                            versions = Some(theirs);
                             PeerResponse::Introduced(own)
                         }
                         Err(why) => PeerResponse::Refused(why),
                     }
                 }
-                // Reply with `Failed`, which every build can decode.
                 Ok(_) if let Err(why) = allowed => {
                     responses.send(&PeerResponse::Failed(why.clone())).await?;
                     crate::log_limited!(warn, why; peer, why, "rejected a peer");
@@ -246,11 +246,11 @@ impl PeerServer {
                     tracing::info!(peer, "receiving a snapshot");
                     let (to, what) = ((&self.raft, &self.disk), (vote, meta, header));
                     let receiving = self.snapshot_receiver.receive(&mut reader, to, what);
-                    with_keep_alive(&mut responses.writer, sends_keep_alives, receiving).await?
+                    with_keep_alive(&mut responses.writer, receiving).await?
                 }
                 Ok(request) => {
                     let handling = self.handle_request(peer, request);
-                    with_keep_alive(&mut responses.writer, sends_keep_alives, handling).await
+                    with_keep_alive(&mut responses.writer, handling).await
                 }
                 Err(why) => PeerResponse::Failed(why),
             };

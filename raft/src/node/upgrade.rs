@@ -5,29 +5,35 @@
 //! requires every *member* to be live and to support the level. The state machine can only check live nodes, and a
 //! member that is down with an older build could never rejoin.
 //!
-//! A new cluster has nothing to roll back to, so the node that initialised it raises the level as soon as all members
-//! are live, to the highest that they all support.
+//! A new cluster has nothing to roll back to, so the nodes that form it raise the level as soon as all members are
+//! live, to the highest that they all support.
+//!
+//! Levels below [`SERVED_LEVEL_MIN`] are only replayed. A starting node raises such a cluster without waiting for the
+//! members that are down ([`RaftNode::reach_served_level`]): their builds could not connect to it anyway.
 
 use std::collections::BTreeMap;
 use std::sync::Weak;
 use std::sync::atomic::Ordering;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use openraft::ServerState;
 use openraft::async_runtime::WatchReceiver as _;
 use serverv2_machine::limits::NODES_MAX;
-use serverv2_machine::{ActivatePack, ForgetNode, NodeId, PackRef, RaiseLevel, SERVED_LEVEL_MIN};
+use serverv2_machine::{
+    ActivatePack, ForgetNode, NodeId, PackRef, RaiseLevel, Rejection, SERVED_LEVEL_MIN,
+};
 use tokio::time::sleep;
 
 use super::RaftNode;
-use crate::environment::next_poll;
+use super::bootstrap::unless_stopped;
+use crate::environment::{next_poll, now};
 use crate::types::error::{ProposeError, StartError};
 use crate::types::versions::max_supported_level;
 
 /// Interval between the leader's checks.
 const CHECK_INTERVAL: Duration = Duration::from_millis(500);
 
-/// Interval and number of the first checks in a new cluster, made by the node that initialised it. The interval is
+/// Interval and number of the first checks in a new cluster, made by the nodes that form it. The interval is
 /// short because players may connect immediately.
 const INITIAL_CHECK_INTERVAL: Duration = Duration::from_millis(20);
 const INITIAL_CHECKS: u32 = 1_000;
@@ -35,6 +41,10 @@ const INITIAL_CHECKS: u32 = 1_000;
 /// Number of checks for which an upgrade must be available before a warning is logged. A new cluster upgrades itself in
 /// that time.
 const CHECKS_BEFORE_WARNING: u32 = 6;
+
+/// Time for which an older process may prevent the raise to [`SERVED_LEVEL_MIN`], beyond the time after which it would
+/// be marked dead.
+pub(super) const RAISE_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// The active and supported feature levels of a cluster.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -51,6 +61,11 @@ impl FeatureLevels {
     /// Returns the highest level that all members support, or `None` if one of them is not live.
     fn common(&self) -> Option<u32> {
         self.members.values().copied().min().flatten()
+    }
+
+    /// Returns the level that a new cluster should have, or `None` if a member is not live.
+    pub(super) fn initial(&self) -> Option<u32> {
+        self.common().map(|common| common.min(self.supported))
     }
 
     /// Returns the highest level that all members support, if it is above the active level.
@@ -119,14 +134,45 @@ impl RaftNode {
         Ok(self.raise_level(wanted).await?)
     }
 
-    /// The raise is refused while the state lists a process of an older build as live, so it is repeated.
+    /// Raises the feature level to [`SERVED_LEVEL_MIN`], if it is lower.
+    ///
+    /// A stored state lists the processes that wrote it as live, and the raise is refused until each has been replaced
+    /// or marked dead. That needs a majority, so only time in which the cluster answers counts towards the timeout.
     pub(crate) async fn reach_served_level(&self) -> Result<(), StartError> {
-        while self.levels().active < SERVED_LEVEL_MIN {
-            if self.raise_level(SERVED_LEVEL_MIN).await.is_err() {
+        let raising = async {
+            let mut refused_since = None;
+            while self.shared_state.level() < SERVED_LEVEL_MIN {
+                match self.raise_level(SERVED_LEVEL_MIN).await {
+                    Ok(_) => break,
+                    Err(ProposeError::Rejected(Rejection::UnsupportedByNode)) => {
+                        self.check_older_nodes(&mut refused_since)?;
+                    }
+                    Err(_) if self.is_removed() => return Err(StartError::Removed),
+                    Err(_) => refused_since = None,
+                }
                 sleep(CHECK_INTERVAL).await;
             }
+            Ok(())
+        };
+        unless_stopped(&self.stop, raising).await
+    }
+
+    /// Logs the first refusal of the raise, and fails once they have gone on for too long.
+    fn check_older_nodes(&self, refused_since: &mut Option<Instant>) -> Result<(), StartError> {
+        let roster = self.shared_state.roster();
+        let older = roster.nodes.iter().find(|node| node.live && node.level < SERVED_LEVEL_MIN);
+        let Some(older) = older else { return Ok(()) };
+        let since = *refused_since.get_or_insert_with(|| {
+            tracing::info!(
+                node = older.id.0,
+                "waiting until an older node is upgraded or marked dead"
+            );
+            now()
+        });
+        match now() - since < self.raise_timeout {
+            true => Ok(()),
+            false => Err(StartError::OlderNode { node: older.id, level: older.level }),
         }
-        Ok(())
     }
 
     async fn raise_level(&self, level: u32) -> Result<u32, ProposeError> {
@@ -204,17 +250,11 @@ pub(crate) async fn run_maintenance(node: Weak<RaftNode>) {
                 "all nodes support a higher feature level: run `serverv2 cluster upgrade` to enable it"
             );
         }
-        if !is_leader {
-            continue;
-        }
-        if levels.active >= FORGET_NODE_LEVEL {
+        if is_leader {
             forget_removed_node(&node, &levels).await;
         }
     }
 }
-
-/// The feature level that introduced [`ForgetNode`].
-const FORGET_NODE_LEVEL: u32 = 2;
 
 /// Number of slots in the node table that are kept free for new nodes.
 const FREE_NODE_SLOTS: usize = 8;
@@ -230,8 +270,7 @@ fn is_node_table_nearly_full(nodes: usize) -> bool {
 /// Tries to raise a new cluster to the highest feature level that all members support. Returns true once it has that
 /// level.
 async fn try_initial_upgrade(node: &RaftNode, levels: &FeatureLevels) -> bool {
-    let Some(common) = levels.common() else { return false };
-    let level = common.min(levels.supported);
+    let Some(level) = levels.initial() else { return false };
     levels.active >= level || node.raise_level(level).await.is_ok()
 }
 
@@ -246,5 +285,44 @@ async fn forget_removed_node(node: &RaftNode, levels: &FeatureLevels) {
         && node.propose(ForgetNode { node: left }, None).await.is_ok()
     {
         tracing::info!(node = %left, "forgot a removed node");
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::path::Path;
+    use std::sync::Arc;
+
+    use serverv2_machine::NodeUp;
+
+    use super::*;
+    use crate::NodeConfig;
+
+    /// Starts a node whose state lists it as a process of an older build. Without a pack, it raises no level by itself.
+    async fn listed_as_older(dir: &Path, raise_timeout: Duration) -> Arc<RaftNode> {
+        let config = NodeConfig { packs: Vec::new(), ..NodeConfig::new(NodeId(1), dir.to_owned()) };
+        let (mut node, gate) = RaftNode::start(&config).await.unwrap();
+        node.raise_timeout = raise_timeout;
+        let older = NodeUp { level: SERVED_LEVEL_MIN - 1, ..config.node_up() };
+        node.submit_with_retry(older.into()).await.unwrap();
+        drop(gate);
+        Arc::new(node)
+    }
+
+    #[tokio::test]
+    async fn raise_fails_after_its_timeout_and_names_the_older_node() {
+        let dir = tempfile::tempdir().unwrap();
+        let node = listed_as_older(dir.path(), CHECK_INTERVAL).await;
+        let error = node.reach_served_level().await.unwrap_err();
+        assert!(matches!(error, StartError::OlderNode { node: NodeId(1), .. }), "{error}");
+        node.shutdown().await;
+    }
+
+    #[tokio::test]
+    async fn raise_ends_when_the_node_stops() {
+        let dir = tempfile::tempdir().unwrap();
+        let node = listed_as_older(dir.path(), Duration::MAX).await;
+        let (raised, ()) = tokio::join!(node.reach_served_level(), node.shutdown());
+        assert!(matches!(raised, Err(StartError::Consensus(_))), "{raised:?}");
     }
 }

@@ -18,16 +18,14 @@ use super::message::{PeerRequest, PeerResponse};
 use super::tls::{Attempt, TLS_REQUIRED};
 use crate::disk::transfer::SnapshotPart;
 use crate::environment::Stream;
-use crate::types::versions::{self, SupportedVersions};
+use crate::types::versions::SupportedVersions;
 
 /// Timeout for connecting and completing the handshake, which takes four round trips.
 pub(super) const CONNECT_TIMEOUT: Duration = Duration::from_secs(3);
 /// Timeout for sending one snapshot chunk.
 const CHUNK_TIMEOUT: Duration = Duration::from_secs(10);
-/// Timeout for installing a snapshot on a peer that sends no keep-alives.
-const INSTALL_TIMEOUT: Duration = Duration::from_secs(120);
-/// Timeout for installing a snapshot on a peer that sends keep-alives.
-const INSTALL_TIMEOUT_WITH_KEEP_ALIVE: Duration = Duration::from_secs(1_800);
+/// Timeout for installing a snapshot on a peer.
+const INSTALL_TIMEOUT: Duration = Duration::from_secs(1_800);
 /// Time without any frame after which a response counts as lost. A busy peer sends a keep-alive every second
 /// ([`super::keep_alive`]).
 const KEEP_ALIVE_TIMEOUT: Duration = Duration::from_secs(4);
@@ -65,8 +63,8 @@ pub(crate) struct PeerClient {
     target: PeerTarget,
     /// The connection, while it is not in use.
     idle: Mutex<Option<BufStream<Stream>>>,
-    /// The versions that the peer reported on the latest connection, and the negotiated protocol.
-    versions: (SupportedVersions, u32),
+    /// The versions that the peer reported on the latest connection.
+    versions: Option<SupportedVersions>,
     /// Whether the latest connection uses TLS.
     is_encrypted: bool,
 }
@@ -75,14 +73,7 @@ type SnapshotPartResult = Result<SnapshotPart, StorageError>;
 
 impl PeerClient {
     pub(crate) fn new(own: Arc<NodeIdentity>, peer: u64, target: PeerTarget) -> Self {
-        Self {
-            own,
-            peer,
-            target,
-            idle: Mutex::default(),
-            versions: (SupportedVersions::legacy(), 1),
-            is_encrypted: false,
-        }
+        Self { own, peer, target, idle: Mutex::default(), versions: None, is_encrypted: false }
     }
 
     /// Returns the peer's node id.
@@ -130,7 +121,7 @@ impl PeerClient {
     ) -> Result<PeerResponse, CallError> {
         let deadline = Instant::now() + timeout;
         let mut stream = self.take_connection(deadline).await?;
-        self.check_supported(request)?;
+        self.check_level()?;
         let bytes = self.send(&mut stream, request, deadline).await?;
         let deadline = deadline + Duration::from_millis(bytes / MIN_BYTES_PER_MS);
         let response = self.read_response(&mut stream, deadline).await;
@@ -147,16 +138,11 @@ impl PeerClient {
         parts: mpsc::Receiver<SnapshotPartResult>,
     ) -> Result<PeerResponse, CallError> {
         let mut stream = self.take_connection(Instant::now() + CONNECT_TIMEOUT).await?;
-        self.check_supported(request)?;
+        self.check_level()?;
         self.send(&mut stream, request, Instant::now() + CHUNK_TIMEOUT).await?;
         let (mut reader, mut writer) = split(stream);
-        if !self.has_keep_alive() {
-            self.send_parts(&mut writer, parts).await?;
-            return self.read_response(&mut reader, Instant::now() + INSTALL_TIMEOUT).await;
-        }
         // Read while sending, so that a dead or failed peer is detected before the transfer ends.
-        let response =
-            self.read_response(&mut reader, Instant::now() + INSTALL_TIMEOUT_WITH_KEEP_ALIVE);
+        let response = self.read_response(&mut reader, Instant::now() + INSTALL_TIMEOUT);
         tokio::pin!(response);
         tokio::select! {
             response = &mut response => return response,
@@ -210,21 +196,11 @@ impl PeerClient {
         Ok(self.connect(deadline, PeerRole::Member).await?.0)
     }
 
-    /// Whether the peer sends keep-alives while it handles a request.
-    fn has_keep_alive(&self) -> bool {
-        self.versions.1 >= super::keep_alive::SINCE_PROTOCOL
-    }
-
-    /// Checks that the peer supports the request, and that it and the connection suit the active feature level, which
-    /// may have been raised since the handshake.
-    pub(super) fn check_supported(&self, request: &PeerRequest) -> Result<(), CallError> {
-        let (versions, protocol) = &self.versions;
-        let since = request.since_protocol();
-        let supported = if since > *protocol {
-            Err(format!("it uses peer protocol {protocol}, but this message requires {since}"))
-        } else {
-            versions.check_level(self.own.shared_state.level())
-        };
+    /// Checks that the peer and the connection suit the active feature level, which may have been raised since the
+    /// handshake.
+    pub(super) fn check_level(&self) -> Result<(), CallError> {
+        let level = self.own.shared_state.level();
+        let supported = self.versions.iter().try_for_each(|it| it.check_level(level));
         let supported = supported.and_then(|()| self.own.check_protection(self.is_encrypted));
         supported.map_err(|why| CallError::Failed(self.peer, why))
     }
@@ -253,8 +229,7 @@ impl PeerClient {
     ) -> Result<PeerResponse, CallError> {
         let peer = self.peer;
         let (kind, bytes) = loop {
-            let silent = Instant::now() + KEEP_ALIVE_TIMEOUT;
-            let until = if self.has_keep_alive() { deadline.min(silent) } else { deadline };
+            let until = deadline.min(Instant::now() + KEEP_ALIVE_TIMEOUT);
             let read = timeout_at(until, frame::read(from, FRAME_BYTES_MAX)).await;
             let read = read.map_err(|_| CallError::Timeout(peer))?;
             match read.map_err(|error| CallError::Io(peer, error))? {
@@ -342,13 +317,12 @@ impl PeerClient {
         attempt: Attempt,
     ) -> Result<(BufStream<Stream>, PeerInfo), HandshakeError> {
         let mut channel = self.own.open(address, attempt).await?;
-        let own_versions = versions::negotiation_enabled().then(SupportedVersions::own);
-        let first = own_versions.clone().map(|own| PeerRequest::Introduce(own).encode());
-        let first = first.transpose().map_err(HandshakeError::Rejected)?.unwrap_or_default();
+        let first = PeerRequest::Introduce(SupportedVersions::own()).encode();
+        let first = first.map_err(HandshakeError::Rejected)?;
         let peer_info =
             handshake::connect(&mut channel, &self.own, self.peer, role, &first).await?;
         let mut stream = BufStream::new(channel.stream);
-        self.versions = negotiate_protocol(&mut stream, &self.own, own_versions.as_ref()).await?;
+        self.versions = Some(negotiate(&mut stream, &self.own).await?);
         self.is_encrypted = channel.is_encrypted;
         if !self.is_encrypted && !self.own.is_tls_off() {
             crate::log_limited!(warn, address; address, "peer does not support TLS; falling back to an unencrypted connection");
@@ -388,14 +362,11 @@ impl Drop for ConnectAttempt {
     }
 }
 
-/// Reads the peer's response to this node's `Introduce` request and negotiates the protocol. A peer that does not
-/// understand the request runs one of the earliest builds.
-async fn negotiate_protocol(
+/// Reads the peer's response to this node's `Introduce` request, and returns its versions if they are compatible.
+async fn negotiate(
     stream: &mut BufStream<Stream>,
     own: &NodeIdentity,
-    own_versions: Option<&SupportedVersions>,
-) -> Result<(SupportedVersions, u32), HandshakeError> {
-    let Some(own_versions) = own_versions else { return Ok((SupportedVersions::legacy(), 1)) };
+) -> Result<SupportedVersions, HandshakeError> {
     let (kind, bytes) = frame::read(stream, FRAME_BYTES_MAX).await?;
     if kind != FrameKind::Response {
         return Err(frame::invalid("expected a response frame").into());
@@ -403,10 +374,8 @@ async fn negotiate_protocol(
     let theirs = match PeerResponse::decode(&bytes).map_err(HandshakeError::Rejected)? {
         PeerResponse::Introduced(versions) => versions,
         PeerResponse::Refused(why) => return Err(HandshakeError::RejectedByPeer(why)),
-        _ => SupportedVersions::legacy(),
+        _ => return Err(frame::invalid("expected the peer's versions").into()),
     };
-    let protocol = own_versions
-        .negotiate(&theirs, own.shared_state.level())
-        .map_err(HandshakeError::Rejected)?;
-    Ok((theirs, protocol))
+    let negotiated = SupportedVersions::own().negotiate(&theirs, own.shared_state.level());
+    negotiated.map(|()| theirs).map_err(HandshakeError::Rejected)
 }

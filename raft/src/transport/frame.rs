@@ -27,7 +27,7 @@ pub(crate) enum FrameKind {
     Chunk = 18,
     /// End of a snapshot.
     End = 19,
-    /// Keep-alive with an empty body, sent while a request is being handled. Requires peer protocol 3.
+    /// Keep-alive with an empty body, sent while a request is being handled.
     KeepAlive = 20,
 }
 

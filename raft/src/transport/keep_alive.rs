@@ -11,18 +11,16 @@ use tokio::time::timeout;
 
 use super::frame::{self, FrameKind};
 
-/// The peer protocol version that introduced keep-alives.
-pub(crate) const SINCE_PROTOCOL: u32 = 3;
 /// Interval between keep-alives.
 pub(super) const KEEP_ALIVE_INTERVAL: Duration = Duration::from_secs(1);
 
-/// Runs `work` to completion, meanwhile sending keep-alives to `to` if the peer supports them.
+/// Runs `work` to completion, meanwhile sending keep-alives to `to`.
 pub(crate) async fn with_keep_alive<T>(
     to: &mut (impl AsyncWrite + Unpin),
-    mut enabled: bool,
     work: impl Future<Output = T>,
 ) -> T {
     tokio::pin!(work);
+    let mut enabled = true;
     loop {
         if let Ok(done) = timeout(KEEP_ALIVE_INTERVAL, &mut work).await {
             return done;
@@ -49,13 +47,12 @@ mod tests {
             sleep(KEEP_ALIVE_INTERVAL * 5 / 2).await;
             7
         };
-        assert_eq!(with_keep_alive(&mut near, true, work).await, 7);
+        assert_eq!(with_keep_alive(&mut near, work).await, 7);
         for _ in 0..2 {
             assert_eq!(frame::read(&mut far, 0).await.unwrap(), (FrameKind::KeepAlive, Vec::new()));
         }
-        with_keep_alive(&mut near, false, sleep(KEEP_ALIVE_INTERVAL * 5)).await;
         drop(far);
-        with_keep_alive(&mut near, true, sleep(KEEP_ALIVE_INTERVAL * 5)).await;
-        assert_eq!(with_keep_alive(&mut near, true, async { 8 }).await, 8);
+        with_keep_alive(&mut near, sleep(KEEP_ALIVE_INTERVAL * 5)).await;
+        assert_eq!(with_keep_alive(&mut near, async { 8 }).await, 8);
     }
 }

@@ -156,23 +156,6 @@ enum ResponseHeader {
 }
 
 impl PeerRequest {
-    /// Returns the peer protocol version that introduced this message. Peers on an older version are not sent it.
-    /// `Introduce` is always sent, because its response reveals the peer's version.
-    pub(crate) fn since_protocol(&self) -> u32 {
-        match self {
-            Self::Append(_)
-            | Self::Vote { .. }
-            | Self::Forward(_)
-            | Self::ReadIndex
-            | Self::Snapshot { .. }
-            | Self::AwaitApplied(_)
-            | Self::Transfer(_)
-            | Self::Introduce(_) => 1,
-            Self::Members | Self::Change { .. } | Self::Notice(_) => 2,
-            Self::Relay(_) => 4,
-        }
-    }
-
     pub(crate) fn encode(&self) -> Result<Vec<u8>, String> {
         let mut rest = Vec::new();
         let header = match self {

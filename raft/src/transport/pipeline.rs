@@ -52,7 +52,7 @@ impl PeerClient {
             while let Some(request) = requests.next().await {
                 let Ok(permit) = in_flight_tx.reserve().await else { return None };
                 let sent = async {
-                    client.check_supported(&request)?;
+                    client.check_level()?;
                     client.send(&mut writer, &request, Instant::now() + timeout).await
                 };
                 match sent.await {

@@ -26,8 +26,6 @@ pub(crate) type Deferrable = (PeerResponse, bool);
 /// The writing half of a peer's connection, with the responses that are still due.
 pub(crate) struct Responses<W, F: Future> {
     pub(crate) writer: W,
-    /// Whether the peer accepts keep-alives.
-    pub(crate) sends_keep_alives: bool,
     pending: FuturesOrdered<F>,
     /// Whether a response is in the write buffer.
     has_deferred: bool,
@@ -40,7 +38,6 @@ impl<W: AsyncWrite + Unpin, F: Future<Output = Deferrable>> Responses<W, F> {
     pub(crate) fn new(writer: W) -> Self {
         Self {
             writer,
-            sends_keep_alives: false,
             pending: FuturesOrdered::new(),
             has_deferred: false,
             silent_since: Instant::now(),
@@ -118,10 +115,8 @@ impl<W: AsyncWrite + Unpin, F: Future<Output = Deferrable>> Responses<W, F> {
         if std::mem::take(&mut self.has_deferred) {
             sent::count(MessageKind::Response);
             self.writer.flush().await
-        } else if self.sends_keep_alives {
-            frame::write(&mut self.writer, FrameKind::KeepAlive, &[]).await
         } else {
-            Ok(())
+            frame::write(&mut self.writer, FrameKind::KeepAlive, &[]).await
         }
     }
 }
@@ -163,7 +158,6 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn further_requests_do_not_postpone_a_keep_alive() {
         let mut responses = Responses::new(Vec::<u8>::new());
-        responses.sends_keep_alives = true;
         for _ in 0..2 {
             responses.push(std::future::pending::<Deferrable>());
             responses.send_until(sleep(KEEP_ALIVE_INTERVAL * 3 / 4)).await.unwrap();

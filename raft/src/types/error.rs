@@ -3,7 +3,7 @@
 use std::fmt;
 use std::net::SocketAddr;
 
-use serverv2_machine::{PackRef, Rejection};
+use serverv2_machine::{NodeId, PackRef, Rejection, SERVED_LEVEL_MIN};
 use serverv2_storage::StorageError;
 
 /// Error of a proposal.
@@ -59,6 +59,18 @@ pub enum StartError {
     /// This node lacks something that the cluster requires.
     #[error("the cluster rejected this node: {0}")]
     Incompatible(UnmetRequirement),
+    /// A live node's build prevents the raise to the lowest feature level that is served.
+    #[error(
+        "node {} supports only feature level {level}, but this version needs {SERVED_LEVEL_MIN}: stop or upgrade \
+         that node, then start this one again",
+        node.0
+    )]
+    OlderNode {
+        /// The live node.
+        node: NodeId,
+        /// The highest level that it supports.
+        level: u32,
+    },
     /// This node was permanently removed from its cluster.
     #[error("this node was removed from the cluster")]
     Removed,

@@ -1,18 +1,16 @@
 //! Version negotiation between nodes that run different builds.
 //!
 //! The client's first message on each connection states its range of peer protocols and its highest feature level
-//! ([`serverv2_machine::LATEST_LEVEL`]), and the server responds with its own. The earliest builds lack this message:
-//! they neither send nor understand it, and are treated as protocol 1 and level 1.
+//! ([`serverv2_machine::LATEST_LEVEL`]), and the server responds with its own.
 //!
 //! Two nodes are compatible if they share a protocol and both support the active feature level, without which a node
-//! could not read the Raft log. [`crate::transport::message::PeerRequest::since_protocol`] lists the messages of each
-//! protocol.
+//! could not read the Raft log.
 
 use serde::{Deserialize, Serialize};
 use serverv2_machine::Entry;
 
-/// Oldest peer protocol that this build supports.
-pub const PROTOCOL_MIN: u32 = 1;
+/// Oldest peer protocol that this build supports: the newest of the previous release.
+pub const PROTOCOL_MIN: u32 = 4;
 /// Newest peer protocol that this build supports. Increment it for each new message that is sent unsolicited.
 pub const PROTOCOL_MAX: u32 = 4;
 
@@ -40,19 +38,12 @@ impl SupportedVersions {
         }
     }
 
-    /// Returns the versions assumed for a build that does not report them.
-    pub(crate) fn legacy() -> Self {
-        Self { protocol_min: 1, protocol_max: 1, level: 1, build: "0.1.0 or older".to_owned() }
-    }
-
-    /// Returns the newest protocol that both builds support, or the reason why they cannot share a cluster whose
-    /// feature level is `active_level`.
-    pub(crate) fn negotiate(&self, other: &Self, active_level: u32) -> Result<u32, String> {
-        let protocol = self.protocol_max.min(other.protocol_max);
-        if protocol < self.protocol_min.max(other.protocol_min) {
+    /// Checks that both builds can share a cluster whose feature level is `active_level`.
+    pub(crate) fn negotiate(&self, other: &Self, active_level: u32) -> Result<(), String> {
+        if self.protocol_max.min(other.protocol_max) < self.protocol_min.max(other.protocol_min) {
             return Err(format!(
                 "it supports peer protocols {} to {} (build {}), but this node supports {} to {} (build {}): \
-                 upgrade one version at a time",
+                 stop all nodes and start them with the newer version, or upgrade one version at a time",
                 other.protocol_min,
                 other.protocol_max,
                 other.build,
@@ -61,7 +52,7 @@ impl SupportedVersions {
                 self.build
             ));
         }
-        other.check_level(active_level).map(|()| protocol)
+        other.check_level(active_level)
     }
 
     /// Checks that this build supports the cluster's feature level.
@@ -98,11 +89,6 @@ pub(crate) fn check_supported(entry: &Entry) -> Result<(), String> {
     Ok(())
 }
 
-/// Whether this process negotiates versions. The earliest builds do not.
-pub(crate) fn negotiation_enabled() -> bool {
-    max_supported_level() > 1
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -112,17 +98,17 @@ mod tests {
     }
 
     #[test]
-    fn compatible_builds_negotiate_the_newest_shared_protocol() {
-        assert_eq!(build(1, 2, 2).negotiate(&SupportedVersions::legacy(), 1), Ok(1));
-        assert_eq!(build(1, 3, 2).negotiate(&build(2, 5, 4), 2), Ok(3));
+    fn builds_that_share_a_protocol_and_the_level_are_compatible() {
+        assert_eq!(build(4, 5, 15).negotiate(&build(1, 4, 14), 14), Ok(()));
     }
 
     #[test]
     fn incompatible_builds_are_rejected_with_advice() {
-        let apart = build(3, 4, 2).negotiate(&SupportedVersions::legacy(), 1).unwrap_err();
-        assert!(apart.contains("one version at a time"), "{apart}");
-        assert!(build(1, 2, 1).negotiate(&build(3, 4, 2), 1).is_err(), "the check is symmetric");
-        let old = build(1, 2, 2).negotiate(&SupportedVersions::legacy(), 2).unwrap_err();
+        let (own, older) = (SupportedVersions::own(), build(1, PROTOCOL_MIN - 1, 13));
+        let apart = own.negotiate(&older, 13).unwrap_err();
+        assert!(apart.contains("stop all nodes"), "{apart}");
+        assert!(older.negotiate(&own, 13).is_err(), "the check is symmetric");
+        let old = own.negotiate(&build(1, PROTOCOL_MIN, 14), 15).unwrap_err();
         assert!(old.contains("start a newer version"), "{old}");
     }
 }

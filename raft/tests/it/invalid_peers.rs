@@ -8,7 +8,9 @@ use std::time::Duration;
 use hmac::{Hmac, KeyInit as _, Mac as _};
 use rand::rngs::StdRng;
 use rand::{Rng, SeedableRng};
+use serverv2_machine::LATEST_LEVEL;
 use serverv2_raft::NodeConfig;
+use serverv2_raft::formats::PROTOCOL_MAX;
 use serverv2_raft::limits::{CONNECTIONS_MAX, UNAUTHENTICATED_MAX};
 use sha2::Sha256;
 
@@ -239,6 +241,10 @@ async fn invalid_peer_requests_are_rejected_while_the_cluster_works() {
         let mut rng = seeded_rng();
         for round in 0..150 {
             let mut peer = authenticated_client(to, &hello, &secret);
+            // States the versions: format, `Introduce`, protocols, feature level, and an empty build.
+            let [protocol, level] =
+                [PROTOCOL_MAX, LATEST_LEVEL].map(|it| u8::try_from(it).unwrap());
+            peer.frame(REQUEST, &[1, 9, protocol, protocol, level, 0]);
             let huge = [[253].as_slice(), &[255; 8]].concat();
             let meta = [[1, 4, 0, 0, 0].as_slice(), &random_bytes(&mut rng, 20)].concat();
             match round % 6 {
