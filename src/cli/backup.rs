@@ -10,7 +10,7 @@ use serverv2_base::system::output::print_error;
 use serverv2_base::system::user;
 use serverv2_base::text::file::is_standard_stream;
 use serverv2_base::text::time::iso_timestamp;
-use serverv2_machine::{EPOCH_LEVEL, NodeId, WallTime};
+use serverv2_machine::{NodeId, WallTime};
 use serverv2_node::control::client::ControlError;
 use serverv2_node::control::space::SparingWriter;
 use serverv2_node::rest::apply_erasures_at_start;
@@ -34,8 +34,6 @@ const CHECK: &str = "CHECK";
 const LOST: &str = "Lost if newer than the backup: moves, unfinished battles, queues, private rooms, holidays, deployed rules.";
 const LOST_WITHOUT_DATABASE: &str = "Lost too, unless a database has them: players, results, ratings, reports, bans, blocks, \
     logouts, erasures.";
-const LOST_WITHOUT_EPOCHS: &str = "\nLost even with a database, if it happened below feature level 14: bans, blocks, \
-    logouts, and results that have no report.";
 
 pub(super) fn backup_command() -> Command {
     let to = file_arg(
@@ -170,9 +168,8 @@ pub(super) fn restore(flags: &ArgMatches) -> ExitCode {
                     file.display()
                 )
             });
-            let more = if metadata.level < EPOCH_LEVEL { LOST_WITHOUT_EPOCHS } else { "" };
             let message = format!(
-                "{} is the data directory of node {node}, the only node of a new cluster: {}\n{LOST}\n{LOST_WITHOUT_DATABASE}{more}{secret}",
+                "{} is the data directory of node {node}, the only node of a new cluster: {}\n{LOST}\n{LOST_WITHOUT_DATABASE}{secret}",
                 dir.display(),
                 describe(&metadata)
             );

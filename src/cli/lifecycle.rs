@@ -123,7 +123,6 @@ async fn follow_upload(target: &Target, flags: &ArgMatches, pid: Option<i32>) ->
     let poll = async || {
         sleep(PROGRESS_INTERVAL).await;
         let mut node = target.node().await.ok()?;
-        // A node of an older version lacks the route.
         node.request(Method::GET, "/v1/packs/upload", &(), target.timeout).await.ok()?
     };
     while let Ok(now) = timeout_at(deadline, poll()).await {

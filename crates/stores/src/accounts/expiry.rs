@@ -11,8 +11,8 @@ use std::time::Duration;
 use futures::future::BoxFuture;
 use serverv2_base::system::random;
 use serverv2_machine::{
-    EXPIRY_LEVEL, ExpireGuests, ExpiryStep, PlayerId, RecordVisit, Rejection, ReportsView,
-    SetGuestExpiry, VisitsView, WallTime,
+    ExpireGuests, ExpiryStep, PlayerId, RecordVisit, Rejection, ReportsView, SetGuestExpiry,
+    VisitsView, WallTime,
 };
 use serverv2_raft::{Cluster, ProposeError};
 use tokio::time::{Instant, sleep, timeout};
@@ -97,12 +97,12 @@ impl Expiry {
 
     async fn tick(&mut self, period_ms: Option<u64>) -> Result<(), StoreError> {
         let now = self.cluster.log_time();
-        let state = self.cluster.read(|machine, records| {
+        let state = self.cluster.read(|_, records| {
             let view = VisitsView::new(records);
-            (machine.level(), view.period_ms(), view.covers_period(now))
+            (view.period_ms(), view.covers_period(now))
         });
-        let (level, cluster_period_ms, covers_period) = state.value;
-        if !self.is_leader() || level < EXPIRY_LEVEL {
+        let (cluster_period_ms, covers_period) = state.value;
+        if !self.is_leader() {
             self.scan = None;
             return Ok(());
         }

@@ -166,7 +166,7 @@ const END_REASON_VALUES: [&str; 4] = ["all_pet_fainted", "surrender", "timeout",
 fn end_reason(reason: EndReason, details: &ReportDetails) -> Cow<'static, str> {
     match (reason, &details.reason) {
         (EndReason::Rules, Some(value)) => value.replace('\0', "\u{fffd}").into(),
-        // Below feature level 7, the rules' reason was not stored.
+        // The oldest reports lack the rules' reason.
         (EndReason::AllPetFainted | EndReason::Rules, _) => "all_pet_fainted".into(),
         (EndReason::Surrender, _) if details.disconnected => DISCONNECT.into(),
         (EndReason::Surrender, _) => "surrender".into(),

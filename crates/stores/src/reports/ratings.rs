@@ -6,17 +6,12 @@
 //! values, and `ratings/writer.rs` writes the changes to it.
 //!
 //! Permanently banned players are left out of all three (`ratings/unranked.rs`).
-//!
-//! There are no ratings below feature level 5.
 
 use std::sync::Arc;
 use std::time::Duration;
 
 use serverv2_machine::limits::RATINGS_SYNCED_MAX;
-use serverv2_machine::{
-    Command, Machine, MarkRatingsStored, PlayerId, RatedBattle, Rating, RatingsView, Records,
-    RuleSetId,
-};
+use serverv2_machine::{Machine, PlayerId, RatedBattle, Rating, RatingsView, Records, RuleSetId};
 use serverv2_raft::Cluster;
 use tokio::time::timeout;
 
@@ -105,9 +100,7 @@ impl Ratings {
             });
             (ranked.collect::<Vec<_>>(), ours, view.unsynced(self.overlay_max()))
         });
-        let Some(((ranked, ours, unwritten_rows), unranked)) = read.await else {
-            return Ok(Vec::new());
-        };
+        let ((ranked, ours, unwritten_rows), unranked) = read.await;
         let Some(database) = &self.database else { return Ok(ranked) };
         if !ours.is_empty() && database.is_unreachable() {
             return Ok(ranked);
@@ -131,9 +124,8 @@ impl Ratings {
         offset: u64,
         limit: usize,
     ) -> Result<Page<LeaderboardRow>, StoreError> {
-        let empty = Page { rows: Vec::new(), total: 0 };
         if let Some(database) = &self.database {
-            let Some((unwritten, banned)) = self.overlay(rule_set).await else { return Ok(empty) };
+            let (unwritten, banned) = self.overlay(rule_set).await;
             return database.rating_board(rule_set, &unwritten, &banned, offset, limit).await;
         }
         let page = self.read_ranked(|records, unranked| {
@@ -150,21 +142,19 @@ impl Ratings {
             );
             Page { rows: rows.collect(), total: unranked.count(view, rule_set) }
         });
-        Ok(page.await.map_or(empty, |(page, _)| page))
+        Ok(page.await.0)
     }
 
     /// Returns statistics over all ratings of a rule set. Without a database and with more than [`SAMPLE_SIZE`]
     /// players, the average and the number of games are estimated from a sample of that size.
     pub async fn statistics(&self, rule_set: &RuleSetId) -> Result<RatingStatistics, StoreError> {
         if let Some(database) = &self.database {
-            let Some((unwritten, banned)) = self.overlay(rule_set).await else {
-                return Ok(RatingStatistics::default());
-            };
+            let (unwritten, banned) = self.overlay(rule_set).await;
             return database.rating_statistics(rule_set, &unwritten, &banned).await;
         }
         let read = self
             .read_ranked(|records, unranked| unranked.count(RatingsView::new(records), rule_set));
-        let (players, unranked) = read.await.unwrap_or_default();
+        let (players, unranked) = read.await;
         Ok(self.sampled(rule_set, players, &unranked))
     }
 
@@ -200,7 +190,7 @@ impl Ratings {
     ) -> Vec<RatedBattle> {
         let games =
             |_: &_, records: &dyn Records| RatingsView::new(records).games(player, rule_set, limit);
-        self.read(games).await.unwrap_or_default()
+        self.read(games).await
     }
 
     /// Returns the database's rating for a player who has none in the cluster, for
@@ -208,9 +198,9 @@ impl Ratings {
     /// not respond in time.
     pub async fn stored_rating(&self, player: PlayerId, rule_set: &RuleSetId) -> Option<Rating> {
         let database = self.database.as_ref().filter(|database| !database.is_unreachable())?;
-        let needed = self.cluster.read(|machine, records| {
-            is_rated(machine) && RatingsView::new(records).rating(player, rule_set).is_none()
-        });
+        let needed = self
+            .cluster
+            .read(|_, records| RatingsView::new(records).rating(player, rule_set).is_none());
         if !needed.value {
             return None;
         }
@@ -224,17 +214,17 @@ impl Ratings {
 
     /// Returns what the table lacks: this rule set's ratings that have not been written yet, and the ids of the players
     /// to leave out.
-    async fn overlay(&self, rule_set: &RuleSetId) -> Option<(UnwrittenRatings, Vec<String>)> {
+    async fn overlay(&self, rule_set: &RuleSetId) -> (UnwrittenRatings, Vec<String>) {
         let read = self.read_ranked(|records, _| RatingsView::new(records).unsynced(OVERLAY_MAX));
-        let (unwritten_rows, unranked) = read.await?;
-        Some((unwritten(&unwritten_rows, rule_set, &unranked), unranked.ids()))
+        let (unwritten_rows, unranked) = read.await;
+        (unwritten(&unwritten_rows, rule_set, &unranked), unranked.ids())
     }
 
     /// Like [`Self::read`], but also provides and returns the players to leave out.
     async fn read_ranked<T>(
         &self,
         read: impl Fn(&dyn Records, &Unranked) -> T,
-    ) -> Option<(T, Arc<Unranked>)> {
+    ) -> (T, Arc<Unranked>) {
         let cached = self.unranked.get(&self.cluster).await;
         let found = self.read(|_, records| {
             let unranked = cached.clone().unwrap_or_else(|| Arc::new(Unranked::read(records)));
@@ -244,11 +234,7 @@ impl Ratings {
     }
 
     /// Reads linearizably, because a battle may have just ended on another node, and falls back to the local replica.
-    /// Returns `None` if the cluster does not rate battles yet.
-    async fn read<T>(&self, read: impl Fn(&Machine, &dyn Records) -> T) -> Option<T> {
-        let read = |machine: &Machine, records: &dyn Records| {
-            is_rated(machine).then(|| read(machine, records))
-        };
+    async fn read<T>(&self, read: impl Fn(&Machine, &dyn Records) -> T) -> T {
         match timeout(LINEARIZABLE_READ_TIMEOUT, self.cluster.read_linearizable(&read)).await {
             Ok(Ok(found)) => found.value,
             Ok(Err(_)) | Err(_) => self.cluster.read(read).value,
@@ -275,13 +261,6 @@ fn unwritten(
         .iter()
         .filter(|(player, other, _)| other == rule_set && !unranked.contains(*player));
     of_set.map(|(player, _, rating)| (*player, rating.clone())).collect()
-}
-
-/// Returns whether the cluster rates battles. Ratings start at the same feature level as the command that records their
-/// write to the database.
-fn is_rated(machine: &Machine) -> bool {
-    let command = Command::from(MarkRatingsStored { stored: Vec::new(), found: Vec::new() });
-    machine.level() >= command.since_level()
 }
 
 #[cfg(test)]

@@ -19,7 +19,7 @@ use serverv2_battle::engines::Engines;
 use serverv2_battle::recording::Recordings;
 use serverv2_machine::{
     Blob, MissingReason, NodeId, PendingReport, Rendered, ReportDetails, ReportId, ReportMessages,
-    ReportRow, ReportsView, RoomId, SPREAD_LEVEL,
+    ReportRow, ReportsView, RoomId,
 };
 use serverv2_raft::{Cluster, ProposeError};
 use tokio::runtime::Handle;
@@ -139,8 +139,7 @@ impl Renderer {
         if !self.is_database_reachable() {
             return Ok(());
         }
-        let (me, is_leader, scan_cursor) =
-            (self.cluster.node(), self.cluster.status().is_leader, self.scan_cursor);
+        let (me, scan_cursor) = (self.cluster.node(), self.scan_cursor);
         let now = self.cluster.log_time();
         let found = self.cluster.read(|machine, records| {
             let view = ReportsView::new(records);
@@ -151,11 +150,7 @@ impl Renderer {
             let is_responsible = |(number, pending): &(u64, PendingReport)| {
                 let age_ms = now.ms_since(pending.since);
                 let other = substitute(&live, pending.coordinator, *number, age_ms);
-                // Nodes of earlier releases leave all these reports to the leader.
-                let is_chosen = |node: NodeId| {
-                    if machine.level() >= SPREAD_LEVEL { node == me } else { is_leader }
-                };
-                pending.coordinator == me || other.is_some_and(is_chosen)
+                pending.coordinator == me || other == Some(me)
             };
             let found = view.pending_from(scan_cursor, SCAN_MAX);
             // Wrap around after the last one, so that reports that cannot be stored do not block the others.

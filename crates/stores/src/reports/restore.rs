@@ -10,9 +10,8 @@ use futures::future::BoxFuture;
 use serverv2_base::system::random::wall_ms;
 use serverv2_machine::limits::{ADOPTED_MAX, RESTORED_MAX};
 use serverv2_machine::{
-    AdoptArchived, AdvanceRestore, BeginEpoch, Command, CorrespondenceView, EPOCH_LEVEL, Epoch,
-    RaiseLevel, RatingsView, ReportId, RestoreStage, RestoreStep, ResultsView, RoomId, WallTime,
-    linked_player,
+    AdoptArchived, AdvanceRestore, BeginEpoch, Command, CorrespondenceView, Epoch, RaiseLevel,
+    RatingsView, ReportId, RestoreStage, RestoreStep, ResultsView, RoomId, WallTime, linked_player,
 };
 use serverv2_raft::{Cluster, log_limited};
 use tokio::time::sleep;
@@ -21,7 +20,7 @@ use tracing::info;
 use super::postgres::PostgresReports;
 use crate::accounts::StoreError;
 
-/// Interval between attempts, and between checks whether a restore has become due with a higher feature level.
+/// Interval between attempts, and between checks whether a step has become due.
 const INTERVAL: Duration = Duration::from_secs(1);
 
 /// Results are compared from this long before the last one that the cluster has stored, because clocks differ.
@@ -36,12 +35,11 @@ enum Stage {
 
 fn stage(cluster: &Cluster) -> Option<Stage> {
     let id = cluster.id().unwrap_or_default().to_be_bytes();
-    let stage = cluster.read(|machine, records| {
-        match machine.level() >= EPOCH_LEVEL && Epoch::load(records).is_none_or(|it| it.id != id) {
+    let stage =
+        cluster.read(|machine, records| match Epoch::load(records).is_none_or(|it| it.id != id) {
             true => Some(Stage::Begin(BeginEpoch { id })),
             false => machine.restore_stage(records).map(Stage::Restore),
-        }
-    });
+        });
     stage.value
 }
 
@@ -50,7 +48,8 @@ pub(super) fn is_reconciled(cluster: &Cluster) -> bool {
     matches!(stage(cluster), None | Some(Stage::Restore(RestoreStage::AnnounceTurns)))
 }
 
-/// Stops all clocks of a restored node until [`complete`] returns, because nobody can play while it waits for the database.
+/// Stops all clocks of a restored node, or one whose cluster has no epoch yet, until [`complete`] returns. Nobody can play
+/// while it waits for the database, or for the raise of the feature level.
 pub fn pause_clocks(cluster: &Cluster) {
     cluster.pause_log_time(!is_reconciled(cluster));
 }
@@ -133,31 +132,19 @@ async fn reconcile(
             // The database then has the latest change of each protection, from whichever epoch.
             database.archive_protections().await?;
         }
-        let has_epochs = cluster.read(|machine, _| machine.level() >= EPOCH_LEVEL).value;
-        // The backup is from before an upgrade. The raise is refused until the old nodes are marked dead.
-        if !has_epochs && has_archive(database).await? {
-            cluster.propose(RaiseLevel { level: EPOCH_LEVEL }, None).await?;
-            info!(level = EPOCH_LEVEL, "raised the feature level to that of the database");
-            return Ok(());
-        }
         // First, so that the events about the results name the players by their external ids.
         let links = adopt_links(cluster, database).await?;
-        let mut results = if has_epochs { adopt_results(cluster, database).await? } else { 0 };
+        let mut results = adopt_results(cluster, database).await?;
         let ratings = adopt_ratings(cluster, database).await?;
         results += adopt_reported(cluster, database).await?;
         // Last, because a ban forfeits the battles that are still running.
-        let protections = if has_epochs { adopt_protections(cluster, database).await? } else { 0 };
+        let protections = adopt_protections(cluster, database).await?;
         info!(
             links,
             ratings, results, protections, "adopted what the database has learnt since the backup"
         );
     }
     propose(cluster, RestoreStep::Reconciled).await
-}
-
-async fn has_archive(database: &PostgresReports) -> Result<bool, StoreError> {
-    Ok(!(database.results_after(&(WallTime(0), String::new())).await?.is_empty()
-        && database.protections_after("").await?.is_empty()))
 }
 
 async fn adopt_links(cluster: &Cluster, database: &PostgresReports) -> Result<usize, StoreError> {

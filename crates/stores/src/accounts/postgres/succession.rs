@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use serverv2_machine::{BeginEpoch, EPOCH_LEVEL, Epoch, RaiseLevel};
+use serverv2_machine::{BeginEpoch, Epoch};
 use serverv2_raft::{Cluster, log_limited};
 use tokio::time::sleep;
 
@@ -51,14 +51,8 @@ async fn try_begin(cluster: &Cluster, database: &Database, id: [u8; 16]) -> Resu
         tx.end_read_only();
         Ok(row.is_some())
     });
-    let level = cluster.levels().supported;
-    if !had_other.await? || level < EPOCH_LEVEL {
-        return Ok(());
-    }
-    // A cluster of several nodes would raise its level only once all of them are live.
-    cluster.propose(RaiseLevel { level }, None).await?;
     // If another node is faster after all, the cluster adopts twice, which is safe.
-    if cluster.read(|_, records| Epoch::load(records).is_none()).value {
+    if had_other.await? && cluster.read(|_, records| Epoch::load(records).is_none()).value {
         cluster.propose(BeginEpoch { id }, None).await?;
     }
     Ok(())

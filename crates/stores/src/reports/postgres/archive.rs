@@ -9,8 +9,8 @@ use std::time::Duration;
 use serverv2_base::system::random::wall_ms;
 use serverv2_machine::limits::{RESTORED_MAX, RESULT_MS};
 use serverv2_machine::{
-    EPOCH_LEVEL, ErasuresView, LinkPlayer, MarkArchived, Protection, ReportId, ResultsView,
-    WallTime, external_id,
+    ErasuresView, LinkPlayer, MarkArchived, Protection, ReportId, ResultsView, WallTime,
+    external_id,
 };
 use serverv2_raft::next_poll;
 use tokio::time::{Instant, sleep, timeout};
@@ -83,16 +83,14 @@ impl PostgresReports {
         }
     }
 
-    /// Copies one page of the protections if the database may lack some: those from below [`EPOCH_LEVEL`], those that did
-    /// not fit in the queue, or those that its failover has lost. Every player with an external id is protected, so their
+    /// Copies one page of the protections if the database may lack some: those from before the first epoch, those that
+    /// did not fit in the queue, or those that its failover has lost. Every player with an external id is protected, so their
     /// links are copied too.
     async fn backfill(&self, progress: &mut Backfill) -> Result<(), StoreError> {
         let pool = &self.database.pool;
-        let (level, (stored, _)) =
-            self.cluster.read(|machine, it| (machine.level(), Protection::versions(it))).value;
+        let (stored, _) = self.cluster.read(|_, it| Protection::versions(it)).value;
         if progress.last.is_none() {
-            if level < EPOCH_LEVEL || Instant::now() < progress.due || self.takeover().awaits_use()
-            {
+            if Instant::now() < progress.due || self.takeover().awaits_use() {
                 return Ok(());
             }
             progress.due = Instant::now() + BACKFILL_INTERVAL;
