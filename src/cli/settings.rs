@@ -1,15 +1,21 @@
 //! `serverv2 config check|print|test-email`: validates, prints or tries the settings without starting a server.
 
 use std::fmt::Display;
+use std::path::Path;
 use std::process::ExitCode;
+use std::time::Duration;
 
 use clap::{Arg, ArgAction, ArgMatches, Command};
+use hyper::Method;
 use serde_json::json;
 use serverv2_base::system::output::print;
 use serverv2_config::{self as config, EffectiveSetting, MailSettings, Mode, Settings};
-use serverv2_node::control::open_guests;
+use serverv2_machine::SERVED_LEVEL_MIN;
+use serverv2_node::control::client::ControlClient;
+use serverv2_node::control::{LevelsState, open_guests};
 use serverv2_node::mail::Mailer;
 use serverv2_node::server::{self, telemetry};
+use tracing::warn;
 
 use super::operate::{failed, is_json, json_flag, print_success};
 use super::table::table;
@@ -18,6 +24,9 @@ use super::{BAD_SETTINGS, load, reject_settings, sources, with_settings};
 const FOR_DEV: &str = "FOR_DEV";
 const ADDRESS: &str = "ADDRESS";
 const GIVEN: &str = "GIVEN";
+
+/// Timeout for the running node to report its feature levels.
+const NODE_TIMEOUT: Duration = Duration::from_secs(5);
 
 pub(super) fn command() -> Command {
     let mode = Arg::new(FOR_DEV)
@@ -104,13 +113,35 @@ pub(super) fn run(flags: &ArgMatches) -> ExitCode {
 /// Returns the reasons for which a node would not start.
 fn find_problems(settings: &Settings) -> Vec<String> {
     let mut problems = Vec::from_iter(server::prepare(settings).err().map(|it| it.to_string()));
-    let checks =
-        async { tokio::join!(server::check_services(settings), open_guests::refusal(settings)) };
+    let checks = async {
+        let (services, guests) = (server::check_services(settings), open_guests::refusal(settings));
+        tokio::join!(services, guests, warn_of_older_cluster(&settings.data_dir))
+    };
     match block_on(Box::pin(checks)) {
-        Ok((services, guests)) => problems.extend(services.into_iter().chain(guests)),
+        Ok((services, guests, ())) => problems.extend(services.into_iter().chain(guests)),
         Err(error) => problems.push(format!("cannot check the database and Redis: {error}")),
     }
     problems
+}
+
+/// Warns if a node runs in the directory whose cluster needs more steps than a rolling upgrade.
+async fn warn_of_older_cluster(dir: &Path) {
+    let Ok(mut node) = ControlClient::connect(dir).await else { return };
+    let levels = node.request::<LevelsState>(Method::GET, "/v1/levels", &(), NODE_TIMEOUT).await;
+    let Ok(levels) = levels else { return };
+    if levels.known_here < SERVED_LEVEL_MIN {
+        warn!(
+            "the running node is too old to share a cluster with this version: stop all nodes before you start the \
+             first with it, or upgrade one version at a time"
+        );
+    }
+    if levels.in_force < SERVED_LEVEL_MIN {
+        warn!(
+            "this version raises the feature level from {} to {SERVED_LEVEL_MIN} when it starts, which cannot be \
+             undone: take a backup, and follow the changelog's steps for each version since that level",
+            levels.in_force
+        );
+    }
 }
 
 /// Runs a future on this thread.

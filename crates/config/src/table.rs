@@ -354,10 +354,6 @@ const CORE: &[Setting] = &[
         SettingKind::Switch { store: |s, v| s.public_battles = v },
         "Whether anyone may spectate matchmade battles. Spectators see of each player only what the opponent may see.")
         .shared(|s| s.public_battles.to_string()),
-    row("LIST_PRIVATE_BATTLES", "list-private-battles", GAME, Always("false"),
-        SettingKind::Switch { store: |s, v| s.lists_private_reports = v },
-        "Whether strangers find the reports of private rooms, invitations and unlisted battles in lists. A report has the players' names and all messages, including those for one player.")
-        .shared(|s| s.lists_private_reports.to_string()),
     row("SPECTATOR_DELAY", "spectator-delay", GAME, Always("0"),
         number(SECONDS, 0, 600, |s, n| s.spectator_delay = Duration::from_secs(n)),
         "How far spectators of a public battle lag behind the players.")
