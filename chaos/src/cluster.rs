@@ -48,8 +48,7 @@ const SECRET: &str = "a secret of this run that nobody else needs to know";
 /// Only the backend gets all messages of a report.
 pub(crate) const BACKEND_SECRET: &str = "only-this-run-reads-whole-reports-4f1c9e";
 /// Log filter that makes each node log the effects of every entry, with the log index and the request id.
-const LOG_LEVEL: &str =
-    "info,transcript=debug,serverv2::gateway=debug,serverv2::battle::host::work=debug";
+const LOG_LEVEL: &str = "info,transcript=debug,serverv2_gateway::socketio=debug,serverv2_service::commit=debug,serverv2_battle::host::work=debug";
 /// Environment variable that enables a planted bug in the server.
 const PLANTED_BUG_VAR: &str = "PLANTED";
 /// Minimum and maximum election timeout in milliseconds. These are the server's defaults.

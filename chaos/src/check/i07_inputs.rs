@@ -129,7 +129,7 @@ pub(super) mod tests {
         for (index, inputs) in (1..).zip(entries) {
             lines.extend(op(index + 1, "submit", 100 + index * 100, json!(null)));
             let proposal_line = json!({"message": "proposing a command for an event", "request.id": format!("r{index}"),
-                                "socket.id": "x1", "event": "submitPlayerSelection", "target": "serverv2::gateway"});
+                                "socket.id": "x1", "event": "submitPlayerSelection", "target": "serverv2_gateway::socketio"});
             log.push(LogLine {
                 at: 105 + index * 100,
                 start_number: 1,

@@ -66,19 +66,11 @@ pub(super) fn examine(evidence: &Evidence) -> Findings {
     findings
 }
 
-/// Returns the players of battles that were not fully logged, or that may have started at an older feature level
-/// without ratings.
+/// Returns the players of battles that were not fully logged.
 fn unknown_players(evidence: &Evidence) -> BTreeSet<&str> {
-    let (applied_log, rooms) = (&evidence.applied_log, &evidence.replay.rooms);
-    let is_rated = |room: &RoomHistory| {
-        let opened = applied_log.first_logged_at.get(&room.opened);
-        evidence.header.nodes == 1
-            || opened
-                .is_some_and(|at| applied_log.level_raised_at.is_some_and(|raised| raised < *at))
-    };
+    let rooms = &evidence.replay.rooms;
     let is_known = |room: &RoomHistory| {
-        room.private_room.is_some()
-            || (room.is_from_queue() && room.ended.is_some() && is_rated(room))
+        room.private_room.is_some() || (room.is_from_queue() && room.ended.is_some())
     };
     let from_log = rooms.values().filter(|room| !is_known(room));
     let mut unknown_players: BTreeSet<&str> =

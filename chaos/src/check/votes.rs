@@ -4,12 +4,12 @@
 use super::Findings;
 use crate::evidence::Evidence;
 
-/// Message of the log line in which a node reports its persisted state at startup. The second is the older wording.
-const OPENED: [&str; 2] = ["opened the data directory", "the data folder is open"];
+/// Message of the log line in which a node reports its persisted state at startup.
+const OPENED: &str = "opened the data directory";
 
 pub(super) fn check_votes_persisted(evidence: &Evidence, findings: &mut Findings) {
     for (node, log) in evidence.logs.iter().enumerate() {
-        for line in log.iter().filter(|line| OPENED.iter().any(|it| line.text.contains(it))) {
+        for line in log.iter().filter(|line| line.text.contains(OPENED)) {
             let Ok(fields) = serde_json::from_str::<serde_json::Value>(&line.text) else {
                 continue;
             };
@@ -52,7 +52,7 @@ mod tests {
             .into_iter()
             .map(|line| serde_json::from_value(line).expect("a valid history line"));
         let mut evidence = Evidence::from_lines(lines.collect::<Vec<HistoryLine>>());
-        let text = json!({"message": OPENED[0], "raft.vote_term": found}).to_string();
+        let text = json!({"message": OPENED, "raft.vote_term": found}).to_string();
         evidence.logs = vec![vec![LogLine { at: 9, start_number: 2, text }]];
         let mut findings = Findings::default();
         check_votes_persisted(&evidence, &mut findings);

@@ -165,7 +165,7 @@ mod tests {
             lines.extend(op(number * 2, "connect", at, at + 1, json!({"socket": socket})));
             lines.extend(op(number * 2 + 1, "join", at + 10, at + 20, json!(null)));
             let logged = json!({"message": "proposing a command for an event", "request.id": format!("r{position}"),
-                                "socket.id": socket, "event": "joinMatchmaking", "target": "serverv2::gateway"});
+                                "socket.id": socket, "event": "joinMatchmaking", "target": "serverv2_gateway::socketio"});
             log.push(LogLine { at: at + 15, start_number: 1, text: logged.to_string() });
             log.push(line(1, position, &format!("ticket-added p:s{number}")));
         }

@@ -13,10 +13,6 @@ use crate::record::Nanos;
 use crate::record::log::LogLine;
 use crate::record::times;
 
-/// Message of the log line in which a node reports that the feature level was raised. The second is the older wording.
-const LEVEL_RAISED_MESSAGE: [&str; 2] =
-    ["raised the feature level", "the behaviour level is raised"];
-
 /// One effect of an entry, as logged by a node.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct LoggedEffect {
@@ -56,8 +52,6 @@ pub(crate) struct AppliedLog {
     pub(crate) index_of: BTreeMap<String, u64>,
     /// The earliest time at which any node logged each entry.
     pub(crate) first_logged_at: BTreeMap<u64, Nanos>,
-    /// When a node first logged that the feature level was raised. In a new multi-node cluster this is not immediate.
-    pub(crate) level_raised_at: Option<Nanos>,
 }
 
 impl AppliedLog {
@@ -103,23 +97,11 @@ impl AppliedLog {
                         },
                     ));
                 }
-                Some(
-                    "serverv2::gateway"
-                    | "serverv2_gateway::socketio"
-                    | "serverv2_gateway::socketio::commit",
-                ) if matches!(
-                    message,
-                    "proposing a command for an event" | "an event becomes a proposal"
-                ) =>
-                {
+                _ if message == "proposing a command for an event" => {
                     let text = |key: &str| json[key].as_str().unwrap_or_default().to_owned();
                     let proposal =
                         Proposal { at, request: text("request.id"), event: text("event") };
                     self.proposals.entry(text("socket.id")).or_default().push(proposal);
-                }
-                _ if LEVEL_RAISED_MESSAGE.contains(&message) => {
-                    self.level_raised_at =
-                        Some(self.level_raised_at.map_or(at, |known| known.min(at)));
                 }
                 _ => {}
             }
