@@ -1,6 +1,5 @@
 // Measures what assets cost: memory and bytes per deployment, memory per download, opening a battle of an old version,
-// and an upload to distant nodes. Each is also measured at feature level 11, where assets are stored inside their pack,
-// if the binary has fail points. Linux only.
+// and an upload to distant nodes. Linux only.
 //
 //   SERVERV2_BIN=target/release/serverv2 node tests/bench/assets.mjs
 
@@ -29,10 +28,10 @@ const art = () => ({
   ...Object.fromEntries(Array.from({ length: 16 }, (_, at) => [`art/${at}.png`, randomBytes(MIB)])),
 })
 
-/** Starts a single node with rules that have no look. @param {Record<string, string>} env */
-function start(env) {
+/** Starts a single node with rules that have no look. */
+function start() {
   const { JWT_SECRET, RATE_LIMIT_AUTH } = memberSettings(1, '', [])
-  const settings = { JWT_SECRET, RATE_LIMIT_AUTH, BIND_HOST: '127.0.0.1', PLAY_PAGE: 'true', PACKS_DIR: lettersPack({ version: 0 }), ...env }
+  const settings = { JWT_SECRET, RATE_LIMIT_AUTH, BIND_HOST: '127.0.0.1', PLAY_PAGE: 'true', PACKS_DIR: lettersPack({ version: 0 }) }
   return new Node(['run', '--port', '0', '--data-dir', temporary()], settings).start()
 }
 
@@ -67,33 +66,32 @@ async function added(nodes, work, settleMs = SETTLE_MS) {
   return `${peak.toFixed(0)} MiB at most, ${now().toFixed(0)} MiB in the end`
 }
 
-/** @param {string} label @param {Record<string, string>} env @param {number} versions */
-async function deployments(label, env, versions) {
-  const node = await start(env)
+async function deployments() {
+  const node = await start()
   const [dir, deployed] = [node.env.PACKS_DIR, []]
   const grown = await added([node], async () => {
-    for (let version = 1; version <= versions; version++) {
+    for (let version = 1; version <= VERSIONS; version++) {
       withAssets(version === 1 ? art() : {}, lettersPack({ version, dir }))
       deployed.push(await deploy(node))
     }
   })
-  row(`${label}: ${versions} deployments with the same 24 MiB of assets`, grown)
-  row(`${label}: uploaded by the first and by the last`, `${deployed[0].uploaded} and ${deployed.at(-1).uploaded} bytes`)
+  row(`${VERSIONS} deployments with the same 24 MiB of assets`, grown)
+  row(`uploaded by the first and by the last`, `${deployed[0].uploaded} and ${deployed.at(-1).uploaded} bytes`)
   for (const count of DOWNLOADS) {
     // A restart returns the memory that the downloads could otherwise reuse.
     await node.terminate()
     await node.start()
     let sockets
     const download = async () => (sockets = await stalledDownloads(node, `/web/packs/${deployed.at(-2).digest}/assets/music.mp3`, count))
-    row(`${label}: ${count} stalled downloads of 8 MiB`, await added([node], download, 8_000))
+    row(`${count} stalled downloads of 8 MiB`, await added([node], download, 8_000))
     for (const socket of sockets) socket.destroy()
   }
   await node.kill()
 }
 
-/** Returns the median time to open a battle whose version is not loaded. @param {Record<string, string>} env @param {Record<string, Buffer>} files */
-async function openOld(env, files) {
-  const node = await start(env)
+/** Returns the median time to open a battle whose version is not loaded. @param {Record<string, Buffer>} files */
+async function openOld(files) {
+  const node = await start()
   const [pair, rooms, times] = [await writers(node, node), [], []]
   for (let version = 1; version <= OLD_VERSIONS + 1; version++) {
     withAssets({ 'art/dot.png': '.', ...files }, lettersPack({ version, dir: node.env.PACKS_DIR }))
@@ -115,9 +113,8 @@ async function openOld(env, files) {
   return times.toSorted((a, b) => a - b)[OLD_VERSIONS >> 1].toFixed(0)
 }
 
-/** @param {string} label @param {Record<string, string>} env */
-async function distant(label, env) {
-  const nodes = await clusterNodes({ ...STEADY, PACKS_DIR: lettersPack(), ...env })
+async function distant() {
+  const nodes = await clusterNodes({ ...STEADY, PACKS_DIR: lettersPack() })
   const proxies = await delayPeers(nodes, ROUND_TRIP_MS)
   await Promise.all(nodes.map(node => node.start()))
   const leader = await nodes[0].leader()
@@ -130,16 +127,13 @@ async function distant(label, env) {
       times.push(((performance.now() - began) / 1000).toFixed(1))
     }
   })
-  row(`${label}: 24 MiB at a round trip of ${ROUND_TRIP_MS} ms, on the leader and on a follower`, `${times.join(' and ')} s; ${grown}`)
+  row(`24 MiB at a round trip of ${ROUND_TRIP_MS} ms, on the leader and on a follower`, `${times.join(' and ')} s; ${grown}`)
   await Promise.all(nodes.map(node => node.kill()))
   for (const proxy of proxies) proxy.close()
 }
 
-const emulates = readFileSync(process.env.SERVERV2_BIN).includes('SERVERV2_PRETEND_LEVEL')
 console.log('| Measurement | Result |\n|---|---|')
-for (const [label, env, versions] of [['By hash', {}, VERSIONS], ...(emulates ? [['Level 11', { SERVERV2_PRETEND_LEVEL: '11' }, 3]] : [])]) {
-  await deployments(label, env, versions)
-  const { 'art/0.png': _, ...large } = art()
-  row(`${label}: opening a battle of an old version, with 1 byte and with 23 MiB of assets`, `${await openOld(env, {})} and ${await openOld(env, large)} ms`)
-  await distant(label, env)
-}
+await deployments()
+const { 'art/0.png': _, ...large } = art()
+row('opening a battle of an old version, with 1 byte and with 23 MiB of assets', `${await openOld({})} and ${await openOld(large)} ms`)
+await distant()

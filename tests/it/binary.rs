@@ -42,7 +42,7 @@ fn upgrade_page_lists_the_formats_that_the_binary_reports() {
         row.trim_matches('|').split('|').map(str::trim).collect()
     };
     let (headings, cells) = (row("Version"), row(&format!("{version} (this version)")));
-    assert_eq!((cells[1], page.matches("(this version) |").count()), (version, 1));
+    assert_eq!(page.matches("(this version) |").count(), 1);
     // Both are reduced to a subject, which is the first word, and to the lowest and highest number.
     let range = |name: &str, text: &str| {
         let numbers = text.split(|c: char| !c.is_ascii_digit()).filter_map(|it| it.parse().ok());
@@ -51,6 +51,6 @@ fn upgrade_page_lists_the_formats_that_the_binary_reports() {
         (subject, numbers.iter().copied().min(), numbers.iter().copied().max())
     };
     let stated: Vec<_> =
-        headings.iter().zip(&cells).skip(2).map(|(it, cell)| range(it, cell)).collect();
+        headings.iter().zip(&cells).skip(1).map(|(it, cell)| range(it, cell)).collect();
     assert_eq!(stated, Vec::from_iter(lines.map(|line| range(line, line))));
 }

@@ -397,7 +397,7 @@ async fn backup_page_commands_work() {
 
 #[tokio::test]
 async fn upgrade_page_commands_work() {
-    Deployment::formed("1").await.run_all(&blocks(UPGRADE)).await;
+    Deployment::formed("14").await.run_all(&blocks(UPGRADE)).await;
 }
 
 #[tokio::test]

@@ -1,5 +1,6 @@
 //! Data stored by released versions must open without loss. See tests/released/README.md.
 
+mod cluster;
 mod tables;
 
 use std::fs;
@@ -10,15 +11,23 @@ use std::time::Duration;
 use hyper::StatusCode;
 use serde_json::{Value, json};
 
-use crate::control::success_output;
+use crate::control::{run_cli, success_output};
 use crate::harness::process::{Options, run_to_exit};
-use crate::harness::{ClientBuilder, Http, Server, eventually};
+use crate::harness::{Client, ClientBuilder, Http, Server, eventually};
 use crate::metrics::scrape;
 use crate::receiver::Receiver;
 use crate::tokens::verify;
 
+const BACKEND_SECRET: &str = "backend-secret-0123456789abcdef0123456789";
+
+/// The release whose data is at the lowest feature level that is served. That of earlier ones has to be raised.
+const PREVIOUS_RELEASE: &str = "fc83e7a";
+
 /// Settings with long lifetimes, so that nothing in the stored data expires.
-const SETTINGS: [(&str, &str); 6] = [
+const SETTINGS: [(&str, &str); 9] = [
+    ("DISCONNECT_GRACE_PERIOD_TTL", "600"),
+    ("BACKEND_SECRET", BACKEND_SECRET),
+    ("SOCKET_EVENTS_PER_SECOND", "10000"),
     ("JWT_SECRET", "released-secret-0123456789abcdef"),
     ("JWT_EXPIRES_IN", "36500d"),
     ("REFRESH_TOKEN_EXPIRES_IN", "36500d"),
@@ -62,8 +71,80 @@ fn as_in_javascript(value: Value) -> Value {
     }
 }
 
-/// Asserts that all stored data is present and that its battles can continue.
-async fn assert_intact(server: &Server, expected: &Value) {
+/// Starts a node on released data, which must reach level 14 by itself. If `is_killed`, a first process dies when that
+/// raise is committed.
+async fn open(server: &mut Server, stored: &Path, is_killed: bool) {
+    let name = stored.file_name().expect("a fixture has a name").to_string_lossy();
+    if is_killed && !name.starts_with(PREVIOUS_RELEASE) {
+        server.set_env("FAILPOINTS", "committed=return(raise-level 14)");
+        server.start_again();
+        assert_eq!(server.wait_for_exit().await.code(), None, "{name} aborts at the raise");
+        server.set_env("FAILPOINTS", "");
+    }
+    server.restart().await;
+    assert_level(server, 14).await;
+}
+
+async fn upgrade(server: &Server) {
+    let text = success_output(&run_cli(server, &["cluster", "upgrade"]).await);
+    assert!(text.contains("from 14 to 15"), "{text}");
+}
+
+/// Like [`upgrade`], but the node dies when the raise is committed, and is started again.
+async fn upgrade_and_die(server: &mut Server) {
+    server.kill9();
+    server.set_env("FAILPOINTS", "committed=return(raise-level 15)");
+    server.restart().await;
+    run_cli(server, &["cluster", "upgrade"]).await;
+    server.wait_for_exit().await;
+    server.set_env("FAILPOINTS", "");
+    server.restart().await;
+    assert_level(server, 15).await;
+}
+
+async fn assert_level(server: &Server, level: u32) {
+    let status = success_output(&run_cli(server, &["cluster", "status"]).await);
+    assert!(status.contains(&format!("; feature level {level};")), "{status}");
+}
+
+async fn backend_get(server: &Server, path: &str) -> Value {
+    let request = Http::get(server, &format!("/api/v1/backend{path}"));
+    request.header("authorization", &format!("Bearer {BACKEND_SECRET}")).send().await.json()
+}
+
+/// Waits until a battle's report has its messages up to the end, and returns it.
+async fn rendered_report(server: &Server, room: &Value) -> Value {
+    let path = format!("/battles/{}/report", text(room));
+    let is_whole = |report: &Value| {
+        let mut messages = report["battle_messages"].as_array().into_iter().flatten();
+        messages.any(|message| message["type"] == "BATTLE_END")
+    };
+    eventually("the report's messages", || backend_get(server, &path), is_whole).await
+}
+
+/// Makes the first available choice that is not a surrender, and returns whether there was one.
+async fn choose_first(player: &Client) -> bool {
+    let available = player.request("getAvailableSelection", &[]).await;
+    let mut choices = available["data"].as_array().into_iter().flatten();
+    let Some(choice) = choices.find(|choice| choice["type"] != "surrender") else { return false };
+    player.ok("submitPlayerSelection", std::slice::from_ref(choice)).await;
+    true
+}
+
+/// Makes each player's first available choice until the battle ends, and checks that it has a winner or a draw.
+async fn play_to_end(server: &Server, players: &[Client]) {
+    let choose = async || {
+        // `|` gives both players their turn.
+        while choose_first(&players[0]).await | choose_first(&players[1]).await {}
+        players[0].events("roomClosed").first().map(|closed| closed.arg()["roomId"].clone())
+    };
+    let room = eventually("the battle's end", choose, Option::is_some).await;
+    let report = rendered_report(server, &room.expect("the battle has ended")).await;
+    assert_ne!(text(&report["battle_result"]), "abandoned", "{}", report["end_reason"]);
+}
+
+/// Asserts that all stored data is present and that its battles can continue. Returns their players, in pairs.
+async fn assert_intact(server: &Server, expected: &Value) -> Vec<Client> {
     for (path, response) in expected["answers"].as_object().expect("expected responses by path") {
         let mut request = Http::get(server, path);
         let email = response["body"]["data"]["email"].as_str();
@@ -89,6 +170,7 @@ async fn assert_intact(server: &Server, expected: &Value) {
         );
     }
     assert_eq!(scrape(server).await.sum("serverv2_cluster_queue_size", &[]) as u64, 1);
+    let mut clients = Vec::new();
     let scripted = expected["scripted"].as_array().into_iter().flatten();
     for seat in expected["seats"].as_array().expect("two seats").iter().chain(scripted) {
         let (id, session) = (text(&seat["id"]), text(&seat["sessionId"]));
@@ -99,7 +181,9 @@ async fn assert_intact(server: &Server, expected: &Value) {
         }
         let choices = client.ok("getAvailableSelection", &[]).await;
         assert!(choices.as_array().is_some_and(|choices| !choices.is_empty()), "{choices}");
+        clients.push(client);
     }
+    clients
 }
 
 fn unpacked(archive: &Path) -> tempfile::TempDir {
@@ -153,9 +237,36 @@ async fn data_dirs_and_backups_of_released_versions_open_intact() {
         let expected = read_json(&stored.join("state.json"));
         for dir in directories(&stored).await {
             let mut server = node_with(Options::default(), dir);
-            server.restart().await;
+            open(&mut server, &stored, false).await;
             assert_intact(&server, &expected).await;
         }
+    }
+}
+
+/// The node on the data directory dies during each raise, and the restored one does not.
+#[tokio::test]
+async fn released_battles_finish_at_the_highest_level() {
+    for stored in fixtures("state.json") {
+        for (dir, is_killed) in directories(&stored).await.into_iter().zip([true, false]) {
+            assert_continues(&stored, dir, is_killed).await;
+        }
+    }
+}
+
+/// Checks the stored data at both served levels, and then finishes its battles.
+async fn assert_continues(stored: &Path, dir: tempfile::TempDir, is_killed: bool) {
+    println!("{}", stored.display());
+    let expected = read_json(&stored.join("state.json"));
+    let mut server = node_with(Options::default(), dir);
+    open(&mut server, stored, is_killed).await;
+    let _connected = assert_intact(&server, &expected).await;
+    if is_killed {
+        upgrade_and_die(&mut server).await;
+    } else {
+        upgrade(&server).await;
+    }
+    for players in assert_intact(&server, &expected).await.chunks(2) {
+        play_to_end(&server, players).await;
     }
 }
 
@@ -167,17 +278,19 @@ async fn what_waited_in_a_released_version_continues() {
             let (receiver, secret) = (Receiver::start(StatusCode::OK).await, "a".repeat(32));
             let options = Server::with("WEBHOOK_URL", &receiver.url).env("WEBHOOK_SECRET", &secret);
             let mut server = node_with(options.env("EXTERNAL_LOGIN_SECRET", &secret), dir);
-            server.restart().await;
+            open(&mut server, &stored, !is_restored).await;
+            upgrade(&server).await;
             assert_players_and_lists(&server, &secret, &expected).await;
-            // From feature level 13 on, a restore tells the player on turn again.
-            let reminders = usize::from(is_restored && !stored.ends_with("beca73e-waiting"));
-            assert_webhooks(&receiver, &expected, reminders).await;
+            // A restore tells the player on turn again.
+            assert_webhooks(&receiver, &expected, usize::from(is_restored)).await;
             let asset = Http::get(&server, text(&expected["asset"])).send().await;
             assert_eq!(
                 (asset.status.as_u16(), asset.header("content-type")),
                 (200, "image/svg+xml")
             );
             assert!(asset.body.starts_with(b"<svg"), "{asset:?}");
+            let part = Http::get(&server, text(&expected["asset"])).header("range", "bytes=1-3");
+            assert_eq!(&part.send().await.body[..], b"svg");
             assert_battles_continue(&server, &expected).await;
         }
     }
@@ -245,6 +358,9 @@ async fn assert_battles_continue(server: &Server, expected: &Value) {
     assert_includes(&second.ok("getState", &[]).await, &expected["view"]);
     second.ok("submitPlayerSelection", &[json!({"add": 2})]).await;
     second.event("roomClosed").await;
+    for battle in ["ended", "running"] {
+        rendered_report(server, &expected[battle]).await;
+    }
 
     let accepted = json!({"invitation": expected["invitation"]});
     let paired_with_ticket = json!({"ruleSetId": "slow"});

@@ -1,4 +1,4 @@
-//! Checks that every name in `tests/released/*/offered.txt` is still offered.
+//! Checks that every name in the previous release's `offered.txt` is still offered.
 //!
 //! Commands, flags and settings are looked up in the program's help. Routes, events and metrics are looked up in the
 //! documents that other tests generate from the server and compare with it.
@@ -12,9 +12,11 @@ use serde_json::Value;
 
 use crate::harness::process::binary;
 
-/// Each list and its length, so that deleting a line from a list fails too.
-const LISTS: [(&str, usize); 5] =
-    [("6bceb6d", 1140), ("e186398", 1475), ("beca73e", 1840), ("8646819", 2151), ("fc83e7a", 2245)];
+/// The list and its length, so that deleting a line from it fails too.
+const LIST: (&str, usize) = ("tests/released/fc83e7a/offered.txt", 2245);
+
+/// The names that this version has removed. The changelog has a step for each.
+const REMOVED: [&str; 2] = ["LIST_PRIVATE_BATTLES", "--list-private-battles"];
 
 fn read(path: &str) -> String {
     let path = Path::new(env!("CARGO_MANIFEST_DIR")).join(path);
@@ -55,25 +57,24 @@ fn every_released_name_is_still_offered() {
         let help = helps.entry(command.to_owned()).or_insert_with(|| help(command));
         help.as_ref().is_some_and(|help| has_word(help, word))
     };
-    for (release, length) in LISTS {
-        let list = read(&format!("tests/released/{release}/offered.txt"));
-        assert_eq!(list.lines().count(), length, "the list of {release} must not change");
-        let is_offered = |line: &str| match line.split_once(' ') {
-            Some(("command", command)) => help_has(command, "Usage"),
-            Some(("flag", flag)) => flag.rsplit_once(' ').is_some_and(|(of, it)| help_has(of, it)),
-            Some(("setting", name)) => help_has("run", name),
-            Some(("route", route)) => route.split_once(' ').is_some_and(|(method, path)| {
-                openapi["paths"][path][method.to_lowercase()].is_object()
-            }),
-            Some(("event", name)) => asyncapi.contains(&format!("\"{name}\"")),
-            Some(("metric", name)) => has_word(&metrics, name),
-            Some(("rules", name)) => has_word(&rules, name),
-            Some(("client", name)) => has_word(&client, name),
-            Some(("boardgame-io", name)) => has_word(&adapter, name),
-            _ => false,
-        };
-        let missing = list.lines().zip(list.lines().map(is_offered)).filter(|(_, found)| !found);
-        let missing: Vec<&str> = missing.map(|(line, _)| line).collect();
-        assert!(missing.is_empty(), "{release} offered these: {missing:#?}");
-    }
+    let list = read(LIST.0);
+    assert_eq!(list.lines().count(), LIST.1, "the list must not change");
+    let is_offered = |line: &str| match line.split_once(' ') {
+        _ if REMOVED.iter().any(|name| has_word(line, name)) => true,
+        Some(("command", command)) => help_has(command, "Usage"),
+        Some(("flag", flag)) => flag.rsplit_once(' ').is_some_and(|(of, it)| help_has(of, it)),
+        Some(("setting", name)) => help_has("run", name),
+        Some(("route", route)) => route.split_once(' ').is_some_and(|(method, path)| {
+            openapi["paths"][path][method.to_lowercase()].is_object()
+        }),
+        Some(("event", name)) => asyncapi.contains(&format!("\"{name}\"")),
+        Some(("metric", name)) => has_word(&metrics, name),
+        Some(("rules", name)) => has_word(&rules, name),
+        Some(("client", name)) => has_word(&client, name),
+        Some(("boardgame-io", name)) => has_word(&adapter, name),
+        _ => false,
+    };
+    let missing = list.lines().zip(list.lines().map(is_offered)).filter(|(_, found)| !found);
+    let missing: Vec<&str> = missing.map(|(line, _)| line).collect();
+    assert!(missing.is_empty(), "the previous release offered these: {missing:#?}");
 }

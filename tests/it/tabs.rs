@@ -81,15 +81,6 @@ async fn last_open_tab_keeps_ticket_and_battle_in_any_closing_order() {
 }
 
 #[tokio::test]
-async fn tabs_on_one_node_keep_ticket_and_battle_before_the_upgrade() {
-    let old = Server::with(NO_GRACE.0, NO_GRACE.1).env("SERVERV2_PRETEND_LEVEL", "2");
-    let server = old.start().await;
-    for order in [[2, 1], [1, 2]] {
-        close_tabs_in_order(&server, order).await;
-    }
-}
-
-#[tokio::test]
 async fn closing_the_last_tab_disconnects_the_player() {
     let server = Server::with(NO_GRACE.0, NO_GRACE.1).start().await;
     let TestBattle { a, b, .. } = TestBattle::started(&server).await;

@@ -11,7 +11,7 @@ use serverv2_machine::limits::{
     EXTERNAL_ID_BYTES_MAX, HOLIDAY_MAX_MS, INPUTS_MAX, LOGINS_PER_PLAYER_MAX, OLDER_SOCKETS_MAX,
     OPTIONS_BYTES_MAX, PLAYERS_MAX, PRIVATE_ROOM_SPECTATORS_MAX, PRIVATE_ROOMS_MAX,
     PRIVATE_ROOMS_PER_PLAYER_MAX, REFERENCE_BYTES_MAX, REVOCATIONS_MAX, ROOMS_MAX, SECRET_IDS_MAX,
-    SESSIONS_MAX, SESSIONS_PER_PLAYER_MAX, TICKETS_MAX, TOKEN_FAMILIES_MAX,
+    SESSIONS_MAX, SESSIONS_PER_PLAYER_MAX, TICKETS_MAX,
 };
 
 use super::{LimitRow, bytes, count, setting_default, time};
@@ -72,7 +72,6 @@ pub(super) fn cluster() -> Vec<LimitRow> {
         ("Revoked logins that have not expired", count(REVOCATIONS_MAX), "few players log out", "507 `REVOCATIONS_FULL`"),
         ("Logins of one player whose newest refresh token is tracked", count(LOGINS_PER_PLAYER_MAX), "one per device",
             "the least recently refreshed login is forgotten, and can continue with any of its tokens"),
-        ("Such logins of all players, below feature level 10", count(TOKEN_FAMILIES_MAX), "one per device", "the same"),
         ("Secret ids of one player", count(SECRET_IDS_MAX), "one, and one for each recovery by email", "the oldest stops working"),
         ("Request IDs remembered for one player", count(CLIENT_KEYS_PER_SCOPE_MAX), "one or two are in flight",
             "the oldest is forgotten, and its retry is treated as a new request"),

@@ -7,7 +7,7 @@ use serverv2_battle::scripted::assets;
 use serverv2_config::addresses::postgres::passfile;
 use serverv2_config::{file, secret_files};
 use serverv2_machine::limits::{
-    PACK_BYTES_MAX, PACK_PART_BYTES_MAX, PACKS_PER_NODE_MAX, PACKS_RETAINED_MAX, PACKS_STORED_MAX,
+    PACK_PART_BYTES_MAX, PACKS_PER_NODE_MAX, PACKS_RETAINED_MAX, PACKS_STORED_MAX,
 };
 use serverv2_rules::BUNDLE_BYTES_MAX;
 
@@ -30,7 +30,6 @@ pub(super) fn rows() -> Vec<LimitRow> {
         ("Rule sets of a pack", count(dir::RULE_SETS_MAX), "2 to 5", REJECTED),
         ("Rule set file", bytes(dir::FILE_BYTES_MAX), "1 KB", REJECTED),
         ("Scripted rules, uncompressed", bytes(BUNDLE_BYTES_MAX), "Pokémon Showdown is 8 MB", REJECTED),
-        ("Scripted rules, compressed, below feature level 11", bytes(PACK_BYTES_MAX), "a third of the uncompressed size", "no battle can use them, and the reason is logged"),
         ("Look of a pack", bytes(serverv2_battle::scripted::pack::LOOK_BYTES_MAX), "10 KB", REJECTED),
         ("Assets of a pack", bytes(assets::ASSETS_BYTES_MAX), "a few MB of pictures and sounds", REJECTED),
         ("Asset files of a pack", count(assets::ASSET_FILES_MAX), "one per card or piece", REJECTED),

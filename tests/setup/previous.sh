@@ -16,8 +16,8 @@ if [[ ! -x $2/debug/serverv2-$name ]]; then
     mkdir -p "$tree"
     git archive "$commit" | tar -x -C "$tree"
     bash "$(dirname "$0")/variant.sh" "$tree" "$name"
-    # Versions up to 0.5.0 use rust-embed, which compiles only with the same debug assertions as its user.
-    embed=(--config=profile.dev.package.rust-embed{,-impl,-utils}.debug-assertions=true)
-    cargo build --locked --workspace "${embed[@]}" --bin "serverv2-$name" --manifest-path "$tree/Cargo.toml" --target-dir "$2" >&2
+    # With its fail points, it can form a cluster at a lower feature level.
+    features=serverv2-battle/failpoints,serverv2-stores/failpoints
+    cargo build --locked --workspace --features "$features" --bin "serverv2-$name" --manifest-path "$tree/Cargo.toml" --target-dir "$2" >&2
 fi
 printf '%s\n' "$2/debug/serverv2-$name"

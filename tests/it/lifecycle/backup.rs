@@ -263,8 +263,8 @@ async fn truncated_or_corrupt_backup_creates_no_dir() {
 }
 
 #[tokio::test]
-async fn departed_nodes_are_removed_only_after_manual_upgrade() {
-    let old = |_, options: Options| options.env("SERVERV2_PRETEND_LEVEL", "1");
+async fn departed_nodes_are_forgotten_and_the_restored_level_can_be_raised() {
+    let old = |_, options: Options| options.env("SERVERV2_PRETEND_LEVEL", "14");
     let cluster = TestCluster::start_with(old).await;
     let temp_dir = tempfile::tempdir().expect("create a temporary directory");
     let file = temp_dir.path().join("one.backup");
@@ -274,14 +274,11 @@ async fn departed_nodes_are_removed_only_after_manual_upgrade() {
     let mut server = restored(&file, 7, options).await;
     server.restart().await;
     server.wait_for_log("`serverv2 cluster upgrade` to enable it").await;
-    server.wait_for_log("marked an unresponsive node dead").await;
-    assert!(
-        !server.has_logged("forgot a removed node"),
-        "an older build could not decode that command"
-    );
-    let text = success_output(&run_cli(&server, &["cluster", "upgrade"]).await);
-    assert!(text.contains("feature level from 1 to 15"), "{text}");
     server.wait_for_log("forgot a removed node").await;
+    let gone = || async { server.log().count("marked an unresponsive node dead") };
+    eventually("all old nodes to be marked dead", gone, |count| *count == 3).await;
+    let text = success_output(&run_cli(&server, &["cluster", "upgrade"]).await);
+    assert!(text.contains("feature level from 14 to 15"), "{text}");
     let text = success_output(&run_cli(&server, &["cluster", "upgrade"]).await);
     assert!(text.contains("is already 15"), "{text}");
 }

@@ -131,10 +131,6 @@ pub(super) const TESTED_BY: &[(&str, &str)] = &[
         "oldest_login_of_a_player_is_evicted",
     ),
     ("Secret ids of one player", "oldest_secret_id_of_a_player_is_evicted"),
-    (
-        "Such logins of all players, below feature level 10",
-        "oldest_token_family_is_evicted_but_revocations_are_not",
-    ),
     ("Request IDs remembered for one player", "only_newest_64_client_keys_are_kept"),
     ("Settings file", "file_size_limit_is_inclusive"),
     ("Secret file", "file_size_limit_is_inclusive"),
@@ -149,7 +145,6 @@ pub(super) const TESTED_BY: &[(&str, &str)] = &[
     ("Rule sets of a pack", "files_in_any_encoding_are_read_and_other_files_ignored"),
     ("Scripted rules, uncompressed", "size_limit_includes_source_map"),
     ("Look of a pack", "look_size_is_limited"),
-    ("Scripted rules, compressed, below feature level 11", "pack_size_is_limited"),
     ("One part of scripted rules in the Raft log", "pack_size_is_limited"),
     ("Packs stored by a cluster", "pack_over_limit_evicts_oldest_unused_pack"),
     (

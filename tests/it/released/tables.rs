@@ -2,12 +2,14 @@
 
 use serde_json::{Value, json};
 
-use super::{assert_includes, fixtures, node_with, read_json, restored, text, unpacked};
+use super::{
+    assert_includes, backend_get, fixtures, node_with, open, read_json, rendered_report, restored,
+    text, unpacked, upgrade,
+};
 use crate::harness::process::Options;
 use crate::harness::{Client, ClientBuilder, Http, Server, eventually};
 
 const LOGIN_SECRET: &str = "login-secret-0123456789abcdef0123456789";
-const BACKEND_SECRET: &str = "backend-secret-0123456789abcdef0123456789";
 
 #[tokio::test]
 async fn tables_that_replicate_their_choices_continue() {
@@ -30,10 +32,11 @@ async fn assert_tables_continue(rules: &str, options: impl Fn() -> Options) {
     for stored in fixtures("tables.json") {
         let expected = &read_json(&stored.join("tables.json"))[rules];
         let [archive, backup] = ["tar.gz", "bin"].map(|it| stored.join(format!("{rules}.{it}")));
-        for dir in [unpacked(&archive), restored(&backup).await] {
+        for (dir, is_killed) in [(unpacked(&archive), true), (restored(&backup).await, false)] {
             let options = options().env("EXTERNAL_LOGIN_SECRET", LOGIN_SECRET);
-            let mut server = node_with(options.env("BACKEND_SECRET", BACKEND_SECRET), dir);
-            server.restart().await;
+            let mut server = node_with(options, dir);
+            open(&mut server, &stored, is_killed).await;
+            upgrade(&server).await;
             assert_places(&server, &expected["ended"]).await;
             for name in ["live", "idle"] {
                 finish(&server, name, &expected[name]).await;
@@ -66,11 +69,10 @@ async fn connect(server: &Server, external_id: &str) -> Client {
 }
 
 async fn assert_places(server: &Server, table: &Value) {
-    let path = format!("/api/v1/backend/battles/{}", text(&table["roomId"]));
-    let token = format!("Bearer {BACKEND_SECRET}");
-    let fetch =
-        async || Http::get(server, &path).header("authorization", &token).send().await.json();
+    let path = format!("/battles/{}", text(&table["roomId"]));
+    let fetch = || backend_get(server, &path);
     let battle = eventually("the result", fetch, |it| it["data"]["result"].is_object()).await;
     let places = [2, 1, 3, 4].map(|place| json!({"place": place}));
     assert_includes(&battle["data"]["result"]["places"], &json!(places));
+    rendered_report(server, &table["roomId"]).await;
 }

@@ -17,9 +17,9 @@ import { smallVolume } from '../volume.mjs'
 import { eventually } from '../wait.mjs'
 
 /** Writes a pack with scripted rules, and returns the setting that loads it. */
-function pack(choose, padding = '') {
+function pack(choose) {
   const rules = `export default { start: () => ({}), choices: () => ['go'], choose() { ${choose} }, end: () => false, view: () => ({}) }`
-  return { PACKS_DIR: writePack('solo', `${rules}\n// ${padding}\n`) }
+  return { PACKS_DIR: writePack('solo', rules) }
 }
 
 /** Opens connections that stay idle after one request, and returns a function that closes them. */
@@ -236,13 +236,14 @@ export const FAULTS = [
   },
   {
     name: 'rules-cannot-be-stored',
-    fires: ['PlayersAreNotPaired'],
+    fires: ['PlayersAreNotPaired', 'DiskIsAlmostFull'],
     async run(cluster) {
-      // They load, but below feature level 11 they are too large for the Raft log after compression.
-      const env = { ...pack('', randomBytes(9 << 20).toString('base64')), SERVERV2_PRETEND_LEVEL: '10' }
-      const { nodes: [node], prometheus } = await cluster.form({ env })
-      await prometheus.fires('PlayersAreNotPaired')
-      await node.cli('cluster', 'activate-pack', 'starter')
+      // They load, but no disk has room for an upload beside this reserve.
+      const { nodes: [node], prometheus } = await cluster.form({ env: { ...pack(''), DISK_RESERVE_BYTES: String(1e15) } })
+      await prometheus.fires('PlayersAreNotPaired', 'DiskIsAlmostFull')
+      await node.stop()
+      node.env = { ...node.env, DISK_RESERVE_BYTES: '' }
+      await node.resume()
     },
   },
   {

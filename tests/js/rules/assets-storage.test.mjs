@@ -19,8 +19,8 @@ function start(t, env, dir = temporary()) {
 }
 
 /** @param {Node} node @param {string} digest @param {string} name @param {Buffer} expected */
-async function assertServes({ url }, digest, name, expected, headers = {}) {
-  const response = await fetch(`${url}/web/packs/${digest}/assets/${name}`, { headers })
+async function assertServes({ url }, digest, name, expected) {
+  const response = await fetch(`${url}/web/packs/${digest}/assets/${name}`)
   assert.ok(expected.equals(Buffer.from(await response.arrayBuffer())), `${name}: ${response.status}`)
 }
 
@@ -43,22 +43,6 @@ test('a deployment uploads only new assets, and a backup has those of every vers
   await assertServes(restored, first.digest, 'copy.webm', film)
   await assertServes(restored, third.digest, 'card.png', card)
   assert.equal((await fetch(`${restored.url}/web/packs/${second.digest}/assets/card.png`)).status, 404)
-})
-
-test('a pack from below feature level 12 keeps its digest and its assets', async t => {
-  const [PACKS_DIR, film] = [lettersPack(), randomBytes(MIB)]
-  const node = await start(t, { PACKS_DIR, SERVERV2_PRETEND_LEVEL: '11' })
-  withAssets({ 'art/a.png': 'a', 'art/film.webm': film }, PACKS_DIR)
-  const { digest } = await deploy(node)
-  await node.kill()
-  delete node.env.SERVERV2_PRETEND_LEVEL
-  await node.start()
-  await node.cli('cluster', 'upgrade', '--yes')
-  assert.match(await node.cli('cluster', 'activate-pack', 'letters'), new RegExp(digest))
-  writeFiles({ 'art/film.webm': 'new' }, PACKS_DIR)
-  await assertServes(node, (await deploy(node)).digest, 'film.webm', Buffer.from('new'))
-  await assertServes(node, digest, 'film.webm', film)
-  await assertServes(node, digest, 'film.webm', film.subarray(16_000, 40_001), { range: 'bytes=16000-40000' })
 })
 
 test('slow downloads of an asset or a look hold no copy of it', async t => {

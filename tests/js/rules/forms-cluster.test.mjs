@@ -106,17 +106,6 @@ test('a private room needs no teams', async () => {
   assert.equal(await enter(bob, 'word'), null)
 })
 
-test('a value is refused until every node supports forms', async () => {
-  // Only the test build has this variable.
-  const server = await startServer({ PACKS_DIR: writePack('early', RULES), SERVERV2_PRETEND_LEVEL: '8', TURN_TIME_LIMIT: '600' })
-  try {
-    const pair = await battle([server, server])
-    assert.match(await enter(pair[0], 'word'), /serverv2 cluster upgrade/)
-  } finally {
-    await server.stop()
-  }
-})
-
 test('a bot fills in forms', async () => {
   const solo = RULES.replace('choices: () =>', 'choices: (state, seat) => seat === 1 &&').replace(', { stop: true }', '')
   const picky = solo.replace("words.includes(word) ? 'Taken.' : null", "word === 'sesame'").replace('end:', "suggest: () => ['sesame'], end:")

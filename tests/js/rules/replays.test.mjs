@@ -47,9 +47,6 @@ async function restart(node, player) {
   return eventually('a login', () => Writer.at(node, player.account))
 }
 
-/** @param {Writer} player */
-const failure = async player => (await player.hears('roomClosed')).reason
-
 /** @param {import('../server.mjs').Node[]} nodes */
 const hasAlert = async nodes => /replica_faults_total\S*"differed"\S* [1-9]/.test(String(await Promise.all(nodes.map(it => it.metrics()))))
 
@@ -107,15 +104,6 @@ describe('rules that are not deterministic', { concurrency: true }, () => {
       await next[0].choose('win')
     }
     await until('the alert', () => hasAlert(nodes))
-  })
-
-  test('fail without an owner, before two nodes show different battles', async t => {
-    const { nodes } = await serve(t, '', env => startCluster({ ...env, SERVERV2_PRETEND_LEVEL: '13' }))
-    const players = await writers(nodes[0], nodes[1])
-    await meet(players)
-    await players[0].ask('submitPlayerSelection', 'one')
-    assert.deepEqual(await Promise.all(players.map(failure)), ['rules_failed', 'rules_failed'])
-    assert.equal(new Set(JSON.stringify(players.map(it => it.events)).match(/one\d/g)).size, 1)
   })
 
   test('commit a large state, and a slow choice although the opponent keeps choosing', async t => {

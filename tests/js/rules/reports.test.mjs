@@ -69,7 +69,7 @@ async function database(t) {
 
 for (const [name, envOf, more] of [
   ['deferred', () => ({}), ''],
-  ['recorded', () => ({ DEFER_BATTLE_REPORTS: 'false', LIST_PRIVATE_BATTLES: 'true' }), "views: 'message',"],
+  ['recorded', () => ({ DEFER_BATTLE_REPORTS: 'false' }), "views: 'message',"],
   ['in PostgreSQL', database, "replicate: 'state',"],
 ]) {
   test(`each reader gets only their part of a report that is ${name}`, async t => {

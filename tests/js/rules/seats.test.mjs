@@ -342,17 +342,6 @@ test('PostgreSQL and Redis have every seat, until its player is erased', async t
   assert.equal(standings((await rest(node, `/battles/${listed.id}`)).players), expected)
 })
 
-test('a pack with seats or options is not activated below their feature level', async t => {
-  const packOf = (id, more) => ({ [`${id}/pack.json`]: JSON.stringify({ id, rules: 'rules.js', ...more }), [`${id}/rules.js`]: RULES })
-  const dir = writeFiles(packOf('plain'))
-  const { node, stop } = await startServer({ PACKS_DIR: dir, SERVERV2_PRETEND_LEVEL: '11' })
-  t.after(stop)
-  writeFiles({ ...packOf('seats', { seats: { min: 2, max: 3 } }), ...packOf('options'), 'options/rulesets/any.toml': `id = "any"\n${OPTIONS}` }, dir)
-  for (const id of ['seats', 'options']) {
-    await assert.rejects(node.cli('cluster', 'activate-pack', id), { stderr: new RegExp(`use ${id}, which need feature level 13`) })
-  }
-})
-
 test('rules test finds a secret that leaks to any one seat', async () => {
   const check = rules => serverv2('rules', 'test', pack(rules), '--battles', '40', '--seed', '1')
   await check(RULES)

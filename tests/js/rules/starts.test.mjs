@@ -183,11 +183,6 @@ for (const store of ['the cluster', 'PostgreSQL']) {
     await until('its end', () => node.operate('erasure', 'status').then(it => it.unfinished === 0 && !it.waitingForBattles))
     const report = await rest(node, `/battles/${reportId}`)
     assert.deepEqual([report.players.map(it => it.place), JSON.stringify(report).includes(cy.playerId), await count('/battles')], [[1, 1, 3], false, 1])
-
-    await node.terminate()
-    node.env.LIST_PRIVATE_BATTLES = 'true'
-    await node.start()
-    assert.equal(await count('/battles'), 4)
   })
 }
 
@@ -259,7 +254,7 @@ test('battles start in every way during a rolling upgrade and after the raise of
   t.after(() => Promise.all(nodes.map(it => it.kill())))
   const [old, current] = [nodes[0], nodes[0].command[0]]
   old.command[0] = previous ?? current
-  old.env.SERVERV2_PRETEND_LEVEL = previous ? '' : '13'
+  old.env.SERVERV2_PRETEND_LEVEL = previous ? '' : '14'
   await Promise.all(nodes.map(it => it.start()))
   const startAll = async at => {
     const tables = []
