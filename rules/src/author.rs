@@ -53,3 +53,11 @@ pub(crate) fn steps_max(seats: usize) -> usize {
 
 /// Maximum size of a choice, in bytes of JSON. Clients cannot send more.
 pub const CHOICE_BYTES_MAX: usize = 1_024;
+
+/// Returns the text of a file. A byte order mark overrides UTF-8.
+fn decode(bytes: &[u8]) -> Result<std::borrow::Cow<'_, str>, String> {
+    match encoding_rs::UTF_8.decode(bytes) {
+        (text, _, false) => Ok(text),
+        (_, encoding, true) => Err(format!("the file is not valid {}", encoding.name())),
+    }
+}

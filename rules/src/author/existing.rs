@@ -44,8 +44,7 @@ impl Export {
         let unusable = |why: String| CreateError::Unusable(format!("{}: {why}", escaped(path)));
         let file = Path::new(path).canonicalize().map_err(|error| unusable(error.to_string()))?;
         let source = fs::read(&file).map_err(|error| unusable(error.to_string()))?;
-        // Without its zero bytes, UTF-16 has the same names.
-        let source = String::from_utf8_lossy(&source).replace('\0', "");
+        let source = super::decode(&source).map_err(unusable)?;
         let name = match (name, exports_of(&source).as_slice()) {
             (Some(name), _) if !name.is_empty() && name.chars().all(is_in_name) => name,
             (None, names) if names.contains(&"default") => "default",

@@ -105,12 +105,7 @@ impl BattleFile {
         if bytes.len() as u64 > FILE_BYTES_MAX {
             return Err(format!("the file is larger than {} MiB", FILE_BYTES_MAX / 1024 / 1024));
         }
-        // A byte order mark overrides UTF-8.
-        let (text, encoding, is_invalid) = encoding_rs::UTF_8.decode(&bytes);
-        if is_invalid {
-            return Err(format!("the file is not valid {}", encoding.name()));
-        }
-        Self::parse(&text)
+        Self::parse(&super::decode(&bytes)?)
     }
 
     fn parse(text: &str) -> Result<Self, String> {
