@@ -299,11 +299,6 @@ pub trait Battle: Visible + Send {
         false
     }
 
-    /// Whether each step is computed by one node, and stored with its result.
-    fn stores_results(&self) -> bool {
-        false
-    }
-
     /// Pauses the clocks for up to `ms` while this player waits for a rebuild. 0 ends the pause. Only called for
     /// scripted battles.
     fn pause(&mut self, _seat: Seat, _ms: u32, _call: CallContext) {}
@@ -347,9 +342,6 @@ pub trait Battle: Visible + Send {
     fn is_cold(&self) -> bool {
         false
     }
-
-    /// Replays a cold battle in another rules process.
-    fn warm_up(&mut self) {}
 }
 
 /// Returns the protocol's name for an end reason (docs/protocol §5.6 `BATTLE_END`).

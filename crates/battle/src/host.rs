@@ -20,7 +20,6 @@ mod mailbox;
 mod meter;
 mod offload;
 mod owned;
-mod released;
 mod repair;
 mod repeat_close;
 mod room;
@@ -269,7 +268,7 @@ impl BattleHost {
         self.mailbox(room).write(room, |work| work.callbacks.push(Box::new(callback)));
     }
 
-    /// Whether the room is being replayed, is in a slow call or waits for a confirmation. Its pending work is held until that finishes.
+    /// Whether the room is being replayed or is in a slow call. Its pending work is held until that finishes.
     pub fn is_replaying(&self, room: RoomId) -> bool {
         self.mailbox(room).holds(room)
     }

@@ -17,7 +17,6 @@ mod inputs;
 mod missed;
 mod offer;
 mod owned;
-mod released;
 mod steps;
 
 use std::collections::{BTreeMap, VecDeque};
@@ -26,8 +25,8 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
 use serverv2_machine::{
-    Added, BACKEND_LEVEL, BattleSetup, Clocks, Digest, LogTime, Outcome, PerSeat, PlayerId,
-    RecordTurn, RoomId, RuleSetId, Seat, Seats, SocketId, TABLES_LEVEL, Turn, WallTime,
+    Added, BattleSetup, Clocks, Digest, LogTime, Outcome, PerSeat, PlayerId, RecordTurn, RoomId,
+    RuleSetId, Seat, Seats, SocketId, Turn, WallTime,
 };
 
 pub use self::choices::{Choice, NEEDS_UPGRADE};
@@ -35,7 +34,6 @@ pub use self::closing::Closing;
 pub(crate) use self::ending::{Ending, Recipient};
 use self::fanout::Fanout;
 pub use self::frozen::AfterReady;
-use self::inputs::Computed;
 pub use self::inputs::InputGap;
 use self::missed::Missed;
 pub use self::missed::{MissedMessage, Resumed};
@@ -47,6 +45,7 @@ use super::engine::{
     AnimationStart, Battle, BattleEngine, ChoiceResult, ClockSnapshot, Progress, Selection,
     SetupError, TimerConfig, TimerState, Viewer,
 };
+use super::version::BattleVersion;
 
 /// Maximum number of repeatable inputs (animations, ready, replaced choices) per seat and battle. The gateway rejects
 /// further ones, so that a player cannot exhaust [`serverv2_machine::limits::INPUTS_MAX`] to avoid a defeat.
@@ -153,8 +152,6 @@ pub struct Replica {
     digests: VecDeque<(u32, Digest)>,
     progress: Progress,
     fanout: Fanout,
-    /// The next input, if the battle has taken it but nothing has been sent yet.
-    computed: Option<Computed>,
     last_step: LastStep,
     broken: bool,
     /// Whether the node has met trouble in the middle of an input.
@@ -171,7 +168,7 @@ impl Replica {
     ) -> Result<Self, SetupError> {
         let mut battle = engine.init(&setup)?;
         let rule_set = engine.rule_sets().get_or_default(rule_set.map(RuleSetId::as_str));
-        battle.set_rule_set(rule_set.at_level(*setup.level));
+        battle.set_rule_set(rule_set.for_version(BattleVersion::of(&setup)));
         let ready_by = setup.at.plus_ms(rule_set.ready_ms());
         let progress = battle.progress();
         let mut fanout = Fanout::default();
@@ -196,7 +193,6 @@ impl Replica {
             digests: VecDeque::new(),
             progress,
             fanout,
-            computed: None,
             last_step: LastStep::default(),
             broken: false,
             is_incomplete: false,
@@ -223,14 +219,6 @@ impl Replica {
     /// Removes all observers.
     pub fn stop_observing(&mut self) {
         self.fanout.stop_observing();
-    }
-
-    /// See [`Battle::warm_up`].
-    pub fn warm_up(&mut self) {
-        self.battle.warm_up();
-        if !self.broken {
-            self.progress = self.battle.progress();
-        }
     }
 
     /// Returns the room id.
@@ -302,36 +290,24 @@ impl Replica {
         self.prompts[seat]
     }
 
-    /// Returns the command that records whose turn it is in a correspondence battle, at this feature level. The turn
-    /// after input `recorded` has been recorded.
-    pub fn record_turn(&self, recorded: u32, level: u32) -> RecordTurn {
+    /// Returns the command that records whose turn it is in a correspondence battle. The turn after input `recorded` has
+    /// been recorded.
+    pub(crate) fn record_turn(&self, recorded: u32) -> RecordTurn {
         let Progress { pending, wake_at, .. } = &self.progress;
         let Clocks { turn_s, total_s, .. } = self.setup.clocks;
         let prompt = |seat| pending.contains(&seat).then(|| self.prompt(seat));
-        let mut turn = Turn {
+        let clocks = self.battle.clocks(self.setup.at, self.setup.wall);
+        let turn = Turn {
             after: self.last_input(),
             prompts: self.setup.players.seats().map(prompt).collect(),
             deadline: wake_at.filter(|_| turn_s > 0 || total_s > 0),
-            ..Turn::default()
+            deadlines: Added(clocks.seats().map(|it| self.battle.deadline(it)).collect()),
+            is_hidden: Added(clocks.iter().any(|it| it.is_hidden)),
+            warning_ms: Added(self.warning_ms),
+            left: Added(clocks.iter().map(|it| it.has_left).collect()),
         };
-        let mut news = Added::default();
-        if level >= BACKEND_LEVEL {
-            *turn.deadlines =
-                self.setup.players.seats().map(|it| self.battle.deadline(it)).collect();
-            *turn.is_hidden =
-                self.battle.clocks(self.setup.at, self.setup.wall).iter().any(|it| it.is_hidden)
-                    && level >= TABLES_LEVEL;
-            *turn.warning_ms = self.warning_ms;
-            *turn.left = self
-                .battle
-                .clocks(self.setup.at, self.setup.wall)
-                .iter()
-                .map(|it| it.has_left)
-                .collect();
-            *news =
-                self.fanout.missed.as_ref().map(|it| it.news_after(recorded)).unwrap_or_default();
-        }
-        RecordTurn { room: self.room, turn, news }
+        let news = self.fanout.missed.as_ref().map(|it| it.news_after(recorded));
+        RecordTurn { room: self.room, turn, news: Added(news.unwrap_or_default()) }
     }
 
     /// Whether the battle is over on this replica, with or without a result.

@@ -29,6 +29,7 @@ use self::settings::RuleSetSettings;
 use self::team::TeamRules;
 use super::clocks::ClockRules;
 use super::manifest::PackError;
+use super::version::BattleVersion;
 
 /// Id that clients send to request the default rule set.
 const STANDARD: &str = "standard";
@@ -72,8 +73,8 @@ pub struct RuleSet {
     options: RuleSetSettings,
     /// Whether its pack does.
     declares_seats: bool,
-    /// A built-in rule set as it is in battles from below feature level 14, without what it has from the pack's default.
-    released: Option<Arc<Self>>,
+    /// A built-in rule set without what it has from the pack's default, for stored battles that began so.
+    plain: Option<Arc<Self>>,
 }
 
 impl RuleSet {
@@ -82,9 +83,9 @@ impl RuleSet {
         self.queue.rule_set.as_str()
     }
 
-    /// Returns this rule set for a battle that has begun at a feature level.
-    pub(crate) fn at_level(&self, level: u32) -> &Self {
-        self.released.as_deref().filter(|_| level < TABLES_LEVEL).unwrap_or(self)
+    /// Returns this rule set as a battle of this version has it.
+    pub(crate) fn for_version(&self, version: BattleVersion) -> &Self {
+        self.plain.as_deref().filter(|_| !version.inherits_default_rule_set()).unwrap_or(self)
     }
 
     /// Returns a built-in rule set with all that a pack's rules get from its default one, and may rely on.
@@ -93,7 +94,7 @@ impl RuleSet {
             queue: QueueConfig { seating: default.queue.seating.clone(), ..self.queue() },
             settings: default.settings.clone(),
             options: default.options.clone(),
-            released: Some(self.clone()),
+            plain: Some(self.clone()),
             ..Self::clone(self)
         }
     }

@@ -103,7 +103,7 @@ impl NodeTrouble {
     }
 }
 
-/// A battle that has an owner, or gets one when the feature level is raised.
+/// A scripted battle. A stored one may have begun without an owner.
 pub trait OwnedBattle {
     /// Whether the battle had an owner at its last input.
     fn has_owner(&self) -> bool;

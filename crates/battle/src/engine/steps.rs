@@ -1,10 +1,10 @@
 //! The interface to the steps of scripted rules. A step is an input that calls them, and they may be wrong in ways that
 //! the built-in engine cannot: a variable outside their state makes a second run differ from the first.
 //!
-//! There are two remedies. By default, every replica runs each step and compares its fingerprint with the one in the Raft
-//! log. With `replicate: 'state'`, one replica runs it, and the Raft log holds its result.
+//! There are two remedies. By default, a replica that runs a step again compares its fingerprint with the one in the
+//! Raft log. With `replicate: 'state'`, the Raft log holds its result.
 
-use serverv2_machine::{Blob, Input, NumberedInput, Seat};
+use serverv2_machine::{NumberedInput, Seat};
 use serverv2_rules::RulesError;
 
 use crate::engine::{CallContext, ChoiceResult, Sink};
@@ -14,15 +14,13 @@ use crate::engine::{CallContext, ChoiceResult, Sink};
 pub enum ViewEffort {
     /// None: only a view that has been computed counts.
     Cached,
-    /// Computes the view if that adds little to the battle's cost.
-    IfCheap,
     /// Computes the view.
     Always,
 }
 
 /// The steps of a battle with scripted rules.
 pub trait BattleSteps {
-    /// Called after each input. Returns the fingerprint of its events if it was a step that has to be confirmed. A
+    /// Called after each input. Returns the fingerprint of its events if it was a step without an owner. A
     /// choice is one even if the rules refuse it.
     fn finish_input(&mut self, is_choice: bool) -> Option<u64>;
 
@@ -35,18 +33,7 @@ pub trait BattleSteps {
     /// Fails the battle, because it differs at this input from what its players saw.
     fn diverge(&mut self, error: &RulesError, input: u32);
 
-    /// Computes the result of a choice, without taking it. The error is a refusal for the player.
-    fn compute_choice(
-        &mut self,
-        seat: Seat,
-        choice: &str,
-        call: CallContext,
-    ) -> Result<Blob, String>;
-
-    /// Computes the start or the timeout that is due, without taking it. Returns `None` if a plain tick is enough.
-    fn compute_due(&mut self, call: CallContext) -> Option<(Input, Blob)>;
-
-    /// Takes a step with the result that a replica has computed.
+    /// Takes a step with the result that is stored with it.
     fn apply_result(
         &mut self,
         step: &NumberedInput,

@@ -1,32 +1,28 @@
 //! Runs replays on a second thread, so that they never block a worker's live battles.
 //!
-//! A room needs a replay when a node opens a scripted battle that is in progress, when its rules process has died, and
-//! when its replica is repaired. The room is then moved out of the worker, and the mailbox holds its work until it
-//! returns. Replays run sequentially. They share rules processes with live battles, one call at a time.
+//! A room needs a replay when its replica is repaired (`host/repair.rs`). The room is then moved out of the worker, and
+//! the mailbox holds its work until it returns. Replays run sequentially. They share rules processes with live battles,
+//! one call at a time. A room also returns here from a recovery (`host/owned/recovery.rs`) or a helper (`host/offload.rs`).
 //!
 //! While a player on this node waits for a replay, the battle's clocks are paused through the Raft log.
 
 use std::panic::{AssertUnwindSafe, catch_unwind};
-use std::sync::Arc;
 use std::sync::mpsc::{SendError, Sender, channel};
 use std::time::Duration;
 
-use serverv2_machine::{
-    BattleSetup, Checkpoint, Machine, NodeId, NumberedInput, PauseClocks, PerSeat, RoomId,
-    SCRIPTED_LEVEL, Seat,
-};
+use serverv2_machine::{Machine, NodeId, NumberedInput, PauseClocks, PerSeat, RoomId, Seat};
 use serverv2_raft::{Cluster, ProposeError};
 use tokio::sync::oneshot;
 use tokio::time::{Instant, timeout};
 use tracing::{debug, error};
 
 use super::mailbox::Replayed;
-use super::repair::{ReplicaErrorCounts, build, count, inject_divergence};
-use super::room::{HostedRoom, abort};
+use super::repair::{ReplicaErrorCounts, count, inject_divergence};
+use super::room::abort;
 use super::work::RoomWork;
 use super::worker::Worker;
 use crate::engine::Viewer;
-use crate::replica::REPLAY_CPU_FACTOR;
+use crate::replica::{REPLAY_CPU_FACTOR, Replica};
 
 /// Interval at which a running replay checks for players who have started to wait for it.
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
@@ -38,7 +34,7 @@ const RENEW_PAUSE: Duration = Duration::from_secs(20);
 
 pub(super) type Job = Box<dyn FnOnce() + Send>;
 
-/// Placeholder for a room that is being replayed, is with a helper (`host/offload.rs`) or waits for a confirmation.
+/// Placeholder for a room that is being replayed or is with a helper.
 #[derive(Default)]
 pub(super) struct ReplayInProgress {
     /// Whether the worker reconciled its replicas with the replicated state during the replay.
@@ -54,31 +50,11 @@ impl ReplayInProgress {
 }
 
 impl Worker {
-    /// Builds a room's replica from its checkpoint and the inputs whose messages no local socket needs.
-    pub(super) fn open_in_background(
-        &mut self,
-        id: RoomId,
-        (setup, coordinator): (Arc<BattleSetup>, NodeId),
-        pending: RoomWork,
-    ) {
-        let (cluster, engines, errors) =
-            (self.cluster.clone(), self.engines.clone(), self.errors.clone());
-        let (history, rule_set) = (pending.history().to_vec(), self.rule_set(id));
-        self.spawn_replay(id, pending, move || {
-            let checkpoint = checkpoint_within(&cluster, id, &history);
-            let replica = build(&engines, id, &setup, rule_set.as_ref(), checkpoint.as_ref())?;
-            let from = replica.last_input();
-            debug!(room.id = %id, from, to = history.len(), "replaying a battle");
-            Ok(replay(HostedRoom::new(replica, coordinator), &history, &errors))
-        });
-    }
-
-    /// Replays a room's inputs after a repair, or into a new rules process.
+    /// Replays a room's inputs after a repair.
     pub(super) fn replay_in_background(&mut self, id: RoomId, mut pending: RoomWork) {
-        let (missed, rule_set) = (self.missed(id).map(|state| state.inputs), self.rule_set(id));
+        let mut inputs = self.missed(id).map(|state| state.inputs).unwrap_or_default();
         let Some(mut room) = self.rooms.remove(&id) else { return };
-        let mut inputs = missed.filter(|_| room.needs_replay).unwrap_or_default();
-        // Steps that sockets have yet to see go the usual way, which confirms them.
+        // Steps that sockets have yet to see go the usual way, with their transcripts.
         if let Some(until) = room.replay_until.take() {
             let later = inputs.split_off(inputs.partition_point(|input| input.number <= until));
             let queued = std::mem::replace(&mut pending.inputs, later);
@@ -86,41 +62,15 @@ impl Worker {
         }
         inputs
             .retain(|input| pending.first_input_to_send().is_none_or(|first| input.number < first));
-        let (cluster, engines, errors) =
-            (self.cluster.clone(), self.engines.clone(), self.errors.clone());
-        self.spawn_replay(id, pending, move || {
-            room.needs_replay = false;
-            room.replica.warm_up();
-            room = replay(room, &inputs, &errors);
-            // The checkpoint may have what a replay from the start cannot reach.
-            if room.replica.has_diverged()
-                && let Some(checkpoint) = checkpoint_within(&cluster, id, &inputs)
-            {
-                let setup = room.replica.setup();
-                let mut replica = build(&engines, id, setup, rule_set.as_ref(), Some(&checkpoint))?;
-                replica.take_over_from(&mut room.replica);
-                room.replica = replica;
-                room = replay(room, &inputs, &errors);
-            }
-            Ok(room)
-        });
-    }
-
-    fn spawn_replay(
-        &mut self,
-        id: RoomId,
-        pending: RoomWork,
-        replay_fn: impl FnOnce() -> Result<HostedRoom, String> + Send + 'static,
-    ) {
+        room.needs_replay = false;
         let (pause, finished) = oneshot::channel();
         self.runtime.spawn(pause_clocks(self.cluster.clone(), id, finished));
         self.replaying.insert(id, ReplayInProgress::pausing(pause));
         self.mailbox.hold(id);
-        let mailbox = self.mailbox.clone();
+        let (mailbox, errors) = (self.mailbox.clone(), self.errors.clone());
         let job = Box::new(move || {
-            let room = catch_unwind(AssertUnwindSafe(replay_fn));
-            let room = room.unwrap_or_else(|_| Err("the engine panicked".to_owned()));
-            mailbox.return_replayed(Replayed { id, room: room.map(Some), work: pending });
+            replay(&mut room.replica, &inputs, &errors);
+            mailbox.return_replayed(Replayed { id, room: Ok(Some(room)), work: pending });
         });
         // If the thread could not be started, run the replay inline.
         if let Err(SendError(job)) =
@@ -159,16 +109,6 @@ impl Worker {
     }
 }
 
-/// Returns a room's checkpoint, unless it is beyond these inputs.
-fn checkpoint_within(
-    cluster: &Cluster,
-    id: RoomId,
-    inputs: &[NumberedInput],
-) -> Option<Checkpoint> {
-    let checkpoint = cluster.read(|_, records| Checkpoint::load(records, id)).value;
-    checkpoint.filter(|it| it.after as usize <= inputs.len())
-}
-
 /// Gives sockets and Raft priority over the calling thread.
 pub(super) fn lower_priority() {
     if let Err(error) = serverv2_platform::set_thread_niceness(WORKER_NICENESS) {
@@ -192,12 +132,7 @@ pub(super) fn start_thread(name: &str) -> Sender<Job> {
 
 /// Replays inputs. An engine panic permanently breaks the replica, because another rebuild would replay the same
 /// inputs.
-fn replay(
-    mut room: HostedRoom,
-    inputs: &[NumberedInput],
-    errors: &ReplicaErrorCounts,
-) -> HostedRoom {
-    let replica = &mut room.replica;
+fn replay(replica: &mut Replica, inputs: &[NumberedInput], errors: &ReplicaErrorCounts) {
     replica.set_time_limit_factor(REPLAY_CPU_FACTOR);
     let replay_all = || {
         inputs.iter().skip(replica.last_input() as usize).for_each(|_| inject_divergence(replica));
@@ -209,13 +144,12 @@ fn replay(
         }
     };
     if catch_unwind(AssertUnwindSafe(replay_all)).is_err() {
-        let (id, reason) = (room.replica.room(), "the engine panicked during a replay");
+        let (id, reason) = (replica.room(), "the engine panicked during a replay");
         error!(room.id = %id, reason, "aborting a battle that cannot continue");
         count(&errors.failed);
         count(&errors.given_up);
-        room.replica.mark_broken();
+        replica.mark_broken();
     }
-    room
 }
 
 /// Keeps a battle's clocks paused while a player on this node waits for its replay.
@@ -256,5 +190,5 @@ fn has_local_player(machine: &Machine, room: RoomId, seat: Seat, me: NodeId) -> 
     // No clock runs before all players are ready.
     let room = room.filter(|room| room.inputs.len() >= room.seats.count());
     let session = room.and_then(|room| machine.session(room.seats.get(seat)?.session));
-    machine.level() >= SCRIPTED_LEVEL && session.is_some_and(|session| session.node == me)
+    session.is_some_and(|session| session.node == me)
 }

@@ -1,11 +1,8 @@
 //! Polls a worker's rooms and proposes the commands that are due: ticks, ends, aborts, digests and checkpoints.
 
-use std::cell::LazyCell;
 use std::time::{Duration, Instant};
 
-use serverv2_machine::{
-    Command, CorrespondenceView, OWNER_LEVEL, RoomId, SCRIPTED_LEVEL, StateDigest,
-};
+use serverv2_machine::{Command, CorrespondenceView, RoomId, StateDigest};
 use serverv2_raft::Cluster;
 
 use super::failed;
@@ -24,16 +21,11 @@ impl Worker {
     pub(super) fn poll_rooms(&mut self, rooms: Vec<RoomId>) {
         let cluster = self.cluster.clone();
         let (now, me) = (cluster.log_time(), cluster.node());
-        let level = LazyCell::new(|| cluster.read(|machine, _| machine.level()).value);
         let is_single_node = !self.cluster.has_peers();
         let (mut due, mut broken, mut rank) = (Vec::new(), Vec::new(), None);
-        let (mut computed, mut deadlines) = (Vec::new(), Vec::new());
+        let mut deadlines = Vec::new();
         for id in rooms {
             let Some(room) = self.rooms.get_mut(&id) else { continue };
-            // An idle battle has had no work since the feature level was raised.
-            room.has_owner |= room.replica.setup().pack.is_scripted()
-                && !room.is_interrupted()
-                && *level >= OWNER_LEVEL;
             room.assess(me);
             if room.is_interrupted() {
                 self.resume_in_background(id, RoomWork::default());
@@ -46,15 +38,12 @@ impl Worker {
             }
             room.replica.resend_state(now);
             room.update_recorder(me, &self.recordings);
-            if room.coordinator == me
-                && room.replica.setup().pack.is_scripted()
-                && *level >= SCRIPTED_LEVEL
-            {
+            if room.coordinator == me && room.is_scripted() {
                 due.extend(self.exchange.checkpoints.save(room));
             }
             if room.coordinator == me
                 && !is_single_node
-                && !room.has_owner
+                && !room.is_scripted()
                 && !room.ended
                 && let Some((number, digest)) = room.replica.last_digest()
                 && number > room.digest_published
@@ -77,11 +66,8 @@ impl Worker {
                 Some(wait) if wait.is_zero() => {
                     let previous =
                         room.proposed.replace((room.replica.last_input(), Instant::now()));
-                    match room.due(id, *level) {
-                        Some(Command::TickBattle(_)) if room.has_owner => deadlines.push(id),
-                        Some(Command::TickBattle(_)) if room.replica.battle().stores_results() => {
-                            computed.push((id, room.replica.last_input()));
-                        }
+                    match room.due(id) {
+                        Some(Command::TickBattle(_)) if room.is_scripted() => deadlines.push(id),
                         Some(command) => {
                             if let Command::FailBattle(failed) = &command {
                                 let record = room.replica.battle().record();
@@ -117,7 +103,6 @@ impl Worker {
             self.propose(command);
         }
         deadlines.into_iter().for_each(|id| self.handle_deadline(id));
-        computed.into_iter().for_each(|(id, after)| self.propose_deadline(id, after));
     }
 
     /// Returns the time at which the next poll timer expires.

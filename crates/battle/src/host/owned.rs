@@ -1,4 +1,4 @@
-//! Battles with an [owner](crate::engine::owned).
+//! Scripted battles, each of which has an [owner](crate::engine::owned).
 //!
 //! A player's node forwards their choice (`forward.rs`). The owner runs it, sends its transcript to the nodes with
 //! viewers, and proposes the step (`steps.rs`). This file then feeds the committed input to each replica. A replica that
@@ -39,7 +39,7 @@ use crate::engine::Viewer;
 use crate::engine::owned::TranscriptKey;
 use crate::replica::{REPLAY_CPU_FACTOR, Replica};
 
-/// What a worker keeps for a battle with an owner, which may be another node.
+/// What a worker keeps for a scripted battle, whose owner may be another node.
 #[derive(Default)]
 pub(super) struct OwnedRoom {
     /// The choices that wait for their turn, oldest first.
@@ -97,7 +97,7 @@ impl HostedRoom {
     pub(super) fn assess(&mut self, me: NodeId) {
         let is_owner = self.coordinator == me;
         self.owned.is_given_up &= is_owner;
-        if !self.has_owner
+        if !self.is_scripted()
             || self.owned.is_given_up
             || self.replica.is_broken()
             || self.has_setback()
@@ -125,7 +125,7 @@ impl HostedRoom {
         }
     }
 
-    /// Whether this work needs only transcripts and cached views, or the step that has been prepared.
+    /// Whether this work of a scripted battle needs only transcripts and cached views, or the step that has been prepared.
     pub(super) fn is_light(&self, work: &RoomWork, me: NodeId) -> bool {
         let replica = &self.replica;
         let is_prepared = |input: &NumberedInput| {
@@ -134,8 +134,7 @@ impl HostedRoom {
         };
         let has_views =
             || replica.setup().players.seats().all(|seat| replica.has_view(Viewer::Player(seat)));
-        self.has_owner
-            && work.first_input_to_send().is_none()
+        work.first_input_to_send().is_none()
             && match work.coordinator.unwrap_or(self.coordinator) == me {
                 true => {
                     work.queries.is_empty()

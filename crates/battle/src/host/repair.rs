@@ -7,16 +7,14 @@
 //! it still differs, that node publishes its own digest, and the coordinator rebuilds in turn. Two rebuilt replicas
 //! that differ cannot be reconciled, because no third node could decide which is right for the players on both.
 //!
-//! A battle with an owner has no digests to compare, because one node runs it (`host/owned.rs`).
+//! A scripted battle has no digests to compare, because only its owner runs it (`host/owned.rs`).
 
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use serverv2_base::traces::{self, TraceStage};
-use serverv2_machine::{
-    BattleSetup, Checkpoint, Digest, NumberedInput, RoomId, RuleSetId, StateDigest,
-};
+use serverv2_machine::{BattleSetup, Digest, NumberedInput, RoomId, RuleSetId, StateDigest};
 use tracing::field::display;
 use tracing::{Span, debug, error, warn};
 
@@ -59,18 +57,17 @@ pub(super) fn count(counter: &AtomicU64) {
     counter.fetch_add(1, Ordering::Relaxed);
 }
 
-/// Builds a replica at its checkpoint, or else before its first input.
+/// Builds a replica before its first input.
 pub(super) fn build(
     engines: &Engines,
     id: RoomId,
     setup: &Arc<BattleSetup>,
     rule_set: Option<&RuleSetId>,
-    checkpoint: Option<&Checkpoint>,
 ) -> Result<Replica, String> {
     let Some(engine) = engines.get(&setup.pack) else {
         return Err(format!("this node has not loaded {}", setup.pack));
     };
-    let build = || Replica::resume(id, setup, rule_set, engine.as_ref(), checkpoint);
+    let build = || Replica::resume(id, setup, rule_set, engine.as_ref(), None);
     match catch_unwind(AssertUnwindSafe(build)) {
         Ok(built) => built.map_err(|error| error.to_string()),
         Err(_panic) => Err("the engine panicked".to_owned()),
@@ -112,14 +109,10 @@ impl Worker {
                 traces::start_span(TraceStage::Delivered, "told", cause.request)
             });
             inject_divergence(&mut room.replica);
-            let (has_owner, is_scripted) =
-                (room.has_owner, room.replica.setup().pack.is_scripted());
-            let play = || match (has_owner, is_scripted) {
-                (true, _) => self.consume_owned(id, input, cause.is_some()),
-                (false, true) => self.consume_released(id, input, cause.is_some()),
-                (false, false) => {
-                    _ = self.rooms.get_mut(&id).map(|room| room.replica.consume(input));
-                }
+            let is_scripted = room.is_scripted();
+            let play = || match is_scripted {
+                true => self.consume_owned(id, input, cause.is_some()),
+                false => _ = self.rooms.get_mut(&id).map(|room| room.replica.consume(input)),
             };
             match catch_unwind(AssertUnwindSafe(play)) {
                 Ok(()) => {
@@ -149,7 +142,7 @@ impl Worker {
         let setup = room.replica.setup().clone();
         let fresh = match already_rebuilt {
             true => Err("the replica was already rebuilt once".into()),
-            false => build(&self.engines, id, &setup, self.rule_set(id).as_ref(), None),
+            false => build(&self.engines, id, &setup, self.rule_set(id).as_ref()),
         };
         let Some(room) = self.rooms.get_mut(&id) else { return };
         match fresh {
@@ -159,7 +152,7 @@ impl Worker {
                 fresh.take_over_from(&mut room.replica);
                 room.replica = fresh;
                 count(&self.errors.rebuilt);
-                (room.needs_replay, room.confirming, room.recorder) = (true, None, None);
+                (room.needs_replay, room.recorder) = (true, None);
                 warn!(room.id = %id, inputs = self.last_number(id), "rebuilding a replica");
             }
             Err(reason) => {

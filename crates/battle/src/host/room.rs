@@ -4,9 +4,8 @@ use std::time::{Duration, Instant};
 
 use serverv2_machine::limits::{CHECKPOINT_BYTES_MAX, END_REASON_BYTES_MAX};
 use serverv2_machine::{
-    AbortBattle, Blob, Checkpoint, Command, ConfirmStep, Digest, EPOCH_LEVEL, EndBattle,
-    EndBattleWithReason, EndWithDetails, FailBattle, LogTime, NodeId, ResumeBattle, RoomId,
-    SCRIPTED_LEVEL, SaveCheckpoint, SocketId, TickBattle,
+    AbortBattle, Blob, Checkpoint, Command, Digest, EndBattle, EndBattleWithReason, EndWithDetails,
+    FailBattle, LogTime, NodeId, ResumeBattle, RoomId, SaveCheckpoint, SocketId, TickBattle,
 };
 use serverv2_raft::log_limited;
 
@@ -37,8 +36,6 @@ pub struct PeerDigest {
 pub(super) struct HostedRoom {
     pub(super) replica: Replica,
     pub(super) coordinator: NodeId,
-    /// Whether the coordinator is the battle's owner.
-    pub(super) has_owner: bool,
     pub(super) owned: OwnedRoom,
     /// Input number and time at which a command was first seen to be due.
     due_since: Option<(u32, Instant)>,
@@ -53,10 +50,6 @@ pub(super) struct HostedRoom {
     pub(super) needs_replay: bool,
     /// Number of the last input that this replay covers, if sockets wait for the later ones.
     pub(super) replay_until: Option<u32>,
-    /// The step that has to be confirmed before the replica continues.
-    pub(super) confirming: Option<ConfirmStep>,
-    /// Whether it has been logged that the rebuilt replica has diverged too.
-    pub(super) is_given_up: bool,
     /// The digest that triggered the repair. It is compared again after the replay.
     pub(super) divergent_digest: Option<PeerDigest>,
     /// Records the battle for its report.
@@ -78,7 +71,6 @@ impl HostedRoom {
         Self {
             replica,
             coordinator,
-            has_owner: false,
             owned: OwnedRoom::default(),
             due_since: None,
             proposed: None,
@@ -87,8 +79,6 @@ impl HostedRoom {
             rebuilt: false,
             needs_replay: false,
             replay_until: None,
-            confirming: None,
-            is_given_up: false,
             divergent_digest: None,
             recorder: None,
             checkpoint_checked_at: 0,
@@ -99,9 +89,14 @@ impl HostedRoom {
         }
     }
 
+    /// Whether the battle has scripted rules. Its coordinator is then its owner.
+    pub(super) fn is_scripted(&self) -> bool {
+        self.replica.setup().pack.is_scripted()
+    }
+
     /// Whether the room has to leave its worker before it can continue, for example for a replay.
     pub(super) fn is_interrupted(&self) -> bool {
-        self.needs_replay || self.confirming.is_some() || self.has_setback()
+        self.needs_replay || self.has_setback()
     }
 
     /// Returns the time until a proposal is due, or `None` if none is expected. `rank` is 0 on the coordinator,
@@ -112,13 +107,7 @@ impl HostedRoom {
         let is_suspended = self.replica.is_suspended();
         let takes_steps =
             !(is_suspended || has_failed || self.replica.is_over() || self.replica.is_broken());
-        if self.has_owner && (rank > 0 || takes_steps && self.is_busy()) {
-            return None;
-        }
-        // Only the coordinator decides that scripted rules have failed. On this node they may merely have been too
-        // slow. A node whose replica has diverged does not wait for it, because its players could not go on.
-        let rank = if self.replica.has_diverged() { 0 } else { rank };
-        if self.ended || has_failed && rank > 0 {
+        if self.ended || self.is_scripted() && (rank > 0 || takes_steps && self.is_busy()) {
             return None;
         }
         let due = !takes_steps || self.has_new_turn();
@@ -147,19 +136,18 @@ impl HostedRoom {
     }
 
     /// Returns the command to propose for the replica's state, or `None` if the replica is broken.
-    pub(super) fn due(&self, room: RoomId, level: u32) -> Option<Command> {
+    pub(super) fn due(&self, room: RoomId) -> Option<Command> {
         let after = self.replica.last_input();
         if self.replica.is_broken() {
             return None;
         }
         let timed_out = self.replica.timed_out;
-        let has_timeouts = level >= EPOCH_LEVEL && timed_out.iter().any(|it| *it);
+        let has_timeouts = timed_out.iter().any(|it| *it);
         let sides = self.replica.battle().end_sides();
         Some(match self.replica.end() {
             Some((outcome, digest)) => {
                 let end = EndBattle { room, after, outcome, digest };
                 let reason = self.replica.battle().scripted_end_reason();
-                let reason = reason.filter(|_| level >= SCRIPTED_LEVEL);
                 match reason.map(|it| it[..it.floor_char_boundary(END_REASON_BYTES_MAX)].into()) {
                     reason if has_timeouts || sides != Default::default() => {
                         EndWithDetails { end: Ok(end), reason, timed_out, sides }.into()
@@ -180,9 +168,7 @@ impl HostedRoom {
                 Some(why) => FailBattle { room, after, why: why.into() }.into(),
                 None if self.replica.is_suspended() => ResumeBattle { room, after }.into(),
                 None if self.replica.ready_deadline().is_some() => abort(room, after),
-                None if self.has_new_turn() => {
-                    self.replica.record_turn(self.turn_recorded, level).into()
-                }
+                None if self.has_new_turn() => self.replica.record_turn(self.turn_recorded).into(),
                 None => TickBattle { room, after }.into(),
             },
         })

@@ -263,7 +263,8 @@ async fn only_queries_beyond_the_limit_are_rejected_immediately() {
     }
 }
 
-#[tokio::test]
+// The recovery of a scripted battle runs on the runtime, while this thread blocks.
+#[tokio::test(flavor = "multi_thread", worker_threads = 1)]
 async fn sockets_of_unplayable_battle_get_room_closed_once() {
     let fixture = HostFixture::new().await;
     let (a, a_rx) = Socket::new("a");

@@ -106,29 +106,22 @@ impl Worker {
             // A battle starts with its second input at the earliest. The built-in engine replays in microseconds.
             let is_slow = work.history().len() > 1 || !self.engines.is_loaded(&setup.pack);
             if setup.pack.is_scripted() && is_slow {
-                if self.exchange.owner_of(id).is_some() {
-                    return self.recover_in_background(id, work);
-                }
-                return self.open_in_background(id, (setup, coordinator), work);
+                return self.recover_in_background(id, work);
             }
             self.open(id, &setup, coordinator, &work.inputs);
         }
-        if let Some(room) = self
-            .rooms
-            .get_mut(&id)
-            .filter(|it| work.calls_rules() && !it.is_light(&work, self.cluster.node()))
+        if let Some(room) = self.rooms.get_mut(&id)
+            && room.is_scripted()
+            && work.calls_rules()
+            && !room.is_light(&work, self.cluster.node())
         {
-            if room.has_owner {
-                room.check_process(self.cluster.node());
-            } else if room.replica.battle().is_cold() {
-                return self.replay_in_background(id, work);
-            }
+            room.check_process(self.cluster.node());
         }
         self.deliver(id, work, reconcile);
     }
 
     /// Processes a work item. With `reconcile`, the replica catches up before any callbacks run. If a repair
-    /// or a confirmation interrupts the work, the rest waits for it.
+    /// or a setback interrupts the work, the rest waits for it.
     pub(super) fn deliver(&mut self, id: RoomId, work: RoomWork, reconcile: bool) {
         let takes_step = work.takes_step;
         let rest = if (work.calls_rules() || self.rooms.get(&id).is_some_and(HostedRoom::is_busy))
@@ -160,13 +153,7 @@ impl Worker {
             }
             None => waiters.into_iter().for_each(|(_, waiter)| waiter(None)),
         }
-        self.settle(id);
-        if let Some(room) =
-            self.rooms.get_mut(&id).filter(|it| it.replica.setup().pack.is_scripted())
-        {
-            // After the feature level has been raised, a battle changes over between two steps.
-            room.has_owner =
-                room.has_owner || !room.is_interrupted() && self.exchange.owner_of(id).is_some();
+        if let Some(room) = self.rooms.get_mut(&id).filter(|it| it.is_scripted()) {
             room.take_requests(&mut work, &self.cluster);
             room.assess(self.cluster.node());
         }
@@ -209,14 +196,11 @@ impl Worker {
         self.rooms.get(&id).is_some_and(HostedRoom::is_interrupted)
     }
 
-    /// Starts the replay or the confirmation that has interrupted a room's work.
+    /// Starts the recovery or the replay that has interrupted a room's work.
     pub(super) fn resume_in_background(&mut self, id: RoomId, rest: RoomWork) {
-        match self.rooms.get(&id).and_then(|room| room.confirming) {
-            Some(step) => self.confirm_in_background(id, step, rest),
-            None if self.rooms.get(&id).is_some_and(HostedRoom::has_setback) => {
-                self.recover_in_background(id, rest);
-            }
-            None => self.replay_in_background(id, rest),
+        match self.rooms.get(&id).is_some_and(HostedRoom::has_setback) {
+            true => self.recover_in_background(id, rest),
+            false => self.replay_in_background(id, rest),
         }
     }
 
@@ -227,7 +211,7 @@ impl Worker {
         coordinator: NodeId,
         inputs: &[NumberedInput],
     ) {
-        match build(&self.engines, id, setup, self.rule_set(id).as_ref(), None) {
+        match build(&self.engines, id, setup, self.rule_set(id).as_ref()) {
             Ok(replica) => {
                 let mut room = HostedRoom::new(replica, coordinator);
                 let is_needed = |machine: &Machine, records: &dyn Records| {
@@ -268,7 +252,6 @@ impl Worker {
             }
             let before = inputs.partition_point(|input| input.number <= after);
             self.consume(id, &inputs[..before], causes);
-            self.settle_view(id, seat);
             if self.is_interrupted(id) {
                 joining_sockets[seat] = Some(PendingSeatSocket { after, reattach, seat_socket });
                 return;
@@ -308,7 +291,7 @@ impl Worker {
             return before.into_iter().for_each(|callback| callback());
         }
         let mut recipients = Vec::new();
-        if outcome.is_some() && room.has_owner {
+        if outcome.is_some() && room.is_scripted() {
             recipients = room.replica.take_recipients();
         }
         let mut notified: Vec<_> = recipients.iter().map(|it| it.client.id().clone()).collect();

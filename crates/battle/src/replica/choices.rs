@@ -1,6 +1,6 @@
 //! Checks a player's choice before it is proposed.
 
-use serverv2_machine::{CORRESPONDENCE_LEVEL, FORMS_LEVEL, Input, PRESENCE_LEVEL, Seat};
+use serverv2_machine::{AppendInput, Command, Input, LogTime, Seat, SessionKey, WallTime};
 
 use super::{InputResult, Replica};
 use crate::engine::{ChoiceResult, Selection};
@@ -20,28 +20,23 @@ pub struct Choice {
 }
 
 impl Replica {
-    /// Returns the input for a choice at this feature level, or the result with which it is refused.
-    pub fn resolve(&self, choice: Choice, level: u32) -> Result<Input, InputResult> {
+    /// Returns the input for a choice, or the result with which it is refused.
+    pub fn resolve(&self, choice: Choice, _level: u32) -> Result<Input, InputResult> {
         let Choice { seat, selection, prompt } = choice;
         let (battle, progress) = (self.battle(), self.progress());
         let select = |selection: Selection| Input::Select(seat, selection.to_log().into());
-        // An older node would ignore such a choice, and its replica would diverge.
-        let since = |first_level, checked: Result<Selection, String>| match checked {
-            _ if level < first_level => Err(InputResult::Refused(NEEDS_UPGRADE.into())),
-            Ok(selection) => Ok(select(selection)),
-            Err(reason) => Err(InputResult::Refused(reason.into())),
-        };
-        if level >= PRESENCE_LEVEL && self.is_surrender(seat, &selection) {
+        let refused = |reason: String| InputResult::Refused(reason.into());
+        if self.is_surrender(seat, &selection) {
             return Ok(Input::Surrender(seat));
         }
         if let Some(checked) = battle.forms().and_then(|it| it.check_optional(seat, &selection)) {
-            return since(CORRESPONDENCE_LEVEL, checked);
+            return checked.map(select).map_err(refused);
         }
         if prompt.is_some_and(|prompt| prompt < u64::from(self.prompt(seat))) {
             return Err(InputResult::Choice(ChoiceResult::NotLegal));
         }
         if let Some(checked) = battle.forms().and_then(|it| it.check_value(seat, &selection)) {
-            return since(FORMS_LEVEL, checked.map(|()| selection));
+            return checked.map(|()| select(selection)).map_err(refused);
         }
         // Replacing an earlier choice is an optional input, which the replica may decline.
         let resolved = match progress.pending.contains(&seat) || self.admits_optional(seat) {
@@ -49,6 +44,16 @@ impl Replica {
             false => Err(ChoiceResult::NotLegal),
         };
         resolved.map(select).map_err(InputResult::Choice)
+    }
+
+    /// Returns the command that appends a player's input.
+    pub fn command_for(
+        &mut self,
+        session: SessionKey,
+        input: Input,
+        _now: (LogTime, WallTime),
+    ) -> Result<Command, String> {
+        Ok(AppendInput { session, room: self.room, input }.into())
     }
 
     /// Whether a choice gives up a battle that has no result yet.

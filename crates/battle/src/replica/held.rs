@@ -1,4 +1,4 @@
-//! Holds back the messages of a scripted step until the step is confirmed.
+//! Holds back the messages of a scripted step until it is known to have had its full effect.
 
 use crate::engine::message::Message;
 use crate::engine::view::View;

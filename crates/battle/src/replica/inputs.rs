@@ -1,5 +1,5 @@
 //! How a replica consumes an input: the battle takes it, and then the sockets and the waiting acks get its outcome. A
-//! step of scripted rules is confirmed in between (`steps.rs`).
+//! step of scripted rules is compared with its fingerprint in between (`steps.rs`).
 
 use serverv2_machine::{EndReason, Input, NumberedInput, PerSeat, Score, Seat};
 use serverv2_rules::form::is_optional;
@@ -12,31 +12,13 @@ use crate::engine::{AnimationRequest, Battle, CallContext, ChoiceResult, Sink};
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct InputGap;
 
-/// An input that the battle has taken, and whose outcome has yet to be published.
-pub(super) struct Computed {
-    input: NumberedInput,
-    result: InputResult,
-    /// For each seat, whether the input ends its prompt.
-    answered: PerSeat<bool>,
-    messages: Option<HeldMessages>,
-}
-
 impl Replica {
     /// Consumes the next input. Duplicates are ignored. A gap is an error, and the caller must fetch the missing
-    /// inputs. A step is compared only with the fingerprint that the input has.
+    /// inputs.
     pub fn consume(&mut self, input: &NumberedInput) -> Result<(), InputGap> {
-        if self.compute(input)? {
-            let is_step = self.last_step.number == input.number;
-            self.settle(Some(input.fingerprint()).filter(|_| is_step));
-        }
-        Ok(())
-    }
-
-    /// Like [`Self::consume`], but only [`Self::settle`] publishes the outcome. Returns `false` for a duplicate.
-    pub(crate) fn compute(&mut self, input: &NumberedInput) -> Result<bool, InputGap> {
         let next = self.last_input() + 1;
-        if input.number < next || self.computed.is_some() {
-            return Ok(false);
+        if input.number < next {
+            return Ok(());
         }
         if input.number > next {
             return Err(InputGap);
@@ -67,9 +49,9 @@ impl Replica {
             // Each timeout is a step of its own, and the other players may still answer until theirs.
             answered = Seat::ALL.iter().map(|seat| owned.timed_out() == Some(*seat)).collect();
         }
-        self.note_step(input);
-        self.computed = Some(Computed { input: input.clone(), result, answered, messages });
-        Ok(true)
+        self.check_step(input);
+        self.publish(input, result, answered, messages);
+        Ok(())
     }
 
     /// Returns the remaining players whose time is over at a tick.
@@ -114,16 +96,19 @@ impl Replica {
         false
     }
 
-    /// Sends the outcome of the computed input, if there is one. A replica that is damaged sends nothing, and leaves
-    /// the waiting acks to its successor.
-    pub(super) fn publish(&mut self) {
-        let Some(Computed { input, result, answered, messages }) = self.computed.take() else {
-            return;
-        };
+    /// Sends the outcome of an input. `answered` says for each seat whether the input ends its prompt. A replica that is
+    /// damaged sends nothing, and leaves the waiting acks to its successor.
+    fn publish(
+        &mut self,
+        input: &NumberedInput,
+        result: InputResult,
+        answered: PerSeat<bool>,
+        messages: Option<HeldMessages>,
+    ) {
         self.is_incomplete |= self.trouble().is_some();
         let is_damaged = self.is_damaged();
         if !is_damaged {
-            self.fanout.missed.iter_mut().for_each(|missed| missed.begin_input(&input));
+            self.fanout.missed.iter_mut().for_each(|missed| missed.begin_input(input));
             if let Some(messages) = messages {
                 messages.release(&mut self.fanout, self.battle.as_ref());
             }
@@ -140,7 +125,7 @@ impl Replica {
             }
         }
         if self.is_watched() && !is_damaged {
-            self.fanout.finish_input(&input, &self.battle.clocks(input.at, input.wall));
+            self.fanout.finish_input(input, &self.battle.clocks(input.at, input.wall));
             self.publish_offers();
         }
         if input.number.is_multiple_of(DIGEST_EVERY) && !is_damaged {
@@ -172,7 +157,7 @@ fn advance(
             InputResult::Ready
         }
         Input::Select(seat, text) => {
-            let result = match battle.parse_selection(text).filter(|_| !battle.stores_results()) {
+            let result = match battle.parse_selection(text) {
                 Some(selection) => battle.submit(*seat, &selection, call, sink).0,
                 None => ChoiceResult::NotLegal,
             };

@@ -5,18 +5,15 @@ use serverv2_machine::{Fingerprint, Input, NumberedInput, Seat};
 use serverv2_rules::RulesError;
 
 use super::{InputGap, Replica};
-
 use crate::engine::steps::ViewEffort;
 
 /// The last step that a replica has taken.
 #[derive(Default)]
 pub(super) struct LastStep {
     /// Number of its input, or 0.
-    pub(super) number: u32,
+    number: u32,
     /// The parts of its fingerprint that this replica has computed.
     own: Fingerprint,
-    /// Those among them that have been compared.
-    settled: Fingerprint,
     /// Number of the last input that the replica has published without diverging.
     pub(super) published: u32,
 }
@@ -32,14 +29,15 @@ impl Replica {
         self.last_step.published
     }
 
-    /// Notes the input that the battle has just taken, if it is a step.
-    pub(super) fn note_step(&mut self, input: &NumberedInput) {
+    /// Compares the input that the battle has just taken with its stored fingerprint, if it is a step without an owner.
+    pub(super) fn check_step(&mut self, input: &NumberedInput) {
         let is_choice = matches!(input.input, Input::Select(..));
         if let Some(events) = self.battle.steps().and_then(|steps| steps.finish_input(is_choice)) {
             let step = &mut self.last_step;
-            (step.number, step.settled) = (input.number, Fingerprint::default());
+            step.number = input.number;
             step.own = Fingerprint { events: Some(events), ..Fingerprint::default() };
             self.setup.players.seats().for_each(|seat| self.add_view(seat, ViewEffort::Cached));
+            self.compare(input.fingerprint());
         }
     }
 
@@ -50,24 +48,15 @@ impl Replica {
     }
 
     /// Adds a player's view to the fingerprint of the last step.
-    pub(crate) fn add_view(&mut self, seat: Seat, effort: ViewEffort) {
+    fn add_view(&mut self, seat: Seat, effort: ViewEffort) {
         let view = &mut self.last_step.own.views[seat];
         *view = view.or_else(|| self.battle.steps()?.view_fingerprint(seat, effort));
     }
 
-    /// Returns the last step's number and fingerprint, if parts of it have yet to be compared.
-    pub(crate) fn unsettled(&self) -> Option<(u32, Fingerprint)> {
-        let LastStep { number, own, settled, .. } = self.last_step;
-        (own != settled).then_some((number, own))
-    }
-
-    /// Compares the last step with its stored fingerprint, and publishes the computed input. `None` compares nothing.
-    pub(crate) fn settle(&mut self, stored: Option<Fingerprint>) {
-        if let Some(stored) = stored {
-            self.compare(stored);
-            self.last_step.settled = self.last_step.own;
-        }
-        self.publish();
+    /// Returns the fingerprint of this input, if it is the last step.
+    #[cfg(test)]
+    pub(crate) fn fingerprint_of(&self, number: u32) -> Option<Fingerprint> {
+        (self.last_step.number == number).then_some(self.last_step.own)
     }
 
     fn compare(&mut self, stored: Fingerprint) {
@@ -90,8 +79,6 @@ impl Replica {
             self.consume(input)?;
             self.compare_views(input);
         }
-        // The stored fingerprint may lack a part that this replica is going to show.
-        self.last_step.settled = Fingerprint::default();
         Ok(())
     }
 

@@ -233,7 +233,7 @@ pub(super) fn read(
             has_team_rules: raw.team.is_some(),
             team: raw.team.unwrap_or_default(),
             is_built_in: false,
-            released: None,
+            plain: None,
             settings,
             options: raw.options,
             declares_seats: pack_seats.is_some(),

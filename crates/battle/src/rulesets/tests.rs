@@ -270,5 +270,5 @@ fn built_in_default_gets_the_options_that_all_own_rule_sets_have() {
     let found = RuleSets::from_files(&files(&[("a.toml", &one), ("b.toml", &two)])).unwrap();
     let default = found.get_or_default(None);
     assert_eq!(json!(default.settings.0), json!({"size": 3}));
-    assert!(default.is_built_in() && default.at_level(13).settings.0.is_empty());
+    assert!(default.is_built_in() && default.plain.as_ref().unwrap().settings.0.is_empty());
 }

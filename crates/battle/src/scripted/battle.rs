@@ -14,8 +14,8 @@ use serde_json::Value as Json;
 use serde_json::json;
 use serde_json::value::{RawValue, to_raw_value};
 use serverv2_machine::{
-    BattleSetup, EndReason, Input, LeaveReason, LogTime, NanoId, Outcome, PerSeat, PlayerId,
-    STEPS_LEVEL, Seat, Seats, Sides, WallTime,
+    BattleSetup, EndReason, Input, LeaveReason, LogTime, NanoId, Outcome, PerSeat, PlayerId, Seat,
+    Seats, Sides, WallTime,
 };
 use serverv2_rules::rng::{BattleSeed, Generator};
 use serverv2_rules::{BattleHandle, Pool, RulesCommand};
@@ -53,6 +53,7 @@ use crate::engine::{
     Progress, Selection, SetupError, Sink, reason_on_wire,
 };
 use crate::rulesets::RuleSet;
+use crate::version::BattleVersion;
 
 /// Selection type for surrendering, in every game.
 const SURRENDER: &str = "surrender";
@@ -69,6 +70,7 @@ enum Lifecycle {
 
 pub(super) struct ScriptedBattle {
     pool: Arc<Pool>,
+    version: BattleVersion,
     battle_handle: Mutex<BattleHandle>,
     seed: BattleSeed,
     battle_id: NanoId,
@@ -132,13 +134,14 @@ impl ScriptedBattle {
         }
         let players = to_raw_value(&players).map_err(invalid_team)?;
         let hash = Sha256::new().chain_update(b"serverv2 studio battle").chain_update(setup.seed);
-        let is_current = *setup.level >= STEPS_LEVEL;
-        let generator = if is_current { Generator::ChaCha } else { Generator::Xoshiro };
-        let ending = Ending::new(setup);
+        let version = BattleVersion::of(setup);
+        let generator =
+            if version.has_secure_generator() { Generator::ChaCha } else { Generator::Xoshiro };
         let handle = pool.battle_handle().with_seats(setup.players.count());
         Ok(Self {
             pool: pool.clone(),
-            battle_handle: Mutex::new(handle.lenient(!ending.is_strict)),
+            version,
+            battle_handle: Mutex::new(handle.lenient(!version.is_strict())),
             seed: BattleSeed { bytes: setup.seed, generator },
             battle_id: NanoId::from_entropy(&hash.finalize().into()),
             players: setup.player_ids(),
@@ -159,7 +162,7 @@ impl ScriptedBattle {
             refusal_budgets: Mutex::default(),
             outcome: None,
             end_reason: None,
-            ending,
+            ending: Ending::default(),
             error: None,
             next_sequence: 0,
             hidden_counts: PerSeat::default(),
@@ -170,9 +173,10 @@ impl ScriptedBattle {
             call_log: CallLog::default(),
             started_at: (setup.at, setup.wall),
             verification: Verification::default(),
-            results: (is_current && pool.info().replicates_state).then(Results::default),
+            results: (version.can_replicate_state() && pool.info().replicates_state)
+                .then(Results::default),
             ready_at: None,
-            ownership: Ownership::new(setup),
+            ownership: Ownership::new(version),
         })
     }
 
@@ -346,7 +350,8 @@ impl Battle for ScriptedBattle {
     }
 
     fn parse_selection(&self, text: &str) -> Option<Selection> {
-        Some(Selection::Own(text.into()))
+        // A battle that stores results takes a choice only with its result.
+        self.results.is_none().then(|| Selection::Own(text.into()))
     }
 
     fn error(&self) -> Option<&str> {
@@ -396,10 +401,6 @@ impl Battle for ScriptedBattle {
         self.verification.has_diverged
     }
 
-    fn stores_results(&self) -> bool {
-        self.results.is_some()
-    }
-
     fn pause(&mut self, seat: Seat, ms: u32, call: CallContext) {
         self.pause_clocks(&format!("pause {seat}"), ms, call.now);
     }
@@ -439,11 +440,5 @@ impl Battle for ScriptedBattle {
 
     fn is_cold(&self) -> bool {
         self.error.is_none() && self.results.is_none() && self.battle_handle.lock().is_cold()
-    }
-
-    fn warm_up(&mut self) {
-        if let Err(error) = self.battle_handle.get_mut().warm_up() {
-            self.fail(&error, "when the battle was replayed in a new process");
-        }
     }
 }

@@ -6,7 +6,7 @@ use parking_lot::Mutex;
 use serde_json::{Value, json};
 use serverv2_machine::{
     Added, BattleSetup, Clocks, EndReason, Input, LeaveReason, LogTime, NumberedInput, Outcome,
-    PlayerId, RoomId, STEPS_LEVEL, Seat, Seats, SetupSeat, SocketId, WallTime,
+    PlayerId, RoomId, Seat, Seats, SetupSeat, SocketId, WallTime,
 };
 use serverv2_rules::Bundle;
 
@@ -21,6 +21,9 @@ use crate::rulesets::RuleSets;
 mod owned;
 mod parity;
 mod steps;
+
+/// A feature level at which a battle began without an owner, so that plain inputs call its rules.
+const OWNERLESS_LEVEL: u32 = 12;
 
 const HARBOUR: &str = include_str!("../../../../examples/harbour/rules.js");
 
@@ -111,7 +114,7 @@ impl TestBattle {
     }
 
     fn unstarted(source: &str) -> Self {
-        Self::on(&ScriptedEngine::new(bundle(source)).unwrap(), STEPS_LEVEL)
+        Self::on(&ScriptedEngine::new(bundle(source)).unwrap(), OWNERLESS_LEVEL)
     }
 
     /// Creates a battle that began at this feature level. Battles on one engine share an interpreter.

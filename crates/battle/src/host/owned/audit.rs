@@ -66,7 +66,7 @@ pub(in crate::host) struct Auditor {
 
 /// Returns a battle's pack and the node that would audit it, if a replay has anything to compare.
 fn auditor_of(machine: &Machine, id: RoomId, draw: u64) -> Option<(PackRef, NodeId)> {
-    let room = machine.room(id).filter(|it| machine.has_owner(it.setup))?;
+    let room = machine.room(id).filter(|it| it.setup.pack.is_scripted())?;
     room.inputs.iter().find_map(|it| it.owned_step()?.fingerprint.events)?;
     let others: Vec<_> =
         machine.nodes().filter(|it| it.live && it.id != room.coordinator).collect();

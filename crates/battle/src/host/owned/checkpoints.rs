@@ -18,7 +18,7 @@ impl WaitingCheckpoints {
     pub(in crate::host) fn save(&self, room: &mut HostedRoom) -> Option<Command> {
         let id = room.replica.room();
         let checkpoint = room.checkpoint(id)?;
-        if !room.has_owner || room.replica.setup().clocks.is_correspondence() {
+        if room.replica.setup().clocks.is_correspondence() {
             return Some(checkpoint);
         }
         let mut waiting = self.0.lock();

@@ -51,7 +51,7 @@ impl EndedBattle {
             source,
             closing: Closing::read(machine, records, room.id),
             sessions: room.seats.map_seats(|seat| room.seat(seat).session.clone()),
-            owner: machine.has_owner(room.setup).then_some(room.coordinator),
+            owner: room.setup.pack.is_scripted().then_some(room.coordinator),
         }
     }
 
@@ -110,7 +110,7 @@ impl Exchange {
     pub(in crate::host) fn ended_battle(&self, id: RoomId) -> Option<Arc<EndedBattle>> {
         let read = self.cluster.read(|machine, records| {
             let room =
-                machine.room(id).filter(|it| !it.is_live() && machine.has_owner(it.setup))?;
+                machine.room(id).filter(|it| !it.is_live() && it.setup.pack.is_scripted())?;
             Some(EndedBattle::new(machine, records, &room).into())
         });
         read.value
@@ -170,7 +170,7 @@ impl Exchange {
         });
     }
 
-    /// Returns `first`, and then other live nodes. Below the feature level of owners, those may have no relay.
+    /// Returns `first`, and then other live nodes if the battle is scripted. This node can always replay any other.
     fn nodes_to_ask(&self, battle: &EndedBattle, first: NodeId) -> Vec<NodeId> {
         let mut nodes = battle.owner.map(|_| self.cluster.other_live_nodes()).unwrap_or_default();
         nodes.retain(|node| *node != first);

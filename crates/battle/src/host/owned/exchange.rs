@@ -366,7 +366,7 @@ impl Exchange {
     /// Returns the owner of a battle, which may have ended.
     pub(in crate::host) fn owner_of(&self, room: RoomId) -> Option<NodeId> {
         let read = self.cluster.read(|machine, _| {
-            machine.room(room).filter(|it| machine.has_owner(it.setup)).map(|it| it.coordinator)
+            machine.room(room).filter(|it| it.setup.pack.is_scripted()).map(|it| it.coordinator)
         });
         read.value
     }

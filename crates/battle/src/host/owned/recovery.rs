@@ -374,7 +374,7 @@ impl Recovery {
     fn install(&mut self, replica: Replica, standing: Standing) {
         match &mut self.room {
             Some(room) => room.replace_replica(replica, self.exchange.cluster.log_time()),
-            None => self.room.insert(HostedRoom::new(replica, standing.owner)).has_owner = true,
+            None => self.room = Some(HostedRoom::new(replica, standing.owner)),
         }
     }
 }

@@ -6,8 +6,7 @@ use std::time::Duration;
 use serverv2_base::system::random::wall_ms;
 use serverv2_machine::limits::OUTAGE_CREDIT_MAX_MS;
 use serverv2_machine::{
-    CommitStep, Input, Machine, OWNER_LEVEL, Reply, RoomId, Seat, SuspendBattle, TickBattle,
-    WallTime,
+    CommitStep, Input, Machine, Reply, RoomId, Seat, SuspendBattle, TickBattle, WallTime,
 };
 use serverv2_raft::{Cluster, ProposeError};
 use tracing::debug;
@@ -66,7 +65,7 @@ impl Worker {
     pub(in crate::host) fn take_step(&mut self, id: RoomId) {
         let Some(mut room) = self.rooms.remove(&id) else { return };
         let is_due = room.owned.due_after.take() == Some(room.replica.last_input());
-        if room.has_owner && room.coordinator == self.cluster.node() && self.can_step(&mut room) {
+        if room.coordinator == self.cluster.node() && self.can_step(&mut room) {
             // A poll saves no battle whose steps follow each other without a gap.
             if let Some(checkpoint) = self.exchange.checkpoints.save(&mut room) {
                 self.propose(checkpoint);
@@ -155,7 +154,7 @@ impl Worker {
             selection: Selection::Own(choice.text.clone()),
             prompt: Some(choice.prompt),
         };
-        let refusal = match room.replica.resolve(sent, OWNER_LEVEL) {
+        let refusal = match room.replica.resolve(sent, serverv2_machine::SERVED_LEVEL_MIN) {
             Ok(Input::Select(seat, text)) => {
                 let prepared = self.prepare(room, Intent::Choice(seat, text, *received));
                 self.mailbox.meter.count_choice(choice.arrived.elapsed());

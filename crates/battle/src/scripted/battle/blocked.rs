@@ -70,7 +70,7 @@ impl ScriptedBattle {
         seat: Seat,
         call: CallContext,
     ) -> Option<Result<PreparedStep, NoStep>> {
-        let is_possible = self.ending.is_strict && self.can_call_rules();
+        let is_possible = self.version.is_strict() && self.can_call_rules();
         let forms = self.open_forms(seat, false).filter(|_| is_possible)?;
         let earlier = self.call_log.earlier_choices(seat.index());
         let (probed, cpu) = self.query_forms(self.limit(0), |rules, context| {

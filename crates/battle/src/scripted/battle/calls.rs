@@ -193,7 +193,7 @@ impl ScriptedBattle {
             // A player's first choice has to end their `first_move` time.
             let keeps_clock = |&(seat, _): &(Seat, bool)| {
                 continues_turn
-                    && self.ending.is_current
+                    && self.version.can_continue_turns()
                     && self.is_prompted(seat)
                     && self.chosen[seat] > 1
             };
@@ -212,8 +212,9 @@ impl ScriptedBattle {
         }
         let per_message = self.pool.info().views == "message" && !is_start;
         // Results that an older build has stored have the spectators' view of each message unchecked.
-        let may_leak =
-            self.results.is_some() && !self.ending.is_strict && self.pool.info().guards_spectators;
+        let may_leak = self.results.is_some()
+            && !self.version.is_strict()
+            && self.pool.info().guards_spectators;
         let is_shown =
             |it: &RulesViewer| per_message && !(may_leak && *it == RulesViewer::Spectator);
         let viewers: Vec<_> = viewers.iter().copied().filter(is_shown).collect();
@@ -271,7 +272,7 @@ impl ScriptedBattle {
             self.outcome.filter(|it| it.is_decided() && self.pool.bundle().seats.is_some())
         {
             data["places"] = json!(Place::all(&self.players, outcome));
-            if self.ending.has_tables && !self.sides.0.is_empty() {
+            if self.version.has_sides_at_end() && !self.sides.0.is_empty() {
                 let ids =
                     |side: &Vec<Seat>| side.iter().filter_map(|it| self.players.get(*it)).collect();
                 data["sides"] = json!(self.sides.0.iter().map(ids).collect::<Vec<Vec<_>>>());

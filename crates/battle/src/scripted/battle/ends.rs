@@ -2,10 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 use serde_json::value::to_raw_value;
-use serverv2_machine::{
-    BattleSetup, DEFAULTS_LEVEL, EndReason, EndSides, Outcome, PerSeat, RESULTS_LEVEL, Seat, Sides,
-    TABLES_LEVEL,
-};
+use serverv2_machine::{EndReason, EndSides, Outcome, PerSeat, Seat, Sides};
 use serverv2_rules::{BattleResult, RulesCommand};
 
 use super::places::Ranking;
@@ -14,14 +11,8 @@ use crate::engine::{ActualEnd, CallContext, Sink, reason_on_wire};
 use crate::rulesets::RuleSet;
 
 /// What decides a result, besides the rules.
+#[derive(Default)]
 pub(super) struct Ending {
-    /// Whether the battle began at feature level 13 or later. In an older one, a forfeit is always a loss, and every
-    /// choice gets new time.
-    pub(super) is_current: bool,
-    /// Whether it began at feature level 14 or later, from which turns can be hidden and the end has sides.
-    pub(super) has_tables: bool,
-    /// Whether it began at feature level 15 or later, from which a mistake in the rules leaves it unrated.
-    pub(super) is_strict: bool,
     pub(super) drawn_sides: Sides,
     aborts_unplayed: bool,
     pub(super) timeouts: Timeouts,
@@ -30,20 +21,6 @@ pub(super) struct Ending {
 /// For each seat, whether the server has chosen for its player.
 #[derive(Clone, Copy, Default, Serialize, Deserialize)]
 pub(super) struct Timeouts(PerSeat<bool>);
-
-impl Ending {
-    pub(super) fn new(setup: &BattleSetup) -> Self {
-        let is_current = *setup.level >= RESULTS_LEVEL;
-        Self {
-            is_current,
-            has_tables: *setup.level >= TABLES_LEVEL,
-            is_strict: *setup.level >= DEFAULTS_LEVEL,
-            drawn_sides: Sides::default(),
-            aborts_unplayed: false,
-            timeouts: Timeouts::default(),
-        }
-    }
-}
 
 /// Maps an end reason given by the rules to an `EndReason`.
 fn parse_end_reason(reason: &str) -> EndReason {
@@ -59,7 +36,8 @@ impl ScriptedBattle {
         self.clocks.rules = rule_set.clock_rules();
         self.clocks.rules.ignores_animations |=
             !self.has_battle_wire() && !rule_set.asks_for_animations();
-        self.ending.aborts_unplayed = self.ending.is_current && rule_set.aborts_unplayed();
+        self.ending.aborts_unplayed =
+            self.version.can_abort_unplayed() && rule_set.aborts_unplayed();
     }
 
     /// Notes the sides for the ratings: those that the rules name, or else the `winners` and the rest if the rule set has
@@ -77,7 +55,7 @@ impl ScriptedBattle {
             }
             _ => return,
         };
-        if self.ending.has_tables && self.players.count() > 2 {
+        if self.version.has_sides_at_end() && self.players.count() > 2 {
             self.ending.drawn_sides = Sides(sides);
             if end.sides.is_some() {
                 self.sides.clone_from(&self.ending.drawn_sides);
@@ -88,8 +66,9 @@ impl ScriptedBattle {
     pub(super) fn sides_at_end(&self) -> EndSides {
         let drawn = self.ending.drawn_sides.clone();
         // Leaving is free only once the rules have eliminated somebody.
-        let has_excuses =
-            self.ending.has_tables && self.players.count() > 2 && !self.departures.out.is_empty();
+        let has_excuses = self.version.has_sides_at_end()
+            && self.players.count() > 2
+            && !self.departures.out.is_empty();
         EndSides {
             are_named: !drawn.0.is_empty() && drawn == self.sides,
             drawn,
@@ -126,12 +105,12 @@ impl ScriptedBattle {
         let Some(end) = end else { return };
         let is_optional = matches!(command, RulesCommand::Choose { .. }) && actor.is_none();
         if self.is_unplayed(|seat| is_optional || self.ending.timeouts.0[seat])
-            || (end.undecided && !self.ending.is_current)
+            || (end.undecided && !self.version.can_end_undecided())
         {
             return self.stop(Lifecycle::Aborted);
         }
         if let RulesCommand::Leave { reason, .. } = command
-            && self.ending.is_current
+            && self.version.lets_rules_decide_forfeits()
             && !self.has_battle_wire()
             && [SURRENDER, reason_on_wire(EndReason::Rules)].contains(&&*end.reason)
         {
@@ -225,7 +204,8 @@ impl ScriptedBattle {
         let has_own_reason =
             !protocol_reasons_only && self.end_reason.as_deref() != Some(actual_reason);
         let is_overruled = |declared: &Outcome| {
-            self.ending.is_current && (has_own_reason || !declared.standings().eq(loss.standings()))
+            self.version.lets_rules_decide_forfeits()
+                && (has_own_reason || !declared.standings().eq(loss.standings()))
         };
         if let Some(mut declared) = self.outcome.filter(is_overruled) {
             if declared.is_decided() {

@@ -1,8 +1,8 @@
 //! Checks the values that players enter in forms.
 //!
 //! The owner checks a value before it runs the step, so a refused value never reaches the Raft log. The check sees the
-//! time and the seed of the battle's last step, unless the rules replicate their state (`results.rs`). In a battle without
-//! an owner, every replica checks the value again, because the opponent's choice may have been committed in between.
+//! time and the seed of the battle's last step, unless the rules replicate their state (`results.rs`). A value that was
+//! stored before its battle had an owner is checked in each replay, because the opponent's choice may have overtaken it.
 
 use std::time::{Duration, Instant};
 

@@ -5,7 +5,7 @@ use std::collections::VecDeque;
 use std::sync::OnceLock;
 
 use serde_json::value::RawValue;
-use serverv2_machine::{BattleSetup, Blob, Input, LeaveReason, NumberedInput, OWNER_LEVEL, Seat};
+use serverv2_machine::{Blob, Input, LeaveReason, NumberedInput, Seat};
 use serverv2_rules::record::StepTime;
 use serverv2_rules::{
     Reply as _, RulesCommand, RulesError, RulesReply, Viewer as RulesViewer, Views,
@@ -21,10 +21,12 @@ use crate::engine::owned::{
     TranscriptKey, ViewTexts,
 };
 use crate::engine::{CallContext, Viewer, Visible as _};
+use crate::version::BattleVersion;
 
 /// The part of a battle that only matters with an owner.
 #[derive(Default)]
 pub(super) struct Ownership {
+    /// Unset while a stored battle replays the inputs from before it had an owner.
     pub(super) has_owner: bool,
     pub(super) is_suspended: bool,
     pub(super) lacks_rules: bool,
@@ -53,8 +55,8 @@ pub(super) struct Given {
 }
 
 impl Ownership {
-    pub(super) fn new(setup: &BattleSetup) -> Self {
-        Self { has_owner: *setup.level >= OWNER_LEVEL, ..Self::default() }
+    pub(super) fn new(version: BattleVersion) -> Self {
+        Self { has_owner: version.began_with_owner(), ..Self::default() }
     }
 }
 

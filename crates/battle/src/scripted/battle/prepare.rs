@@ -53,7 +53,7 @@ struct Remaining {
 
 impl ScriptedBattle {
     /// Returns the command for a valid choice, and its forms unless it is listed.
-    pub(super) fn command_for_choice<'a>(
+    fn command_for_choice<'a>(
         &self,
         seat: Seat,
         choice: &'a str,
@@ -112,17 +112,26 @@ impl ScriptedBattle {
         }
     }
 
+    /// Prepares the start, the call of `leave` or the timeout that is due.
     pub(super) fn prepare_due(
         &mut self,
         call: CallContext,
         viewers: &[RulesViewer],
     ) -> Result<PreparedStep, NoStep> {
-        let prepared = self.with_due_step(call.now, |battle, input, command| {
-            let header = battle.next_header(command, call);
-            let run = battle.run_step(command, &header, None, viewers);
-            battle.conclude(run, (input, command), header, call)
-        });
-        prepared.unwrap_or(Err(NoStep::NotDue))
+        let start = self.start_due_at().map(|_| (self.setup.clone(), self.rule_set.clone()));
+        let (input, command) = if let Some((players, rule_set)) = &start {
+            (Input::Start, RulesCommand::Start { players, rule_set })
+        } else if let Some(&(seat, reason)) = self.departures.due.front() {
+            (Input::Tick, RulesCommand::Leave { seat: seat.index(), reason })
+        } else {
+            let clocks = self.clocks.at(call.now);
+            let seat = self.players.seats().find(|seat| self.has_timed_out(*seat, &clocks));
+            let seat = seat.filter(|_| self.loser(&clocks).is_none()).ok_or(NoStep::NotDue)?;
+            (Input::Tick, RulesCommand::Timeout { seat: seat.index() })
+        };
+        let header = self.next_header(&command, call);
+        let run = self.run_step(&command, &header, None, viewers);
+        self.conclude(run, (input, &command), header, call)
     }
 
     /// Tries random values, or else a listed choice. If they fail too, the state is to blame and not the player's value, and
@@ -150,7 +159,7 @@ impl ScriptedBattle {
     }
 
     /// Charges a player for the CPU time since `before`, and returns the text of their refusal.
-    pub(super) fn refuse(&mut self, seat: Seat, no_result: NoResult, before: Duration) -> String {
+    fn refuse(&mut self, seat: Seat, no_result: NoResult, before: Duration) -> String {
         let cpu = self.battle_handle.get_mut().cpu().saturating_sub(before);
         self.refusal_budgets.get_mut()[seat].charge(cpu, Instant::now());
         match no_result {
@@ -256,8 +265,7 @@ impl ScriptedBattle {
         is_retry: bool,
     ) -> Result<Run, NoResult> {
         let in_call = if is_retry { &[] } else { viewers };
-        let (encoded, result, restored) =
-            self.compute_with_views(command, header, forms, in_call)?;
+        let (encoded, result, restored) = self.compute(command, header, forms, in_call)?;
         self.set_state(result.state.get(), header.moment).map_err(NoResult::Failed)?;
         let mut views = Views::new();
         if let Some(restored) = restored {

@@ -98,33 +98,6 @@ impl ScriptedBattle {
         self.ready_at.filter(|_| is_waiting)
     }
 
-    /// Passes the start, the call of `leave` or the timeout that is due to `run`.
-    pub(super) fn with_due_step<T>(
-        &mut self,
-        now: LogTime,
-        run: impl FnOnce(&mut Self, Input, &RulesCommand<'_>) -> T,
-    ) -> Option<T> {
-        if self.start_due_at().is_some() {
-            let (players, rule_set) = (self.setup.clone(), self.rule_set.clone());
-            return Some(run(
-                self,
-                Input::Start,
-                &RulesCommand::Start { players: &players, rule_set: &rule_set },
-            ));
-        }
-        if let Some(&(seat, reason)) = self.departures.due.front() {
-            return Some(run(
-                self,
-                Input::Tick,
-                &RulesCommand::Leave { seat: seat.index(), reason },
-            ));
-        }
-        let clocks = self.clocks.at(now);
-        let seat = self.players.seats().find(|seat| self.has_timed_out(*seat, &clocks));
-        let seat = seat.filter(|_| self.loser(&clocks).is_none())?;
-        Some(run(self, Input::Tick, &RulesCommand::Timeout { seat: seat.index() }))
-    }
-
     /// Returns the header for a new step.
     pub(super) fn next_header(
         &mut self,
@@ -155,19 +128,9 @@ impl ScriptedBattle {
         }
     }
 
-    /// Runs a step of rules that replicate their state. Returns its encoded result, and that result's parts.
+    /// Runs a step of rules that replicate their state. Returns its encoded result, that result's parts, and
+    /// [`ComputedStep::restored`] for these viewers.
     pub(super) fn compute(
-        &mut self,
-        command: &RulesCommand<'_>,
-        header: &StepHeader,
-        forms: Option<&Forms>,
-    ) -> Result<(Blob, StepResult), NoResult> {
-        self.compute_with_views(command, header, forms, &[])
-            .map(|(encoded, result, _)| (encoded, result))
-    }
-
-    /// Like [`Self::compute`], and also returns [`ComputedStep::restored`] for these viewers.
-    pub(super) fn compute_with_views(
         &mut self,
         command: &RulesCommand<'_>,
         header: &StepHeader,

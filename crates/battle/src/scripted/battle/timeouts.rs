@@ -9,7 +9,7 @@ use crate::engine::{AnimationRequest, AnimationStart, CallContext, ClockSnapshot
 
 impl ScriptedBattle {
     pub(super) fn hides_turns(&self) -> bool {
-        self.ending.has_tables && self.pool.info().hides_turns == Some(true)
+        self.version.can_hide_turns() && self.pool.info().hides_turns == Some(true)
     }
 
     /// Returns the true clocks, with those marked that [`ClockSnapshot::conceal`] has to blank for a viewer.

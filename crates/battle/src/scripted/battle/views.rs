@@ -160,7 +160,8 @@ impl ScriptedBattle {
         let mut battle_handle = match cached {
             Some(battle_handle) => battle_handle,
             None => {
-                let mut battle_handle = self.pool.battle_handle().lenient(!self.ending.is_strict);
+                let mut battle_handle =
+                    self.pool.battle_handle().lenient(!self.version.is_strict());
                 let start = RulesCommand::Start { players: &self.setup, rule_set: &self.rule_set };
                 battle_handle.execute(&start, &call_context(&seed, now, &[]))?;
                 battle_handle

@@ -1,11 +1,14 @@
 //! Tests of a battle on its owner and on a node that follows it, in both replication modes.
 
-use serverv2_machine::{DEFAULTS_LEVEL, OWNER_LEVEL, StepRecord};
+use serverv2_machine::{DEFAULTS_LEVEL, StepRecord};
 
 use super::*;
 use crate::engine::owned::{Intent, NoStep, PreparedStep};
 use crate::engine::{CallContext, Selection};
 use crate::replica::Choice;
+
+/// The last feature level at which a battle goes on after a mistake in its rules.
+const LENIENT_LEVEL: u32 = DEFAULTS_LEVEL - 1;
 
 /// The players take turns to say a word. `blind` breaks the opponent's view, and `trap` does so one move later. `calls`
 /// counts the steps that an interpreter has run, and `count` shows it.
@@ -106,7 +109,7 @@ impl Pair {
     fn is_failed_by(&mut self, word: &str) -> bool {
         let (seat, text) = (self.owner.replica.progress().pending[0], json!(word).to_string());
         let choice = Choice { seat, selection: Selection::Own(text.clone().into()), prompt: None };
-        let reason = match self.owner.replica.resolve(choice, OWNER_LEVEL) {
+        let reason = match self.owner.replica.resolve(choice, DEFAULTS_LEVEL) {
             Err(InputResult::Refused(reason)) => reason.to_string(),
             _ => match self.prepare(self.word(word)) {
                 Err(NoStep::Refused(reason)) => reason,
@@ -249,7 +252,7 @@ fn failures_of_validate_end_no_battle_while_a_clock_runs() {
         assert!(error.contains("fails for every value") && error.contains("rules.js:"), "{error}");
     }
     let choosy = with_failing_validate("word.startsWith('!')", DEFAULTS_LEVEL);
-    for mut pair in choosy.into_iter().chain(with_failing_validate("true", OWNER_LEVEL)) {
+    for mut pair in choosy.into_iter().chain(with_failing_validate("true", LENIENT_LEVEL)) {
         assert_eq!(["!a", "!b", "!c"].map(|word| pair.is_failed_by(word)), [false; 3]);
         pair.owner.now += 30_000;
         pair.play(Intent::Due);
@@ -317,14 +320,14 @@ fn value_that_loses_data_is_refused_and_a_move_that_always_does_fails_the_battle
     pair.play(pair.word("innocent"));
     assert!(pair.follower.replica.error().unwrap().contains("NaN at .words[0]"));
 
-    let mut older = Pair::at_level(source("true"), OWNER_LEVEL);
+    let mut older = Pair::at_level(source("true"), LENIENT_LEVEL);
     older.play(older.word("innocent"));
     assert_eq!(older.words(), json!([null]));
 }
 
 #[test]
 fn end_that_names_nobody_is_a_draw_only_in_an_older_battle() {
-    for (level, is_decided) in [(OWNER_LEVEL, true), (DEFAULTS_LEVEL, false)] {
+    for (level, is_decided) in [(LENIENT_LEVEL, true), (DEFAULTS_LEVEL, false)] {
         let source = WORDS.replace("MODE", "choices");
         let mut pair =
             Pair::at_level(source.replace("() => null", "(it) => it.words.length > 0"), level);

@@ -4,9 +4,9 @@ use std::sync::Arc;
 
 use parking_lot::Mutex;
 use serde_json::{Value, json};
-use serverv2_machine::{Checkpoint, EndReason, Input, LeaveReason, LogTime, STEPS_LEVEL, Seat};
+use serverv2_machine::{Checkpoint, EndReason, Input, LeaveReason, LogTime, Seat};
 
-use super::{COUNTING, TestBattle, bundle};
+use super::{COUNTING, OWNERLESS_LEVEL, TestBattle, bundle};
 use crate::engine::{ChoiceResult, Selection, Viewer};
 use crate::replica::Replica;
 use crate::scripted::ScriptedEngine;
@@ -221,7 +221,7 @@ fn first_checkpoint_waits_if_another_battle_was_slow_to_save() {
             .replace("save: (state) => state", &format!("save(state) {{ {work} return state; }}"));
         let engine = ScriptedEngine::new(bundle(&source)).unwrap();
         let is_saved = || {
-            let mut game = TestBattle::on(&engine, STEPS_LEVEL);
+            let mut game = TestBattle::on(&engine, OWNERLESS_LEVEL);
             game.start();
             game.replica.checkpoint_if_due().is_some()
         };

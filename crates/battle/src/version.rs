@@ -1,0 +1,75 @@
+//! The behaviour that a scripted battle keeps from the feature level at which it began.
+//!
+//! A stored battle is replayed from its first input, and has to reach the same messages, clocks and result. Each later
+//! change to how rules are run is therefore a question here, and the answer never changes during a battle.
+
+use serverv2_machine::{
+    BattleSetup, DEFAULTS_LEVEL, OWNER_LEVEL, RESULTS_LEVEL, STEPS_LEVEL, TABLES_LEVEL,
+};
+
+/// The version of a battle's behaviour. A battle of the built-in game has the first, whenever it began.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct BattleVersion(u32);
+
+impl BattleVersion {
+    /// Returns the version of the battle with this setup.
+    pub fn of(setup: &BattleSetup) -> Self {
+        Self(*setup.level)
+    }
+
+    /// Whether the rules draw from a cryptographic generator, and not from xoshiro128**.
+    pub fn has_secure_generator(self) -> bool {
+        self.0 >= STEPS_LEVEL
+    }
+
+    /// Whether `replicate: 'state'` applies. Otherwise the choices are replicated.
+    pub fn can_replicate_state(self) -> bool {
+        self.0 >= STEPS_LEVEL
+    }
+
+    /// Whether the rules' `leave` decides the result and the reason of a forfeit. Otherwise it is always a loss.
+    pub fn lets_rules_decide_forfeits(self) -> bool {
+        self.0 >= RESULTS_LEVEL
+    }
+
+    /// Whether one turn's time can span several choices. Otherwise each choice gets new time.
+    pub fn can_continue_turns(self) -> bool {
+        self.0 >= RESULTS_LEVEL
+    }
+
+    /// Whether a rule set's `abort_unplayed` applies.
+    pub fn can_abort_unplayed(self) -> bool {
+        self.0 >= RESULTS_LEVEL
+    }
+
+    /// Whether an undecided end is a result. Otherwise it aborts the battle.
+    pub fn can_end_undecided(self) -> bool {
+        self.0 >= RESULTS_LEVEL
+    }
+
+    /// Whether the rules can hide whose turn it is.
+    pub fn can_hide_turns(self) -> bool {
+        self.0 >= TABLES_LEVEL
+    }
+
+    /// Whether the end names the sides, including those that the rules have drawn, and the players who are excused.
+    pub fn has_sides_at_end(self) -> bool {
+        self.0 >= TABLES_LEVEL
+    }
+
+    /// Whether a built-in rule set has the seats, settings and options of the pack's default.
+    pub fn inherits_default_rule_set(self) -> bool {
+        self.0 >= TABLES_LEVEL
+    }
+
+    /// Whether the battle had an owner from its start. Otherwise its inputs call the rules directly, up to the first that
+    /// is marked as having one.
+    pub fn began_with_owner(self) -> bool {
+        self.0 >= OWNER_LEVEL
+    }
+
+    /// Whether a mistake in the rules, such as lost data or a broken `validate`, fails the battle and leaves it unrated.
+    pub fn is_strict(self) -> bool {
+        self.0 >= DEFAULTS_LEVEL
+    }
+}
