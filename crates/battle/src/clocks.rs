@@ -10,10 +10,9 @@
 use serde::{Deserialize, Serialize};
 use serverv2_machine::{Clocks as Limits, Input, LogTime, NanoId, PerSeat, Seat, Seats};
 
-pub use self::timers::{ClockSnapshot, PauseReason, TimerConfig, TimerPhase, TimerState};
+pub use self::snapshots::{ClockSnapshot, PauseReason, TimerConfig, TimerPhase, TimerState};
 
 mod snapshots;
-mod timers;
 
 /// Maximum number of concurrent animations.
 pub const ANIMATIONS_MAX: usize = 8;

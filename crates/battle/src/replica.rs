@@ -8,14 +8,12 @@
 mod checkpoint;
 mod choices;
 mod clients;
-mod closing;
 mod ending;
 mod fanout;
 mod frozen;
 mod held;
 mod inputs;
 mod missed;
-mod offer;
 mod owned;
 mod steps;
 
@@ -29,15 +27,14 @@ use serverv2_machine::{
     RuleSetId, Seat, Seats, SocketId, Turn, WallTime,
 };
 
-pub use self::choices::{Choice, NEEDS_UPGRADE};
-pub use self::closing::Closing;
+pub use self::choices::{Choice, NEEDS_UPGRADE, Offer};
+pub use self::ending::Closing;
 pub(crate) use self::ending::{Ending, Recipient};
 use self::fanout::Fanout;
 pub use self::frozen::AfterReady;
 pub use self::inputs::InputGap;
 use self::missed::Missed;
 pub use self::missed::{MissedMessage, Resumed};
-pub use self::offer::Offer;
 use self::steps::LastStep;
 use super::engine::message::WireMessage;
 use super::engine::view::View;

@@ -2,7 +2,7 @@
 
 use serverv2_machine::{PlayerId, WallTime};
 
-use super::timers::{ClockSnapshot, PauseReason};
+use super::snapshots::{ClockSnapshot, PauseReason};
 use super::*;
 
 const LIMITS: Limits = Limits::live(30, 100, 20_000);

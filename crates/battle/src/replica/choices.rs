@@ -1,6 +1,6 @@
-//! Checks a player's choice before it is proposed.
+//! Checks a player's choice before it is proposed: on the replica, or on another thread against an [`Offer`].
 
-use serverv2_machine::{AppendInput, Command, Input, LogTime, Seat, SessionKey, WallTime};
+use serverv2_machine::{AppendInput, Command, Input, LogTime, RoomId, Seat, SessionKey, WallTime};
 
 use super::{InputResult, Replica};
 use crate::engine::{ChoiceResult, Selection};
@@ -17,6 +17,32 @@ pub struct Choice {
     pub selection: Selection,
     /// The prompt that it answers, if the client has named it.
     pub prompt: Option<u64>,
+}
+
+/// The choices of a player who has yet to choose, except surrendering.
+#[derive(Debug)]
+pub struct Offer {
+    room: RoomId,
+    seat: Seat,
+    /// Number of the last input. Any later one may change the choices.
+    after: u32,
+    prompt: u32,
+    choices: Vec<Selection>,
+}
+
+impl Offer {
+    /// Whether the replica accepts this choice for this prompt, given the number of the room's last input. `false` means that only the
+    /// replica can tell.
+    pub fn contains(
+        &self,
+        (room, seat): (RoomId, Seat),
+        last_input: u32,
+        (choice, prompt): (&Selection, Option<u64>),
+    ) -> bool {
+        (self.room, self.seat, self.after) == (room, seat, last_input)
+            && prompt.is_none_or(|prompt| prompt >= self.prompt.into())
+            && self.choices.contains(choice)
+    }
 }
 
 impl Replica {
@@ -59,5 +85,21 @@ impl Replica {
     /// Whether a choice gives up a battle that has no result yet.
     pub fn is_surrender(&self, seat: Seat, selection: &Selection) -> bool {
         self.progress.result.is_none() && self.battle.is_surrender(seat, selection)
+    }
+
+    /// Passes each attached socket its current offer. Scripted rules have none, because they may reject a choice that
+    /// they list.
+    pub(super) fn publish_offers(&self) {
+        if self.setup.pack.is_scripted() {
+            return;
+        }
+        for (seat, subscriber) in self.fanout.subscribers() {
+            subscriber.offered(self.progress.pending.contains(&seat).then(|| {
+                let mut choices = self.battle.available(seat);
+                choices.retain(|choice| !self.battle.is_surrender(seat, choice));
+                let (after, prompt) = (self.last_input(), self.prompt(seat));
+                Box::new(Offer { room: self.room, seat, after, prompt, choices })
+            }));
+        }
     }
 }

@@ -1,13 +1,48 @@
-//! A player's last messages of a battle that is over, in a form that one node can render for another.
+//! What a player gets when a battle is over: its last messages, in a form that one node can render for another, and the
+//! end that the cluster has recorded.
 
 use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 use serde_json::value::{RawValue, to_raw_value};
-use serverv2_machine::{BattleSetup, Outcome, RoomId, Seat};
+use serverv2_machine::{
+    BattleSetup, Machine, Outcome, RULES_FAILED, Records, ReportId, ReportsView, ResultRecord,
+    RoomId, Seat,
+};
 
 use super::{BattleSubscriber, MissedMessage, Replica, Resumed};
 use crate::engine::Viewer;
+use crate::engine::owned::NodeTrouble;
+
+/// The details of `roomClosed`.
+#[derive(Clone, Debug, Default)]
+pub struct Closing {
+    /// Why the socket gets no `BATTLE_END`.
+    pub reason: Option<&'static str>,
+    /// The result, if the battle has ended.
+    pub result: Option<Arc<ResultRecord>>,
+}
+
+impl Closing {
+    /// Reads the end of a battle. Its rules may have failed on another node only, for example at their time limit.
+    pub fn read(machine: &Machine, records: &dyn Records, room: RoomId) -> Self {
+        let result = machine.result_of(records, room).map(Arc::new);
+        let has_failed = match result.as_deref() {
+            Some(it) if it.outcome.is_some() => false,
+            Some(it) if &*it.reason == RULES_FAILED => true,
+            _ => ReportsView::new(records).failure(ReportId::for_room(room)).is_some(),
+        };
+        Self { reason: has_failed.then_some(RULES_FAILED), result }
+    }
+
+    /// Adds a failure of the rules that only this replica knows of. A node that lacks a process has seen none.
+    #[must_use]
+    pub fn or_failure_of(self, replica: Option<&Replica>) -> Self {
+        let replica = replica.filter(|it| !matches!(it.trouble(), Some(NodeTrouble::NoProcess(_))));
+        let has_failed = replica.is_some_and(|it| it.error().is_some() && !it.is_over());
+        Self { reason: has_failed.then_some(RULES_FAILED).or(self.reason), ..self }
+    }
+}
 
 /// The messages that a player has missed, and `BATTLE_END` with the final position unless the battle was aborted.
 #[derive(Serialize, Deserialize)]
