@@ -186,7 +186,6 @@ export function toRules(game, options = {}) {
     start(players, _tell, { settings, sides }) {
       const table = { count: players.length, isCooperative: sides?.length === 1 }
       const match = engine.start(table.count, setupDataOf(settings, options))
-      // Below feature level 12, a random ID would reveal the generator that the secret seed came from.
       const id = String(Date.now())
       return { id, table, match, ...referee.turnOf(match, table, {}), answering: [], continues: false, log: [], chat: [], left: [] }
     },
@@ -211,7 +210,7 @@ export function toRules(game, options = {}) {
       }
     },
 
-    /** Below feature level 12, the move runs again, and can fail if it reads `Math.random`. @param {State} state @param {number} seat @param {Action | Chat} choice */
+    /** @param {State} state @param {number} seat @param {Action | Chat} choice */
     choose(state, seat, choice) {
       if ('chat' in choice) {
         const id = String(Number(state.chat.at(-1)?.id ?? 0) + 1)
@@ -275,7 +274,7 @@ export function toRules(game, options = {}) {
       return true
     },
 
-    // For checkpoints below feature level 12.
+    // With these hooks, the author's tools do not track the objects that a match shares with its undo history.
     save: (/** @type {State} */ state) => state,
     load: (/** @type {State} */ saved) => saved,
   }

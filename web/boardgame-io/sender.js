@@ -112,8 +112,7 @@ export class Sender {
     const { table } = this.#current()
     if (!table || !isActive(table) || this.#queue.length >= QUEUE_MAX) return
     const { view, seat } = table
-    // The rules of version 0.4.0 lack `hasSecrets`, and refuse a `stateID`.
-    const isChecked = !this.isMounting && view.hasSecrets !== undefined
+    const isChecked = !this.isMounting
     const input = currentInput()
     const isFurther = input ? input !== this.#last.input : gestures !== this.#last.gestures
     // A further click or drag is meant for the board that the player sees.

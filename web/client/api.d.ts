@@ -186,15 +186,11 @@ export type Offer = {
      */
     choices: string[];
     /**
-     * When they were emitted.
-     */
-    at: number;
-    /**
      * This client's number for the prompt.
      */
     prompt: number;
     /**
-     * The server's. Nodes of version 0.3.0 have none.
+     * The server's.
      */
     serverPrompt?: number;
     isAnswered?: boolean;
@@ -279,9 +275,8 @@ export type Offer = {
  * @property {boolean} hasForm
  * @property {any[]} entries
  * @property {string[]} choices The same as JSON.
- * @property {number} at When they were emitted.
  * @property {number} prompt This client's number for the prompt.
- * @property {number} [serverPrompt] The server's. Nodes of version 0.3.0 have none.
+ * @property {number} [serverPrompt] The server's.
  * @property {boolean} [isAnswered]
  * @property {boolean} [isSending]
  */

@@ -87,9 +87,8 @@
  * @property {boolean} hasForm
  * @property {any[]} entries
  * @property {string[]} choices The same as JSON.
- * @property {number} at When they were emitted.
  * @property {number} prompt This client's number for the prompt.
- * @property {number} [serverPrompt] The server's. Nodes of version 0.3.0 have none.
+ * @property {number} [serverPrompt] The server's.
  * @property {boolean} [isAnswered]
  * @property {boolean} [isSending]
  */

@@ -96,9 +96,6 @@ export class Correspondence {
     const [client, host] = [this.#client, this.#host]
     await this.#inTurn(async () => {
       if (client.battle?.id === roomId && client.battle.role === 'player') return
-      // A server before 0.6.0 would go on sending the watched battle, because an ended one has no live seat.
-      const hasEnded = async () => (await this.list()).battles.some(it => it.roomId === roomId && it.result)
-      if (client.battle?.role === 'spectator' && !client.status.room && (await hasEnded())) await client.stopWatching()
       host.setOpening(roomId)
       try {
         for (let attempt = 1; host.isOpening(); attempt += 1) {

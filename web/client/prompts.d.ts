@@ -16,7 +16,6 @@ export declare const promptTransitions: {
      * The server has listed the choices.
      * @param {State} state
      * @param {{ decision: number, entries: any[], optional?: unknown[], serverPrompt?: number, isSamePrompt: boolean }} answer
-     * @param {number} now
      */
     offered(state: State, { decision, entries, serverPrompt, isSamePrompt, ...answer }: {
         decision: number;
@@ -24,7 +23,7 @@ export declare const promptTransitions: {
         optional?: unknown[];
         serverPrompt?: number;
         isSamePrompt: boolean;
-    }, now: number): State;
+    }): State;
     /** A choice is being sent. Choices that are being fetched are from before it. @param {State} state */
     choosing(state: State): State;
     /**

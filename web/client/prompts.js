@@ -26,11 +26,11 @@ export function promptAfter(state, { type, data }) {
   const { offer, optional } = state.prompt
   const isAsked = [data?.player].flat().includes(state.playerId)
   // The other messages ask only the opponent. This player's prompt may still be open, or have timed out.
-  const isInDoubt = offer?.serverPrompt !== undefined && !offer.isAnswered
+  const isInDoubt = offer !== undefined && !offer.isAnswered
   if (!isAsked && !isInDoubt && type !== 'TURN_ACTION') return state
   const kept = isAsked || type !== 'TURN_ACTION' ? offer : undefined
   const fetches = isAsked || kept || optional !== null || state.battle.isSurrendering
-  return nextDecision(state, { offer: kept, ...(fetches && { fetch: { isAfterSync: false } }) })
+  return nextDecision(state, { offer: kept, ...(fetches && { fetch: {} }) })
 }
 
 export const promptTransitions = {
@@ -38,16 +38,15 @@ export const promptTransitions = {
   caughtUp(state) {
     const { sequence, isSurrendering, missed } = state.battle
     if (missed && isFighting(state)) return resync(state)
-    return isFighting(state) && (sequence !== -1 || isSurrendering) ? update(state, 'prompt', { fetch: { isAfterSync: true } }) : state
+    return isFighting(state) && (sequence !== -1 || isSurrendering) ? update(state, 'prompt', { fetch: {} }) : state
   },
 
   /**
    * The server has listed the choices.
    * @param {State} state
    * @param {{ decision: number, entries: any[], optional?: unknown[], serverPrompt?: number, isSamePrompt: boolean }} answer
-   * @param {number} now
    */
-  offered(state, { decision, entries, serverPrompt, isSamePrompt, ...answer }, now) {
+  offered(state, { decision, entries, serverPrompt, isSamePrompt, ...answer }) {
     if (!awaitsOffer(state, decision) || !isFighting(state)) return state
     const { offer: before, history, ...prompt } = state.prompt
     const optional =
@@ -57,7 +56,7 @@ export const promptTransitions = {
     const isUnchanged = isSamePrompt && before && !before.isAnswered && String(before.choices) === String(choices)
     if (isUnchanged) return update(state, 'prompt', { optional, settled: decision })
     const count = prompt.count + (isSamePrompt ? 0 : 1)
-    const offer = { entries, choices, hasForm: entries.some(isForm), at: now, prompt: count, serverPrompt }
+    const offer = { entries, choices, hasForm: entries.some(isForm), prompt: count, serverPrompt }
     return update(state, 'prompt', { optional, settled: decision, count, offer, history: [...history.slice(1 - HISTORY_MAX), choices] })
   },
 
@@ -79,6 +78,6 @@ export const promptTransitions = {
       const isAnswered = !refusal || (refusal.isLate && (offer.hasForm || offer.choices.includes(refusal.text)))
       offer = { ...offer, isAnswered, isSending: false }
     }
-    return refusal ? nextDecision(state, { offer, fetch: { isAfterSync: false } }) : update(state, 'prompt', { offer })
+    return refusal ? nextDecision(state, { offer, fetch: {} }) : update(state, 'prompt', { offer })
   },
 }

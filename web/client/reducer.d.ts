@@ -21,7 +21,7 @@ declare const transitions: {
         optional?: unknown[];
         serverPrompt?: number;
         isSamePrompt: boolean;
-    }, now: number): State;
+    }): State;
     choosing(state: State): State;
     chosen(state: State, { entries, refusal }: {
         entries?: any[];

@@ -48,6 +48,6 @@ export declare class Session {
     fetchRoom(ask: Ask): Promise<void>;
     /** Submits a choice for the open prompt. Resolves to false if it is too late. @param {unknown} choice */
     choose(choice: unknown): Promise<boolean>;
-    /** Sends a surrender. Older servers reject it unless the player has a choice, so it is repeated at each prompt. */
+    /** Sends a surrender. The server rejects it only if the battle is over. */
     surrender(): Promise<void>;
 }

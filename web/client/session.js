@@ -110,7 +110,7 @@ export class Session {
       if (phase === 'ending' && result) this.#endTimer = setTimeout(() => this.dispatch({ type: 'ended', result }), COMMIT_MS)
     }
     if (sync && sync.attempt !== before.sync?.attempt) this.#sync(sync.attempt)
-    if (prompt.fetch && prompt.fetch !== before.prompt.fetch) this.#fetchChoices(prompt.fetch.isAfterSync).catch(ignore)
+    if (prompt.fetch && prompt.fetch !== before.prompt.fetch) this.#fetchChoices().catch(ignore)
     this.#changed(before, after)
   }
 
@@ -137,7 +137,7 @@ export class Session {
     const { offer, decision } = this.state.prompt
     const battle = this.state.battle.current?.id
     // Others may have moved during a lost connection. With the prompt's number, the server can tell whether it is still open.
-    const isNumbered = () => typeof offer?.serverPrompt === 'number' && isFighting(this.state) && this.state.battle.current?.id === battle
+    const isNumbered = () => offer !== undefined && isFighting(this.state) && this.state.battle.current?.id === battle
     const wanted = () => this.state.prompt.decision === decision || isNumbered()
     const choosing = this.ask('submitPlayerSelection', choice, { wanted, prompt: offer?.serverPrompt })
     this.#choosing = choosing.catch(ignore)
@@ -155,7 +155,7 @@ export class Session {
     }
   }
 
-  /** Sends a surrender. Older servers reject it unless the player has a choice, so it is repeated at each prompt. */
+  /** Sends a surrender. The server rejects it only if the battle is over. */
   async surrender() {
     const surrender = { type: 'surrender', player: this.state.playerId }
     await this.ask('submitPlayerSelection', surrender, { wanted: () => isFighting(this.state) }).catch(error => {
@@ -286,8 +286,8 @@ export class Session {
     if (this.hear('matchmakingError', refusal)) this.#heard('matchmakingError', [refusal])
   }
 
-  /** Fetches the choices of the current decision. After a sync, the player may already have chosen. @param {boolean} isAfterSync @returns {Promise<void>} */
-  async #fetchChoices(isAfterSync) {
+  /** Fetches the choices of the current decision. After a sync, the player may already have chosen. */
+  async #fetchChoices() {
     if (this.state.battle.isSurrendering) return await this.surrender()
     const { decision } = this.state.prompt
     const wanted = () => awaitsOffer(this.state, decision)
@@ -295,25 +295,10 @@ export class Session {
     await this.#choosing
     const answer = await this.connection.request('getAvailableSelection', undefined, { wanted })
     if (!wanted()) return
-    /** Null if the player is not prompted. Nodes of version 0.3.0 have none. @type {number | null | undefined} */
-    const prompt = answer.prompt
-    // The clock of a player who has chosen is paused, and so are all clocks during an animation.
-    if (isAfterSync && prompt === undefined && (await this.ask('getPlayerTimerState', {}, { wanted }))?.state === 'paused') {
-      return await pause(1_000).then(() => (wanted() ? this.#fetchChoices(true) : undefined))
-    }
-    const entries = prompt === null ? [] : (answer.data ?? [])
-    const isSamePrompt = prompt === undefined ? await this.#isStillOpen(entries) : prompt === this.state.prompt.offer?.serverPrompt
-    this.dispatch({ type: 'offered', decision, entries, optional: answer.optional, serverPrompt: prompt ?? undefined, isSamePrompt })
-  }
-
-  /** For nodes that do not number prompts: whether these choices are open, and only the opponent has chosen since. @param {unknown[]} entries */
-  async #isStillOpen(entries) {
-    const { offer } = this.state.prompt
-    if (!offer || offer.isAnswered || JSON.stringify(offer.entries) !== JSON.stringify(entries)) return false
-    // The next turn may have the same choices. If it began with a timeout, the player's clock was reset.
-    const { turnTimeLimit } = await this.ask('getTimerConfig')
-    const clock = await this.ask('getPlayerTimerState', {})
-    const seconds = (performance.now() - offer.at) / 1_000 + clock?.remainingTurnTime
-    return !turnTimeLimit || seconds < 1.5 * turnTimeLimit
+    /** Absent if the player is not prompted. @type {number | undefined} */
+    const serverPrompt = answer.prompt ?? undefined
+    const entries = serverPrompt === undefined ? [] : answer.data
+    const isSamePrompt = serverPrompt === this.state.prompt.offer?.serverPrompt
+    this.dispatch({ type: 'offered', decision, entries, optional: answer.optional, serverPrompt, isSamePrompt })
   }
 }

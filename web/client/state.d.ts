@@ -180,9 +180,7 @@ export type Prompt = {
     /**
      * Replacing it fetches the choices.
      */
-    fetch?: {
-        isAfterSync: boolean;
-    };
+    fetch?: object;
     offer?: Offer;
     /**
      * Absent until it is fetched, and null if the rules have no optional choices.
@@ -280,7 +278,7 @@ export type CorrespondenceSeat = {
  * @typedef {object} Prompt
  * @property {number} decision Incremented whenever the player's choices may have changed.
  * @property {number} [settled] The last decision for which choices were offered or a choice was sent.
- * @property {{ isAfterSync: boolean }} [fetch] Replacing it fetches the choices.
+ * @property {object} [fetch] Replacing it fetches the choices.
  * @property {Offer} [offer]
  * @property {unknown[] | null} [optional] Absent until it is fetched, and null if the rules have no optional choices.
  * @property {number} count The number of prompts so far.

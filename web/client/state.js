@@ -83,7 +83,7 @@ import { NONE } from './status.js'
  * @typedef {object} Prompt
  * @property {number} decision Incremented whenever the player's choices may have changed.
  * @property {number} [settled] The last decision for which choices were offered or a choice was sent.
- * @property {{ isAfterSync: boolean }} [fetch] Replacing it fetches the choices.
+ * @property {object} [fetch] Replacing it fetches the choices.
  * @property {Offer} [offer]
  * @property {unknown[] | null} [optional] Absent until it is fetched, and null if the rules have no optional choices.
  * @property {number} count The number of prompts so far.

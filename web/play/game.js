@@ -20,7 +20,7 @@ import { words } from './words.js'
  * @property {boolean} isBuiltIn
  * @property {boolean} [isCorrespondence]
  * @property {{turn: number, total: number, increment: number}} [clocks] In seconds; 0 for none.
- * @property {{min: number, max: number}} [seats] Absent on a node of version 0.4.0.
+ * @property {{min: number, max: number}} seats
  * @property {Record<string, Schema>} [options] What the host of a private battle may set.
  */
 /**
@@ -35,7 +35,6 @@ import { words } from './words.js'
  * @property {RuleSet[]} ruleSets
  * @property {boolean} [hasGuests]
  * @property {boolean} [hasBots] False if they would find no move.
- * @property {boolean} [hasRematches] False until an upgrade is complete.
  * @property {BattleRow[]} battles
  */
 

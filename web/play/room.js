@@ -71,7 +71,7 @@ export const canPlay = player => !isAway(player) && (player.isReady || isBot(pla
 export const canStart = ({ config, players }) =>
   players.length >= (config.minPlayers ?? config.maxPlayers) && players.every(it => it.playerId === config.hostPlayerId || canPlay(it))
 
-/** With how many players the host's page starts a battle by itself. A room from below feature level 14 needs that. @param {PrivateRoom} room */
+/** With how many players the host's page starts a battle by itself. The server starts it only in a room with `autoStart`. @param {PrivateRoom} room */
 const startSizeOf = ({ config, lastBattleResult }) =>
   config.autoStart ? Number.POSITIVE_INFINITY : lastBattleResult ? 2 : config.maxPlayers
 
@@ -84,7 +84,7 @@ export function addBot(client, game) {
 /** @param {BattleClient<any>} client @param {Game} game */
 async function getReady(client, game) {
   if (client.room?.config.hostPlayerId !== client.playerId) await client.setReady(teamOf(game))
-  else if (game.hasRematches) await client.setHostReady(teamOf(game))
+  else await client.setHostReady(teamOf(game))
 }
 
 /** Takes the next step to the battle that the player wants. @param {BattleClient<any>} client @param {Game} game */

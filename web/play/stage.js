@@ -60,11 +60,8 @@ function begin(client, status, game, row) {
 
 /** @param {BattleClient<any>} client @param {Shown} battle @param {Status<any>} status */
 function update(client, battle, status) {
-  // A node of version 0.3.0 does not name the players.
-  const players = battle.row?.players ?? []
-  const seat = players.findIndex(({ id }) => id === client.playerId)
-  battle.status = status.players.length > 0 ? status : { ...status, players, seat: seat === -1 ? undefined : seat }
-  battle.board.update(battle.status)
+  battle.status = status
+  battle.board.update(status)
   if (!status.result || !battle.row || battle.asksForRating || status.battle?.role !== 'player') return
   battle.asksForRating = true
   fetchRatingChange(battle.row, client).then(rated => (battle.rated = rated))

@@ -84,7 +84,6 @@ export function playAgain() {
   if (room && !isCorrespondence) return start((client, game) => playInRoom(client, game, isPractice(room) ? players.length : undefined))
   if (players.some(({ id }) => isBot(id))) return start(openRoom(players.length))
   if (players.length === 1) return start(playAlone)
-  if (!page.state.game?.hasRematches) return start(isCorrespondence ? inviteFriend : findOpponent)
   dispatch({ type: 'notice' })
   if (battle?.id) request(rematch({ roomId: battle.id, ruleSetId: shownRuleSet(), isCorrespondence }), fail, { staysOpen: true })
 }
