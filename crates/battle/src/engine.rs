@@ -145,11 +145,6 @@ pub trait BattleEngine: Send + Sync {
         Err("Options need a pack with rules in JavaScript.".to_owned())
     }
 
-    /// Returns the feature level below which some build would refuse this pack's rule sets, or ignore what it hides.
-    fn level(&self) -> u32 {
-        self.rule_sets().level()
-    }
-
     /// Whether players can play without sending a team.
     fn is_teamless(&self) -> bool {
         false

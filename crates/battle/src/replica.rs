@@ -27,7 +27,7 @@ use serverv2_machine::{
     RuleSetId, Seat, Seats, SocketId, Turn, WallTime,
 };
 
-pub use self::choices::{Choice, NEEDS_UPGRADE, Offer};
+pub use self::choices::{Choice, Offer};
 pub use self::ending::Closing;
 pub(crate) use self::ending::{Ending, Recipient};
 use self::fanout::Fanout;

@@ -18,8 +18,7 @@ use std::sync::{Arc, LazyLock};
 
 use serde_json::{Map, Value as Json, json};
 use serverv2_machine::{
-    Clocks, Grace, Pairing, QueueConfig, RESULTS_LEVEL, RatingWindow, RuleSetChoice, RuleSetId,
-    Seat, SeatRange, Seating, TABLES_LEVEL,
+    Clocks, Pairing, QueueConfig, RatingWindow, RuleSetChoice, RuleSetId, Seat, SeatRange, Seating,
 };
 use serverv2_rules::Bundle;
 
@@ -127,14 +126,6 @@ impl RuleSet {
     /// Returns how long before a player's deadline the backend is told, in milliseconds; 0 for never.
     pub fn warning_ms(&self) -> u64 {
         u64::from(self.warning_s) * 1_000
-    }
-
-    /// Whether it has clocks that builds below feature level 11 cannot run.
-    pub fn needs_newer_clocks(&self) -> bool {
-        let Clocks { turn_s, total_s, .. } = self.clocks;
-        self.clocks.is_correspondence()
-            || turn_s.min(total_s) == 0
-            || self.clock_rules != ClockRules::default()
     }
 
     /// Returns the time within which all players must be ready after a match, in milliseconds.
@@ -252,14 +243,12 @@ pub struct RuleSets {
     all: Vec<Arc<RuleSet>>,
     /// Used when a client requests no rule set or an unknown one.
     default: Arc<RuleSet>,
-    /// Whether builds below feature level 13 reject one of the files, or would ignore the pack's seats.
-    has_new_file: bool,
 }
 
 impl Default for RuleSets {
     /// Returns the built-in rule sets.
     fn default() -> Self {
-        Self { all: BUILT_IN.to_vec(), default: BUILT_IN[0].clone(), has_new_file: false }
+        Self { all: BUILT_IN.to_vec(), default: BUILT_IN[0].clone() }
     }
 }
 
@@ -285,30 +274,20 @@ impl RuleSets {
         Self::parse(&bundle.rule_sets, seats_of(bundle), true)
     }
 
-    /// Returns the feature level from which all builds can read these rule sets.
-    pub fn level(&self) -> u32 {
-        match self.iter().any(|it| *it.clocks.grace != Grace::Server) {
-            true => TABLES_LEVEL,
-            false if self.has_new_file => RESULTS_LEVEL,
-            false => 0,
-        }
-    }
-
     fn parse(
         files: &RuleSetFiles,
         seats: Option<SeatRange>,
         is_stored: bool,
     ) -> Result<Self, PackError> {
         let all = if seats.is_some() { built_in(seats) } else { BUILT_IN.clone() };
-        let mut found =
-            Self { default: all[0].clone(), all: all.to_vec(), has_new_file: seats.is_some() };
+        let mut found = Self { default: all[0].clone(), all: all.to_vec() };
         let mut files_by_id: BTreeMap<String, &str> = BTreeMap::new();
         let mut default_file: Option<&str> = None;
         for (name, text) in files {
             let reject = |line, reason| {
                 Err(PackError { file: format!("{}/{name}", dir::DIR), line, reason })
             };
-            let file::ParsedRuleSet { rule_set, is_default, is_new, ambiguity } =
+            let file::ParsedRuleSet { rule_set, is_default, ambiguity } =
                 match file::read(text, seats) {
                     Ok(parsed) => parsed,
                     Err(error) => return reject(error.line, error.reason),
@@ -316,7 +295,6 @@ impl RuleSets {
             if let Some(error) = ambiguity.filter(|_| !is_stored) {
                 return reject(error.line, error.reason);
             }
-            found.has_new_file |= is_new;
             if let Some(other) = files_by_id.insert(rule_set.id().to_owned(), name) {
                 return reject(None, format!("{other} also has the id `{}`", rule_set.id()));
             }

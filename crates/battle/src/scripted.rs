@@ -16,7 +16,7 @@ use std::time::{Duration, Instant};
 
 use serde_json::Value as Json;
 use serde_json::value::to_raw_value;
-use serverv2_machine::{BattleSetup, Digest, PackRef, TABLES_LEVEL};
+use serverv2_machine::{BattleSetup, Digest, PackRef};
 use serverv2_rules::{
     Bundle, Launch, Limits, Pool, RulesCommand, RulesContext, RulesError, RulesReply, author,
 };
@@ -226,10 +226,6 @@ impl BattleEngine for ScriptedEngine {
         refusal_of_options(&self.pool, rule_set, values)
             .map_err(|error| error.to_string())?
             .map_or(Ok(()), Err)
-    }
-
-    fn level(&self) -> u32 {
-        if self.info().hides_turns == Some(true) { TABLES_LEVEL } else { self.rule_sets.level() }
     }
 
     fn has_bots(&self) -> bool {

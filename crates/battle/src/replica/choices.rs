@@ -1,13 +1,9 @@
 //! Checks a player's choice before it is proposed: on the replica, or on another thread against an [`Offer`].
 
-use serverv2_machine::{AppendInput, Command, Input, LogTime, RoomId, Seat, SessionKey, WallTime};
+use serverv2_machine::{Input, RoomId, Seat};
 
 use super::{InputResult, Replica};
 use crate::engine::{ChoiceResult, Selection};
-
-/// The explanation for a feature that a node of an older build would not know.
-pub const NEEDS_UPGRADE: &str =
-    "The operator has to finish the upgrade with `serverv2 cluster upgrade`.";
 
 /// A choice as a client has sent it.
 pub struct Choice {
@@ -47,7 +43,7 @@ impl Offer {
 
 impl Replica {
     /// Returns the input for a choice, or the result with which it is refused.
-    pub fn resolve(&self, choice: Choice, _level: u32) -> Result<Input, InputResult> {
+    pub fn resolve(&self, choice: Choice) -> Result<Input, InputResult> {
         let Choice { seat, selection, prompt } = choice;
         let (battle, progress) = (self.battle(), self.progress());
         let select = |selection: Selection| Input::Select(seat, selection.to_log().into());
@@ -70,16 +66,6 @@ impl Replica {
             false => Err(ChoiceResult::NotLegal),
         };
         resolved.map(select).map_err(InputResult::Choice)
-    }
-
-    /// Returns the command that appends a player's input.
-    pub fn command_for(
-        &mut self,
-        session: SessionKey,
-        input: Input,
-        _now: (LogTime, WallTime),
-    ) -> Result<Command, String> {
-        Ok(AppendInput { session, room: self.room, input }.into())
     }
 
     /// Whether a choice gives up a battle that has no result yet.

@@ -28,30 +28,20 @@ const NEVER_ZERO: u8 = 0;
 const NONE_ONLY: u8 = 1;
 const NONE_OR_ZERO: u8 = 2;
 
-/// How a value is written, in rising order of concern.
-#[derive(Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum Spelling {
-    /// Builds below feature level 13 read it too.
-    #[default]
-    Released,
-    /// Those builds reject it.
-    New,
-    /// Those builds read `M` as minutes. Only rule sets that the cluster has stored may have it.
-    Ambiguous,
-}
-
 /// A duration of up to `MAX` seconds: a number, or text such as `"12h"`. `ZERO` says whether `"none"` and 0 turn it off.
+///
+/// The flag is set for the unit `M`, which could mean months. Only stored rule sets may have it, and it means minutes.
 #[derive(Clone, Copy)]
-pub(super) struct Seconds<const MAX: u32, const ZERO: u8>(pub(super) u32, Spelling);
+pub(super) struct Seconds<const MAX: u32, const ZERO: u8>(pub(super) u32, bool);
 
 /// How long a queue waits for a full battle.
 pub(super) type FillAfter = Seconds<TURN_S_MAX, NONE_OR_ZERO>;
 
 impl<const MAX: u32, const ZERO: u8> Seconds<MAX, ZERO> {
-    fn checked(seconds: u64, spelling: Spelling) -> Option<Self> {
+    fn checked(seconds: u64, is_ambiguous: bool) -> Option<Self> {
         let range = u32::from(ZERO != NONE_OR_ZERO)..=MAX;
         let seconds = u32::try_from(seconds).ok().filter(|it| range.contains(it))?;
-        Some(Self(seconds, if seconds == 0 { Spelling::New } else { spelling }))
+        Some(Self(seconds, is_ambiguous && seconds > 0))
     }
 }
 
@@ -67,23 +57,19 @@ impl<const MAX: u32, const ZERO: u8> Visitor<'_> for Seconds<MAX, ZERO> {
     }
 
     fn visit_i64<E: Error>(self, number: i64) -> Result<Self, E> {
-        let seconds =
-            u64::try_from(number).ok().and_then(|it| Self::checked(it, Spelling::Released));
+        let seconds = u64::try_from(number).ok().and_then(|it| Self::checked(it, false));
         seconds.ok_or_else(|| E::invalid_value(Unexpected::Signed(number), &self))
     }
 
     fn visit_str<E: Error>(self, text: &str) -> Result<Self, E> {
         if ZERO != NEVER_ZERO && text.trim().eq_ignore_ascii_case("none") {
-            return Ok(Self(0, Spelling::Released));
+            return Ok(Self(0, false));
         }
         let unit = text.trim().trim_start_matches(|it: char| it.is_ascii_digit()).trim_start();
-        let is_released = ["s", "m", "min", "h", "d", "w"].contains(&&*unit.to_ascii_lowercase());
-        let (parsed, spelling) = match is_released {
-            true if unit == "M" => (parse_seconds(&text.to_ascii_lowercase()), Spelling::Ambiguous),
-            true => (parse_seconds(text), Spelling::Released),
-            false => (parse_seconds(text), Spelling::New),
-        };
-        match parsed.map(|seconds| Self::checked(seconds, spelling)) {
+        let is_ambiguous = unit == "M";
+        let parsed =
+            parse_seconds(&if is_ambiguous { text.replace('M', "m") } else { text.into() });
+        match parsed.map(|seconds| Self::checked(seconds, is_ambiguous)) {
             Ok(Some(seconds)) => Ok(seconds),
             Ok(None) | Err(InvalidDuration::Malformed) => {
                 Err(E::invalid_value(Unexpected::Str(text), &self))
@@ -95,7 +81,7 @@ impl<const MAX: u32, const ZERO: u8> Visitor<'_> for Seconds<MAX, ZERO> {
 
 impl<'de, const MAX: u32, const ZERO: u8> Deserialize<'de> for Seconds<MAX, ZERO> {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        deserializer.deserialize_any(Self(0, Spelling::Released))
+        deserializer.deserialize_any(Self(0, false))
     }
 }
 
@@ -112,9 +98,7 @@ impl TryFrom<toml::Value> for RawGrace {
             return Ok(Self(Grace::Clock));
         }
         match Seconds::<3_600, NEVER_ZERO>::deserialize(value) {
-            Ok(Seconds(seconds, Spelling::Released | Spelling::New)) => {
-                Ok(Self(Grace::Seconds(seconds)))
-            }
+            Ok(Seconds(seconds, false)) => Ok(Self(Grace::Seconds(seconds))),
             _ => Err(
                 r#"`grace` must be "clock", or a duration from 1 second to 1 hour, such as 90 or "5m""#,
             ),
@@ -212,21 +196,18 @@ impl RawClocks {
         self.warning.map_or_else(|| (shorter / 4).min(WARNING_S_MAX), |it| it.0)
     }
 
-    /// Returns the key whose spelling is of most concern.
-    pub(super) fn spelling(&self, limits: Clocks) -> (Spelling, &'static str) {
-        let new_if = |is_new: bool| if is_new { Spelling::New } else { Spelling::Released };
-        let of_new_key = |spelling: Option<Spelling>| spelling.map(|it| it.max(Spelling::New));
+    /// Returns the first key whose unit is `M`.
+    pub(super) fn ambiguous_key(&self) -> Option<&'static str> {
         let keys = [
-            (self.turn.map(|it| it.1).or_else(|| Some(new_if(limits.turn_s == 0))), "turn"),
+            (self.turn.map(|it| it.1), "turn"),
             (self.total.map(|it| it.1), "total"),
             (self.increment.map(|it| it.1), "increment"),
-            (self.longest_animation.map(|it| it.1.max(new_if(it.0 == 0))), "longest_animation"),
+            (self.longest_animation.map(|it| it.1), "longest_animation"),
             (self.ready.map(|it| it.1), "ready"),
-            (of_new_key(self.first_move.map(|it| it.1)), "first_move"),
-            (of_new_key(self.warning.map(|it| it.1)), "warning"),
-            (Some(new_if(self.lag_credit_ms.is_some())), "lag_credit_ms"),
+            (self.first_move.map(|it| it.1), "first_move"),
+            (self.warning.map(|it| it.1), "warning"),
         ];
-        keys.into_iter().map(|(it, key)| (it.unwrap_or_default(), key)).max().unwrap_or_default()
+        keys.into_iter().find_map(|(is_ambiguous, key)| is_ambiguous?.then_some(key))
     }
 
     pub(super) fn ready_s(&self) -> u32 {

@@ -8,7 +8,7 @@ use serverv2_machine::{
     Added, Pairing, QueueConfig, RatingSystem, RatingWindow, RuleSetId, SeatRange,
 };
 
-use super::clocks::{FillAfter, RawClocks, Spelling};
+use super::clocks::{FillAfter, RawClocks};
 use super::numbers::{BoundedInt, BoundedRange};
 use super::seats::RawSeating;
 use super::settings::RuleSetSettings;
@@ -20,8 +20,6 @@ pub(super) struct ParsedRuleSet {
     pub(super) rule_set: RuleSet,
     /// Whether the rule set is used for clients that request none.
     pub(super) is_default: bool,
-    /// Whether builds below feature level 13 reject the file.
-    pub(super) is_new: bool,
     /// The mistake for which the file is rejected, unless the cluster has stored it.
     pub(super) ambiguity: Option<RuleSetFileError>,
 }
@@ -197,7 +195,6 @@ pub(super) fn read(
     let aborts_unplayed = raw.abort_unplayed.unwrap_or(raw.correspondence);
     let clocks = raw.clocks.limits(raw.correspondence, aborts_unplayed);
     let clocks = clocks.map_err(|it| invalid("clocks", it))?;
-    let (spelling, key) = raw.clocks.spelling(clocks);
     let RawRuleSet { seats, sides, cooperative, fill_after, .. } = raw;
     let seating = RawSeating { seats, sides, cooperative, fill_after }.within(pack_seats);
     let seating = seating.map_err(|(key, reason)| invalid(key, &reason))?;
@@ -206,11 +203,10 @@ pub(super) fn read(
     let rule_set = raw.id.0;
     Ok(ParsedRuleSet {
         is_default: raw.default,
-        is_new: spelling == Spelling::New
-            || raw.abort_unplayed.is_some()
-            || !raw.options.0.is_empty(),
-        ambiguity: (spelling == Spelling::Ambiguous)
-            .then(|| invalid(key, &format!("in `{key}`, {}", InvalidDuration::Ambiguous))),
+        ambiguity: raw
+            .clocks
+            .ambiguous_key()
+            .map(|key| invalid(key, &format!("in `{key}`, {}", InvalidDuration::Ambiguous))),
         rule_set: RuleSet {
             name: raw.name.unwrap_or_else(|| rule_set.to_string()),
             description: raw.description,

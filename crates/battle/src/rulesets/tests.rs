@@ -272,3 +272,12 @@ fn built_in_default_gets_the_options_that_all_own_rule_sets_have() {
     assert_eq!(json!(default.settings.0), json!({"size": 3}));
     assert!(default.is_built_in() && default.plain.as_ref().unwrap().settings.0.is_empty());
 }
+
+#[test]
+fn unit_that_could_mean_months_is_read_only_in_a_stored_rule_set() {
+    let rule_sets = files(&[("a.toml", "id = \"a\"\n[clocks]\nturn = \"5M\"")]);
+    let bundle = Bundle { rule_sets, ..Bundle::default() };
+    let error = RuleSets::from_bundle(&bundle).unwrap_err().to_string();
+    assert!(error.starts_with("rulesets/a.toml:3: in `turn`"), "{error}");
+    assert_eq!(RuleSets::from_stored(&bundle).unwrap().get("a").unwrap().clocks().turn_s, 300);
+}

@@ -198,7 +198,7 @@ fn rule_sets_are_part_of_the_bundle_and_its_digest() {
     let bundle = pack::read(dir.path()).unwrap().unwrap();
     assert_ne!(reference(&bundle), reference(&without_rule_sets));
     let mut bytes = Vec::new();
-    pack::stored::encode(&bundle, &Default::default(), &mut bytes).unwrap();
+    pack::stored::encode(&bundle, &mut bytes).unwrap();
     let stored = pack::stored::decode(|part| (part == 0).then(|| bytes.clone())).unwrap();
     assert_eq!(reference(&stored), reference(&bundle));
     assert!(RuleSets::from_files(&stored.rule_sets).unwrap().get("cup").is_some());

@@ -154,7 +154,7 @@ impl Worker {
             selection: Selection::Own(choice.text.clone()),
             prompt: Some(choice.prompt),
         };
-        let refusal = match room.replica.resolve(sent, serverv2_machine::SERVED_LEVEL_MIN) {
+        let refusal = match room.replica.resolve(sent) {
             Ok(Input::Select(seat, text)) => {
                 let prepared = self.prepare(room, Intent::Choice(seat, text, *received));
                 self.mailbox.meter.count_choice(choice.arrived.elapsed());

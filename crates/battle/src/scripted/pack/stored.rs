@@ -1,29 +1,26 @@
 //! The form in which the cluster stores a pack: its bundle as deflated JSON.
 
-mod released;
+mod embedded;
 
-use std::io::{self, BufRead, BufReader, BufWriter, Read, Write};
+use std::io::{self, BufRead, BufReader, Read, Write};
 
 use flate2::Compression;
 use flate2::read::DeflateDecoder;
 use flate2::write::DeflateEncoder;
 use serverv2_rules::{BUNDLE_BYTES_MAX, Bundle};
 
-use self::released::ASSETS_START;
-pub use self::released::extract_assets;
-use crate::scripted::assets::{ASSETS_BYTES_MAX, AssetFiles};
+use self::embedded::ASSETS_START;
+pub use self::embedded::extract_assets;
+use crate::scripted::assets::ASSETS_BYTES_MAX;
 
 /// Maximum size of the JSON. Escaping makes a string at most six times longer.
 const JSON_BYTES_MAX: u64 = 6 * BUNDLE_BYTES_MAX + 2 * ASSETS_BYTES_MAX;
 
-/// Encodes a bundle with these embedded assets.
-pub fn encode(bundle: &Bundle, embedded: &AssetFiles, to: impl Write) -> io::Result<()> {
-    let mut to = BufWriter::new(DeflateEncoder::new(to, Compression::best()));
-    let json = serde_json::to_vec(bundle)?;
-    to.write_all(json.strip_suffix(b"}").unwrap_or(&json))?;
-    released::embed_assets(embedded, &mut to)?;
-    to.write_all(b"}")?;
-    to.into_inner()?.finish().map(drop)
+/// Encodes a bundle. Its assets are stored apart from it.
+pub fn encode(bundle: &Bundle, to: impl Write) -> io::Result<()> {
+    let mut to = DeflateEncoder::new(to, Compression::best());
+    to.write_all(&serde_json::to_vec(bundle)?)?;
+    to.finish().map(drop)
 }
 
 /// Decodes a bundle, and asks `part` for no more of the encoding than that needs. Returns `None` for invalid input.

@@ -109,7 +109,7 @@ impl Pair {
     fn is_failed_by(&mut self, word: &str) -> bool {
         let (seat, text) = (self.owner.replica.progress().pending[0], json!(word).to_string());
         let choice = Choice { seat, selection: Selection::Own(text.clone().into()), prompt: None };
-        let reason = match self.owner.replica.resolve(choice, DEFAULTS_LEVEL) {
+        let reason = match self.owner.replica.resolve(choice) {
             Err(InputResult::Refused(reason)) => reason.to_string(),
             _ => match self.prepare(self.word(word)) {
                 Err(NoStep::Refused(reason)) => reason,

@@ -1,8 +1,7 @@
-//! Assets inside a stored pack.
+//! Reads the assets that are *embedded* in a stored pack, as version 0.4.0 stored them.
 //!
-//! Below [`SHARED_ASSETS_LEVEL`](serverv2_machine::SHARED_ASSETS_LEVEL), the assets are *embedded*: the object's last
-//! key is `assets`, which maps their names to base64. They are only ever streamed, and loading the rules stops before
-//! them.
+//! The object's last key is then `assets`, which maps their names to base64. They are only ever streamed, and loading the
+//! rules stops before them.
 
 use std::collections::BTreeMap;
 use std::io::{self, BufRead, BufWriter, ErrorKind, Read, Write};
@@ -10,27 +9,12 @@ use std::ops::Range;
 
 use base64::prelude::BASE64_STANDARD;
 use base64::read::DecoderReader;
-use base64::write::EncoderWriter;
 use serde::Deserialize as _;
 
 use super::inflate;
-use crate::scripted::assets::AssetFiles;
 
 /// The text before embedded assets. It occurs in no JSON string, because quotes are escaped there.
 pub(super) const ASSETS_START: &[u8] = br#","assets":{"#;
-
-/// Writes the last key of the object, unless there are no assets.
-pub(super) fn embed_assets(embedded: &AssetFiles, mut to: impl Write) -> io::Result<()> {
-    for (at, (name, file)) in embedded.iter().enumerate() {
-        to.write_all(if at == 0 { ASSETS_START } else { b"," })?;
-        serde_json::to_writer(&mut to, name)?;
-        to.write_all(b":\"")?;
-        let mut text = EncoderWriter::new(&mut to, &BASE64_STANDARD);
-        (0..file.asset.chunks()).try_for_each(|chunk| text.write_all(&file.chunk(chunk)?))?;
-        text.finish()?.write_all(b"\"")?;
-    }
-    to.write_all(if embedded.is_empty() { b"" } else { b"}" })
-}
 
 /// Writes the embedded assets one after the other, and returns the position of each.
 pub fn extract_assets(
