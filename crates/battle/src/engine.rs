@@ -145,11 +145,6 @@ pub trait BattleEngine: Send + Sync {
         Err("Options need a pack with rules in JavaScript.".to_owned())
     }
 
-    /// Returns the feature level below which some build would refuse this pack's rule sets, or ignore what it hides.
-    fn level(&self) -> u32 {
-        self.rule_sets().level()
-    }
-
     /// Whether players can play without sending a team.
     fn is_teamless(&self) -> bool {
         false
@@ -299,11 +294,6 @@ pub trait Battle: Visible + Send {
         false
     }
 
-    /// Whether each step is computed by one node, and stored with its result.
-    fn stores_results(&self) -> bool {
-        false
-    }
-
     /// Pauses the clocks for up to `ms` while this player waits for a rebuild. 0 ends the pause. Only called for
     /// scripted battles.
     fn pause(&mut self, _seat: Seat, _ms: u32, _call: CallContext) {}
@@ -347,9 +337,6 @@ pub trait Battle: Visible + Send {
     fn is_cold(&self) -> bool {
         false
     }
-
-    /// Replays a cold battle in another rules process.
-    fn warm_up(&mut self) {}
 }
 
 /// Returns the protocol's name for an end reason (docs/protocol §5.6 `BATTLE_END`).

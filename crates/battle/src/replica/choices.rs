@@ -1,13 +1,9 @@
-//! Checks a player's choice before it is proposed.
+//! Checks a player's choice before it is proposed: on the replica, or on another thread against an [`Offer`].
 
-use serverv2_machine::{CORRESPONDENCE_LEVEL, FORMS_LEVEL, Input, PRESENCE_LEVEL, Seat};
+use serverv2_machine::{Input, RoomId, Seat};
 
 use super::{InputResult, Replica};
 use crate::engine::{ChoiceResult, Selection};
-
-/// The explanation for a feature that a node of an older build would not know.
-pub const NEEDS_UPGRADE: &str =
-    "The operator has to finish the upgrade with `serverv2 cluster upgrade`.";
 
 /// A choice as a client has sent it.
 pub struct Choice {
@@ -19,29 +15,50 @@ pub struct Choice {
     pub prompt: Option<u64>,
 }
 
+/// The choices of a player who has yet to choose, except surrendering.
+#[derive(Debug)]
+pub struct Offer {
+    room: RoomId,
+    seat: Seat,
+    /// Number of the last input. Any later one may change the choices.
+    after: u32,
+    prompt: u32,
+    choices: Vec<Selection>,
+}
+
+impl Offer {
+    /// Whether the replica accepts this choice for this prompt, given the number of the room's last input. `false` means that only the
+    /// replica can tell.
+    pub fn contains(
+        &self,
+        (room, seat): (RoomId, Seat),
+        last_input: u32,
+        (choice, prompt): (&Selection, Option<u64>),
+    ) -> bool {
+        (self.room, self.seat, self.after) == (room, seat, last_input)
+            && prompt.is_none_or(|prompt| prompt >= self.prompt.into())
+            && self.choices.contains(choice)
+    }
+}
+
 impl Replica {
-    /// Returns the input for a choice at this feature level, or the result with which it is refused.
-    pub fn resolve(&self, choice: Choice, level: u32) -> Result<Input, InputResult> {
+    /// Returns the input for a choice, or the result with which it is refused.
+    pub fn resolve(&self, choice: Choice) -> Result<Input, InputResult> {
         let Choice { seat, selection, prompt } = choice;
         let (battle, progress) = (self.battle(), self.progress());
         let select = |selection: Selection| Input::Select(seat, selection.to_log().into());
-        // An older node would ignore such a choice, and its replica would diverge.
-        let since = |first_level, checked: Result<Selection, String>| match checked {
-            _ if level < first_level => Err(InputResult::Refused(NEEDS_UPGRADE.into())),
-            Ok(selection) => Ok(select(selection)),
-            Err(reason) => Err(InputResult::Refused(reason.into())),
-        };
-        if level >= PRESENCE_LEVEL && self.is_surrender(seat, &selection) {
+        let refused = |reason: String| InputResult::Refused(reason.into());
+        if self.is_surrender(seat, &selection) {
             return Ok(Input::Surrender(seat));
         }
         if let Some(checked) = battle.forms().and_then(|it| it.check_optional(seat, &selection)) {
-            return since(CORRESPONDENCE_LEVEL, checked);
+            return checked.map(select).map_err(refused);
         }
         if prompt.is_some_and(|prompt| prompt < u64::from(self.prompt(seat))) {
             return Err(InputResult::Choice(ChoiceResult::NotLegal));
         }
         if let Some(checked) = battle.forms().and_then(|it| it.check_value(seat, &selection)) {
-            return since(FORMS_LEVEL, checked.map(|()| selection));
+            return checked.map(|()| select(selection)).map_err(refused);
         }
         // Replacing an earlier choice is an optional input, which the replica may decline.
         let resolved = match progress.pending.contains(&seat) || self.admits_optional(seat) {
@@ -54,5 +71,21 @@ impl Replica {
     /// Whether a choice gives up a battle that has no result yet.
     pub fn is_surrender(&self, seat: Seat, selection: &Selection) -> bool {
         self.progress.result.is_none() && self.battle.is_surrender(seat, selection)
+    }
+
+    /// Passes each attached socket its current offer. Scripted rules have none, because they may reject a choice that
+    /// they list.
+    pub(super) fn publish_offers(&self) {
+        if self.setup.pack.is_scripted() {
+            return;
+        }
+        for (seat, subscriber) in self.fanout.subscribers() {
+            subscriber.offered(self.progress.pending.contains(&seat).then(|| {
+                let mut choices = self.battle.available(seat);
+                choices.retain(|choice| !self.battle.is_surrender(seat, choice));
+                let (after, prompt) = (self.last_input(), self.prompt(seat));
+                Box::new(Offer { room: self.room, seat, after, prompt, choices })
+            }));
+        }
     }
 }
